@@ -6,18 +6,18 @@ import { Client, type Outcome } from './load/client.js';
 import { Network } from './network/network.js';
 import { Observer, type Watcher } from './node/observer.js';
 import { SimNode } from './node/sim-node.js';
-import { optionsOf, type Plan } from './plan.js';
-import { Wishes } from './wishes.js';
-import { Chance } from './world/chance.js';
+import { nodeOptions, type Plan } from './plan.js';
+import { PlacementOverrides } from './wishes.js';
+import { Rng } from './world/chance.js';
 import { Timeline } from './world/timeline.js';
 import { Trace } from './world/trace.js';
 
 /** Client IDs start above all node IDs. */
 const FIRST_CLIENT = 100;
 
-export interface ClusterParts {
+export interface ClusterDeps {
   readonly seed: number;
-  readonly plan: (chance: Chance) => Plan;
+  readonly plan: (rng: Rng) => Plan;
   readonly watchers: readonly Watcher[];
   readonly onOutcome: (outcome: Outcome) => void;
 }
@@ -26,16 +26,16 @@ export class Cluster {
   readonly trace = new Trace();
   readonly timeline = new Timeline(this.trace);
   readonly coverage = new Coverage();
-  readonly chance: Chance;
+  readonly rng: Rng;
   readonly plan: Plan;
   readonly network: Network;
   readonly nodes: readonly SimNode[];
   readonly clients: readonly Client[];
-  readonly wishes = new Wishes(() => this.nodes);
+  readonly placements = new PlacementOverrides(() => this.nodes);
   /** Groups that have been merged into another. */
   readonly merged = new Set<number>();
   /** Split children created in a run with the balancer enabled. */
-  readonly #born = new Set<number>();
+  readonly #splitChildren = new Set<number>();
   /** Groups with a merge in progress. Other faults must not split or move them. */
   readonly merging = new Set<number>();
   /** Upper bound on how far a majority of reachable clocks has run ahead. */
@@ -45,32 +45,32 @@ export class Cluster {
   /** The first invariant violation, which ends the run. */
   violation: Violation | null = null;
 
-  constructor(parts: ClusterParts) {
-    this.chance = new Chance(parts.seed);
-    this.plan = parts.plan(this.chance.fork());
+  constructor(deps: ClusterDeps) {
+    this.rng = new Rng(deps.seed);
+    this.plan = deps.plan(this.rng.fork());
     const { timeline, coverage, plan } = this;
-    this.network = new Network(timeline, this.chance.fork(), coverage);
+    this.network = new Network(timeline, this.rng.fork(), coverage);
     const observer = new Observer({
       timeline,
       coverage,
-      watchers: [...parts.watchers, this.#mergers],
-      onHost: (host) => this.wishes.tell(host),
+      watchers: [...deps.watchers, this.#reshardWatcher],
+      onRaftStore: (raftStore) => this.placements.install(raftStore),
       guard: (check) => this.guard(check),
     });
-    const founders = new Map<NodeId, string>();
-    for (let id = 1; id <= plan.nodes; id++) founders.set(nodeId(id), `sim-${id}:1`);
-    this.nodes = [...founders.keys()].map(
+    const bootstrapNodes = new Map<NodeId, string>();
+    for (let id = 1; id <= plan.nodes; id++) bootstrapNodes.set(nodeId(id), `sim-${id}:1`);
+    this.nodes = [...bootstrapNodes.keys()].map(
       (id) =>
         new SimNode({
           id,
           timeline,
           coverage,
           observer,
-          founders,
+          bootstrapNodes,
           network: this.network,
-          chance: this.chance.fork(),
-          options: optionsOf(plan, id),
-          cleanUpRows: plan.cleanUpRows,
+          rng: this.rng.fork(),
+          options: nodeOptions(plan, id),
+          gcBatchSize: plan.gcBatchSize,
           onBug: (node, error) => this.fail('no unexpected node exits', describe(node, error)),
         }),
     );
@@ -83,40 +83,40 @@ export class Cluster {
           coverage,
           network: this.network,
           nodes: this.nodes,
-          chance: this.chance.fork(),
+          rng: this.rng.fork(),
           thinkMs: plan.thinkMs,
-          together: plan.together,
-          lull: plan.lull,
+          maxBatch: plan.maxBatch,
+          idle: plan.idle,
           focus: plan.focus,
           leases: plan.options.leaseReads === true,
-          onDone: (outcome) => this.guard(() => parts.onOutcome(outcome)),
+          onDone: (outcome) => this.guard(() => deps.onOutcome(outcome)),
         }),
     );
     timeline.onThrow = (owner, error) => {
       if (error instanceof Violation) this.violation ??= error;
-      else this.fail('no callback throws', `node ${owner?.id ?? '-'}: ${stackOf(error)}`);
+      else this.fail('no callback throws', `node ${owner?.id ?? '-'}: ${formatError(error)}`);
     };
   }
 
-  readonly #mergers: Watcher = {
+  readonly #reshardWatcher: Watcher = {
     onApplied: (_node, _group, { result: { merge, split } }) => {
       if (merge !== undefined) this.merged.add(merge.request.source);
-      if (split !== undefined && this.plan.balanced) this.#onBorn(split.child.shard);
+      if (split !== undefined && this.plan.balanced) this.#onSplitChild(split.child.shard);
     },
   };
 
   /** The metadata group allocates shard IDs and may leave gaps. Treat unused IDs as merged. */
-  #onBorn(group: number): void {
-    if (this.#born.has(group)) return;
+  #onSplitChild(group: number): void {
+    if (this.#splitChildren.has(group)) return;
     for (let id = this.groups; id < group; id++) this.merged.add(id);
     this.merged.delete(group);
-    this.#born.add(group);
+    this.#splitChildren.add(group);
   }
 
   /** Number of groups, including the metadata group and the children of pending splits. */
   get groups(): number {
-    const wished = 1 + Number(this.plan.options.shards) + this.wishes.children;
-    return Math.max(wished, ...[...this.#born].map((group) => group + 1));
+    const planned = 1 + Number(this.plan.options.shards) + this.placements.children;
+    return Math.max(planned, ...[...this.#splitChildren].map((group) => group + 1));
   }
 
   get groupIds(): readonly GroupId[] {
@@ -124,12 +124,12 @@ export class Cluster {
   }
 
   get electionOptions(): { readonly electionMs: number } {
-    return optionsOf(this.plan, 1);
+    return nodeOptions(this.plan, 1);
   }
 
-  fail(invariant: string, what: string): void {
+  fail(invariant: string, message: string): void {
     this.guard(() => {
-      throw new Violation(invariant, what);
+      throw new Violation(invariant, message);
     });
   }
 
@@ -139,14 +139,14 @@ export class Cluster {
       check();
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
-      if (this.violation === null) this.timeline.say(`VIOLATION ${error.message}`);
+      if (this.violation === null) this.timeline.log(`VIOLATION ${error.message}`);
       this.violation ??= error;
     }
   }
 
   start(): void {
     for (const node of this.nodes) {
-      this.timeline.in(this.chance.below(200), null, 'start', () => node.start());
+      this.timeline.after(this.rng.below(200), null, 'start', () => node.start());
     }
     for (const client of this.clients) client.start();
   }
@@ -156,7 +156,8 @@ export class Cluster {
   }
 }
 
-const stackOf = (error: unknown): string =>
+const formatError = (error: unknown): string =>
   error instanceof Error ? (error.stack ?? error.message) : String(error);
 
-const describe = (node: SimNode, error: unknown): string => `node ${node.id}: ${stackOf(error)}`;
+const describe = (node: SimNode, error: unknown): string =>
+  `node ${node.id}: ${formatError(error)}`;

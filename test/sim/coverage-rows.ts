@@ -2,7 +2,7 @@
  * Coverage counters that a long run must hit at least once: every fault, message type, role,
  * snapshot step, recovery path and outcome. A counter at zero marks behavior that no seed reached.
  */
-import { MOMENTS } from './faults/moments.js';
+import { TRIGGERS } from './faults/moments.js';
 import { ALL_FAULTS } from './faults/nemesis.js';
 
 const MESSAGES = [
@@ -121,7 +121,7 @@ export const REQUIRED_ROWS: readonly string[] = [
   'raft: conflict',
   'raft: step-down',
   'raft: ignored',
-  ...MOMENTS.map((moment) => `trigger: ${moment}`),
+  ...TRIGGERS.map((moment) => `trigger: ${moment}`),
   'read: follower',
   'read: lease',
   'read: sent to an isolated node',

@@ -2,32 +2,32 @@
 export class Coverage {
   readonly counts = new Map<string, number>();
   /** Cache of counter names, to avoid string concatenation on hot paths. */
-  readonly #rows = new Map<string, Map<string, string>>();
+  readonly #names = new Map<string, Map<string, string>>();
 
-  hit(row: string, times = 1): void {
-    this.counts.set(row, (this.counts.get(row) ?? 0) + times);
+  hit(name: string, times = 1): void {
+    this.counts.set(name, (this.counts.get(name) ?? 0) + times);
   }
 
   /** Increments the counter `category: kind`. Use for frequent events. */
-  hitKind(of: string, kind: string): void {
-    let rows = this.#rows.get(of);
-    if (rows === undefined) {
-      rows = new Map();
-      this.#rows.set(of, rows);
+  hitKind(category: string, kind: string): void {
+    let names = this.#names.get(category);
+    if (names === undefined) {
+      names = new Map();
+      this.#names.set(category, names);
     }
-    let row = rows.get(kind);
-    if (row === undefined) {
-      row = `${of}: ${kind}`;
-      rows.set(kind, row);
+    let name = names.get(kind);
+    if (name === undefined) {
+      name = `${category}: ${kind}`;
+      names.set(kind, name);
     }
-    this.hit(row);
+    this.hit(name);
   }
 
-  of(row: string): number {
-    return this.counts.get(row) ?? 0;
+  get(name: string): number {
+    return this.counts.get(name) ?? 0;
   }
 
   add(other: Iterable<readonly [string, number]>): void {
-    for (const [row, count] of other) this.hit(row, count);
+    for (const [name, count] of other) this.hit(name, count);
   }
 }

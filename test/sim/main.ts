@@ -9,9 +9,9 @@ import { type Result, runSeed } from './run.js';
 export { REQUIRED_ROWS } from './coverage-rows.js';
 
 /** The first unhandled rejection, which would have crashed a real node. */
-let stray: unknown = null;
+let unhandled: unknown = null;
 process.on('unhandledRejection', (error) => {
-  stray ??= error;
+  unhandled ??= error;
 });
 
 /** Runs a seed, reporting an unhandled rejection as a violation. */
@@ -19,23 +19,24 @@ export async function runWatched(
   seed: number,
   echo: ((line: string) => void) | null,
 ): Promise<Result> {
-  stray = null;
+  unhandled = null;
   const result = await runSeed(seed, echo);
-  if (stray === null || result.violation !== null) return result;
-  const message = stray instanceof Error ? (stray.stack ?? stray.message) : String(stray);
+  if (unhandled === null || result.violation !== null) return result;
+  const message =
+    unhandled instanceof Error ? (unhandled.stack ?? unhandled.message) : String(unhandled);
   return { ...result, violation: { invariant: 'no unhandled rejections', message } };
 }
 
-function work(): void {
+function runWorker(): void {
   process.on('message', (message: { readonly seed: number } | 'end') => {
     if (message === 'end') {
       process.disconnect();
       return;
     }
-    const begun = process.cpuUsage();
+    const startUsage = process.cpuUsage();
     runWatched(message.seed, null).then(
       (result) => {
-        const { user, system } = process.cpuUsage(begun);
+        const { user, system } = process.cpuUsage(startUsage);
         const cpuMs = (user + system) / 1000;
         process.send?.({ ...result, lastEvents: tail(result), cpuMs });
       },
@@ -54,5 +55,5 @@ const tail = ({ violation, lastEvents }: Result): readonly string[] =>
 /** Node resolves symlinks in `import.meta.url`, so compare real paths. */
 const program = process.argv[1];
 if (program !== undefined && import.meta.url === pathToFileURL(realpathSync(program)).href) {
-  if (process.argv[2] === '--worker') work();
+  if (process.argv[2] === '--worker') runWorker();
 }

@@ -6,12 +6,12 @@ import type { MetaCommand } from '../../src/cluster/metadata/commands.js';
 import { META_GROUP, type MonoMs } from '../../src/common/ids.js';
 import type { Cluster } from './cluster.js';
 
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** Returns false if the metadata group has no leader. */
-export function tellMeta(cluster: Cluster, command: MetaCommand): boolean {
+export function proposeMetaCommand(cluster: Cluster, command: MetaCommand): boolean {
   const leaders = cluster.nodes.flatMap(({ running }) => {
-    const replica = running?.host?.replicas.get(META_GROUP);
+    const replica = running?.raftStore?.replicas.get(META_GROUP);
     return running != null && replica?.isLeader === true ? [{ running, replica }] : [];
   });
   // Prefer the highest term: a partitioned node may be a stale leader.
@@ -19,25 +19,25 @@ export function tellMeta(cluster: Cluster, command: MetaCommand): boolean {
   const [leader] = leaders;
   if (leader === undefined) return false;
   const { process } = leader.running;
-  process.later(0, 'metadata command', () =>
+  process.schedule(0, 'metadata command', () =>
     leader.replica.proposeMeta({
       command: encodeMetaCommand(command),
-      deadline: (process.monotonic() + PATIENCE_MS) as MonoMs,
+      deadline: (process.monotonic() + TIMEOUT_MS) as MonoMs,
       done: () => undefined,
     }),
   );
   return true;
 }
 
-export const askJob = (
+export const requestJob = (
   cluster: Cluster,
   plan: JobPlan,
   request = `${plan.kind} at ${cluster.timeline.now}`,
-): boolean => tellMeta(cluster, { op: 'start-job', request, plan });
+): boolean => proposeMetaCommand(cluster, { op: 'start-job', request, plan });
 
-export const askMerge = (
+export const requestMerge = (
   cluster: Cluster,
   target: number,
   source: number,
   request?: string,
-): boolean => askJob(cluster, { kind: 'merge', args: { target, source } }, request);
+): boolean => requestJob(cluster, { kind: 'merge', args: { target, source } }, request);

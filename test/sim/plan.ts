@@ -3,7 +3,7 @@
  * al. 2012): omitting some features lets a run explore the others more deeply.
  */
 import { defaultOptions, type Options } from '../../src/config/options.js';
-import { Chance } from './world/chance.js';
+import { Rng } from './world/chance.js';
 
 /** The area that a seed's faults and workload are biased toward. */
 export type Focus =
@@ -14,7 +14,7 @@ export type Focus =
   | 'hashes'
   | 'transactions'
   | 'moves';
-const LEANING = [
+const FOCUS_AREAS = [
   'reads',
   'clocks',
   'snapshots',
@@ -23,7 +23,7 @@ const LEANING = [
   'transactions',
   'moves',
 ] as const;
-const FOCUSES = [...LEANING, null, null, null, null, null, null] as const;
+const FOCUSES = [...FOCUS_AREAS, null, null, null, null, null, null] as const;
 
 export interface Plan {
   readonly focus: Focus | null;
@@ -35,13 +35,13 @@ export interface Plan {
   /** Mean client think time per operation. */
   readonly thinkMs: number;
   /** Maximum number of requests a client sends at once. */
-  readonly together: number;
+  readonly maxBatch: number;
   /** Clients pause for the last `forMs` of every `periodMs`, which lets groups quiesce. */
-  readonly lull: { readonly everyMs: number; readonly forMs: number } | null;
+  readonly idle: { readonly periodMs: number; readonly forMs: number } | null;
   /** Minimum duration of the fault phase. */
-  readonly faultyMs: number;
+  readonly faultPhaseMs: number;
   /** Records deleted per GC batch. */
-  readonly cleanUpRows: number;
+  readonly gcBatchSize: number;
   /** Enables the balancer. Placement and splits then go through the metadata group only. */
   readonly balanced: boolean;
   /** When the victim's disk is replaced, in milliseconds, or null for never. */
@@ -51,58 +51,58 @@ export interface Plan {
 
 const KIB = 1024;
 
-export function drawPlan(chance: Chance): Plan {
-  const drawn = 3 + chance.below(3);
-  const focus = chance.pick(FOCUSES);
+export function randomPlan(rng: Rng): Plan {
+  const baseNodes = 3 + rng.below(3);
+  const focus = rng.pick(FOCUSES);
   // A move needs a node without a replica.
-  const nodes = focus === 'moves' ? Math.max(4, drawn) : drawn;
-  const lulls = chance.below(4) === 0;
+  const nodes = focus === 'moves' ? Math.max(4, baseNodes) : baseNodes;
+  const hasIdlePeriods = rng.below(4) === 0;
   // High concurrency on one hot key would overwhelm the linearizability checker.
-  const together = chance.pick(focus === 'reads' ? [1, 2] : [1, 4, 16]);
-  const leaseReads = chance.below(4) === 0;
-  const maxAppendBytes = chance.pick([4 * KIB, 16 * KIB, 256 * KIB]);
+  const maxBatch = rng.pick(focus === 'reads' ? [1, 2] : [1, 4, 16]);
+  const leaseReads = rng.below(4) === 0;
+  const maxAppendBytes = rng.pick([4 * KIB, 16 * KIB, 256 * KIB]);
   return {
     focus,
     nodes,
-    replicas: nodes === 5 && chance.below(2) === 0 && focus !== 'moves' ? 5 : 3,
+    replicas: nodes === 5 && rng.below(2) === 0 && focus !== 'moves' ? 5 : 3,
     clients: 8,
-    victim: chance.below(nodes),
-    together,
-    thinkMs: lulls ? 60 : chance.between(98, 160),
-    lull: lulls ? { everyMs: 12_000, forMs: 6_000 } : null,
-    faultyMs: 30_000,
-    cleanUpRows: chance.pick([1, 3, 8, 1000]),
+    victim: rng.below(nodes),
+    maxBatch,
+    thinkMs: hasIdlePeriods ? 60 : rng.between(98, 160),
+    idle: hasIdlePeriods ? { periodMs: 12_000, forMs: 6_000 } : null,
+    faultPhaseMs: 30_000,
+    gcBatchSize: rng.pick([1, 3, 8, 1000]),
     balanced: false,
     diskLostAt: null,
     options: {
       shards: 4,
       leaseReads,
       // A lease tolerates one tick of clock drift, and simulated clocks differ by up to 8%.
-      tickMs: leaseReads ? 100 : chance.pick([50, 100]),
-      heartbeatMs: chance.pick([100, 200]),
-      segmentBytes: chance.pick([16, 32, 64]) * KIB,
+      tickMs: leaseReads ? 100 : rng.pick([50, 100]),
+      heartbeatMs: rng.pick([100, 200]),
+      segmentBytes: rng.pick([16, 32, 64]) * KIB,
       frameBytes: 8 * KIB,
       maxBatchBytes: 4 * KIB,
       maxAppendBytes,
-      maxInflightMessages: chance.pick([1, 4, 256]),
-      ...chance.pick([
+      maxInflightMessages: rng.pick([1, 4, 256]),
+      ...rng.pick([
         {},
         { maxInflightBytes: 4 * maxAppendBytes, peerQueueBytes: 8 * maxAppendBytes },
       ]),
-      maxUncommittedBytes: chance.pick([16 * KIB, 64 * KIB * KIB]),
-      snapshotBytesPerSecond: chance.pick([64 * KIB, 64 * KIB * KIB]),
-      logBytesPerGroup: (focus === 'snapshots' ? 1 : chance.pick([1, 2, 4, 32])) * KIB,
+      maxUncommittedBytes: rng.pick([16 * KIB, 64 * KIB * KIB]),
+      snapshotBytesPerSecond: rng.pick([64 * KIB, 64 * KIB * KIB]),
+      logBytesPerGroup: (focus === 'snapshots' ? 1 : rng.pick([1, 2, 4, 32])) * KIB,
       snapshotLogBytes: 1024 * KIB,
-      flushBytes: chance.pick([4 * KIB, 32 * KIB]),
-      flushAgeMs: chance.pick([50, 200, 1000]),
+      flushBytes: rng.pick([4 * KIB, 32 * KIB]),
+      flushAgeMs: rng.pick([50, 200, 1000]),
       saturateBytes: 64 * KIB,
-      headerCacheBytes: chance.pick([4 * KIB, 1024 * KIB]),
+      headerCacheBytes: rng.pick([4 * KIB, 1024 * KIB]),
       diskReserveBytes: 256 * KIB,
       ballastBytes: 32 * KIB,
       digestEveryMs: 2_000,
       // Disabled: the simulator controls placement.
       balanceMs: 0,
-      quiesceMs: chance.pick([2_000, 5_000]),
+      quiesceMs: rng.pick([2_000, 5_000]),
     },
   };
 }
@@ -111,23 +111,23 @@ export function drawPlan(chance: Chance): Plan {
  * Enables the balancer for one seed in eight, using a separate random stream so that other seeds
  * are unaffected.
  */
-export function planOf(seed: number, chance: Chance): Plan {
-  const plan = drawPlan(chance);
+export function planForSeed(seed: number, rng: Rng): Plan {
+  const plan = randomPlan(rng);
   if (seed % 8 !== 5) return plan;
-  const own = new Chance(seed);
+  const balancerRng = new Rng(seed);
   return {
     ...plan,
     balanced: true,
-    diskLostAt: own.pick([null, own.between(3_000, 15_000)]),
+    diskLostAt: balancerRng.pick([null, balancerRng.between(3_000, 15_000)]),
     // A move needs a node without a replica.
     nodes: Math.max(4, plan.nodes),
     replicas: 3,
     options: {
       ...plan.options,
-      balanceMs: own.pick([500, 1_000]),
-      mergeAfterMs: own.pick([1_000, 4_000]),
+      balanceMs: balancerRng.pick([500, 1_000]),
+      mergeAfterMs: balancerRng.pick([1_000, 4_000]),
       // Few shards that are split by their load, and merge when it is gone; or many small ones.
-      ...own.pick([
+      ...balancerRng.pick([
         { shards: 2, splitBytes: 256 * KIB, splitLoad: 4 },
         { splitBytes: 6 * KIB, splitLoad: 0 },
       ]),
@@ -135,7 +135,7 @@ export function planOf(seed: number, chance: Chance): Plan {
   };
 }
 
-export const optionsOf = (plan: Plan, node: number): Options =>
+export const nodeOptions = (plan: Plan, node: number): Options =>
   defaultOptions({
     ...plan.options,
     nodeId: node,

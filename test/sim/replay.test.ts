@@ -8,7 +8,7 @@ const run = promisify(execFile);
 const script = fileURLToPath(new URL('../../scripts/sim.ts', import.meta.url));
 
 /** Returns the last output line, which contains the trace hash. */
-async function traceOf(seed: number): Promise<string> {
+async function runTrace(seed: number): Promise<string> {
   const { stdout } = await run(
     process.execPath,
     ['--import', 'tsx', script, '--seed', String(seed)],
@@ -21,7 +21,7 @@ async function traceOf(seed: number): Promise<string> {
 
 describe('a seed', () => {
   it('produces the same trace in two processes, with the balancer enabled', async () => {
-    const [first, second] = await Promise.all([traceOf(5), traceOf(5)]);
+    const [first, second] = await Promise.all([runTrace(5), runTrace(5)]);
     expect(first).toMatch(/^seed 5: trace [0-9a-f]{16}, \d+ events$/);
     expect(second).toBe(first);
   }, 170_000);
@@ -32,11 +32,11 @@ describe('npm run sim', () => {
     [['--seed', 'abc'], /--seed must be a whole number/],
     [['--seeds', '-1'], /--seeds/],
     [['--sedes', '3'], /--sedes/],
-  ])('rejects %s with a message and exit code 2', async (args, sentence) => {
+  ])('rejects %s with a message and exit code 2', async (args, message) => {
     const failed = run(process.execPath, ['--import', 'tsx', script, ...args]);
     await expect(failed).rejects.toMatchObject({
       code: 2,
-      stderr: expect.stringMatching(sentence),
+      stderr: expect.stringMatching(message),
     });
   });
 });

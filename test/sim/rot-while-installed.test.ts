@@ -12,7 +12,7 @@ import type { ReceivedSnapshot } from '../../src/raftstore/replica/snapshot-inst
 import { encodeDescriptor } from '../../src/storage/store/descriptor-codec.js';
 import { prefixOfKey, tableOfKey } from '../../src/storage/store/keys.js';
 import { Cluster } from './cluster.js';
-import { drawPlan } from './plan.js';
+import { randomPlan } from './plan.js';
 
 const GROUP = groupId(1);
 const SESSIONS = 's'.charCodeAt(0);
@@ -20,78 +20,85 @@ const SESSIONS = 's'.charCodeAt(0);
 it('quarantines and rebuilds a replica whose snapshot is corrupted during installation', async () => {
   const cluster = new Cluster({
     seed: 3,
-    plan(chance) {
-      const plan = drawPlan(chance);
+    plan(rng) {
+      const plan = randomPlan(rng);
       const options = { ...plan.options, logBytesPerGroup: 1024, flushAgeMs: 50, shards: 1 };
-      return { ...plan, nodes: 3, replicas: 3, lull: null, thinkMs: 40, options };
+      return { ...plan, nodes: 3, replicas: 3, idle: null, thinkMs: 40, options };
     },
     watchers: [],
     onOutcome: () => undefined,
   });
   const replicas = (): Replica[] =>
-    cluster.nodes.flatMap((node) => node.running?.host?.replicas.get(GROUP) ?? []);
+    cluster.nodes.flatMap((node) => node.running?.raftStore?.replicas.get(GROUP) ?? []);
   const leader = (): Replica | undefined => replicas().find((replica) => replica.isLeader);
-  const until = async (so: () => boolean): Promise<void> => {
-    await cluster.run(cluster.timeline.now + 60_000, so);
-    expect(so()).toBe(true);
+  const until = async (condition: () => boolean): Promise<void> => {
+    await cluster.run(cluster.timeline.now + 60_000, condition);
+    expect(condition()).toBe(true);
   };
   cluster.start();
   await cluster.run(3_000);
-  const away = cluster.nodes.find(
-    (node) => node.running?.host?.replicas.get(GROUP)?.isLeader === false,
+  const lagging = cluster.nodes.find(
+    (node) => node.running?.raftStore?.replicas.get(GROUP)?.isLeader === false,
   );
-  const back = (): Replica | undefined => away?.running?.host?.replicas.get(GROUP);
-  away?.kill('the test', false);
+  const laggingReplica = (): Replica | undefined =>
+    lagging?.running?.raftStore?.replicas.get(GROUP);
+  lagging?.kill('the test', false);
   const from = leader()?.applied ?? 0;
   await until(() => (leader()?.view().floor.index ?? 0) > from);
-  away?.start();
-  await until(() => back() !== undefined);
+  lagging?.start();
+  await until(() => laggingReplica() !== undefined);
 
-  let rotten = 0;
-  const all = [...(away?.running?.host?.replicas.values() ?? [])];
-  const own = Math.max(...all.flatMap(({ descriptor }) => descriptor.pieces.map((p) => p.space)));
-  const rot = (): void => {
-    const key = away?.store.rotAny((one) => {
-      const bytes = Buffer.from(one, 'latin1');
-      return prefixOfKey(bytes) > own && tableOfKey(bytes) === SESSIONS;
+  let corrupted = 0;
+  const all = [...(lagging?.running?.raftStore?.replicas.values() ?? [])];
+  const maxPrefix = Math.max(
+    ...all.flatMap(({ descriptor }) => descriptor.pieces.map((p) => p.space)),
+  );
+  const corrupt = (): void => {
+    const key = lagging?.store.corruptRandom((candidate) => {
+      const bytes = Buffer.from(candidate, 'latin1');
+      return prefixOfKey(bytes) > maxPrefix && tableOfKey(bytes) === SESSIONS;
     });
-    if (key != null) rotten++;
-    else if (rotten === 0) cluster.timeline.in(0.01, null, 'rot', rot);
+    if (key != null) corrupted++;
+    else if (corrupted === 0) cluster.timeline.after(0.01, null, 'rot', corrupt);
   };
-  rot();
-  await until(() => rotten > 0 && cluster.coverage.of('logged: replica fenced') > 0);
-  await until(() => back()?.quarantined === false && back()?.applied === leader()?.view().commit);
-  expect(back()?.machine?.state.digest()).toBe(leader()?.machine?.state.digest());
+  corrupt();
+  await until(() => corrupted > 0 && cluster.coverage.get('logged: replica fenced') > 0);
+  await until(
+    () =>
+      laggingReplica()?.quarantined === false &&
+      laggingReplica()?.applied === leader()?.view().commit,
+  );
+  expect(laggingReplica()?.machine?.state.digest()).toBe(leader()?.machine?.state.digest());
   expect(cluster.violation).toBeNull();
 });
 
 it('rejects a snapshot older than one already recorded in the WAL', async () => {
   const cluster = new Cluster({
     seed: 5,
-    plan(chance) {
-      const plan = drawPlan(chance);
+    plan(rng) {
+      const plan = randomPlan(rng);
       const options = { ...plan.options, shards: 1 };
-      return { ...plan, nodes: 3, replicas: 3, lull: null, thinkMs: 40, options };
+      return { ...plan, nodes: 3, replicas: 3, idle: null, thinkMs: 40, options };
     },
     watchers: [],
     onOutcome: () => undefined,
   });
-  const until = async (so: () => boolean): Promise<void> => {
-    await cluster.run(cluster.timeline.now + 60_000, so);
-    expect(so()).toBe(true);
+  const until = async (condition: () => boolean): Promise<void> => {
+    await cluster.run(cluster.timeline.now + 60_000, condition);
+    expect(condition()).toBe(true);
   };
   cluster.start();
   await cluster.run(3_000);
   const node = cluster.nodes.find(
-    (one) => one.running?.host?.replicas.get(GROUP)?.isLeader === false,
+    (candidate) => candidate.running?.raftStore?.replicas.get(GROUP)?.isLeader === false,
   );
-  const host = must(node?.running?.host, 'a running node');
-  const replica = must(host.replicas.get(GROUP), 'its replica');
+  const raftStore = must(node?.running?.raftStore, 'a running node');
+  const replica = must(raftStore.replicas.get(GROUP), 'its replica');
   replica.quarantine();
   await until(() => replica.view().commit > replica.view().applied + 2);
   for (const client of cluster.clients) client.stop();
   const { commit, term } = replica.view();
-  const said: string[] = [];
+  const events: string[] = [];
   const offer = (index: LogIndex): void => {
     const received: ReceivedSnapshot = {
       record: {
@@ -105,9 +112,9 @@ it('rejects a snapshot older than one already recorded in the WAL', async () => 
         descriptor: encodeDescriptor(replica.descriptor),
       },
       install: () => Promise.reject(new RkvError('CORRUPT', 'corrupt record')),
-      onRejected: (reason) => said.push(`${index - commit} refused: ${reason}`),
-      onInstalled: () => said.push(`${index - commit} installed`),
-      onFailed: ({ message }) => said.push(`${index - commit} failed: ${message}`),
+      onRejected: (reason) => events.push(`${index - commit} refused: ${reason}`),
+      onInstalled: () => events.push(`${index - commit} installed`),
+      onFailed: ({ message }) => events.push(`${index - commit} failed: ${message}`),
     };
     replica.offerSnapshot(received, {
       kind: 'snapshot',
@@ -119,10 +126,10 @@ it('rejects a snapshot older than one already recorded in the WAL', async () => 
     });
   };
   offer(commit);
-  await until(() => said.length === 1);
+  await until(() => events.length === 1);
   offer((commit - 1) as LogIndex);
-  await until(() => said.length === 2);
-  expect(said).toEqual([
+  await until(() => events.length === 2);
+  expect(events).toEqual([
     '0 failed: corrupt record',
     '-1 refused: the snapshot is older than what is here',
   ]);

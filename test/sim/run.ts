@@ -4,36 +4,36 @@
  */
 import type { BucketRange } from '../../src/common/shard/descriptor.js';
 import { Cluster } from './cluster.js';
-import { watchOutages } from './faults/clocks.js';
+import { trackClockLag } from './faults/clocks.js';
 import { replaceDisk } from './faults/lost-disk.js';
-import { Moments } from './faults/moments.js';
+import { TriggerWatcher } from './faults/moments.js';
 import { Nemesis } from './faults/nemesis.js';
 import { AcknowledgedIsDurable } from './invariants/acknowledged-is-durable.js';
-import { Answers } from './invariants/answers.js';
+import { ExpectedErrors } from './invariants/answers.js';
 import { AtMostOnce } from './invariants/at-most-once.js';
-import { BALANCED_MS, mustBeBalanced, uneven } from './invariants/balance.js';
-import { CLEAN_UP_MS, CleanStores } from './invariants/clean-stores.js';
-import { Deadlines } from './invariants/deadlines.js';
+import { assertBalanced, BALANCE_TIMEOUT_MS, findImbalance } from './invariants/balance.js';
+import { CleanStores, GC_TIMEOUT_MS } from './invariants/clean-stores.js';
+import { Expiry } from './invariants/deadlines.js';
 import { ElectionSafety } from './invariants/election-safety.js';
 import { EqualDigests } from './invariants/equal-digests.js';
 import type { Invariant } from './invariants/invariant.js';
 import { LeaderCompleteness } from './invariants/leader-completeness.js';
 import { Linearizability } from './invariants/linearizability.js';
 import { LogMatching } from './invariants/log-matching.js';
-import { NothingRegresses } from './invariants/nothing-regresses.js';
+import { Monotonicity } from './invariants/nothing-regresses.js';
 import {
+  assertConverged,
+  convergenceProblem,
   ELECTION_TIMEOUTS,
-  missing,
-  mustHaveProgressed,
   type Survivor,
 } from './invariants/progress.js';
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
 import { StateMachineSafety } from './invariants/state-machine-safety.js';
 import { Transactions } from './invariants/transactions.js';
-import { WholeReads } from './invariants/whole-reads.js';
+import { AtomicReads } from './invariants/whole-reads.js';
 import type { Outcome } from './load/client.js';
 import { LogMirror } from './node/log-mirror.js';
-import { planOf } from './plan.js';
+import { planForSeed } from './plan.js';
 
 export interface Result {
   readonly seed: number;
@@ -51,32 +51,32 @@ export interface Result {
 }
 
 /** Minimum activity for a run to count. */
-const LEAST = { operations: 500, faults: 10, kinds: 3 } as const;
+const MIN_ACTIVITY = { operations: 500, faults: 10, kinds: 3 } as const;
 const FIRST_FAULT_MS = 1_500;
 /** A run that has not reached `MIN_ACTIVITY` by this time fails. */
-const LONGEST_MS = 150_000;
+const MAX_FAULT_PHASE_MS = 150_000;
 const LAST_EVENTS = 60;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** Minimum time the balancer runs without load. */
 const QUIET_MS = 15_000;
 
 export class Run {
   readonly mirror = new LogMirror();
   readonly linearizability = new Linearizability();
-  readonly deadlines = new Deadlines();
+  readonly expiry = new Expiry();
   readonly cleanStores = new CleanStores();
-  readonly wholeReads = new WholeReads();
+  readonly atomicReads = new AtomicReads();
   readonly transactions = new Transactions();
   readonly slots = new SlotsOwnedOnce();
   readonly sessions = new AtMostOnce();
-  readonly answers = new Answers();
+  readonly expectedErrors = new ExpectedErrors();
   readonly acknowledged: AcknowledgedIsDurable;
   readonly invariants: readonly Invariant[];
-  readonly moments = {
-    triggers: new Moments(),
-    snapshotTriggers: new Moments(),
-    removalTriggers: new Moments(),
-    gcTriggers: new Moments(),
+  readonly triggerWatchers = {
+    triggers: new TriggerWatcher(),
+    snapshotTriggers: new TriggerWatcher(),
+    removalTriggers: new TriggerWatcher(),
+    gcTriggers: new TriggerWatcher(),
   };
   readonly cluster: Cluster;
   readonly nemesis: Nemesis;
@@ -95,31 +95,31 @@ export class Run {
       new LogMatching(this.mirror),
       new LeaderCompleteness(this.mirror),
       new StateMachineSafety(),
-      new NothingRegresses(),
+      new Monotonicity(),
       new EqualDigests(),
       this.sessions,
       this.slots,
       this.linearizability,
-      this.deadlines,
-      this.wholeReads,
+      this.expiry,
+      this.atomicReads,
       this.transactions,
       this.cleanStores,
-      this.answers,
+      this.expectedErrors,
     ];
     this.cluster = new Cluster({
       seed,
-      plan: (chance) => planOf(seed, chance),
+      plan: (rng) => planForSeed(seed, rng),
       // The durability check must see a restored log before the mirror resets to it.
       watchers: [
         this.acknowledged,
         this.mirror,
         ...this.invariants.slice(1),
-        ...Object.values(this.moments),
+        ...Object.values(this.triggerWatchers),
       ],
       onOutcome: (outcome) => this.#onOutcome(outcome),
     });
     this.cluster.trace.echo = echo;
-    this.nemesis = new Nemesis(this.cluster, this.cluster.chance.fork(), this.moments);
+    this.nemesis = new Nemesis(this.cluster, this.cluster.rng.fork(), this.triggerWatchers);
   }
 
   #onDisk(node: number, bytes: Uint8Array): boolean {
@@ -128,18 +128,18 @@ export class Run {
 
   #onOutcome(outcome: Outcome): void {
     if (outcome.result === 'ok') this.operations++;
-    this.answers.onOutcome(outcome);
+    this.expectedErrors.onOutcome(outcome);
     this.linearizability.onOutcome(outcome);
-    this.deadlines.onOutcome(outcome);
-    this.wholeReads.onOutcome(outcome);
+    this.expiry.onOutcome(outcome);
+    this.atomicReads.onOutcome(outcome);
     this.transactions.onOutcome(outcome);
     this.acknowledged.onOutcome(outcome);
   }
 
-  async faulty(): Promise<void> {
+  async runFaultPhase(): Promise<void> {
     const { cluster, nemesis } = this;
     cluster.start();
-    watchOutages(cluster);
+    trackClockLag(cluster);
     await cluster.run(FIRST_FAULT_MS);
     nemesis.start();
     const { diskLostAt, victim } = cluster.plan;
@@ -147,138 +147,138 @@ export class Run {
     if (diskLostAt !== null) {
       cluster.timeline.at(diskLostAt, null, 'a disk is lost', () => replaceDisk(cluster, victim));
     }
-    await cluster.run(cluster.plan.faultyMs);
+    await cluster.run(cluster.plan.faultPhaseMs);
     // Extend the phase if heavy faults left too little activity.
-    const enough = (): boolean => this.#tooLittle() === null;
-    await cluster.run(LONGEST_MS, enough);
+    const enough = (): boolean => this.#activityShortfall() === null;
+    await cluster.run(MAX_FAULT_PHASE_MS, enough);
   }
 
-  #tooLittle(): string | null {
+  #activityShortfall(): string | null {
     const { counts, total } = this.nemesis;
-    if (this.operations < LEAST.operations) return `${this.operations} completed operations`;
-    if (total < LEAST.faults) return `${total} faults`;
-    return counts.size < LEAST.kinds ? `faults of ${counts.size} kinds` : null;
+    if (this.operations < MIN_ACTIVITY.operations) return `${this.operations} completed operations`;
+    if (total < MIN_ACTIVITY.faults) return `${total} faults`;
+    return counts.size < MIN_ACTIVITY.kinds ? `faults of ${counts.size} kinds` : null;
   }
 
-  async healed(): Promise<void> {
+  async healAndConverge(): Promise<void> {
     const { cluster, nemesis } = this;
     const { timeline } = cluster;
-    timeline.say('healing');
+    timeline.log('healing');
     nemesis.heal();
     for (const client of cluster.clients) client.stop();
     const started = timeline.now;
     const { electionMs } = cluster.electionOptions;
-    const until = started + ELECTION_TIMEOUTS * electionMs;
-    const { answers } = this;
-    let looked = 0;
-    const rested = (): boolean => {
-      if (timeline.now - looked < 50) return false;
-      looked = timeline.now;
-      const what = this.#missing();
-      if (what !== null) return false;
-      if (answers.healed) return true;
+    const deadline = started + ELECTION_TIMEOUTS * electionMs;
+    const { expectedErrors } = this;
+    let polledAt = 0;
+    const converged = (): boolean => {
+      if (timeline.now - polledAt < 50) return false;
+      polledAt = timeline.now;
+      const problem = this.#convergenceProblem();
+      if (problem !== null) return false;
+      if (expectedErrors.healed) return true;
       // Every group has a leader. Check that they serve by writing to each shard and reading every
       // key.
-      answers.healed = true;
+      expectedErrors.healed = true;
       const ranges = this.#ranges();
       for (const client of cluster.clients) client.finish(ranges);
       return false;
     };
-    await cluster.run(until, rested);
+    await cluster.run(deadline, converged);
     if (cluster.violation !== null) return;
     cluster.guard(() =>
-      mustHaveProgressed(
-        answers.healed
-          ? this.#missing()
-          : (this.#missing() ?? 'the final operations never started'),
+      assertConverged(
+        expectedErrors.healed
+          ? this.#convergenceProblem()
+          : (this.#convergenceProblem() ?? 'the final operations never started'),
       ),
     );
-    timeline.say(`healed in ${timeline.now - started} ms`);
+    timeline.log(`healed in ${timeline.now - started} ms`);
   }
 
   /** Waits for GC to remove all deleted data. */
-  async cleaned(): Promise<void> {
+  async awaitGc(): Promise<void> {
     const { cluster, cleanStores } = this;
     const { timeline } = cluster;
     const alive = cluster.nodes.filter(({ retired }) => retired === null);
-    let looked = 0;
+    let polledAt = 0;
     const clean = (): boolean => {
-      if (timeline.now - looked < LOOK_MS) return false;
-      looked = timeline.now;
+      if (timeline.now - polledAt < POLL_MS) return false;
+      polledAt = timeline.now;
       return cleanStores.problem(alive) === null;
     };
-    await cluster.run(timeline.now + CLEAN_UP_MS, clean);
-    if (cluster.violation === null) cluster.guard(() => cleanStores.mustBeClean(alive));
+    await cluster.run(timeline.now + GC_TIMEOUT_MS, clean);
+    if (cluster.violation === null) cluster.guard(() => cleanStores.assertClean(alive));
   }
 
   /** Waits for the balancer to converge. Shards split under load may merge now. */
-  async balanced(): Promise<void> {
+  async awaitBalance(): Promise<void> {
     const { cluster } = this;
     const { timeline, plan, nodes } = cluster;
     // The balancer keeps waiting for a permanently dead node, so it cannot converge.
     if (!plan.balanced || nodes.some(({ retired }) => retired !== null)) return;
-    const until = timeline.now + BALANCED_MS;
-    let looked = timeline.now + QUIET_MS;
-    let what: string | null = null;
-    const even = (): boolean => {
-      if (timeline.now - looked < LOOK_MS) return false;
-      looked = timeline.now;
-      what = uneven(this.#survivors()) ?? this.#missing();
-      return what === null;
+    const deadline = timeline.now + BALANCE_TIMEOUT_MS;
+    let polledAt = timeline.now + QUIET_MS;
+    let problem: string | null = null;
+    const isBalanced = (): boolean => {
+      if (timeline.now - polledAt < POLL_MS) return false;
+      polledAt = timeline.now;
+      problem = findImbalance(this.#survivors()) ?? this.#convergenceProblem();
+      return problem === null;
     };
-    await cluster.run(until, even);
-    if (cluster.violation === null) cluster.guard(() => mustBeBalanced(what));
+    await cluster.run(deadline, isBalanced);
+    if (cluster.violation === null) cluster.guard(() => assertBalanced(problem));
   }
 
   #survivors(): readonly Survivor[] {
     const alive = this.cluster.nodes.filter(({ retired }) => retired === null);
     return alive.map((node) => ({
       id: node.id,
-      host: node.serving ? (node.running?.host ?? null) : null,
+      host: node.serving ? (node.running?.raftStore ?? null) : null,
     }));
   }
 
   /** Bucket ranges of all shard replicas. */
   #ranges(): readonly BucketRange[] {
-    const hosts = this.cluster.nodes.map((node) => node.running?.host);
-    return hosts.flatMap((host) =>
-      [...(host?.replicas.values() ?? [])]
+    const raftStores = this.cluster.nodes.map((node) => node.running?.raftStore);
+    return raftStores.flatMap((raftStore) =>
+      [...(raftStore?.replicas.values() ?? [])]
         .filter(({ group, machine }) => group !== 0 && machine !== null)
         .map(({ descriptor }) => descriptor.range),
     );
   }
 
-  #missing(): string | null {
+  #convergenceProblem(): string | null {
     const { cluster } = this;
     const survivors = this.#survivors();
     const busy = cluster.clients.filter((client) => client.busy).length;
     return (
-      missing(cluster.groups, survivors, busy, cluster.merged) ??
-      this.nemesis.operator.missing() ??
-      cluster.wishes.missing(survivors.map(({ host }) => host))
+      convergenceProblem(cluster.groups, survivors, busy, cluster.merged) ??
+      this.nemesis.operator.convergenceProblem() ??
+      cluster.placements.convergenceProblem(survivors.map(({ raftStore }) => raftStore))
     );
   }
 
-  judge(): void {
+  checkHistories(): void {
     const { cluster } = this;
     cluster.guard(() => {
       this.linearizability.check();
-      this.deadlines.check(cluster.clocksLeadMs, cluster.clocksLagMs);
+      this.expiry.check(cluster.clocksLeadMs, cluster.clocksLagMs);
       this.transactions.check();
-      this.slots.mustCover(this.#ranges());
+      this.slots.assertCovers(this.#ranges());
     });
-    const little = this.#tooLittle();
-    if (little !== null) cluster.fail('minimum activity', `only ${little}`);
+    const shortfall = this.#activityShortfall();
+    if (shortfall !== null) cluster.fail('minimum activity', `only ${shortfall}`);
   }
 
   result(): Result {
     const { cluster, nemesis } = this;
     const { violation, trace, timeline, coverage } = cluster;
-    coverage.hit('session: request deduplicated', this.sessions.copies);
+    coverage.hit('session: request deduplicated', this.sessions.duplicates);
     for (const { name, checks } of this.invariants) coverage.hit(`checked: ${name}`, checks);
     for (const { store } of cluster.nodes) {
-      for (const [what, count] of Object.entries(store.counts)) {
-        coverage.hit(`store: ${what}`, count);
+      for (const [name, count] of Object.entries(store.counts)) {
+        coverage.hit(`store: ${name}`, count);
       }
     }
     return {
@@ -304,10 +304,10 @@ export async function runSeed(
   echo: ((line: string) => void) | null = null,
 ): Promise<Result> {
   const run = new Run(seed, echo);
-  await run.faulty();
-  if (run.cluster.violation === null) await run.healed();
-  if (run.cluster.violation === null) await run.balanced();
-  if (run.cluster.violation === null) await run.cleaned();
-  if (run.cluster.violation === null) run.judge();
+  await run.runFaultPhase();
+  if (run.cluster.violation === null) await run.healAndConverge();
+  if (run.cluster.violation === null) await run.awaitBalance();
+  if (run.cluster.violation === null) await run.awaitGc();
+  if (run.cluster.violation === null) run.checkHistories();
   return run.result();
 }

@@ -11,48 +11,53 @@ import type {
 import type { Placement } from '../../src/raftstore/membership-planner.js';
 import type { RaftStore } from '../../src/raftstore/raft-store.js';
 
-interface Home {
+interface NodeStatus {
   readonly id: NodeId;
   readonly retired: string | null;
 }
 
-export class Wishes {
-  readonly #nodes: () => readonly Home[];
-  readonly #places = new Map<GroupId, readonly Placement[]>();
+export class PlacementOverrides {
+  readonly #nodes: () => readonly NodeStatus[];
+  readonly #placements = new Map<GroupId, readonly Placement[]>();
   readonly #released = new Set<GroupId>();
-  readonly #ordered = new Set<GroupId>();
+  readonly #manual = new Set<GroupId>();
   /** The last split requested for each shard. */
-  readonly #cuts = new Map<GroupId, DesiredSplit>();
+  readonly #splits = new Map<GroupId, DesiredSplit>();
   /** Number of splits requested so far. */
   children = 0;
 
-  constructor(nodes: () => readonly Home[]) {
+  constructor(nodes: () => readonly NodeStatus[]) {
     this.#nodes = nodes;
   }
 
-  set(group: GroupId, places: readonly Placement[]): void {
-    this.#places.set(group, places);
+  set(group: GroupId, placements: readonly Placement[]): void {
+    this.#placements.set(group, placements);
   }
 
   /**
    * Requests a split. `child` must be an unused ID; merge attempts from `attempt` on come after
    * this split.
    */
-  cut(group: GroupId, at: number, child: ShardId, attempt = Number.MAX_SAFE_INTEGER): void {
-    this.#cuts.set(group, { at, child, attempt });
+  requestSplit(
+    group: GroupId,
+    at: number,
+    child: ShardId,
+    attempt = Number.MAX_SAFE_INTEGER,
+  ): void {
+    this.#splits.set(group, { at, child, attempt });
     this.children++;
   }
 
   /** Disables placement for a group, which would otherwise undo manual membership changes. */
-  order(group: GroupId): void {
-    this.#ordered.add(group);
+  manageManually(group: GroupId): void {
+    this.#manual.add(group);
   }
 
   /** Returns control of these groups to the cluster metadata. */
   release(...groups: readonly GroupId[]): void {
     for (const group of groups) {
-      this.#ordered.delete(group);
-      this.#places.delete(group);
+      this.#manual.delete(group);
+      this.#placements.delete(group);
       this.#released.add(group);
     }
   }
@@ -61,52 +66,55 @@ export class Wishes {
     return this.#released.has(group);
   }
 
-  cutOf(group: GroupId): DesiredSplit | null {
-    return this.#cuts.get(group) ?? null;
+  requestedSplit(group: GroupId): DesiredSplit | null {
+    return this.#splits.get(group) ?? null;
   }
 
-  of(group: GroupId): readonly Placement[] | null {
-    const places = this.#places.get(group);
-    if (places === undefined) return null;
+  get(group: GroupId): readonly Placement[] | null {
+    const placements = this.#placements.get(group);
+    if (placements === undefined) return null;
     const nodes = this.#nodes();
-    const isLost = (place: Placement): boolean =>
-      nodes.some(({ id, retired }) => id === place.node && retired !== null);
+    const isLost = (placement: Placement): boolean =>
+      nodes.some(({ id, retired }) => id === placement.node && retired !== null);
     const spare = nodes.filter(
-      ({ id, retired }) => retired === null && !places.some(({ node }) => node === id),
+      ({ id, retired }) => retired === null && !placements.some(({ node }) => node === id),
     );
-    return places.map((place) => {
-      const instead = isLost(place) ? spare.shift() : undefined;
-      return instead === undefined ? place : { ...place, node: instead.id };
+    return placements.map((placement) => {
+      const replacement = isLost(placement) ? spare.shift() : undefined;
+      return replacement === undefined ? placement : { ...placement, node: replacement.id };
     });
   }
 
   /** Makes a `RaftStore` use the overrides. */
-  tell(host: RaftStore): void {
-    const setWishes = host.setDesiredState.bind(host);
-    const own = (wishes: HostWishes): HostWishes => ({
-      ...wishes,
-      split: (group) => this.cutOf(group) ?? wishes.split(group),
+  install(raftStore: RaftStore): void {
+    const setOriginal = raftStore.setDesiredState.bind(raftStore);
+    const withOverrides = (desired: HostWishes): HostWishes => ({
+      ...desired,
+      split: (group) => this.requestedSplit(group) ?? desired.split(group),
       members: (group) =>
-        this.of(group) ?? (this.#ordered.has(group) ? null : wishes.members(group)),
+        this.get(group) ?? (this.#manual.has(group) ? null : desired.members(group)),
     });
-    Object.assign(host, { setWishes: (wishes: HostWishes) => setWishes(own(wishes)) });
+    Object.assign(raftStore, {
+      setWishes: (desired: HostWishes) => setOriginal(withOverrides(desired)),
+    });
   }
 
   /** Describes a group that has not reached its desired placement, or returns null. */
-  missing(hosts: readonly (RaftStore | null)[]): string | null {
-    for (const group of this.#places.keys()) {
-      const replicas = hosts.flatMap((host) => host?.replicas.get(group) ?? []);
+  convergenceProblem(raftStores: readonly (RaftStore | null)[]): string | null {
+    for (const group of this.#placements.keys()) {
+      const replicas = raftStores.flatMap((raftStore) => raftStore?.replicas.get(group) ?? []);
       const leader = replicas.find(({ isLeader }) => isLeader);
       const members = leader?.descriptor.members ?? [];
-      const wanted = this.of(group) ?? [];
+      const desired = this.get(group) ?? [];
       const fulfilled =
-        members.length === wanted.length &&
+        members.length === desired.length &&
         members.every(
           ({ node, role, outgoing }) =>
-            outgoing === null && wanted.some((place) => place.node === node && place.role === role),
+            outgoing === null &&
+            desired.some((placement) => placement.node === node && placement.role === role),
         );
       if (!fulfilled)
-        return `group ${group} is not placed on nodes ${wanted.map(({ node }) => node)}`;
+        return `group ${group} is not placed on nodes ${desired.map(({ node }) => node)}`;
     }
     return null;
   }

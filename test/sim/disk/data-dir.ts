@@ -14,20 +14,20 @@ import type { Disk } from './disk.js';
 export class SimDataDir {
   readonly #disk: Disk;
   /** Distinguishes this directory's IDs from those of the node's earlier disks. */
-  readonly #mark: string;
+  readonly #idSuffix: string;
   #identity: Identity | null = null;
   #peers = new Map<NodeId, PeerBoot>();
 
-  constructor(disk: Disk, mark = '') {
+  constructor(disk: Disk, idSuffix = '') {
     this.#disk = disk;
-    this.#mark = mark;
+    this.#idSuffix = idSuffix;
   }
 
   /**
    * Replaces the directory with a copy taken before the last boot and since started in a cloned
    * cluster.
    */
-  startElsewhere(): void {
+  restoreFromClone(): void {
     if (this.#identity === null) return;
     const [, ...boots] = this.#identity.boots;
     this.#identity = { ...this.#identity, boots: ['elsewhere', ...boots] };
@@ -38,8 +38,8 @@ export class SimDataDir {
 
   async open(request: DataDirOptions, process: Process): Promise<DataDir> {
     const before = this.#identity;
-    const diskId = `disk-${request.nodeId}${this.#mark}`;
-    const born = {
+    const diskId = `disk-${request.nodeId}${this.#idSuffix}`;
+    const initial = {
       format: MIN_CLUSTER_VERSION,
       clusterId: request.clusterId ?? request.freshClusterId ?? 'sim',
       nodeId: request.nodeId,
@@ -49,25 +49,25 @@ export class SimDataDir {
     const joined = before === null ? await request.join?.(diskId) : undefined;
     const isNew = before?.bootRejected !== true;
     // Clear the flag: this start either reuses the refused boot or begins a new one.
-    const { bootRejected: _, ...kept } = before ?? {};
+    const { bootRejected: _, ...stored } = before ?? {};
     const bootCount = (before?.bootCount ?? 0) + (isNew ? 1 : 0);
-    const bootId = `boot-${request.nodeId}${this.#mark}-${bootCount}`;
+    const bootId = `boot-${request.nodeId}${this.#idSuffix}-${bootCount}`;
     const identity: Identity = {
-      ...(joined === undefined ? born : { ...joined, bootstrapped: true }),
-      ...kept,
+      ...(joined === undefined ? initial : { ...joined, bootstrapped: true }),
+      ...stored,
       diskId,
       bootCount,
       boots: isNew ? [bootId, ...(before?.boots ?? [])] : (before?.boots ?? []),
     };
     if (before === null) {
-      await this.#step(process);
+      await this.#diskOperation(process);
       this.#identity = identity;
     }
     let current = identity;
     // The in-memory copy. Changes become durable one disk operation later.
     const peers = new Map(this.#peers);
     const change = async (changes: Partial<Identity>): Promise<void> => {
-      await this.#step(process);
+      await this.#diskOperation(process);
       current = { ...current, ...changes };
       this.#identity = current;
     };
@@ -83,7 +83,7 @@ export class SimDataDir {
       peerBoot: (peer) => peers.get(peer) ?? null,
       recordPeerBoot: async (peer, boot) => {
         peers.set(peer, boot);
-        await this.#step(process);
+        await this.#diskOperation(process);
         this.#peers = new Map(peers);
       },
       markBootstrapped: () => change({ bootstrapped: true }),
@@ -94,9 +94,9 @@ export class SimDataDir {
     };
   }
 
-  #step(process: Process): Promise<void> {
+  #diskOperation(process: Process): Promise<void> {
     return new Promise((resolve) => {
-      if (process.acts()) this.#disk.submit(process, 'disk identity', resolve);
+      if (process.tryEffect()) this.#disk.submit(process, 'disk identity', resolve);
     });
   }
 }

@@ -6,18 +6,18 @@
 import type { DiskSpaceFs } from '../../../src/storage/wal/disk-space.js';
 import type { LogFs } from '../../../src/storage/wal/fs.js';
 import type { Coverage } from '../coverage.js';
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 import type { Process } from '../world/process.js';
 import type { SimFile } from './file.js';
 import { ProcessFiles } from './process-files.js';
 
-export type Names = Map<string, SimFile>;
-type NameChange = (names: Names) => void;
+export type Directory = Map<string, SimFile>;
+type DirectoryChange = (names: Directory) => void;
 
-export interface DiskMood {
+export interface DiskFaults {
   /** Latency range of an operation. */
-  fastMs: number;
-  slowMs: number;
+  minLatencyMs: number;
+  maxLatencyMs: number;
   /** No operation completes while set. */
   hangs: boolean;
   /** The next WAL write or sync fails, and its data is lost. */
@@ -30,12 +30,12 @@ export interface DiskMood {
   freeBytes: number | null;
 }
 
-const PLENTY = 2 ** 40;
+const UNLIMITED_BYTES = 2 ** 40;
 
 export class Disk {
-  readonly mood: DiskMood = {
-    fastMs: 0.1,
-    slowMs: 0.4,
+  readonly faults: DiskFaults = {
+    minLatencyMs: 0.1,
+    maxLatencyMs: 0.4,
     hangs: false,
     fails: false,
     shortWrites: 0,
@@ -45,18 +45,18 @@ export class Disk {
   /** Whether writes to a `durable` descriptor are synchronous. Otherwise `datasync` is needed. */
   durableWrites = true;
   /** Number of reads that returned corrupted bytes. */
-  misreadsGiven = 0;
-  readonly chance: Chance;
+  misreadCount = 0;
+  readonly rng: Rng;
   readonly coverage: Coverage;
-  names: Names = new Map();
+  names: Directory = new Map();
   /** Called with the new name after a rename. */
-  onNamed: (name: string) => void = () => undefined;
-  #durableNames: Names = new Map();
-  #nameChanges: NameChange[] = [];
+  onRenamed: (name: string) => void = () => undefined;
+  #durableNames: Directory = new Map();
+  #nameChanges: DirectoryChange[] = [];
   #hung: (() => void)[] = [];
 
-  constructor(chance: Chance, coverage: Coverage) {
-    this.chance = chance;
+  constructor(rng: Rng, coverage: Coverage) {
+    this.rng = rng;
     this.coverage = coverage;
   }
 
@@ -66,16 +66,16 @@ export class Disk {
 
   /** Queues an operation. `done` runs in the process when it completes. */
   submit(process: Process, kind: string, done: () => void): void {
-    const { fastMs, slowMs } = this.mood;
+    const { minLatencyMs, maxLatencyMs } = this.faults;
     const start = (): void => {
-      process.later(this.chance.between(fastMs, slowMs), kind, done);
+      process.schedule(this.rng.between(minLatencyMs, maxLatencyMs), kind, done);
     };
-    if (this.mood.hangs) this.#hung.push(start);
+    if (this.faults.hangs) this.#hung.push(start);
     else start();
   }
 
   unhang(): void {
-    this.mood.hangs = false;
+    this.faults.hangs = false;
     const hung = this.#hung;
     this.#hung = [];
     for (const start of hung) start();
@@ -87,15 +87,15 @@ export class Disk {
     return names.slice(0, -1).some((name) => this.names.get(name) === file);
   }
 
-  get isShort(): boolean {
-    return this.mood.freeBytes !== null;
+  get isSpaceLimited(): boolean {
+    return this.faults.freeBytes !== null;
   }
 
   get free(): number {
-    return this.mood.freeBytes ?? PLENTY;
+    return this.faults.freeBytes ?? UNLIMITED_BYTES;
   }
 
-  rename(change: NameChange): void {
+  rename(change: DirectoryChange): void {
     change(this.names);
     this.#nameChanges.push(change);
   }
@@ -108,13 +108,13 @@ export class Disk {
   /** Loses a random subset of the unsynced data. */
   powerCut(): void {
     const names = new Map(this.#durableNames);
-    const kept = this.chance.below(this.#nameChanges.length + 1);
-    if (kept < this.#nameChanges.length) this.coverage.hit('disk: rename lost');
-    for (const change of this.#nameChanges.slice(0, kept)) change(names);
+    const persisted = this.rng.below(this.#nameChanges.length + 1);
+    if (persisted < this.#nameChanges.length) this.coverage.hit('disk: rename lost');
+    for (const change of this.#nameChanges.slice(0, persisted)) change(names);
     this.names = new Map();
     for (const [name, file] of names) {
       const lost = (): void => this.coverage.hit('disk: unsynced sector lost');
-      this.names.set(name, file.afterPowerCut(this.chance, lost));
+      this.names.set(name, file.afterPowerCut(this.rng, lost));
     }
     this.#durableNames = new Map(this.names);
     this.#nameChanges = [];
@@ -129,13 +129,13 @@ export class Disk {
   }
 
   /** The process died; the page cache survives. */
-  killed(): void {
+  onProcessKilled(): void {
     this.#hung = [];
   }
 
   /** Whether `bytes` would survive a power cut now, in some file whose name ends with `suffix`. */
-  holdsDurably(bytes: Uint8Array, ending: string): boolean {
-    const names = [...this.#durableNames.keys()].filter((name) => name.endsWith(ending)).sort();
+  holdsDurably(bytes: Uint8Array, suffix: string): boolean {
+    const names = [...this.#durableNames.keys()].filter((name) => name.endsWith(suffix)).sort();
     for (const name of names.reverse()) {
       const file = this.#durableNames.get(name);
       if (file?.durable.includes(Buffer.from(bytes))) return true;

@@ -3,11 +3,11 @@
  * sector survives independently, which produces torn and reordered writes (Pillai et al. 2014, "All
  * file systems are not created equal").
  */
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 
 const SECTOR = 512;
 
-export interface Unsynced {
+export interface UnsyncedWrite {
   readonly position: number;
   readonly bytes: Buffer;
 }
@@ -16,14 +16,14 @@ export class SimFile {
   /** The contents that readers see. */
   cache: Buffer;
   durable: Buffer;
-  unsynced: Unsynced[] = [];
+  unsynced: UnsyncedWrite[] = [];
 
   constructor(bytes: Buffer) {
     this.cache = bytes;
     this.durable = Buffer.from(bytes);
   }
 
-  write(position: number, bytes: Buffer): Unsynced {
+  write(position: number, bytes: Buffer): UnsyncedWrite {
     const write = { position, bytes };
     this.cache = overlay(this.cache, write);
     this.unsynced.push(write);
@@ -31,7 +31,7 @@ export class SimFile {
   }
 
   /** Makes exactly these writes durable. */
-  settle(writes: readonly Unsynced[]): void {
+  persist(writes: readonly UnsyncedWrite[]): void {
     for (const write of writes) {
       const at = this.unsynced.indexOf(write);
       if (at < 0) continue;
@@ -41,34 +41,34 @@ export class SimFile {
   }
 
   /** After a failed sync, the pages are marked clean but never written (fsyncgate, 2018). */
-  forsake(): void {
+  dropUnsynced(): void {
     this.unsynced = [];
   }
 
   truncate(size: number): void {
-    this.settle([...this.unsynced]);
+    this.persist([...this.unsynced]);
     this.cache = Buffer.from(this.cache.subarray(0, size));
     this.durable = Buffer.from(this.durable.subarray(0, size));
   }
 
   /** Returns the file as found after a power cut. */
-  afterPowerCut(chance: Chance, lost: () => void): SimFile {
+  afterPowerCut(rng: Rng, onSectorLost: () => void): SimFile {
     let bytes = this.durable;
     for (const { position, bytes: written } of this.unsynced) {
-      for (let at = 0; at < written.length; ) {
-        const border = SECTOR * (1 + Math.floor((position + at) / SECTOR)) - position;
-        const end = Math.min(written.length, border);
-        const piece = { position: position + at, bytes: written.subarray(at, end) };
-        if (chance.below(2) === 0) bytes = overlay(Buffer.from(bytes), piece);
-        else lost();
-        at = end;
+      for (let offset = 0; offset < written.length; ) {
+        const boundary = SECTOR * (1 + Math.floor((position + offset) / SECTOR)) - position;
+        const end = Math.min(written.length, boundary);
+        const sector = { position: position + offset, bytes: written.subarray(offset, end) };
+        if (rng.below(2) === 0) bytes = overlay(Buffer.from(bytes), sector);
+        else onSectorLost();
+        offset = end;
       }
     }
     return new SimFile(Buffer.from(bytes));
   }
 }
 
-function overlay(bytes: Buffer, write: Unsynced): Buffer {
+function overlay(bytes: Buffer, write: UnsyncedWrite): Buffer {
   const end = write.position + write.bytes.length;
   let into = bytes;
   if (end > bytes.length) {

@@ -32,47 +32,47 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
   write(
     fd: number,
     buffer: Uint8Array,
-    at: number,
+    offset: number,
     length: number,
     position: number,
     done: WriteCallback,
   ): void {
     if (!this.#process.alive) return;
     const { file, mode } = this.#file(fd);
-    const { mood, coverage } = this.#disk;
-    if (mood.fails) {
+    const { faults, coverage } = this.#disk;
+    if (faults.fails) {
       this.#fail('write', file, (error) => done(error, 0));
       return;
     }
-    if (mood.freeBytes === 0 && position + length > file.cache.length) {
+    if (faults.freeBytes === 0 && position + length > file.cache.length) {
       coverage.hit('disk: ENOSPC');
       this.#disk.submit(this.#process, 'disk no-space', () => done(systemError('ENOSPC'), 0));
       return;
     }
-    const short = length > 1 && this.#disk.chance.permille(mood.shortWrites);
+    const short = length > 1 && this.#disk.rng.permille(faults.shortWrites);
     if (short) coverage.hit('disk: short write');
-    const taken = short ? 1 + this.#disk.chance.below(length - 1) : length;
-    const bytes = Buffer.from(buffer.subarray(at, at + taken));
+    const written = short ? 1 + this.#disk.rng.below(length - 1) : length;
+    const bytes = Buffer.from(buffer.subarray(offset, offset + written));
     this.#process.timeline.trace.bytes(bytes);
     const write = file.write(position, bytes);
     // A crash here leaves an in-flight write in the page cache.
-    if (!this.#process.acts()) return;
+    if (!this.#process.tryEffect()) return;
     this.#disk.submit(this.#process, 'disk write', () => {
-      if (mode === 'durable' && this.durableWrites) file.settle([write]);
-      done(null, taken);
+      if (mode === 'durable' && this.durableWrites) file.persist([write]);
+      done(null, written);
     });
   }
 
   datasync(fd: number, done: DoneCallback): void {
-    if (!this.#process.acts()) return;
+    if (!this.#process.tryEffect()) return;
     const { file } = this.#file(fd);
-    if (this.#disk.mood.fails) {
+    if (this.#disk.faults.fails) {
       this.#fail('sync', file, done);
       return;
     }
     const covered = [...file.unsynced];
     this.#disk.submit(this.#process, 'disk sync', () => {
-      file.settle(covered);
+      file.persist(covered);
       done(null);
     });
   }
@@ -80,21 +80,21 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
   async read(
     fd: number,
     buffer: Uint8Array,
-    at: number,
+    offset: number,
     length: number,
     position: number,
   ): Promise<number> {
     const { file } = this.#file(fd);
     await this.#step('read');
     const bytes = file.cache.subarray(position, position + length);
-    buffer.set(bytes, at);
-    const { mood, chance, coverage } = this.#disk;
-    const spoils = bytes.length > 0 && chance.permille(mood.misreads);
-    if (spoils && this.#disk.isClosedSegment(file)) {
+    buffer.set(bytes, offset);
+    const { faults, rng, coverage } = this.#disk;
+    const corrupts = bytes.length > 0 && rng.permille(faults.misreads);
+    if (corrupts && this.#disk.isClosedSegment(file)) {
       coverage.hit('disk: misread');
-      const place = at + chance.below(bytes.length);
-      buffer[place] = (buffer[place] ?? 0) ^ (1 << chance.below(8));
-      this.#disk.misreadsGiven++;
+      const byteIndex = offset + rng.below(bytes.length);
+      buffer[byteIndex] = (buffer[byteIndex] ?? 0) ^ (1 << rng.below(8));
+      this.#disk.misreadCount++;
     }
     return bytes.length;
   }
@@ -102,12 +102,12 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
   async open(name: string, mode: OpenMode): Promise<number> {
     await this.#step('open');
     if (mode === 'fill') {
-      if (this.#disk.mood.freeBytes === 0) {
+      if (this.#disk.faults.freeBytes === 0) {
         this.#disk.coverage.hit('disk: ENOSPC');
         throw systemError('ENOSPC');
       }
-      const made = new SimFile(Buffer.alloc(0));
-      this.#disk.rename((names) => names.set(name, made));
+      const created = new SimFile(Buffer.alloc(0));
+      this.#disk.rename((names) => names.set(name, created));
     }
     const file = this.#disk.names.get(name);
     if (file === undefined) throw systemError('ENOENT');
@@ -122,27 +122,27 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
 
   async size(name: string): Promise<number> {
     await this.#step('size');
-    return this.#named(name).cache.length;
+    return this.#lookup(name).cache.length;
   }
 
   async truncate(name: string, size: number): Promise<void> {
     await this.#step('truncate');
-    this.#named(name).truncate(size);
+    this.#lookup(name).truncate(size);
   }
 
   async rename(from: string, to: string): Promise<void> {
     await this.#step('rename');
-    const file = this.#named(from);
+    const file = this.#lookup(from);
     this.#disk.rename((names) => {
       names.delete(from);
       names.set(to, file);
     });
-    this.#disk.onNamed(to);
+    this.#disk.onRenamed(to);
   }
 
   async unlink(name: string): Promise<void> {
     await this.#step('unlink');
-    this.#named(name);
+    this.#lookup(name);
     if (name.endsWith('.wal')) this.#disk.coverage.hit('wal: segment removed');
     this.#disk.rename((names) => names.delete(name));
   }
@@ -177,9 +177,9 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
 
   async fill(name: string, bytes: number): Promise<void> {
     await this.#step('fill');
-    if (this.#disk.mood.freeBytes !== null) throw systemError('ENOSPC');
-    const made = new SimFile(Buffer.alloc(bytes));
-    this.#disk.rename((names) => names.set(name, made));
+    if (this.#disk.faults.freeBytes !== null) throw systemError('ENOSPC');
+    const created = new SimFile(Buffer.alloc(bytes));
+    this.#disk.rename((names) => names.set(name, created));
   }
 
   async remove(name: string): Promise<void> {
@@ -190,15 +190,15 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
   /** The process may crash before the operation is submitted or before it completes. */
   #step(kind: string): Promise<void> {
     return new Promise((resolve) => {
-      if (this.#process.acts()) this.#disk.submit(this.#process, `disk ${kind}`, resolve);
+      if (this.#process.tryEffect()) this.#disk.submit(this.#process, `disk ${kind}`, resolve);
     });
   }
 
-  #fail(what: string, file: SimFile, done: DoneCallback): void {
-    const { mood, coverage } = this.#disk;
-    mood.fails = false;
-    coverage.hit(`disk: ${what} error`);
-    file.forsake();
+  #fail(operation: string, file: SimFile, done: DoneCallback): void {
+    const { faults, coverage } = this.#disk;
+    faults.fails = false;
+    coverage.hit(`disk: ${operation} error`);
+    file.dropUnsynced();
     this.#disk.submit(this.#process, 'disk error', () => done(systemError('EIO')));
   }
 
@@ -208,7 +208,7 @@ export class ProcessFiles implements LogFs, DiskSpaceFs {
     return file;
   }
 
-  #named(name: string): SimFile {
+  #lookup(name: string): SimFile {
     const file = this.#disk.names.get(name);
     if (file === undefined) throw systemError('ENOENT');
     return file;

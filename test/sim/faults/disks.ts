@@ -1,30 +1,30 @@
 /** Disk faults: latency, hangs, full disks, I/O errors and short writes. */
 import type { Fault } from './fault.js';
-import { someNode } from './processes.js';
+import { randomRunningNode } from './processes.js';
 
 export const DISK_FAULTS: readonly Fault[] = [
   {
     kind: 'slow disk',
     weight: 4,
-    lasts: [500, 8_000],
-    begin(cluster, chance) {
-      const { mood } = chance.pick(cluster.nodes).disk;
-      mood.fastMs = 5;
-      mood.slowMs = chance.pick([20, 100, 400]);
-      return () => Object.assign(mood, { fastMs: 0.1, slowMs: 0.4 });
+    durationMs: [500, 8_000],
+    inject(cluster, rng) {
+      const { faults } = rng.pick(cluster.nodes).disk;
+      faults.minLatencyMs = 5;
+      faults.maxLatencyMs = rng.pick([20, 100, 400]);
+      return () => Object.assign(faults, { fastMs: 0.1, slowMs: 0.4 });
     },
   },
   {
     kind: 'hung disk',
     weight: 3,
-    lasts: [200, 7_000],
-    begin(cluster, chance) {
-      const node = chance.pick(cluster.nodes);
-      if (node.disk.mood.hangs) return null;
-      cluster.timeline.say(`the disk of node ${node.id} hangs`);
-      node.disk.mood.hangs = true;
+    durationMs: [200, 7_000],
+    inject(cluster, rng) {
+      const node = rng.pick(cluster.nodes);
+      if (node.disk.faults.hangs) return null;
+      cluster.timeline.log(`the disk of node ${node.id} hangs`);
+      node.disk.faults.hangs = true;
       return () => {
-        cluster.timeline.say(`the disk of node ${node.id} resumes`);
+        cluster.timeline.log(`the disk of node ${node.id} resumes`);
         node.disk.unhang();
       };
     },
@@ -32,40 +32,40 @@ export const DISK_FAULTS: readonly Fault[] = [
   {
     kind: 'full disk',
     weight: 3,
-    lasts: [1_500, 8_000],
-    begin(cluster, chance) {
-      const node = chance.pick(cluster.nodes);
-      const { mood } = node.disk;
+    durationMs: [1_500, 8_000],
+    inject(cluster, rng) {
+      const node = rng.pick(cluster.nodes);
+      const { faults } = node.disk;
       const reserve = Number(cluster.plan.options.diskReserveBytes);
-      const storeToo = chance.below(2) === 0;
-      mood.freeBytes = chance.pick([reserve / 2, reserve / 5, 0]);
-      cluster.timeline.say(`the disk of node ${node.id} has ${mood.freeBytes} bytes left`);
-      if (mood.freeBytes === 0 && storeToo) {
-        node.mayEndBy.add('FULL');
+      const affectsStore = rng.below(2) === 0;
+      faults.freeBytes = rng.pick([reserve / 2, reserve / 5, 0]);
+      cluster.timeline.log(`the disk of node ${node.id} has ${faults.freeBytes} bytes left`);
+      if (faults.freeBytes === 0 && affectsStore) {
+        node.expectedFatalErrors.add('FULL');
         node.store.failWrites('ENOSPC');
       }
       return () => {
-        mood.freeBytes = null;
+        faults.freeBytes = null;
         node.store.failWrites(null);
         node.start();
-        cluster.timeline.say(`the disk of node ${node.id} has free space again`);
+        cluster.timeline.log(`the disk of node ${node.id} has free space again`);
       };
     },
   },
   {
     kind: 'disk I/O error',
     weight: 2,
-    lasts: [500, 3_000],
-    begin(cluster, chance) {
-      const node = someNode(cluster, chance);
+    durationMs: [500, 3_000],
+    inject(cluster, rng) {
+      const node = randomRunningNode(cluster, rng);
       if (node === null) return null;
-      node.mayEndBy.add('STORAGE_FAILED');
-      const inLog = chance.below(3) > 0;
-      if (inLog) node.disk.mood.fails = true;
+      node.expectedFatalErrors.add('STORAGE_FAILED');
+      const inWal = rng.below(3) > 0;
+      if (inWal) node.disk.faults.fails = true;
       else node.store.failWrites('EIO');
-      cluster.timeline.say(`the disk of node ${node.id} will fail`);
+      cluster.timeline.log(`the disk of node ${node.id} will fail`);
       return () => {
-        node.disk.mood.fails = false;
+        node.disk.faults.fails = false;
         node.store.failWrites(null);
         node.start();
       };
@@ -74,12 +74,12 @@ export const DISK_FAULTS: readonly Fault[] = [
   {
     kind: 'short writes',
     weight: 2,
-    lasts: [500, 8_000],
-    begin(cluster, chance) {
-      const { mood } = chance.pick(cluster.nodes).disk;
-      mood.shortWrites = 300;
+    durationMs: [500, 8_000],
+    inject(cluster, rng) {
+      const { faults } = rng.pick(cluster.nodes).disk;
+      faults.shortWrites = 300;
       return () => {
-        mood.shortWrites = 0;
+        faults.shortWrites = 0;
       };
     },
   },

@@ -1,19 +1,19 @@
 /** The interface implemented by every kind of fault. */
 import type { Cluster } from '../cluster.js';
 import type { Focus } from '../plan.js';
-import type { Chance } from '../world/chance.js';
-import type { Moments } from './moments.js';
+import type { Rng } from '../world/chance.js';
+import type { TriggerWatcher } from './moments.js';
 import type { Operator } from './operator.js';
 
 /**
  * Shared objects that faults use. Each triggered fault has its own watcher, so they can overlap.
  */
-export interface Helpers {
+export interface FaultContext {
   readonly operator: Operator;
-  readonly moments: Moments;
-  readonly installations: Moments;
-  readonly removals: Moments;
-  readonly cleanUps: Moments;
+  readonly triggers: TriggerWatcher;
+  readonly snapshotTriggers: TriggerWatcher;
+  readonly removalTriggers: TriggerWatcher;
+  readonly gcTriggers: TriggerWatcher;
 }
 
 export interface Fault {
@@ -24,9 +24,9 @@ export interface Fault {
   /** Seeds with this focus always enable the fault and inject it more often. */
   readonly focus?: Focus;
   /** Minimum and maximum duration. */
-  readonly lasts: readonly [number, number];
+  readonly durationMs: readonly [number, number];
   /**
    * Injects the fault. Returns a function that heals it, or null if there is no suitable target.
    */
-  begin(cluster: Cluster, chance: Chance, helpers: Helpers): (() => void) | null;
+  inject(cluster: Cluster, rng: Rng, context: FaultContext): (() => void) | null;
 }

@@ -1,29 +1,29 @@
 /** A node permanently loses its disk and rejoins under the same ID with an empty one. */
 import type { Cluster } from '../cluster.js';
-import { askJob } from '../merging.js';
+import { requestJob } from '../merging.js';
 
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 
 /**
  * Wipes the disk, then retries `rkv node replace` and restarts the node until it is admitted.
  * `requestSuffix` distinguishes repeated losses on one node.
  */
-export function replaceDisk(cluster: Cluster, victim: number, loss = ''): void {
+export function replaceDisk(cluster: Cluster, victim: number, requestSuffix = ''): void {
   const { timeline, coverage } = cluster;
   const node = cluster.nodes[victim];
   if (node === undefined) return;
-  timeline.say(`node ${node.id} loses its disk`);
+  timeline.log(`node ${node.id} loses its disk`);
   node.kill('disk lost', true);
   node.loseDisk(cluster.groupIds);
-  const insist = (): void => {
+  const retry = (): void => {
     if (node.serving) {
       coverage.hit('recovery: rejoined with a new disk');
       return;
     }
-    const request = `replace node ${node.id}${loss}`;
-    askJob(cluster, { kind: 'replace', args: { node: node.id } }, request);
+    const request = `replace node ${node.id}${requestSuffix}`;
+    requestJob(cluster, { kind: 'replace', args: { node: node.id } }, request);
     node.start();
-    timeline.in(AGAIN_MS, null, 'replace disk', insist);
+    timeline.after(RETRY_MS, null, 'replace disk', retry);
   };
-  insist();
+  retry();
 }

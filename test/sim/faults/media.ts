@@ -6,75 +6,75 @@
  */
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
-function victimOf(cluster: Cluster): SimNode | null {
+function liveVictim(cluster: Cluster): SimNode | null {
   const victim = cluster.nodes[cluster.plan.victim];
   return victim === undefined || victim.retired !== null ? null : victim;
 }
 
 /** Nodes whose stored data has already been corrupted. */
-const rotten = new WeakSet<SimNode>();
+const corruptedNodes = new WeakSet<SimNode>();
 
 /** Storage prefix 0 holds node-local records; all others belong to replicas. */
-const ofReplica = (key: string): boolean => key.slice(0, 4) !== '\0\0\0\0';
+const isReplicaKey = (key: string): boolean => key.slice(0, 4) !== '\0\0\0\0';
 
 /** Flips a bit early in a closed segment, where it cannot be mistaken for a torn tail. */
-function rotSegment(node: SimNode, chance: Chance): string | null {
+function corruptSegment(node: SimNode, rng: Rng): string | null {
   const names = [...node.disk.names.keys()].filter((name) => name.endsWith('.wal')).sort();
   if (names.length < 2) return null;
-  const name = chance.pick(names.slice(0, -1));
+  const name = rng.pick(names.slice(0, -1));
   const file = node.disk.names.get(name);
   if (file === undefined || file.cache.length < 1024) return null;
-  const at = 16 + chance.below(Math.min(file.cache.length, 4096) / 2);
-  const bits = 1 << chance.below(8);
+  const at = 16 + rng.below(Math.min(file.cache.length, 4096) / 2);
+  const bits = 1 << rng.below(8);
   for (const bytes of [file.cache, file.durable]) bytes[at] = (bytes[at] ?? 0) ^ bits;
   return `${name} at byte ${at}`;
 }
 
-export const MEDIA_FAULTS: readonly Fault[] = [
+export const CORRUPTION_FAULTS: readonly Fault[] = [
   {
     kind: 'corrupt store record',
     weight: 3,
-    lasts: [10, 20],
-    begin(cluster) {
-      const victim = victimOf(cluster);
-      const key = victim?.store.rotAny(ofReplica) ?? null;
+    durationMs: [10, 20],
+    inject(cluster) {
+      const victim = liveVictim(cluster);
+      const key = victim?.store.corruptRandom(isReplicaKey) ?? null;
       if (victim === null || key === null) return null;
-      rotten.add(victim);
-      victim.mayEndBy.add('CORRUPT');
-      cluster.timeline.say(`corrupted a record in the store of node ${victim.id}`);
+      corruptedNodes.add(victim);
+      victim.expectedFatalErrors.add('CORRUPT');
+      cluster.timeline.log(`corrupted a record in the store of node ${victim.id}`);
       return () => undefined;
     },
   },
   {
     kind: 'transient misreads',
     weight: 4,
-    lasts: [300, 6_000],
-    begin(cluster, chance) {
-      const victim = victimOf(cluster);
+    durationMs: [300, 6_000],
+    inject(cluster, rng) {
+      const victim = liveVictim(cluster);
       if (victim === null || victim.store.misread !== null) return null;
-      victim.mayEndBy.add('CORRUPT');
-      const rate = chance.pick([5, 30, 200]);
-      cluster.timeline.say(`corrupting ${rate} in 1000 reads on node ${victim.id}`);
-      victim.disk.mood.misreads = Math.min(900, 5 * rate);
+      victim.expectedFatalErrors.add('CORRUPT');
+      const rate = rng.pick([5, 30, 200]);
+      cluster.timeline.log(`corrupting ${rate} in 1000 reads on node ${victim.id}`);
+      victim.disk.faults.misreads = Math.min(900, 5 * rate);
       victim.store.misread = (key, value) => {
-        if (value.length === 0 || !ofReplica(key) || !chance.permille(rate)) return null;
+        if (value.length === 0 || !isReplicaKey(key) || !rng.permille(rate)) return null;
         cluster.coverage.hit('store: misread');
-        victim.disk.misreadsGiven++;
-        const spoiled = Buffer.from(value);
-        const at = chance.below(value.length);
-        spoiled[at] = (spoiled[at] ?? 0) ^ (1 << chance.below(8));
-        return spoiled;
+        victim.disk.misreadCount++;
+        const corrupted = Buffer.from(value);
+        const at = rng.below(value.length);
+        corrupted[at] = (corrupted[at] ?? 0) ^ (1 << rng.below(8));
+        return corrupted;
       };
       // The whole WAL is only read at startup.
-      if (chance.below(3) === 0) {
+      if (rng.below(3) === 0) {
         victim.kill('restart with misreads', false);
         victim.start();
       }
       return () => {
-        victim.disk.mood.misreads = 0;
+        victim.disk.faults.misreads = 0;
         victim.store.misread = null;
         victim.start();
       };
@@ -83,15 +83,15 @@ export const MEDIA_FAULTS: readonly Fault[] = [
   {
     kind: 'corrupt WAL segment',
     weight: 1,
-    lasts: [10, 20],
-    begin(cluster, chance) {
-      const victim = victimOf(cluster);
-      if (victim === null || rotten.has(victim)) return null;
-      const where = rotSegment(victim, chance);
-      if (where === null) return null;
-      rotten.add(victim);
-      victim.mayEndBy.add('CORRUPT');
-      cluster.timeline.say(`a bit flips in ${where}`);
+    durationMs: [10, 20],
+    inject(cluster, rng) {
+      const victim = liveVictim(cluster);
+      if (victim === null || corruptedNodes.has(victim)) return null;
+      const location = corruptSegment(victim, rng);
+      if (location === null) return null;
+      corruptedNodes.add(victim);
+      victim.expectedFatalErrors.add('CORRUPT');
+      cluster.timeline.log(`a bit flips in ${location}`);
       return () => undefined;
     },
   },

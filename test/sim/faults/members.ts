@@ -1,59 +1,58 @@
 /** Membership faults: voters are temporarily demoted to learners. */
 import { type GroupId, groupId, type ReplicaId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 import type { Fault } from './fault.js';
 import type { Operator } from './operator.js';
 
-const anyGroup = (cluster: Cluster, chance: Chance): GroupId =>
-  groupId(chance.below(cluster.groups));
+const randomGroup = (cluster: Cluster, rng: Rng): GroupId => groupId(rng.below(cluster.groups));
 
 /** Picks random voters, biased toward the leader, whose demotion forces a leadership transfer. */
-function drawVoters(
+function pickVoters(
   cluster: Cluster,
-  chance: Chance,
+  rng: Rng,
   operator: Operator,
   group: GroupId,
   count: number,
 ): ReadonlySet<ReplicaId> {
-  const voters = operator.votersOf(group).map(({ replica }) => replica);
-  const drawn = new Set<ReplicaId>();
+  const voters = operator.initialVoters(group).map(({ replica }) => replica);
+  const picked = new Set<ReplicaId>();
   for (const node of cluster.nodes) {
-    const replica = node.running?.host?.replicas.get(group);
+    const replica = node.running?.raftStore?.replicas.get(group);
     const leads = replica?.isLeader === true && voters.includes(replica.self);
-    if (leads && chance.below(2) === 0) drawn.add(replica.self);
+    if (leads && rng.below(2) === 0) picked.add(replica.self);
   }
-  while (drawn.size < Math.min(count, voters.length - 1)) drawn.add(chance.pick(voters));
-  return drawn;
+  while (picked.size < Math.min(count, voters.length - 1)) picked.add(rng.pick(voters));
+  return picked;
 }
 
 export const MEMBER_FAULTS: readonly Fault[] = [
   {
     kind: 'voter demotion',
     weight: 4,
-    lasts: [300, 6_000],
-    begin(cluster, chance, { operator }) {
-      const group = anyGroup(cluster, chance);
-      if (!operator.demote(group, drawVoters(cluster, chance, operator, group, 1))) return null;
+    durationMs: [300, 6_000],
+    inject(cluster, rng, { operator }) {
+      const group = randomGroup(cluster, rng);
+      if (!operator.demote(group, pickVoters(cluster, rng, operator, group, 1))) return null;
       return () => operator.restore(group);
     },
   },
   {
     kind: 'joint membership change',
     weight: 5,
-    lasts: [800, 8_000],
-    begin(cluster, chance, { operator }) {
-      const group = anyGroup(cluster, chance);
-      const draw = (): ReadonlySet<ReplicaId> =>
-        drawVoters(cluster, chance, operator, group, 1 + chance.below(3));
-      if (!operator.demote(group, draw())) return null;
+    durationMs: [800, 8_000],
+    inject(cluster, rng, { operator }) {
+      const group = randomGroup(cluster, rng);
+      const pick = (): ReadonlySet<ReplicaId> =>
+        pickVoters(cluster, rng, operator, group, 1 + rng.below(3));
+      if (!operator.demote(group, pick())) return null;
       // Switch to another set midway, so that one change both promotes and demotes.
-      let over = false;
-      cluster.timeline.in(chance.between(200, 3_000), null, 'operator', () => {
-        if (!over) operator.demote(group, draw());
+      let healed = false;
+      cluster.timeline.after(rng.between(200, 3_000), null, 'operator', () => {
+        if (!healed) operator.demote(group, pick());
       });
       return () => {
-        over = true;
+        healed = true;
         operator.restore(group);
       };
     },

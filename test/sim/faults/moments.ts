@@ -9,13 +9,13 @@ import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
 import type { Cluster } from '../cluster.js';
-import type { CleanUpStep } from '../node/clean-up.js';
+import type { GcStep } from '../node/clean-up.js';
 import type { Applied, Watcher } from '../node/observer.js';
 import type { SimNode } from '../node/sim-node.js';
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
-export type Moment =
+export type Trigger =
   | 'vote-granted'
   | 'election-started'
   | 'leader-elected'
@@ -29,9 +29,9 @@ export type Moment =
   | 'segment-created'
   | 'store-flushed'
   | 'flushdb-applied'
-  | CleanUpStep;
+  | GcStep;
 
-export const MOMENTS: readonly Moment[] = [
+export const TRIGGERS: readonly Trigger[] = [
   'vote-granted',
   'election-started',
   'leader-elected',
@@ -50,7 +50,7 @@ export const MOMENTS: readonly Moment[] = [
 ];
 
 /** Triggers that have no dedicated fault. */
-const ALONE: readonly Moment[] = [
+const GENERAL_TRIGGERS: readonly Trigger[] = [
   'vote-granted',
   'election-started',
   'leader-elected',
@@ -64,200 +64,212 @@ const ALONE: readonly Moment[] = [
 const FLUSH = commandCode('flush');
 
 /** Invokes a one-shot callback when the armed trigger occurs. */
-export class Moments implements Watcher {
-  #awaited: { readonly moment: Moment; readonly strike: (node: NodeId) => void } | null = null;
+export class TriggerWatcher implements Watcher {
+  #armed: { readonly trigger: Trigger; readonly callback: (node: NodeId) => void } | null = null;
 
-  await(moment: Moment, strike: (node: NodeId) => void): void {
-    this.#awaited = { moment, strike };
+  arm(trigger: Trigger, callback: (node: NodeId) => void): void {
+    this.#armed = { trigger, callback };
   }
 
-  forget(): void {
-    this.#awaited = null;
+  disarm(): void {
+    this.#armed = null;
   }
 
-  #comes(moment: Moment, node: NodeId): void {
-    if (this.#awaited?.moment !== moment) return;
-    const { strike } = this.#awaited;
-    this.#awaited = null;
-    strike(node);
+  #fire(trigger: Trigger, node: NodeId): void {
+    if (this.#armed?.trigger !== trigger) return;
+    const { callback } = this.#armed;
+    this.#armed = null;
+    callback(node);
   }
 
   onTrace(node: NodeId, _group: GroupId, event: TraceEvent): void {
-    if (event.kind === 'vote' && event.granted && !event.pre) this.#comes('vote-granted', node);
-    else if (event.kind === 'config') this.#comes('conf-changed', node);
+    if (event.kind === 'vote' && event.granted && !event.pre) this.#fire('vote-granted', node);
+    else if (event.kind === 'config') this.#fire('conf-changed', node);
     else if (event.kind === 'transfer' && event.step === 'handed') {
-      this.#comes('timeout-now-sent', node);
+      this.#fire('timeout-now-sent', node);
     } else if (event.kind === 'role' && event.role === 'candidate') {
-      this.#comes('election-started', node);
+      this.#fire('election-started', node);
     } else if (event.kind === 'role' && event.role === 'leader') {
-      this.#comes('leader-elected', node);
+      this.#fire('leader-elected', node);
     }
   }
 
   onWrite(node: NodeId, records: readonly LogRecord[]): void {
     for (const { kind } of records) {
-      if (kind === 'snapshot') this.#comes('snapshot-accepted', node);
-      else if (kind === 'tombstone') this.#comes('replica-removed', node);
-      else if (kind === 'installed') this.#comes('snapshot-installed', node);
+      if (kind === 'snapshot') this.#fire('snapshot-accepted', node);
+      else if (kind === 'tombstone') this.#fire('replica-removed', node);
+      else if (kind === 'installed') this.#fire('snapshot-installed', node);
     }
   }
 
   onDurable(node: NodeId, records: readonly LogRecord[]): void {
     for (const { kind } of records) {
-      if (kind === 'snapshot') this.#comes('snapshot-durable', node);
-      else if (kind === 'tombstone') this.#comes('tombstone-durable', node);
+      if (kind === 'snapshot') this.#fire('snapshot-durable', node);
+      else if (kind === 'tombstone') this.#fire('tombstone-durable', node);
     }
   }
 
   onApplied(node: NodeId, _group: GroupId, { result }: Applied): void {
-    if (this.#awaited?.moment !== 'flushdb-applied') return;
+    if (this.#armed?.trigger !== 'flushdb-applied') return;
     const { payload } = result;
     if (payload?.kind !== 'commands') return;
     const isFlush = payload.commands.some(({ command }) => command.code === FLUSH);
-    if (isFlush) this.#comes('flushdb-applied', node);
+    if (isFlush) this.#fire('flushdb-applied', node);
   }
 
-  onCleanUp(node: NodeId, step: CleanUpStep): void {
-    this.#comes(step, node);
+  onGc(node: NodeId, step: GcStep): void {
+    this.#fire(step, node);
   }
 
   onReleased(node: NodeId): void {
-    this.#comes('store-flushed', node);
+    this.#fire('store-flushed', node);
   }
 
   onSegment(node: NodeId): void {
-    this.#comes('segment-created', node);
+    this.#fire('segment-created', node);
   }
 }
 
 /** Delay before rearming after an instantaneous fault. */
-const AGAIN_MS = 20;
+const REARM_MS = 20;
 /** Maximum number of side effects between the trigger and the crash. */
-const EFFECTS = 16;
-type Way = 'killed' | 'power' | 'connections' | 'isolated' | 'stopped';
-const WAYS: readonly Way[] = ['killed', 'power', 'connections', 'isolated', 'stopped'];
+const MAX_EFFECTS = 16;
+type FailureMode = 'killed' | 'power' | 'connections' | 'isolated' | 'stopped';
+const FAILURE_MODES: readonly FailureMode[] = [
+  'killed',
+  'power',
+  'connections',
+  'isolated',
+  'stopped',
+];
 /** Favors losing the snapshot's connection, when its WAL record may already be durable. */
-const WAYS_OF_INSTALLATIONS: readonly Way[] = ['connections', 'connections', 'killed', 'power'];
+const SNAPSHOT_FAILURE_MODES: readonly FailureMode[] = [
+  'connections',
+  'connections',
+  'killed',
+  'power',
+];
 /** A GC batch has few side effects, and the next batch follows immediately. */
-const EFFECTS_OF_SLICES = 6;
+const MAX_GC_EFFECTS = 6;
 /** Background deletion must be crash-safe. */
-const WAYS_OF_CLEAN_UPS: readonly Way[] = ['killed', 'power', 'killed', 'power', 'stopped'];
+const GC_FAILURE_MODES: readonly FailureMode[] = ['killed', 'power', 'killed', 'power', 'stopped'];
 /** Disconnect delays, both shorter and longer than a disk operation. */
-const BREAKS_MS = [0.05, 0.2, 1] as const;
+const DISCONNECT_DELAYS_MS = [0.05, 0.2, 1] as const;
 
 /** Returns a function that heals the fault, or null if it is instantaneous. */
-function strike(
+function injectFailure(
   cluster: Cluster,
-  chance: Chance,
+  rng: Rng,
   node: SimNode,
-  how: Way,
+  mode: FailureMode,
   effects: number,
 ): (() => void) | null {
   const { network, timeline, coverage } = cluster;
   const others = cluster.nodes.filter((other) => other !== node);
-  coverage.hit(`triggered: ${how}`);
-  timeline.say(`triggered fault on node ${node.id}: ${how}`);
-  switch (how) {
+  coverage.hit(`triggered: ${mode}`);
+  timeline.log(`triggered fault on node ${node.id}: ${mode}`);
+  switch (mode) {
     case 'killed':
     case 'power':
-      node.killSoon(1 + chance.below(effects), how === 'power');
+      node.killSoon(1 + rng.below(effects), mode === 'power');
       return () => node.revive();
     case 'connections': {
-      const within = chance.pick(BREAKS_MS);
-      for (const other of others) network.break(node.id, other.id, 'a fault', within);
+      const within = rng.pick(DISCONNECT_DELAYS_MS);
+      for (const other of others) network.disconnect(node.id, other.id, 'a fault', within);
       return null;
     }
     case 'isolated': {
-      const cut = others.filter(({ id }) => network.passes(node.id, id));
+      const cut = others.filter(({ id }) => network.isReachable(node.id, id));
       for (const { id } of cut) {
         network.cut(node.id, id);
         network.cut(id, node.id);
-        if (chance.below(2) === 0) network.break(node.id, id, 'a fault', 5);
+        if (rng.below(2) === 0) network.disconnect(node.id, id, 'a fault', 5);
       }
       return () => {
         for (const { id } of cut) {
-          network.mend(node.id, id);
-          network.mend(id, node.id);
+          network.heal(node.id, id);
+          network.heal(id, node.id);
         }
       };
     }
     case 'stopped': {
       const process = node.running?.process;
       // Pause after the triggering event has finished.
-      timeline.in(0, null, 'stop', () => process?.pause());
+      timeline.after(0, null, 'stop', () => process?.pause());
       return () => process?.resume();
     }
   }
 }
 
-export const MOMENT_FAULTS: readonly Fault[] = [
+export const TRIGGERED_FAULTS: readonly Fault[] = [
   {
     kind: 'failure at a critical event',
     weight: 6,
     focus: 'moments',
-    lasts: [1_500, 6_000],
-    begin: (cluster, chance, { moments }) => waitFor(cluster, chance, moments, ALONE, WAYS),
+    durationMs: [1_500, 6_000],
+    inject: (cluster, rng, { triggers }) =>
+      injectOnTrigger(cluster, rng, triggers, GENERAL_TRIGGERS, FAILURE_MODES),
   },
   {
     kind: 'failure during GC',
     weight: 5,
     focus: 'hashes',
-    lasts: [300, 4_000],
-    begin(cluster, chance, { cleanUps }) {
-      const slice = 'gc-batch-deleted' as const;
-      const steps = [slice, slice, 'gc-marker-written', 'flushdb-applied'] as const;
-      return waitFor(cluster, chance, cleanUps, steps, WAYS_OF_CLEAN_UPS, EFFECTS_OF_SLICES);
+    durationMs: [300, 4_000],
+    inject(cluster, rng, { gcTriggers }) {
+      const batch = 'gc-batch-deleted' as const;
+      const steps = [batch, batch, 'gc-marker-written', 'flushdb-applied'] as const;
+      return injectOnTrigger(cluster, rng, gcTriggers, steps, GC_FAILURE_MODES, MAX_GC_EFFECTS);
     },
   },
   {
     kind: 'failure during snapshot installation',
     weight: 8,
     focus: 'snapshots',
-    lasts: [3_000, 9_000],
-    begin(cluster, chance, { installations }) {
+    durationMs: [3_000, 9_000],
+    inject(cluster, rng, { snapshotTriggers }) {
       const durable = 'snapshot-durable' as const;
       const steps = ['snapshot-accepted', durable, durable] as const;
-      return waitFor(cluster, chance, installations, steps, WAYS_OF_INSTALLATIONS);
+      return injectOnTrigger(cluster, rng, snapshotTriggers, steps, SNAPSHOT_FAILURE_MODES);
     },
   },
   {
     kind: 'failure during replica removal',
     weight: 5,
     focus: 'moves',
-    lasts: [2_000, 6_000],
-    begin(cluster, chance, { removals }) {
+    durationMs: [2_000, 6_000],
+    inject(cluster, rng, { removalTriggers }) {
       const steps = ['replica-removed', 'tombstone-durable'] as const;
-      return waitFor(cluster, chance, removals, steps, WAYS_OF_CLEAN_UPS);
+      return injectOnTrigger(cluster, rng, removalTriggers, steps, GC_FAILURE_MODES);
     },
   },
 ];
 
 /** Injects a failure at a random trigger, rearming after instantaneous ones. */
-function waitFor(
+function injectOnTrigger(
   cluster: Cluster,
-  chance: Chance,
-  moments: Moments,
-  wanted: readonly Moment[],
-  ways: readonly Way[],
-  effects = EFFECTS,
+  rng: Rng,
+  watcher: TriggerWatcher,
+  candidates: readonly Trigger[],
+  modes: readonly FailureMode[],
+  effects = MAX_EFFECTS,
 ): () => void {
   let undo: (() => void) | null = null;
-  let over = false;
+  let healed = false;
   const next = (): void => {
-    const moment = chance.pick(wanted);
-    moments.await(moment, (id) => {
+    const trigger = rng.pick(candidates);
+    watcher.arm(trigger, (id) => {
       const node = cluster.nodes[id - 1];
       if (node === undefined || !node.up || node.paused) return;
-      cluster.coverage.hit(`trigger: ${moment}`);
-      undo = strike(cluster, chance, node, chance.pick(ways), effects);
+      cluster.coverage.hit(`trigger: ${trigger}`);
+      undo = injectFailure(cluster, rng, node, rng.pick(modes), effects);
       // The delay avoids firing on the same event twice.
-      if (undo === null) cluster.timeline.in(AGAIN_MS, null, 'again', () => over || next());
+      if (undo === null) cluster.timeline.after(REARM_MS, null, 'again', () => healed || next());
     });
   };
   next();
   return () => {
-    over = true;
-    moments.forget();
+    healed = true;
+    watcher.disarm();
     undo?.();
   };
 }

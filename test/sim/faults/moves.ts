@@ -2,32 +2,34 @@
 import { type GroupId, groupId } from '../../../src/common/ids.js';
 import type { Placement } from '../../../src/raftstore/membership-planner.js';
 import type { Cluster } from '../cluster.js';
-import { askJob } from '../merging.js';
-import type { Chance } from '../world/chance.js';
+import { requestJob } from '../merging.js';
+import type { Rng } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
 /** Picks random nodes for the initial number of voters. */
-function drawPlaces({ plan, nodes }: Cluster, chance: Chance): readonly Placement[] {
-  const left = nodes.map(({ id }) => id);
+function randomPlacement({ plan, nodes }: Cluster, rng: Rng): readonly Placement[] {
+  const remaining = nodes.map(({ id }) => id);
   return Array.from({ length: plan.replicas }, (): Placement => {
-    const [node] = left.splice(chance.below(left.length), 1);
-    return { node: node as (typeof left)[number], role: 'voter' };
+    const [node] = remaining.splice(rng.below(remaining.length), 1);
+    return { node: node as (typeof remaining)[number], role: 'voter' };
   });
 }
 
-function anyShard({ groups, merging, merged }: Cluster, chance: Chance): GroupId | null {
-  const group = 1 + chance.below(groups - 1);
+function randomShard({ groups, merging, merged }: Cluster, rng: Rng): GroupId | null {
+  const group = 1 + rng.below(groups - 1);
   return merging.has(group) || merged.has(group) ? null : groupId(group);
 }
 
 /** Requests a move job as an operator would. The metadata group rejects invalid ones. */
-function askMove(cluster: Cluster, chance: Chance, shard: GroupId): (() => void) | null {
-  const hosts = cluster.nodes.map(({ running }) => running?.host?.replicas.has(shard) === true);
-  const nodesWith = (has: boolean) => cluster.nodes.filter((_, at) => hosts[at] === has);
-  if (!hosts.includes(true) || !hosts.includes(false)) return null;
-  const [from, to] = [chance.pick(nodesWith(true)).id, chance.pick(nodesWith(false)).id];
-  const asked = askJob(cluster, { kind: 'move', args: { shard, from, to } });
-  return asked ? () => undefined : null;
+function requestMove(cluster: Cluster, rng: Rng, shard: GroupId): (() => void) | null {
+  const raftStores = cluster.nodes.map(
+    ({ running }) => running?.raftStore?.replicas.has(shard) === true,
+  );
+  const nodesWith = (has: boolean) => cluster.nodes.filter((_, at) => raftStores[at] === has);
+  if (!raftStores.includes(true) || !raftStores.includes(false)) return null;
+  const [from, to] = [rng.pick(nodesWith(true)).id, rng.pick(nodesWith(false)).id];
+  const requested = requestJob(cluster, { kind: 'move', args: { shard, from, to } });
+  return requested ? () => undefined : null;
 }
 
 export const MOVE_FAULTS: readonly Fault[] = [
@@ -35,17 +37,17 @@ export const MOVE_FAULTS: readonly Fault[] = [
     kind: 'shard move',
     weight: 6,
     focus: 'moves',
-    lasts: [200, 6_000],
-    begin(cluster, chance) {
+    durationMs: [200, 6_000],
+    inject(cluster, rng) {
       if (cluster.plan.nodes <= cluster.plan.replicas) return null;
-      const group = anyShard(cluster, chance);
+      const group = randomShard(cluster, rng);
       if (group === null) return null;
-      if (cluster.plan.balanced) return askMove(cluster, chance, group);
-      cluster.wishes.set(group, drawPlaces(cluster, chance));
-      const again = chance.below(3) === 0;
+      if (cluster.plan.balanced) return requestMove(cluster, rng, group);
+      cluster.placements.set(group, randomPlacement(cluster, rng));
+      const retarget = rng.below(3) === 0;
       return () => {
-        const isThere = !cluster.merging.has(group) && !cluster.merged.has(group);
-        if (again && isThere) cluster.wishes.set(group, drawPlaces(cluster, chance));
+        const isMovable = !cluster.merging.has(group) && !cluster.merged.has(group);
+        if (retarget && isMovable) cluster.placements.set(group, randomPlacement(cluster, rng));
       };
     },
   },

@@ -4,59 +4,61 @@
  */
 import type { Cluster } from '../cluster.js';
 import type { Focus } from '../plan.js';
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 import { CLOCK_FAULTS } from './clocks.js';
 import { DISK_FAULTS } from './disks.js';
-import type { Fault, Helpers } from './fault.js';
-import { MEDIA_FAULTS } from './media.js';
+import type { Fault, FaultContext } from './fault.js';
+import { CORRUPTION_FAULTS } from './media.js';
 import { MEMBER_FAULTS } from './members.js';
 import { MERGE_FAULTS } from './merges.js';
-import { MOMENT_FAULTS } from './moments.js';
+import { TRIGGERED_FAULTS } from './moments.js';
 import { MOVE_FAULTS } from './moves.js';
 import { Operator } from './operator.js';
 import { PROCESS_FAULTS } from './processes.js';
 import { SNAPSHOT_FAULTS } from './snapshots.js';
 import { SPLIT_FAULTS } from './splits.js';
-import { WIRE_FAULTS } from './wires.js';
+import { NETWORK_FAULTS } from './wires.js';
 
 export const ALL_FAULTS: readonly Fault[] = [
   ...PROCESS_FAULTS,
-  ...WIRE_FAULTS,
+  ...NETWORK_FAULTS,
   ...DISK_FAULTS,
   ...CLOCK_FAULTS,
-  ...MEDIA_FAULTS,
+  ...CORRUPTION_FAULTS,
   ...SNAPSHOT_FAULTS,
   ...SPLIT_FAULTS,
   ...MERGE_FAULTS,
   ...MEMBER_FAULTS,
   ...MOVE_FAULTS,
-  ...MOMENT_FAULTS,
+  ...TRIGGERED_FAULTS,
 ];
 
 /** Minimum number of fault kinds enabled per seed. */
-const LEAST_KINDS = 5;
+const MIN_KINDS = 5;
 
 export class Nemesis {
   readonly #cluster: Cluster;
-  readonly #chance: Chance;
+  readonly #rng: Rng;
   readonly #faults: readonly Fault[];
   readonly #meanMs: number;
   readonly #running = new Map<Fault, () => void>();
   readonly counts = new Map<string, number>();
   readonly operator: Operator;
-  readonly #helpers: Helpers;
+  readonly #context: FaultContext;
   #healed = false;
 
-  constructor(cluster: Cluster, chance: Chance, moments: Omit<Helpers, 'operator'>) {
+  constructor(cluster: Cluster, rng: Rng, watchers: Omit<FaultContext, 'operator'>) {
     this.#cluster = cluster;
-    this.#chance = chance;
-    this.#faults = drawFaults(chance, cluster.plan.focus);
-    this.#meanMs = chance.between(500, 2_500);
-    this.operator = new Operator(cluster, chance.fork());
-    this.#helpers = { ...moments, operator: this.operator };
-    const rots = this.#faults.some(({ kind }) => MEDIA_FAULTS.some((one) => one.kind === kind));
-    if (rots) this.operator.victim = cluster.plan.victim + 1;
-    cluster.timeline.say(`faults: ${this.#faults.map(({ kind }) => kind).join(', ')}`);
+    this.#rng = rng;
+    this.#faults = chooseFaults(rng, cluster.plan.focus);
+    this.#meanMs = rng.between(500, 2_500);
+    this.operator = new Operator(cluster, rng.fork());
+    this.#context = { ...watchers, operator: this.operator };
+    const corrupts = this.#faults.some(({ kind }) =>
+      CORRUPTION_FAULTS.some((fault) => fault.kind === kind),
+    );
+    if (corrupts) this.operator.victim = cluster.plan.victim + 1;
+    cluster.timeline.log(`faults: ${this.#faults.map(({ kind }) => kind).join(', ')}`);
   }
 
   get total(): number {
@@ -64,23 +66,23 @@ export class Nemesis {
   }
 
   start(): void {
-    this.#later();
+    this.#scheduleNext();
   }
 
-  #later(): void {
-    const wait = this.#chance.between(0, 2 * this.#meanMs);
-    this.#cluster.timeline.in(wait, null, 'nemesis', () => {
+  #scheduleNext(): void {
+    const wait = this.#rng.between(0, 2 * this.#meanMs);
+    this.#cluster.timeline.after(wait, null, 'nemesis', () => {
       if (this.#healed) return;
-      this.#strike();
-      this.#later();
+      this.#injectOne();
+      this.#scheduleNext();
     });
   }
 
-  #strike(): void {
+  #injectOne(): void {
     const fault = this.#pick();
     // One fault per kind at a time; otherwise healing the first would also heal the second.
     if (this.#running.has(fault)) return;
-    const undo = fault.begin(this.#cluster, this.#chance, this.#helpers);
+    const undo = fault.inject(this.#cluster, this.#rng, this.#context);
     if (undo === null) return;
     this.counts.set(fault.kind, (this.counts.get(fault.kind) ?? 0) + 1);
     this.#cluster.coverage.hit(`fault: ${fault.kind}`);
@@ -90,16 +92,16 @@ export class Nemesis {
       undo();
     };
     this.#running.set(fault, end);
-    const [least, most] = fault.lasts;
-    this.#cluster.timeline.in(this.#chance.between(least, most), null, 'fault ends', end);
+    const [minMs, maxMs] = fault.durationMs;
+    this.#cluster.timeline.after(this.#rng.between(minMs, maxMs), null, 'fault ends', end);
   }
 
   #pick(): Fault {
     const total = this.#faults.reduce((sum, { weight }) => sum + weight, 0);
-    let draw = this.#chance.below(total);
+    let roll = this.#rng.below(total);
     for (const fault of this.#faults) {
-      draw -= fault.weight;
-      if (draw < 0) return fault;
+      roll -= fault.weight;
+      if (roll < 0) return fault;
     }
     return this.#faults[0] as Fault;
   }
@@ -115,11 +117,11 @@ export class Nemesis {
   }
 }
 
-function drawFaults(chance: Chance, focus: Focus | null): readonly Fault[] {
-  const share = 250 + chance.below(700);
+function chooseFaults(rng: Rng, focus: Focus | null): readonly Fault[] {
+  const enableRate = 250 + rng.below(700);
   const isFocus = (fault: Fault): boolean => focus !== null && fault.focus === focus;
-  const chosen = ALL_FAULTS.filter((fault) => chance.permille(share) || isFocus(fault));
-  for (let at = chance.below(ALL_FAULTS.length); chosen.length < LEAST_KINDS; at++) {
+  const chosen = ALL_FAULTS.filter((fault) => rng.permille(enableRate) || isFocus(fault));
+  for (let at = rng.below(ALL_FAULTS.length); chosen.length < MIN_KINDS; at++) {
     const fault = ALL_FAULTS[at % ALL_FAULTS.length] as Fault;
     if (!chosen.includes(fault)) chosen.push(fault);
   }

@@ -11,16 +11,16 @@ import type { ConfChange, ConfChangeSingle } from '../../../src/raft/types.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Cluster } from '../cluster.js';
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 
-const LOOK_MS = 120;
+const POLL_MS = 120;
 /** A joint configuration without auto-leave lasts this many polls on average. */
-const JOINT_LOOKS = 4;
+const JOINT_POLLS = 4;
 
-const NOBODY: ReadonlySet<ReplicaId> = new Set();
+const NO_REPLICAS: ReadonlySet<ReplicaId> = new Set();
 
-interface Led {
-  readonly host: RaftStore;
+interface LeaderHandle {
+  readonly raftStore: RaftStore;
   readonly replica: Replica;
   readonly node: number;
 }
@@ -29,24 +29,24 @@ export class Operator {
   /** Set if the seed's faults may permanently kill this node. */
   victim: number | null = null;
   readonly #cluster: Cluster;
-  readonly #chance: Chance;
+  readonly #rng: Rng;
   /** Each group's initial voters. */
   readonly #voters = new Map<GroupId, readonly Member[]>();
   readonly #demoted = new Map<GroupId, ReadonlySet<ReplicaId>>();
-  #looks = false;
+  #polling = false;
 
-  constructor(cluster: Cluster, chance: Chance) {
+  constructor(cluster: Cluster, rng: Rng) {
     this.#cluster = cluster;
-    this.#chance = chance;
+    this.#rng = rng;
     const { plan } = cluster;
     const nodes = cluster.nodes.map(({ id }) => nodeId(id));
-    for (const born of initialGroups(nodes, Number(plan.options.shards), plan.replicas)) {
-      const voters = born.members.filter(({ role }) => role === 'voter');
-      this.#voters.set(born.group, voters);
+    for (const initial of initialGroups(nodes, Number(plan.options.shards), plan.replicas)) {
+      const voters = initial.members.filter(({ role }) => role === 'voter');
+      this.#voters.set(initial.group, voters);
     }
   }
 
-  votersOf(group: GroupId): readonly Member[] {
+  initialVoters(group: GroupId): readonly Member[] {
     return this.#voters.get(group) ?? [];
   }
 
@@ -55,12 +55,17 @@ export class Operator {
    * victim.
    */
   demote(group: GroupId, replicas: ReadonlySet<ReplicaId>): boolean {
-    const left = this.votersOf(group).filter(({ replica }) => !replicas.has(replica));
-    if (left.length === 0 || !this.#mayStand(left) || this.#moves(group)) return false;
+    const remaining = this.initialVoters(group).filter(({ replica }) => !replicas.has(replica));
+    if (
+      remaining.length === 0 ||
+      !this.#hasQuorumWithoutVictim(remaining) ||
+      this.#isPlacementManaged(group)
+    )
+      return false;
     this.#demoted.set(group, replicas);
-    if (group !== META_GROUP) this.#cluster.wishes.order(group);
-    if (!this.#looks) this.#look();
-    this.#looks = true;
+    if (group !== META_GROUP) this.#cluster.placements.manageManually(group);
+    if (!this.#polling) this.#poll();
+    this.#polling = true;
     return true;
   }
 
@@ -70,45 +75,45 @@ export class Operator {
   }
 
   /** Whether the placement logic, rather than this operator, controls the group's membership. */
-  #moves(group: GroupId): boolean {
-    const { wishes, plan } = this.#cluster;
-    return plan.balanced || wishes.of(group) !== null || wishes.isReleased(group);
+  #isPlacementManaged(group: GroupId): boolean {
+    const { placements, plan } = this.#cluster;
+    return plan.balanced || placements.get(group) !== null || placements.isReleased(group);
   }
 
-  #mayStand(voters: readonly { readonly node: number }[]): boolean {
-    const left = voters.filter(({ node }) => node !== this.victim);
-    return 2 * left.length > voters.length;
+  #hasQuorumWithoutVictim(voters: readonly { readonly node: number }[]): boolean {
+    const remaining = voters.filter(({ node }) => node !== this.victim);
+    return 2 * remaining.length > voters.length;
   }
 
-  #look(): void {
-    this.#cluster.timeline.in(LOOK_MS, null, 'operator', () => {
-      for (const group of this.#voters.keys()) this.#order(group);
-      this.#look();
+  #poll(): void {
+    this.#cluster.timeline.after(POLL_MS, null, 'operator', () => {
+      for (const group of this.#voters.keys()) this.#reconcile(group);
+      this.#poll();
     });
   }
 
   /** Unpaused replicas that believe they lead the group. */
-  #leaders(group: GroupId): Led[] {
-    return this.#cluster.nodes.flatMap((node): Led[] => {
-      const host = node.paused ? null : node.running?.host;
-      const replica = host?.replicas.get(group);
-      if (host == null || replica?.isLeader !== true || replica.machine === null) return [];
-      return [{ host, replica, node: node.id }];
+  #leaders(group: GroupId): LeaderHandle[] {
+    return this.#cluster.nodes.flatMap((node): LeaderHandle[] => {
+      const raftStore = node.paused ? null : node.running?.raftStore;
+      const replica = raftStore?.replicas.get(group);
+      if (raftStore == null || replica?.isLeader !== true || replica.machine === null) return [];
+      return [{ raftStore, replica, node: node.id }];
     });
   }
 
-  #order(group: GroupId): void {
+  #reconcile(group: GroupId): void {
     const leaders = this.#leaders(group);
-    if (leaders.length === 0 || this.#moves(group)) return;
-    const { host, replica, node } = this.#chance.pick(leaders);
-    const change = this.#next(group, replica.descriptor);
+    if (leaders.length === 0 || this.#isPlacementManaged(group)) return;
+    const { raftStore, replica, node } = this.#rng.pick(leaders);
+    const change = this.#nextChange(group, replica.descriptor);
     if (change === null) return;
     const { timeline, coverage, nodes } = this.#cluster;
-    nodes[node - 1]?.running?.process.later(0, 'conf change', () => {
-      const proposal = host.changeMembers(group, change);
-      const what = proposal.ok ? 'accepted' : proposal.reason;
-      coverage.hit(`members: ${change.kind}, ${what}`);
-      timeline.say(`node ${node}, group ${group}: ${wordsOf(change)}: ${what}`);
+    nodes[node - 1]?.running?.process.schedule(0, 'conf change', () => {
+      const proposal = raftStore.changeMembers(group, change);
+      const result = proposal.ok ? 'accepted' : proposal.reason;
+      coverage.hit(`members: ${change.kind}, ${result}`);
+      timeline.log(`node ${node}, group ${group}: ${describeChange(change)}: ${result}`);
     });
   }
 
@@ -117,32 +122,33 @@ export class Operator {
    * up.
    */
   #steps(group: GroupId, members: readonly Member[]): ConfChangeSingle[] {
-    const demoted = this.#demoted.get(group) ?? NOBODY;
-    return this.votersOf(group).flatMap(({ replica, node }): ConfChangeSingle[] => {
-      const role = members.find((one) => one.replica === replica)?.role;
+    const demoted = this.#demoted.get(group) ?? NO_REPLICAS;
+    return this.initialVoters(group).flatMap(({ replica, node }): ConfChangeSingle[] => {
+      const role = members.find((candidate) => candidate.replica === replica)?.role;
       if (demoted.has(replica)) return role === 'voter' ? [{ op: 'add-learner', replica }] : [];
       if (role === 'voter' || this.#cluster.nodes[node - 1]?.retired !== null) return [];
       return [{ op: 'add-voter', replica }];
     });
   }
 
-  #next(group: GroupId, { members, autoLeave }: Descriptor): ConfChange | null {
+  #nextChange(group: GroupId, { members, autoLeave }: Descriptor): ConfChange | null {
     if (members.some(({ outgoing }) => outgoing !== null)) {
-      const leaves = !autoLeave && this.#chance.below(JOINT_LOOKS) === 0;
+      const leaves = !autoLeave && this.#rng.below(JOINT_POLLS) === 0;
       return leaves ? { kind: 'leave' } : null;
     }
     const all = this.#steps(group, members);
     if (all.length === 0) return null;
-    const one = [this.#chance.pick(all)];
-    const oneByOne = this.#chance.below(3) === 0 && this.#mayStand(votersAfter(members, one));
-    const steps = oneByOne ? one : all;
-    return { kind: 'change', steps, autoLeave: this.#chance.below(2) === 0 };
+    const single = [this.#rng.pick(all)];
+    const oneByOne =
+      this.#rng.below(3) === 0 && this.#hasQuorumWithoutVictim(votersAfter(members, single));
+    const steps = oneByOne ? single : all;
+    return { kind: 'change', steps, autoLeave: this.#rng.below(2) === 0 };
   }
 
   /** Describes a group whose membership has not converged, or returns null. */
-  missing(): string | null {
+  convergenceProblem(): string | null {
     for (const group of this.#voters.keys()) {
-      if (this.#moves(group)) continue;
+      if (this.#isPlacementManaged(group)) continue;
       for (const { replica } of this.#leaders(group)) {
         const { members } = replica.descriptor;
         const joint = members.some(({ outgoing }) => outgoing !== null);
@@ -157,12 +163,12 @@ export class Operator {
 
 function votersAfter(members: readonly Member[], steps: readonly ConfChangeSingle[]): Member[] {
   return members.filter(({ replica, role }) => {
-    const step = steps.find((one) => one.replica === replica);
+    const step = steps.find((candidate) => candidate.replica === replica);
     return step === undefined ? role === 'voter' : step.op === 'add-voter';
   });
 }
 
-const wordsOf = (change: ConfChange): string =>
+const describeChange = (change: ConfChange): string =>
   change.kind === 'leave'
     ? 'leave'
     : change.steps.map(({ op, replica }) => `${op} ${replica}`).join(', ') +

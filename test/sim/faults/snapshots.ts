@@ -5,38 +5,38 @@
 import type { Fault } from './fault.js';
 
 /** The crash happens within this many side effects of the chosen step. */
-const EFFECTS = 12;
+const MAX_EFFECTS = 12;
 
 export const SNAPSHOT_FAULTS: readonly Fault[] = [
   {
     kind: 'a snapshot is interrupted',
     weight: 8,
     focus: 'snapshots',
-    lasts: [6_000, 15_000],
-    begin(cluster, chance) {
+    durationMs: [6_000, 15_000],
+    inject(cluster, rng) {
       const { network, timeline } = cluster;
       if (network.onSnapshotStep !== null) return null;
-      let left = chance.pick([1, 2, 3, 3, 3]);
-      const hit = new Set<number>();
+      let stepsLeft = rng.pick([1, 2, 3, 3, 3]);
+      const killed = new Set<number>();
       network.onSnapshotStep = (sender, receiver) => {
-        if (--left > 0) return;
+        if (--stepsLeft > 0) return;
         network.onSnapshotStep = null;
-        const how = chance.pick(['receiver', 'sender', 'connection', 'connection'] as const);
-        timeline.say(`a snapshot from node ${sender} to ${receiver} is interrupted: ${how}`);
-        cluster.coverage.hit(`snapshot interrupted: ${how}`);
-        if (how === 'connection') {
+        const mode = rng.pick(['receiver', 'sender', 'connection', 'connection'] as const);
+        timeline.log(`a snapshot from node ${sender} to ${receiver} is interrupted: ${mode}`);
+        cluster.coverage.hit(`snapshot interrupted: ${mode}`);
+        if (mode === 'connection') {
           // Disconnect while the step is being processed.
-          network.break(sender, receiver, 'a fault', 1.2);
+          network.disconnect(sender, receiver, 'a fault', 1.2);
           return;
         }
-        const node = cluster.nodes[(how === 'sender' ? sender : receiver) - 1];
+        const node = cluster.nodes[(mode === 'sender' ? sender : receiver) - 1];
         if (node === undefined) return;
-        hit.add(node.id);
-        node.killSoon(1 + chance.below(EFFECTS), chance.below(2) === 0);
+        killed.add(node.id);
+        node.killSoon(1 + rng.below(MAX_EFFECTS), rng.below(2) === 0);
       };
       return () => {
         network.onSnapshotStep = null;
-        for (const node of cluster.nodes) if (hit.has(node.id)) node.revive();
+        for (const node of cluster.nodes) if (killed.has(node.id)) node.revive();
       };
     },
   },

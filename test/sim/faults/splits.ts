@@ -2,40 +2,48 @@
 import { groupId, shardId } from '../../../src/common/ids.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Cluster } from '../cluster.js';
-import { askJob } from '../merging.js';
-import type { Chance } from '../world/chance.js';
+import { requestJob } from '../merging.js';
+import type { Rng } from '../world/chance.js';
 import type { Fault } from './fault.js';
 
 /** More shards would spread the load too thin. */
 const MAX_CHILDREN = 6;
 
-interface Whole {
+interface StableShard {
   readonly group: number;
   readonly range: BucketRange;
   /** No membership change is in progress. */
-  readonly plain: boolean;
+  readonly hasStableMembers: boolean;
   /** The latest merge attempt the shard has seen. */
   readonly attempt: number;
 }
 
 /** Returns shards with no split or merge pending, as seen by their most up-to-date replica. */
-export function wholeShards({ nodes, groups, wishes, merging, merged }: Cluster): readonly Whole[] {
-  const found: Whole[] = [];
+export function stableShards({
+  nodes,
+  groups,
+  placements,
+  merging,
+  merged,
+}: Cluster): readonly StableShard[] {
+  const found: StableShard[] = [];
   for (let group = 1; group < groups; group++) {
     if (merging.has(group) || merged.has(group)) continue;
-    const known = nodes.flatMap(({ running }) => {
-      const replica = running?.host?.replicas.get(groupId(group));
+    const descriptors = nodes.flatMap(({ running }) => {
+      const replica = running?.raftStore?.replicas.get(groupId(group));
       return replica?.machine ? [replica.descriptor] : [];
     });
-    const newest = known.sort((a, b) => b.rangeEpoch - a.rangeEpoch)[0];
+    const newest = descriptors.sort((a, b) => b.rangeEpoch - a.rangeEpoch)[0];
     if (newest === undefined) continue;
     const { range, pact, members } = newest;
-    const cut = wishes.cutOf(groupId(group));
+    const split = placements.requestedSplit(groupId(group));
     // A later merge may have restored the range that was split off.
-    const isOver = cut === null || range.last < cut.at || pact.attempt >= cut.attempt;
-    if (isOver) {
-      const plain = members.every(({ role, outgoing }) => role === 'voter' && outgoing === null);
-      found.push({ group, range, plain, attempt: pact.attempt });
+    const isSplitDone = split === null || range.last < split.at || pact.attempt >= split.attempt;
+    if (isSplitDone) {
+      const hasStableMembers = members.every(
+        ({ role, outgoing }) => role === 'voter' && outgoing === null,
+      );
+      found.push({ group, range, hasStableMembers, attempt: pact.attempt });
     }
   }
   return found;
@@ -46,19 +54,19 @@ export const SPLIT_FAULTS: readonly Fault[] = [
     kind: 'shard split',
     weight: 6,
     focus: 'moves',
-    lasts: [100, 3_000],
-    begin(cluster, chance: Chance) {
-      const { wishes, groups, timeline } = cluster;
-      const whole = wholeShards(cluster).filter(({ range }) => range.last > range.first);
-      if (whole.length === 0 || wishes.children >= MAX_CHILDREN) return null;
-      const { group, range, attempt } = chance.pick(whole);
-      const at = range.first + 1 + chance.below(range.last - range.first);
+    durationMs: [100, 3_000],
+    inject(cluster, rng: Rng) {
+      const { placements, groups, timeline } = cluster;
+      const splittable = stableShards(cluster).filter(({ range }) => range.last > range.first);
+      if (splittable.length === 0 || placements.children >= MAX_CHILDREN) return null;
+      const { group, range, attempt } = rng.pick(splittable);
+      const at = range.first + 1 + rng.below(range.last - range.first);
       if (cluster.plan.balanced) {
         const args = { shard: group, at, into: 2 };
-        return askJob(cluster, { kind: 'split', args }) ? () => undefined : null;
+        return requestJob(cluster, { kind: 'split', args }) ? () => undefined : null;
       }
-      wishes.cut(groupId(group), at, shardId(groups), attempt + 1);
-      timeline.say(`splitting group ${group} at bucket ${at} into group ${groups}`);
+      placements.requestSplit(groupId(group), at, shardId(groups), attempt + 1);
+      timeline.log(`splitting group ${group} at bucket ${at} into group ${groups}`);
       return () => undefined;
     },
   },

@@ -10,7 +10,7 @@ import type { Log } from '../../../src/storage/wal/log.js';
 import type { Outcome } from '../load/client.js';
 import type { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 import { isQuorum, VotingHistory } from './voting.js';
 
 interface Entry {
@@ -21,20 +21,20 @@ interface Entry {
   readonly voters: readonly NodeId[];
 }
 
-export interface DurabilityParts {
+export interface DurabilityDeps {
   readonly mirror: LogMirror;
   /** Whether these WAL bytes would survive a power cut on the node now. */
   readonly onDisk: (node: NodeId, bytes: Uint8Array) => boolean;
 }
 
 /** Searching the disks is slow, so do it for one in this many acknowledgments. */
-const SAMPLE = 8;
-const KEPT = 4096;
+const SAMPLE_INTERVAL = 8;
+const MAX_TRACKED_REQUESTS = 4096;
 
 export class AcknowledgedIsDurable implements Invariant {
   readonly name = 'acknowledged is durable';
   checks = 0;
-  readonly #parts: DurabilityParts;
+  readonly #deps: DurabilityDeps;
   readonly #entries = new Map<string, Entry[]>();
   /** Highest index applied by any replica of each group. */
   readonly #applied = new Map<GroupId, number>();
@@ -43,8 +43,8 @@ export class AcknowledgedIsDurable implements Invariant {
   readonly #stored = new Map<string, number>();
   #acknowledged = 0;
 
-  constructor(parts: DurabilityParts) {
-    this.#parts = parts;
+  constructor(deps: DurabilityDeps) {
+    this.#deps = deps;
   }
 
   onStart(node: NodeId): void {
@@ -65,13 +65,13 @@ export class AcknowledgedIsDurable implements Invariant {
 
   /** Must run before the mirror is reset to the restored log. */
   onRestored(node: NodeId, log: Log): void {
-    for (const [group, held] of log.restored.groups) {
-      const mirror = this.#parts.mirror.of(node, group);
-      const terms = new Map(held.entries.map((entry) => [entry.index as number, entry.term]));
+    for (const [group, restored] of log.restored.groups) {
+      const mirror = this.#deps.mirror.get(node, group);
+      const terms = new Map(restored.entries.map((entry) => [entry.index as number, entry.term]));
       for (const [index, { term }] of mirror.durable) {
-        if (index <= held.floor.index) continue;
+        if (index <= restored.floor.index) continue;
         this.checks++;
-        mustHold(this.name, terms.get(index) === term, () => {
+        assertInvariant(this.name, terms.get(index) === term, () => {
           const found = terms.get(index) ?? 'nothing';
           return `node ${node} reported index ${index} of group ${group} in term ${term} as durable; after restart it holds ${found}`;
         });
@@ -85,42 +85,43 @@ export class AcknowledgedIsDurable implements Invariant {
     if (payload?.kind !== 'commands' || entry.index <= (this.#applied.get(group) ?? 0)) return;
     this.#applied.set(group, entry.index);
     const { members } = machine.state.descriptor;
-    const voters = members.filter((one) => one.role === 'voter').map((one) => one.node);
+    const voters = members.filter((member) => member.role === 'voter').map((member) => member.node);
     const { index, term, bytes } = entry;
     for (const { requestId } of payload.commands) {
-      const key = keyOf(requestId);
+      const key = requestKey(requestId);
       const entries = this.#entries.get(key) ?? [];
       entries.push({ group, index, term, bytes, voters });
       this.#entries.set(key, entries);
     }
-    if (this.#entries.size <= KEPT) return;
-    for (const key of [...this.#entries.keys()].slice(0, KEPT / 2)) this.#entries.delete(key);
+    if (this.#entries.size <= MAX_TRACKED_REQUESTS) return;
+    for (const key of [...this.#entries.keys()].slice(0, MAX_TRACKED_REQUESTS / 2))
+      this.#entries.delete(key);
   }
 
   onOutcome({ result, stamp, client }: Pick<Outcome, 'result' | 'requestId' | 'client'>): void {
     if (result !== 'ok' || stamp === null) return;
-    const sampled = this.#acknowledged++ % SAMPLE === 0;
-    for (const entry of this.#entries.get(keyOf(stamp)) ?? []) {
+    const sampled = this.#acknowledged++ % SAMPLE_INTERVAL === 0;
+    for (const entry of this.#entries.get(requestKey(stamp)) ?? []) {
       this.checks++;
       const { group, index, voters } = entry;
       const voting = this.#voting.at(group, index) ?? { voters, outgoing: [] };
       const holds = (node: NodeId): boolean => this.#holds(node, entry, sampled);
-      mustHold(this.name, isQuorum(voting, holds), () => {
-        const both = [...new Set([...voting.voters, ...voting.outgoing])];
+      assertInvariant(this.name, isQuorum(voting, holds), () => {
+        const allVoters = [...new Set([...voting.voters, ...voting.outgoing])];
         const outgoing = voting.outgoing.length > 0 ? ` and [${voting.outgoing}]` : '';
-        return `request ${stamp.sequence} of client ${client} was acknowledged (group ${group}, index ${index}), but only nodes [${both.filter(holds)}] of [${voting.voters}]${outgoing} hold it`;
+        return `request ${stamp.sequence} of client ${client} was acknowledged (group ${group}, index ${index}), but only nodes [${allVoters.filter(holds)}] of [${voting.voters}]${outgoing} hold it`;
       });
     }
   }
 
   #holds(node: NodeId, { group, index, term, bytes }: Entry, sampled: boolean): boolean {
-    const mirror = this.#parts.mirror.of(node, group);
-    if (index <= mirror.floor || index <= mirror.buriedTo) return true;
+    const mirror = this.#deps.mirror.get(node, group);
+    if (index <= mirror.floor || index <= mirror.removedUpTo) return true;
     if (mirror.durable.get(index)?.term !== term) return false;
     const isStored = index <= (this.#stored.get(`${node}/${group}`) ?? 0);
-    return isStored || !sampled || this.#parts.onDisk(node, bytes);
+    return isStored || !sampled || this.#deps.onDisk(node, bytes);
   }
 }
 
-const keyOf = ({ session, sequence }: { session: string; sequence: number }): string =>
+const requestKey = ({ session, sequence }: { session: string; sequence: number }): string =>
   `${session}/${sequence}`;

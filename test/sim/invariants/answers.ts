@@ -1,12 +1,12 @@
 /** Under faults, clients see only documented transient errors. After healing, they see none. */
 import type { ErrorCode } from '../../../src/common/errors.js';
 import type { Outcome } from '../load/client.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 /** Errors that depend on the stored value and also occur in a healthy cluster. */
-const OF_VALUES: ReadonlySet<string> = new Set<ErrorCode>(['WRONG_TYPE', 'NO_SUCH_KEY']);
+const DATA_ERRORS: ReadonlySet<string> = new Set<ErrorCode>(['WRONG_TYPE', 'NO_SUCH_KEY']);
 
-const OF_FAULTS: ReadonlySet<string> = new Set<ErrorCode>([
+const TRANSIENT_ERRORS: ReadonlySet<string> = new Set<ErrorCode>([
   'FULL',
   'NOT_READY',
   'NO_LEADER',
@@ -15,7 +15,7 @@ const OF_FAULTS: ReadonlySet<string> = new Set<ErrorCode>([
   'TIMEOUT',
 ]);
 
-export class Answers implements Invariant {
+export class ExpectedErrors implements Invariant {
   readonly name = 'clients are served';
   checks = 0;
   /** Set once all faults are healed and all earlier requests have completed. */
@@ -23,8 +23,8 @@ export class Answers implements Invariant {
 
   onOutcome({ operation, client, return: at, result, code }: Outcome): void {
     this.checks++;
-    if (result === 'ok' || OF_VALUES.has(code ?? '')) return;
-    mustHold(this.name, !this.healed && OF_FAULTS.has(code ?? ''), () => {
+    if (result === 'ok' || DATA_ERRORS.has(code ?? '')) return;
+    assertInvariant(this.name, !this.healed && TRANSIENT_ERRORS.has(code ?? ''), () => {
       const when = this.healed ? ', after healing' : '';
       return `client ${client} at ${at} ms, ${operation.name}: ${result}, ${code}${when}`;
     });

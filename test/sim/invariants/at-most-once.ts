@@ -10,9 +10,9 @@ import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import { encodeReply } from '../../../src/rpc/codec/entry/reply.js';
 import type { Applied } from '../node/observer.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
-interface Run {
+interface Execution {
   readonly group: GroupId;
   readonly index: number;
   readonly reply: Reply;
@@ -22,8 +22,8 @@ export class AtMostOnce implements Invariant {
   readonly name = 'at most once';
   checks = 0;
   /** Number of duplicate requests that reached the state machine. */
-  copies = 0;
-  readonly #runs = new Map<string, Run>();
+  duplicates = 0;
+  readonly #executions = new Map<string, Execution>();
   /** Highest index checked per group, on any replica. */
   readonly #seen = new Map<GroupId, number>();
 
@@ -37,19 +37,19 @@ export class AtMostOnce implements Invariant {
     payload.commands.forEach(({ requestId, command, rangeEpoch }, at) => {
       const outcome = result.outcomes[at];
       if (outcome?.kind !== 'reply') return;
-      const where = partOf(command, group, rangeEpoch);
-      const key = `${where}/${requestId.session}/${requestId.sequence}`;
-      const first = this.#runs.get(key);
+      const scope = dedupScope(command, group, rangeEpoch);
+      const key = `${scope}/${requestId.session}/${requestId.sequence}`;
+      const first = this.#executions.get(key);
       if (first === undefined) {
-        this.#runs.set(key, { group, index: entry.index, reply: outcome.reply });
+        this.#executions.set(key, { group, index: entry.index, reply: outcome.reply });
         return;
       }
       this.checks++;
-      this.copies++;
+      this.duplicates++;
       // For a reply too large to cache, only the fact that it was applied is kept.
       const same = outcome.reply.kind === 'applied' || equal(first.reply, outcome.reply);
-      mustHold(this.name, same, () => {
-        const [before, reply] = [textOf(first.reply), textOf(outcome.reply)];
+      assertInvariant(this.name, same, () => {
+        const [before, reply] = [stringify(first.reply), stringify(outcome.reply)];
         return (
           `request ${requestId.sequence} of a session ran in group ${first.group} at index ` +
           `${first.index} and in group ${group} at ${entry.index}: ${before}, then ${reply}`
@@ -64,18 +64,17 @@ export class AtMostOnce implements Invariant {
  * merges. Multi-key: the group and arguments, since a merge can bring two subrequests together.
  * All-shard: also the epoch, since each covers a different range.
  */
-function partOf(command: Command, group: GroupId, epoch: number): string {
+function dedupScope(command: Command, group: GroupId, epoch: number): string {
   const { routing } = getSpec(command);
-  const words = routing === 'one' ? command.args.slice(0, 1) : command.args;
-  const part = words.map((word) => Buffer.from(word).toString('hex')).join(' ');
-  if (routing === 'one') return part;
-  return routing === 'shards' ? `${group}/${epoch}/${part}` : `${group}/${part}`;
+  const args = routing === 'one' ? command.args.slice(0, 1) : command.args;
+  const encoded = args.map((arg) => Buffer.from(arg).toString('hex')).join(' ');
+  if (routing === 'one') return encoded;
+  return routing === 'shards' ? `${group}/${epoch}/${encoded}` : `${group}/${encoded}`;
 }
 
-const equal = (one: Reply, other: Reply): boolean =>
-  Buffer.compare(encodeReply(one), encodeReply(other)) === 0;
+const equal = (a: Reply, b: Reply): boolean => Buffer.compare(encodeReply(a), encodeReply(b)) === 0;
 
-function textOf(value: unknown): string {
+function stringify(value: unknown): string {
   return JSON.stringify(value, (_, field) => {
     if (typeof field === 'bigint') return field.toString();
     return field instanceof Uint8Array ? Buffer.from(field).toString('latin1') : field;

@@ -3,26 +3,30 @@
  * nodes.
  */
 import { META_GROUP } from '../../../src/common/ids.js';
-import { mustHold } from './invariant.js';
+import { assertInvariant } from './invariant.js';
 import type { Survivor } from './progress.js';
 
 export const NAME = 'the cluster is balanced';
 /** Enough for several sequential jobs, including their snapshots. */
-export const BALANCED_MS = 90_000;
+export const BALANCE_TIMEOUT_MS = 90_000;
 
-const gapOf = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
+const spread = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
 
 /** Describes the imbalance, or returns null if there is none. */
-export function uneven(nodes: readonly Survivor[]): string | null {
-  const held = nodes.map(({ host }) =>
-    [...(host?.replicas.values() ?? [])].filter(({ group }) => group !== META_GROUP),
+export function findImbalance(nodes: readonly Survivor[]): string | null {
+  const replicasByNode = nodes.map(({ raftStore }) =>
+    [...(raftStore?.replicas.values() ?? [])].filter(({ group }) => group !== META_GROUP),
   );
-  const replicas = held.map(({ length }) => length);
-  const leaders = held.map((all) => all.filter(({ isLeader }) => isLeader).length);
-  if (gapOf(replicas) > 1) return `nodes have ${replicas.join(', ')} replicas`;
-  return gapOf(leaders) > 1 ? `nodes lead ${leaders.join(', ')} shards` : null;
+  const replicas = replicasByNode.map(({ length }) => length);
+  const leaders = replicasByNode.map((all) => all.filter(({ isLeader }) => isLeader).length);
+  if (spread(replicas) > 1) return `nodes have ${replicas.join(', ')} replicas`;
+  return spread(leaders) > 1 ? `nodes lead ${leaders.join(', ')} shards` : null;
 }
 
-export function mustBeBalanced(what: string | null): asserts what is null {
-  mustHold(NAME, what === null, () => `${BALANCED_MS} ms after the last request ${what}`);
+export function assertBalanced(problem: string | null): asserts problem is null {
+  assertInvariant(
+    NAME,
+    problem === null,
+    () => `${BALANCE_TIMEOUT_MS} ms after the last request ${problem}`,
+  );
 }

@@ -2,11 +2,11 @@
 import type { Outcome } from '../load/client.js';
 import { Violation } from './invariant.js';
 
-export const outcome = (more: object): Outcome =>
-  ({ client: 100, requestId: null, code: null, result: 'ok', ...more }) as unknown as Outcome;
+export const outcome = (overrides: object): Outcome =>
+  ({ client: 100, requestId: null, code: null, result: 'ok', ...overrides }) as unknown as Outcome;
 
 /** Returns the name of the invariant that `run` violates, or '' if none. */
-export function broken(run: () => void): string {
+export function violatedBy(run: () => void): string {
   try {
     run();
   } catch (error) {

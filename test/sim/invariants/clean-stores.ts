@@ -34,14 +34,14 @@ import {
   earliestExpiry,
   keyRecordValue,
 } from '../../../src/storage/store/row-codec.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 /** GC must finish within this time once the load stops. */
-export const CLEAN_UP_MS = 20_000;
+export const GC_TIMEOUT_MS = 20_000;
 
-export interface Cleaned {
+export interface AuditableNode {
   readonly id: number;
-  look(): { readonly problem: string | null; readonly collections: number };
+  auditStore(): { readonly problem: string | null; readonly collections: number };
 }
 
 export class CleanStores implements Invariant {
@@ -49,10 +49,10 @@ export class CleanStores implements Invariant {
   checks = 0;
 
   /** Describes the first problem, or returns null if all stores are clean. */
-  problem(nodes: readonly Cleaned[]): string | null {
+  problem(nodes: readonly AuditableNode[]): string | null {
     let checks = 0;
     for (const node of nodes) {
-      const { problem, collections } = node.look();
+      const { problem, collections } = node.auditStore();
       if (problem !== null) return `node ${node.id}: ${problem}`;
       checks += collections;
     }
@@ -60,43 +60,47 @@ export class CleanStores implements Invariant {
     return null;
   }
 
-  mustBeClean(nodes: readonly Cleaned[]): void {
+  assertClean(nodes: readonly AuditableNode[]): void {
     const problem = this.problem(nodes);
-    mustHold(this.name, problem === null, () => `${CLEAN_UP_MS} ms after the end, ${problem}`);
+    assertInvariant(
+      this.name,
+      problem === null,
+      () => `${GC_TIMEOUT_MS} ms after the end, ${problem}`,
+    );
   }
 }
 
 /** A collection's stored elements, and the counts in its key metadata. */
 interface Collection {
-  readonly rows: number;
+  readonly records: number;
   /** Number of fields, or null if the collection is not a hash. */
   readonly count: number | null;
   readonly members: Map<string, number | null>;
-  readonly dues: Map<string, number>;
+  readonly expiryIndex: Map<string, number>;
 }
 
-const nameOfKey = (key: Buffer): ByteKey => key.toString('latin1', DATA_KEY_HEADER_BYTES);
+const userKey = (key: Buffer): ByteKey => key.toString('latin1', DATA_KEY_HEADER_BYTES);
 
 /** Identifies a key's storage prefix and bucket. */
 const bucketName = (key: Buffer): string => `${prefixOfKey(key)}/${bucketOfKey(key)}/`;
 
 /** Groups a store's records by owner and cross-checks them. */
-class Look {
+class StoreAudit {
   readonly collections = new Map<string, Collection>();
-  readonly #due = new Map<string, number>();
-  readonly #deadlines = new Map<string, number>();
-  readonly #spaces: ReadonlySet<number>;
+  readonly #expiries = new Map<string, number>();
+  readonly #expiryIndex = new Map<string, number>();
+  readonly #prefixes: ReadonlySet<number>;
   readonly #elements: (readonly [Buffer, Buffer])[] = [];
 
-  constructor(spaces: ReadonlySet<number>) {
-    this.#spaces = spaces;
+  constructor(prefixes: ReadonlySet<number>) {
+    this.#prefixes = prefixes;
   }
 
   /** Returns a problem detectable from this record alone, or null. */
   add(key: Buffer, value: Buffer): string | null {
-    const space = prefixOfKey(key);
-    if (space === 0) return null;
-    if (!this.#spaces.has(space)) return `orphaned record with storage prefix ${space}`;
+    const prefix = prefixOfKey(key);
+    if (prefix === 0) return null;
+    if (!this.#prefixes.has(prefix)) return `orphaned record with storage prefix ${prefix}`;
     switch (tableOfKey(key)) {
       case TABLE_CODES.b:
         return `GC marker in bucket ${bucketOfKey(key)}`;
@@ -104,12 +108,12 @@ class Look {
         this.#elements.push([key, value]);
         return null;
       case TABLE_CODES.d:
-        return this.#addHead(key, value);
+        return this.#addKeyMeta(key, value);
       case TABLE_CODES.x: {
         const { expiresAt, database, key: name } = decodeExpiryKey(key);
-        const of = `${bucketName(key)}${database}/${name}`;
-        if (this.#deadlines.has(of)) return `${name} has two expiry index records`;
-        this.#deadlines.set(of, expiresAt);
+        const id = `${bucketName(key)}${database}/${name}`;
+        if (this.#expiryIndex.has(id)) return `${name} has two expiry index records`;
+        this.#expiryIndex.set(id, expiresAt);
         return null;
       }
       default:
@@ -117,20 +121,20 @@ class Look {
     }
   }
 
-  #addHead(key: Buffer, value: Buffer): string | null {
-    const header = decodeKeyMeta(key, value);
-    const name = nameOfKey(key);
-    if (header === null) return `the key metadata of ${name} is corrupt`;
+  #addKeyMeta(key: Buffer, value: Buffer): string | null {
+    const meta = decodeKeyMeta(key, value);
+    const name = userKey(key);
+    if (meta === null) return `the key metadata of ${name} is corrupt`;
     const database = key[TABLE_PREFIX_BYTES] as number;
-    const due = earliestExpiry(header);
-    if (due !== null) this.#due.set(`${bucketName(key)}${database}/${name}`, due);
-    if (header.stats === null) return null;
-    const home = header.stats.origin ?? { database, key: name };
-    this.collections.set(bucketName(key) + generationName(home, header.generation), {
-      rows: header.stats.records,
-      count: header.type === HASH ? decodeHashMeta(keyRecordValue(value)).count : null,
+    const expiresAt = earliestExpiry(meta);
+    if (expiresAt !== null) this.#expiries.set(`${bucketName(key)}${database}/${name}`, expiresAt);
+    if (meta.stats === null) return null;
+    const origin = meta.stats.origin ?? { database, key: name };
+    this.collections.set(bucketName(key) + generationName(origin, meta.generation), {
+      records: meta.stats.records,
+      count: meta.type === HASH ? decodeHashMeta(keyRecordValue(value)).count : null,
       members: new Map(),
-      dues: new Map(),
+      expiryIndex: new Map(),
     });
     return null;
   }
@@ -138,17 +142,17 @@ class Look {
   /** Returns the first inconsistency between records, or null. */
   problem(): string | null {
     for (const [key, value] of this.#elements) {
-      const wrong = this.#addElement(key, value);
-      if (wrong !== null) return wrong;
+      const problem = this.#addElement(key, value);
+      if (problem !== null) return problem;
     }
     for (const [name, collection] of this.collections) {
-      const wrong = problemOf(collection);
-      if (wrong !== null) return `${JSON.stringify(name)}: ${wrong}`;
+      const problem = checkCollection(collection);
+      if (problem !== null) return `${JSON.stringify(name)}: ${problem}`;
     }
-    for (const name of new Set([...this.#due.keys(), ...this.#deadlines.keys()])) {
-      const [due, row] = [this.#due.get(name), this.#deadlines.get(name)];
-      if (due !== row)
-        return `${name} expires at ${due ?? 'no time'}, but the expiry index has ${row ?? 'none'}`;
+    for (const name of new Set([...this.#expiries.keys(), ...this.#expiryIndex.keys()])) {
+      const [expiresAt, indexed] = [this.#expiries.get(name), this.#expiryIndex.get(name)];
+      if (expiresAt !== indexed)
+        return `${name} expires at ${expiresAt ?? 'no time'}, but the expiry index has ${indexed ?? 'none'}`;
     }
     return null;
   }
@@ -161,7 +165,7 @@ class Look {
     if (collection === undefined) return `orphaned element of ${JSON.stringify(owner)}`;
     if (collection.count === null) return null;
     if (name >= EXPIRY_INDEX_FROM) {
-      collection.dues.set(expiryIndexMember(name), expiryIndexTime(name));
+      collection.expiryIndex.set(expiryIndexMember(name), expiryIndexTime(name));
       return null;
     }
     const element = decodeElement(key, value);
@@ -172,16 +176,16 @@ class Look {
   }
 }
 
-function problemOf({ rows, count, members, dues }: Collection): string | null {
+function checkCollection({ records, count, members, expiryIndex }: Collection): string | null {
   if (count === null) return null;
   if (members.size !== count) return `key metadata counts ${count} fields, found ${members.size}`;
-  if (members.size + dues.size !== rows) {
-    return `key metadata counts ${rows} records, found ${members.size + dues.size}`;
+  if (members.size + expiryIndex.size !== records) {
+    return `key metadata counts ${records} records, found ${members.size + expiryIndex.size}`;
   }
-  for (const [member, deadline] of members) {
-    const row = dues.get(member) ?? null;
-    if (row !== deadline)
-      return `field ${member} expires at ${deadline}, but the expiry index has ${row}`;
+  for (const [member, expiresAt] of members) {
+    const indexed = expiryIndex.get(member) ?? null;
+    if (indexed !== expiresAt)
+      return `field ${member} expires at ${expiresAt}, but the expiry index has ${indexed}`;
   }
   return null;
 }
@@ -190,14 +194,14 @@ function problemOf({ rows, count, members, dues }: Collection): string | null {
  * Audits a store whose replicas own `prefixes`. Returns the first problem and the number of
  * collections.
  */
-export function lookAtStore(
-  rows: Iterable<readonly [ByteKey, Buffer]>,
-  spaces: ReadonlySet<number>,
+export function auditRecords(
+  records: Iterable<readonly [ByteKey, Buffer]>,
+  prefixes: ReadonlySet<number>,
 ): { readonly problem: string | null; readonly collections: number } {
-  const look = new Look(spaces);
-  for (const [name, value] of rows) {
-    const problem = look.add(Buffer.from(name, 'latin1'), value);
+  const audit = new StoreAudit(prefixes);
+  for (const [name, value] of records) {
+    const problem = audit.add(Buffer.from(name, 'latin1'), value);
     if (problem !== null) return { problem, collections: 0 };
   }
-  return { problem: look.problem(), collections: look.collections.size };
+  return { problem: audit.problem(), collections: audit.collections.size };
 }

@@ -4,7 +4,7 @@
  * successive leaders (`EARLY_MS`), and any offset of the majority of clocks.
  */
 import type { Outcome } from '../load/client.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 /** Tolerances: a fraction of the TTL for slewing, plus a fixed amount for early expiry. */
 export const SLEW = 0.15;
@@ -46,7 +46,7 @@ function lastBefore<T extends Change>(read: Read, all: readonly T[]): readonly T
   return all.filter(({ call, end }) => call < read.end && end >= since);
 }
 
-export class Deadlines implements Invariant {
+export class Expiry implements Invariant {
   readonly name = 'expiry';
   checks = 0;
   readonly #keys = new Map<string, KeyHistory>();
@@ -54,22 +54,22 @@ export class Deadlines implements Invariant {
   onOutcome({ operation, call, return: returned, result, reply }: Outcome): void {
     if (result === 'refused') return;
     const end = result === 'ok' ? returned : Number.POSITIVE_INFINITY;
-    for (const due of operation.dues) {
-      const { writes, changes, reads } = this.#of(due.key);
-      if (due.kind === 'write') {
+    for (const event of operation.expiryEvents) {
+      const { writes, changes, reads } = this.#keyHistory(event.key);
+      if (event.kind === 'write') {
         // Model a delete as a value that has always been expired.
-        const ttlMs = due.value === null ? Number.NEGATIVE_INFINITY : due.ttlMs;
-        writes.push({ value: due.value, ttlMs, call, end });
-      } else if (due.kind === 'change') {
-        if (reply === null || due.applied(reply)) changes.push({ ttlMs: due.ttlMs, call, end });
+        const ttlMs = event.value === null ? Number.NEGATIVE_INFINITY : event.ttlMs;
+        writes.push({ value: event.value, ttlMs, call, end });
+      } else if (event.kind === 'change') {
+        if (reply === null || event.applied(reply)) changes.push({ ttlMs: event.ttlMs, call, end });
       } else {
-        const value = reply === null ? undefined : due.seen(reply);
+        const value = reply === null ? undefined : event.seen(reply);
         if (value !== undefined) reads.push({ value, call, end });
       }
     }
   }
 
-  #of(key: string): KeyHistory {
+  #keyHistory(key: string): KeyHistory {
     let history = this.#keys.get(key);
     if (history === undefined) {
       history = { writes: [], changes: [], reads: [] };
@@ -86,11 +86,11 @@ export class Deadlines implements Invariant {
    */
   check(leadMs = 0, lagMs = 0): void {
     for (const [key, history] of this.#keys) {
-      const seen = this.#seen(key, history);
+      const writeByRead = this.#matchReads(key, history);
       for (const read of history.reads) {
-        const write = seen.get(read);
-        if (write === undefined) this.#mustBeDue(key, read, history, leadMs);
-        else this.#mustBeAlive(key, read, write, history, leadMs + lagMs);
+        const write = writeByRead.get(read);
+        if (write === undefined) this.#assertExpired(key, read, history, leadMs);
+        else this.#assertLive(key, read, write, history, leadMs + lagMs);
       }
     }
   }
@@ -99,40 +99,42 @@ export class Deadlines implements Invariant {
    * Maps each read to its write. A write that was read had taken effect by then, which bounds its
    * end.
    */
-  #seen(key: string, { writes, reads }: KeyHistory): ReadonlyMap<Read, Write> {
+  #matchReads(key: string, { writes, reads }: KeyHistory): ReadonlyMap<Read, Write> {
     const byValue = new Map(writes.map((write) => [write.value, write]));
-    const seen = new Map<Read, Write>();
+    const writeByRead = new Map<Read, Write>();
     for (const read of reads) {
       if (read.value === null) continue;
       const write = byValue.get(read.value);
-      mustHold(this.name, write !== undefined && write.call < read.end, () => {
+      assertInvariant(this.name, write !== undefined && write.call < read.end, () => {
         return `${key} = ${read.value?.slice(0, 20)} at ${read.end} ms had not been written`;
       });
       write.end = Math.min(write.end, read.end);
-      seen.set(read, write);
+      writeByRead.set(read, write);
     }
-    return seen;
+    return writeByRead;
   }
 
   /** The key was absent, so one of its possible last updates must have expired. */
-  #mustBeDue(key: string, read: Read, { writes, changes }: KeyHistory, leadMs: number): void {
+  #assertExpired(key: string, read: Read, { writes, changes }: KeyHistory, leadMs: number): void {
     const earliest = ({ call, ttlMs }: Change): number =>
       call + ttlMs * (1 - SLEW) - EARLY_MS - leadMs;
     // No write is known to have completed before the read.
     if (writes.every(({ end }) => end >= read.call)) return;
     this.checks++;
     const last = lastBefore(read, [...writes, ...changes]);
-    mustHold(
+    assertInvariant(
       this.name,
-      last.some((one) => read.end >= earliest(one)),
+      last.some((candidate) => read.end >= earliest(candidate)),
       () => {
-        const told = last.map(({ call, ttlMs }) => `at ${call} ms for ${ttlMs} ms`).join(', or ');
-        return `${key} was set ${told} and is gone at ${read.end} ms`;
+        const description = last
+          .map(({ call, ttlMs }) => `at ${call} ms for ${ttlMs} ms`)
+          .join(', or ');
+        return `${key} was set ${description} and is gone at ${read.end} ms`;
       },
     );
   }
 
-  #mustBeAlive(
+  #assertLive(
     key: string,
     read: Read,
     write: Write,
@@ -141,20 +143,21 @@ export class Deadlines implements Invariant {
   ): void {
     const value = write.value?.slice(0, 20);
     this.checks++;
-    mustHold(this.name, lastBefore(read, writes).includes(write), () => {
+    assertInvariant(this.name, lastBefore(read, writes).includes(write), () => {
       return `${key} = ${value} was replaced after ${write.end} ms and is back at ${read.end} ms`;
     });
     // An expiry computed while cluster time was ahead is late by that much after correction.
     const latest = ({ end, ttlMs }: Change): number => end + ttlMs * (1 + SLEW) + LATE_MS + lateMs;
     const later = changes.filter(({ call, end }) => call < read.end && end > write.call);
     const last = lastBefore(read, [write, ...later]).map(latest);
-    mustHold(this.name, read.call <= Math.max(...last), () => {
+    assertInvariant(this.name, read.call <= Math.max(...last), () => {
       return `${key} = ${value} was set by ${write.end} ms with a TTL of ${write.ttlMs} ms and still exists at ${read.call} ms`;
     });
     const gone = reads.find(
-      (one) => one.value === null && one.call > write.end && one.end < read.call,
+      (candidate) =>
+        candidate.value === null && candidate.call > write.end && candidate.end < read.call,
     );
-    mustHold(this.name, gone === undefined, () => {
+    assertInvariant(this.name, gone === undefined, () => {
       return `${key} = ${value} was gone at ${gone?.end} ms and is back at ${read.end} ms`;
     });
   }

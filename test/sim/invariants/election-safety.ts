@@ -5,7 +5,7 @@
  */
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 export class ElectionSafety implements Invariant {
   readonly name = 'election safety';
@@ -17,7 +17,7 @@ export class ElectionSafety implements Invariant {
     this.checks++;
     const key = `${group}/${event.term}`;
     const known = this.#leaders.get(key) ?? node;
-    mustHold(this.name, known === node, () => {
+    assertInvariant(this.name, known === node, () => {
       return `nodes ${known} and ${node} both lead group ${group} in term ${event.term}`;
     });
     this.#leaders.set(key, node);

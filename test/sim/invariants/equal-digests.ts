@@ -5,10 +5,10 @@
  */
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { Applied } from '../node/observer.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 /** Compare digests at this index interval, and whenever the node itself computes one. */
-const EVERY = 32;
+const DIGEST_INTERVAL = 32;
 
 export class EqualDigests implements Invariant {
   readonly name = 'equal digests';
@@ -16,20 +16,21 @@ export class EqualDigests implements Invariant {
   readonly #digests = new Map<string, { readonly digest: string; readonly node: NodeId }>();
 
   onApplied(node: NodeId, group: GroupId, { entry, result, machine }: Applied): void {
-    const taken = result.digest ?? (entry.index % EVERY === 0 ? machine.state.digest() : null);
-    if (taken !== null) this.see(node, group, entry.index, taken);
+    const digest =
+      result.digest ?? (entry.index % DIGEST_INTERVAL === 0 ? machine.state.digest() : null);
+    if (digest !== null) this.compare(node, group, entry.index, digest);
   }
 
-  see(node: NodeId, group: GroupId, index: number, digest: string): void {
-    const place = `${group}/${index}`;
-    const known = this.#digests.get(place);
+  compare(node: NodeId, group: GroupId, index: number, digest: string): void {
+    const position = `${group}/${index}`;
+    const known = this.#digests.get(position);
     if (known === undefined) {
-      this.#digests.set(place, { digest, node });
+      this.#digests.set(position, { digest, node });
       return;
     }
     this.checks++;
-    mustHold(this.name, known.digest === digest, () => {
-      return `at group/index ${place}: node ${known.node} ${known.digest}, node ${node} ${digest}`;
+    assertInvariant(this.name, known.digest === digest, () => {
+      return `at group/index ${position}: node ${known.node} ${known.digest}, node ${node} ${digest}`;
     });
   }
 }

@@ -5,8 +5,8 @@ export class Violation extends Error {
   override readonly name = 'Violation';
   readonly invariant: string;
 
-  constructor(invariant: string, what: string) {
-    super(`${invariant}: ${what}`);
+  constructor(invariant: string, detail: string) {
+    super(`${invariant}: ${detail}`);
     this.invariant = invariant;
   }
 }
@@ -18,6 +18,10 @@ export interface Invariant extends Watcher {
 }
 
 /** Throws a Violation of that invariant when the condition is false. */
-export function mustHold(invariant: string, holds: boolean, what: () => string): asserts holds {
-  if (!holds) throw new Violation(invariant, what());
+export function assertInvariant(
+  invariant: string,
+  holds: boolean,
+  detail: () => string,
+): asserts holds {
+  if (!holds) throw new Violation(invariant, detail());
 }

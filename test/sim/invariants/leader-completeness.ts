@@ -6,13 +6,13 @@
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { LogMirror } from '../node/log-mirror.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 interface Committed {
   readonly index: number;
   readonly term: number;
   /** Term of the leader that committed it. */
-  readonly in: number;
+  readonly commitTerm: number;
 }
 
 interface GroupCommits {
@@ -26,33 +26,33 @@ export class LeaderCompleteness implements Invariant {
   readonly #mirror: LogMirror;
   readonly #commits = new Map<GroupId, GroupCommits>();
   /** The term in which a node leads a group. */
-  readonly #leads = new Map<string, number>();
+  readonly #leaderTerms = new Map<string, number>();
 
   constructor(mirror: LogMirror) {
     this.#mirror = mirror;
   }
 
   onStart(node: NodeId): void {
-    for (const key of [...this.#leads.keys()]) {
-      if (key.startsWith(`${node}/`)) this.#leads.delete(key);
+    for (const key of [...this.#leaderTerms.keys()]) {
+      if (key.startsWith(`${node}/`)) this.#leaderTerms.delete(key);
     }
   }
 
   onTrace(node: NodeId, group: GroupId, event: TraceEvent): void {
     const key = `${node}/${group}`;
     if (event.kind === 'role') {
-      if (event.role !== 'leader') this.#leads.delete(key);
+      if (event.role !== 'leader') this.#leaderTerms.delete(key);
       else {
-        this.#leads.set(key, event.term);
+        this.#leaderTerms.set(key, event.term);
         this.#onLeader(node, group, event.term);
       }
     } else if (event.kind === 'commit') {
-      const term = this.#leads.get(key);
+      const term = this.#leaderTerms.get(key);
       if (term !== undefined) this.#onCommit(node, group, event.index, term);
     }
   }
 
-  #of(group: GroupId): GroupCommits {
+  #groupCommits(group: GroupId): GroupCommits {
     let commits = this.#commits.get(group);
     if (commits === undefined) {
       commits = { last: 0, entries: [] };
@@ -62,26 +62,26 @@ export class LeaderCompleteness implements Invariant {
   }
 
   #onCommit(node: NodeId, group: GroupId, to: number, leaderTerm: number): void {
-    const commits = this.#of(group);
-    const mirror = this.#mirror.of(node, group);
+    const commits = this.#groupCommits(group);
+    const mirror = this.#mirror.get(node, group);
     for (let index = Math.max(commits.last, mirror.floor) + 1; index <= to; index++) {
       const term = mirror.termAt(index);
-      if (term !== null) commits.entries.push({ index, term, in: leaderTerm });
+      if (term !== null) commits.entries.push({ index, term, commitTerm: leaderTerm });
     }
     commits.last = Math.max(commits.last, to);
   }
 
   #onLeader(node: NodeId, group: GroupId, term: number): void {
-    const mirror = this.#mirror.of(node, group);
-    for (const committed of this.#of(group).entries) {
-      if (committed.in >= term || committed.index <= mirror.floor) continue;
+    const mirror = this.#mirror.get(node, group);
+    for (const committed of this.#groupCommits(group).entries) {
+      if (committed.commitTerm >= term || committed.index <= mirror.floor) continue;
       this.checks++;
-      const held = mirror.termAt(committed.index);
-      mustHold(this.name, held === committed.term, () => {
-        const what = held === null ? 'nothing' : `an entry of term ${held}`;
+      const actualTerm = mirror.termAt(committed.index);
+      assertInvariant(this.name, actualTerm === committed.term, () => {
+        const actual = actualTerm === null ? 'nothing' : `an entry of term ${actualTerm}`;
         return (
-          `node ${node} leads group ${group} in term ${term} with ${what} at index ` +
-          `${committed.index}, where term ${committed.term} was committed in term ${committed.in}`
+          `node ${node} leads group ${group} in term ${term} with ${actual} at index ` +
+          `${committed.index}, where term ${committed.term} was committed in term ${committed.commitTerm}`
         );
       });
     }

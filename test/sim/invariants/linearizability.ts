@@ -5,7 +5,7 @@
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 import { checkHistory } from '../../../src/tools/verify/linearizability.js';
 import type { Outcome } from '../load/client.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 /** Search step limit per key. */
 const MAX_STEPS = 2_000_000;
@@ -19,19 +19,19 @@ export class Linearizability implements Invariant {
 
   onOutcome(outcome: Outcome): void {
     const { client, operation, result, reply, code } = outcome;
-    for (const { op, key, args, words, out } of operation.lines) {
-      const said = reply === null ? null : out(reply);
-      if (result === 'ok' && said === null) continue;
-      const more = reply === null ? undefined : words?.(reply);
+    for (const { op, key, args, impliedArgs, out } of operation.lines) {
+      const observed = reply === null ? null : out(reply);
+      if (result === 'ok' && observed === null) continue;
+      const extraArgs = reply === null ? undefined : impliedArgs?.(reply);
       this.history.push({
         client,
         op,
         key,
-        args: more === undefined ? args : [...args, ...more],
+        args: extraArgs === undefined ? args : [...args, ...extraArgs],
         call: Math.floor((outcome.call - operation.staleMs * DRIFT) * 1000),
         return: Math.ceil(outcome.return * 1000),
         result,
-        out: { ...said, ...(code === null ? {} : { code }) },
+        out: { ...observed, ...(code === null ? {} : { code }) },
       });
     }
   }
@@ -40,10 +40,10 @@ export class Linearizability implements Invariant {
   check(): void {
     const verdict = checkHistory(this.history, { shouldStop: (_, steps) => steps > MAX_STEPS });
     this.checks += verdict.keys;
-    mustHold(this.name, verdict.kind !== 'undecided', () => {
+    assertInvariant(this.name, verdict.kind !== 'undecided', () => {
       return `keys ${verdict.kind === 'undecided' ? verdict.undecided : ''} cannot be decided`;
     });
-    mustHold(this.name, verdict.kind !== 'violation', () => {
+    assertInvariant(this.name, verdict.kind !== 'violation', () => {
       const [first] = verdict.kind === 'violation' ? verdict.violations : [];
       const lines = first?.part.map((op) => JSON.stringify(op)) ?? [];
       return `key ${first?.key} is not linearizable:\n  ${lines.join('\n  ')}`;

@@ -8,18 +8,18 @@ import { crc32 } from '../../../src/common/checksum.js';
 import type { NodeId } from '../../../src/common/ids.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
 import type { LogMirror } from '../node/log-mirror.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
-interface Known {
+interface KnownEntry {
   readonly crc: number;
-  before: number | null;
+  prevTerm: number | null;
 }
 
 export class LogMatching implements Invariant {
   readonly name = 'log matching';
   checks = 0;
   readonly #mirror: LogMirror;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, KnownEntry>();
 
   /** The mirror must be notified of each record before this checker. */
   constructor(mirror: LogMirror) {
@@ -29,28 +29,28 @@ export class LogMatching implements Invariant {
   onWrite(node: NodeId, records: readonly LogRecord[]): void {
     for (const record of records) {
       if (record.kind !== 'append') continue;
-      const mirror = this.#mirror.of(node, record.group);
+      const mirror = this.#mirror.get(node, record.group);
       for (const { index, term, bytes } of record.entries) {
-        const place = `${record.group}/${index}/${term}`;
-        this.#check(node, place, crc32(bytes), mirror.termAt(index - 1));
+        const position = `${record.group}/${index}/${term}`;
+        this.#check(node, position, crc32(bytes), mirror.termAt(index - 1));
       }
     }
   }
 
-  #check(node: NodeId, place: string, crc: number, before: number | null): void {
+  #check(node: NodeId, position: string, crc: number, prevTerm: number | null): void {
     this.checks++;
-    const known = this.#known.get(place);
+    const known = this.#known.get(position);
     if (known === undefined) {
-      this.#known.set(place, { crc, before });
+      this.#known.set(position, { crc, prevTerm });
       return;
     }
-    mustHold(this.name, known.crc === crc, () => {
-      return `node ${node} has different contents than another node at group/index/term ${place}`;
+    assertInvariant(this.name, known.crc === crc, () => {
+      return `node ${node} has different contents than another node at group/index/term ${position}`;
     });
-    const agrees = before === null || known.before === null || known.before === before;
-    mustHold(this.name, agrees, () => {
-      return `before ${place} node ${node} has term ${before}, another has ${known.before}`;
+    const agrees = prevTerm === null || known.prevTerm === null || known.prevTerm === prevTerm;
+    assertInvariant(this.name, agrees, () => {
+      return `before ${position} node ${node} has term ${prevTerm}, another has ${known.prevTerm}`;
     });
-    known.before ??= before;
+    known.prevTerm ??= prevTerm;
   }
 }

@@ -7,18 +7,18 @@ import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { HardState, TraceEvent } from '../../../src/raft/types.js';
 import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Applied } from '../node/observer.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
-interface InMemory {
+interface VolatileState {
   term: number;
   commit: number;
   applied: number;
 }
 
-export class NothingRegresses implements Invariant {
+export class Monotonicity implements Invariant {
   readonly name = 'monotonicity';
   checks = 0;
-  readonly #memory = new Map<string, InMemory>();
+  readonly #memory = new Map<string, VolatileState>();
   readonly #durable = new Map<string, HardState>();
 
   onStart(node: NodeId): void {
@@ -29,14 +29,14 @@ export class NothingRegresses implements Invariant {
 
   onRestored(node: NodeId, log: Log): void {
     for (const [group, { hardState, replica }] of log.restored.groups) {
-      this.#hardState(`${node}/${group}/${replica}`, hardState);
+      this.#checkHardState(`${node}/${group}/${replica}`, hardState);
     }
   }
 
   onDurable(node: NodeId, records: readonly LogRecord[]): void {
     for (const record of records) {
       if (record.kind !== 'hard-state') continue;
-      this.#hardState(`${node}/${record.group}/${record.replica}`, record.state);
+      this.#checkHardState(`${node}/${record.group}/${record.replica}`, record.state);
     }
   }
 
@@ -56,24 +56,24 @@ export class NothingRegresses implements Invariant {
     if (memory !== undefined) memory.term = 0;
   }
 
-  #hardState(key: string, state: HardState): void {
+  #checkHardState(key: string, state: HardState): void {
     const known = this.#durable.get(key);
     this.#durable.set(key, state);
     if (known === undefined) return;
     this.checks++;
-    mustHold(this.name, state.term >= known.term, () => {
+    assertInvariant(this.name, state.term >= known.term, () => {
       return `the durable term of ${key} goes from ${known.term} back to ${state.term}`;
     });
-    mustHold(this.name, state.commit >= known.commit, () => {
+    assertInvariant(this.name, state.commit >= known.commit, () => {
       return `the durable commit index of ${key} goes from ${known.commit} to ${state.commit}`;
     });
     const voted = state.term === known.term && known.vote !== null;
-    mustHold(this.name, !voted || state.vote === known.vote, () => {
+    assertInvariant(this.name, !voted || state.vote === known.vote, () => {
       return `in term ${state.term} ${key} voted for ${known.vote}, then for ${state.vote}`;
     });
   }
 
-  #of(node: NodeId, group: GroupId): InMemory {
+  #volatileState(node: NodeId, group: GroupId): VolatileState {
     const key = `${node}/${group}`;
     let memory = this.#memory.get(key);
     if (memory === undefined) {
@@ -86,15 +86,15 @@ export class NothingRegresses implements Invariant {
   onTrace(node: NodeId, group: GroupId, event: TraceEvent): void {
     if (event.kind !== 'role' && event.kind !== 'commit') return;
     this.checks++;
-    const memory = this.#of(node, group);
+    const memory = this.#volatileState(node, group);
     const where = `of group ${group} on node ${node}`;
     if (event.kind === 'role') {
-      mustHold(this.name, event.term >= memory.term, () => {
+      assertInvariant(this.name, event.term >= memory.term, () => {
         return `the term ${where} goes from ${memory.term} back to ${event.term}`;
       });
       memory.term = event.term;
     } else {
-      mustHold(this.name, event.index >= memory.commit, () => {
+      assertInvariant(this.name, event.index >= memory.commit, () => {
         return `the commit index ${where} goes from ${memory.commit} back to ${event.index}`;
       });
       memory.commit = event.index;
@@ -103,8 +103,8 @@ export class NothingRegresses implements Invariant {
 
   onApplied(node: NodeId, group: GroupId, { entry }: Pick<Applied, 'entry'>): void {
     this.checks++;
-    const memory = this.#of(node, group);
-    mustHold(this.name, entry.index > memory.applied, () => {
+    const memory = this.#volatileState(node, group);
+    assertInvariant(this.name, entry.index > memory.applied, () => {
       return `node ${node} applies ${entry.index} of group ${group} after ${memory.applied}`;
     });
     memory.applied = entry.index;

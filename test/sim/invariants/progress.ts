@@ -3,31 +3,33 @@
  * completes and all replicas converge. Source: TigerBeetle's VOPR.
  */
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
-import { mustHold, type Violation } from './invariant.js';
+import { assertInvariant, type Violation } from './invariant.js';
 
 export const NAME = 'progress after healing';
 export const ELECTION_TIMEOUTS = 10;
 
 export interface Survivor {
   readonly id: number;
-  readonly host: RaftStore | null;
+  readonly raftStore: RaftStore | null;
 }
 
 /** Describes why the cluster has not converged yet, or returns null. */
-export function missing(
+export function convergenceProblem(
   groups: number,
   nodes: readonly Survivor[],
-  busy: number,
+  busyClients: number,
   merged: ReadonlySet<number> = new Set(),
 ): string | null {
-  for (const { id, host } of nodes) {
-    if (host === null) return `node ${id} is not running`;
+  for (const { id, raftStore } of nodes) {
+    if (raftStore === null) return `node ${id} is not running`;
     // Disk space is checked once a second, and writes are rejected until then.
-    if (host.health.diskSpaceLow) return `node ${id} still reports low disk space`;
+    if (raftStore.health.diskSpaceLow) return `node ${id} still reports low disk space`;
   }
   for (let group = 0; group < groups; group++) {
-    const replicas = nodes.flatMap(({ id, host }) => {
-      const replica = [...(host?.replicas.values() ?? [])].find((one) => one.group === group);
+    const replicas = nodes.flatMap(({ id, raftStore }) => {
+      const replica = [...(raftStore?.replicas.values() ?? [])].find(
+        (candidate) => candidate.group === group,
+      );
       return replica === undefined ? [] : [{ id, replica }];
     });
     if (merged.has(group)) {
@@ -58,11 +60,11 @@ export function missing(
     const digests = new Set(replicas.map(({ replica }) => replica.machine?.state.digest()));
     if (digests.size !== 1) return `group ${group} has ${digests.size} different states`;
   }
-  return busy === 0 ? null : `${busy} clients are waiting for a reply`;
+  return busyClients === 0 ? null : `${busyClients} clients are waiting for a reply`;
 }
 
-export function mustHaveProgressed(what: string | null): asserts what is null {
-  mustHold(NAME, what === null, () => `after ten election timeouts ${what}`);
+export function assertConverged(problem: string | null): asserts problem is null {
+  assertInvariant(NAME, problem === null, () => `after ten election timeouts ${problem}`);
 }
 
 export type { Violation };

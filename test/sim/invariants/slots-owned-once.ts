@@ -4,7 +4,7 @@ import { META_GROUP } from '../../../src/common/ids.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import type { StateMachine } from '../../../src/kv/types.js';
 import type { Applied } from '../node/observer.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 export class SlotsOwnedOnce implements Invariant {
   readonly name = 'slots are owned once';
@@ -28,21 +28,21 @@ export class SlotsOwnedOnce implements Invariant {
     this.#seen.add(seen);
     for (let bucket = range.first; bucket <= range.last; bucket++) {
       this.checks++;
-      const place = `${bucket} in range epoch ${rangeEpoch}`;
-      const owner = this.#owners.get(place) ?? group;
-      mustHold(this.name, owner === group, () => {
-        return `bucket ${place} is owned by group ${owner} and by group ${group}`;
+      const key = `${bucket} in range epoch ${rangeEpoch}`;
+      const owner = this.#owners.get(key) ?? group;
+      assertInvariant(this.name, owner === group, () => {
+        return `bucket ${key} is owned by group ${owner} and by group ${group}`;
       });
-      this.#owners.set(place, group);
+      this.#owners.set(key, group);
     }
   }
 
   /** Asserts that the ranges cover every bucket. */
-  mustCover(ranges: readonly { readonly first: number; readonly last: number }[]): void {
+  assertCovers(ranges: readonly { readonly first: number; readonly last: number }[]): void {
     const covered = new Set<number>();
     for (const { first, last } of ranges) for (let at = first; at <= last; at++) covered.add(at);
     this.checks++;
-    mustHold(this.name, covered.size === BUCKETS, () => {
+    assertInvariant(this.name, covered.size === BUCKETS, () => {
       return `${BUCKETS - covered.size} buckets have no owner`;
     });
   }

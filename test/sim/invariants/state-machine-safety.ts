@@ -6,9 +6,9 @@
 import { crc32 } from '../../../src/common/checksum.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { Applied } from '../node/observer.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
-interface Identity {
+interface EntryFingerprint {
   readonly term: number;
   readonly kind: string;
   readonly crc: number;
@@ -18,24 +18,25 @@ export class StateMachineSafety implements Invariant {
   readonly name = 'state machine safety';
   checks = 0;
   /** By group and index. */
-  readonly #applied = new Map<number, Identity>();
+  readonly #applied = new Map<number, EntryFingerprint>();
 
   onApplied(node: NodeId, group: GroupId, { entry }: Pick<Applied, 'entry'>): void {
     this.checks++;
     const { index, term, kind, bytes } = entry;
-    const place = group * 2 ** 32 + index;
-    const known = this.#applied.get(place);
+    const key = group * 2 ** 32 + index;
+    const known = this.#applied.get(key);
     const crc = crc32(bytes);
     if (known === undefined) {
-      this.#applied.set(place, { term, kind, crc });
+      this.#applied.set(key, { term, kind, crc });
       return;
     }
     const same = known.term === term && known.kind === kind && known.crc === crc;
-    mustHold(this.name, same, () => {
-      const what = textOf({ term, kind, crc });
-      return `at group/index ${group}/${index} node ${node} applied ${what}, another one ${textOf(known)}`;
+    assertInvariant(this.name, same, () => {
+      const actual = describeEntry({ term, kind, crc });
+      return `at group/index ${group}/${index} node ${node} applied ${actual}, another one ${describeEntry(known)}`;
     });
   }
 }
 
-const textOf = ({ term, kind, crc }: Identity): string => `term ${term}, ${kind}, crc ${crc}`;
+const describeEntry = ({ term, kind, crc }: EntryFingerprint): string =>
+  `term ${term}, ${kind}, crc ${crc}`;

@@ -8,7 +8,7 @@ import {
   type ListTransaction,
 } from '../../../src/tools/verify/list-append.js';
 import type { Outcome } from '../load/client.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
 export class Transactions implements Invariant {
   readonly name = 'strict serializability';
@@ -17,14 +17,14 @@ export class Transactions implements Invariant {
 
   onOutcome(outcome: Outcome): void {
     const { client, operation, result, reply } = outcome;
-    const part = operation.lists?.(reply);
-    if (part === undefined) return;
+    const observation = operation.lists?.(reply);
+    if (observation === undefined) return;
     this.#history.push({
       client,
       call: outcome.call,
       return: outcome.return,
-      result: part.aborted ? 'refused' : result,
-      steps: part.steps,
+      result: observation.aborted ? 'refused' : result,
+      steps: observation.steps,
     });
   }
 
@@ -33,7 +33,7 @@ export class Transactions implements Invariant {
     const { transactions, anomalies } = checkListAppend(this.#history, { realTime: true });
     this.checks += transactions;
     const [first] = anomalies;
-    mustHold(this.name, first === undefined, () =>
+    assertInvariant(this.name, first === undefined, () =>
       first === undefined ? '' : describeAnomaly(first),
     );
   }

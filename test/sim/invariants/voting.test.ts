@@ -14,7 +14,7 @@ import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import { isQuorum, VotingHistory } from './voting.js';
 
 const GROUP: GroupId = groupId(1);
-const [one, two, three, four, five] = [1, 2, 3, 4, 5].map(nodeId) as [
+const [node1, node2, node3, node4, node5] = [1, 2, 3, 4, 5].map(nodeId) as [
   NodeId,
   NodeId,
   NodeId,
@@ -27,7 +27,7 @@ const opened = (): StateMachine =>
   ({
     state: {
       descriptor: {
-        members: [one, two, three, four, five].map((node) => ({
+        members: [node1, node2, node3, node4, node5].map((node) => ({
           replica: replicaId(node),
           node,
           role: node <= 3 ? 'voter' : 'learner',
@@ -45,7 +45,7 @@ const commits = (index: number): TraceEvent => ({
   index: index as LogIndex,
   term: 7 as Term,
 });
-const changes = (index: number, more: Partial<ConfState>): TraceEvent => ({
+const changes = (index: number, overrides: Partial<ConfState>): TraceEvent => ({
   kind: 'config',
   index: index as LogIndex,
   members: {
@@ -54,7 +54,7 @@ const changes = (index: number, more: Partial<ConfState>): TraceEvent => ({
     learners: [],
     learnersNext: [],
     autoLeave: false,
-    ...more,
+    ...overrides,
   },
 });
 const replicas = (...numbers: number[]): ReplicaId[] => numbers.map(replicaId);
@@ -62,33 +62,38 @@ const replicas = (...numbers: number[]): ReplicaId[] => numbers.map(replicaId);
 describe('the configuration an entry was committed under', () => {
   it('is the configuration of the leader at commit time, even for entries after a change', () => {
     const history = new VotingHistory();
-    for (const node of [one, two]) history.onOpened(node, GROUP, opened());
-    history.onTrace(one, GROUP, leads);
-    history.onTrace(one, GROUP, commits(12));
+    for (const node of [node1, node2]) history.onOpened(node, GROUP, opened());
+    history.onTrace(node1, GROUP, leads);
+    history.onTrace(node1, GROUP, commits(12));
     // A follower's commit index does not reveal which quorum committed the entry.
-    history.onTrace(two, GROUP, commits(14));
+    history.onTrace(node2, GROUP, commits(14));
     expect(history.at(GROUP, 13)).toBeNull();
-    history.onTrace(one, GROUP, changes(11, { voters: replicas(1, 2), outgoing: [] }));
-    history.onTrace(one, GROUP, commits(20));
+    history.onTrace(node1, GROUP, changes(11, { voters: replicas(1, 2), outgoing: [] }));
+    history.onTrace(node1, GROUP, commits(20));
     const joint = changes(15, { voters: replicas(3, 4, 5), outgoing: replicas(1, 2) });
-    history.onTrace(one, GROUP, joint);
-    history.onTrace(one, GROUP, commits(21));
-    expect(history.at(GROUP, 12)).toEqual({ voters: [one, two, three], outgoing: [] });
-    expect(history.at(GROUP, 13)).toEqual({ voters: [one, two], outgoing: [] });
-    expect(history.at(GROUP, 20)).toEqual({ voters: [one, two], outgoing: [] });
-    expect(history.at(GROUP, 21)).toEqual({ voters: [three, four, five], outgoing: [one, two] });
+    history.onTrace(node1, GROUP, joint);
+    history.onTrace(node1, GROUP, commits(21));
+    expect(history.at(GROUP, 12)).toEqual({ voters: [node1, node2, node3], outgoing: [] });
+    expect(history.at(GROUP, 13)).toEqual({ voters: [node1, node2], outgoing: [] });
+    expect(history.at(GROUP, 20)).toEqual({ voters: [node1, node2], outgoing: [] });
+    expect(history.at(GROUP, 21)).toEqual({
+      voters: [node3, node4, node5],
+      outgoing: [node1, node2],
+    });
     expect(history.at(GROUP, 22)).toBeNull();
   });
 
   it('requires both majorities when joint', () => {
-    const holdIt = (...nodes: NodeId[]) => {
+    const storedOn = (...nodes: NodeId[]) => {
       return (node: NodeId): boolean => nodes.includes(node);
     };
-    const joint = { voters: [three, four, five], outgoing: [one, two] };
-    expect(isQuorum(joint, holdIt(one, two, three, four))).toBe(true);
-    expect(isQuorum(joint, holdIt(one, three, four, five))).toBe(false);
-    expect(isQuorum(joint, holdIt(one, two, three))).toBe(false);
-    expect(isQuorum({ voters: [one, two, three], outgoing: [] }, holdIt(one, three))).toBe(true);
-    expect(isQuorum({ voters: [one, two], outgoing: [] }, holdIt(two))).toBe(false);
+    const joint = { voters: [node3, node4, node5], outgoing: [node1, node2] };
+    expect(isQuorum(joint, storedOn(node1, node2, node3, node4))).toBe(true);
+    expect(isQuorum(joint, storedOn(node1, node3, node4, node5))).toBe(false);
+    expect(isQuorum(joint, storedOn(node1, node2, node3))).toBe(false);
+    expect(isQuorum({ voters: [node1, node2, node3], outgoing: [] }, storedOn(node1, node3))).toBe(
+      true,
+    );
+    expect(isQuorum({ voters: [node1, node2], outgoing: [] }, storedOn(node2))).toBe(false);
   });
 });

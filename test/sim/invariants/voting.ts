@@ -10,7 +10,7 @@ import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import type { Watcher } from '../node/observer.js';
 
 /** `outgoing` is empty unless the configuration is joint. */
-export interface Voting {
+export interface VoterSets {
   readonly voters: readonly NodeId[];
   readonly outgoing: readonly NodeId[];
 }
@@ -25,69 +25,71 @@ interface GroupVoting {
 const isMajority = (nodes: readonly NodeId[], holds: (node: NodeId) => boolean): boolean =>
   nodes.length === 0 || 2 * nodes.filter(holds).length > nodes.length;
 
-export const isQuorum = ({ voters, outgoing }: Voting, holds: (node: NodeId) => boolean): boolean =>
-  isMajority(voters, holds) && isMajority(outgoing, holds);
+export const isQuorum = (
+  { voters, outgoing }: VoterSets,
+  holds: (node: NodeId) => boolean,
+): boolean => isMajority(voters, holds) && isMajority(outgoing, holds);
 
 export class VotingHistory implements Watcher {
   readonly #groups = new Map<GroupId, GroupVoting>();
-  readonly #inForce = new Map<string, ConfState>();
-  readonly #leads = new Set<string>();
+  readonly #activeConfigs = new Map<string, ConfState>();
+  readonly #leaders = new Set<string>();
 
-  #of(group: GroupId): GroupVoting {
-    let known = this.#groups.get(group);
-    if (known === undefined) {
-      known = { nodes: new Map(), committed: 0, history: [] };
-      this.#groups.set(group, known);
+  #groupState(group: GroupId): GroupVoting {
+    let state = this.#groups.get(group);
+    if (state === undefined) {
+      state = { nodes: new Map(), committed: 0, history: [] };
+      this.#groups.set(group, state);
     }
-    return known;
+    return state;
   }
 
   onStart(node: NodeId): void {
-    for (const key of [...this.#leads]) if (key.startsWith(`${node}/`)) this.#leads.delete(key);
+    for (const key of [...this.#leaders]) if (key.startsWith(`${node}/`)) this.#leaders.delete(key);
   }
 
   onOpened(node: NodeId, group: GroupId, machine: StateMachine): void {
     const { descriptor } = machine.state;
-    const { nodes } = this.#of(group);
+    const { nodes } = this.#groupState(group);
     for (const member of descriptor.members) nodes.set(member.replica, member.node);
-    this.#inForce.set(`${node}/${group}`, toRaftMembers(descriptor));
+    this.#activeConfigs.set(`${node}/${group}`, toRaftMembers(descriptor));
   }
 
   /** Records the nodes of new members. */
   onPlaced(group: GroupId, placed: readonly ReplicaLocation[]): void {
-    const { nodes } = this.#of(group);
+    const { nodes } = this.#groupState(group);
     for (const { replica, node } of placed) nodes.set(replica, node);
   }
 
   onTrace(node: NodeId, group: GroupId, event: TraceEvent): void {
     const key = `${node}/${group}`;
-    if (event.kind === 'config') this.#inForce.set(key, event.members);
+    if (event.kind === 'config') this.#activeConfigs.set(key, event.members);
     else if (event.kind === 'role') {
-      if (event.role === 'leader') this.#leads.add(key);
-      else this.#leads.delete(key);
-    } else if (event.kind === 'commit' && this.#leads.has(key)) {
-      this.#onCommit(group, event.index, this.#inForce.get(key));
+      if (event.role === 'leader') this.#leaders.add(key);
+      else this.#leaders.delete(key);
+    } else if (event.kind === 'commit' && this.#leaders.has(key)) {
+      this.#onCommit(group, event.index, this.#activeConfigs.get(key));
     }
   }
 
   #onCommit(group: GroupId, to: number, members: ConfState | undefined): void {
-    const known = this.#of(group);
-    if (members === undefined || to <= known.committed) return;
-    if (known.history.at(-1)?.members !== members) {
-      known.history.push({ from: known.committed + 1, members });
+    const state = this.#groupState(group);
+    if (members === undefined || to <= state.committed) return;
+    if (state.history.at(-1)?.members !== members) {
+      state.history.push({ from: state.committed + 1, members });
     }
-    known.committed = to;
+    state.committed = to;
   }
 
   /** Returns null if no leader was seen to commit the index. */
-  at(group: GroupId, index: number): Voting | null {
-    const { nodes, committed, history } = this.#of(group);
+  at(group: GroupId, index: number): VoterSets | null {
+    const { nodes, committed, history } = this.#groupState(group);
     if (index > committed) return null;
     const found = history.findLast(({ from }) => from <= index);
     if (found === undefined) return null;
-    const nodesOf = (replicas: readonly ReplicaId[]): NodeId[] =>
+    const toNodes = (replicas: readonly ReplicaId[]): NodeId[] =>
       replicas.flatMap((replica) => nodes.get(replica) ?? []);
     const { voters, outgoing } = found.members;
-    return { voters: nodesOf(voters), outgoing: nodesOf(outgoing) };
+    return { voters: toNodes(voters), outgoing: toNodes(outgoing) };
   }
 }

@@ -4,19 +4,19 @@
  * (fractured reads).
  */
 import type { Outcome } from '../load/client.js';
-import { type Invariant, mustHold } from './invariant.js';
+import { assertInvariant, type Invariant } from './invariant.js';
 
-export class WholeReads implements Invariant {
+export class AtomicReads implements Invariant {
   readonly name = 'atomic reads';
   checks = 0;
 
   onOutcome(outcome: Pick<Outcome, 'operation' | 'reply' | 'client' | 'return'>): void {
     const { operation, reply, client } = outcome;
-    if (operation.torn === null || reply === null) return;
+    if (operation.checkAtomic === null || reply === null) return;
     this.checks++;
-    const torn = operation.torn(reply);
-    mustHold(this.name, torn === null, () => {
-      return `client ${client} at ${outcome.return} ms, ${operation.name}: ${torn}`;
+    const problem = operation.checkAtomic(reply);
+    assertInvariant(this.name, problem === null, () => {
+      return `client ${client} at ${outcome.return} ms, ${operation.name}: ${problem}`;
     });
   }
 }

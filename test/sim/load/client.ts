@@ -16,24 +16,24 @@ import type { Coverage } from '../coverage.js';
 import type { Network } from '../network/network.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Plan } from '../plan.js';
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 import type { SimEvent, Timeline } from '../world/timeline.js';
-import { leadersOf } from './leaders.js';
-import { Load } from './load.js';
+import { leadersForKey } from './leaders.js';
+import { Workload } from './load.js';
 import type { Operation } from './operation.js';
 
-export interface ClientParts {
+export interface ClientDeps {
   /** Network address; greater than every node ID. */
   readonly id: number;
   readonly timeline: Timeline;
   readonly network: Network;
   readonly nodes: readonly SimNode[];
-  readonly chance: Chance;
+  readonly rng: Rng;
   readonly coverage: Coverage;
   /** Mean think time per operation. */
   readonly thinkMs: number;
-  readonly together: number;
-  readonly lull: Plan['lull'];
+  readonly maxBatch: number;
+  readonly idle: Plan['idle'];
   readonly focus: Plan['focus'];
   /** Whether lease reads are enabled. */
   readonly leases: boolean;
@@ -49,12 +49,12 @@ export interface Outcome {
   readonly result: 'ok' | 'refused' | 'unknown';
   readonly reply: Reply | null;
   readonly code: string | null;
-  readonly stamp: RequestId | null;
+  readonly requestId: RequestId | null;
 }
 
 interface Pending {
   readonly operation: Operation;
-  stamp: RequestId | null;
+  requestId: RequestId | null;
   readonly call: number;
   readonly deadline: number;
   attempts: number;
@@ -63,49 +63,49 @@ interface Pending {
 }
 
 /** One request in a frame. `onReply` receives null on timeout. */
-interface Asked {
+interface Attempt {
   readonly pending: Pending;
-  readonly onAnswer: (answer: RoutedResponse | null) => void;
+  readonly onReply: (reply: RoutedResponse | null) => void;
 }
 
 /** Batch size of the final read-back. */
-const LAST_TOGETHER = 8;
+const FINAL_BATCH_SIZE = 8;
 const DEADLINE_MS = 5_000;
-const ATTEMPT_MS = 2_000;
+const ATTEMPT_TIMEOUT_MS = 2_000;
 /** One in this many reads is a follower read. */
-const FOLLOWED = 4;
+const FOLLOWER_READ_ONE_IN = 4;
 /** One in this many clients is sessionless. */
-const PLAIN = 4;
+const SESSIONLESS_ONE_IN = 4;
 
 export class Client {
   readonly id: number;
-  readonly #parts: ClientParts;
-  readonly #load: Load;
+  readonly #deps: ClientDeps;
+  readonly #workload: Workload;
   readonly #session: string;
-  readonly #plain: boolean;
+  readonly #sessionless: boolean;
   readonly #sequences = new ClientSession();
-  readonly #underWay = new Set<Pending>();
+  readonly #inFlight = new Set<Pending>();
   #target: SimNode;
   /** Cluster time reported by a node, minus simulated time. */
   #clockOffset: number | null = null;
   #stopped = false;
-  #last: Operation[] = [];
+  #finalOperations: Operation[] = [];
 
-  constructor(parts: ClientParts) {
-    this.id = parts.id;
-    this.#parts = parts;
-    this.#load = new Load(parts.id, parts.chance.fork(), parts.focus);
-    this.#session = parts.chance.bytes(16).toString('latin1');
-    this.#plain = parts.chance.below(PLAIN) === 0;
-    this.#target = parts.chance.pick(parts.nodes);
+  constructor(deps: ClientDeps) {
+    this.id = deps.id;
+    this.#deps = deps;
+    this.#workload = new Workload(deps.id, deps.rng.fork(), deps.focus);
+    this.#session = deps.rng.bytes(16).toString('latin1');
+    this.#sessionless = deps.rng.below(SESSIONLESS_ONE_IN) === 0;
+    this.#target = deps.rng.pick(deps.nodes);
   }
 
   get busy(): boolean {
-    return this.#underWay.size > 0 || this.#last.length > 0;
+    return this.#inFlight.size > 0 || this.#finalOperations.length > 0;
   }
 
   start(): void {
-    this.#later(this.#parts.chance.below(500), () => this.#greet());
+    this.#later(this.#deps.rng.below(500), () => this.#syncClock());
   }
 
   /** Starts no new operations; those in flight complete. */
@@ -115,90 +115,90 @@ export class Client {
 
   /** Runs the final operations after healing: writes to every shard and reads every key. */
   finish(shards: readonly BucketRange[]): void {
-    this.#last = this.#load.last(shards);
-    if (this.#underWay.size === 0) this.#begin();
+    this.#finalOperations = this.#workload.last(shards);
+    if (this.#inFlight.size === 0) this.#scheduleBatch();
   }
 
   #later(ms: number, run: () => void): SimEvent {
-    return this.#parts.timeline.in(ms, null, 'client', run);
+    return this.#deps.timeline.after(ms, null, 'client', run);
   }
 
   /** Request IDs contain cluster time, so fetch it first. */
-  #greet(): void {
-    this.#exchange(
-      (node) => node.running?.door?.now() ?? null,
+  #syncClock(): void {
+    this.#roundTrip(
+      (node) => node.running?.grpc?.now() ?? null,
       (now) => {
-        if (now === null) return this.#elsewhere(() => this.#greet());
-        this.#clockOffset = now - this.#parts.timeline.now;
-        this.#begin();
+        if (now === null) return this.#retryOnAnotherNode(() => this.#syncClock());
+        this.#clockOffset = now - this.#deps.timeline.now;
+        this.#scheduleBatch();
       },
     );
   }
 
-  #elsewhere(then: () => void): void {
-    this.#target = this.#parts.chance.pick(this.#parts.nodes);
-    this.#later(50 + this.#parts.chance.below(200), then);
+  #retryOnAnotherNode(then: () => void): void {
+    this.#target = this.#deps.rng.pick(this.#deps.nodes);
+    this.#later(50 + this.#deps.rng.below(200), then);
   }
 
   /** Makes one round trip to the target node. Passes null on timeout or connection failure. */
-  #exchange<T>(ask: (node: SimNode) => T | null, done: (answer: T | null) => void): void {
+  #roundTrip<T>(handler: (node: SimNode) => T | null, done: (reply: T | null) => void): void {
     let settled = false;
-    const settle = (answer: T | null): void => {
+    const settle = (reply: T | null): void => {
       if (settled) return;
       settled = true;
-      patience.run = null;
-      done(answer);
+      timeout.run = null;
+      done(reply);
     };
-    const patience = this.#later(ATTEMPT_MS, () => settle(null));
+    const timeout = this.#later(ATTEMPT_TIMEOUT_MS, () => settle(null));
     const refused = (): void => settle(null);
-    this.#send(this.#target, refused, (node) => this.#back(node, ask(node), settle));
+    this.#send(this.#target, refused, (node) => this.#sendReply(node, handler(node), settle));
   }
 
   /** If the process is dead, the connection is refused without a timeout. */
   #send(node: SimNode, refused: () => void, arrive: (node: SimNode) => void): void {
-    const { network, id } = this.#parts;
-    if (network.chance.permille(network.wire(id, node.id).loss)) return;
-    network.carry(id, node.id, 'client', () => {
+    const { network, id } = this.#deps;
+    if (network.rng.permille(network.wire(id, node.id).loss)) return;
+    network.transmit(id, node.id, 'client', () => {
       const process = node.running?.process;
       if (process?.alive) process.receive('request', () => arrive(node));
-      else network.carry(node.id, id, 'client', refused);
+      else network.transmit(node.id, id, 'client', refused);
     });
   }
 
-  #back<T>(node: SimNode, answer: T, done: (answer: T) => void): void {
-    const { network, id, coverage } = this.#parts;
-    if (network.chance.permille(network.wire(node.id, id).loss)) {
+  #sendReply<T>(node: SimNode, reply: T, done: (reply: T) => void): void {
+    const { network, id, coverage } = this.#deps;
+    if (network.rng.permille(network.wire(node.id, id).loss)) {
       coverage.hit('client: reply lost');
       return;
     }
-    network.carry(node.id, id, 'client', () => done(answer));
+    network.transmit(node.id, id, 'client', () => done(reply));
   }
 
-  #begin(): void {
-    if (this.#stopped && this.#last.length === 0) return;
-    const { timeline, chance, thinkMs, together, focus } = this.#parts;
-    const count = this.#stopped ? LAST_TOGETHER : 1 + chance.below(together);
-    const wait = this.#stopped ? 1 : chance.between(0, 2 * thinkMs * count) + this.#lullLeft();
+  #scheduleBatch(): void {
+    if (this.#stopped && this.#finalOperations.length === 0) return;
+    const { timeline, rng, thinkMs, maxBatch, focus } = this.#deps;
+    const count = this.#stopped ? FINAL_BATCH_SIZE : 1 + rng.below(maxBatch);
+    const wait = this.#stopped ? 1 : rng.between(0, 2 * thinkMs * count) + this.#idleRemainingMs();
     this.#later(wait, () => {
-      if (this.#underWay.size > 0) return;
+      if (this.#inFlight.size > 0) return;
       const operations = this.#stopped
-        ? this.#last.splice(0, count)
-        : Array.from({ length: count }, () => this.#load.next(timeline.now));
+        ? this.#finalOperations.splice(0, count)
+        : Array.from({ length: count }, () => this.#workload.next(timeline.now));
       const [first] = operations;
       if (first === undefined) return;
-      if (focus === 'reads') this.#follow(first);
-      this.#attempt(operations.map((operation) => this.#take(operation)));
+      if (focus === 'reads') this.#targetLeader(first);
+      this.#sendFrame(operations.map((operation) => this.#register(operation)));
     });
   }
 
-  #take(operation: Operation): Pending {
-    const { now } = this.#parts.timeline;
+  #register(operation: Operation): Pending {
+    const { now } = this.#deps.timeline;
     const pending: Pending = {
       operation,
       // Final writes always get an ID, so that a late leader change cannot leave them unknown.
-      stamp:
-        operation.write && (!this.#plain || this.#stopped)
-          ? this.#stamp(this.#sequences.nextSequence(), now)
+      requestId:
+        operation.write && (!this.#sessionless || this.#stopped)
+          ? this.#newRequestId(this.#sequences.nextSequence(), now)
           : null,
       call: now,
       deadline: now + DEADLINE_MS,
@@ -206,25 +206,25 @@ export class Client {
       uncertain: false,
       lastCode: 'TIMEOUT',
     };
-    this.#underWay.add(pending);
+    this.#inFlight.add(pending);
     return pending;
   }
 
   /** Targets a node that believes it leads the key's shard, which may be a stale leader. */
-  #follow({ lines }: Operation): void {
-    const leaders = leadersOf(this.#parts.nodes, lines[0]?.key ?? '');
-    if (leaders.length > 0) this.#target = this.#parts.chance.pick(leaders);
+  #targetLeader({ lines }: Operation): void {
+    const leaders = leadersForKey(this.#deps.nodes, lines[0]?.key ?? '');
+    if (leaders.length > 0) this.#target = this.#deps.rng.pick(leaders);
   }
 
   /** Time until the current idle period ends, or 0. */
-  #lullLeft(): number {
-    const { lull, timeline } = this.#parts;
-    if (lull === null) return 0;
-    const left = lull.everyMs - (timeline.now % lull.everyMs);
-    return left <= lull.forMs ? left : 0;
+  #idleRemainingMs(): number {
+    const { idle, timeline } = this.#deps;
+    if (idle === null) return 0;
+    const remainingMs = idle.periodMs - (timeline.now % idle.periodMs);
+    return remainingMs <= idle.forMs ? remainingMs : 0;
   }
 
-  #stamp(sequence: number, now: number): RequestId {
+  #newRequestId(sequence: number, now: number): RequestId {
     const firstAttempt = Math.floor((this.#clockOffset ?? 0) + now) as EpochMs;
     return {
       session: this.#session,
@@ -235,103 +235,104 @@ export class Client {
   }
 
   /** Sends the requests in one frame. Each gets its own reply. */
-  #attempt(requests: readonly Pending[]): void {
-    const { timeline } = this.#parts;
-    const frame: Asked[] = [];
+  #sendFrame(requests: readonly Pending[]): void {
+    const { timeline } = this.#deps;
+    const frame: Attempt[] = [];
     for (const pending of requests) {
       if (pending.deadline - timeline.now <= 5) this.#giveUp(pending);
-      else frame.push(this.#ask(pending));
+      else frame.push(this.#handler(pending));
     }
     const refused = (): void => {
-      for (const { onAnswer } of frame) onAnswer(REFUSED);
+      for (const { onReply } of frame) onReply(REFUSED);
     };
     if (frame.length === 0) return;
     this.#send(this.#target, refused, (node) => {
-      for (const asked of frame) this.#arrive(node, asked);
+      for (const attempt of frame) this.#executeOnNode(node, attempt);
     });
   }
 
-  #ask(pending: Pending): Asked {
-    const { timeline, coverage } = this.#parts;
+  #handler(pending: Pending): Attempt {
+    const { timeline, coverage } = this.#deps;
     pending.attempts++;
-    const { stamp, uncertain } = pending;
-    if (stamp !== null && !uncertain) pending.stamp = this.#stamp(stamp.sequence, timeline.now);
+    const { requestId, uncertain } = pending;
+    if (requestId !== null && !uncertain)
+      pending.requestId = this.#newRequestId(requestId.sequence, timeline.now);
     if (pending.attempts > 1) coverage.hit('client: retry');
-    let answered = false;
-    const onAnswer = (answer: RoutedResponse | null): void => {
-      if (answered) return;
-      answered = true;
+    let replied = false;
+    const onReply = (reply: RoutedResponse | null): void => {
+      if (replied) return;
+      replied = true;
       timeout.run = null;
-      if (this.#underWay.has(pending)) this.#onAnswer(pending, answer);
+      if (this.#inFlight.has(pending)) this.#onReply(pending, reply);
     };
-    const patience = Math.min(ATTEMPT_MS, pending.deadline - timeline.now);
-    const timeout = this.#later(patience, () => onAnswer(null));
-    return { pending, onAnswer };
+    const timeoutMs = Math.min(ATTEMPT_TIMEOUT_MS, pending.deadline - timeline.now);
+    const timeout = this.#later(timeoutMs, () => onReply(null));
+    return { pending, onReply };
   }
 
-  #arrive(node: SimNode, { pending, onAnswer }: Asked): void {
-    const { timeline, coverage } = this.#parts;
-    const { stamp: requestId, operation } = pending;
-    if (node.cutOff && !operation.write) coverage.hit('read: sent to an isolated node');
-    const { process, door } = node.running ?? {};
-    if (door == null) {
-      this.#back(node, REFUSED, onAnswer);
+  #executeOnNode(node: SimNode, { pending, onReply }: Attempt): void {
+    const { timeline, coverage } = this.#deps;
+    const { requestId, operation } = pending;
+    if (node.isolated && !operation.write) coverage.hit('read: sent to an isolated node');
+    const { process, grpc } = node.running ?? {};
+    if (grpc == null) {
+      this.#sendReply(node, REFUSED, onReply);
       return;
     }
     // Give reads a shorter server-side deadline than the client's own, as some real clients do.
-    const left = (pending.deadline - timeline.now) / (operation.write ? 1 : 4);
-    const deadline = ((process?.monotonic() ?? 0) + left) as MonoMs;
+    const remainingMs = (pending.deadline - timeline.now) / (operation.write ? 1 : 4);
+    const deadline = ((process?.monotonic() ?? 0) + remainingMs) as MonoMs;
     const read = this.#readMode(operation);
-    door.router.execute({ command: operation.command, requestId, read, deadline }, (reply) => {
-      if (process?.alive) this.#back(node, reply, onAnswer);
+    grpc.router.execute({ command: operation.command, requestId, read, deadline }, (reply) => {
+      if (process?.alive) this.#sendReply(node, reply, onReply);
     });
   }
 
   /** Every mode except `stale` must be linearizable. */
   #readMode({ staleMs }: Operation): ReadMode {
-    const { chance, coverage, leases } = this.#parts;
+    const { rng, coverage, leases } = this.#deps;
     if (staleMs > 0) return { kind: 'stale', maxStalenessMs: staleMs };
-    const draw = chance.below(FOLLOWED);
-    if (draw === 0) {
+    const roll = rng.below(FOLLOWER_READ_ONE_IN);
+    if (roll === 0) {
       coverage.hit('read: follower');
       return { kind: 'follower' };
     }
-    if (!leases || draw === 1) return { kind: 'linearizable' };
+    if (!leases || roll === 1) return { kind: 'linearizable' };
     coverage.hit('read: lease');
     return { kind: 'lease' };
   }
 
-  #onAnswer(pending: Pending, answer: RoutedResponse | null): void {
-    const { coverage } = this.#parts;
+  #onReply(pending: Pending, reply: RoutedResponse | null): void {
+    const { coverage } = this.#deps;
     const { write } = pending.operation;
-    const mayRepeat = !write || pending.stamp !== null;
-    if (answer === null) {
+    const mayRepeat = !write || pending.requestId !== null;
+    if (reply === null) {
       coverage.hit('client: attempt timed out');
       pending.uncertain ||= write;
-      if (mayRepeat) this.#again(pending);
+      if (mayRepeat) this.#retry(pending);
       else this.#giveUp(pending);
       return;
     }
-    if (!(answer instanceof RkvError)) {
-      this.#finish(pending, 'ok', answer, null);
+    if (!(reply instanceof RkvError)) {
+      this.#finish(pending, 'ok', reply, null);
       return;
     }
-    coverage.hitKind('error', answer.code);
-    pending.lastCode = answer.code;
-    const unknown = answer.code === 'OUTCOME_UNKNOWN';
+    coverage.hitKind('error', reply.code);
+    pending.lastCode = reply.code;
+    const unknown = reply.code === 'OUTCOME_UNKNOWN';
     if (unknown) pending.uncertain = true;
     if (unknown && !mayRepeat) coverage.hit('client: sessionless write with unknown outcome');
-    const retry = unknown ? write && mayRepeat : answer.retryable && answer.code !== 'FULL';
-    if (retry) this.#again(pending);
+    const retry = unknown ? write && mayRepeat : reply.retryable && reply.code !== 'FULL';
+    if (retry) this.#retry(pending);
     else this.#giveUp(pending);
   }
 
-  #again(pending: Pending): void {
-    const { chance, nodes } = this.#parts;
-    this.#target = chance.pick(nodes);
+  #retry(pending: Pending): void {
+    const { rng, nodes } = this.#deps;
+    this.#target = rng.pick(nodes);
     const cap = Math.min(10 * 2 ** Math.min(pending.attempts, 6), 250);
-    this.#later(1 + chance.below(cap), () => {
-      if (this.#underWay.has(pending)) this.#attempt([pending]);
+    this.#later(1 + rng.below(cap), () => {
+      if (this.#inFlight.has(pending)) this.#sendFrame([pending]);
     });
   }
 
@@ -347,30 +348,30 @@ export class Client {
     reply: Reply | null,
     code: string | null,
   ): void {
-    const { coverage, onDone, timeline, id } = this.#parts;
-    const { operation, call, stamp } = pending;
-    this.#underWay.delete(pending);
-    if (stamp !== null) this.#sequences.complete(stamp.sequence, stamp.firstAttempt);
+    const { coverage, onDone, timeline, id } = this.#deps;
+    const { operation, call, requestId } = pending;
+    this.#inFlight.delete(pending);
+    if (requestId !== null) this.#sequences.complete(requestId.sequence, requestId.firstAttempt);
     const failed = reply?.kind === 'failed';
-    const judged = failed ? 'refused' : result;
-    coverage.hitKind('outcome', judged);
+    const finalResult = failed ? 'refused' : result;
+    coverage.hitKind('outcome', finalResult);
     coverage.hitKind('operation', operation.name);
     if (reply !== null) {
-      for (const line of operation.lines) this.#load.remember(line.key, line.out(reply));
-      const row = failed ? null : (operation.learn?.(reply) ?? null);
-      if (row !== null) coverage.hit(row);
+      for (const line of operation.lines) this.#workload.remember(line.key, line.out(reply));
+      const counter = failed ? null : (operation.onReply?.(reply) ?? null);
+      if (counter !== null) coverage.hit(counter);
     }
     onDone({
       client: id,
       operation,
       call,
       return: timeline.now,
-      result: judged,
+      result: finalResult,
       reply: failed ? null : reply,
       code: failed ? reply.code : code,
-      stamp,
+      requestId,
     });
-    if (this.#underWay.size === 0) this.#begin();
+    if (this.#inFlight.size === 0) this.#scheduleBatch();
   }
 }
 

@@ -7,26 +7,26 @@
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { Draft, Load } from './load.js';
+import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
 import {
-  commandOf,
-  contentOf,
-  countOf,
-  deletedOf,
-  execOf,
-  fieldsOf,
-  inside,
+  buildCommand,
+  buildExec,
+  deletedOut,
+  inExec,
   type Line,
   latin1,
-  numberOf,
+  numberOut,
   type Operation,
-  partOf,
   read,
+  replyAt,
+  replyCount,
+  replyFields,
+  replyValue,
   write,
-  writtenOf,
+  writtenOut,
 } from './operation.js';
-import { everyTimedHash, timedDeletes } from './timed-hashes.js';
+import { flushEvents, readAllExpiringHashes } from './timed-hashes.js';
 
 const HASHES = 4;
 /** String and counter fields of `h` hashes. */
@@ -34,26 +34,27 @@ const VALUES = ['f0', 'f1', 'f2', 'f3', 'f4'];
 const NUMBERS = ['n0', 'n1'];
 const FIELDS = [...VALUES, ...NUMBERS];
 /** Fields of `w` hashes. */
-const WHOLE = Array.from({ length: 9 }, (_, at) => `w${at}`);
+const WHOLE_FIELDS = Array.from({ length: 9 }, (_, at) => `w${at}`);
 
 /** The last character of a hash's name is its number. */
-export const databaseOf = (key: string): number => Number(key.slice(-1)) % 2;
-export const FLUSHED = 1;
+export const databaseForKey = (key: string): number => Number(key.slice(-1)) % 2;
+export const FLUSHED_DATABASE = 1;
 
 const hashCommand = (name: string, key: string, ...args: readonly string[]): Command =>
-  commandOf(name, [key, ...args], databaseOf(key));
+  buildCommand(name, [key, ...args], databaseForKey(key));
 
-const hash = (load: Load, family: string): string => family + load.below(HASHES);
+const randomHashKey = (workload: Workload, family: string): string =>
+  family + workload.below(HASHES);
 
-const some = (load: Load, fields: readonly string[]): string[] => [
-  ...new Set(Array.from({ length: 1 + load.below(3) }, () => load.pick(fields))),
+const randomFields = (workload: Workload, fields: readonly string[]): string[] => [
+  ...new Set(Array.from({ length: 1 + workload.below(3) }, () => workload.pick(fields))),
 ];
 
 // Per-field operations.
 
 /** A count reply determines each field's result only if it is zero or the number of fields. */
-function forAll(reply: Reply, count: number): 'none' | 'all' | null {
-  const found = countOf(reply);
+function allOrNone(reply: Reply, count: number): 'none' | 'all' | null {
+  const found = replyCount(reply);
   return found === 0 ? 'none' : found === count ? 'all' : null;
 }
 
@@ -63,11 +64,11 @@ function forAll(reply: Reply, count: number): 'none' | 'all' | null {
 const presence =
   (count: number) =>
   (reply: Reply): string[] => {
-    const fresh = forAll(reply, count);
+    const fresh = allOrNone(reply, count);
     return fresh === null ? [] : [fresh === 'all' ? 'NX' : 'XX'];
   };
 
-const ofReply =
+const toValueOut =
   (seen: (reply: Reply) => string | null | undefined) =>
   (reply: Reply): HistoryOut => {
     const value = seen(reply);
@@ -78,60 +79,74 @@ const readLine = (
   key: string,
   field: string,
   seen: (reply: Reply) => string | null | undefined,
-): Line => ({ op: 'get', key: `${key}/${field}`, args: [], out: ofReply(seen) });
+): Line => ({ op: 'get', key: `${key}/${field}`, args: [], out: toValueOut(seen) });
 
-const hset: Draft = (load) => {
-  const key = hash(load, 'h');
-  const pairs = some(load, VALUES).map((field) => [field, load.fresh()] as const);
-  const words = presence(pairs.length);
+const hset: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'h');
+  const pairs = randomFields(workload, VALUES).map(
+    (field) => [field, workload.paddedValue()] as const,
+  );
+  const impliedArgs = presence(pairs.length);
   const lines = pairs.map(([field, value]) => ({
     op: 'set',
     key: `${key}/${field}`,
     args: [value],
-    words,
+    words: impliedArgs,
     out: (): HistoryOut => ({ applied: true }),
   }));
   return write('hset', hashCommand('hset', key, ...pairs.flat()), { lines });
 };
 
-const hsetnx: Draft = (load) => {
-  const [key, field, value] = [hash(load, 'h'), load.pick(VALUES), load.fresh()];
-  const line = { op: 'set', key: `${key}/${field}`, args: [value, 'NX'], out: deletedOf };
+const hsetnx: OperationGenerator = (workload) => {
+  const [key, field, value] = [
+    randomHashKey(workload, 'h'),
+    workload.pick(VALUES),
+    workload.paddedValue(),
+  ];
+  const line = { op: 'set', key: `${key}/${field}`, args: [value, 'NX'], out: deletedOut };
   return write('hsetnx', hashCommand('hsetnx', key, field, value), { lines: [line] });
 };
 
-const hincrby: Draft = (load) => {
-  const [key, field, by] = [hash(load, 'h'), load.pick(NUMBERS), String(1 + load.below(9))];
-  const line = { op: 'incr', key: `${key}/${field}`, args: [by], out: numberOf };
+const hincrby: OperationGenerator = (workload) => {
+  const [key, field, by] = [
+    randomHashKey(workload, 'h'),
+    workload.pick(NUMBERS),
+    String(1 + workload.below(9)),
+  ];
+  const line = { op: 'incr', key: `${key}/${field}`, args: [by], out: numberOut };
   return write('hincrby', hashCommand('hincrby', key, field, by), { lines: [line] });
 };
 
-const hincrbyfloat: Draft = (load) => {
-  const [key, field, by] = [hash(load, 'h'), load.pick(NUMBERS), String(1 + load.below(9))];
-  const line = { op: 'incr', key: `${key}/${field}`, args: [by], out: ofReply(contentOf) };
+const hincrbyfloat: OperationGenerator = (workload) => {
+  const [key, field, by] = [
+    randomHashKey(workload, 'h'),
+    workload.pick(NUMBERS),
+    String(1 + workload.below(9)),
+  ];
+  const line = { op: 'incr', key: `${key}/${field}`, args: [by], out: toValueOut(replyValue) };
   const command = hashCommand('hincrbyfloat', key, field, by);
   return write('hincrbyfloat', command, { lines: [line] });
 };
 
-const hget: Draft = (load) => {
-  const [key, field] = [hash(load, 'h'), load.pick(FIELDS)];
-  const lines = [readLine(key, field, contentOf)];
+const hget: OperationGenerator = (workload) => {
+  const [key, field] = [randomHashKey(workload, 'h'), workload.pick(FIELDS)];
+  const lines = [readLine(key, field, replyValue)];
   return read('hget', hashCommand('hget', key, field), { lines });
 };
 
-const hmget: Draft = (load) => {
-  const key = hash(load, 'h');
-  const fields = some(load, FIELDS);
+const hmget: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'h');
+  const fields = randomFields(workload, FIELDS);
   const lines = fields.map((field, at) =>
-    readLine(key, field, (reply) => contentOf(partOf(reply, at))),
+    readLine(key, field, (reply) => replyValue(replyAt(reply, at))),
   );
   return read('hmget', hashCommand('hmget', key, ...fields), { lines });
 };
 
-const allFields = (key: string): Operation => {
+const readAllFields = (key: string): Operation => {
   const lines = FIELDS.map((field) =>
     readLine(key, field, (reply) => {
-      const found = fieldsOf(reply);
+      const found = replyFields(reply);
       return found === null ? undefined : (found.get(field) ?? null);
     }),
   );
@@ -144,24 +159,24 @@ const deleteLines = (key: string, fields: readonly string[]): Line[] =>
     key: `${key}/${field}`,
     args: [],
     out: (reply) => {
-      const found = forAll(reply, fields.length);
+      const found = allOrNone(reply, fields.length);
       return found === null ? {} : { applied: found === 'all' };
     },
   }));
 
-const hdel: Draft = (load) => {
-  const key = hash(load, 'h');
-  const fields = some(load, FIELDS);
+const hdel: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'h');
+  const fields = randomFields(workload, FIELDS);
   const lines = deleteLines(key, fields);
   return write('hdel', hashCommand('hdel', key, ...fields), { lines });
 };
 
 /** Modeled as a read plus a delete of each field. */
-const hgetdel: Draft = (load) => {
-  const key = hash(load, 'h');
-  const fields = some(load, FIELDS);
+const hgetdel: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'h');
+  const fields = randomFields(workload, FIELDS);
   const lines = fields.flatMap((field, at): Line[] => {
-    const seen = (reply: Reply) => contentOf(partOf(reply, at));
+    const seen = (reply: Reply) => replyValue(replyAt(reply, at));
     const out = (reply: Reply): HistoryOut => ({ applied: seen(reply) !== null });
     return [readLine(key, field, seen), { op: 'del', key: `${key}/${field}`, args: [], out }];
   });
@@ -169,42 +184,42 @@ const hgetdel: Draft = (load) => {
 };
 
 /** A reply of 0 means that every field was absent; 1 says nothing about any single field. */
-const delFields: Draft = (load) => {
-  const key = hash(load, 'h');
+const delFields: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'h');
   const lines = deleteLines(key, FIELDS).map((line) => ({
     ...line,
-    out: (reply: Reply): HistoryOut => (countOf(reply) === 0 ? { applied: false } : {}),
+    out: (reply: Reply): HistoryOut => (replyCount(reply) === 0 ? { applied: false } : {}),
   }));
   return write('del of a hash', hashCommand('del', key), { lines });
 };
 
 // Whole-hash operations.
 
-const everyField = (value: string): string[] => WHOLE.flatMap((field) => [field, value]);
+const everyField = (value: string): string[] => WHOLE_FIELDS.flatMap((field) => [field, value]);
 
 /**
  * Returns the common value of all fields, null if absent, or undefined for a fractured or non-hash
  * reply.
  */
-function wholeOf(reply: Reply | undefined): string | null | undefined {
-  const found = fieldsOf(reply);
+function uniformValue(reply: Reply | undefined): string | null | undefined {
+  const found = replyFields(reply);
   if (found === null) return undefined;
   if (found.size === 0) return null;
   const values = new Set(found.values());
-  return found.size === WHOLE.length && values.size === 1 ? [...values][0] : undefined;
+  return found.size === WHOLE_FIELDS.length && values.size === 1 ? [...values][0] : undefined;
 }
 
-function tornHash(reply: Reply | undefined): string | null {
-  if (fieldsOf(reply) === null || wholeOf(reply) !== undefined) return null;
-  const fields = [...(fieldsOf(reply) ?? [])].map(([name, value]) => `${name}=${value}`);
-  return `${fields.length} of ${WHOLE.length} fields: ${fields.join(' ')}`;
+function checkUniformHash(reply: Reply | undefined): string | null {
+  if (replyFields(reply) === null || uniformValue(reply) !== undefined) return null;
+  const fields = [...(replyFields(reply) ?? [])].map(([name, value]) => `${name}=${value}`);
+  return `${fields.length} of ${WHOLE_FIELDS.length} fields: ${fields.join(' ')}`;
 }
 
 /** The count must be zero or all fields. */
-function tornCount(reply: Reply | undefined): string | null {
-  const count = countOf(reply);
-  if (count === null || count === 0 || count === WHOLE.length) return null;
-  return `${count} of ${WHOLE.length} fields`;
+function checkFieldCount(reply: Reply | undefined): string | null {
+  const count = replyCount(reply);
+  if (count === null || count === 0 || count === WHOLE_FIELDS.length) return null;
+  return `${count} of ${WHOLE_FIELDS.length} fields`;
 }
 
 const applied = (): HistoryOut => ({ applied: true });
@@ -215,99 +230,106 @@ const wholeLine = (key: string, op: string, args: readonly string[], out: Line['
   out,
 });
 
-const setWhole: Draft = (load) => {
-  const [key, value] = [hash(load, 'w'), load.name()];
-  const words = presence(WHOLE.length);
-  const lines = [{ ...wholeLine(key, 'set', [value], applied), words }];
+const setWhole: OperationGenerator = (workload) => {
+  const [key, value] = [randomHashKey(workload, 'w'), workload.uniqueValue()];
+  const impliedArgs = presence(WHOLE_FIELDS.length);
+  const lines = [{ ...wholeLine(key, 'set', [value], applied), words: impliedArgs }];
   const command = hashCommand('hset', key, ...everyField(value));
-  return write('hset of all fields', command, { lines, torn: tornCount });
+  return write('hset of all fields', command, { lines, torn: checkFieldCount });
 };
 
-const replaceWhole: Draft = (load) => {
-  const [key, value] = [hash(load, 'w'), load.name()];
+const replaceWhole: OperationGenerator = (workload) => {
+  const [key, value] = [randomHashKey(workload, 'w'), workload.uniqueValue()];
   const commands = [hashCommand('del', key), hashCommand('hset', key, ...everyField(value))];
-  const words = (reply: Reply): string[] => [countOf(partOf(reply, 0)) === 0 ? 'NX' : 'XX'];
-  const lines = [{ ...wholeLine(key, 'set', [value], inside(1, applied)), words }];
-  const torn = (reply: Reply): string | null => {
-    const added = countOf(partOf(reply, 1));
-    return added === null || added === WHOLE.length ? null : `${added} fields are new after DEL`;
+  const impliedArgs = (reply: Reply): string[] => [
+    replyCount(replyAt(reply, 0)) === 0 ? 'NX' : 'XX',
+  ];
+  const lines = [{ ...wholeLine(key, 'set', [value], inExec(1, applied)), words: impliedArgs }];
+  const checkAtomic = (reply: Reply): string | null => {
+    const added = replyCount(replyAt(reply, 1));
+    return added === null || added === WHOLE_FIELDS.length
+      ? null
+      : `${added} fields are new after DEL`;
   };
-  return write('exec of del and hset', execOf(commands), { lines, torn });
+  return write('exec of del and hset', buildExec(commands), { lines, torn: checkAtomic });
 };
 
-const setOver: Draft = (load) => {
-  const [key, value] = [hash(load, 'w'), load.name()];
-  const lines = [wholeLine(key, 'set', [value], writtenOf)];
+const overwriteWithString: OperationGenerator = (workload) => {
+  const [key, value] = [randomHashKey(workload, 'w'), workload.uniqueValue()];
+  const lines = [wholeLine(key, 'set', [value], writtenOut)];
   return write('set over a hash', hashCommand('set', key, value), { lines });
 };
 
-const delWhole: Draft = (load) => {
-  const key = hash(load, 'w');
-  const lines = [wholeLine(key, 'del', [], deletedOf)];
+const delWhole: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'w');
+  const lines = [wholeLine(key, 'del', [], deletedOut)];
   return write('del of a hash', hashCommand('del', key), { lines });
 };
 
-const hdelWhole: Draft = (load) => {
-  const key = hash(load, 'w');
-  const out = (reply: Reply): HistoryOut => ({ applied: countOf(reply) !== 0 });
+const hdelWhole: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'w');
+  const out = (reply: Reply): HistoryOut => ({ applied: replyCount(reply) !== 0 });
   const lines = [wholeLine(key, 'del', [], out)];
-  return write('hdel of all fields', hashCommand('hdel', key, ...WHOLE), {
+  return write('hdel of all fields', hashCommand('hdel', key, ...WHOLE_FIELDS), {
     lines,
-    torn: tornCount,
+    torn: checkFieldCount,
   });
 };
 
 const readWhole = (key: string): Operation => {
-  const lines = [wholeLine(key, 'get', [], ofReply(wholeOf))];
-  return read('hgetall', hashCommand('hgetall', key), { lines, torn: tornHash });
+  const lines = [wholeLine(key, 'get', [], toValueOut(uniformValue))];
+  return read('hgetall', hashCommand('hgetall', key), { lines, torn: checkUniformHash });
 };
 
 /** A single page covers all fields. */
-const scanWhole: Draft = (load) => {
-  const key = hash(load, 'w');
+const scanWhole: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'w');
   const page = (reply: Reply): Reply =>
     reply.kind === 'list' ? { kind: 'list', items: reply.items.slice(1) } : reply;
-  const lines = [wholeLine(key, 'get', [], (reply) => ofReply(wholeOf)(page(reply)))];
-  const torn = (reply: Reply): string | null => tornHash(page(reply));
-  return read('hscan', hashCommand('hscan', key, 'COUNT', '100'), { lines, torn });
+  const lines = [wholeLine(key, 'get', [], (reply) => toValueOut(uniformValue)(page(reply)))];
+  const checkAtomic = (reply: Reply): string | null => checkUniformHash(page(reply));
+  return read('hscan', hashCommand('hscan', key, 'COUNT', '100'), { lines, torn: checkAtomic });
 };
 
-const hlen: Draft = (load) => {
-  const key = hash(load, 'w');
-  const out = (reply: Reply): HistoryOut => ({ found: countOf(reply) !== 0 });
+const hlen: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'w');
+  const out = (reply: Reply): HistoryOut => ({ found: replyCount(reply) !== 0 });
   const lines = [wholeLine(key, 'exists', [], out)];
-  return read('hlen', hashCommand('hlen', key), { lines, torn: tornCount });
+  return read('hlen', hashCommand('hlen', key), { lines, torn: checkFieldCount });
 };
 
 /** WATCH, HGETALL, MULTI, DEL, HSET, EXEC: a compare-and-set on the whole hash. */
-const watchWhole: Draft = (load) => {
-  const key = hash(load, 'w');
+const watchWhole: OperationGenerator = (workload) => {
+  const key = randomHashKey(workload, 'w');
   let revision = 0;
   let seen: string | null | undefined;
   const exec = (): Operation => {
-    const value = load.name();
+    const value = workload.uniqueValue();
     const commands = [hashCommand('del', key), hashCommand('hset', key, ...everyField(value))];
-    const watched = [{ database: databaseOf(key), key: latin1(key), revision }];
+    const watched = [{ database: databaseForKey(key), key: latin1(key), revision }];
     const line =
       typeof seen === 'string'
-        ? wholeLine(key, 'cas', [seen, value], inside(1, applied))
-        : wholeLine(key, 'set', [value, 'NX'], inside(1, applied));
-    const learn = ({ kind }: Reply): string =>
+        ? wholeLine(key, 'cas', [seen, value], inExec(1, applied))
+        : wholeLine(key, 'set', [value, 'NX'], inExec(1, applied));
+    const onReply = ({ kind }: Reply): string =>
       kind === 'null' ? 'exec: aborted by watch' : 'exec: committed with watch';
-    return write('exec with watch', execOf(commands, watched), { lines: [line], learn });
+    return write('exec with watch', buildExec(commands, watched), {
+      lines: [line],
+      learn: onReply,
+    });
   };
-  const look = (): Operation => ({
+  const readWatched = (): Operation => ({
     ...readWhole(key),
-    learn: (reply) => {
-      seen = wholeOf(reply);
-      if (seen !== undefined) load.plan(exec);
+    onReply: (reply) => {
+      seen = uniformValue(reply);
+      if (seen !== undefined) workload.setFollowUp(exec);
       return null;
     },
   });
   return read('rev', hashCommand('rev', key), {
     learn: (reply) => {
-      revision = countOf(partOf(reply, 0)) ?? 0;
-      load.plan(look);
+      revision = replyCount(replyAt(reply, 0)) ?? 0;
+      workload.setFollowUp(readWatched);
       return null;
     },
   });
@@ -315,45 +337,47 @@ const watchWhole: Draft = (load) => {
 
 // Whole-database operations.
 
-const ODD = Array.from({ length: HASHES }, (_, at) => at).filter((at) => at % 2 === FLUSHED);
+const ODD = Array.from({ length: HASHES }, (_, at) => at).filter(
+  (at) => at % 2 === FLUSHED_DATABASE,
+);
 
-const flush: Draft = () => {
+const flush: OperationGenerator = () => {
   const none = (): HistoryOut => ({});
   const lines = ODD.flatMap((at) => [
     wholeLine(`w${at}`, 'del', [], none),
     ...FIELDS.map((field) => wholeLine(`h${at}/${field}`, 'del', [], none)),
   ]);
-  const dues = timedDeletes(ODD);
-  return write('flush', commandOf('flush', [], FLUSHED), { lines, dues });
+  const expiryEvents = flushEvents(ODD);
+  return write('flush', buildCommand('flush', [], FLUSHED_DATABASE), { lines, dues: expiryEvents });
 };
 
-const MIX_OF_HASHES: Mix = [
+const HASH_MIX: Mix = [
   [12, hset],
   [15, hsetnx],
   [22, hincrby],
   [24, hincrbyfloat],
   [30, hget],
   [33, hmget],
-  [38, (load) => allFields(hash(load, 'h'))],
+  [38, (workload) => readAllFields(randomHashKey(workload, 'h'))],
   [44, hdel],
   [46, hgetdel],
   [50, delFields],
   [61, setWhole],
   [69, replaceWhole],
-  [73, setOver],
+  [73, overwriteWithString],
   [79, delWhole],
   [82, hdelWhole],
-  [87, (load) => readWhole(hash(load, 'w'))],
+  [87, (workload) => readWhole(randomHashKey(workload, 'w'))],
   [89, scanWhole],
   [92, hlen],
   [97, watchWhole],
   [100, flush],
 ];
 
-export const hashes: Draft = (load) => load.from(MIX_OF_HASHES);
+export const hashes: OperationGenerator = (workload) => workload.sample(HASH_MIX);
 
-export const everyHash = (): Operation[] => [
-  ...Array.from({ length: HASHES }, (_, at) => allFields(`h${at}`)),
+export const readAllHashes = (): Operation[] => [
+  ...Array.from({ length: HASHES }, (_, at) => readAllFields(`h${at}`)),
   ...Array.from({ length: HASHES }, (_, at) => readWhole(`w${at}`)),
-  ...everyTimedHash(),
+  ...readAllExpiringHashes(),
 ];

@@ -7,10 +7,10 @@ import type { SimNode } from '../node/sim-node.js';
 export const HOT_KEY = 'r0';
 
 /** Returns every node that believes it leads the key's shard, including stale leaders. */
-export function leadersOf(nodes: readonly SimNode[], key: string): readonly SimNode[] {
+export function leadersForKey(nodes: readonly SimNode[], key: string): readonly SimNode[] {
   const bucket = keyBucket(Buffer.from(key, 'latin1'));
   return nodes.filter(({ running }) =>
-    [...(running?.host?.replicas.values() ?? [])].some(({ group, isLeader, machine }) => {
+    [...(running?.raftStore?.replicas.values() ?? [])].some(({ group, isLeader, machine }) => {
       if (group === META_GROUP || !isLeader || machine === null) return false;
       const { first, last } = machine.state.descriptor.range;
       return first <= bucket && bucket <= last;

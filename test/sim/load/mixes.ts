@@ -2,8 +2,8 @@
 import type { Focus } from '../plan.js';
 import { conditions } from './conditions.js';
 import { hashes } from './hashes.js';
-import type { Draft } from './load.js';
-import { moves } from './moves.js';
+import type { OperationGenerator } from './load.js';
+import { renames } from './moves.js';
 import { scans } from './scans.js';
 import {
   append,
@@ -19,20 +19,20 @@ import {
   scan,
   set,
 } from './strings.js';
-import { timedHashes } from './timed-hashes.js';
-import { timedStrings } from './timed-strings.js';
+import { expiringHashes } from './timed-hashes.js';
+import { expiringStrings } from './timed-strings.js';
 import { transactions } from './transactions.js';
 
 /** Operation generators with cumulative percentages, ending at 100. */
-export type Mix = readonly (readonly [number, Draft])[];
+export type Mix = readonly (readonly [number, OperationGenerator])[];
 
-export const MIX_OF_READERS: Mix = [
+export const READ_ONLY_MIX: Mix = [
   [96, readRegister],
   [98, mget],
   [100, readList],
 ];
 
-const MIX_OF_READS: Mix = [
+const HOT_KEY_MIX: Mix = [
   [60, set],
   [70, cas],
   [76, incr],
@@ -43,36 +43,36 @@ const MIX_OF_READS: Mix = [
   [100, get],
 ];
 
-const MIX_OF_DEADLINES: Mix = [
+const EXPIRY_MIX: Mix = [
   [10, get],
   [24, set],
   [30, incr],
   [36, append],
   [40, del],
-  [76, timedStrings],
-  [100, timedHashes],
+  [76, expiringStrings],
+  [100, expiringHashes],
 ];
 
-const MIX_OF_HASHES: Mix = [
+const HASH_MIX: Mix = [
   [8, get],
   [18, set],
   [22, incr],
   [64, hashes],
-  [74, moves],
-  [90, timedHashes],
+  [74, renames],
+  [90, expiringHashes],
   [100, transactions],
 ];
 
-const MIX_OF_TRANSACTIONS: Mix = [
+const TRANSACTION_MIX: Mix = [
   [8, get],
   [18, set],
   [22, mset],
   [30, hashes],
-  [36, moves],
+  [36, renames],
   [100, transactions],
 ];
 
-const MIX: Mix = [
+const DEFAULT_MIX: Mix = [
   [14, get],
   [16, getStale],
   [28, set],
@@ -85,25 +85,25 @@ const MIX: Mix = [
   [56, mset],
   [58, scan],
   [64, conditions],
-  [69, timedStrings],
+  [69, expiringStrings],
   [72, scans],
   [83, hashes],
-  [86, moves],
-  [90, timedHashes],
+  [86, renames],
+  [90, expiringHashes],
   [100, transactions],
 ];
 
-export function mixOf(focus: Focus | null): Mix {
+export function mixForFocus(focus: Focus | null): Mix {
   switch (focus) {
     case 'reads':
-      return MIX_OF_READS;
+      return HOT_KEY_MIX;
     case 'clocks':
-      return MIX_OF_DEADLINES;
+      return EXPIRY_MIX;
     case 'hashes':
-      return MIX_OF_HASHES;
+      return HASH_MIX;
     case 'transactions':
-      return MIX_OF_TRANSACTIONS;
+      return TRANSACTION_MIX;
     default:
-      return MIX;
+      return DEFAULT_MIX;
   }
 }

@@ -19,11 +19,11 @@ export interface Line {
   /** Extracts this key's result. Null omits the line: no information, or no effect. */
   readonly out: (reply: Reply) => HistoryOut | null;
   /** Arguments inferred from the reply; for example, setting a new field implies NX. */
-  readonly words?: (reply: Reply) => readonly string[];
+  readonly impliedArgs?: (reply: Reply) => readonly string[];
 }
 
 /** An operation's effect on an expiring key or field. */
-export type DueLine =
+export type ExpiryEvent =
   /** An infinite `ttlMs` means no expiry; a null `value` means a delete. */
   | {
       readonly kind: 'write';
@@ -46,7 +46,7 @@ export type DueLine =
     };
 
 /** The list appends and reads of one transaction. */
-export interface ListPart {
+export interface ListObservation {
   readonly steps: readonly ListStep[];
   /** The WATCH check failed, so it had no effect. */
   readonly aborted: boolean;
@@ -57,35 +57,47 @@ export interface Operation {
   readonly command: Command;
   readonly write: boolean;
   readonly lines: readonly Line[];
-  readonly dues: readonly DueLine[];
+  readonly expiryEvents: readonly ExpiryEvent[];
   /** Null if the operation touches no list. Called with null if there was no reply. */
-  readonly lists: ((reply: Reply | null) => ListPart) | null;
+  readonly lists: ((reply: Reply | null) => ListObservation) | null;
   /** Describes a fractured or incomplete read in the reply, or returns null. */
-  readonly torn: ((reply: Reply) => string | null) | null;
+  readonly checkAtomic: ((reply: Reply) => string | null) | null;
   /** Called on success. May return the name of a coverage counter to increment. */
-  readonly learn: ((reply: Reply) => string | null) | null;
+  readonly onReply: ((reply: Reply) => string | null) | null;
   /** Maximum staleness; 0 for a linearizable read. */
   readonly staleMs: number;
 }
 
-type Parts = Partial<
+type OperationChecks = Partial<
   Pick<Operation, 'lines' | 'expiryEvents' | 'lists' | 'checkAtomic' | 'onReply' | 'staleMs'>
 >;
 
 /** Sets every field explicitly, which keeps the checkers' hot paths monomorphic. */
-const operation = (write: boolean, name: string, command: Command, parts: Parts): Operation => {
-  const { lines = [], dues = [], lists = null, torn = null, learn = null, staleMs = 0 } = parts;
-  return { name, command, write, lines, dues, lists, torn, learn, staleMs };
+const operation = (
+  write: boolean,
+  name: string,
+  command: Command,
+  checks: OperationChecks,
+): Operation => {
+  const {
+    lines = [],
+    dues: expiryEvents = [],
+    lists = null,
+    torn: checkAtomic = null,
+    learn: onReply = null,
+    staleMs = 0,
+  } = checks;
+  return { name, command, write, lines, expiryEvents, lists, checkAtomic, onReply, staleMs };
 };
 
-export const read = (name: string, command: Command, parts: Parts): Operation =>
-  operation(false, name, command, parts);
+export const read = (name: string, command: Command, checks: OperationChecks): Operation =>
+  operation(false, name, command, checks);
 
-export const write = (name: string, command: Command, parts: Parts): Operation =>
-  operation(true, name, command, parts);
+export const write = (name: string, command: Command, checks: OperationChecks): Operation =>
+  operation(true, name, command, checks);
 
 /** Builds a single-key operation with one history line. */
-export function single(
+export function singleKeyOp(
   name: string,
   key: string,
   args: readonly string[],
@@ -93,58 +105,60 @@ export function single(
 ): Operation {
   const lines = [{ op: name, key, args, out }];
   const make = name === 'get' ? read : write;
-  return make(name, commandOf(name, [key, ...args]), { lines });
+  return make(name, buildCommand(name, [key, ...args]), { lines });
 }
 
 export const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
-export const textOf = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
+export const toText = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
 
-export const commandOf = (name: string, args: readonly string[], database = 0): Command => ({
+export const buildCommand = (name: string, args: readonly string[], database = 0): Command => ({
   code: commandCode(name),
   database,
   args: args.map(latin1),
 });
 
 /** Encodes a transaction as the RESP server does for MULTI … EXEC. */
-export const execOf = (commands: readonly Command[], watched: readonly Watched[] = []): Command =>
-  encodeExec({ watched, commands }, 0);
+export const buildExec = (
+  commands: readonly Command[],
+  watched: readonly Watched[] = [],
+): Command => encodeExec({ watched, commands }, 0);
 
 // Reply parsers.
 
-export const itemOf = (reply: Reply): HistoryOut =>
+export const itemOut = (reply: Reply): HistoryOut =>
   reply.kind === 'item'
-    ? { value: textOf(reply.value) }
+    ? { value: toText(reply.value) }
     : reply.kind === 'null'
       ? { value: null }
       : {};
 
-export const writtenOf = (reply: Reply): HistoryOut =>
+export const writtenOut = (reply: Reply): HistoryOut =>
   reply.kind === 'written' ? { applied: reply.applied } : {};
 
-export const previousOf = (reply: Reply): HistoryOut =>
+export const previousOut = (reply: Reply): HistoryOut =>
   reply.kind === 'written'
     ? {
         applied: reply.applied,
-        previous: reply.previous === null ? null : textOf(reply.previous),
+        previous: reply.previous === null ? null : toText(reply.previous),
       }
     : {};
 
-export const numberOf = (reply: Reply): HistoryOut =>
+export const numberOut = (reply: Reply): HistoryOut =>
   reply.kind === 'integer' ? { value: reply.value.toString() } : {};
 
-export const lengthOf = (reply: Reply): HistoryOut =>
+export const lengthOut = (reply: Reply): HistoryOut =>
   reply.kind === 'integer' ? { length: Number(reply.value) } : {};
 
-export const deletedOf = (reply: Reply): HistoryOut =>
+export const deletedOut = (reply: Reply): HistoryOut =>
   reply.kind === 'integer' ? { applied: reply.value === 1n } : {};
 
 /** Returns the value of a key or field, null if absent, or undefined for another reply type. */
-export function contentOf(reply: Reply | undefined): string | null | undefined {
+export function replyValue(reply: Reply | undefined): string | null | undefined {
   switch (reply?.kind) {
     case 'item':
-      return textOf(reply.value);
+      return toText(reply.value);
     case 'bytes':
-      return textOf(reply.bytes);
+      return toText(reply.bytes);
     case 'null':
       return null;
     default:
@@ -153,29 +167,29 @@ export function contentOf(reply: Reply | undefined): string | null | undefined {
 }
 
 /** Returns an item of a list reply. */
-export const partOf = (reply: Reply, at: number): Reply | undefined =>
+export const replyAt = (reply: Reply, at: number): Reply | undefined =>
   reply.kind === 'list' ? reply.items[at] : undefined;
 
 /**
  * Applies `out` to one reply within an EXEC. Returns null if the EXEC aborted or that command
  * failed.
  */
-export function inside<T>(at: number, out: (reply: Reply) => T | null): (reply: Reply) => T | null {
+export function inExec<T>(at: number, out: (reply: Reply) => T | null): (reply: Reply) => T | null {
   return (reply) => {
-    const part = partOf(reply, at);
-    return part === undefined || part.kind === 'failed' ? null : out(part);
+    const item = replyAt(reply, at);
+    return item === undefined || item.kind === 'failed' ? null : out(item);
   };
 }
 
-export const countOf = (reply: Reply | undefined): number | null =>
+export const replyCount = (reply: Reply | undefined): number | null =>
   reply?.kind === 'integer' ? Number(reply.value) : null;
 
 /** Parses an HGETALL reply. Returns null for another reply type. */
-export function fieldsOf(reply: Reply | undefined): ReadonlyMap<string, string> | null {
+export function replyFields(reply: Reply | undefined): ReadonlyMap<string, string> | null {
   if (reply?.kind !== 'list') return null;
   const fields = new Map<string, string>();
   for (let at = 0; at + 1 < reply.items.length; at += 2) {
-    const [name, value] = [contentOf(reply.items[at]), contentOf(reply.items[at + 1])];
+    const [name, value] = [replyValue(reply.items[at]), replyValue(reply.items[at + 1])];
     if (typeof name === 'string' && typeof value === 'string') fields.set(name, value);
   }
   return fields;

@@ -6,11 +6,19 @@
 import { encodePosition } from '../../../src/common/commands/scan-cursor.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
-import type { Draft, Load } from './load.js';
+import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
-import { commandOf, contentOf, countOf, type Operation, read, textOf, write } from './operation.js';
+import {
+  buildCommand,
+  type Operation,
+  read,
+  replyCount,
+  replyValue,
+  toText,
+  write,
+} from './operation.js';
 
-const KEPT = 24;
+const PERMANENT_KEYS = 24;
 const HASH = 'j';
 
 interface Page {
@@ -25,107 +33,117 @@ interface Scan {
   /** Prefix of the names that the scan must return. */
   readonly family: string;
   readonly command: (cursor: string | null) => Command;
-  readonly pageOf: (reply: Reply) => Page | null;
+  readonly parsePage: (reply: Reply) => Page | null;
 }
 
 /** Writes several at once, so that a few commands fill multiple pages. */
-const some = (load: Load, family: string): string[] => [
-  ...new Set(Array.from({ length: 8 }, () => `${family}${load.below(KEPT)}`)),
+const randomNames = (workload: Workload, family: string): string[] => [
+  ...new Set(Array.from({ length: 8 }, () => `${family}${workload.below(PERMANENT_KEYS)}`)),
 ];
 
-const keep: Draft = (load) => {
-  const keys = some(load, 'k');
-  const pairs = keys.flatMap((key) => [key, load.name()]);
-  return kept(load, keys, 'mset of permanent keys', commandOf('mset', pairs));
+const writeKeys: OperationGenerator = (workload) => {
+  const keys = randomNames(workload, 'k');
+  const pairs = keys.flatMap((key) => [key, workload.uniqueValue()]);
+  return permanentWrite(workload, keys, 'mset of permanent keys', buildCommand('mset', pairs));
 };
 
-const keepFields: Draft = (load) => {
-  const fields = some(load, 'f');
-  const command = commandOf('hset', [HASH, ...fields.flatMap((field) => [field, load.name()])]);
+const writeFields: OperationGenerator = (workload) => {
+  const fields = randomNames(workload, 'f');
+  const command = buildCommand('hset', [
+    HASH,
+    ...fields.flatMap((field) => [field, workload.uniqueValue()]),
+  ]);
   const names = fields.map((field) => `${HASH}/${field}`);
-  return kept(load, names, 'hset of permanent fields', command);
+  return permanentWrite(workload, names, 'hset of permanent fields', command);
 };
 
-const kept = (load: Load, names: string[], what: string, command: Command): Operation =>
-  write(what, command, {
+const permanentWrite = (
+  workload: Workload,
+  names: string[],
+  label: string,
+  command: Command,
+): Operation =>
+  write(label, command, {
     learn: () => {
-      for (const name of names) load.kept.add(name);
+      for (const name of names) workload.permanentKeys.add(name);
       return null;
     },
   });
 
-function begin(load: Load, scan: Scan): Operation {
-  const missing = new Set([...load.kept].filter((name) => name.startsWith(scan.family)));
-  const from = (cursor: string | null): Operation =>
+function startScan(workload: Workload, scan: Scan): Operation {
+  const missing = new Set(
+    [...workload.permanentKeys].filter((name) => name.startsWith(scan.family)),
+  );
+  const readPage = (cursor: string | null): Operation =>
     read(scan.name, scan.command(cursor), {
       learn: (reply) => {
-        const page = scan.pageOf(reply);
+        const page = scan.parsePage(reply);
         if (page === null) return null;
         for (const name of page.names) {
           missing.delete(name);
-          if (name.startsWith(scan.family)) load.kept.add(name);
+          if (name.startsWith(scan.family)) workload.permanentKeys.add(name);
         }
         if (page.next === null) return cursor === null ? null : `${scan.name}: to the end`;
-        load.plan(() => from(page.next));
+        workload.setFollowUp(() => readPage(page.next));
         return null;
       },
       torn: (reply) =>
-        scan.pageOf(reply)?.next === null && missing.size > 0
+        scan.parsePage(reply)?.next === null && missing.size > 0
           ? `the scan missed ${[...missing].join(', ')}`
           : null,
     });
-  return from(null);
+  return readPage(null);
 }
 
-const keysOf = (reply: Reply): Page | null =>
+const parseKeyPage = (reply: Reply): Page | null =>
   reply.kind === 'page'
     ? {
-        names: reply.items.map(({ key }) => textOf(key)),
-        next: reply.next === null ? null : textOf(reply.next),
+        names: reply.items.map(({ key }) => toText(key)),
+        next: reply.next === null ? null : toText(reply.next),
       }
     : null;
 
-const IN_ORDER: Scan = {
+const ORDERED_SCAN: Scan = {
   name: 'scan by pages',
   family: 'k',
   command: (cursor) =>
-    commandOf('scan', ['k', 'l', 'LIMIT', '7', ...(cursor === null ? [] : ['CURSOR', cursor])]),
-  pageOf: keysOf,
+    buildCommand('scan', ['k', 'l', 'LIMIT', '7', ...(cursor === null ? [] : ['CURSOR', cursor])]),
+  parsePage: parseKeyPage,
 };
 
 /** Bucket by bucket, like Redis SCAN. */
-const BY_BUCKETS: Scan = {
+const BUCKET_SCAN: Scan = {
   name: 'walk',
   family: 'k',
   command: (cursor) =>
-    commandOf('walk', [
-      cursor ?? textOf(encodePosition({ bucket: 0, after: null })),
+    buildCommand('walk', [
+      cursor ?? toText(encodePosition({ bucket: 0, after: null })),
       'LIMIT',
       '20',
     ]),
-  pageOf: keysOf,
+  parsePage: parseKeyPage,
 };
 
-const OF_FIELDS: Scan = {
+const FIELD_SCAN: Scan = {
   name: 'hscan by pages',
   family: `${HASH}/`,
   command: (cursor) =>
-    commandOf('hscan', [HASH, 'COUNT', '7', 'CURSOR', cursor ?? '0', 'NOVALUES']),
-  pageOf: (reply) => {
+    buildCommand('hscan', [HASH, 'COUNT', '7', 'CURSOR', cursor ?? '0', 'NOVALUES']),
+  parsePage: (reply) => {
     if (reply.kind !== 'list') return null;
     const [cursor, ...fields] = reply.items;
-    const next = countOf(cursor);
-    const names = fields.map((field) => `${HASH}/${contentOf(field)}`);
+    const next = replyCount(cursor);
+    const names = fields.map((field) => `${HASH}/${replyValue(field)}`);
     return { names, next: next === 0 || next === null ? null : String(next) };
   },
 };
 
-const MIX_OF_SCANS: Mix = [
-  [20, keep],
-  [40, keepFields],
-  [62, (load) => begin(load, IN_ORDER)],
-  [78, (load) => begin(load, BY_BUCKETS)],
-  [100, (load) => begin(load, OF_FIELDS)],
+const SCAN_MIX: Mix = [
+  [20, writeKeys],
+  [40, writeFields],
+  [62, (workload) => startScan(workload, ORDERED_SCAN)],
+  [78, (workload) => startScan(workload, BUCKET_SCAN)],
+  [100, (workload) => startScan(workload, FIELD_SCAN)],
 ];
 
-export const scans: Draft = (load) => load.from(MIX_OF_SCANS);
+export const scans: OperationGenerator = (workload) => workload.sample(SCAN_MIX);

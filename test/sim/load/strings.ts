@@ -3,94 +3,100 @@ import type { PageItem, Reply } from '../../../src/common/reply.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { Draft, Load } from './load.js';
+import type { OperationGenerator, Workload } from './load.js';
 import {
-  commandOf,
-  deletedOf,
-  itemOf,
+  buildCommand,
+  deletedOut,
+  itemOut,
   latin1,
-  lengthOf,
-  numberOf,
+  lengthOut,
+  numberOut,
   type Operation,
-  previousOf,
+  previousOut,
   read,
-  single,
-  textOf,
+  singleKeyOp,
+  toText,
   write,
-  writtenOf,
+  writtenOut,
 } from './operation.js';
 
 export const KEYS = 12;
 
-export const get: Draft = (load) =>
-  single('get', load.key(load.below(5) === 0 ? 'n' : 'r'), [], itemOf);
+export const get: OperationGenerator = (workload) =>
+  singleKeyOp('get', workload.key(workload.below(5) === 0 ? 'n' : 'r'), [], itemOut);
 
-export const set: Draft = (load) => {
-  const how = load.below(10);
-  const words = how === 0 ? ['NX'] : how === 1 ? ['XX'] : how === 2 ? ['GET'] : [];
-  const out = how === 2 ? previousOf : writtenOf;
-  return single('set', load.key('r'), [load.fresh(), ...words], out);
+export const set: OperationGenerator = (workload) => {
+  const variant = workload.below(10);
+  const options = variant === 0 ? ['NX'] : variant === 1 ? ['XX'] : variant === 2 ? ['GET'] : [];
+  const out = variant === 2 ? previousOut : writtenOut;
+  return singleKeyOp('set', workload.key('r'), [workload.paddedValue(), ...options], out);
 };
 
-export const cas: Draft = (load) => {
-  const key = load.key('r');
-  return single('cas', key, [load.expected(key), load.fresh()], writtenOf);
+export const cas: OperationGenerator = (workload) => {
+  const key = workload.key('r');
+  return singleKeyOp('cas', key, [workload.lastSeen(key), workload.paddedValue()], writtenOut);
 };
 
-export const incr: Draft = (load) =>
-  single('incr', load.key('n'), [String(1 + load.below(9))], numberOf);
+export const incr: OperationGenerator = (workload) =>
+  singleKeyOp('incr', workload.key('n'), [String(1 + workload.below(9))], numberOut);
 
-export const append: Draft = (load) =>
-  single('append', load.key('a'), [`${load.fresh()};`], lengthOf);
+export const append: OperationGenerator = (workload) =>
+  singleKeyOp('append', workload.key('a'), [`${workload.paddedValue()};`], lengthOut);
 
 /** A bounded-staleness read from any sufficiently up-to-date replica. */
-export const getStale: Draft = (load) => {
-  const staleMs = 50 + load.below(2_000);
-  return { ...single('get', load.key('r'), [], itemOf), name: 'get that may be stale', staleMs };
+export const getStale: OperationGenerator = (workload) => {
+  const staleMs = 50 + workload.below(2_000);
+  return {
+    ...singleKeyOp('get', workload.key('r'), [], itemOut),
+    name: 'get that may be stale',
+    staleMs,
+  };
 };
 
-export const readList: Draft = (load) => single('get', load.key('a'), [], itemOf);
+export const readList: OperationGenerator = (workload) =>
+  singleKeyOp('get', workload.key('a'), [], itemOut);
 
-export const readRegister: Draft = (load) => single('get', load.key('r'), [], itemOf);
+export const readRegister: OperationGenerator = (workload) =>
+  singleKeyOp('get', workload.key('r'), [], itemOut);
 
-export const del: Draft = (load) => {
-  const family = load.below(4) === 0 ? 'a' : load.below(4) === 0 ? 'n' : 'r';
-  return single('del', load.key(family), [], deletedOf);
+export const del: OperationGenerator = (workload) => {
+  const family = workload.below(4) === 0 ? 'a' : workload.below(4) === 0 ? 'n' : 'r';
+  return singleKeyOp('del', workload.key(family), [], deletedOut);
 };
 
-function several(load: Load): string[] {
-  return [...new Set(Array.from({ length: 2 + load.below(3) }, () => load.key('r')))];
+function randomKeys(workload: Workload): string[] {
+  return [...new Set(Array.from({ length: 2 + workload.below(3) }, () => workload.key('r')))];
 }
 
-export const mget: Draft = (load) => mgetOf(several(load));
+export const mget: OperationGenerator = (workload) => buildMget(randomKeys(workload));
 
-export function mgetOf(keys: readonly string[]): Operation {
+export function buildMget(keys: readonly string[]): Operation {
   const lines = keys.map((key, at) => ({
     op: 'get',
     key,
     args: [],
     out: (reply: Reply) => {
       const item = reply.kind === 'list' ? reply.items[at] : undefined;
-      return item === undefined ? {} : itemOf(item);
+      return item === undefined ? {} : itemOut(item);
     },
   }));
-  return read('mget', commandOf('mget', keys), { lines });
+  return read('mget', buildCommand('mget', keys), { lines });
 }
 
-export const mset: Draft = (load) =>
-  msetOf(
+export const mset: OperationGenerator = (workload) =>
+  buildMset(
     'mset',
-    several(load).map((key) => [key, load.fresh()] as const),
+    randomKeys(workload).map((key) => [key, workload.paddedValue()] as const),
   );
 
-function msetOf(name: string, pairs: readonly (readonly [string, string])[]): Operation {
+function buildMset(name: string, pairs: readonly (readonly [string, string])[]): Operation {
   const lines = pairs.map(([key, value]) => ({
     op: 'mset',
     key,
     args: [value],
     out: (): HistoryOut => ({}),
   }));
-  return write(name, commandOf('mset', pairs.flat()), { lines });
+  return write(name, buildCommand('mset', pairs.flat()), { lines });
 }
 
 function keyIn({ first, last }: BucketRange): string {
@@ -101,17 +107,17 @@ function keyIn({ first, last }: BucketRange): string {
 }
 
 /** One MSET with a key in every shard. */
-export const writeToEach = (load: Load, shards: readonly BucketRange[]): Operation =>
-  msetOf(
+export const writeToEveryShard = (workload: Workload, shards: readonly BucketRange[]): Operation =>
+  buildMset(
     'mset over all shards',
-    [...new Set(shards.map(keyIn))].map((key) => [key, load.name()] as const),
+    [...new Set(shards.map(keyIn))].map((key) => [key, workload.uniqueValue()] as const),
   );
 
-export const scan: Draft = () => {
+export const scan: OperationGenerator = () => {
   const found = (reply: Reply, key: string): HistoryOut | null => {
     if (reply.kind !== 'page' || reply.next !== null) return null;
-    const item = reply.items.find((one: PageItem) => textOf(one.key) === key);
-    return { value: item === undefined ? null : textOf(item.value) };
+    const item = reply.items.find((candidate: PageItem) => toText(candidate.key) === key);
+    return { value: item === undefined ? null : toText(item.value) };
   };
   const lines = Array.from({ length: KEYS }, (_, at) => `r${at}`).map((key) => ({
     op: 'get',
@@ -119,10 +125,10 @@ export const scan: Draft = () => {
     args: [],
     out: (reply: Reply) => found(reply, key),
   }));
-  return read('scan', commandOf('scan', ['r', 's']), { lines });
+  return read('scan', buildCommand('scan', ['r', 's']), { lines });
 };
 
-export const everyString = (): Operation[] =>
+export const readAllStrings = (): Operation[] =>
   ['r', 'n', 'a'].flatMap((family) =>
-    Array.from({ length: KEYS }, (_, at) => single('get', family + at, [], itemOf)),
+    Array.from({ length: KEYS }, (_, at) => singleKeyOp('get', family + at, [], itemOut)),
   );

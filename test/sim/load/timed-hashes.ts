@@ -4,32 +4,33 @@
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
-import type { Draft, Load } from './load.js';
+import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
 import {
-  commandOf,
-  contentOf,
-  countOf,
-  type DueLine,
-  execOf,
-  fieldsOf,
+  buildCommand,
+  buildExec,
+  type ExpiryEvent,
   type Operation,
-  partOf,
   read,
+  replyAt,
+  replyCount,
+  replyFields,
+  replyValue,
   write,
 } from './operation.js';
-import { FOR_EVER } from './timed-strings.js';
+import { NO_EXPIRY } from './timed-strings.js';
 
 const HASHES = 4;
 const FIELDS = ['d0', 'd1', 'd2'];
-const TOGETHER = ['a', 'b', 'c'];
+const WHOLE_FIELDS = ['a', 'b', 'c'];
 
-const timedCommand = (name: string, key: string, ...args: readonly string[]): Command =>
-  commandOf(name, [key, ...args], Number(key.slice(-1)) % 2);
+const hashCommand = (name: string, key: string, ...args: readonly string[]): Command =>
+  buildCommand(name, [key, ...args], Number(key.slice(-1)) % 2);
 
-const hash = (load: Load, family: string): string => family + load.below(HASHES);
+const randomHashKey = (workload: Workload, family: string): string =>
+  family + workload.below(HASHES);
 
-const setLine = (key: string, value: string | null, ttlMs: number): DueLine => ({
+const writeEvent = (key: string, value: string | null, ttlMs: number): ExpiryEvent => ({
   kind: 'write',
   key,
   value,
@@ -38,123 +39,153 @@ const setLine = (key: string, value: string | null, ttlMs: number): DueLine => (
 
 // Per-field TTLs.
 
-const hsetex: Draft = (load) => {
-  const [key, field, value, ttlMs] = drawn(load);
-  const command = timedCommand('hsetex', key, 'ANY', 'PX', String(ttlMs), field, value);
-  return write('hsetex', command, { dues: [setLine(`${key}/${field}`, value, ttlMs)] });
+const hsetex: OperationGenerator = (workload) => {
+  const [key, field, value, ttlMs] = randomFieldWrite(workload);
+  const command = hashCommand('hsetex', key, 'ANY', 'PX', String(ttlMs), field, value);
+  return write('hsetex', command, { dues: [writeEvent(`${key}/${field}`, value, ttlMs)] });
 };
 
-const hexpire: Draft = (load) => {
-  const [key, field, value, ttlMs] = drawn(load);
+const hexpire: OperationGenerator = (workload) => {
+  const [key, field, value, ttlMs] = randomFieldWrite(workload);
   const commands = [
-    timedCommand('hset', key, field, value),
-    timedCommand('hexpire', key, 'ANY', 'PX', String(ttlMs), field),
+    hashCommand('hset', key, field, value),
+    hashCommand('hexpire', key, 'ANY', 'PX', String(ttlMs), field),
   ];
-  const dues = [setLine(`${key}/${field}`, value, ttlMs)];
-  return write('exec of hset and hexpire', execOf(commands), { dues });
+  const expiryEvents = [writeEvent(`${key}/${field}`, value, ttlMs)];
+  return write('exec of hset and hexpire', buildExec(commands), { dues: expiryEvents });
 };
 
-function drawn(load: Load): readonly [key: string, field: string, value: string, ttlMs: number] {
-  const [key, field, ttlMs] = [hash(load, 'x'), load.pick(FIELDS), load.ttl()];
-  load.expires(`${key}/${field}`, ttlMs);
-  return [key, field, load.name(), ttlMs];
+function randomFieldWrite(
+  workload: Workload,
+): readonly [key: string, field: string, value: string, ttlMs: number] {
+  const [key, field, ttlMs] = [randomHashKey(workload, 'x'), workload.pick(FIELDS), workload.ttl()];
+  workload.trackExpiry(`${key}/${field}`, ttlMs);
+  return [key, field, workload.uniqueValue(), ttlMs];
 }
 
-const one = (load: Load): readonly [key: string, field: string] => {
-  const near = load.below(3) > 0 ? load.nearlyDue('x') : null;
-  return (near ?? `${hash(load, 'x')}/${load.pick(FIELDS)}`).split('/') as [string, string];
+const pickField = (workload: Workload): readonly [key: string, field: string] => {
+  const near = workload.below(3) > 0 ? workload.nearestExpiry('x') : null;
+  return (near ?? `${randomHashKey(workload, 'x')}/${workload.pick(FIELDS)}`).split('/') as [
+    string,
+    string,
+  ];
 };
 
-const hpersist: Draft = (load) => {
-  const [key, field] = one(load);
-  const applied = (reply: Reply): boolean => countOf(partOf(reply, 0)) === 1;
-  const dues = [{ kind: 'change', key: `${key}/${field}`, ttlMs: FOR_EVER, applied } as const];
-  return write('hpersist', timedCommand('hpersist', key, field), { dues });
+const hpersist: OperationGenerator = (workload) => {
+  const [key, field] = pickField(workload);
+  const applied = (reply: Reply): boolean => replyCount(replyAt(reply, 0)) === 1;
+  const expiryEvents = [
+    { kind: 'change', key: `${key}/${field}`, ttlMs: NO_EXPIRY, applied } as const,
+  ];
+  return write('hpersist', hashCommand('hpersist', key, field), { dues: expiryEvents });
 };
 
-const hgetex: Draft = (load) => {
-  const [[key, field], ttlMs] = [one(load), load.ttl()];
-  const seen = (reply: Reply): string | null | undefined => contentOf(partOf(reply, 0));
-  const dues: DueLine[] = [
+const hgetex: OperationGenerator = (workload) => {
+  const [[key, field], ttlMs] = [pickField(workload), workload.ttl()];
+  const seen = (reply: Reply): string | null | undefined => replyValue(replyAt(reply, 0));
+  const expiryEvents: ExpiryEvent[] = [
     { kind: 'read', key: `${key}/${field}`, seen },
     { kind: 'change', key: `${key}/${field}`, ttlMs, applied: (reply) => seen(reply) !== null },
   ];
-  load.expires(`${key}/${field}`, ttlMs);
-  return write('hgetex', timedCommand('hgetex', key, 'PX', String(ttlMs), field), { dues });
+  workload.trackExpiry(`${key}/${field}`, ttlMs);
+  return write('hgetex', hashCommand('hgetex', key, 'PX', String(ttlMs), field), {
+    dues: expiryEvents,
+  });
 };
 
 /** Removes the field's TTL. */
-const hset: Draft = (load) => {
-  const [key, field, value] = [hash(load, 'x'), load.pick(FIELDS), load.name()];
-  const dues = [setLine(`${key}/${field}`, value, FOR_EVER)];
-  return write('hset of a field that expires', timedCommand('hset', key, field, value), { dues });
+const hset: OperationGenerator = (workload) => {
+  const [key, field, value] = [
+    randomHashKey(workload, 'x'),
+    workload.pick(FIELDS),
+    workload.uniqueValue(),
+  ];
+  const expiryEvents = [writeEvent(`${key}/${field}`, value, NO_EXPIRY)];
+  return write('hset of a field that expires', hashCommand('hset', key, field, value), {
+    dues: expiryEvents,
+  });
 };
 
-const hdel: Draft = (load) => {
-  const [key, field] = [hash(load, 'x'), load.pick(FIELDS)];
-  const dues = [setLine(`${key}/${field}`, null, 0)];
-  return write('hdel of a field that expires', timedCommand('hdel', key, field), { dues });
+const hdel: OperationGenerator = (workload) => {
+  const [key, field] = [randomHashKey(workload, 'x'), workload.pick(FIELDS)];
+  const expiryEvents = [writeEvent(`${key}/${field}`, null, 0)];
+  return write('hdel of a field that expires', hashCommand('hdel', key, field), {
+    dues: expiryEvents,
+  });
 };
 
-const hget: Draft = (load) => {
-  const [key, field] = one(load);
-  const dues = [{ kind: 'read', key: `${key}/${field}`, seen: contentOf } as const];
-  return read('hget of a field that expires', timedCommand('hget', key, field), { dues });
+const hget: OperationGenerator = (workload) => {
+  const [key, field] = pickField(workload);
+  const expiryEvents = [{ kind: 'read', key: `${key}/${field}`, seen: replyValue } as const];
+  return read('hget of a field that expires', hashCommand('hget', key, field), {
+    dues: expiryEvents,
+  });
 };
 
-const allFields = (key: string): Operation => {
-  const dues = FIELDS.map((field) => ({
+const readAllFields = (key: string): Operation => {
+  const expiryEvents = FIELDS.map((field) => ({
     kind: 'read' as const,
     key: `${key}/${field}`,
     seen: (reply: Reply) => {
-      const found = fieldsOf(reply);
+      const found = replyFields(reply);
       return found === null ? undefined : (found.get(field) ?? null);
     },
   }));
-  return read('hgetall of fields that expire', timedCommand('hgetall', key), { dues });
+  return read('hgetall of fields that expire', hashCommand('hgetall', key), { dues: expiryEvents });
 };
 
 // Per-key TTLs.
 
-const expire: Draft = (load) => {
-  const [key, value, ttlMs] = [hash(load, 'y'), load.name(), load.ttl()];
-  load.expires(key, ttlMs);
-  const fields = TOGETHER.flatMap((field) => [field, value]);
-  const commands = [
-    ...(load.below(3) === 0 ? [timedCommand('del', key)] : []),
-    timedCommand('hset', key, ...fields),
-    timedCommand('expire', key, 'PX', String(ttlMs)),
+const expire: OperationGenerator = (workload) => {
+  const [key, value, ttlMs] = [
+    randomHashKey(workload, 'y'),
+    workload.uniqueValue(),
+    workload.ttl(),
   ];
-  return write('exec of hset and expire', execOf(commands), { dues: [setLine(key, value, ttlMs)] });
+  workload.trackExpiry(key, ttlMs);
+  const fields = WHOLE_FIELDS.flatMap((field) => [field, value]);
+  const commands = [
+    ...(workload.below(3) === 0 ? [hashCommand('del', key)] : []),
+    hashCommand('hset', key, ...fields),
+    hashCommand('expire', key, 'PX', String(ttlMs)),
+  ];
+  return write('exec of hset and expire', buildExec(commands), {
+    dues: [writeEvent(key, value, ttlMs)],
+  });
 };
 
 /**
  * Returns the common value of all fields, null if absent, or undefined for a fractured or non-hash
  * reply.
  */
-function togetherOf(reply: Reply): string | null | undefined {
-  const found = fieldsOf(reply);
+function uniformValue(reply: Reply): string | null | undefined {
+  const found = replyFields(reply);
   if (found === null) return undefined;
   const values = new Set(found.values());
   if (found.size === 0) return null;
-  return found.size === TOGETHER.length && values.size === 1 ? [...values][0] : undefined;
+  return found.size === WHOLE_FIELDS.length && values.size === 1 ? [...values][0] : undefined;
 }
 
-function torn(reply: Reply): string | null {
-  const found = fieldsOf(reply);
-  if (found === null || togetherOf(reply) !== undefined) return null;
+function checkAtomic(reply: Reply): string | null {
+  const found = replyFields(reply);
+  if (found === null || uniformValue(reply) !== undefined) return null;
   return `fields that expire together: ${[...found].map((pair) => pair.join('=')).join(' ')}`;
 }
 
-const whole = (key: string): Operation => {
-  const dues = [{ kind: 'read', key, seen: togetherOf } as const];
-  return read('hgetall of a hash that expires', timedCommand('hgetall', key), { dues, torn });
+const readHash = (key: string): Operation => {
+  const expiryEvents = [{ kind: 'read', key, seen: uniformValue } as const];
+  return read('hgetall of a hash that expires', hashCommand('hgetall', key), {
+    dues: expiryEvents,
+    torn: checkAtomic,
+  });
 };
 
-const readWhole: Draft = (load) =>
-  whole((load.below(3) > 0 ? load.nearlyDue('y') : null) ?? hash(load, 'y'));
+const readWhole: OperationGenerator = (workload) =>
+  readHash(
+    (workload.below(3) > 0 ? workload.nearestExpiry('y') : null) ?? randomHashKey(workload, 'y'),
+  );
 
-const MIX_OF_TIMED: Mix = [
+const MIX: Mix = [
   [18, hsetex],
   [28, hexpire],
   [30, hpersist],
@@ -162,19 +193,19 @@ const MIX_OF_TIMED: Mix = [
   [36, hset],
   [39, hdel],
   [60, hget],
-  [68, (load) => allFields(hash(load, 'x'))],
+  [68, (workload) => readAllFields(randomHashKey(workload, 'x'))],
   [82, expire],
   [100, readWhole],
 ];
 
-export const timedHashes: Draft = (load) => load.from(MIX_OF_TIMED);
+export const expiringHashes: OperationGenerator = (workload) => workload.sample(MIX);
 
 /** The deletes that a flush implies for the hashes with these numbers. */
-export const timedDeletes = (numbers: readonly number[]): DueLine[] =>
+export const flushEvents = (numbers: readonly number[]): ExpiryEvent[] =>
   numbers.flatMap((at) => [
-    setLine(`y${at}`, null, 0),
-    ...FIELDS.map((field) => setLine(`x${at}/${field}`, null, 0)),
+    writeEvent(`y${at}`, null, 0),
+    ...FIELDS.map((field) => writeEvent(`x${at}/${field}`, null, 0)),
   ]);
 
-export const everyTimedHash = (): Operation[] =>
-  Array.from({ length: HASHES }, (_, at) => [allFields(`x${at}`), whole(`y${at}`)]).flat();
+export const readAllExpiringHashes = (): Operation[] =>
+  Array.from({ length: HASHES }, (_, at) => [readAllFields(`x${at}`), readHash(`y${at}`)]).flat();

@@ -1,59 +1,66 @@
 /** `t` strings: sets, changes and removes TTLs, and reads close to the expiry time. */
-import type { Draft, Load } from './load.js';
+import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
-import { commandOf, contentOf, countOf, type DueLine, read, write } from './operation.js';
+import {
+  buildCommand,
+  type ExpiryEvent,
+  read,
+  replyCount,
+  replyValue,
+  write,
+} from './operation.js';
 
-export const FOR_EVER = Number.POSITIVE_INFINITY;
+export const NO_EXPIRY = Number.POSITIVE_INFINITY;
 
 /** Prefers a key that is close to its expiry. */
-const keyNearlyDue = (load: Load): string =>
-  (load.below(2) === 0 ? load.nearlyDue('t') : null) ?? load.key('t');
+const pickKey = (workload: Workload): string =>
+  (workload.below(2) === 0 ? workload.nearestExpiry('t') : null) ?? workload.key('t');
 
-const set: Draft = (load) => {
-  const ttlMs = load.ttl();
-  const [key, value] = [load.key('t'), load.fresh()];
-  load.expires(key, ttlMs);
-  const command = commandOf('set', [key, value, 'PX', String(ttlMs)]);
+const set: OperationGenerator = (workload) => {
+  const ttlMs = workload.ttl();
+  const [key, value] = [workload.key('t'), workload.paddedValue()];
+  workload.trackExpiry(key, ttlMs);
+  const command = buildCommand('set', [key, value, 'PX', String(ttlMs)]);
   return write('set PX', command, { dues: [{ kind: 'write', key, value, ttlMs }] });
 };
 
-const get: Draft = (load) => {
-  const key = keyNearlyDue(load);
-  const dues = [{ kind: 'read', key, seen: contentOf } as const];
-  return read('get of a key that expires', commandOf('get', [key]), { dues });
+const get: OperationGenerator = (workload) => {
+  const key = pickKey(workload);
+  const expiryEvents = [{ kind: 'read', key, seen: replyValue } as const];
+  return read('get of a key that expires', buildCommand('get', [key]), { dues: expiryEvents });
 };
 
-const persist: Draft = (load) => {
-  const key = keyNearlyDue(load);
-  const dues: DueLine[] = [
-    { kind: 'change', key, ttlMs: FOR_EVER, applied: (reply) => countOf(reply) === 1 },
+const persist: OperationGenerator = (workload) => {
+  const key = pickKey(workload);
+  const expiryEvents: ExpiryEvent[] = [
+    { kind: 'change', key, ttlMs: NO_EXPIRY, applied: (reply) => replyCount(reply) === 1 },
   ];
-  return write('persist', commandOf('persist', [key]), { dues });
+  return write('persist', buildCommand('persist', [key]), { dues: expiryEvents });
 };
 
-const expire: Draft = (load) => {
-  const [key, ttlMs] = [keyNearlyDue(load), load.ttl()];
-  load.expires(key, ttlMs);
-  const condition = load.pick([[], ['NX'], ['XX'], ['GT'], ['LT']]);
-  const command = commandOf('expire', [key, 'PX', String(ttlMs), ...condition]);
-  const dues: DueLine[] = [
-    { kind: 'change', key, ttlMs, applied: (reply) => countOf(reply) === 1 },
+const expire: OperationGenerator = (workload) => {
+  const [key, ttlMs] = [pickKey(workload), workload.ttl()];
+  workload.trackExpiry(key, ttlMs);
+  const condition = workload.pick([[], ['NX'], ['XX'], ['GT'], ['LT']]);
+  const command = buildCommand('expire', [key, 'PX', String(ttlMs), ...condition]);
+  const expiryEvents: ExpiryEvent[] = [
+    { kind: 'change', key, ttlMs, applied: (reply) => replyCount(reply) === 1 },
   ];
-  return write('expire', command, { dues });
+  return write('expire', command, { dues: expiryEvents });
 };
 
-const getex: Draft = (load) => {
-  const key = keyNearlyDue(load);
-  const ttlMs = load.below(3) === 0 ? FOR_EVER : load.ttl();
-  const words = ttlMs === FOR_EVER ? ['PERSIST'] : ['PX', String(ttlMs)];
-  const dues: DueLine[] = [
-    { kind: 'read', key, seen: contentOf },
+const getex: OperationGenerator = (workload) => {
+  const key = pickKey(workload);
+  const ttlMs = workload.below(3) === 0 ? NO_EXPIRY : workload.ttl();
+  const options = ttlMs === NO_EXPIRY ? ['PERSIST'] : ['PX', String(ttlMs)];
+  const expiryEvents: ExpiryEvent[] = [
+    { kind: 'read', key, seen: replyValue },
     { kind: 'change', key, ttlMs, applied: ({ kind }) => kind === 'item' },
   ];
-  return write('getex', commandOf('getex', [key, ...words]), { dues });
+  return write('getex', buildCommand('getex', [key, ...options]), { dues: expiryEvents });
 };
 
-const MIX_OF_TIMED: Mix = [
+const MIX: Mix = [
   [36, set],
   [85, get],
   [89, persist],
@@ -61,4 +68,4 @@ const MIX_OF_TIMED: Mix = [
   [100, getex],
 ];
 
-export const timedStrings: Draft = (load) => load.from(MIX_OF_TIMED);
+export const expiringStrings: OperationGenerator = (workload) => workload.sample(MIX);

@@ -6,127 +6,128 @@ import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { ListStep } from '../../../src/tools/verify/list-append.js';
-import type { Draft, Load } from './load.js';
+import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
 import {
-  commandOf,
-  contentOf,
-  countOf,
-  deletedOf,
-  execOf,
-  fieldsOf,
-  inside,
+  buildCommand,
+  buildExec,
+  deletedOut,
+  inExec,
   type Line,
-  type ListPart,
+  type ListObservation,
   latin1,
-  numberOf,
+  numberOut,
   type Operation,
-  partOf,
   read,
+  replyAt,
+  replyCount,
+  replyFields,
+  replyValue,
   write,
 } from './operation.js';
 
 const TAGS = 3;
 const LISTS = ['a', 'b', 'c'];
 
-const tag = (load: Load): string => `{g${load.below(TAGS)}}`;
-const list = (load: Load, of: string): string => of + load.pick(LISTS);
+const randomTag = (workload: Workload): string => `{g${workload.below(TAGS)}}`;
+const randomListKey = (workload: Workload, hashTag: string): string =>
+  hashTag + workload.pick(LISTS);
 
 // Lists.
 
-const END = ';';
-const listOf = (reply: Reply | undefined): readonly string[] | null => {
-  const value = contentOf(reply);
-  return value === undefined ? null : (value ?? '').split(END).slice(0, -1);
+const SEPARATOR = ';';
+const parseList = (reply: Reply | undefined): readonly string[] | null => {
+  const value = replyValue(reply);
+  return value === undefined ? null : (value ?? '').split(SEPARATOR).slice(0, -1);
 };
 
 /** One command of a transaction and its step in the list-append history. */
-interface Part {
+interface ListCommand {
   readonly command: Command;
   readonly step: (reply: Reply | undefined) => ListStep;
 }
 
-function appendTo(load: Load, key: string): Part {
-  const element = load.name();
-  const command = commandOf('append', [key, element + END]);
+function appendTo(workload: Workload, key: string): ListCommand {
+  const element = workload.uniqueValue();
+  const command = buildCommand('append', [key, element + SEPARATOR]);
   return { command, step: () => ({ kind: 'append', key, element }) };
 }
 
-const readOf = (key: string): Part => ({
-  command: commandOf('get', [key]),
-  step: (reply) => ({ kind: 'read', key, list: listOf(reply) }),
+const readCommand = (key: string): ListCommand => ({
+  command: buildCommand('get', [key]),
+  step: (reply) => ({ kind: 'read', key, list: parseList(reply) }),
 });
 
-const partsOf = (load: Load, of: string): Part[] =>
-  Array.from({ length: 1 + load.below(4) }, () => {
-    const key = list(load, of);
-    return load.below(5) < 3 ? appendTo(load, key) : readOf(key);
+const randomCommands = (workload: Workload, hashTag: string): ListCommand[] =>
+  Array.from({ length: 1 + workload.below(4) }, () => {
+    const key = randomListKey(workload, hashTag);
+    return workload.below(5) < 3 ? appendTo(workload, key) : readCommand(key);
   });
 
-const stepsOf =
-  (parts: readonly Part[], before: readonly ListStep[] = []) =>
-  (reply: Reply | null): ListPart => ({
+const observeExec =
+  (listCommands: readonly ListCommand[], before: readonly ListStep[] = []) =>
+  (reply: Reply | null): ListObservation => ({
     steps: [
       ...before,
-      ...parts.map(({ step }, at) => step(reply === null ? undefined : partOf(reply, at))),
+      ...listCommands.map(({ step }, at) => step(reply === null ? undefined : replyAt(reply, at))),
     ],
     aborted: reply?.kind === 'null',
   });
 
-const execLists: Draft = (load) => {
-  const parts = partsOf(load, tag(load));
-  const command = execOf(parts.map((part) => part.command));
-  return write('exec', command, { lists: stepsOf(parts) });
+const execLists: OperationGenerator = (workload) => {
+  const listCommands = randomCommands(workload, randomTag(workload));
+  const command = buildExec(listCommands.map((listCommand) => listCommand.command));
+  return write('exec', command, { lists: observeExec(listCommands) });
 };
 
-const alone =
-  ({ step }: Part) =>
-  (reply: Reply | null): ListPart => ({
+const observeSingle =
+  ({ step }: ListCommand) =>
+  (reply: Reply | null): ListObservation => ({
     steps: [step(reply ?? undefined)],
     aborted: false,
   });
 
-const appendAlone: Draft = (load) => {
-  const part = appendTo(load, list(load, tag(load)));
-  return write('append to a list', part.command, { lists: alone(part) });
+const appendAlone: OperationGenerator = (workload) => {
+  const listCommand = appendTo(workload, randomListKey(workload, randomTag(workload)));
+  return write('append to a list', listCommand.command, { lists: observeSingle(listCommand) });
 };
 
 const readList = (key: string): Operation => {
-  const part = readOf(key);
-  return read('get of a list', part.command, { lists: alone(part) });
+  const listCommand = readCommand(key);
+  return read('get of a list', listCommand.command, { lists: observeSingle(listCommand) });
 };
 
 /** WATCH, GET, MULTI … EXEC. If EXEC succeeds, the GET counts as a read within the transaction. */
-const watchList: Draft = (load) => {
-  const of = tag(load);
-  const key = list(load, of);
+const watchList: OperationGenerator = (workload) => {
+  const hashTag = randomTag(workload);
+  const key = randomListKey(workload, hashTag);
   let revision = 0;
   let seen: readonly string[] | null = null;
   const exec = (): Operation => {
-    const parts = [appendTo(load, key), ...partsOf(load, of)];
+    const listCommands = [appendTo(workload, key), ...randomCommands(workload, hashTag)];
     const watched = [{ database: 0, key: latin1(key), revision }];
-    const command = execOf(
-      parts.map((part) => part.command),
+    const command = buildExec(
+      listCommands.map((listCommand) => listCommand.command),
       watched,
     );
     return write('exec with watch', command, {
-      lists: stepsOf(parts, [{ kind: 'read', key, list: seen }]),
+      lists: observeExec(listCommands, [{ kind: 'read', key, list: seen }]),
       learn: ({ kind }) =>
         kind === 'null' ? 'exec: aborted by watch' : 'exec: committed with watch',
     });
   };
-  const look = (): Operation => ({
+  const readWatched = (): Operation => ({
     ...readList(key),
-    learn: (reply) => {
-      seen = listOf(reply);
-      load.plan(exec);
+    onReply: (reply) => {
+      seen = parseList(reply);
+      workload.setFollowUp(exec);
       return null;
     },
   });
-  return read('rev', commandOf('rev', [key]), {
+  return read('rev', buildCommand('rev', [key]), {
     learn: (reply) => {
-      revision = countOf(partOf(reply, 0)) ?? 0;
-      load.plan(look);
+      revision = replyCount(replyAt(reply, 0)) ?? 0;
+      workload.setFollowUp(readWatched);
       return null;
     },
   });
@@ -134,90 +135,103 @@ const watchList: Draft = (load) => {
 
 // Counters that always change together.
 
-const PLACES = [
+const COUNTERS = [
   ['h', 'x'],
   ['h', 'y'],
   ['i', 'x'],
 ] as const;
 
 /** Describes a mismatch among the known values, or returns null. */
-function unequal(values: readonly (string | null | undefined)[]): string | null {
-  const known = values.filter((value) => value !== undefined);
-  return new Set(known).size <= 1
+function findMismatch(values: readonly (string | null | undefined)[]): string | null {
+  const defined = values.filter((value) => value !== undefined);
+  return new Set(defined).size <= 1
     ? null
-    : `counters that change together differ: ${known.join(', ')}`;
+    : `counters that change together differ: ${defined.join(', ')}`;
 }
 
-const placeLine = (of: string, at: number, op: string, args: string[], out: Line['out']): Line => {
-  const [hash, field] = PLACES[at] as (typeof PLACES)[number];
-  return { op, key: `${of}${hash}/${field}`, args, out };
+const counterLine = (
+  hashTag: string,
+  at: number,
+  op: string,
+  args: string[],
+  out: Line['out'],
+): Line => {
+  const [hash, field] = COUNTERS[at] as (typeof COUNTERS)[number];
+  return { op, key: `${hashTag}${hash}/${field}`, args, out };
 };
 
-const add: Draft = (load) => {
-  const [of, by] = [tag(load), String(1 + load.below(9))];
-  const commands = PLACES.map(([hash, field]) => commandOf('hincrby', [of + hash, field, by]));
-  const lines = PLACES.map((_, at) => placeLine(of, at, 'incr', [by], inside(at, numberOf)));
-  const torn = (reply: Reply): string | null =>
-    unequal(PLACES.map((_, at) => countOf(partOf(reply, at))?.toString()));
-  return write('exec of hincrby', execOf(commands), { lines, torn });
+const add: OperationGenerator = (workload) => {
+  const [hashTag, by] = [randomTag(workload), String(1 + workload.below(9))];
+  const commands = COUNTERS.map(([hash, field]) =>
+    buildCommand('hincrby', [hashTag + hash, field, by]),
+  );
+  const lines = COUNTERS.map((_, at) =>
+    counterLine(hashTag, at, 'incr', [by], inExec(at, numberOut)),
+  );
+  const checkAtomic = (reply: Reply): string | null =>
+    findMismatch(COUNTERS.map((_, at) => replyCount(replyAt(reply, at))?.toString()));
+  return write('exec of hincrby', buildExec(commands), { lines, torn: checkAtomic });
 };
 
-const remove: Draft = (load) => {
-  const of = tag(load);
-  const commands = [commandOf('del', [`${of}h`]), commandOf('del', [`${of}i`])];
-  const lines = [0, 0, 1].map((part, at) => placeLine(of, at, 'del', [], inside(part, deletedOf)));
-  const torn = (reply: Reply): string | null =>
-    unequal([0, 1].map((at) => countOf(partOf(reply, at))?.toString()));
-  return write('exec of del', execOf(commands), { lines, torn });
+const remove: OperationGenerator = (workload) => {
+  const hashTag = randomTag(workload);
+  const commands = [buildCommand('del', [`${hashTag}h`]), buildCommand('del', [`${hashTag}i`])];
+  const lines = [0, 0, 1].map((replyIndex, at) =>
+    counterLine(hashTag, at, 'del', [], inExec(replyIndex, deletedOut)),
+  );
+  const checkAtomic = (reply: Reply): string | null =>
+    findMismatch([0, 1].map((at) => replyCount(replyAt(reply, at))?.toString()));
+  return write('exec of del', buildExec(commands), { lines, torn: checkAtomic });
 };
 
-const known = (value: string | null | undefined): HistoryOut =>
+const valueOut = (value: string | null | undefined): HistoryOut =>
   value === undefined ? {} : { value };
 
-const readBoth: Draft = (load) => {
-  const of = tag(load);
-  const commands = PLACES.map(([hash, field]) => commandOf('hget', [of + hash, field]));
-  const lines = PLACES.map((_, at) =>
-    placeLine(
-      of,
+const readBothHashes: OperationGenerator = (workload) => {
+  const hashTag = randomTag(workload);
+  const commands = COUNTERS.map(([hash, field]) => buildCommand('hget', [hashTag + hash, field]));
+  const lines = COUNTERS.map((_, at) =>
+    counterLine(
+      hashTag,
       at,
       'get',
       [],
-      inside(at, (reply) => known(contentOf(reply))),
+      inExec(at, (reply) => valueOut(replyValue(reply))),
     ),
   );
-  const torn = (reply: Reply): string | null =>
-    unequal(PLACES.map((_, at) => contentOf(partOf(reply, at))));
-  return write('exec of hget', execOf(commands), { lines, torn });
+  const checkAtomic = (reply: Reply): string | null =>
+    findMismatch(COUNTERS.map((_, at) => replyValue(replyAt(reply, at))));
+  return write('exec of hget', buildExec(commands), { lines, torn: checkAtomic });
 };
 
-const readTwo = (of: string): Operation => {
-  const fieldOf = (reply: Reply, field: string): string | null | undefined => {
-    const found = fieldsOf(reply);
+const readFirstHash = (hashTag: string): Operation => {
+  const fieldValue = (reply: Reply, field: string): string | null | undefined => {
+    const found = replyFields(reply);
     return found === null ? undefined : (found.get(field) ?? null);
   };
   const lines = ['x', 'y'].map((field, at) =>
-    placeLine(of, at, 'get', [], (reply) => known(fieldOf(reply, field))),
+    counterLine(hashTag, at, 'get', [], (reply) => valueOut(fieldValue(reply, field))),
   );
-  const torn = (reply: Reply): string | null => unequal([fieldOf(reply, 'x'), fieldOf(reply, 'y')]);
-  return read('hgetall', commandOf('hgetall', [`${of}h`]), { lines, torn });
+  const checkAtomic = (reply: Reply): string | null =>
+    findMismatch([fieldValue(reply, 'x'), fieldValue(reply, 'y')]);
+  return read('hgetall', buildCommand('hgetall', [`${hashTag}h`]), { lines, torn: checkAtomic });
 };
 
-const MIX_OF_TRANSACTIONS: Mix = [
+const TRANSACTION_MIX: Mix = [
   [30, execLists],
   [40, appendAlone],
-  [52, (load) => readList(list(load, tag(load)))],
+  [52, (workload) => readList(randomListKey(workload, randomTag(workload)))],
   [64, watchList],
   [80, add],
   [86, remove],
-  [93, readBoth],
-  [100, (load) => readTwo(tag(load))],
+  [93, readBothHashes],
+  [100, (workload) => readFirstHash(randomTag(workload))],
 ];
 
-export const transactions: Draft = (load) => load.from(MIX_OF_TRANSACTIONS);
+export const transactions: OperationGenerator = (workload) => workload.sample(TRANSACTION_MIX);
 
-export const everyTagged = (): Operation[] =>
-  Array.from({ length: TAGS }, (_, at) => `{g${at}}`).flatMap((of) => [
-    ...LISTS.map((name) => readList(of + name)),
-    readTwo(of),
+export const readAllTransactionKeys = (): Operation[] =>
+  Array.from({ length: TAGS }, (_, at) => `{g${at}}`).flatMap((hashTag) => [
+    ...LISTS.map((name) => readList(hashTag + name)),
+    readFirstHash(hashTag),
   ]);

@@ -1,9 +1,9 @@
 /** Runs the storage engine conformance suite against the model store. */
 import { createPrng } from '../../../src/common/prng.js';
 import { orderedStoreConformance } from '../../storage/engine/conformance/ordered-store.js';
-import { createModelDisk, type Later, type ModelDiskOptions } from './model-disk.js';
+import { createModelDisk, type ModelDiskOptions, type Scheduler } from './model-disk.js';
 
-function conforms(name: string, later: Later, options: ModelDiskOptions = {}): void {
+function conforms(name: string, later: Scheduler, options: ModelDiskOptions = {}): void {
   let seed = 7;
   let disk = createModelDisk(createPrng(seed), later, options);
   orderedStoreConformance(

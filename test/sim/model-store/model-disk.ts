@@ -10,10 +10,10 @@ import type { Prng } from '../../../src/common/prng.js';
 import { StoreFailed, StoreOpenFailed } from '../../../src/storage/engine/errors.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { ModelStore } from './model-store.js';
-import { type Change, Rows } from './rows.js';
+import { type Change, VersionedMap } from './rows.js';
 
 /** Calls `run` once, at any later time. Batches complete in order regardless. */
-export type Later = (run: () => void) => void;
+export type Scheduler = (run: () => void) => void;
 
 export interface ModelDiskOptions {
   /** Capacity of one LevelDB log. */
@@ -27,8 +27,8 @@ export interface ModelDiskCounts {
   lost: number;
   lostBeforeKept: number;
   /** Batches in flight at a crash that reached the log. */
-  keptUnanswered: number;
-  rottenRows: number;
+  keptUnacknowledged: number;
+  corruptRecords: number;
   lostRecords: number;
 }
 
@@ -40,11 +40,11 @@ interface LoggedBatch {
 }
 
 /** The point at which a write completes. */
-export type Until = 'logged' | 'synced' | 'in-tables';
+export type Durability = 'logged' | 'synced' | 'in-tables';
 
 export interface PendingWrite {
   readonly changes: readonly Change[];
-  readonly until: Until;
+  readonly durability: Durability;
   done(error: StoreFailed | null): void;
 }
 
@@ -55,8 +55,8 @@ export class ModelDisk {
     batches: 0,
     lost: 0,
     lostBeforeKept: 0,
-    keptUnanswered: 0,
-    rottenRows: 0,
+    keptUnacknowledged: 0,
+    corruptRecords: 0,
     lostRecords: 0,
   };
   /** Returns corrupted bytes for one read, or null. The stored record is unchanged. */
@@ -64,7 +64,7 @@ export class ModelDisk {
   /** Called when a batch becomes visible to readers. */
   onBatch: ((changes: readonly Change[]) => void) | null = null;
   readonly prng: Prng;
-  readonly #later: Later;
+  readonly #later: Scheduler;
   /** Capacity of one LevelDB log. */
   batchesPerLog: number;
   readonly #tables = new Map<ByteKey, Buffer>();
@@ -73,12 +73,12 @@ export class ModelDisk {
   #log = 0;
   #batchesInLog = 0;
   #pending: PendingWrite[] = [];
-  #held = 0;
+  #stalled = 0;
   #hanging = false;
   #failure: string | null = null;
   #store: ModelStore | null = null;
 
-  constructor(prng: Prng, later: Later, options: ModelDiskOptions) {
+  constructor(prng: Prng, later: Scheduler, options: ModelDiskOptions) {
     this.prng = prng;
     this.#later = later;
     this.batchesPerLog = options.batchesPerLog ?? BATCHES_PER_LOG;
@@ -92,14 +92,14 @@ export class ModelDisk {
       });
       throw new StoreOpenFailed('the model disk', locked);
     }
-    this.#foldAll();
-    const store = new ModelStore(this, new Rows(this.#tables));
+    this.#flushLogs();
+    const store = new ModelStore(this, new VersionedMap(this.#tables));
     this.#store = store;
     return store;
   }
 
   /** Called when the handle closes cleanly. */
-  closed(): void {
+  onClosed(): void {
     this.#store = null;
   }
 
@@ -110,7 +110,7 @@ export class ModelDisk {
   /** Kills the open handle. A random prefix of the in-flight batches survives. */
   crashProcess(): void {
     const taken = this.#pending.length === 0 ? 0 : this.prng.below(this.#pending.length + 1);
-    this.counts.keptUnanswered += taken;
+    this.counts.keptUnacknowledged += taken;
     for (const write of this.#pending.slice(0, taken)) this.#append(write.changes, false);
     this.#die();
   }
@@ -119,7 +119,7 @@ export class ModelDisk {
   cutPower(): void {
     for (const write of this.#pending) {
       this.#append(write.changes, false);
-      this.counts.keptUnanswered += 1;
+      this.counts.keptUnacknowledged += 1;
     }
     this.#die();
     const kept: LoggedBatch[] = [];
@@ -145,44 +145,49 @@ export class ModelDisk {
 
   #die(): void {
     this.#pending = [];
-    this.#held = 0;
+    this.#stalled = 0;
     this.#store?.die();
     this.#store = null;
   }
 
   /** Flips a bit in a record until it is overwritten. Returns false if there is no such record. */
-  rot(key: Uint8Array): boolean {
+  corrupt(key: Uint8Array): boolean {
     const name = toByteKey(key);
-    const place = this.prng.below(1 << 30);
-    const spoil = (value: Buffer): Buffer => {
-      const spoiled = Buffer.from(value);
-      const bit = place % (8 * spoiled.length || 1);
-      if (spoiled.length > 0) spoiled[bit >> 3] = (spoiled[bit >> 3] as number) ^ (1 << (bit & 7));
-      return spoiled;
+    const position = this.prng.below(1 << 30);
+    const flipBit = (value: Buffer): Buffer => {
+      const corrupted = Buffer.from(value);
+      const bit = position % (8 * corrupted.length || 1);
+      if (corrupted.length > 0)
+        corrupted[bit >> 3] = (corrupted[bit >> 3] as number) ^ (1 << (bit & 7));
+      return corrupted;
     };
-    let found = this.#store?.rows.replace(name, spoil) ?? false;
+    let found = this.#store?.data.replace(name, flipBit) ?? false;
     const stored = this.#tables.get(name);
-    if (stored !== undefined) this.#tables.set(name, spoil(stored));
+    if (stored !== undefined) this.#tables.set(name, flipBit(stored));
     this.#logs = this.#logs.map((batch) => {
-      if (!batch.changes.some(([at, value]) => at === name && value !== null)) return batch;
+      if (!batch.changes.some(([changedKey, value]) => changedKey === name && value !== null))
+        return batch;
       found ||= this.#store === null;
       const changes = batch.changes.map(
-        ([at, value]): Change => [at, at === name && value !== null ? spoil(value) : value],
+        ([changedKey, value]): Change => [
+          changedKey,
+          changedKey === name && value !== null ? flipBit(value) : value,
+        ],
       );
       return { ...batch, changes };
     });
     found ||= this.#store === null && stored !== undefined;
-    if (found) this.counts.rottenRows += 1;
+    if (found) this.counts.corruptRecords += 1;
     return found;
   }
 
   /** Corrupts a random record and returns its key, or null if none matches. */
-  rotAny(wanted: (key: ByteKey) => boolean = () => true): ByteKey | null {
-    const rows = this.#store?.rows ?? new Rows(this.#contents());
-    const keys = rows.spoilable().filter(wanted);
+  corruptRandom(filter: (key: ByteKey) => boolean = () => true): ByteKey | null {
+    const data = this.#store?.data ?? new VersionedMap(this.#contents());
+    const keys = data.nonEmptyKeys().filter(filter);
     if (keys.length === 0) return null;
     const key = keys[this.prng.below(keys.length)] as ByteKey;
-    return this.rot(Buffer.from(key, 'latin1')) ? key : null;
+    return this.corrupt(Buffer.from(key, 'latin1')) ? key : null;
   }
 
   /** Silently drops one logged batch, even a synced one. Only works while closed. */
@@ -200,12 +205,12 @@ export class ModelDisk {
   hang(hanging: boolean): void {
     this.#hanging = hanging;
     if (hanging) return;
-    const held = this.#held;
-    this.#held = 0;
-    for (let i = 0; i < held; i += 1) this.#schedule();
+    const stalled = this.#stalled;
+    this.#stalled = 0;
+    for (let i = 0; i < stalled; i += 1) this.#schedule();
   }
 
-  get writesOnTheWay(): number {
+  get pendingWrites(): number {
     return this.#pending.length;
   }
 
@@ -219,7 +224,7 @@ export class ModelDisk {
     const store = this.#store;
     this.later(() => {
       if (this.#store !== store || store === null) return;
-      if (this.#hanging) this.#held += 1;
+      if (this.#hanging) this.#stalled += 1;
       else this.#complete(store);
     });
   }
@@ -232,10 +237,10 @@ export class ModelDisk {
       write.done(new StoreFailed('write', cause));
       return;
     }
-    if (write.until === 'in-tables') this.#foldAll();
+    if (write.durability === 'in-tables') this.#flushLogs();
     else {
-      this.#append(write.changes, write.until === 'synced');
-      store.rows.apply(write.changes);
+      this.#append(write.changes, write.durability === 'synced');
+      store.data.apply(write.changes);
       this.onBatch?.(write.changes);
     }
     write.done(null);
@@ -253,18 +258,18 @@ export class ModelDisk {
   }
 
   #newLog(): void {
-    for (const batch of this.#logs) if (batch.log < this.#log) this.#fold(batch);
+    for (const batch of this.#logs) if (batch.log < this.#log) this.#writeToTables(batch);
     this.#logs = this.#logs.filter((batch) => batch.log >= this.#log);
     this.#log += 1;
     this.#batchesInLog = 0;
   }
 
-  #foldAll(): void {
-    for (const batch of this.#logs) this.#fold(batch);
+  #flushLogs(): void {
+    for (const batch of this.#logs) this.#writeToTables(batch);
     this.#logs = [];
   }
 
-  #fold(batch: LoggedBatch): void {
+  #writeToTables(batch: LoggedBatch): void {
     for (const [key, value] of batch.changes) {
       if (value === null) this.#tables.delete(key);
       else this.#tables.set(key, value);
@@ -283,18 +288,18 @@ export class ModelDisk {
   }
 
   /** All records currently visible. */
-  *rowsNow(): Generator<readonly [ByteKey, Buffer]> {
-    if (this.#store !== null) yield* this.#store.rows.all();
+  *records(): Generator<readonly [ByteKey, Buffer]> {
+    if (this.#store !== null) yield* this.#store.data.all();
     else yield* this.#contents();
   }
 
-  *keysNow(): Generator<ByteKey> {
-    for (const [key] of this.rowsNow()) yield key;
+  *keys(): Generator<ByteKey> {
+    for (const [key] of this.records()) yield key;
   }
 }
 
 export const createModelDisk = (
   prng: Prng,
-  later: Later,
+  later: Scheduler,
   options: ModelDiskOptions = {},
 ): ModelDisk => new ModelDisk(prng, later, options);

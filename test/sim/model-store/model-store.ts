@@ -12,8 +12,8 @@ import type {
   StoreRange,
   StoreSnapshot,
 } from '../../../src/storage/engine/ordered-store.js';
-import type { ModelDisk, Until } from './model-disk.js';
-import { bytesOf, type Change, type Rows } from './rows.js';
+import type { Durability, ModelDisk } from './model-disk.js';
+import { type Change, keyToBytes, type VersionedMap } from './rows.js';
 
 type Pair = readonly [Uint8Array, Uint8Array];
 
@@ -24,35 +24,35 @@ const READ_AHEAD_BYTES = 16 * 1024;
  * iterators and snapshots see the state at their creation.
  */
 export class ModelStore implements OrderedStore {
-  readonly rows: Rows;
+  readonly data: VersionedMap;
   readonly #disk: ModelDisk;
-  #life: 'open' | 'closed' | 'dead' = 'open';
+  #state: 'open' | 'closed' | 'dead' = 'open';
   #whenIdle: (() => void) | null = null;
 
-  constructor(disk: ModelDisk, rows: Rows) {
+  constructor(disk: ModelDisk, data: VersionedMap) {
     this.#disk = disk;
-    this.rows = rows;
+    this.data = data;
   }
 
   die(): void {
-    this.#life = 'dead';
+    this.#state = 'dead';
   }
 
-  #mustBeOpen(doing: string): void {
-    if (this.#life === 'open') return;
+  #assertOpen(operation: string): void {
+    if (this.#state === 'open') return;
     const cause = Object.assign(new Error('Database is not open'), {
       code: 'LEVEL_DATABASE_NOT_OPEN',
     });
-    throw new StoreFailed(doing, cause);
+    throw new StoreFailed(operation, cause);
   }
 
   /** Completes asynchronously, or never if the process has died. */
-  #answer<T>(doing: string, work: () => T): Promise<T> {
+  #runAsync<T>(operation: string, work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#disk.later(() => {
-        if (this.#life === 'dead') return;
+        if (this.#state === 'dead') return;
         try {
-          this.#mustBeOpen(doing);
+          this.#assertOpen(operation);
           resolve(work());
         } catch (error) {
           reject(error);
@@ -61,40 +61,42 @@ export class ModelStore implements OrderedStore {
     });
   }
 
-  #read(key: ByteKey, moment: number): Buffer | undefined {
-    const value = this.rows.get(key, moment);
-    return value === undefined ? undefined : this.#given(key, value);
+  #read(key: ByteKey, sequence: number): Buffer | undefined {
+    const value = this.data.get(key, sequence);
+    return value === undefined ? undefined : this.#copyOrCorrupt(key, value);
   }
 
-  #given(key: ByteKey, value: Buffer): Buffer {
+  #copyOrCorrupt(key: ByteKey, value: Buffer): Buffer {
     return this.#disk.misread?.(key, value) ?? copyBytes(value);
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {
-    this.#mustBeOpen('read');
-    return this.#read(toByteKey(key), this.rows.now);
+    this.#assertOpen('read');
+    return this.#read(toByteKey(key), this.data.sequence);
   }
 
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     const names = keys.map(toByteKey);
-    if (this.#life !== 'open' || this.#disk.prng.below(2) === 0) {
-      return this.#answer('read', () => names.map((name) => this.#read(name, this.rows.now)));
+    if (this.#state !== 'open' || this.#disk.prng.below(2) === 0) {
+      return this.#runAsync('read', () =>
+        names.map((name) => this.#read(name, this.data.sequence)),
+      );
     }
-    const moment = this.rows.enter();
-    return this.#answer('read', () => {
-      const values = names.map((name) => this.#read(name, moment));
-      this.rows.leave(moment);
+    const sequence = this.data.pin();
+    return this.#runAsync('read', () => {
+      const values = names.map((name) => this.#read(name, sequence));
+      this.data.unpin(sequence);
       return values;
     });
   }
 
   batch(): StoreBatch {
-    this.#mustBeOpen('write');
+    this.#assertOpen('write');
     const changes: Change[] = [];
-    let spent = false;
-    const spend = (): void => {
-      if (spent) throw new StoreFailed('write', new Error('the batch was written or abandoned'));
-      spent = true;
+    let consumed = false;
+    const consume = (): void => {
+      if (consumed) throw new StoreFailed('write', new Error('the batch was written or abandoned'));
+      consumed = true;
     };
     return {
       put(key, value) {
@@ -106,78 +108,78 @@ export class ModelStore implements OrderedStore {
       get length() {
         return changes.length;
       },
-      write: (how = { sync: true }) => {
-        spend();
-        return this.#write(changes, how.sync ? 'synced' : 'logged');
+      write: (options = { sync: true }) => {
+        consume();
+        return this.#write(changes, options.sync ? 'synced' : 'logged');
       },
-      abandon: async () => spend(),
+      abandon: async () => consume(),
     };
   }
 
-  #write(changes: readonly Change[], until: Until): Promise<void> {
-    if (this.#life === 'dead') return new Promise(() => undefined);
+  #write(changes: readonly Change[], durability: Durability): Promise<void> {
+    if (this.#state === 'dead') return new Promise(() => undefined);
     return new Promise((resolve, reject) => {
-      this.#mustBeOpen('write');
+      this.#assertOpen('write');
       const done = (error: StoreFailed | null): void => {
         if (error === null) resolve();
         else reject(error);
-        if (this.#disk.writesOnTheWay === 0) this.#whenIdle?.();
+        if (this.#disk.pendingWrites === 0) this.#whenIdle?.();
       };
-      this.#disk.submit({ changes, until, done });
+      this.#disk.submit({ changes, durability, done });
     });
   }
 
   iterate(range: StoreRange): StoreIterator {
-    this.#mustBeOpen('iterate');
-    return this.#iterator(range, this.rows.enter(), true);
+    this.#assertOpen('iterate');
+    return this.#iterator(range, this.data.pin(), true);
   }
 
-  #iterator(range: StoreRange, moment: number, own: boolean): StoreIterator {
+  #iterator(range: StoreRange, sequence: number, ownsSnapshot: boolean): StoreIterator {
     const gte = toByteKey(range.gte);
     const lt = toByteKey(range.lt);
     const bounds = { gte, lt, reverse: range.reverse === true };
     const pageBytes = range.readAheadBytes ?? READ_AHEAD_BYTES;
     let from: ByteKey | null = null;
-    let past = false;
+    let exclusive = false;
     let closed = false;
     return {
       next: (count) =>
-        this.#answer('iterate', () => {
+        this.#runAsync('iterate', () => {
           const pairs: Pair[] = [];
           let bytes = 0;
           while (pairs.length < count && bytes < pageBytes) {
-            const row = this.rows.next(bounds, from, past, moment);
-            if (row === null) break;
-            [from] = row;
-            past = true;
-            bytes += row[0].length + row[1].length;
-            pairs.push([bytesOf(row[0]), this.#given(row[0], row[1])]);
+            const record = this.data.next(bounds, from, exclusive, sequence);
+            if (record === null) break;
+            [from] = record;
+            exclusive = true;
+            bytes += record[0].length + record[1].length;
+            pairs.push([keyToBytes(record[0]), this.#copyOrCorrupt(record[0], record[1])]);
           }
           return pairs;
         }),
       seek(key) {
         from = toByteKey(key);
-        past = false;
+        exclusive = false;
       },
       close: async () => {
-        if (own && !closed) this.rows.leave(moment);
+        if (ownsSnapshot && !closed) this.data.unpin(sequence);
         closed = true;
       },
     };
   }
 
   snapshot(): StoreSnapshot {
-    this.#mustBeOpen('read');
-    const moment = this.rows.enter();
+    this.#assertOpen('read');
+    const sequence = this.data.pin();
     let closed = false;
     return {
-      iterate: (range) => this.#iterator(range, moment, false),
+      iterate: (range) => this.#iterator(range, sequence, false),
       getMany: (keys) => {
         const names = keys.map(toByteKey);
-        return this.#answer('read', () => names.map((name) => this.#read(name, moment)));
+        return this.#runAsync('read', () => names.map((name) => this.#read(name, sequence)));
       },
       close: async () => {
-        if (!closed) this.rows.leave(moment);
+        if (!closed) this.data.unpin(sequence);
         closed = true;
       },
     };
@@ -189,24 +191,24 @@ export class ModelStore implements OrderedStore {
 
   /** Deleted data takes no space in the model. */
   async size(): Promise<number> {
-    this.#mustBeOpen('measure');
+    this.#assertOpen('measure');
     return 0;
   }
 
   async compact(): Promise<void> {
-    this.#mustBeOpen('compact');
+    this.#assertOpen('compact');
   }
 
   /** Waits for in-flight writes. */
   async close(): Promise<void> {
-    if (this.#life !== 'open') return;
-    if (this.#disk.writesOnTheWay > 0) {
+    if (this.#state !== 'open') return;
+    if (this.#disk.pendingWrites > 0) {
       await new Promise<void>((resolve) => {
         this.#whenIdle = resolve;
       });
     }
-    if (this.#life !== 'open') return;
-    this.#life = 'closed';
-    this.#disk.closed();
+    if (this.#state !== 'open') return;
+    this.#state = 'closed';
+    this.#disk.onClosed();
   }
 }

@@ -13,7 +13,7 @@ interface Version {
 }
 
 /** Returns the index of the first key that is not less than `key`. */
-function placeOf(keys: readonly ByteKey[], key: ByteKey): number {
+function lowerBound(keys: readonly ByteKey[], key: ByteKey): number {
   let low = 0;
   let high = keys.length;
   while (low < high) {
@@ -24,69 +24,69 @@ function placeOf(keys: readonly ByteKey[], key: ByteKey): number {
   return low;
 }
 
-export class Rows {
+export class VersionedMap {
   readonly #keys: ByteKey[] = [];
   readonly #versions = new Map<ByteKey, Version[]>();
   /** Reader count per pinned sequence number. */
   readonly #readers = new Map<number, number>();
   /** Keys with old versions or tombstones to collect. */
   readonly #stale = new Set<ByteKey>();
-  #now = 0;
+  #sequence = 0;
   /**
    * Oldest pinned sequence at the last collection. Nothing more can be collected until it changes.
    */
   #collected = -1;
 
-  constructor(rows: Iterable<readonly [ByteKey, Buffer]> = []) {
-    const sorted = [...rows].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
+  constructor(records: Iterable<readonly [ByteKey, Buffer]> = []) {
+    const sorted = [...records].sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
     for (const [key, value] of sorted) {
       this.#keys.push(key);
       this.#versions.set(key, [{ since: 0, value }]);
     }
   }
 
-  get now(): number {
-    return this.#now;
+  get sequence(): number {
+    return this.#sequence;
   }
 
   apply(changes: readonly Change[]): void {
-    this.#now += 1;
+    this.#sequence += 1;
     for (const [key, value] of changes) {
       const versions = this.#versions.get(key);
       if (versions === undefined) {
         if (value === null) continue;
-        this.#keys.splice(placeOf(this.#keys, key), 0, key);
-        this.#versions.set(key, [{ since: this.#now, value }]);
+        this.#keys.splice(lowerBound(this.#keys, key), 0, key);
+        this.#versions.set(key, [{ since: this.#sequence, value }]);
         continue;
       }
       // No snapshot needs the old versions.
       if (this.#readers.size === 0) versions.length = 0;
-      else if (versions[versions.length - 1]?.since === this.#now) versions.pop();
-      versions.push({ since: this.#now, value });
+      else if (versions[versions.length - 1]?.since === this.#sequence) versions.pop();
+      versions.push({ since: this.#sequence, value });
       if (versions.length > 1 || value === null) this.#stale.add(key);
     }
     this.#collect();
   }
 
   /** Pins the current sequence number until `unpin`. */
-  enter(): number {
-    this.#readers.set(this.#now, (this.#readers.get(this.#now) ?? 0) + 1);
-    return this.#now;
+  pin(): number {
+    this.#readers.set(this.#sequence, (this.#readers.get(this.#sequence) ?? 0) + 1);
+    return this.#sequence;
   }
 
-  leave(moment: number): void {
-    const count = (this.#readers.get(moment) ?? 0) - 1;
-    if (count > 0) this.#readers.set(moment, count);
-    else this.#readers.delete(moment);
+  unpin(sequence: number): void {
+    const count = (this.#readers.get(sequence) ?? 0) - 1;
+    if (count > 0) this.#readers.set(sequence, count);
+    else this.#readers.delete(sequence);
     this.#collect();
   }
 
-  get(key: ByteKey, moment = this.#now): Buffer | undefined {
+  get(key: ByteKey, sequence = this.#sequence): Buffer | undefined {
     const versions = this.#versions.get(key);
     if (versions === undefined) return undefined;
     for (let at = versions.length - 1; at >= 0; at -= 1) {
       const version = versions[at] as Version;
-      if (version.since <= moment) return version.value ?? undefined;
+      if (version.since <= sequence) return version.value ?? undefined;
     }
     return undefined;
   }
@@ -98,8 +98,8 @@ export class Rows {
   next(
     range: { readonly gte: ByteKey; readonly lt: ByteKey; readonly reverse: boolean },
     from: ByteKey | null,
-    past: boolean,
-    moment: number,
+    exclusive: boolean,
+    sequence: number,
   ): readonly [ByteKey, Buffer] | null {
     const { gte, lt, reverse } = range;
     const keys = this.#keys;
@@ -107,17 +107,17 @@ export class Rows {
     let at: number;
     if (!reverse) {
       const begin = from === null || from < gte ? gte : from;
-      at = placeOf(keys, begin);
-      if (past && begin === from && keys[at] === from) at += 1;
+      at = lowerBound(keys, begin);
+      if (exclusive && begin === from && keys[at] === from) at += 1;
     } else {
       const inside = from !== null && from < lt;
-      at = placeOf(keys, inside ? from : lt);
-      if (!inside || past || keys[at] !== from) at -= 1;
+      at = lowerBound(keys, inside ? from : lt);
+      if (!inside || exclusive || keys[at] !== from) at -= 1;
     }
     for (; at >= 0 && at < keys.length; at += step) {
       const key = keys[at] as ByteKey;
       if (key < gte || key >= lt) return null;
-      const value = this.get(key, moment);
+      const value = this.get(key, sequence);
       if (value !== undefined) return [key, value];
     }
     return null;
@@ -131,7 +131,7 @@ export class Rows {
     }
   }
 
-  spoilable(): ByteKey[] {
+  nonEmptyKeys(): ByteKey[] {
     return this.#keys.filter((key) => (this.get(key)?.length ?? 0) > 0);
   }
 
@@ -150,7 +150,7 @@ export class Rows {
   #collect(): void {
     if (this.#stale.size === 0) return;
     // Sequence numbers are inserted in increasing order.
-    const [oldest = this.#now] = this.#readers.keys();
+    const [oldest = this.#sequence] = this.#readers.keys();
     if (oldest === this.#collected) return;
     this.#collected = oldest;
     for (const key of this.#stale) {
@@ -161,9 +161,9 @@ export class Rows {
       this.#stale.delete(key);
       if (only.value !== null) continue;
       this.#versions.delete(key);
-      this.#keys.splice(placeOf(this.#keys, key), 1);
+      this.#keys.splice(lowerBound(this.#keys, key), 1);
     }
   }
 }
 
-export const bytesOf = (key: ByteKey): Buffer => fromByteKey(key);
+export const keyToBytes = (key: ByteKey): Buffer => fromByteKey(key);

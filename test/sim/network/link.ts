@@ -18,10 +18,10 @@ import type { StreamKind, Wire } from './network.js';
 import type { SimTransport } from './transport.js';
 
 type Frame = ControlFrame | AppendFrame | CallFrame;
-type Lanes = NonNullable<ReturnType<SimTransport['lanesOf']>>;
+type Lanes = NonNullable<ReturnType<SimTransport['lanesTo']>>;
 
 /** Maximum extra delay of a reordered message. */
-const STRAGGLE_MS = 400;
+const MAX_REORDER_MS = 400;
 
 /**
  * A connection between two nodes. Frames use the real codecs; individual messages may be lost,
@@ -29,7 +29,7 @@ const STRAGGLE_MS = 400;
  */
 export class Link {
   readonly ends: readonly [SimTransport, SimTransport];
-  readonly #onEnd: ((why: string) => void)[] = [];
+  readonly #onEnd: ((reason: string) => void)[] = [];
   #ended = false;
 
   constructor(a: SimTransport, b: SimTransport) {
@@ -40,43 +40,46 @@ export class Link {
     return this.#ended;
   }
 
-  otherThan(end: SimTransport): SimTransport {
+  otherEnd(end: SimTransport): SimTransport {
     const [a, b] = this.ends;
     return a === end ? b : a;
   }
 
-  onEnd(run: (why: string) => void): void {
+  onEnd(run: (reason: string) => void): void {
     this.#onEnd.push(run);
   }
 
-  end(why: string): void {
+  end(reason: string): void {
     if (this.#ended) return;
     this.#ended = true;
-    for (const run of this.#onEnd) run(why);
+    for (const run of this.#onEnd) run(reason);
   }
 
   control(from: SimTransport, frame: ControlFrame): void {
-    const deliver = (lanes: Lanes, got: ControlFrame): void => lanes.onControl(got);
-    this.#carry(from, 'control', encodeControl(frame), decodeControl, (to, lanes, got) =>
-      deliver(lanes, this.#harmed(from, to, got)),
+    const deliver = (lanes: Lanes, received: ControlFrame): void => lanes.onControl(received);
+    this.#transmit(from, 'control', encodeControl(frame), decodeControl, (to, lanes, received) =>
+      deliver(lanes, this.#applyFaults(from, to, received)),
     );
   }
 
   appends(from: SimTransport, frame: AppendFrame): void {
-    this.#carry(from, 'append', encodeAppends(frame), decodeAppends, (to, lanes, got) =>
-      lanes.onAppend(this.#harmed(from, to, got)),
+    this.#transmit(from, 'append', encodeAppends(frame), decodeAppends, (to, lanes, received) =>
+      lanes.onAppend(this.#applyFaults(from, to, received)),
     );
   }
 
   calls(from: SimTransport, frame: CallFrame): void {
-    this.#carry(from, 'call', encodeCalls(frame), decodeCalls, (to, lanes, got) => {
+    this.#transmit(from, 'call', encodeCalls(frame), decodeCalls, (to, lanes, received) => {
       const wire = from.network.wire(from.self, to.self);
-      const keep = (): boolean => !this.#lost(from, wire, 'call');
-      lanes.onCall({ requests: got.requests.filter(keep), responses: got.responses.filter(keep) });
+      const keep = (): boolean => !this.#shouldDrop(from, wire, 'call');
+      lanes.onCall({
+        requests: received.requests.filter(keep),
+        responses: received.responses.filter(keep),
+      });
     });
   }
 
-  #carry<F extends Frame>(
+  #transmit<F extends Frame>(
     from: SimTransport,
     stream: StreamKind,
     bytes: Buffer,
@@ -84,52 +87,58 @@ export class Link {
     deliver: (to: SimTransport, lanes: Lanes, frame: F) => void,
   ): void {
     if (!from.process.alive) return;
-    const to = this.otherThan(from);
+    const to = this.otherEnd(from);
     from.network.timeline.trace.bytes(bytes);
-    from.network.carry(from.self, to.self, stream, () => {
+    from.network.transmit(from.self, to.self, stream, () => {
       to.process.receive(stream, () => {
-        const lanes = to.lanesOf(from.self);
+        const lanes = to.lanesTo(from.self);
         // Frames in flight are lost when their connection closes.
         if (lanes === null || to.linkTo(from.self) !== this) return;
-        const got = decode(bytes);
-        if (got.kind === 'frame') deliver(to, lanes, got.frame);
+        const received = decode(bytes);
+        if (received.kind === 'frame') deliver(to, lanes, received.frame);
         else throw new Error(`cannot decode a ${stream} frame`);
       });
     });
   }
 
   /** Drops, duplicates or delays the frame's messages. */
-  #harmed<F extends ControlFrame | AppendFrame>(from: SimTransport, to: SimTransport, frame: F): F {
+  #applyFaults<F extends ControlFrame | AppendFrame>(
+    from: SimTransport,
+    to: SimTransport,
+    frame: F,
+  ): F {
     const { network } = from;
     const wire = network.wire(from.self, to.self);
     for (const { message } of frame.messages) network.coverage.hitKind('message', message.kind);
-    if (wire.loss === 0 && wire.doubling === 0 && wire.reordering === 0) return frame;
+    if (wire.loss === 0 && wire.duplication === 0 && wire.reordering === 0) return frame;
     const messages = frame.messages.filter((message) => {
-      if (this.#lost(from, wire, 'message')) return false;
-      if (network.chance.permille(wire.doubling)) {
+      if (this.#shouldDrop(from, wire, 'message')) return false;
+      if (network.rng.permille(wire.duplication)) {
         network.coverage.hit('network: message duplicated');
-        this.#straggle(from, to, message);
+        this.#deliverLate(from, to, message);
       }
-      if (!network.chance.permille(wire.reordering)) return true;
+      if (!network.rng.permille(wire.reordering)) return true;
       network.coverage.hit('network: message reordered');
-      this.#straggle(from, to, message);
+      this.#deliverLate(from, to, message);
       return false;
     });
     if (!('beat' in frame)) return { ...frame, messages };
-    const beat =
-      frame.heartbeat !== null && this.#lost(from, wire, 'node heartbeat') ? null : frame.heartbeat;
-    return { ...frame, messages, beat };
+    const heartbeat =
+      frame.heartbeat !== null && this.#shouldDrop(from, wire, 'node heartbeat')
+        ? null
+        : frame.heartbeat;
+    return { ...frame, messages, beat: heartbeat };
   }
 
-  #lost(from: SimTransport, wire: Wire, what: string): boolean {
-    if (!from.network.chance.permille(wire.loss)) return false;
-    from.network.coverage.hit(`network: ${what} lost`);
+  #shouldDrop(from: SimTransport, wire: Wire, kind: string): boolean {
+    if (!from.network.rng.permille(wire.loss)) return false;
+    from.network.coverage.hit(`network: ${kind} lost`);
     return true;
   }
 
-  #straggle(from: SimTransport, to: SimTransport, message: PeerMessage): void {
-    const late = from.network.chance.between(0, STRAGGLE_MS);
-    to.process.later(late, 'straggler', () => {
+  #deliverLate(from: SimTransport, to: SimTransport, message: PeerMessage): void {
+    const delayMs = from.network.rng.between(0, MAX_REORDER_MS);
+    to.process.schedule(delayMs, 'straggler', () => {
       if (to.linkTo(from.self) === this) to.options.handler.onMessages(from.self, [message]);
     });
   }

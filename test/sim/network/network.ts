@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../../src/common/ids.js';
 import type { Coverage } from '../coverage.js';
-import type { Chance } from '../world/chance.js';
+import type { Rng } from '../world/chance.js';
 import type { Timeline } from '../world/timeline.js';
 import type { SimTransport } from './transport.js';
 
@@ -13,28 +13,28 @@ import type { SimTransport } from './transport.js';
 export interface Wire {
   cut: boolean;
   /** Latency range. */
-  fastMs: number;
-  slowMs: number;
+  minLatencyMs: number;
+  maxLatencyMs: number;
   /** Rates per thousand messages. */
   loss: number;
-  doubling: number;
+  duplication: number;
   reordering: number;
 }
 
-export const CALM: Readonly<Wire> = {
+export const HEALTHY_WIRE: Readonly<Wire> = {
   cut: false,
-  fastMs: 0.2,
-  slowMs: 1,
+  minLatencyMs: 0.2,
+  maxLatencyMs: 1,
   loss: 0,
-  doubling: 0,
+  duplication: 0,
   reordering: 0,
 };
 
 export type StreamKind = 'control' | 'append' | 'call' | 'snapshot' | 'client';
 
-const KEEPALIVE_MS = { least: 3_000, most: 6_000 } as const;
+const KEEPALIVE_MS = { min: 3_000, max: 6_000 } as const;
 
-interface Held {
+interface HeldFrame {
   readonly deliver: () => void;
 }
 
@@ -42,7 +42,7 @@ interface WireState {
   readonly wire: Wire;
   /** Arrival time of each stream's last frame. */
   readonly arrivals: Map<StreamKind, number>;
-  held: Held[];
+  held: HeldFrame[];
   /** Number of cuts so far, used to ignore the keepalive timer of an earlier cut. */
   cuts: number;
 }
@@ -50,15 +50,15 @@ interface WireState {
 export class Network {
   readonly timeline: Timeline;
   readonly coverage: Coverage;
-  readonly chance: Chance;
+  readonly rng: Rng;
   /** Fault hook, called at the receiver for each step of a snapshot transfer. */
   onSnapshotStep: ((sender: NodeId, receiver: NodeId) => void) | null = null;
   readonly #wires = new Map<number, WireState>();
-  readonly #open = new Map<NodeId, SimTransport>();
+  readonly #transports = new Map<NodeId, SimTransport>();
 
-  constructor(timeline: Timeline, chance: Chance, coverage: Coverage) {
+  constructor(timeline: Timeline, rng: Rng, coverage: Coverage) {
     this.timeline = timeline;
-    this.chance = chance;
+    this.rng = rng;
     this.coverage = coverage;
   }
 
@@ -70,7 +70,7 @@ export class Network {
     const key = from * 1000 + to;
     let state = this.#wires.get(key);
     if (state === undefined) {
-      state = { wire: { ...CALM }, arrivals: new Map(), held: [], cuts: 0 };
+      state = { wire: { ...HEALTHY_WIRE }, arrivals: new Map(), held: [], cuts: 0 };
       this.#wires.set(key, state);
     }
     return state;
@@ -81,46 +81,46 @@ export class Network {
     const state = this.#state(from, to);
     if (state.wire.cut) return;
     state.wire.cut = true;
-    const mine = ++state.cuts;
-    const keepalive = this.chance.between(KEEPALIVE_MS.least, KEEPALIVE_MS.most);
-    this.timeline.in(keepalive, null, 'keepalive', () => {
-      if (!state.wire.cut || state.cuts !== mine) return;
+    const cutId = ++state.cuts;
+    const keepalive = this.rng.between(KEEPALIVE_MS.min, KEEPALIVE_MS.max);
+    this.timeline.after(keepalive, null, 'keepalive', () => {
+      if (!state.wire.cut || state.cuts !== cutId) return;
       this.coverage.hit('network: keepalive timeout');
-      this.break(from, to, 'keepalive');
+      this.disconnect(from, to, 'keepalive');
     });
   }
 
-  mend(from: NodeId, to: NodeId): void {
+  heal(from: NodeId, to: NodeId): void {
     const state = this.#state(from, to);
     if (!state.wire.cut) return;
     state.wire.cut = false;
     const { held } = state;
     state.held = [];
     // Deliver in order; later frames must not overtake the held ones.
-    for (const { deliver } of held) this.timeline.in(0.01, null, 'healed', deliver);
+    for (const { deliver } of held) this.timeline.after(0.01, null, 'healed', deliver);
   }
 
   /** Closes the connection between two nodes. Each side notices independently. */
-  break(a: NodeId, b: NodeId, why: string, withinMs = 50): void {
-    for (const [one, other] of [
+  disconnect(a: NodeId, b: NodeId, reason: string, withinMs = 50): void {
+    for (const [node, other] of [
       [a, b],
       [b, a],
     ] as const) {
-      const transport = this.#open.get(one);
+      const transport = this.#transports.get(node);
       if (transport === undefined) continue;
-      transport.process.later(this.chance.between(0, withinMs), 'broken', () => {
-        transport.lose(other, why);
+      transport.process.schedule(this.rng.between(0, withinMs), 'broken', () => {
+        transport.disconnect(other, reason);
       });
     }
   }
 
   latency(from: number, to: number): number {
-    const { fastMs, slowMs } = this.#state(from, to).wire;
-    return this.chance.between(fastMs, slowMs);
+    const { minLatencyMs, maxLatencyMs } = this.#state(from, to).wire;
+    return this.rng.between(minLatencyMs, maxLatencyMs);
   }
 
   /** Delivers a frame in stream order, holding it while the wire is cut. */
-  carry(from: number, to: number, stream: StreamKind, deliver: () => void): void {
+  transmit(from: number, to: number, stream: StreamKind, deliver: () => void): void {
     const state = this.#state(from, to);
     const arrival = Math.max(
       this.timeline.now + this.latency(from, to),
@@ -136,34 +136,34 @@ export class Network {
   }
 
   /** Whether neither direction is cut. */
-  passes(a: number, b: number): boolean {
+  isReachable(a: number, b: number): boolean {
     return !this.wire(a, b).cut && !this.wire(b, a).cut;
   }
 
   // Transport registry.
 
   find(node: NodeId): SimTransport | undefined {
-    return this.#open.get(node);
+    return this.#transports.get(node);
   }
 
   add(transport: SimTransport): void {
-    this.#open.set(transport.self, transport);
+    this.#transports.set(transport.self, transport);
   }
 
   /** With `socketsClosed`, peers notice immediately rather than at the keepalive timeout. */
-  remove(transport: SimTransport, told: boolean): void {
-    if (this.#open.get(transport.self) !== transport) return;
-    this.#open.delete(transport.self);
-    for (const other of this.#open.values()) {
+  remove(transport: SimTransport, socketsClosed: boolean): void {
+    if (this.#transports.get(transport.self) !== transport) return;
+    this.#transports.delete(transport.self);
+    for (const other of this.#transports.values()) {
       const { self, process } = other;
       const link = other.linkTo(transport.self);
       if (link === null) continue;
       const gone = (): void => {
-        if (other.linkTo(transport.self) === link) other.lose(transport.self, 'gone');
+        if (other.linkTo(transport.self) === link) other.disconnect(transport.self, 'gone');
       };
-      const silent = this.chance.between(KEEPALIVE_MS.least, KEEPALIVE_MS.most);
-      const heard = told && !this.wire(transport.self, self).cut;
-      process.later(heard ? this.latency(transport.self, self) : silent, 'gone', gone);
+      const keepaliveMs = this.rng.between(KEEPALIVE_MS.min, KEEPALIVE_MS.max);
+      const notified = socketsClosed && !this.wire(transport.self, self).cut;
+      process.schedule(notified ? this.latency(transport.self, self) : keepaliveMs, 'gone', gone);
     }
   }
 }

@@ -8,22 +8,26 @@ import type { Network } from './network.js';
 
 const copy = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-export function strangers(network: Network, process: Process, self: NodeId): PreJoinTransport {
+export function createPreJoinClient(
+  network: Network,
+  process: Process,
+  self: NodeId,
+): PreJoinTransport {
   return {
     resolve: async (address) => [address],
-    call: (address, question, timeoutMs) =>
+    call: (address, request, timeoutMs) =>
       new Promise((resolve, reject) => {
         const node = nodeId(Number(/^sim-(\d+):1$/.exec(address)?.[1]));
         const fail = (): void => reject(new RkvError('UNREACHABLE', `${address}: no response`));
-        process.later(timeoutMs, 'pre-join timeout', fail);
-        const door = network.find(node);
-        if (door === undefined || !network.passes(self, node)) return;
-        door.process.later(network.latency(self, node), 'pre-join request', () => {
-          const answer = door.options.onPreJoin?.(copy(question)) ?? null;
-          answer?.then((given) => {
-            if (!network.passes(node, self)) return;
-            process.later(network.latency(node, self), 'pre-join response', () =>
-              resolve(copy(given)),
+        process.schedule(timeoutMs, 'pre-join timeout', fail);
+        const target = network.find(node);
+        if (target === undefined || !network.isReachable(self, node)) return;
+        target.process.schedule(network.latency(self, node), 'pre-join request', () => {
+          const response = target.options.onPreJoin?.(copy(request)) ?? null;
+          response?.then((body) => {
+            if (!network.isReachable(node, self)) return;
+            process.schedule(network.latency(node, self), 'pre-join response', () =>
+              resolve(copy(body)),
             );
           }, fail);
         });

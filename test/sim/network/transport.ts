@@ -19,10 +19,10 @@ import { Link } from './link.js';
 import type { Network } from './network.js';
 import { streamSnapshot } from './snapshot-stream.js';
 
-interface Acquaintance {
+interface PeerState {
   readonly lanes: PeerQueues;
   link: Link | null;
-  dialling: boolean;
+  dialing: boolean;
   failures: number;
 }
 
@@ -32,9 +32,9 @@ export class SimTransport implements GrpcTransport {
   readonly network: Network;
   readonly process: Process;
   readonly options: GrpcTransportOptions;
-  readonly #peers = new Map<NodeId, Acquaintance>();
+  readonly #peers = new Map<NodeId, PeerState>();
   #listed: ReadonlySet<NodeId> = new Set();
-  #flushWanted = false;
+  #flushScheduled = false;
   #sweeping = false;
   #closed = false;
 
@@ -50,7 +50,7 @@ export class SimTransport implements GrpcTransport {
   // Transport interface.
 
   send(to: NodeId, message: PeerMessage): void {
-    if (this.process.acts()) this.#peers.get(to)?.lanes.send(message);
+    if (this.process.tryEffect()) this.#peers.get(to)?.lanes.send(message);
   }
 
   heartbeat(to: NodeId, beat: NodeHeartbeat): void {
@@ -75,8 +75,8 @@ export class SimTransport implements GrpcTransport {
 
   call(to: NodeId, method: number, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      this.request(to, method, body, timeoutMs, (error, answer) =>
-        error === null ? resolve(answer) : reject(error),
+      this.request(to, method, body, timeoutMs, (error, response) =>
+        error === null ? resolve(response) : reject(error),
       );
     });
   }
@@ -99,10 +99,10 @@ export class SimTransport implements GrpcTransport {
     this.#listed = new Set([...peers.keys()].filter((node) => node !== this.self));
     for (const node of before) {
       if (this.#listed.has(node)) continue;
-      this.lose(node, 'removed');
+      this.disconnect(node, 'removed');
       this.#peers.delete(node);
     }
-    for (const node of this.#listed) this.#dialIn(node, 0);
+    for (const node of this.#listed) this.#scheduleDial(node, 0);
   }
 
   connected(peer: NodeId): boolean {
@@ -112,13 +112,13 @@ export class SimTransport implements GrpcTransport {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.end(true);
-    for (const node of this.#peers.keys()) this.lose(node, 'closed');
+    for (const node of this.#peers.keys()) this.disconnect(node, 'closed');
   }
 
   /** Called when the process exits. `socketsClosed` is false after a power cut. */
-  end(told: boolean): void {
+  end(socketsClosed: boolean): void {
     this.#closed = true;
-    this.network.remove(this, told);
+    this.network.remove(this, socketsClosed);
   }
 
   // Connections.
@@ -127,7 +127,7 @@ export class SimTransport implements GrpcTransport {
     return this.#peers.get(node)?.link ?? null;
   }
 
-  lanesOf(node: NodeId): PeerQueues | null {
+  lanesTo(node: NodeId): PeerQueues | null {
     return this.#peers.get(node)?.lanes ?? null;
   }
 
@@ -135,80 +135,80 @@ export class SimTransport implements GrpcTransport {
     return { ...this.options.identity, node: this.self, advertise: this.address };
   }
 
-  #dialIn(node: NodeId, ms: number): void {
-    const known = this.#acquaintance(node);
-    if (known.dialling || known.link !== null || this.#closed) return;
-    known.dialling = true;
-    this.process.later(ms, 'dial', () => {
-      known.dialling = false;
+  #scheduleDial(node: NodeId, ms: number): void {
+    const peer = this.#peerState(node);
+    if (peer.dialing || peer.link !== null || this.#closed) return;
+    peer.dialing = true;
+    this.process.schedule(ms, 'dial', () => {
+      peer.dialing = false;
       // A peer that was removed and added again has new state and its own dial.
-      const isOver = this.#closed || !this.#listed.has(node) || this.#peers.get(node) !== known;
-      if (!isOver && known.link === null) this.#dial(node, known);
+      const isObsolete = this.#closed || !this.#listed.has(node) || this.#peers.get(node) !== peer;
+      if (!isObsolete && peer.link === null) this.#dial(node, peer);
     });
   }
 
   /** Performs the handshake round trip. */
-  #dial(node: NodeId, known: Acquaintance): void {
+  #dial(node: NodeId, peer: PeerState): void {
     const { network, process } = this;
     const other = network.find(node);
-    if (other === undefined || !other.process.alive || !network.passes(this.self, node)) {
-      this.#again(node, known);
+    if (other === undefined || !other.process.alive || !network.isReachable(this.self, node)) {
+      this.#redial(node, peer);
       return;
     }
-    known.dialling = true;
-    const back = (then: () => void): void => {
-      process.later(network.latency(node, this.self), 'welcome', () => {
-        known.dialling = false;
+    peer.dialing = true;
+    const respond = (then: () => void): void => {
+      process.schedule(network.latency(node, this.self), 'welcome', () => {
+        peer.dialing = false;
         then();
       });
     };
-    other.process.later(network.latency(this.self, node), 'hello', () => {
+    other.process.schedule(network.latency(this.self, node), 'hello', () => {
       const refused = other.options.checkPeer(this.hello);
-      if (refused !== null) back(() => this.#turnedAway(node, known, refused, other.hello));
-      else back(() => this.#welcomed(node, known, other));
+      if (refused !== null) respond(() => this.#onRejectedByPeer(node, peer, refused, other.hello));
+      else respond(() => this.#onAccepted(node, peer, other));
     });
     // A paused or dead peer never responds.
-    process.later(this.options.limits.handshakeTimeoutMs, 'handshake timeout', () => {
-      if (!known.dialling) return;
-      known.dialling = false;
-      this.#again(node, known);
+    process.schedule(this.options.limits.handshakeTimeoutMs, 'handshake timeout', () => {
+      if (!peer.dialing) return;
+      peer.dialing = false;
+      this.#redial(node, peer);
     });
   }
 
-  #again(node: NodeId, known: Acquaintance): void {
+  #redial(node: NodeId, peer: PeerState): void {
     const { backoffMinMs, backoffMaxMs } = this.options.limits;
-    const most = Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(known.failures++, 8));
-    this.#dialIn(node, backoffMinMs + this.network.chance.below(most));
+    const maxMs = Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(peer.failures++, 8));
+    this.#scheduleDial(node, backoffMinMs + this.network.rng.below(maxMs));
   }
 
-  #turnedAway(node: NodeId, known: Acquaintance, reason: string, refuser: PeerHello): void {
+  #onRejectedByPeer(node: NodeId, peer: PeerState, reason: string, refuser: PeerHello): void {
     const mutual = reason === 'old-boot' && this.options.checkPeer(refuser) === reason;
     this.options.handler.onRefused?.(node, reason, mutual);
-    this.#refused(node, known);
+    this.#backOffAfterRejection(node, peer);
   }
 
   /** Backs off after either side rejected the handshake. */
-  #refused(node: NodeId, known: Acquaintance): void {
+  #backOffAfterRejection(node: NodeId, peer: PeerState): void {
     this.network.coverage.hit('network: handshake rejected');
     const { refusedBackoffMs } = this.options.limits;
-    known.failures++;
-    this.#dialIn(node, refusedBackoffMs / 2 + this.network.chance.below(refusedBackoffMs));
+    peer.failures++;
+    this.#scheduleDial(node, refusedBackoffMs / 2 + this.network.rng.below(refusedBackoffMs));
   }
 
-  #welcomed(node: NodeId, known: Acquaintance, other: SimTransport): void {
+  #onAccepted(node: NodeId, peer: PeerState, other: SimTransport): void {
     const { network } = this;
-    if (known.link !== null || this.#closed || this.#peers.get(node) !== known) return;
+    if (peer.link !== null || this.#closed || this.#peers.get(node) !== peer) return;
     if (network.find(node) !== other || !other.process.alive) {
-      this.#again(node, known);
+      this.#redial(node, peer);
       return;
     }
     if (this.options.checkPeer(other.hello) !== null) {
-      this.#refused(node, known);
+      this.#backOffAfterRejection(node, peer);
       return;
     }
     // The peer may still have a half-open connection.
-    other.lose(this.self, 'replaced by a newer connection');
-    known.failures = 0;
+    other.disconnect(this.self, 'replaced by a newer connection');
+    peer.failures = 0;
     const link = new Link(this, other);
     network.coverage.hit('network: connected');
     this.connect(link);
@@ -216,18 +216,18 @@ export class SimTransport implements GrpcTransport {
   }
 
   connect(link: Link): void {
-    const other = link.otherThan(this);
-    const known = this.#acquaintance(other.self);
-    known.link = link;
-    known.lanes.connect(this.#wayOut(link));
-    this.process.later(0, 'peer up', () => {
-      if (known.link === link) {
+    const other = link.otherEnd(this);
+    const peer = this.#peerState(other.self);
+    peer.link = link;
+    peer.lanes.connect(this.#frameSink(link));
+    this.process.schedule(0, 'peer up', () => {
+      if (peer.link === link) {
         this.options.handler.onPeerUp(other.self, other.options.identity);
       }
     });
   }
 
-  #wayOut(link: Link): EnvelopeSink {
+  #frameSink(link: Link): EnvelopeSink {
     return {
       isWritable: () => true,
       control: (frame) => link.control(this, frame),
@@ -236,54 +236,54 @@ export class SimTransport implements GrpcTransport {
     };
   }
 
-  lose(node: NodeId, why: string): void {
-    const known = this.#peers.get(node);
-    if (known === undefined || known.link === null) return;
-    const { link } = known;
-    known.link = null;
-    link.end(why);
-    known.lanes.disconnect(why);
+  disconnect(node: NodeId, reason: string): void {
+    const peer = this.#peers.get(node);
+    if (peer === undefined || peer.link === null) return;
+    const { link } = peer;
+    peer.link = null;
+    link.end(reason);
+    peer.lanes.disconnect(reason);
     this.options.handler.onPeerDown(node);
-    this.#dialIn(node, this.network.chance.below(this.options.limits.backoffMinMs));
+    this.#scheduleDial(node, this.network.rng.below(this.options.limits.backoffMinMs));
     // Send a reset, which arrives only if the wire is not cut.
-    const other = link.otherThan(this);
+    const other = link.otherEnd(this);
     if (other.linkTo(this.self) !== link) return;
-    this.network.carry(this.self, node, 'control', () => {
+    this.network.transmit(this.self, node, 'control', () => {
       if (other.linkTo(this.self) === link && other.process.alive) {
-        other.process.later(0, 'reset', () => {
-          if (other.linkTo(this.self) === link) other.lose(this.self, 'reset by its peer');
+        other.process.schedule(0, 'reset', () => {
+          if (other.linkTo(this.self) === link) other.disconnect(this.self, 'reset by its peer');
         });
       }
     });
   }
 
-  #acquaintance(node: NodeId): Acquaintance {
-    const known = this.#peers.get(node);
-    if (known !== undefined) return known;
+  #peerState(node: NodeId): PeerState {
+    const peer = this.#peers.get(node);
+    if (peer !== undefined) return peer;
     const lanes = new PeerQueues(node, this.options, {
-      scheduleFlush: () => this.#wantsFlush(),
-      scheduleSweep: () => this.#wantsSweep(),
+      scheduleFlush: () => this.#scheduleFlush(),
+      scheduleSweep: () => this.#scheduleSweep(),
       // Unused: snapshots are streamed directly to the receiver's handler.
       onOffer: () => undefined,
-      onViolation: (why) => {
-        throw new Error(`node ${node} violated the peer protocol: ${why}`);
+      onViolation: (reason) => {
+        throw new Error(`node ${node} violated the peer protocol: ${reason}`);
       },
     });
-    const made = { lanes, link: null, dialling: false, failures: 0 };
-    this.#peers.set(node, made);
-    return made;
+    const created = { lanes, link: null, dialling: false, failures: 0 };
+    this.#peers.set(node, created);
+    return created;
   }
 
-  #wantsFlush(): void {
-    if (this.#flushWanted) return;
-    this.#flushWanted = true;
+  #scheduleFlush(): void {
+    if (this.#flushScheduled) return;
+    this.#flushScheduled = true;
     this.process.defer(() => {
-      this.#flushWanted = false;
+      this.#flushScheduled = false;
       this.flush();
     });
   }
 
-  #wantsSweep(): void {
+  #scheduleSweep(): void {
     if (this.#sweeping) return;
     this.#sweeping = true;
     this.process.after(this.options.limits.callSweepMs, () => {
@@ -293,7 +293,7 @@ export class SimTransport implements GrpcTransport {
         lanes.sweep();
         waiting += lanes.pendingCalls;
       }
-      if (waiting > 0 && !this.#closed) this.#wantsSweep();
+      if (waiting > 0 && !this.#closed) this.#scheduleSweep();
     });
   }
 }

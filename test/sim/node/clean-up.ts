@@ -9,70 +9,71 @@ import type { ShardState } from '../../../src/storage/store/types.js';
 import type { Coverage } from '../coverage.js';
 import type { Change } from '../model-store/rows.js';
 
-export type CleanUpStep = 'gc-marker-written' | 'gc-batch-deleted';
+export type GcStep = 'gc-marker-written' | 'gc-batch-deleted';
 
 /** Storage prefix of node-local records. */
-const NODES_OWN = '\0\0\0\0';
-const TABLE_AT = TABLE_PREFIX_BYTES - 1;
+const NODE_LOCAL_PREFIX = '\0\0\0\0';
+const TABLE_OFFSET = TABLE_PREFIX_BYTES - 1;
 
-export class CleanUp {
-  readonly #graves = new Set<ByteKey>();
+export class GcTracker {
+  readonly #markers = new Set<ByteKey>();
   readonly #coverage: Coverage;
-  readonly #onStep: (step: CleanUpStep) => void;
+  readonly #onStep: (step: GcStep) => void;
 
-  constructor(coverage: Coverage, onStep: (step: CleanUpStep) => void) {
+  constructor(coverage: Coverage, onStep: (step: GcStep) => void) {
     this.#coverage = coverage;
     this.#onStep = onStep;
   }
 
   onOpened(keys: Iterable<ByteKey>): void {
-    this.#graves.clear();
+    this.#markers.clear();
     for (const key of keys) {
-      if (key.charCodeAt(TABLE_AT) !== TABLE_CODES.b || key.startsWith(NODES_OWN)) continue;
-      this.#graves.add(key);
+      if (key.charCodeAt(TABLE_OFFSET) !== TABLE_CODES.b || key.startsWith(NODE_LOCAL_PREFIX))
+        continue;
+      this.#markers.add(key);
     }
-    if (this.#graves.size > 0) this.#coverage.hit('gc: markers found at startup');
+    if (this.#markers.size > 0) this.#coverage.hit('gc: markers found at startup');
   }
 
   onDeath(states: Iterable<ShardState>): void {
-    if (this.#graves.size > 0) this.#coverage.hit('gc: crash with pending markers');
+    if (this.#markers.size > 0) this.#coverage.hit('gc: crash with pending markers');
     for (const state of states) {
-      if (hasWiped(state)) this.#coverage.hit('gc: crash with flushed records');
+      if (hasFlushedRecords(state)) this.#coverage.hit('gc: crash with flushed records');
     }
   }
 
   onBatch(changes: readonly Change[]): void {
-    let buried = 0;
+    let marked = 0;
     let elements = 0;
     let others = 0;
-    const before = this.#graves.size;
+    const before = this.#markers.size;
     for (const [key, value] of changes) {
-      const table = key.charCodeAt(TABLE_AT);
-      if (table === TABLE_CODES.b && !key.startsWith(NODES_OWN)) {
-        if (value === null) this.#graves.delete(key);
+      const table = key.charCodeAt(TABLE_OFFSET);
+      if (table === TABLE_CODES.b && !key.startsWith(NODE_LOCAL_PREFIX)) {
+        if (value === null) this.#markers.delete(key);
         else {
-          this.#graves.add(key);
-          buried++;
+          this.#markers.add(key);
+          marked++;
         }
-      } else if (key.startsWith(NODES_OWN)) continue;
+      } else if (key.startsWith(NODE_LOCAL_PREFIX)) continue;
       else if (table === TABLE_CODES.c && value === null) elements++;
       else others++;
     }
-    if (buried > 0) {
-      this.#coverage.hit('gc: marker written', buried);
+    if (marked > 0) {
+      this.#coverage.hit('gc: marker written', marked);
       this.#onStep('gc-marker-written');
     } else if (others === 0 && elements > 0) {
       // Only GC writes batches with nothing but element and marker deletes.
       this.#coverage.hit('gc: batch deleted');
-      if (before > 0 && this.#graves.size === before) {
+      if (before > 0 && this.#markers.size === before) {
         this.#coverage.hit('gc: collection partially deleted');
       }
       this.#onStep('gc-batch-deleted');
     }
-    if (this.#graves.size < before && buried === 0) this.#coverage.hit('gc: marker removed');
+    if (this.#markers.size < before && marked === 0) this.#coverage.hit('gc: marker removed');
   }
 }
 
 /** Whether records of a flushed database are still awaiting GC. */
-export const hasWiped = (state: ShardState): boolean =>
+export const hasFlushedRecords = (state: ShardState): boolean =>
   state instanceof ShardStore && state.counters.cleared.size > 0;

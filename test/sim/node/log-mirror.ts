@@ -5,7 +5,7 @@ import type { HardState } from '../../../src/raft/types.js';
 import type { Log, LogEntry, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Watcher } from './observer.js';
 
-export interface Held {
+export interface MirroredEntry {
   readonly term: number;
   readonly crc: number;
 }
@@ -15,12 +15,12 @@ export class GroupMirror {
   floor = 0;
   floorTerm = 0;
   last = 0;
-  readonly written = new Map<number, Held>();
+  readonly written = new Map<number, MirroredEntry>();
   /** Entries reported durable and not overwritten since. */
-  readonly durable = new Map<number, Held>();
+  readonly durable = new Map<number, MirroredEntry>();
   hardState: HardState | null = null;
   /** Highest log index of any removed replica of this group on this node. */
-  buriedTo = 0;
+  removedUpTo = 0;
 
   append(entries: readonly LogEntry[]): void {
     const first = entries[0];
@@ -36,10 +36,10 @@ export class GroupMirror {
   }
 
   /** Skips entries that were overwritten while the write was in flight. */
-  settle(entries: readonly LogEntry[]): void {
+  markDurable(entries: readonly LogEntry[]): void {
     for (const { index, term } of entries) {
-      const held = this.written.get(index);
-      if (held !== undefined && held.term === term) this.durable.set(index, held);
+      const entry = this.written.get(index);
+      if (entry !== undefined && entry.term === term) this.durable.set(index, entry);
     }
   }
 
@@ -54,8 +54,8 @@ export class GroupMirror {
     this.last = Math.max(this.last, index);
   }
 
-  bury(): void {
-    this.buriedTo = Math.max(this.buriedTo, this.last);
+  onRemoved(): void {
+    this.removedUpTo = Math.max(this.removedUpTo, this.last);
     this.written.clear();
     this.durable.clear();
     this.floor = 0;
@@ -74,7 +74,7 @@ export class GroupMirror {
 export class LogMirror implements Watcher {
   readonly #groups = new Map<string, GroupMirror>();
 
-  of(node: NodeId, group: GroupId): GroupMirror {
+  get(node: NodeId, group: GroupId): GroupMirror {
     const key = `${node}/${group}`;
     let mirror = this.#groups.get(key);
     if (mirror === undefined) {
@@ -86,28 +86,28 @@ export class LogMirror implements Watcher {
 
   /** Resets the mirror to the recovered log, all of which is durable. */
   onRestored(node: NodeId, log: Log): void {
-    for (const [group, held] of log.restored.groups) {
-      const mirror = this.of(node, group);
+    for (const [group, restored] of log.restored.groups) {
+      const mirror = this.get(node, group);
       mirror.written.clear();
       mirror.durable.clear();
-      mirror.floor = held.floor.index;
-      mirror.floorTerm = held.floor.term;
-      mirror.last = held.floor.index;
+      mirror.floor = restored.floor.index;
+      mirror.floorTerm = restored.floor.term;
+      mirror.last = restored.floor.index;
       // Only terms are restored; the contents were checked when written.
-      for (const { index, term } of held.entries) {
+      for (const { index, term } of restored.entries) {
         mirror.written.set(index, { term, crc: 0 });
         mirror.durable.set(index, { term, crc: 0 });
         mirror.last = index;
       }
-      mirror.hardState = held.hardState;
+      mirror.hardState = restored.hardState;
     }
   }
 
   onWrite(node: NodeId, records: readonly LogRecord[]): void {
     for (const record of records) {
-      const mirror = this.of(node, record.group);
+      const mirror = this.get(node, record.group);
       if (record.kind === 'append') mirror.append(record.entries);
-      else if (record.kind === 'tombstone') mirror.bury();
+      else if (record.kind === 'tombstone') mirror.onRemoved();
       else if (record.kind === 'floor') mirror.setFloor(record.index, record.term, false);
       else if (record.kind === 'snapshot') {
         mirror.setFloor(record.index, record.term, record.keepsAbove);
@@ -117,8 +117,8 @@ export class LogMirror implements Watcher {
 
   onDurable(node: NodeId, records: readonly LogRecord[]): void {
     for (const record of records) {
-      const mirror = this.of(node, record.group);
-      if (record.kind === 'append') mirror.settle(record.entries);
+      const mirror = this.get(node, record.group);
+      if (record.kind === 'append') mirror.markDurable(record.entries);
       else if (record.kind === 'hard-state') mirror.hardState = record.state;
     }
   }

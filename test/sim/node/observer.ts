@@ -10,7 +10,7 @@ import type { NodeObserver } from '../../../src/server/node/environment.js';
 import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import type { Timeline } from '../world/timeline.js';
-import { type CleanUpStep, hasWiped } from './clean-up.js';
+import { type GcStep, hasFlushedRecords } from './clean-up.js';
 import type { Running } from './sim-node.js';
 
 /** Observable node events. Each invariant implements the hooks it needs. */
@@ -23,120 +23,125 @@ export interface Watcher {
   onWrite?(node: NodeId, records: readonly LogRecord[]): void;
   /** The WAL reported these records as durable. */
   onDurable?(node: NodeId, records: readonly LogRecord[]): void;
-  onApplied?(node: NodeId, group: GroupId, seen: Applied): void;
+  onApplied?(node: NodeId, group: GroupId, applied: Applied): void;
   /** The group's state is flushed to the store up to `index`. */
   onReleased?(node: NodeId, group: GroupId, index: number): void;
   /** A WAL segment was created. */
   onSegment?(node: NodeId): void;
   onOpened?(node: NodeId, group: GroupId, machine: StateMachine): void;
   /** Collection GC made progress. */
-  onCleanUp?(node: NodeId, step: CleanUpStep): void;
+  onGc?(node: NodeId, step: GcStep): void;
 }
 
 export interface Applied {
   readonly entry: CommittedEntry;
   readonly result: AppliedEntry;
   readonly machine: StateMachine;
-  readonly host: RaftStore | null;
+  readonly raftStore: RaftStore | null;
 }
 
-export interface ObserverParts {
+export interface ObserverDeps {
   readonly timeline: Timeline;
   readonly coverage: Coverage;
   readonly watchers: readonly Watcher[];
   /** Called when a process has created its `RaftStore`, before any replica is opened. */
-  readonly onHost: (host: RaftStore) => void;
+  readonly onRaftStore: (raftStore: RaftStore) => void;
   /** Runs a check without letting a violation unwind the node's stack. */
   readonly guard: (check: () => void) => void;
 }
 
 export class Observer {
-  readonly #parts: ObserverParts;
+  readonly #deps: ObserverDeps;
   /** Watchers indexed by the hook they implement. */
   readonly #watchers = new Map<keyof Watcher, readonly Watcher[]>();
 
-  constructor(parts: ObserverParts) {
-    this.#parts = parts;
+  constructor(deps: ObserverDeps) {
+    this.#deps = deps;
   }
 
   onStart(node: NodeId): void {
-    this.#tell('onStart', (watcher) => watcher.onStart?.(node));
+    this.#notify('onStart', (watcher) => watcher.onStart?.(node));
   }
 
   onDeath(node: NodeId): void {
-    this.#tell('onDeath', (watcher) => watcher.onDeath?.(node));
+    this.#notify('onDeath', (watcher) => watcher.onDeath?.(node));
   }
 
   /** Reported to watchers as the removal of every replica on the node. */
   onDiskLost(node: NodeId, groups: readonly GroupId[]): void {
     const replica = replicaId(1);
     const records = groups.map((group) => ({ kind: 'tombstone', group, replica }) as const);
-    this.#tell('onWrite', (watcher) => watcher.onWrite?.(node, records));
+    this.#notify('onWrite', (watcher) => watcher.onWrite?.(node, records));
   }
 
   onSegment(node: NodeId): void {
-    this.#tell('onSegment', (watcher) => watcher.onSegment?.(node));
+    this.#notify('onSegment', (watcher) => watcher.onSegment?.(node));
   }
 
-  onCleanUp(node: NodeId, step: CleanUpStep): void {
-    this.#tell('onCleanUp', (watcher) => watcher.onCleanUp?.(node, step));
+  onGc(node: NodeId, step: GcStep): void {
+    this.#notify('onCleanUp', (watcher) => watcher.onGc?.(node, step));
   }
 
   onLog(_node: NodeId, text: string, fields: Readonly<Record<string, unknown>>): void {
-    this.#parts.coverage.hit(`logged: ${text.split(/[:,]/)[0]}`);
-    if (text === 'disk space') this.#parts.coverage.hit(`disk space: ${String(fields.level)}`);
-    if (text === 'balancing') this.#parts.coverage.hit(`balancer: ${String(fields.do)}`);
+    this.#deps.coverage.hit(`logged: ${text.split(/[:,]/)[0]}`);
+    if (text === 'disk space') this.#deps.coverage.hit(`disk space: ${String(fields.level)}`);
+    if (text === 'balancing') this.#deps.coverage.hit(`balancer: ${String(fields.do)}`);
   }
 
-  witness(node: NodeId, running: Running): NodeObserver {
+  instrument(node: NodeId, running: Running): NodeObserver {
     const { process } = running;
     return {
       trace: (group, event) => {
         if (process.alive) this.#onTrace(node, group, event);
       },
-      raftStore: (host) => {
-        running.host = host;
-        this.#parts.onHost(host);
+      raftStore: (raftStore) => {
+        running.raftStore = raftStore;
+        this.#deps.onRaftStore(raftStore);
       },
-      log: (log) => this.#log(node, running, log),
-      machine: (group, machine) => this.#machine(node, group, machine, running),
+      log: (log) => this.#wrapWal(node, running, log),
+      machine: (group, machine) => this.#wrapStateMachine(node, group, machine, running),
     };
   }
 
   #onTrace(node: NodeId, group: GroupId, event: TraceEvent): void {
-    const { coverage, timeline } = this.#parts;
-    coverage.hitKind(...rowOf(event));
+    const { coverage, timeline } = this.#deps;
+    coverage.hitKind(...coverageKey(event));
     if (event.kind === 'role' && event.role === 'leader') {
-      timeline.say(`node ${node} leads group ${group} in term ${event.term}`);
+      timeline.log(`node ${node} leads group ${group} in term ${event.term}`);
     }
-    this.#tell('onTrace', (watcher) => watcher.onTrace?.(node, group, event));
+    this.#notify('onTrace', (watcher) => watcher.onTrace?.(node, group, event));
   }
 
-  #log(node: NodeId, running: Running, log: Log): Log {
-    const { coverage } = this.#parts;
+  #wrapWal(node: NodeId, running: Running, log: Log): Log {
+    const { coverage } = this.#deps;
     const { groups, tornTail } = log.restored;
     if (tornTail !== null) coverage.hit('recovery: torn tail truncated');
     for (const { snapshot } of groups.values()) {
       if (snapshot !== null) coverage.hit('recovery: snapshot installation resumed');
     }
     running.restored = log.restored;
-    this.#tell('onRestored', (watcher) => watcher.onRestored?.(node, log));
+    this.#notify('onRestored', (watcher) => watcher.onRestored?.(node, log));
     const released = (group: GroupId, index: number): void =>
-      this.#tell('onReleased', (watcher) => watcher.onReleased?.(node, group, index));
-    return forwarding(log, released, (records, sync, onDurable) => {
+      this.#notify('onReleased', (watcher) => watcher.onReleased?.(node, group, index));
+    return interceptWal(log, released, (records, sync, onDurable) => {
       if (!running.process.alive) return;
-      this.#tell('onWrite', (watcher) => watcher.onWrite?.(node, records));
+      this.#notify('onWrite', (watcher) => watcher.onWrite?.(node, records));
       log.write(records, sync, () => {
-        this.#tell('onDurable', (watcher) => watcher.onDurable?.(node, records));
+        this.#notify('onDurable', (watcher) => watcher.onDurable?.(node, records));
         onDurable();
       });
     });
   }
 
-  #machine(node: NodeId, group: GroupId, machine: StateMachine, running: Running): StateMachine {
-    this.#tell('onOpened', (watcher) => watcher.onOpened?.(node, group, machine));
-    const { coverage } = this.#parts;
-    if (hasWiped(machine.state)) coverage.hit('gc: flushed records found at startup');
+  #wrapStateMachine(
+    node: NodeId,
+    group: GroupId,
+    machine: StateMachine,
+    running: Running,
+  ): StateMachine {
+    this.#notify('onOpened', (watcher) => watcher.onOpened?.(node, group, machine));
+    const { coverage } = this.#deps;
+    if (hasFlushedRecords(machine.state)) coverage.hit('gc: flushed records found at startup');
     const logEnd = running.restored?.groups.get(group)?.entries.at(-1)?.index ?? 0;
     if (machine.state.descriptor.applied.index < logEnd) {
       coverage.hit('recovery: log replayed');
@@ -153,8 +158,8 @@ export class Observer {
         if (running.process.alive) {
           for (const { kind } of result.outcomes) coverage.hitKind('machine', kind);
           if (result.payload !== null) coverage.hitKind('entry', result.payload.kind);
-          const seen = { entry, result, machine, host: running.host };
-          this.#tell('onApplied', (watcher) => watcher.onApplied?.(node, group, seen));
+          const applied = { entry, result, machine, host: running.raftStore };
+          this.#notify('onApplied', (watcher) => watcher.onApplied?.(node, group, applied));
         }
         return result;
       },
@@ -164,17 +169,17 @@ export class Observer {
   }
 
   /** Notifies watchers in order, stopping at the first violation. */
-  #tell(event: keyof Watcher, what: (watcher: Watcher) => void): void {
-    const watchers = this.#watching(event);
-    this.#parts.guard(() => {
-      for (const watcher of watchers) what(watcher);
+  #notify(event: keyof Watcher, invoke: (watcher: Watcher) => void): void {
+    const watchers = this.#subscribers(event);
+    this.#deps.guard(() => {
+      for (const watcher of watchers) invoke(watcher);
     });
   }
 
-  #watching(event: keyof Watcher): readonly Watcher[] {
+  #subscribers(event: keyof Watcher): readonly Watcher[] {
     let watchers = this.#watchers.get(event);
     if (watchers === undefined) {
-      watchers = this.#parts.watchers.filter((watcher) => watcher[event] !== undefined);
+      watchers = this.#deps.watchers.filter((watcher) => watcher[event] !== undefined);
       this.#watchers.set(event, watchers);
     }
     return watchers;
@@ -182,7 +187,7 @@ export class Observer {
 }
 
 /** Delegates explicitly, because private fields rule out using the WAL as a prototype. */
-function forwarding(
+function interceptWal(
   log: Log,
   released: (group: GroupId, index: number) => void,
   write: Log['write'],
@@ -214,7 +219,7 @@ function forwarding(
 }
 
 /** Maps a Raft trace event to its coverage counter. */
-function rowOf(event: TraceEvent): readonly [category: string, kind: string] {
+function coverageKey(event: TraceEvent): readonly [category: string, kind: string] {
   switch (event.kind) {
     case 'role':
       return ['role', event.role];

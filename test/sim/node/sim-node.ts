@@ -18,26 +18,26 @@ import type { RestoredLog } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import { SimDataDir } from '../disk/data-dir.js';
 import { Disk } from '../disk/disk.js';
-import { lookAtStore } from '../invariants/clean-stores.js';
+import { auditRecords } from '../invariants/clean-stores.js';
 import { createModelDisk, type ModelDisk } from '../model-store/model-disk.js';
 import type { Network } from '../network/network.js';
-import { strangers } from '../network/strangers.js';
+import { createPreJoinClient } from '../network/strangers.js';
 import { SimTransport } from '../network/transport.js';
-import type { Chance } from '../world/chance.js';
-import { type Hands, Process } from '../world/process.js';
+import type { Rng } from '../world/chance.js';
+import { type HardwareClock, Process } from '../world/process.js';
 import type { Timeline } from '../world/timeline.js';
-import { CleanUp, hasWiped } from './clean-up.js';
+import { GcTracker, hasFlushedRecords } from './clean-up.js';
 import type { Observer } from './observer.js';
 
-export interface SimNodeParts {
+export interface SimNodeDeps {
   readonly id: number;
   readonly timeline: Timeline;
   readonly network: Network;
-  readonly chance: Chance;
+  readonly rng: Rng;
   readonly coverage: Coverage;
   readonly options: Options;
-  readonly cleanUpRows: number;
-  readonly founders: ReadonlyMap<NodeId, string>;
+  readonly gcBatchSize: number;
+  readonly bootstrapNodes: ReadonlyMap<NodeId, string>;
   readonly observer: Observer;
   /** Called when the node exits with an error that no injected fault explains. */
   readonly onBug: (node: SimNode, error: unknown) => void;
@@ -47,15 +47,15 @@ export interface SimNodeParts {
 export interface Running {
   readonly process: Process;
   transport: SimTransport | null;
-  host: RaftStore | null;
+  raftStore: RaftStore | null;
   /** WAL contents at startup. */
   restored: RestoredLog | null;
-  door: GrpcServerOptions | null;
+  grpc: GrpcServerOptions | null;
   node: RunningNode | null;
 }
 
 /** Join timeout of a node with a replaced disk. */
-const JOIN_MS = 5_000;
+const JOIN_TIMEOUT_MS = 5_000;
 /** Delay before the supervisor restarts an exited node. */
 const RESTART_MS = 300;
 
@@ -63,37 +63,37 @@ export class SimNode {
   readonly id: NodeId;
   readonly disk: Disk;
   readonly store: ModelDisk;
-  readonly hands: Hands;
-  readonly #cleanUp: CleanUp;
-  readonly parts: SimNodeParts;
+  readonly hardwareClock: HardwareClock;
+  readonly #gcTracker: GcTracker;
+  readonly deps: SimNodeDeps;
   running: Running | null = null;
   /** Why the node is permanently down, or null. */
   retired: string | null = null;
   /** Restart automatically after an exit. Until this is set, healing a fault restarts the node. */
   supervised = false;
   /** Partitioned from its peers but still reachable by clients. */
-  cutOff = false;
+  isolated = false;
   /** Fatal errors that the injected faults justify. */
-  readonly mayEndBy = new Set<ErrorCode>();
+  readonly expectedFatalErrors = new Set<ErrorCode>();
   #dataDir: SimDataDir;
   #boots = 0;
   /** Set after a disk loss, when the node must rejoin the cluster. */
-  #joins: JoinOptions | null = null;
+  #joinOptions: JoinOptions | null = null;
 
-  constructor(parts: SimNodeParts) {
-    this.parts = parts;
-    this.id = nodeId(parts.id);
-    this.disk = new Disk(parts.chance.fork(), parts.coverage);
-    this.disk.onNamed = (name) => {
-      if (name.endsWith('.wal')) parts.observer.onSegment(this.id);
+  constructor(deps: SimNodeDeps) {
+    this.deps = deps;
+    this.id = nodeId(deps.id);
+    this.disk = new Disk(deps.rng.fork(), deps.coverage);
+    this.disk.onRenamed = (name) => {
+      if (name.endsWith('.wal')) deps.observer.onSegment(this.id);
     };
-    this.store = createModelDisk(parts.chance.fork(), (run) => {
+    this.store = createModelDisk(deps.rng.fork(), (run) => {
       const process = this.running?.process;
-      if (process?.acts()) this.disk.submit(process, 'store', run);
+      if (process?.tryEffect()) this.disk.submit(process, 'store', run);
     });
-    this.#cleanUp = new CleanUp(parts.coverage, (step) => parts.observer.onCleanUp(this.id, step));
-    this.store.onBatch = (changes) => this.#cleanUp.onBatch(changes);
-    this.hands = { rate: 1, wallOffset: 1_800_000_000_000 };
+    this.#gcTracker = new GcTracker(deps.coverage, (step) => deps.observer.onGc(this.id, step));
+    this.store.onBatch = (changes) => this.#gcTracker.onBatch(changes);
+    this.hardwareClock = { rate: 1, wallOffset: 1_800_000_000_000 };
     this.#dataDir = new SimDataDir(this.disk);
   }
 
@@ -102,24 +102,24 @@ export class SimNode {
   }
 
   get serving(): boolean {
-    return this.up && this.running?.door != null && this.running.node !== null;
+    return this.up && this.running?.grpc != null && this.running.node !== null;
   }
 
   /** Returns the state of each replica that is not installing a snapshot. */
   states(): ShardState[] {
-    const replicas = [...(this.running?.host?.replicas.values() ?? [])];
+    const replicas = [...(this.running?.raftStore?.replicas.values() ?? [])];
     return replicas.flatMap(({ machine }) => (machine === null ? [] : [machine.state]));
   }
 
   /** Checks the store for garbage and inconsistencies, and counts its collections. */
-  look(): { readonly problem: string | null; readonly collections: number } {
+  auditStore(): { readonly problem: string | null; readonly collections: number } {
     const states = this.states();
-    if (states.some(hasWiped))
+    if (states.some(hasFlushedRecords))
       return { problem: 'records of a flushed database remain', collections: 0 };
-    const pieces = states.flatMap(({ descriptor }) => descriptor.pieces);
-    const found = lookAtStore(this.store.rowsNow(), new Set(pieces.map(({ space }) => space)));
+    const spans = states.flatMap(({ descriptor }) => descriptor.pieces);
+    const found = auditRecords(this.store.records(), new Set(spans.map(({ space }) => space)));
     // Injected corruption in records that are never read is not repaired.
-    return this.store.counts.rottenRows > 0 ? { problem: null, collections: 0 } : found;
+    return this.store.counts.corruptRecords > 0 ? { problem: null, collections: 0 } : found;
   }
 
   get paused(): boolean {
@@ -127,64 +127,70 @@ export class SimNode {
   }
 
   start(): void {
-    const { timeline, coverage, observer } = this.parts;
+    const { timeline, coverage, observer } = this.deps;
     if (this.up || this.retired !== null) return;
     this.#boots++;
-    const process = new Process(this.id, this.#boots, timeline, this.hands);
+    const process = new Process(this.id, this.#boots, timeline, this.hardwareClock);
     const running: Running = {
       process,
       transport: null,
-      host: null,
+      raftStore: null,
       restored: null,
-      door: null,
+      grpc: null,
       node: null,
     };
     this.running = running;
-    timeline.say(`node ${this.id} starts, boot ${this.#boots}`);
+    timeline.log(`node ${this.id} starts, boot ${this.#boots}`);
     if (this.#boots > 1) coverage.hit('recovery: restart');
     observer.onStart(this.id);
-    const { options, founders } = this.parts;
+    const { options, bootstrapNodes } = this.deps;
     const logger = this.#logger();
-    const join = this.#joins;
-    const nodeOptions = { options, bootstrap: join === null ? founders : null, join, labels: {} };
+    const join = this.#joinOptions;
+    const nodeOptions = {
+      options,
+      bootstrap: join === null ? bootstrapNodes : null,
+      join,
+      labels: {},
+    };
     startNode(nodeOptions, logger, this.#environment(running)).then(
       (node) => this.#onStarted(running, node),
-      (error: unknown) => this.#onEnded(running, error),
+      (error: unknown) => this.#onExited(running, error),
     );
   }
 
   #onStarted(running: Running, node: RunningNode): void {
     if (!running.process.alive) return;
     running.node = node;
-    this.parts.timeline.say(`node ${this.id} is up`);
-    void node.failed.then((error) => this.#onEnded(running, error));
+    this.deps.timeline.log(`node ${this.id} is up`);
+    void node.failed.then((error) => this.#onExited(running, error));
   }
 
   /** Handles a fatal error. The node may be restarted unless its data is corrupt. */
-  #onEnded(running: Running, thrown: unknown): void {
+  #onExited(running: Running, thrown: unknown): void {
     const { process } = running;
     if (!process.alive) return;
     const error = thrown instanceof RkvError ? thrown : toRkvError(thrown);
-    this.parts.timeline.say(`node ${this.id} exited: ${error.code} ${error.message}`);
-    this.parts.coverage.hit(`node exit: ${error.code}`);
+    this.deps.timeline.log(`node ${this.id} exited: ${error.code} ${error.message}`);
+    this.deps.coverage.hit(`node exit: ${error.code}`);
     // Startup waits only a few seconds for disk space; a later attempt may succeed.
-    const hasNoRoom = running.node === null && error.code === 'FULL' && this.disk.isShort;
-    if (!hasNoRoom && !this.mayEndBy.has(error.code)) this.parts.onBug(this, thrown);
+    const isOutOfSpace = running.node === null && error.code === 'FULL' && this.disk.isSpaceLimited;
+    if (!isOutOfSpace && !this.expectedFatalErrors.has(error.code)) this.deps.onBug(this, thrown);
     // A misread is transient, so the next start can succeed.
-    const { misreadsGiven } = this.disk;
-    if (error.code === 'CORRUPT' && misreadsGiven === 0) this.retired = error.message;
-    this.disk.misreadsGiven = 0;
+    const { misreadCount } = this.disk;
+    if (error.code === 'CORRUPT' && misreadCount === 0) this.retired = error.message;
+    this.disk.misreadCount = 0;
     this.kill('fatal error', false);
-    if (this.supervised) this.parts.timeline.in(RESTART_MS, null, 'supervisor', () => this.start());
+    if (this.supervised)
+      this.deps.timeline.after(RESTART_MS, null, 'supervisor', () => this.start());
   }
 
   /** Kills the process immediately. `powerCut` also loses unsynced data. */
-  kill(why: string, powerCut: boolean): void {
+  kill(reason: string, powerCut: boolean): void {
     const { running } = this;
     if (running === null || !running.process.alive) return;
     running.process.onDeath = () => undefined;
-    running.process.die(why);
-    this.#afterDeath(running, why, powerCut);
+    running.process.die(reason);
+    this.#afterDeath(running, reason, powerCut);
   }
 
   /** Gives a stopped node an empty disk, so that its next start looks like its first. */
@@ -192,27 +198,34 @@ export class SimNode {
     this.disk.replace();
     this.store.wipe();
     this.#dataDir = new SimDataDir(this.disk, `-after-${this.#boots}`);
-    this.parts.observer.onDiskLost(this.id, groups);
+    this.deps.observer.onDiskLost(this.id, groups);
   }
 
   /** Replaces a stopped node's directory with a copy that ran in a cloned cluster. */
-  startElsewhere(): void {
-    this.#dataDir.startElsewhere();
+  restoreFromClone(): void {
+    this.#dataDir.restoreFromClone();
   }
 
   /** Wipes the disk and configures the node to rejoin, which requires a replace job. */
   loseDisk(groups: readonly GroupId[]): void {
-    const { founders } = this.parts;
+    const { bootstrapNodes } = this.deps;
     this.wipe(groups);
-    const addresses = [...founders].flatMap(([id, address]) => (id === this.id ? [] : [address]));
-    this.#joins = { addresses, timeoutMs: JOIN_MS, nodeId: this.id, immutableOptions: {} };
-    this.mayEndBy.add('WRONG_IDENTITY').add('NOT_READY');
+    const addresses = [...bootstrapNodes].flatMap(([id, address]) =>
+      id === this.id ? [] : [address],
+    );
+    this.#joinOptions = {
+      addresses,
+      timeoutMs: JOIN_TIMEOUT_MS,
+      nodeId: this.id,
+      immutableOptions: {},
+    };
+    this.expectedFatalErrors.add('WRONG_IDENTITY').add('NOT_READY');
     this.retired = null;
   }
 
   /** Cancels any scheduled crash and restarts the node if it is down. */
   revive(): void {
-    this.running?.process.dieAt(null);
+    this.running?.process.crashAfter(null);
     this.start();
   }
 
@@ -220,24 +233,24 @@ export class SimNode {
   killSoon(calls: number, powerCut: boolean): void {
     const { running } = this;
     if (running === null) return;
-    running.process.onDeath = (why) => this.#afterDeath(running, why, powerCut);
-    running.process.dieAt(calls);
+    running.process.onDeath = (reason) => this.#afterDeath(running, reason, powerCut);
+    running.process.crashAfter(calls);
   }
 
-  #afterDeath(running: Running, why: string, powerCut: boolean): void {
-    const { timeline, coverage, observer } = this.parts;
-    timeline.say(`node ${this.id} is dead${powerCut ? ' (power cut)' : ''}: ${why}`);
+  #afterDeath(running: Running, reason: string, powerCut: boolean): void {
+    const { timeline, coverage, observer } = this.deps;
+    timeline.log(`node ${this.id} is dead${powerCut ? ' (power cut)' : ''}: ${reason}`);
     coverage.hit(powerCut ? 'fault: power cut' : 'fault: process killed');
-    this.#cleanUp.onDeath(this.states());
+    this.#gcTracker.onDeath(this.states());
     running.transport?.end(!powerCut);
-    running.host = null;
-    running.door = null;
+    running.raftStore = null;
+    running.grpc = null;
     running.transport = null;
     if (powerCut) {
       this.disk.powerCut();
       this.store.cutPower();
     } else {
-      this.disk.killed();
+      this.disk.onProcessKilled();
       this.store.crashProcess();
     }
     observer.onDeath(this.id);
@@ -245,49 +258,49 @@ export class SimNode {
 
   #environment(running: Running): Environment {
     const { process } = running;
-    const chance = this.parts.chance.fork();
+    const rng = this.deps.rng.fork();
     const files = this.disk.files(process);
     return {
       pid: process.boot,
       clock: process,
-      random: (bound) => chance.below(bound),
-      randomBytes: (count) => chance.bytes(count),
+      random: (bound) => rng.below(bound),
+      randomBytes: (count) => rng.bytes(count),
       openDataDir: (request) => this.#dataDir.open(request, process),
       files,
       diskSpace: files,
       // A process that died during this event must not take the store lock.
       openStore: async () => (process.alive ? this.#openStore() : new Promise(() => undefined)),
-      cleanupBatchRecords: this.parts.cleanUpRows,
+      cleanupBatchRecords: this.deps.gcBatchSize,
       openTransport: async (options) => {
-        const transport = new SimTransport(this.parts.network, process, options);
+        const transport = new SimTransport(this.deps.network, process, options);
         running.transport = transport;
         return transport;
       },
-      preJoin: strangers(this.parts.network, process, this.id),
+      preJoin: createPreJoinClient(this.deps.network, process, this.id),
       startGrpcServer: async (options) => {
-        running.door = options;
+        running.grpc = options;
         return { address: `sim-${this.id}:2`, close: async () => undefined };
       },
-      observer: this.parts.observer.witness(this.id, running),
+      observer: this.deps.observer.instrument(this.id, running),
     };
   }
 
   #openStore(): OrderedStore {
     const store = this.store.open();
-    this.#cleanUp.onOpened(this.store.keysNow());
+    this.#gcTracker.onOpened(this.store.keys());
     return store;
   }
 
   #logger(): Logger {
-    const { timeline } = this.parts;
+    const { timeline } = this.deps;
     const write = (fields: Readonly<Record<string, unknown>>, text: string): void => {
-      timeline.say(`node ${this.id}: ${text} ${JSON.stringify(fields)}`);
-      this.parts.observer.onLog(this.id, text, fields);
+      timeline.log(`node ${this.id}: ${text} ${JSON.stringify(fields)}`);
+      this.deps.observer.onLog(this.id, text, fields);
     };
-    const quiet = (): void => undefined;
+    const noop = (): void => undefined;
     const logger: Logger = {
-      trace: quiet,
-      debug: quiet,
+      trace: noop,
+      debug: noop,
       info: write,
       warn: write,
       error: write,

@@ -16,7 +16,7 @@ import type { SimNode } from '../node/sim-node.js';
 /** Server-side timeout of an attempt. */
 const ATTEMPT_MS = 5_000;
 /** Client ID in violation messages; greater than every node ID. */
-export const CALLER = 100;
+export const CLIENT_ID = 100;
 
 export const command = (name: string, ...args: readonly string[]): Command => ({
   code: commandCode(name),
@@ -25,7 +25,7 @@ export const command = (name: string, ...args: readonly string[]): Command => ({
 });
 
 /** Summarizes a reply as a string, or null for a missing key. */
-export function told(reply: Reply): string | null {
+export function replyText(reply: Reply): string | null {
   switch (reply.kind) {
     case 'null':
       return null;
@@ -42,10 +42,10 @@ export function told(reply: Reply): string | null {
 
 /** `reply` is null while the attempt is in flight. */
 export interface Attempt {
-  answer: RoutedResponse | null;
+  reply: RoutedResponse | null;
 }
 
-export class Caller {
+export class ScenarioClient {
   readonly #session: string;
   #next = 1;
 
@@ -57,29 +57,29 @@ export class Caller {
    * Returns the next request ID, which acknowledges all earlier ones. Falls back to the wall clock
    * if the node does not know cluster time yet.
    */
-  stamp(node: SimNode): RequestId {
+  nextRequestId(node: SimNode): RequestId {
     const sequence = this.#next++;
-    const { door, process } = node.running ?? {};
-    const firstAttempt = Math.floor(door?.now() ?? process?.wall() ?? 0) as EpochMs;
+    const { grpc, process } = node.running ?? {};
+    const firstAttempt = Math.floor(grpc?.now() ?? process?.wall() ?? 0) as EpochMs;
     return { session: this.#session, sequence, ackWatermark: sequence, firstAttempt };
   }
 
   attempt(
     node: SimNode,
-    what: Command,
+    request: Command,
     requestId: RequestId | null,
     read: ReadMode = LINEARIZABLE,
   ): Attempt {
-    const attempt: Attempt = { answer: null };
-    const { door, process } = node.running ?? {};
-    if (door == null || process === undefined || !process.alive) {
-      attempt.answer = new RkvError('NOT_READY', `node ${node.id} is not serving`);
+    const attempt: Attempt = { reply: null };
+    const { grpc, process } = node.running ?? {};
+    if (grpc == null || process === undefined || !process.alive) {
+      attempt.reply = new RkvError('NOT_READY', `node ${node.id} is not serving`);
       return attempt;
     }
     process.receive('request', () => {
       const deadline = (process.monotonic() + ATTEMPT_MS) as MonoMs;
-      door.router.execute({ command: what, requestId, read, deadline }, (answer) => {
-        if (process.alive) attempt.answer = answer;
+      grpc.router.execute({ command: request, requestId, read, deadline }, (reply) => {
+        if (process.alive) attempt.reply = reply;
       });
     });
     return attempt;

@@ -1,82 +1,94 @@
 /** Garbage collection of deleted hashes is crash-safe. */
 import { describe, expect, it, vi } from 'vitest';
-import type { CleanUpStep } from '../node/clean-up.js';
+import type { GcStep } from '../node/clean-up.js';
 import { command } from './caller.js';
-import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
 
-vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const FIELDS = 12;
 const fields = Array.from({ length: FIELDS }, (_, at) => [`f${at}`, `v${at}`]).flat();
 
-const cleaned = (stage: Stage, id: number): Promise<void> =>
-  stage.until('its store is clean', () => stage.node(id).look().problem === null);
+const waitForGc = (scenario: Scenario, id: number): Promise<void> =>
+  scenario.until('its store is clean', () => scenario.node(id).auditStore().problem === null);
 
 describe('a node that crashes during GC', () => {
   it('finishes deleting the hash after restart', () =>
-    eachDraw(6, async (draw) => {
-      let slices = 0;
-      const onCleanUp = (_: number, step: CleanUpStep): void => {
-        if (step === 'gc-batch-deleted') slices++;
+    forEachSeed(6, async (seed) => {
+      let batches = 0;
+      const onGc = (_: number, step: GcStep): void => {
+        if (step === 'gc-batch-deleted') batches++;
       };
-      const stage = await Stage.open({ nodes: 1, draw, watcher: { onCleanUp } });
-      await stage.ask(command('hset', 'h', ...fields), stage.node(1), stage.stamp());
-      await stage.pass(2_000);
-      await stage.ask(command('del', 'h'), stage.node(1), stage.stamp());
-      await stage.until('GC is in progress', () => slices === 1 + (draw % 3));
-      if (draw % 2 === 0) stage.cutPower(1);
-      else stage.kill(1);
-      await stage.start(1);
-      await stage.rest();
-      await cleaned(stage, 1);
-      expect(stage.node(1).look()).toEqual({ problem: null, collections: 0 });
+      const scenario = await Scenario.open({ nodes: 1, seed, watcher: { onGc } });
+      await scenario.execute(
+        command('hset', 'h', ...fields),
+        scenario.node(1),
+        scenario.nextRequestId(),
+      );
+      await scenario.advance(2_000);
+      await scenario.execute(command('del', 'h'), scenario.node(1), scenario.nextRequestId());
+      await scenario.until('GC is in progress', () => batches === 1 + (seed % 3));
+      if (seed % 2 === 0) scenario.cutPower(1);
+      else scenario.kill(1);
+      await scenario.start(1);
+      await scenario.converge();
+      await waitForGc(scenario, 1);
+      expect(scenario.node(1).auditStore()).toEqual({ problem: null, collections: 0 });
     }));
 
   it('finishes deleting every database after FLUSHALL', () =>
-    eachDraw(4, async (draw) => {
-      let slices = 0;
-      const onCleanUp = (_: number, step: CleanUpStep): void => {
-        if (step === 'gc-batch-deleted') slices++;
+    forEachSeed(4, async (seed) => {
+      let batches = 0;
+      const onGc = (_: number, step: GcStep): void => {
+        if (step === 'gc-batch-deleted') batches++;
       };
-      const stage = await Stage.open({ nodes: 1, draw, watcher: { onCleanUp } });
+      const scenario = await Scenario.open({ nodes: 1, seed, watcher: { onGc } });
       const hset = command('hset', 'h', ...fields);
       for (const database of [0, 1, 2]) {
-        await stage.ask({ ...hset, database }, stage.node(1), stage.stamp());
+        await scenario.execute({ ...hset, database }, scenario.node(1), scenario.nextRequestId());
       }
-      await stage.pass(2_000);
-      await stage.ask(command('flush', 'ALL'), stage.node(1), stage.stamp());
-      await stage.ask(hset, stage.node(1), stage.stamp());
-      await stage.until('GC is in progress', () => slices === draw);
-      if (draw % 2 === 0) stage.cutPower(1);
-      else stage.kill(1);
-      await stage.start(1);
-      expect(await stage.ask({ ...command('hlen', 'h'), database: 2 })).toBe('0');
-      expect(await stage.ask(command('hlen', 'h'))).toBe(String(FIELDS));
-      await stage.until('only the new one is stored', () => {
-        const { problem, collections } = stage.node(1).look();
+      await scenario.advance(2_000);
+      await scenario.execute(command('flush', 'ALL'), scenario.node(1), scenario.nextRequestId());
+      await scenario.execute(hset, scenario.node(1), scenario.nextRequestId());
+      await scenario.until('GC is in progress', () => batches === seed);
+      if (seed % 2 === 0) scenario.cutPower(1);
+      else scenario.kill(1);
+      await scenario.start(1);
+      expect(await scenario.execute({ ...command('hlen', 'h'), database: 2 })).toBe('0');
+      expect(await scenario.execute(command('hlen', 'h'))).toBe(String(FIELDS));
+      await scenario.until('only the new one is stored', () => {
+        const { problem, collections } = scenario.node(1).auditStore();
         return problem === null && collections === 1;
       });
     }));
 
   it('keeps a hash recreated under the same key', () =>
-    eachDraw(3, async (draw) => {
-      let slices = 0;
-      const onCleanUp = (_: number, step: CleanUpStep): void => {
-        if (step === 'gc-batch-deleted') slices++;
+    forEachSeed(3, async (seed) => {
+      let batches = 0;
+      const onGc = (_: number, step: GcStep): void => {
+        if (step === 'gc-batch-deleted') batches++;
       };
-      const stage = await Stage.open({ nodes: 1, draw, watcher: { onCleanUp } });
-      await stage.ask(command('hset', 'h', ...fields), stage.node(1), stage.stamp());
-      await stage.pass(2_000);
-      await stage.ask(command('del', 'h'), stage.node(1), stage.stamp());
-      await stage.ask(command('hset', 'h', ...fields), stage.node(1), stage.stamp());
-      await stage.until('GC is in progress', () => slices === draw);
-      stage.kill(1);
-      await stage.start(1);
-      await stage.pass(2_000);
-      await cleaned(stage, 1);
-      expect(await stage.ask(command('hlen', 'h'))).toBe(String(FIELDS));
-      await stage.until('the new hash is fully stored', () => {
-        const { problem, collections } = stage.node(1).look();
+      const scenario = await Scenario.open({ nodes: 1, seed, watcher: { onGc } });
+      await scenario.execute(
+        command('hset', 'h', ...fields),
+        scenario.node(1),
+        scenario.nextRequestId(),
+      );
+      await scenario.advance(2_000);
+      await scenario.execute(command('del', 'h'), scenario.node(1), scenario.nextRequestId());
+      await scenario.execute(
+        command('hset', 'h', ...fields),
+        scenario.node(1),
+        scenario.nextRequestId(),
+      );
+      await scenario.until('GC is in progress', () => batches === seed);
+      scenario.kill(1);
+      await scenario.start(1);
+      await scenario.advance(2_000);
+      await waitForGc(scenario, 1);
+      expect(await scenario.execute(command('hlen', 'h'))).toBe(String(FIELDS));
+      await scenario.until('the new hash is fully stored', () => {
+        const { problem, collections } = scenario.node(1).auditStore();
         return problem === null && collections === 1;
       });
     }));

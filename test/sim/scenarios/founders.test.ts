@@ -1,89 +1,91 @@
 /** Cluster bootstrap, including nodes that try to bootstrap a second time. */
 import { describe, expect, it, vi } from 'vitest';
-import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
 
-vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 /** Deletes the nodes' data and restarts them with their original bootstrap options. */
-function startWiped(stage: Stage, ...ids: readonly number[]): void {
+function startWiped(scenario: Scenario, ...ids: readonly number[]): void {
   for (const id of ids) {
-    stage.node(id).wipe(stage.cluster.groupIds);
-    stage.node(id).mayEndBy.add('WRONG_IDENTITY');
-    stage.node(id).start();
+    scenario.node(id).wipe(scenario.cluster.groupIds);
+    scenario.node(id).expectedFatalErrors.add('WRONG_IDENTITY');
+    scenario.node(id).start();
   }
 }
 
 describe('a majority of bootstrap nodes with wiped directories', () => {
   it('is rejected by the intact node and does not form a new cluster', async () => {
-    const stage = await Stage.open();
-    await stage.set('k', 'v');
-    await stage.rest();
-    for (const id of [1, 2]) stage.kill(id);
-    startWiped(stage, 1, 2);
-    await stage.until('both have exited', () => !stage.node(1).up && !stage.node(2).up);
-    const { host } = stage.node(3).running ?? {};
-    expect([...(host?.replicas.values() ?? [])].map(({ isLeader }) => isLeader)).toEqual([
+    const scenario = await Scenario.open();
+    await scenario.set('k', 'v');
+    await scenario.converge();
+    for (const id of [1, 2]) scenario.kill(id);
+    startWiped(scenario, 1, 2);
+    await scenario.until('both have exited', () => !scenario.node(1).up && !scenario.node(2).up);
+    const { raftStore } = scenario.node(3).running ?? {};
+    expect([...(raftStore?.replicas.values() ?? [])].map(({ isLeader }) => isLeader)).toEqual([
       false,
       false,
     ]);
   });
 
   it('waits indefinitely for the intact node, and is then rejected', async () => {
-    const stage = await Stage.open();
-    await stage.set('k', 'v');
-    for (const id of [1, 2, 3]) stage.kill(id);
-    startWiped(stage, 1, 2);
-    await stage.pass(60_000);
+    const scenario = await Scenario.open();
+    await scenario.set('k', 'v');
+    for (const id of [1, 2, 3]) scenario.kill(id);
+    startWiped(scenario, 1, 2);
+    await scenario.advance(60_000);
     for (const id of [1, 2]) {
-      expect(stage.node(id).up).toBe(true);
-      expect(stage.node(id).serving).toBe(false);
+      expect(scenario.node(id).up).toBe(true);
+      expect(scenario.node(id).serving).toBe(false);
     }
-    stage.node(3).start();
-    await stage.until('both have exited', () => !stage.node(1).up && !stage.node(2).up);
+    scenario.node(3).start();
+    await scenario.until('both have exited', () => !scenario.node(1).up && !scenario.node(2).up);
   });
 });
 
 describe('a directory that ran in a cloned cluster', () => {
   it('is rejected by the majority, which keeps serving', () =>
-    eachDraw(6, async (draw) => {
-      const stage = await Stage.open({ draw });
-      await stage.set('k', 'v');
-      for (const id of [1, 2, 3]) stage.kill(id);
-      stage.node(1).startElsewhere();
-      stage.node(1).mayEndBy.add('WRONG_IDENTITY');
+    forEachSeed(6, async (seed) => {
+      const scenario = await Scenario.open({ seed });
+      await scenario.set('k', 'v');
+      for (const id of [1, 2, 3]) scenario.kill(id);
+      scenario.node(1).restoreFromClone();
+      scenario.node(1).expectedFatalErrors.add('WRONG_IDENTITY');
       for (let times = 0; times < 2; times++) {
-        for (const id of [1, 2, 3]) stage.node(id).start();
-        await stage.until('node 1 has exited', () => !stage.node(1).up);
-        await stage.set('k', `w${times}`);
-        for (const id of [2, 3]) stage.kill(id);
+        for (const id of [1, 2, 3]) scenario.node(id).start();
+        await scenario.until('node 1 has exited', () => !scenario.node(1).up);
+        await scenario.set('k', `w${times}`);
+        for (const id of [2, 3]) scenario.kill(id);
       }
     }));
 });
 
 describe('cluster bootstrap', () => {
   it('completes despite power cuts on every bootstrap node', () =>
-    eachDraw(12, async (draw) => {
-      const stage = Stage.dark({ draw });
+    forEachSeed(12, async (seed) => {
+      const scenario = Scenario.create({ seed });
       for (const id of [1, 2, 3]) {
-        stage.node(id).start();
-        stage.cutPowerSoon(id, draw * 5 + id);
+        scenario.node(id).start();
+        scenario.cutPowerSoon(id, seed * 5 + id);
       }
-      await stage.pass(300);
-      for (const id of [1, 2, 3]) stage.node(id).revive();
-      await stage.until('all serve', () => stage.cluster.nodes.every(({ serving }) => serving));
-      await stage.set('k', 'v');
-      await stage.rest();
+      await scenario.advance(300);
+      for (const id of [1, 2, 3]) scenario.node(id).revive();
+      await scenario.until('all serve', () =>
+        scenario.cluster.nodes.every(({ serving }) => serving),
+      );
+      await scenario.set('k', 'v');
+      await scenario.converge();
     }));
 
   it('accepts a node with a new disk while no node has bootstrapped', async () => {
-    const stage = Stage.dark();
-    for (const id of [1, 2]) stage.node(id).start();
-    await stage.pass(1_000);
-    stage.kill(1);
-    startWiped(stage, 1);
-    await stage.pass(1_000);
-    await stage.start(3);
-    await stage.set('k', 'v');
-    await stage.rest();
+    const scenario = Scenario.create();
+    for (const id of [1, 2]) scenario.node(id).start();
+    await scenario.advance(1_000);
+    scenario.kill(1);
+    startWiped(scenario, 1);
+    await scenario.advance(1_000);
+    await scenario.start(3);
+    await scenario.set('k', 'v');
+    await scenario.converge();
   });
 });

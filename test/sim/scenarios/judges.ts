@@ -5,14 +5,14 @@ import { ElectionSafety } from '../invariants/election-safety.js';
 import { EqualDigests } from '../invariants/equal-digests.js';
 import { LeaderCompleteness } from '../invariants/leader-completeness.js';
 import { LogMatching } from '../invariants/log-matching.js';
-import { NothingRegresses } from '../invariants/nothing-regresses.js';
+import { Monotonicity } from '../invariants/nothing-regresses.js';
 import { SlotsOwnedOnce } from '../invariants/slots-owned-once.js';
 import { StateMachineSafety } from '../invariants/state-machine-safety.js';
 import type { Outcome } from '../load/client.js';
 import { LogMirror } from '../node/log-mirror.js';
 import type { Watcher } from '../node/observer.js';
 
-export class Judges {
+export class ScenarioInvariants {
   readonly watchers: readonly Watcher[];
   readonly #acknowledged: AcknowledgedIsDurable;
 
@@ -28,14 +28,14 @@ export class Judges {
       new LogMatching(mirror),
       new LeaderCompleteness(mirror),
       new StateMachineSafety(),
-      new NothingRegresses(),
+      new Monotonicity(),
       new EqualDigests(),
       new AtMostOnce(),
       new SlotsOwnedOnce(),
     ];
   }
 
-  onAcknowledged(said: Pick<Outcome, 'result' | 'requestId' | 'client'>): void {
-    this.#acknowledged.onOutcome(said);
+  onAcknowledged(outcome: Pick<Outcome, 'result' | 'requestId' | 'client'>): void {
+    this.#acknowledged.onOutcome(outcome);
   }
 }

@@ -2,81 +2,86 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import { command, told } from './caller.js';
-import { BUSY_MACHINE_MS, Stage } from './stage.js';
+import { command, replyText } from './caller.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
 
-vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const GROUP = 1;
 const ELECTION_MS = 2_000;
 
-const viewOf = (stage: Stage, id: number) => {
-  const replicas = [...(stage.node(id).running?.host?.replicas.values() ?? [])];
+const raftView = (scenario: Scenario, id: number) => {
+  const replicas = [...(scenario.node(id).running?.raftStore?.replicas.values() ?? [])];
   return replicas.find(({ group }) => Number(group) === GROUP)?.view();
 };
 
-const leads = (stage: Stage, id: number): boolean => viewOf(stage, id)?.role === 'leader';
+const leads = (scenario: Scenario, id: number): boolean =>
+  raftView(scenario, id)?.role === 'leader';
 
 describe('a leader', () => {
   it('is elected promptly when all nodes start together', async () => {
-    const stage = await Stage.open();
-    await stage.set('k', 'one');
-    for (const id of [1, 2, 3]) stage.cutPower(id);
-    await stage.start(1, 2, 3);
+    const scenario = await Scenario.open();
+    await scenario.set('k', 'one');
+    for (const id of [1, 2, 3]) scenario.cutPower(id);
+    await scenario.start(1, 2, 3);
     // Must not take a full election timeout.
-    await stage.until('a leader', () => [1, 2, 3].some((id) => leads(stage, id)), ELECTION_MS / 4);
-    await stage.rest();
+    await scenario.until(
+      'a leader',
+      () => [1, 2, 3].some((id) => leads(scenario, id)),
+      ELECTION_MS / 4,
+    );
+    await scenario.converge();
   });
 
   it('serves no stale read after being paused and deposed', async () => {
-    const stage = await Stage.open();
-    await stage.lead(1);
-    await stage.set('k', 'one');
-    const { process } = stage.node(1).running ?? {};
+    const scenario = await Scenario.open();
+    await scenario.makeLeader(1);
+    await scenario.set('k', 'one');
+    const { process } = scenario.node(1).running ?? {};
     process?.pause();
-    await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
-    await stage.set('k', 'two', [], stage.node(2));
-    const read = stage.begin(command('get', 'k'), stage.node(1));
+    await scenario.until('another leads', () => leads(scenario, 2) || leads(scenario, 3));
+    await scenario.set('k', 'two', [], scenario.node(2));
+    const read = scenario.send(command('get', 'k'), scenario.node(1));
     process?.resume();
-    await stage.until('the read is answered', () => read.answer !== null);
-    const { answer } = read;
-    if (answer !== null && !(answer instanceof RkvError)) expect(told(answer)).toBe('two');
-    await stage.rest();
+    await scenario.until('the read is answered', () => read.reply !== null);
+    const { reply } = read;
+    if (reply !== null && !(reply instanceof RkvError)) expect(replyText(reply)).toBe('two');
+    await scenario.converge();
   });
 
   it('serves no read after election until it knows the commit index', async () => {
-    const stage = await Stage.open();
-    await stage.lead(1);
-    await stage.set('k', 'one');
-    await stage.rest();
+    const scenario = await Scenario.open();
+    await scenario.makeLeader(1);
+    await scenario.set('k', 'one');
+    await scenario.converge();
     // The followers have the entry but do not know that it is committed.
-    await stage.set('k', 'two', [], stage.node(1));
-    stage.cutPower(1);
-    await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
-    for (const id of [2, 3]) expect(await stage.get('k', stage.node(id))).toBe('two');
-    await stage.start(1);
-    await stage.rest();
+    await scenario.set('k', 'two', [], scenario.node(1));
+    scenario.cutPower(1);
+    await scenario.until('another leads', () => leads(scenario, 2) || leads(scenario, 3));
+    for (const id of [2, 3]) expect(await scenario.get('k', scenario.node(id))).toBe('two');
+    await scenario.start(1);
+    await scenario.converge();
   });
 
   it('steps down soon after being isolated', async () => {
-    const stage = await Stage.open();
-    await stage.lead(1);
-    stage.cutOff(1);
-    await stage.pass(2 * ELECTION_MS);
-    expect(leads(stage, 1)).toBe(false);
-    stage.joinAgain(1);
-    await stage.rest();
+    const scenario = await Scenario.open();
+    await scenario.makeLeader(1);
+    scenario.isolate(1);
+    await scenario.advance(2 * ELECTION_MS);
+    expect(leads(scenario, 1)).toBe(false);
+    scenario.reconnect(1);
+    await scenario.converge();
   });
 
   it('is not disrupted when an isolated node rejoins', async () => {
-    const stage = await Stage.open();
-    await stage.lead(1);
-    const before = viewOf(stage, 1)?.term;
-    stage.cutOff(3);
-    await stage.pass(4 * ELECTION_MS);
-    stage.joinAgain(3);
-    await stage.pass(2 * ELECTION_MS);
-    expect(viewOf(stage, 1)).toMatchObject({ role: 'leader', term: before });
-    await stage.rest();
+    const scenario = await Scenario.open();
+    await scenario.makeLeader(1);
+    const before = raftView(scenario, 1)?.term;
+    scenario.isolate(3);
+    await scenario.advance(4 * ELECTION_MS);
+    scenario.reconnect(3);
+    await scenario.advance(2 * ELECTION_MS);
+    expect(raftView(scenario, 1)).toMatchObject({ role: 'leader', term: before });
+    await scenario.converge();
   });
 });

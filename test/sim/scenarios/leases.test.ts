@@ -4,81 +4,82 @@ import { RkvError } from '../../../src/common/errors.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
-import { askMerge, tellMeta } from '../merging.js';
-import { type Attempt, command, told } from './caller.js';
-import { BUSY_MACHINE_MS, eachDraw, type Scene, Stage } from './stage.js';
+import { proposeMetaCommand, requestMerge } from '../merging.js';
+import { type Attempt, command, replyText } from './caller.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './stage.js';
 
-vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const SHARD = groupId(1);
 const OTHER = groupId(2);
 const ELECTION_MS = 2_000;
 
-const open = (scene: Scene = {}): Promise<Stage> =>
-  Stage.open({
-    ...scene,
-    options: { leaseReads: true, electionMs: ELECTION_MS, ...scene.options },
+const open = (config: ScenarioOptions = {}): Promise<Scenario> =>
+  Scenario.open({
+    ...config,
+    options: { leaseReads: true, electionMs: ELECTION_MS, ...config.options },
   });
 
-const replicaOf = (stage: Stage, id: number, group = SHARD): Replica | undefined =>
-  stage.node(id).running?.host?.replicas.get(group);
+const replicaOn = (scenario: Scenario, id: number, group = SHARD): Replica | undefined =>
+  scenario.node(id).running?.raftStore?.replicas.get(group);
 
-const leads = (stage: Stage, id: number): boolean => replicaOf(stage, id)?.view().role === 'leader';
+const leads = (scenario: Scenario, id: number): boolean =>
+  replicaOn(scenario, id)?.view().role === 'leader';
 
-const leaseRead = (stage: Stage, id: number, key = 'k'): Attempt =>
-  stage.begin(command('get', key), stage.node(id), null, { kind: 'lease' });
+const leaseRead = (scenario: Scenario, id: number, key = 'k'): Attempt =>
+  scenario.send(command('get', key), scenario.node(id), null, { kind: 'lease' });
 
 /** The read must be pending, have failed, or return the latest value. */
-function mustBeNew({ answer }: Attempt, value: string): void {
-  if (answer !== null && !(answer instanceof RkvError)) expect(told(answer)).toBe(value);
+function expectNotStale({ reply }: Attempt, value: string): void {
+  if (reply !== null && !(reply instanceof RkvError)) expect(replyText(reply)).toBe(value);
 }
 
 describe('a lease', () => {
   it('does not outlive a pause of the process that holds it', async () => {
-    const stage = await open();
-    await stage.lead(1);
-    await stage.set('k', 'one');
-    expect(await stage.answerTo(leaseRead(stage, 1))).toBe('one');
-    stage.cutOff(1);
-    const { process } = stage.node(1).running ?? {};
+    const scenario = await open();
+    await scenario.makeLeader(1);
+    await scenario.set('k', 'one');
+    expect(await scenario.awaitReply(leaseRead(scenario, 1))).toBe('one');
+    scenario.isolate(1);
+    const { process } = scenario.node(1).running ?? {};
     process?.pause();
-    await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
-    await stage.set('k', 'two', [], stage.node(2));
-    const read = leaseRead(stage, 1);
+    await scenario.until('another leads', () => leads(scenario, 2) || leads(scenario, 3));
+    await scenario.set('k', 'two', [], scenario.node(2));
+    const read = leaseRead(scenario, 1);
     process?.resume(true);
-    await stage.pass(100);
-    mustBeNew(read, 'two');
-    stage.joinAgain(1);
-    await stage.rest();
+    await scenario.advance(100);
+    expectNotStale(read, 'two');
+    scenario.reconnect(1);
+    await scenario.converge();
   });
 
   it('is honored by a follower that grants it right after a pause, despite delayed ticks', async () => {
-    const stage = await open();
-    await stage.lead(1);
-    await stage.set('k', 'one');
-    const [one, three] = [stage.node(1).id, stage.node(3).id];
-    stage.cluster.network.cut(one, three);
-    stage.cluster.network.cut(three, one);
-    const { process } = stage.node(2).running ?? {};
+    const scenario = await open();
+    await scenario.makeLeader(1);
+    await scenario.set('k', 'one');
+    const [one, three] = [scenario.node(1).id, scenario.node(3).id];
+    scenario.cluster.network.cut(one, three);
+    scenario.cluster.network.cut(three, one);
+    const { process } = scenario.node(2).running ?? {};
     process?.pause();
-    await stage.pass(ELECTION_MS);
-    const holds = (): boolean => replicaOf(stage, 1)?.raft.hasValidLease() === true;
+    await scenario.advance(ELECTION_MS);
+    const holds = (): boolean => replicaOn(scenario, 1)?.raft.hasValidLease() === true;
     expect(holds()).toBe(false);
     process?.resume(true);
-    await stage.until('node 2 has renewed the lease', holds, 200);
-    stage.cutOff(1);
-    const candidate = stage.node(3).running;
-    candidate?.process.later(0, 'campaign', () => {
-      replicaOf(stage, 3)?.raft.campaign();
-      candidate.host?.scheduler.wake(SHARD);
+    await scenario.until('node 2 has renewed the lease', holds, 200);
+    scenario.isolate(1);
+    const candidate = scenario.node(3).running;
+    candidate?.process.schedule(0, 'campaign', () => {
+      replicaOn(scenario, 3)?.raft.campaign();
+      candidate.raftStore?.scheduler.wake(SHARD);
     });
-    await stage.until('another leads', () => leads(stage, 2) || leads(stage, 3));
-    await stage.set('k', 'two', [], stage.node(3));
-    const read = leaseRead(stage, 1);
-    await stage.pass(100);
-    mustBeNew(read, 'two');
-    stage.joinAgain(1);
-    await stage.rest();
+    await scenario.until('another leads', () => leads(scenario, 2) || leads(scenario, 3));
+    await scenario.set('k', 'two', [], scenario.node(3));
+    const read = leaseRead(scenario, 1);
+    await scenario.advance(100);
+    expectNotStale(read, 'two');
+    scenario.reconnect(1);
+    await scenario.converge();
   });
 });
 
@@ -89,72 +90,72 @@ const KEY = Array.from({ length: 20 }, (_, i) => `key ${i}`).find(
   (key) => keyBucket(Buffer.from(key)) >= 128,
 ) as string;
 
-const countOf = ({ answer }: Attempt): number =>
-  answer === null || answer instanceof RkvError ? 0 : Number(told(answer));
+const counterValue = ({ reply }: Attempt): number =>
+  reply === null || reply instanceof RkvError ? 0 : Number(replyText(reply));
 
-const COUNTED_MS = 2_000;
+const LOAD_DURATION_MS = 2_000;
 
-function handOver(stage: Stage, group: GroupId, from: number, to: number): void {
-  const { running } = stage.node(from);
-  const node = stage.node(to).id;
-  running?.process.later(0, 'transfer', () => running.host?.transferLeader(group, node));
+function transferLeader(scenario: Scenario, group: GroupId, from: number, to: number): void {
+  const { running } = scenario.node(from);
+  const node = scenario.node(to).id;
+  running?.process.schedule(0, 'transfer', () => running.raftStore?.transferLeader(group, node));
 }
 
 /**
  * Increments through node 2 while sending lease reads to the partitioned node 1. No read may return
  * less than a value acknowledged before it started.
  */
-async function askOldLeader(stage: Stage): Promise<void> {
+async function expectNoStaleLeaseReads(scenario: Scenario): Promise<void> {
   const writes: Attempt[] = [];
-  const reads: { readonly read: Attempt; readonly least: number }[] = [];
-  const most = (): number => Math.max(0, ...writes.map(countOf));
-  const until = stage.cluster.timeline.now + COUNTED_MS;
-  while (stage.cluster.timeline.now < until) {
-    reads.push({ read: leaseRead(stage, 1, KEY), least: most() });
-    writes.push(stage.begin(command('incr', KEY, '1'), stage.node(2)));
-    await stage.pass(10);
+  const reads: { readonly read: Attempt; readonly minimum: number }[] = [];
+  const maxAcknowledged = (): number => Math.max(0, ...writes.map(counterValue));
+  const until = scenario.cluster.timeline.now + LOAD_DURATION_MS;
+  while (scenario.cluster.timeline.now < until) {
+    reads.push({ read: leaseRead(scenario, 1, KEY), minimum: maxAcknowledged() });
+    writes.push(scenario.send(command('incr', KEY, '1'), scenario.node(2)));
+    await scenario.advance(10);
   }
-  for (const { read, least } of reads) {
-    if (countOf(read) > 0) expect(countOf(read)).toBeGreaterThanOrEqual(least);
+  for (const { read, minimum } of reads) {
+    if (counterValue(read) > 0) expect(counterValue(read)).toBeGreaterThanOrEqual(minimum);
   }
-  expect(most()).toBeGreaterThan(1);
-  stage.joinAgain(1);
-  await stage.rest();
+  expect(maxAcknowledged()).toBeGreaterThan(1);
+  scenario.reconnect(1);
+  await scenario.converge();
 }
 
 describe('a former leader serves no stale lease read', () => {
   it('after its shard is merged into one with a different leader', async () => {
-    await eachDraw(2, async (draw) => {
-      const stage = await open({ draw, options: { shards: 2 } });
-      await stage.lead(2);
-      await stage.set(KEY, '1');
-      handOver(stage, OTHER, 2, 1);
-      await stage.until('node 1 leads the source', () => stage.leader(OTHER)?.id === 1);
-      askMerge(stage.cluster, SHARD, OTHER);
-      const isMerged = () => replicaOf(stage, 2)?.descriptor.range.last === 255;
-      await stage.until("the target's leader has applied the merge", isMerged);
+    await forEachSeed(2, async (seed) => {
+      const scenario = await open({ seed, options: { shards: 2 } });
+      await scenario.makeLeader(2);
+      await scenario.set(KEY, '1');
+      transferLeader(scenario, OTHER, 2, 1);
+      await scenario.until('node 1 leads the source', () => scenario.leader(OTHER)?.id === 1);
+      requestMerge(scenario.cluster, SHARD, OTHER);
+      const isMerged = () => replicaOn(scenario, 2)?.descriptor.range.last === 255;
+      await scenario.until("the target's leader has applied the merge", isMerged);
       // Node 1 has frozen the source but has not seen the merge commit.
-      expect(replicaOf(stage, 1, OTHER)?.descriptor.pact.kind).toBe('frozen');
-      stage.cutOff(1);
-      await askOldLeader(stage);
+      expect(replicaOn(scenario, 1, OTHER)?.descriptor.pact.kind).toBe('frozen');
+      scenario.isolate(1);
+      await expectNoStaleLeaseReads(scenario);
     });
   });
 
   it('after leadership of a new split child is transferred', async () => {
-    await eachDraw(2, async (draw) => {
-      const stage = await open({ draw });
-      await stage.lead(1);
-      await stage.set(KEY, '1');
+    await forEachSeed(2, async (seed) => {
+      const scenario = await open({ seed });
+      await scenario.makeLeader(1);
+      await scenario.set(KEY, '1');
       const plan = { kind: 'split', args: { shard: SHARD, at: 128, into: 2 } } as const;
-      tellMeta(stage.cluster, { op: 'start-job', request: 'split it', plan });
-      await stage.until('the child has a lease', () => {
-        return replicaOf(stage, 1, OTHER)?.raft.hasValidLease() === true;
+      proposeMetaCommand(scenario.cluster, { op: 'start-job', request: 'split it', plan });
+      await scenario.until('the child has a lease', () => {
+        return replicaOn(scenario, 1, OTHER)?.raft.hasValidLease() === true;
       });
       // Node 1 can send but not receive, so it does not learn of the new leader.
-      const { network } = stage.cluster;
-      for (const id of [2, 3]) network.cut(stage.node(id).id, stage.node(1).id);
-      handOver(stage, OTHER, 1, 2);
-      await askOldLeader(stage);
+      const { network } = scenario.cluster;
+      for (const id of [2, 3]) network.cut(scenario.node(id).id, scenario.node(1).id);
+      transferLeader(scenario, OTHER, 1, 2);
+      await expectNoStaleLeaseReads(scenario);
     });
   });
 });

@@ -5,122 +5,122 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { GroupId } from '../../../src/common/ids.js';
 import { command } from './caller.js';
-import { BUSY_MACHINE_MS, eachDraw, Stage } from './stage.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
 
-vi.setConfig({ testTimeout: BUSY_MACHINE_MS });
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const SIX_KB = 6 * 1024;
 
 describe('a node that loses power', () => {
   it('right after acknowledging a write keeps it', () =>
-    eachDraw(6, async (draw) => {
-      const stage = await Stage.open({ nodes: 1, draw });
-      await stage.set('k', 'one');
-      stage.slowDisk(1);
-      await stage.set('k', 'two');
-      stage.cutPower(1);
-      await stage.start(1);
-      expect(await stage.get('k')).toBe('two');
+    forEachSeed(6, async (seed) => {
+      const scenario = await Scenario.open({ nodes: 1, seed });
+      await scenario.set('k', 'one');
+      scenario.slowDisk(1);
+      await scenario.set('k', 'two');
+      scenario.cutPower(1);
+      await scenario.start(1);
+      expect(await scenario.get('k')).toBe('two');
     }));
 
   it('keeps the write on platforms that need an explicit fdatasync', () =>
-    eachDraw(6, async (draw) => {
-      const stage = await Stage.open({
+    forEachSeed(6, async (seed) => {
+      const scenario = await Scenario.open({
         nodes: 1,
-        draw,
-        before: (dark) => {
-          dark.node(1).disk.durableWrites = false;
+        seed,
+        before: (stopped) => {
+          stopped.node(1).disk.durableWrites = false;
         },
       });
-      await stage.set('k', 'one');
-      await stage.set('k', 'two');
-      stage.cutPower(1);
-      await stage.start(1);
-      expect(await stage.get('k')).toBe('two');
+      await scenario.set('k', 'one');
+      await scenario.set('k', 'two');
+      scenario.cutPower(1);
+      await scenario.start(1);
+      expect(await scenario.get('k')).toBe('two');
     }));
 
   it('during a write recovers all of it or none', () =>
-    eachDraw(6, async (draw) => {
-      const stage = await Stage.open({ nodes: 1, draw });
+    forEachSeed(6, async (seed) => {
+      const scenario = await Scenario.open({ nodes: 1, seed });
       const [before, after] = ['1'.repeat(SIX_KB), '2'.repeat(SIX_KB)];
-      await stage.set('k', before);
-      stage.slowDisk(1);
-      stage.begin(command('set', 'k', after), stage.node(1), stage.stamp());
-      await stage.until('the write is in flight', () => {
-        return (stage.segments(1).at(-1)?.unsynced.length ?? 0) > 0;
+      await scenario.set('k', before);
+      scenario.slowDisk(1);
+      scenario.send(command('set', 'k', after), scenario.node(1), scenario.nextRequestId());
+      await scenario.until('the write is in flight', () => {
+        return (scenario.segments(1).at(-1)?.unsynced.length ?? 0) > 0;
       });
-      stage.cutPower(1);
-      await stage.start(1);
-      expect([before, after]).toContain(await stage.get('k'));
+      scenario.cutPower(1);
+      await scenario.start(1);
+      expect([before, after]).toContain(await scenario.get('k'));
     }));
 
   it('right after creating a segment keeps its contents', () =>
-    eachDraw(6, async (draw) => {
-      const stage = await Stage.open({ nodes: 1, draw });
-      const segments = stage.segments(1).length;
+    forEachSeed(6, async (seed) => {
+      const scenario = await Scenario.open({ nodes: 1, seed });
+      const segments = scenario.segments(1).length;
       let last = 0;
-      while (stage.segments(1).length === segments) {
-        await stage.set('k', `${++last}`.padEnd(1000, '.'));
+      while (scenario.segments(1).length === segments) {
+        await scenario.set('k', `${++last}`.padEnd(1000, '.'));
       }
-      stage.cutPower(1);
-      await stage.start(1);
-      expect(await stage.get('k')).toBe(`${last}`.padEnd(1000, '.'));
+      scenario.cutPower(1);
+      await scenario.start(1);
+      expect(await scenario.get('k')).toBe(`${last}`.padEnd(1000, '.'));
     }));
 
   it('after a failed sync does not lose a value it has since served', () =>
-    eachDraw(4, async (draw) => {
-      const stage = await Stage.open({
+    forEachSeed(4, async (seed) => {
+      const scenario = await Scenario.open({
         nodes: 1,
-        draw,
-        before: (dark) => {
-          dark.node(1).disk.durableWrites = false;
-          dark.node(1).mayEndBy.add('STORAGE_FAILED');
+        seed,
+        before: (stopped) => {
+          stopped.node(1).disk.durableWrites = false;
+          stopped.node(1).expectedFatalErrors.add('STORAGE_FAILED');
         },
       });
-      await stage.set('k', 'one');
-      const { disk } = stage.node(1);
-      stage.slowDisk(1);
-      stage.begin(command('set', 'k', 'two'), stage.node(1), stage.stamp());
-      await stage.until('the write is in flight', () => {
-        return (stage.segments(1).at(-1)?.unsynced.length ?? 0) > 0;
+      await scenario.set('k', 'one');
+      const { disk } = scenario.node(1);
+      scenario.slowDisk(1);
+      scenario.send(command('set', 'k', 'two'), scenario.node(1), scenario.nextRequestId());
+      await scenario.until('the write is in flight', () => {
+        return (scenario.segments(1).at(-1)?.unsynced.length ?? 0) > 0;
       });
       // The kernel reports the error once and then treats the pages as clean.
-      disk.mood.fails = true;
-      await stage.until('the node has exited', () => !stage.node(1).up);
-      await stage.start(1);
-      const shown = await stage.get('k');
-      stage.cutPower(1);
-      await stage.start(1);
-      expect(await stage.get('k')).toBe(shown);
+      disk.faults.fails = true;
+      await scenario.until('the node has exited', () => !scenario.node(1).up);
+      await scenario.start(1);
+      const shown = await scenario.get('k');
+      scenario.cutPower(1);
+      await scenario.start(1);
+      expect(await scenario.get('k')).toBe(shown);
     }));
 });
 
 describe('a node that loses power during its first frame and again during recovery', () => {
   it('starts and persists later writes', () =>
-    eachDraw(20, async (draw) => {
-      const stage = Stage.dark({ nodes: 1, draw });
-      const { mood } = stage.node(1).disk;
-      stage.slowDisk(1);
+    forEachSeed(20, async (seed) => {
+      const scenario = Scenario.create({ nodes: 1, seed });
+      const { faults } = scenario.node(1).disk;
+      scenario.slowDisk(1);
       // Force short writes: the frame fits in one sector and could not tear otherwise.
-      mood.shortWrites = 1000;
-      stage.node(1).start();
-      await stage.until('the first frame is in flight', () => {
-        return (stage.segments(1)[0]?.unsynced.length ?? 0) > 0;
+      faults.shortWrites = 1000;
+      scenario.node(1).start();
+      await scenario.until('the first frame is in flight', () => {
+        return (scenario.segments(1)[0]?.unsynced.length ?? 0) > 0;
       });
-      stage.cutPower(1);
-      mood.shortWrites = 0;
-      stage.node(1).start();
+      scenario.cutPower(1);
+      faults.shortWrites = 0;
+      scenario.node(1).start();
       // The first eight operations are reads.
-      stage.cutPowerSoon(1, draw + 8);
-      await stage.until('the node has crashed or finished starting', () => {
-        return !stage.node(1).up || stage.node(1).serving;
+      scenario.cutPowerSoon(1, seed + 8);
+      await scenario.until('the node has crashed or finished starting', () => {
+        return !scenario.node(1).up || scenario.node(1).serving;
       });
-      stage.node(1).revive();
-      await stage.start(1);
-      await stage.set('k', 'one');
-      stage.cutPower(1);
-      await stage.start(1);
-      expect(await stage.get('k')).toBe('one');
+      scenario.node(1).revive();
+      await scenario.start(1);
+      await scenario.set('k', 'one');
+      scenario.cutPower(1);
+      await scenario.start(1);
+      expect(await scenario.get('k')).toBe('one');
     }));
 });
 
@@ -130,14 +130,14 @@ describe('a restarted node', () => {
     const onReleased = (node: number, group: GroupId, index: number): void => {
       if (node === 2) released.set(group, index);
     };
-    const stage = await Stage.open({ watcher: { onReleased } });
-    await stage.set('k', 'one');
-    await stage.until('it is flushed', () => released.size === 2);
-    await stage.pass(1_500);
+    const scenario = await Scenario.open({ watcher: { onReleased } });
+    await scenario.set('k', 'one');
+    await scenario.until('it is flushed', () => released.size === 2);
+    await scenario.advance(1_500);
     const flushed = new Map(released);
     released.clear();
-    stage.kill(2);
-    await stage.start(2);
+    scenario.kill(2);
+    await scenario.start(2);
     expect(released).toEqual(flushed);
   });
 });

@@ -5,74 +5,74 @@ import { expect, it } from 'vitest';
 import { groupId, shardId } from '../../../src/common/ids.js';
 import { SlotsOwnedOnce } from '../invariants/slots-owned-once.js';
 import { command } from './caller.js';
-import { BUSY_MACHINE_MS, Stage } from './stage.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
 
 const NODES = 9;
 const SHARDS = 200;
 const REPLICAS = 3;
 const ROUNDS = 3;
-const MOVES_A_ROUND = 8;
+const MOVES_PER_ROUND = 8;
 const KEYS = Array.from({ length: 40 }, (_, i) => `key ${i}`);
 
 /** Moves several shards and splits one. */
-function disturb({ cluster }: Stage): void {
-  const { chance, wishes, nodes } = cluster;
-  for (let i = 0; i < MOVES_A_ROUND; i++) {
-    const left = nodes.map(({ id }) => id);
-    const places = Array.from({ length: REPLICAS }, () => {
-      const node = chance.pick(left);
-      left.splice(left.indexOf(node), 1);
+function reshard({ cluster }: Scenario): void {
+  const { rng, placements, nodes } = cluster;
+  for (let i = 0; i < MOVES_PER_ROUND; i++) {
+    const remaining = nodes.map(({ id }) => id);
+    const placement = Array.from({ length: REPLICAS }, () => {
+      const node = rng.pick(remaining);
+      remaining.splice(remaining.indexOf(node), 1);
       return { node, role: 'voter' as const };
     });
-    wishes.set(groupId(1 + chance.below(SHARDS)), places);
+    placements.set(groupId(1 + rng.below(SHARDS)), placement);
   }
-  const ranges = nodes.flatMap(({ running }) =>
-    [...(running?.host?.replicas.values() ?? [])].filter(
+  const leaders = nodes.flatMap(({ running }) =>
+    [...(running?.raftStore?.replicas.values() ?? [])].filter(
       ({ isLeader, group }) => isLeader && group > 0,
     ),
   );
-  const uncut = ranges.filter(
+  const splittable = leaders.filter(
     ({ group, descriptor: { range } }) =>
-      range.last > range.first && wishes.cutOf(group) === null && group <= SHARDS,
+      range.last > range.first && placements.requestedSplit(group) === null && group <= SHARDS,
   );
-  const { group, descriptor } = chance.pick(uncut);
-  wishes.cut(group, descriptor.range.last, shardId(cluster.groups));
+  const { group, descriptor } = rng.pick(splittable);
+  placements.requestSplit(group, descriptor.range.last, shardId(cluster.groups));
 }
 
 it(
   'nine nodes serve 200 shards through moves, splits and power cuts',
   async () => {
-    const stage = await Stage.open({
+    const scenario = await Scenario.open({
       nodes: NODES,
       replicas: REPLICAS,
       options: { shards: SHARDS, tickMs: 100 },
     });
-    const { cluster } = stage;
-    for (const key of KEYS) await stage.set(key, `of ${key}`);
+    const { cluster } = scenario;
+    for (const key of KEYS) await scenario.set(key, `of ${key}`);
     for (let round = 1; round <= ROUNDS; round++) {
-      disturb(stage);
-      stage.cutPower(round);
-      await stage.pass(1_000);
-      for (const key of KEYS.slice(0, 5)) await stage.set(key, `${round} of ${key}`);
-      await stage.start(round);
+      reshard(scenario);
+      scenario.cutPower(round);
+      await scenario.advance(1_000);
+      for (const key of KEYS.slice(0, 5)) await scenario.set(key, `${round} of ${key}`);
+      await scenario.start(round);
     }
-    const hosts = () => cluster.nodes.map(({ running }) => running?.host ?? null);
-    await stage.until(
+    const raftStores = () => cluster.nodes.map(({ running }) => running?.raftStore ?? null);
+    await scenario.until(
       'every shard has its desired placement',
-      () => cluster.wishes.missing(hosts()) === null,
+      () => cluster.placements.convergenceProblem(raftStores()) === null,
     );
-    await stage.rest();
+    await scenario.converge();
     for (const [i, key] of KEYS.entries()) {
-      expect(await stage.get(key)).toBe(i < 5 ? `${ROUNDS} of ${key}` : `of ${key}`);
+      expect(await scenario.get(key)).toBe(i < 5 ? `${ROUNDS} of ${key}` : `of ${key}`);
     }
-    expect(await stage.ask(command('dbsize'))).toBe(String(KEYS.length));
-    new SlotsOwnedOnce().mustCover(
-      hosts().flatMap((host) =>
-        [...(host?.replicas.values() ?? [])]
+    expect(await scenario.execute(command('dbsize'))).toBe(String(KEYS.length));
+    new SlotsOwnedOnce().assertCovers(
+      raftStores().flatMap((raftStore) =>
+        [...(raftStore?.replicas.values() ?? [])]
           .filter(({ group }) => group > 0)
           .map(({ descriptor }) => descriptor.range),
       ),
     );
   },
-  3 * BUSY_MACHINE_MS,
+  3 * SCENARIO_TIMEOUT_MS,
 );

@@ -9,30 +9,30 @@ import type { Command, ReadMode, RequestId } from '../../../src/common/request.j
 import type { Options } from '../../../src/config/options.js';
 import { Cluster } from '../cluster.js';
 import type { SimFile } from '../disk/file.js';
-import { ELECTION_TIMEOUTS, missing } from '../invariants/progress.js';
+import { convergenceProblem, ELECTION_TIMEOUTS } from '../invariants/progress.js';
 import type { Watcher } from '../node/observer.js';
 import type { SimNode } from '../node/sim-node.js';
-import { drawPlan, type Plan } from '../plan.js';
-import { Chance } from '../world/chance.js';
-import { type Attempt, CALLER, Caller, command, told } from './caller.js';
-import { Judges } from './judges.js';
+import { type Plan, randomPlan } from '../plan.js';
+import { Rng } from '../world/chance.js';
+import { type Attempt, CLIENT_ID, command, replyText, ScenarioClient } from './caller.js';
+import { ScenarioInvariants } from './judges.js';
 
-export interface Scene {
+export interface ScenarioOptions {
   readonly nodes?: number;
   /** Initial replicas per shard. Defaults to the number of nodes. */
   readonly replicas?: number;
-  readonly draw?: number;
+  readonly seed?: number;
   readonly options?: Partial<Options>;
   /** An observer in addition to the invariant checkers. */
   readonly watcher?: Watcher;
   /** Runs before any node starts. */
-  readonly before?: (stage: Stage) => void;
+  readonly before?: (scenario: Scenario) => void;
 }
 
 /** Scenarios need a second or two of CPU; this allows for a heavily loaded machine. */
-export const BUSY_MACHINE_MS = 120_000;
+export const SCENARIO_TIMEOUT_MS = 120_000;
 /** Default wait timeout, in simulated time. */
-const PATIENCE_MS = 20_000;
+const WAIT_TIMEOUT_MS = 20_000;
 const RETRY_MS = 50;
 
 /** The default sizes suit real disks, and would be slow to copy at every simulated start. */
@@ -44,47 +44,49 @@ const SIZES = {
 };
 
 /** A plan in which every field that affects scenarios is fixed. */
-const planOf = (nodes: number, replicas: number, options: Partial<Options>): Plan => ({
-  ...drawPlan(new Chance(1)),
+const scenarioPlan = (nodes: number, replicas: number, options: Partial<Options>): Plan => ({
+  ...randomPlan(new Rng(1)),
   nodes,
   replicas,
   clients: 0,
-  cleanUpRows: 2,
+  gcBatchSize: 2,
   options: { shards: 1, tickMs: 100, ...SIZES, ...options },
 });
 
-export class Stage {
+export class Scenario {
   readonly cluster: Cluster;
-  readonly #judges: Judges;
-  readonly #caller: Caller;
+  readonly #invariants: ScenarioInvariants;
+  readonly #client: ScenarioClient;
 
-  private constructor(scene: Scene) {
-    const { nodes = 3, draw = 1, options = {}, watcher } = scene;
-    const { replicas = nodes } = scene;
-    this.#judges = new Judges((node, bytes) => this.node(node).disk.holdsDurably(bytes, '.wal'));
-    const { watchers } = this.#judges;
+  private constructor(config: ScenarioOptions) {
+    const { nodes = 3, seed = 1, options = {}, watcher } = config;
+    const { replicas = nodes } = config;
+    this.#invariants = new ScenarioInvariants((node, bytes) =>
+      this.node(node).disk.holdsDurably(bytes, '.wal'),
+    );
+    const { watchers } = this.#invariants;
     this.cluster = new Cluster({
-      seed: draw,
-      plan: () => planOf(nodes, replicas, options),
+      seed,
+      plan: () => scenarioPlan(nodes, replicas, options),
       watchers: watcher === undefined ? watchers : [...watchers, watcher],
       onOutcome: () => undefined,
     });
-    this.#caller = new Caller(this.cluster.chance.bytes(16).toString('latin1'));
+    this.#client = new ScenarioClient(this.cluster.rng.bytes(16).toString('latin1'));
   }
 
   /** Creates the cluster without starting any node. */
-  static dark(scene: Scene = {}): Stage {
-    const stage = new Stage(scene);
-    scene.before?.(stage);
-    return stage;
+  static create(config: ScenarioOptions = {}): Scenario {
+    const scenario = new Scenario(config);
+    config.before?.(scenario);
+    return scenario;
   }
 
   /** Starts all nodes and waits until every shard has a leader. */
-  static async open(scene: Scene = {}): Promise<Stage> {
-    const stage = Stage.dark(scene);
-    stage.cluster.start();
-    await stage.rest();
-    return stage;
+  static async open(config: ScenarioOptions = {}): Promise<Scenario> {
+    const scenario = Scenario.create(config);
+    scenario.cluster.start();
+    await scenario.converge();
+    return scenario;
   }
 
   node(id: number): SimNode {
@@ -93,22 +95,22 @@ export class Stage {
     return node;
   }
 
-  get #any(): SimNode {
+  get #anyNode(): SimNode {
     return this.cluster.nodes.find((node) => node.serving) ?? this.node(1);
   }
 
   // Time.
 
   /** Runs until the condition holds, checking after every event. Throws on timeout. */
-  async until(what: string, condition: () => boolean, ms = PATIENCE_MS): Promise<void> {
+  async until(description: string, condition: () => boolean, ms = WAIT_TIMEOUT_MS): Promise<void> {
     if (condition()) return;
     const { cluster } = this;
     await cluster.run(cluster.timeline.now + ms, condition);
     if (cluster.violation !== null) throw cluster.violation;
-    if (!condition()) throw new Error(`timed out after ${ms} ms waiting until ${what}`);
+    if (!condition()) throw new Error(`timed out after ${ms} ms waiting until ${description}`);
   }
 
-  async pass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     const { cluster } = this;
     await cluster.run(cluster.timeline.now + ms);
     if (cluster.violation !== null) throw cluster.violation;
@@ -117,63 +119,70 @@ export class Stage {
   // Requests.
 
   /** Executes a command on a node, retrying transient errors. Returns the `replyText`. */
-  async ask(what: Command, at = this.#any, stamp: RequestId | null = null) {
-    const give = this.cluster.timeline.now + PATIENCE_MS;
+  async execute(request: Command, node = this.#anyNode, requestId: RequestId | null = null) {
+    const deadline = this.cluster.timeline.now + WAIT_TIMEOUT_MS;
     for (;;) {
-      const attempt = this.begin(what, at, stamp);
-      await this.until(`node ${at.id} replies`, () => attempt.answer !== null);
-      const { answer } = attempt;
-      if (answer === null) throw new Error('expected a reply');
-      if (!(answer instanceof RkvError)) {
-        if (answer.kind === 'failed') throw new Error(`the command failed: ${answer.code}`);
-        if (stamp !== null) this.#acknowledged(stamp);
-        return told(answer);
+      const attempt = this.send(request, node, requestId);
+      await this.until(`node ${node.id} replies`, () => attempt.reply !== null);
+      const { reply } = attempt;
+      if (reply === null) throw new Error('expected a reply');
+      if (!(reply instanceof RkvError)) {
+        if (reply.kind === 'failed') throw new Error(`the command failed: ${reply.code}`);
+        if (requestId !== null) this.#acknowledged(requestId);
+        return replyText(reply);
       }
       // An unknown outcome is safe to retry under the same request ID.
-      const unknown = answer.code === 'OUTCOME_UNKNOWN' && stamp !== null;
-      if (!(answer.retryable || unknown) || this.cluster.timeline.now > give) throw answer;
-      await this.pass(RETRY_MS);
+      const unknown = reply.code === 'OUTCOME_UNKNOWN' && requestId !== null;
+      if (!(reply.retryable || unknown) || this.cluster.timeline.now > deadline) throw reply;
+      await this.advance(RETRY_MS);
     }
   }
 
   /** Sends one attempt without waiting for the reply. */
-  begin(what: Command, at = this.#any, stamp: RequestId | null = null, read?: ReadMode): Attempt {
-    return this.#caller.attempt(at, what, stamp, read);
+  send(
+    request: Command,
+    node = this.#anyNode,
+    requestId: RequestId | null = null,
+    read?: ReadMode,
+  ): Attempt {
+    return this.#client.attempt(node, request, requestId, read);
   }
 
   /** Waits for an attempt's reply. Throws if it is an error. */
-  async answerTo(attempt: Attempt): Promise<string | null> {
-    await this.until('the attempt completes', () => attempt.answer !== null);
-    if (attempt.answer === null || attempt.answer instanceof RkvError) throw attempt.answer;
-    return told(attempt.answer);
+  async awaitReply(attempt: Attempt): Promise<string | null> {
+    await this.until('the attempt completes', () => attempt.reply !== null);
+    if (attempt.reply === null || attempt.reply instanceof RkvError) throw attempt.reply;
+    return replyText(attempt.reply);
   }
 
-  stamp(at = this.#any): RequestId {
-    return this.#caller.stamp(at);
+  nextRequestId(node = this.#anyNode): RequestId {
+    return this.#client.nextRequestId(node);
   }
 
-  #acknowledged(stamp: RequestId): void {
-    this.cluster.guard(() => this.#judges.onAcknowledged({ result: 'ok', stamp, client: CALLER }));
+  #acknowledged(requestId: RequestId): void {
+    this.cluster.guard(() =>
+      this.#invariants.onAcknowledged({ result: 'ok', stamp: requestId, client: CLIENT_ID }),
+    );
     if (this.cluster.violation !== null) throw this.cluster.violation;
   }
 
   /**
    * Sets a key and waits for the acknowledgment. `args` are extra options, such as 'PX', '5000'.
    */
-  async set(key: string, value: string, words: readonly string[] = [], at = this.#any) {
-    await this.ask(command('set', key, value, ...words), at, this.stamp(at));
+  async set(key: string, value: string, args: readonly string[] = [], node = this.#anyNode) {
+    await this.execute(command('set', key, value, ...args), node, this.nextRequestId(node));
   }
 
   /** Returns the value, or null if the key is absent. */
-  get(key: string, at = this.#any): Promise<string | null> {
-    return this.ask(command('get', key), at);
+  get(key: string, node = this.#anyNode): Promise<string | null> {
+    return this.execute(command('get', key), node);
   }
 
   // Faults.
 
   /** Slows the disk enough to inject a fault during an operation. */
   slowDisk(id: number): void {
-    Object.assign(this.node(id).disk.mood, { fastMs: 20, slowMs: 30 });
+    Object.assign(this.node(id).disk.faults, { fastMs: 20, slowMs: 30 });
   }
 
   /** The node's WAL segments, oldest first. */
@@ -206,7 +215,7 @@ export class Stage {
    * Starts a node that drops node heartbeats, and thus clock samples. Returns a function that
    * undoes this.
    */
-  async startDeaf(id: number): Promise<() => void> {
+  async startWithoutHeartbeats(id: number): Promise<() => void> {
     const node = this.node(id);
     node.start();
     await this.until('the transport is open', () => node.running?.transport != null);
@@ -214,7 +223,7 @@ export class Stage {
     if (handler === undefined) throw new Error(`node ${id} has no transport`);
     const { onHeartbeat } = handler;
     Object.assign(handler, { onBeat: () => undefined });
-    await this.until(`node ${id} follows`, () => (node.running?.host?.replicas.size ?? 0) > 0);
+    await this.until(`node ${id} follows`, () => (node.running?.raftStore?.replicas.size ?? 0) > 0);
     return () => void Object.assign(handler, { onBeat: onHeartbeat });
   }
 
@@ -222,7 +231,7 @@ export class Stage {
   leader(group = 1): SimNode | null {
     return (
       this.cluster.nodes.find(({ running }) =>
-        [...(running?.host?.replicas.values() ?? [])].some(
+        [...(running?.raftStore?.replicas.values() ?? [])].some(
           (replica) => Number(replica.group) === group && replica.isLeader,
         ),
       ) ?? null
@@ -230,66 +239,68 @@ export class Stage {
   }
 
   /** Transfers leadership of the groups to a node, retrying rejected transfers. */
-  async lead(id: number, groups = this.cluster.groupIds): Promise<void> {
-    const led = (): boolean => groups.every((group) => this.leader(group)?.id === id);
+  async makeLeader(id: number, groups = this.cluster.groupIds): Promise<void> {
+    const isLeader = (): boolean => groups.every((group) => this.leader(group)?.id === id);
     const to = this.node(id).id;
-    for (let tries = 0; !led(); tries++) {
+    for (let tries = 0; !isLeader(); tries++) {
       if (tries > 50) throw new Error(`node ${id} did not become leader`);
       for (const { running } of this.cluster.nodes) {
         for (const group of groups) {
-          if (running?.host?.replicas.has(group) !== true) continue;
-          running?.process.later(0, 'transfer', () => running.host?.transferLeader(group, to));
+          if (running?.raftStore?.replicas.has(group) !== true) continue;
+          running?.process.schedule(0, 'transfer', () =>
+            running.raftStore?.transferLeader(group, to),
+          );
         }
       }
-      await this.pass(200);
+      await this.advance(200);
     }
   }
 
   /** Partitions a node from all its peers. */
-  cutOff(id: number): void {
-    for (const other of this.#othersThan(id)) {
+  isolate(id: number): void {
+    for (const other of this.#peers(id)) {
       this.cluster.network.cut(this.node(id).id, other);
       this.cluster.network.cut(other, this.node(id).id);
     }
   }
 
-  joinAgain(id: number): void {
-    for (const other of this.#othersThan(id)) {
-      this.cluster.network.mend(this.node(id).id, other);
-      this.cluster.network.mend(other, this.node(id).id);
+  reconnect(id: number): void {
+    for (const other of this.#peers(id)) {
+      this.cluster.network.heal(this.node(id).id, other);
+      this.cluster.network.heal(other, this.node(id).id);
     }
   }
 
-  #othersThan(id: number) {
+  #peers(id: number) {
     return this.cluster.nodes.map((node) => node.id).filter((other) => other !== id);
   }
 
   /** Waits until all replicas have applied every committed entry and have equal state. */
-  async rest(): Promise<void> {
+  async converge(): Promise<void> {
     const { cluster } = this;
-    let what: string | null = null;
-    const rested = (): boolean => {
+    let problem: string | null = null;
+    const converged = (): boolean => {
       const survivors = cluster.nodes.map((node) => ({
         id: node.id,
-        host: node.serving ? (node.running?.host ?? null) : null,
+        host: node.serving ? (node.running?.raftStore ?? null) : null,
       }));
-      what = missing(cluster.groups, survivors, 0, cluster.merged);
-      return what === null;
+      problem = convergenceProblem(cluster.groups, survivors, 0, cluster.merged);
+      return problem === null;
     };
     const ms = ELECTION_TIMEOUTS * cluster.electionOptions.electionMs;
-    await cluster.run(cluster.timeline.now + ms, rested);
+    await cluster.run(cluster.timeline.now + ms, converged);
     if (cluster.violation !== null) throw cluster.violation;
-    if (what !== null) throw new Error(`the cluster did not converge: ${what}`);
+    if (problem !== null) throw new Error(`the cluster did not converge: ${problem}`);
   }
 }
 
 /** Runs a scenario with seeds 1 to `count`. */
-export async function eachDraw(count: number, story: (draw: number) => Promise<void>) {
-  for (let draw = 1; draw <= count; draw++) {
+export async function forEachSeed(count: number, run: (seed: number) => Promise<void>) {
+  for (let seed = 1; seed <= count; seed++) {
     try {
-      await story(draw);
+      await run(seed);
     } catch (error) {
-      if (error instanceof Error) error.message = `seed ${draw}: ${error.message}`;
+      if (error instanceof Error) error.message = `seed ${seed}: ${error.message}`;
       throw error;
     }
   }

@@ -1,7 +1,7 @@
 /** The simulator's only source of randomness: one seed, forked per component. */
 import { createPrng, type Prng } from '../../../src/common/prng.js';
 
-export class Chance implements Prng {
+export class Rng implements Prng {
   readonly #prng: Prng;
 
   constructor(seed: number) {
@@ -27,8 +27,8 @@ export class Chance implements Prng {
   }
 
   /** Returns an independent stream, whose use does not perturb this one. */
-  fork(): Chance {
-    return new Chance(this.#prng.below(2 ** 32));
+  fork(): Rng {
+    return new Rng(this.#prng.below(2 ** 32));
   }
 
   bytes(count: number): Buffer {

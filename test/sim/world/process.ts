@@ -8,7 +8,7 @@ import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
 import type { Owner, SimEvent, Timeline } from './timeline.js';
 
 /** A machine's clock, which persists across process restarts. */
-export interface Hands {
+export interface HardwareClock {
   /** Local milliseconds per simulated millisecond. */
   rate: number;
   /** The wall clock minus the simulation's time. */
@@ -16,30 +16,30 @@ export interface Hands {
 }
 
 /** Delay until the end of the current event-loop iteration. */
-const TURN_MS = 0.02;
+const DEFER_MS = 0.02;
 
 export class Process implements Owner, Clock {
   readonly id: number;
   readonly boot: number;
-  readonly hands: Hands;
+  readonly hardwareClock: HardwareClock;
   readonly timeline: Timeline;
   alive = true;
-  onDeath: (why: string) => void = () => undefined;
+  onDeath: (reason: string) => void = () => undefined;
   #paused = false;
   #backlog: SimEvent[] = [];
-  #turns: (() => void)[] = [];
-  #turnAsked = false;
+  #deferred: (() => void)[] = [];
+  #deferScheduled = false;
   #monotonic: number;
-  #seenAt: number;
+  #lastReadAt: number;
   /** Side effects left until a scheduled crash, or null. */
-  #fuse: number | null = null;
+  #effectsUntilCrash: number | null = null;
 
-  constructor(id: number, boot: number, timeline: Timeline, hands: Hands) {
+  constructor(id: number, boot: number, timeline: Timeline, hardwareClock: HardwareClock) {
     this.id = id;
     this.boot = boot;
     this.timeline = timeline;
-    this.hands = hands;
-    this.#seenAt = timeline.now;
+    this.hardwareClock = hardwareClock;
+    this.#lastReadAt = timeline.now;
     // Give each node and boot a different monotonic clock origin.
     this.#monotonic = 10_000 * id + 100 * boot + 1;
   }
@@ -52,35 +52,35 @@ export class Process implements Owner, Clock {
   }
 
   /** Schedules an external event in this process after `ms`. */
-  later(ms: number, kind: string, run: () => void): SimEvent {
-    return this.timeline.in(ms, this, kind, run);
+  schedule(ms: number, kind: string, run: () => void): SimEvent {
+    return this.timeline.after(ms, this, kind, run);
   }
 
   /** Delivers an external event now, or on resume if paused. */
   receive(kind: string, run: () => void): void {
-    if (this.#paused) this.later(0, kind, run);
+    if (this.#paused) this.schedule(0, kind, run);
     else if (this.alive) run();
   }
 
   monotonic(): MonoMs {
     const { now } = this.timeline;
-    this.#monotonic += (now - this.#seenAt) * this.hands.rate;
-    this.#seenAt = now;
+    this.#monotonic += (now - this.#lastReadAt) * this.hardwareClock.rate;
+    this.#lastReadAt = now;
     return this.#monotonic as MonoMs;
   }
 
   setRate(rate: number): void {
     this.monotonic();
-    this.hands.rate = rate;
+    this.hardwareClock.rate = rate;
   }
 
   wall(): EpochMs {
-    return Math.floor(this.timeline.now + this.hands.wallOffset) as EpochMs;
+    return Math.floor(this.timeline.now + this.hardwareClock.wallOffset) as EpochMs;
   }
 
   after(ms: number, run: () => void): Timer {
     if (!this.alive) return { cancel: () => undefined };
-    const event = this.timeline.in(ms / this.hands.rate, this, 'timer', run);
+    const event = this.timeline.after(ms / this.hardwareClock.rate, this, 'timer', run);
     return {
       cancel: () => {
         event.run = null;
@@ -89,17 +89,17 @@ export class Process implements Owner, Clock {
   }
 
   defer(run: () => void): void {
-    this.#turns.push(run);
-    if (this.#turnAsked || !this.alive) return;
-    this.#turnAsked = true;
-    this.timeline.in(TURN_MS, this, 'deferred', () => this.#endTurn());
+    this.#deferred.push(run);
+    if (this.#deferScheduled || !this.alive) return;
+    this.#deferScheduled = true;
+    this.timeline.after(DEFER_MS, this, 'deferred', () => this.#runDeferred());
   }
 
-  #endTurn(): void {
-    this.#turnAsked = false;
-    const turns = this.#turns;
-    this.#turns = [];
-    for (const turn of turns) turn();
+  #runDeferred(): void {
+    this.#deferScheduled = false;
+    const callbacks = this.#deferred;
+    this.#deferred = [];
+    for (const callback of callbacks) callback();
   }
 
   get paused(): boolean {
@@ -119,29 +119,29 @@ export class Process implements Owner, Clock {
     const backlog = [...this.#backlog.filter((event) => !isTimer(event)), ...timers];
     this.#backlog = [];
     // Read `run` lazily: a timer may still be canceled.
-    for (const event of backlog) this.timeline.in(0, this, event.kind, () => event.run?.());
+    for (const event of backlog) this.timeline.after(0, this, event.kind, () => event.run?.());
   }
 
   /** Schedules a crash at the `calls`-th side effect from now. Null cancels it. */
-  dieAt(calls: number | null): void {
-    this.#fuse = calls;
+  crashAfter(calls: number | null): void {
+    this.#effectsUntilCrash = calls;
   }
 
   /** Call before every side effect. Returns false if the process is dead or crashes now. */
-  acts(): boolean {
+  tryEffect(): boolean {
     if (!this.alive) return false;
-    if (this.#fuse !== null && --this.#fuse <= 0) {
+    if (this.#effectsUntilCrash !== null && --this.#effectsUntilCrash <= 0) {
       this.die('scheduled crash');
       return false;
     }
     return true;
   }
 
-  die(why: string): void {
+  die(reason: string): void {
     if (!this.alive) return;
     this.alive = false;
     this.#backlog = [];
-    this.#turns = [];
-    this.onDeath(why);
+    this.#deferred = [];
+    this.onDeath(reason);
   }
 }

@@ -13,30 +13,30 @@ export interface Owner {
 
 export interface SimEvent {
   readonly at: number;
-  readonly order: number;
+  readonly sequence: number;
   readonly owner: Owner | null;
   readonly kind: string;
   run: (() => void) | null;
 }
 
 const earlier = (a: SimEvent, b: SimEvent): boolean =>
-  a.at < b.at || (a.at === b.at && a.order < b.order);
+  a.at < b.at || (a.at === b.at && a.sequence < b.sequence);
 
 /** Yield to the real event loop about once per this many events. */
-const BREATHER = 4096;
+const YIELD_INTERVAL = 4096;
 
 /**
  * Drains the nextTick and microtask queues, as Node does between callbacks. This uses a legacy
  * internal API because awaiting a promise and a tick per event costs about 8% of the run time.
  */
-const followPromises = (process as unknown as { _tickCallback(): void })._tickCallback;
+const drainMicrotasks = (process as unknown as { _tickCallback(): void })._tickCallback;
 
 export class Timeline {
   /** Milliseconds since the beginning of the simulation. */
   now = 0;
   readonly trace: Trace;
   readonly #heap: SimEvent[] = [];
-  #order = 0;
+  #sequence = 0;
   /** Handles an exception from an event. By default it ends the run. */
   onThrow: (owner: Owner | null, error: unknown) => void = (_, error) => {
     throw error;
@@ -52,42 +52,42 @@ export class Timeline {
 
   /** Schedules an event at an absolute simulated time. Past times are clamped to now. */
   at(at: number, owner: Owner | null, kind: string, run: () => void): SimEvent {
-    const event = { at: Math.max(at, this.now), order: this.#order++, owner, kind, run };
+    const event = { at: Math.max(at, this.now), order: this.#sequence++, owner, kind, run };
     this.#push(event);
     return event;
   }
 
-  in(ms: number, owner: Owner | null, kind: string, run: () => void): SimEvent {
+  after(ms: number, owner: Owner | null, kind: string, run: () => void): SimEvent {
     return this.at(this.now + ms, owner, kind, run);
   }
 
   /** Resolves after `ms`, independently of any process. */
   sleep(ms: number, kind: string): Promise<void> {
-    return new Promise((resolve) => void this.in(ms, null, kind, resolve));
+    return new Promise((resolve) => void this.after(ms, null, kind, resolve));
   }
 
-  say(line: string): void {
-    this.trace.say(this.now, line);
+  log(line: string): void {
+    this.trace.log(this.now, line);
   }
 
   /** Runs events until time `end`, or until `stop` returns true. */
   run(end: number, stop: () => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
-      const go = (): void => {
+      const loop = (): void => {
         try {
           let event: SimEvent | null;
           do {
             event = stop() ? null : this.#next(end);
-            followPromises();
-          } while (event !== null && event.order % BREATHER !== 0);
+            drainMicrotasks();
+          } while (event !== null && event.sequence % YIELD_INTERVAL !== 0);
           if (event === null) resolve();
-          else setImmediate(go);
+          else setImmediate(loop);
         } catch (error) {
           reject(error);
         }
       };
       // Start from a macrotask: microtasks cannot be drained from within one.
-      setImmediate(go);
+      setImmediate(loop);
     });
   }
 

@@ -4,14 +4,14 @@
  */
 import { crc32 } from '../../../src/common/checksum.js';
 
-const KEPT = 256;
+const MAX_RECENT_LINES = 256;
 
 export class Trace {
   #low = 0x811c_9dc5;
   #high = 0x9e37_79b9;
   #count = 0;
-  readonly #kinds = new Map<string, number>();
-  readonly #last: string[] = [];
+  readonly #textHashes = new Map<string, number>();
+  readonly #recent: string[] = [];
   /** Receives every log line, if set. */
   echo: ((line: string) => void) | null = null;
 
@@ -22,11 +22,11 @@ export class Trace {
   }
 
   text(text: string): void {
-    let known = this.#kinds.get(text);
+    let known = this.#textHashes.get(text);
     if (known === undefined) {
       known = crc32(Buffer.from(text));
       // Bounds the cache in case callers pass free-form text.
-      if (this.#kinds.size < 4096) this.#kinds.set(text, known);
+      if (this.#textHashes.size < 4096) this.#textHashes.set(text, known);
     }
     this.number(known);
   }
@@ -44,11 +44,11 @@ export class Trace {
   }
 
   /** Hashes a log line and adds it to the recent lines. */
-  say(now: number, line: string): void {
+  log(now: number, line: string): void {
     const text = `${(now / 1000).toFixed(6)} ${line}`;
     this.number(crc32(Buffer.from(text)));
-    if (this.#last.length >= KEPT) this.#last.splice(0, KEPT / 2);
-    this.#last.push(text);
+    if (this.#recent.length >= MAX_RECENT_LINES) this.#recent.splice(0, MAX_RECENT_LINES / 2);
+    this.#recent.push(text);
     this.echo?.(text);
   }
 
@@ -62,6 +62,6 @@ export class Trace {
   }
 
   last(count: number): readonly string[] {
-    return this.#last.slice(-count);
+    return this.#recent.slice(-count);
   }
 }
