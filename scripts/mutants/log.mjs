@@ -11,7 +11,7 @@ export const LOG_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/scenarios/log.test.ts', test: 'where a write is no sync' },
+      { file: 'test/sim/scenarios/wal.test.ts', test: 'where a write is no sync' },
       { file: 'test/storage/wal/file-log.test.ts', test: 'at most one write is under way' },
       {
         file: 'test/storage/wal/rotation.test.ts',
@@ -44,7 +44,7 @@ export const LOG_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/scenarios/log.test.ts', test: 'with the answer to a write on its way' },
+      { file: 'test/sim/scenarios/wal.test.ts', test: 'with the answer to a write on its way' },
       { file: 'test/storage/wal/file-log.test.ts', test: 'at most one write is under way' },
       {
         file: 'test/storage/wal/rotation.test.ts',
@@ -62,7 +62,7 @@ export const LOG_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/scenarios/log.test.ts', test: 'shows all of it or none' },
+      { file: 'test/sim/scenarios/wal.test.ts', test: 'shows all of it or none' },
       { file: 'test/storage/wal/scan.test.ts', test: 'any flipped bit is refused' },
     ],
   },
@@ -76,7 +76,7 @@ export const LOG_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/scenarios/log.test.ts', test: 'after a sync had failed' },
+      { file: 'test/sim/scenarios/wal.test.ts', test: 'after a sync had failed' },
       { file: 'test/storage/wal/file-log.test.ts', test: 'a unit over several frames survives' },
       { file: 'test/storage/wal/file-log.test.ts', test: 'that only the page cache' },
     ],
@@ -91,7 +91,7 @@ export const LOG_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/scenarios/log.test.ts', test: 'just after a segment was made' },
+      { file: 'test/sim/scenarios/wal.test.ts', test: 'just after a segment was made' },
       { file: 'test/storage/wal/rotation.test.ts', test: 'stopped before each step' },
     ],
   },
@@ -139,7 +139,7 @@ export const LOG_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/scenarios/log.test.ts', test: 'starts, and keeps what it then takes' },
+      { file: 'test/sim/scenarios/wal.test.ts', test: 'starts, and keeps what it then takes' },
       { file: 'test/storage/wal/cut.test.ts', test: 'a start stopped before each of its steps' },
     ],
   },

@@ -85,7 +85,7 @@ export const RAFT_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/scenarios/log.test.ts', test: 'with the answer to a write on its way' },
+      { file: 'test/sim/scenarios/wal.test.ts', test: 'with the answer to a write on its way' },
       { seeds: 12, breaks: 'acknowledged is durable' },
     ],
   },

@@ -131,7 +131,12 @@ export const REGRESSIONS = [
         replace: 'const untold = null;',
       },
     ],
-    caughtBy: [{ file: 'test/sim/scenarios/life.test.ts', test: 'that nobody else has heard of' }],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/replica-lifecycle.test.ts',
+        test: 'that nobody else has heard of',
+      },
+    ],
   },
   {
     name: 'a lease is believed while ticks are missing',

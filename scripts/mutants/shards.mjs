@@ -1,7 +1,7 @@
 /** Mutants of shards that change while they are asked: splits, moves and merges. */
 
 const SPLITS = 'test/sim/scenarios/splits.test.ts';
-const LIFE = 'test/sim/scenarios/life.test.ts';
+const LIFE = 'test/sim/scenarios/replica-lifecycle.test.ts';
 const MERGES = 'test/sim/scenarios/merges.test.ts';
 
 const SPLIT_MUTANTS = [

@@ -6,9 +6,9 @@ import { Client, type Outcome } from './load/client.js';
 import { Network } from './network/network.js';
 import { Observer, type Watcher } from './node/observer.js';
 import { SimNode } from './node/sim-node.js';
+import { PlacementOverrides } from './placement-overrides.js';
 import { nodeOptions, type Plan } from './plan.js';
-import { PlacementOverrides } from './wishes.js';
-import { Rng } from './world/chance.js';
+import { Rng } from './world/rng.js';
 import { Timeline } from './world/timeline.js';
 import { Trace } from './world/trace.js';
 

@@ -6,7 +6,7 @@ import { realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { type Result, runSeed } from './run.js';
 
-export { REQUIRED_ROWS } from './coverage-rows.js';
+export { REQUIRED_ROWS } from './required-coverage.js';
 
 /** The first unhandled rejection, which would have crashed a real node. */
 let unhandled: unknown = null;

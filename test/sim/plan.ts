@@ -3,7 +3,7 @@
  * al. 2012): omitting some features lets a run explore the others more deeply.
  */
 import { defaultOptions, type Options } from '../../src/config/options.js';
-import { Rng } from './world/chance.js';
+import { Rng } from './world/rng.js';
 
 /** The area that a seed's faults and workload are biased toward. */
 export type Focus =

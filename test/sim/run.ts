@@ -6,21 +6,22 @@ import type { BucketRange } from '../../src/common/shard/descriptor.js';
 import { Cluster } from './cluster.js';
 import { trackClockLag } from './faults/clocks.js';
 import { replaceDisk } from './faults/lost-disk.js';
-import { TriggerWatcher } from './faults/moments.js';
 import { Nemesis } from './faults/nemesis.js';
+import { TriggerWatcher } from './faults/trigger-watcher.js';
 import { AcknowledgedIsDurable } from './invariants/acknowledged-is-durable.js';
-import { ExpectedErrors } from './invariants/answers.js';
 import { AtMostOnce } from './invariants/at-most-once.js';
+import { AtomicReads } from './invariants/atomic-reads.js';
 import { assertBalanced, BALANCE_TIMEOUT_MS, findImbalance } from './invariants/balance.js';
 import { CleanStores, GC_TIMEOUT_MS } from './invariants/clean-stores.js';
-import { Expiry } from './invariants/deadlines.js';
 import { ElectionSafety } from './invariants/election-safety.js';
 import { EqualDigests } from './invariants/equal-digests.js';
+import { ExpectedErrors } from './invariants/expected-errors.js';
+import { Expiry } from './invariants/expiry.js';
 import type { Invariant } from './invariants/invariant.js';
 import { LeaderCompleteness } from './invariants/leader-completeness.js';
 import { Linearizability } from './invariants/linearizability.js';
 import { LogMatching } from './invariants/log-matching.js';
-import { Monotonicity } from './invariants/nothing-regresses.js';
+import { Monotonicity } from './invariants/monotonicity.js';
 import {
   assertConverged,
   convergenceProblem,
@@ -30,7 +31,6 @@ import {
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
 import { StateMachineSafety } from './invariants/state-machine-safety.js';
 import { Transactions } from './invariants/transactions.js';
-import { AtomicReads } from './invariants/whole-reads.js';
 import type { Outcome } from './load/client.js';
 import { LogMirror } from './node/log-mirror.js';
 import { planForSeed } from './plan.js';

@@ -9,8 +9,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { bundleSimulator } from '../../scripts/sim/bundle.js';
 import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from '../../scripts/sim/report.js';
 import { runSeeds } from '../../scripts/sim/workers.js';
-import { REQUIRED_ROWS } from './coverage-rows.js';
 import { FIXED_SEEDS } from './fixed-seeds.js';
+import { REQUIRED_ROWS } from './required-coverage.js';
 
 /**
  * What they found: 4, a cut-off clock that set itself; 123, a lagging clock; 148, an installed

@@ -3,7 +3,7 @@
  * sector survives independently, which produces torn and reordered writes (Pillai et al. 2014, "All
  * file systems are not created equal").
  */
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 
 const SECTOR = 512;
 

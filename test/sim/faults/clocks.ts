@@ -5,7 +5,7 @@
  */
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 
 export const TRUE_WALL_OFFSET = 1_800_000_000_000;

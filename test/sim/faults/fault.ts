@@ -1,9 +1,9 @@
 /** The interface implemented by every kind of fault. */
 import type { Cluster } from '../cluster.js';
 import type { Focus } from '../plan.js';
-import type { Rng } from '../world/chance.js';
-import type { TriggerWatcher } from './moments.js';
+import type { Rng } from '../world/rng.js';
 import type { Operator } from './operator.js';
+import type { TriggerWatcher } from './trigger-watcher.js';
 
 /**
  * Shared objects that faults use. Each triggered fault has its own watcher, so they can overlap.

@@ -1,6 +1,6 @@
 /** A node permanently loses its disk and rejoins under the same ID with an empty one. */
 import type { Cluster } from '../cluster.js';
-import { requestJob } from '../merging.js';
+import { requestJob } from '../jobs.js';
 
 const RETRY_MS = 500;
 

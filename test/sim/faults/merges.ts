@@ -1,8 +1,8 @@
 /** Merges adjacent shards concurrently with other faults. */
 import { groupId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
-import { requestMerge } from '../merging.js';
-import type { Rng } from '../world/chance.js';
+import { requestMerge } from '../jobs.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 import { stableShards } from './splits.js';
 

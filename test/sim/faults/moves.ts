@@ -2,8 +2,8 @@
 import { type GroupId, groupId } from '../../../src/common/ids.js';
 import type { Placement } from '../../../src/raftstore/membership-planner.js';
 import type { Cluster } from '../cluster.js';
-import { requestJob } from '../merging.js';
-import type { Rng } from '../world/chance.js';
+import { requestJob } from '../jobs.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 
 /** Picks random nodes for the initial number of voters. */

@@ -4,20 +4,20 @@
  */
 import type { Cluster } from '../cluster.js';
 import type { Focus } from '../plan.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import { CLOCK_FAULTS } from './clocks.js';
+import { CORRUPTION_FAULTS } from './corruption.js';
 import { DISK_FAULTS } from './disks.js';
 import type { Fault, FaultContext } from './fault.js';
-import { CORRUPTION_FAULTS } from './media.js';
-import { MEMBER_FAULTS } from './members.js';
+import { MEMBER_FAULTS } from './membership.js';
 import { MERGE_FAULTS } from './merges.js';
-import { TRIGGERED_FAULTS } from './moments.js';
 import { MOVE_FAULTS } from './moves.js';
+import { NETWORK_FAULTS } from './network.js';
 import { Operator } from './operator.js';
 import { PROCESS_FAULTS } from './processes.js';
 import { SNAPSHOT_FAULTS } from './snapshots.js';
 import { SPLIT_FAULTS } from './splits.js';
-import { NETWORK_FAULTS } from './wires.js';
+import { TRIGGERED_FAULTS } from './triggered.js';
 
 export const ALL_FAULTS: readonly Fault[] = [
   ...PROCESS_FAULTS,

@@ -11,7 +11,7 @@ import type { ConfChange, ConfChangeSingle } from '../../../src/raft/types.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Cluster } from '../cluster.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 
 const POLL_MS = 120;
 /** A joint configuration without auto-leave lasts this many polls on average. */

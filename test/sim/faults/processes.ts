@@ -2,7 +2,7 @@
 import { groupId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 
 /** A crash is immediate or happens within this many side effects. */

@@ -2,8 +2,8 @@
 import { groupId, shardId } from '../../../src/common/ids.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Cluster } from '../cluster.js';
-import { requestJob } from '../merging.js';
-import type { Rng } from '../world/chance.js';
+import { requestJob } from '../jobs.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 
 /** More shards would spread the load too thin. */

@@ -16,11 +16,11 @@ import type { Coverage } from '../coverage.js';
 import type { Network } from '../network/network.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Plan } from '../plan.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import type { SimEvent, Timeline } from '../world/timeline.js';
 import { leadersForKey } from './leaders.js';
-import { Workload } from './load.js';
 import type { Operation } from './operation.js';
+import { Workload } from './workload.js';
 
 export interface ClientDeps {
   /** Network address; greater than every node ID. */

@@ -4,7 +4,6 @@
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
 import {
   buildCommand,
@@ -19,6 +18,7 @@ import {
   writtenOut,
 } from './operation.js';
 import { buildMget } from './strings.js';
+import type { OperationGenerator, Workload } from './workload.js';
 
 const setIfEqual: OperationGenerator = (workload) => {
   const key = workload.key('r');

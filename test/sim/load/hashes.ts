@@ -7,7 +7,7 @@
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { OperationGenerator, Workload } from './load.js';
+import { flushEvents, readAllExpiringHashes } from './expiring-hashes.js';
 import type { Mix } from './mixes.js';
 import {
   buildCommand,
@@ -26,7 +26,7 @@ import {
   write,
   writtenOut,
 } from './operation.js';
-import { flushEvents, readAllExpiringHashes } from './timed-hashes.js';
+import type { OperationGenerator, Workload } from './workload.js';
 
 const HASHES = 4;
 /** String and counter fields of `h` hashes. */

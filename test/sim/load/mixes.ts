@@ -1,9 +1,10 @@
 /** The operation mix for each seed focus, and the final operations of a run. */
 import type { Focus } from '../plan.js';
 import { conditions } from './conditions.js';
+import { expiringHashes } from './expiring-hashes.js';
+import { expiringStrings } from './expiring-strings.js';
 import { hashes } from './hashes.js';
-import type { OperationGenerator } from './load.js';
-import { renames } from './moves.js';
+import { renames } from './renames.js';
 import { scans } from './scans.js';
 import {
   append,
@@ -19,9 +20,8 @@ import {
   scan,
   set,
 } from './strings.js';
-import { expiringHashes } from './timed-hashes.js';
-import { expiringStrings } from './timed-strings.js';
 import { transactions } from './transactions.js';
+import type { OperationGenerator } from './workload.js';
 
 /** Operation generators with cumulative percentages, ending at 100. */
 export type Mix = readonly (readonly [number, OperationGenerator])[];

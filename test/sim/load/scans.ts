@@ -6,7 +6,6 @@
 import { encodePosition } from '../../../src/common/commands/scan-cursor.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
-import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
 import {
   buildCommand,
@@ -17,6 +16,7 @@ import {
   toText,
   write,
 } from './operation.js';
+import type { OperationGenerator, Workload } from './workload.js';
 
 const PERMANENT_KEYS = 24;
 const HASH = 'j';

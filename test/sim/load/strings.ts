@@ -3,7 +3,6 @@ import type { PageItem, Reply } from '../../../src/common/reply.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { OperationGenerator, Workload } from './load.js';
 import {
   buildCommand,
   deletedOut,
@@ -19,6 +18,7 @@ import {
   write,
   writtenOut,
 } from './operation.js';
+import type { OperationGenerator, Workload } from './workload.js';
 
 export const KEYS = 12;
 

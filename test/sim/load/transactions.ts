@@ -6,7 +6,6 @@ import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { ListStep } from '../../../src/tools/verify/list-append.js';
-import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
 import {
   buildCommand,
@@ -25,6 +24,7 @@ import {
   replyValue,
   write,
 } from './operation.js';
+import type { OperationGenerator, Workload } from './workload.js';
 
 const TAGS = 3;
 const LISTS = ['a', 'b', 'c'];

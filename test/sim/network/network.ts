@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../../src/common/ids.js';
 import type { Coverage } from '../coverage.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import type { Timeline } from '../world/timeline.js';
 import type { SimTransport } from './transport.js';
 

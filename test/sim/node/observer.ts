@@ -10,7 +10,7 @@ import type { NodeObserver } from '../../../src/server/node/environment.js';
 import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import type { Timeline } from '../world/timeline.js';
-import { type GcStep, hasFlushedRecords } from './clean-up.js';
+import { type GcStep, hasFlushedRecords } from './gc-tracker.js';
 import type { Running } from './sim-node.js';
 
 /** Observable node events. Each invariant implements the hooks it needs. */

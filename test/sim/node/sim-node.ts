@@ -21,12 +21,12 @@ import { Disk } from '../disk/disk.js';
 import { auditRecords } from '../invariants/clean-stores.js';
 import { createModelDisk, type ModelDisk } from '../model-store/model-disk.js';
 import type { Network } from '../network/network.js';
-import { createPreJoinClient } from '../network/strangers.js';
+import { createPreJoinClient } from '../network/pre-join.js';
 import { SimTransport } from '../network/transport.js';
-import type { Rng } from '../world/chance.js';
 import { type HardwareClock, Process } from '../world/process.js';
+import type { Rng } from '../world/rng.js';
 import type { Timeline } from '../world/timeline.js';
-import { GcTracker, hasFlushedRecords } from './clean-up.js';
+import { GcTracker, hasFlushedRecords } from './gc-tracker.js';
 import type { Observer } from './observer.js';
 
 export interface SimNodeDeps {

@@ -1,7 +1,7 @@
 /** Keys expire on time despite clock jumps and leader changes. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId } from '../../../src/common/ids.js';
-import { SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

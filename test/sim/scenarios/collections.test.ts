@@ -1,8 +1,8 @@
 /** Garbage collection of deleted hashes is crash-safe. */
 import { describe, expect, it, vi } from 'vitest';
-import type { GcStep } from '../node/clean-up.js';
-import { command } from './caller.js';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import type { GcStep } from '../node/gc-tracker.js';
+import { command } from './client.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

@@ -2,8 +2,8 @@
 
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import { command, replyText } from './caller.js';
-import { SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { command, replyText } from './client.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

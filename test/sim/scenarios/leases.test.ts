@@ -4,9 +4,9 @@ import { RkvError } from '../../../src/common/errors.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
-import { proposeMetaCommand, requestMerge } from '../merging.js';
-import { type Attempt, command, replyText } from './caller.js';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './stage.js';
+import { proposeMetaCommand, requestMerge } from '../jobs.js';
+import { type Attempt, command, replyText } from './client.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

@@ -4,10 +4,10 @@ import { decodeMetaCommand } from '../../../src/cluster/metadata/codec.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
-import { proposeMetaCommand, requestMerge } from '../merging.js';
+import { proposeMetaCommand, requestMerge } from '../jobs.js';
 import type { Watcher } from '../node/observer.js';
-import { type Attempt, command } from './caller.js';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './stage.js';
+import { type Attempt, command } from './client.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
 const TARGET = groupId(1);
 const SOURCE = groupId(2);

@@ -4,8 +4,8 @@
 import { expect, it } from 'vitest';
 import { groupId, shardId } from '../../../src/common/ids.js';
 import { SlotsOwnedOnce } from '../invariants/slots-owned-once.js';
-import { command } from './caller.js';
-import { SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { command } from './client.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 const NODES = 9;
 const SHARDS = 200;

@@ -1,7 +1,7 @@
 /** Request deduplication: a retried write has no second effect. */
 import { describe, expect, it, vi } from 'vitest';
-import { command } from './caller.js';
-import { SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { command } from './client.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

@@ -3,8 +3,8 @@ import { describe, expect, it, vi } from 'vitest';
 import { groupId, nodeId } from '../../../src/common/ids.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
 import type { Watcher } from '../node/observer.js';
-import { command } from './caller.js';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { command } from './client.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

@@ -4,8 +4,8 @@ import { type GroupId, groupId, nodeId } from '../../../src/common/ids.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { createSplitRequest } from '../../../src/common/shard/split.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
-import { command } from './caller.js';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './stage.js';
+import { command } from './client.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario, type ScenarioOptions } from './scenario.js';
 
 const PARENT = groupId(1);
 const CHILD = groupId(2);

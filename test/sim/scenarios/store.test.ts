@@ -1,7 +1,7 @@
 /** Store faults: corrupt records, lost batches and interrupted flushes. */
 import { describe, expect, it, vi } from 'vitest';
-import { command } from './caller.js';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { command } from './client.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

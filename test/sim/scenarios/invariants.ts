@@ -5,7 +5,7 @@ import { ElectionSafety } from '../invariants/election-safety.js';
 import { EqualDigests } from '../invariants/equal-digests.js';
 import { LeaderCompleteness } from '../invariants/leader-completeness.js';
 import { LogMatching } from '../invariants/log-matching.js';
-import { Monotonicity } from '../invariants/nothing-regresses.js';
+import { Monotonicity } from '../invariants/monotonicity.js';
 import { SlotsOwnedOnce } from '../invariants/slots-owned-once.js';
 import { StateMachineSafety } from '../invariants/state-machine-safety.js';
 import type { Outcome } from '../load/client.js';

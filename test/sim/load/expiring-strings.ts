@@ -1,5 +1,5 @@
 /** `t` strings: sets, changes and removes TTLs, and reads close to the expiry time. */
-import type { OperationGenerator, Workload } from './load.js';
+
 import type { Mix } from './mixes.js';
 import {
   buildCommand,
@@ -9,6 +9,7 @@ import {
   replyValue,
   write,
 } from './operation.js';
+import type { OperationGenerator, Workload } from './workload.js';
 
 export const NO_EXPIRY = Number.POSITIVE_INFINITY;
 

@@ -2,12 +2,12 @@
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { Focus } from '../plan.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import { readAllPairs } from './conditions.js';
 import { readAllHashes } from './hashes.js';
 import { type Mix, mixForFocus, READ_ONLY_MIX } from './mixes.js';
-import { locateAllRenamed } from './moves.js';
 import type { Operation } from './operation.js';
+import { locateAllRenamed } from './renames.js';
 import { get, KEYS, readAllStrings, writeToEveryShard } from './strings.js';
 import { readAllTransactionKeys } from './transactions.js';
 

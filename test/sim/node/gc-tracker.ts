@@ -7,7 +7,7 @@ import { TABLE_CODES, TABLE_PREFIX_BYTES } from '../../../src/storage/store/keys
 import { ShardStore } from '../../../src/storage/store/shard-rows.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import type { Coverage } from '../coverage.js';
-import type { Change } from '../model-store/rows.js';
+import type { Change } from '../model-store/versioned-map.js';
 
 export type GcStep = 'gc-marker-written' | 'gc-batch-deleted';
 

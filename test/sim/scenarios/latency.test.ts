@@ -8,9 +8,9 @@ import type { JobPlan } from '../../../src/cluster/jobs/job.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Log } from '../../../src/storage/wal/log.js';
-import { requestJob } from '../merging.js';
-import { type Attempt, command } from './caller.js';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { requestJob } from '../jobs.js';
+import { type Attempt, command } from './client.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 const KEYS = Array.from({ length: 8 }, (_, i) => `key ${i}`);
 const SHARD = groupId(1);

@@ -13,9 +13,9 @@ import { convergenceProblem, ELECTION_TIMEOUTS } from '../invariants/progress.js
 import type { Watcher } from '../node/observer.js';
 import type { SimNode } from '../node/sim-node.js';
 import { type Plan, randomPlan } from '../plan.js';
-import { Rng } from '../world/chance.js';
-import { type Attempt, CLIENT_ID, command, replyText, ScenarioClient } from './caller.js';
-import { ScenarioInvariants } from './judges.js';
+import { Rng } from '../world/rng.js';
+import { type Attempt, CLIENT_ID, command, replyText, ScenarioClient } from './client.js';
+import { ScenarioInvariants } from './invariants.js';
 
 export interface ScenarioOptions {
   readonly nodes?: number;

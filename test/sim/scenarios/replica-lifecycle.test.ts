@@ -5,7 +5,7 @@ import type { Placement } from '../../../src/raftstore/membership-planner.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { PeerMessage } from '../../../src/rpc/transport/transport.js';
 import { replaceDisk } from '../faults/lost-disk.js';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

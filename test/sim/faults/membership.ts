@@ -1,7 +1,7 @@
 /** Membership faults: voters are temporarily demoted to learners. */
 import { type GroupId, groupId, type ReplicaId } from '../../../src/common/ids.js';
 import type { Cluster } from '../cluster.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 import type { Operator } from './operator.js';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Outcome } from '../load/client.js';
 import { replyValue } from '../load/operation.js';
-import { outcome, violatedBy } from './broken.js';
-import { Expiry } from './deadlines.js';
+import { Expiry } from './expiry.js';
+import { outcome, violatedBy } from './test-helpers.js';
 
 const LATENCY_MS = 1;
 const NO_EXPIRY = Number.POSITIVE_INFINITY;

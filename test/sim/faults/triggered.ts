@@ -4,50 +4,12 @@
  * side effects.
  */
 
-import { commandCode } from '../../../src/common/commands/table.js';
-import type { GroupId, NodeId } from '../../../src/common/ids.js';
-import type { TraceEvent } from '../../../src/raft/types.js';
-import type { LogRecord } from '../../../src/storage/wal/log.js';
 import type { Cluster } from '../cluster.js';
-import type { GcStep } from '../node/clean-up.js';
-import type { Applied, Watcher } from '../node/observer.js';
 import type { SimNode } from '../node/sim-node.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
-
-export type Trigger =
-  | 'vote-granted'
-  | 'election-started'
-  | 'leader-elected'
-  | 'timeout-now-sent'
-  | 'conf-changed'
-  | 'snapshot-accepted'
-  | 'snapshot-durable'
-  | 'snapshot-installed'
-  | 'replica-removed'
-  | 'tombstone-durable'
-  | 'segment-created'
-  | 'store-flushed'
-  | 'flushdb-applied'
-  | GcStep;
-
-export const TRIGGERS: readonly Trigger[] = [
-  'vote-granted',
-  'election-started',
-  'leader-elected',
-  'timeout-now-sent',
-  'conf-changed',
-  'snapshot-accepted',
-  'snapshot-durable',
-  'snapshot-installed',
-  'replica-removed',
-  'tombstone-durable',
-  'segment-created',
-  'store-flushed',
-  'flushdb-applied',
-  'gc-marker-written',
-  'gc-batch-deleted',
-];
+import type { Trigger } from './trigger-watcher.js';
+import { TriggerWatcher } from './trigger-watcher.js';
 
 /** Triggers that have no dedicated fault. */
 const GENERAL_TRIGGERS: readonly Trigger[] = [
@@ -60,75 +22,6 @@ const GENERAL_TRIGGERS: readonly Trigger[] = [
   'segment-created',
   'store-flushed',
 ];
-
-const FLUSH = commandCode('flush');
-
-/** Invokes a one-shot callback when the armed trigger occurs. */
-export class TriggerWatcher implements Watcher {
-  #armed: { readonly trigger: Trigger; readonly callback: (node: NodeId) => void } | null = null;
-
-  arm(trigger: Trigger, callback: (node: NodeId) => void): void {
-    this.#armed = { trigger, callback };
-  }
-
-  disarm(): void {
-    this.#armed = null;
-  }
-
-  #fire(trigger: Trigger, node: NodeId): void {
-    if (this.#armed?.trigger !== trigger) return;
-    const { callback } = this.#armed;
-    this.#armed = null;
-    callback(node);
-  }
-
-  onTrace(node: NodeId, _group: GroupId, event: TraceEvent): void {
-    if (event.kind === 'vote' && event.granted && !event.pre) this.#fire('vote-granted', node);
-    else if (event.kind === 'config') this.#fire('conf-changed', node);
-    else if (event.kind === 'transfer' && event.step === 'handed') {
-      this.#fire('timeout-now-sent', node);
-    } else if (event.kind === 'role' && event.role === 'candidate') {
-      this.#fire('election-started', node);
-    } else if (event.kind === 'role' && event.role === 'leader') {
-      this.#fire('leader-elected', node);
-    }
-  }
-
-  onWrite(node: NodeId, records: readonly LogRecord[]): void {
-    for (const { kind } of records) {
-      if (kind === 'snapshot') this.#fire('snapshot-accepted', node);
-      else if (kind === 'tombstone') this.#fire('replica-removed', node);
-      else if (kind === 'installed') this.#fire('snapshot-installed', node);
-    }
-  }
-
-  onDurable(node: NodeId, records: readonly LogRecord[]): void {
-    for (const { kind } of records) {
-      if (kind === 'snapshot') this.#fire('snapshot-durable', node);
-      else if (kind === 'tombstone') this.#fire('tombstone-durable', node);
-    }
-  }
-
-  onApplied(node: NodeId, _group: GroupId, { result }: Applied): void {
-    if (this.#armed?.trigger !== 'flushdb-applied') return;
-    const { payload } = result;
-    if (payload?.kind !== 'commands') return;
-    const isFlush = payload.commands.some(({ command }) => command.code === FLUSH);
-    if (isFlush) this.#fire('flushdb-applied', node);
-  }
-
-  onGc(node: NodeId, step: GcStep): void {
-    this.#fire(step, node);
-  }
-
-  onReleased(node: NodeId): void {
-    this.#fire('store-flushed', node);
-  }
-
-  onSegment(node: NodeId): void {
-    this.#fire('segment-created', node);
-  }
-}
 
 /** Delay before rearming after an instantaneous fault. */
 const REARM_MS = 20;

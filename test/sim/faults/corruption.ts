@@ -6,7 +6,7 @@
  */
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 
 function liveVictim(cluster: Cluster): SimNode | null {

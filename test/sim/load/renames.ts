@@ -5,7 +5,6 @@
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { OperationGenerator, Workload } from './load.js';
 import type { Mix } from './mixes.js';
 import {
   buildCommand,
@@ -18,6 +17,7 @@ import {
   replyFields,
   write,
 } from './operation.js';
+import type { OperationGenerator, Workload } from './workload.js';
 
 const TAGS = 3;
 const KEYS = ['p', 'q', 'r'];

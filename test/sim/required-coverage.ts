@@ -2,8 +2,9 @@
  * Coverage counters that a long run must hit at least once: every fault, message type, role,
  * snapshot step, recovery path and outcome. A counter at zero marks behavior that no seed reached.
  */
-import { TRIGGERS } from './faults/moments.js';
+
 import { ALL_FAULTS } from './faults/nemesis.js';
+import { TRIGGERS } from './faults/trigger-watcher.js';
 
 const MESSAGES = [
   'pre-vote',

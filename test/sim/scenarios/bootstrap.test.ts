@@ -1,6 +1,6 @@
 /** Cluster bootstrap, including nodes that try to bootstrap a second time. */
 import { describe, expect, it, vi } from 'vitest';
-import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

@@ -6,7 +6,7 @@ import type { Cluster } from '../cluster.js';
 import { HOT_KEY, leadersForKey } from '../load/leaders.js';
 import { HEALTHY_WIRE, type Wire } from '../network/network.js';
 import type { SimNode } from '../node/sim-node.js';
-import type { Rng } from '../world/chance.js';
+import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 
 type Pair = readonly [NodeId, NodeId];

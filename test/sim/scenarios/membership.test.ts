@@ -1,7 +1,7 @@
 /** Membership changes while a replica is quarantined. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId, type ReplicaId } from '../../../src/common/ids.js';
-import { SCENARIO_TIMEOUT_MS, Scenario } from './stage.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 

@@ -4,7 +4,7 @@
  */
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
-import type { OperationGenerator, Workload } from './load.js';
+import { NO_EXPIRY } from './expiring-strings.js';
 import type { Mix } from './mixes.js';
 import {
   buildCommand,
@@ -18,7 +18,7 @@ import {
   replyValue,
   write,
 } from './operation.js';
-import { NO_EXPIRY } from './timed-strings.js';
+import type { OperationGenerator, Workload } from './workload.js';
 
 const HASHES = 4;
 const FIELDS = ['d0', 'd1', 'd2'];

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { ExpectedErrors } from './answers.js';
-import { outcome, violatedBy } from './broken.js';
+import { ExpectedErrors } from './expected-errors.js';
+import { outcome, violatedBy } from './test-helpers.js';
 
 const check = (code: string | null, healed = false): string => {
   const invariant = new ExpectedErrors();
