@@ -26,7 +26,7 @@ export default class ClusterPrune extends BaseCommand<typeof ClusterPrune> {
     // Delete only the confirmed clusters, even if others have stopped since the prompt.
     const { removed, firstError } = confirmed
       ? await prune(home, found)
-      : { removed: [], refusal: null };
+      : { removed: [], firstError: null };
     const outcome = (name: string): string => {
       if (!confirmed) return 'would remove';
       return removed.includes(name) ? 'removed' : 'in use:';

@@ -14,9 +14,8 @@ export default class WalDump extends BaseCommand<typeof WalDump> {
   };
 
   async run(): Promise<void> {
-    const { resolveWalDir } = await import('../../src/cli/wal.js');
+    const { resolveWalDir, walReadError } = await import('../../src/cli/wal.js');
     const { dumpWal } = await import('../../src/tools/wal-dump.js');
-    const { walReadError } = await import('../../src/cli/wal-report.js');
     const dir = await resolveWalDir(this.args.dir);
     try {
       for await (const line of dumpWal(dir)) {

@@ -13,9 +13,8 @@ export default class WalVerify extends BaseCommand<typeof WalVerify> {
   };
 
   async run(): Promise<void> {
-    const { resolveWalDir } = await import('../../src/cli/wal.js');
+    const { resolveWalDir, corruptWalError, walReadError } = await import('../../src/cli/wal.js');
     const { verifyWal } = await import('../../src/tools/wal-verify.js');
-    const { corruptWalError, walReadError } = await import('../../src/cli/wal-report.js');
     const dir = await resolveWalDir(this.args.dir);
     const report = await verifyWal(dir).catch((error) => {
       throw walReadError(error, this.args.dir);

@@ -6,7 +6,7 @@ import { OPTION_NAMES, optionSpec } from './specs/index.js';
 import { describeBytes } from './units.js';
 
 const HEADER = `# Every option of \`rkv serve\` with its default. Do not edit: this file is generated from
-# src/config/specs by \`npm run gen:reference\`.
+# src/config/specs by \`npm run gen:docs\`.
 #
 # The same keys are valid under \`options:\` in a cluster file. Precedence: file < environment < flag.
 # Immutable options are fixed when the data directory is created.

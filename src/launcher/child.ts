@@ -226,7 +226,7 @@ class PendingRequests {
     });
   }
 
-  onAck({ order: requestId, hits }: Extract<ChildReport, { kind: 'ack' }>): void {
+  onAck({ requestId, hits }: Extract<ChildReport, { kind: 'ack' }>): void {
     this.#pending.get(requestId)?.resolve(hits);
     this.#pending.delete(requestId);
   }

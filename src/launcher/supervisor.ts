@@ -39,6 +39,21 @@ import { PORT_WAIT_MS } from './restart-policy.js';
 import { SupervisedNode } from './supervised-node.js';
 import { buildClusterView, type ClusterView } from './view.js';
 
+export type Progress =
+  | { readonly kind: 'starting'; readonly nodes: number }
+  | { readonly kind: 'node-up'; readonly node: number; readonly up: number; readonly total: number }
+  | { readonly kind: 'probing'; readonly shards: number }
+  | { readonly kind: 'port-conflict'; readonly message: string };
+
+export interface SupervisorSettings {
+  readonly plan: ClusterPlan;
+  readonly program: Program;
+  readonly probe?: Probe;
+  /** Fetches the ID for a new node. Tests replace it. */
+  readonly nextNode?: typeof fetchNextNodeId;
+  readonly onProgress?: (progress: Progress) => void;
+}
+
 export class Supervisor {
   readonly #plan: ClusterPlan;
   readonly #nextNode: typeof fetchNextNodeId;
@@ -471,19 +486,4 @@ export async function rollingRestart(
     await waitForNodes(batch, deadline, () => false);
     await checkServing(batch);
   }
-}
-
-export type Progress =
-  | { readonly kind: 'starting'; readonly nodes: number }
-  | { readonly kind: 'node-up'; readonly node: number; readonly up: number; readonly total: number }
-  | { readonly kind: 'probing'; readonly shards: number }
-  | { readonly kind: 'port-conflict'; readonly message: string };
-
-export interface SupervisorSettings {
-  readonly plan: ClusterPlan;
-  readonly program: Program;
-  readonly probe?: Probe;
-  /** Fetches the ID for a new node. Tests replace it. */
-  readonly nextNode?: typeof fetchNextNodeId;
-  readonly onProgress?: (progress: Progress) => void;
 }

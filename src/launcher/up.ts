@@ -150,7 +150,7 @@ function stopOnSignal(supervisor: Supervisor): SignalWatcher {
     return () => process.off(signal, onSignal);
   });
   return Object.assign(() => first, {
-    ignore: () => {
+    dispose: () => {
       for (const removeListener of listeners) removeListener();
     },
   });

@@ -291,7 +291,7 @@ describe('a disk', () => {
       expect(shown.get(1)).toEqual({ disk: { kind: 'none' }, clockOffsetMs: 0 });
       expect(shown.get(2)).toEqual({ disk: { kind: 'slow', delayMs: 40 }, clockOffsetMs: 0 });
       const table = await sandbox.rkv(['status', '--cluster', cluster.name, '-o', 'table']);
-      expect(table.stdout).toContain('node 1 takes injected faults');
+      expect(table.stdout).toContain('node 1 has fault injection enabled');
       for (const { hits } of await Promise.all(over)) expect(hits).toBeGreaterThan(0);
       await writers.stop();
       await mustBeWhole(cluster);
@@ -324,7 +324,7 @@ describe('a cluster that is not proxied', () => {
     };
     await refused(['--partition'], `--partition: cluster '${cluster.name}' is not proxied`);
     await refused(['--kill', '--rate', 'delay=9'], '--delay: cluster');
-    await refused(['--seed', 'seven'], "--seed: 'seven' is no whole number");
+    await refused(['--seed', 'seven'], "--seed: 'seven' must be an integer");
     await refused(['--via', 'http'], '--via');
     await refused(['--rate', 'kill=often'], "--rate: 'kill=often' is not a fault");
     await refused(['--record', sandbox.path('no', 'folder', 'h')], '--record:');
@@ -338,7 +338,7 @@ describe('a cluster that is not proxied', () => {
     expect(report.verdict).toBeNull();
     const up2 = await sandbox.rkv(['cluster', 'up', '--name', cluster.name, '-d', '--proxied']);
     expect(up2.code).toBe(7);
-    expect(up2.stderr).toContain('runs without proxies');
+    expect(up2.stderr).toContain('already running without proxies');
     expect(up2.stderr).toContain(`then up --proxied --name ${cluster.name}`);
   });
 

@@ -27,7 +27,7 @@ it('whoever stops waiting for a job is told that it goes on', async () => {
     const [code] = await once(watch, 'close');
     expect([code, Buffer.concat(said).toString()]).toEqual([
       130,
-      'job 12 goes on; to watch it: rkv job watch 12\n',
+      'job 12 is still running; to watch it: rkv job watch 12\n',
     ]);
   } finally {
     await node.close();

@@ -42,7 +42,7 @@ it('merged under load: no errors, nothing is lost or counted twice', async () =>
     const { code, stdout } = await merge(into, from);
     expect({ code, stdout }).toEqual({
       code: 0,
-      stdout: `shard ${from} is part of shard ${into}\n`,
+      stdout: `shard ${from} merged into shard ${into}\n`,
     });
   }
   await sandbox.json(['shard', 'split', '1', '--cluster', name, '--timeout', '60s']);

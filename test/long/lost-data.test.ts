@@ -41,7 +41,10 @@ it('the founder of a grown cluster without its disk founds nothing: the others s
   await rm(dir, { recursive: true });
 
   const up = await cluster.rkv('cluster', 'up', '-d', '-o', 'json');
-  expect([up.code, up.stdout]).toEqual([0, expect.stringContaining(`not in ${dir}: mount`)]);
+  expect([up.code, up.stdout]).toEqual([
+    0,
+    expect.stringContaining(`no data found in ${dir}; mount`),
+  ]);
   const restart = await cluster.rkv('cluster', 'restart', '1');
   expect([restart.code, restart.stderr]).toEqual([
     7,

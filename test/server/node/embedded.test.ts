@@ -45,7 +45,7 @@ describe('a node inside this process', () => {
   });
 
   it.each([
-    [{ shards: 1000 }, 'shards must be a whole number from 1 to 256'],
+    [{ shards: 1000 }, 'shards must be an integer from 1 to 256'],
     [{ shard: 4 }, "unknown option 'shard'"],
   ])('refuses %j before anything is touched', async (wrong, message) => {
     const error = await startNode({ options: { ...options(), ...wrong } }).catch(

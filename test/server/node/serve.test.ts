@@ -108,17 +108,17 @@ describe('serve', () => {
 
   it.each<[Partial<ServeRequest>, string]>([
     [{ join: 'a:1', bootstrap: '1=a:1' }, '--bootstrap founds a cluster, --join enters one'],
-    [{ join: 'a:1,b' }, "--join: 'b' is no address"],
-    [{ join: ',' }, '--join: no address is given'],
+    [{ join: 'a:1,b' }, "--join: invalid address 'b'"],
+    [{ join: ',' }, '--join: at least one address is required'],
     [{ bootstrap: '2=a:1,3=b:1' }, 'node 1 is not in the bootstrap list (2, 3)'],
-    [{ bootstrap: '1=a:1,1=b:1' }, 'node 1 stands twice'],
-    [{ bootstrap: '1=a:1,2=a:1' }, 'a:1 stands twice'],
-    [{ bootstrap: '1=a' }, "'a' is no address"],
-    [{ bootstrap: 'x=a:1' }, "'x' is no node id"],
-    [{ bootstrap: 'a:1' }, "'a:1' is not written name=value"],
-    [{ labels: ['zone'] }, "'zone' is not written name=value"],
-    [{ labels: ['zone=a b'] }, "'a b' is no label"],
-    [{ labels: ['zone=a', 'zone=b'] }, "'zone' stands twice"],
+    [{ bootstrap: '1=a:1,1=b:1' }, 'node 1 is listed twice'],
+    [{ bootstrap: '1=a:1,2=a:1' }, 'a:1 is listed twice'],
+    [{ bootstrap: '1=a' }, "invalid address 'a'"],
+    [{ bootstrap: 'x=a:1' }, "invalid node ID 'x'"],
+    [{ bootstrap: 'a:1' }, "expected name=value, got 'a:1'"],
+    [{ labels: ['zone'] }, "expected name=value, got 'zone'"],
+    [{ labels: ['zone=a b'] }, "invalid label 'a b'"],
+    [{ labels: ['zone=a', 'zone=b'] }, "'zone' is listed twice"],
   ])('refuses %j', async (changes, words) => {
     const error = (await resolve(changes).catch((thrown: unknown) => thrown)) as Error;
     expect(error).toMatchObject({ code: 'USAGE', exitCode: 2 });

@@ -142,7 +142,7 @@ describe('serve', () => {
     await expect(asked(open, true)).rejects.toMatchObject({
       code: 'USAGE',
       exitCode: 2,
-      message: '--inject-faults is for loopback only: listenGrpc 10.0.0.1:7410 is not',
+      message: '--inject-faults requires loopback listeners, but found listenGrpc 10.0.0.1:7410',
     });
     expect((await asked(open, false)).nodeOptions.faults).toBeUndefined();
   });
