@@ -101,7 +101,7 @@ function simulateSplit(view: ClusterView, shard: ShardRecord, at: number): Clust
   const { metadata } = view;
   const child = metadata.nextShard;
   const { bytes, load } = shardStats(view, shard.id);
-  const half = { bytes: Math.ceil(bytes / 2), load: Math.ceil(load / 2), halves: null };
+  const half = { bytes: Math.ceil(bytes / 2), load: Math.ceil(load / 2), loadSplit: null };
   const parent = { ...shard, range: { first: shard.range.first, last: at - 1 } };
   const range = { first: at, last: shard.range.last };
   const shards = upsertById(upsertById(metadata.shards, parent), { ...shard, id: child, range });
@@ -117,7 +117,7 @@ function simulateSplit(view: ClusterView, shard: ShardRecord, at: number): Clust
 function simulateMerge(view: ClusterView, source: ShardRecord, target: ShardRecord): ClusterView {
   const { metadata } = view;
   const [a, b] = [shardStats(view, source.id), shardStats(view, target.id)];
-  const size = { bytes: a.bytes + b.bytes, load: a.load + b.load, halves: null };
+  const size = { bytes: a.bytes + b.bytes, load: a.load + b.load, loadSplit: null };
   const range = {
     first: Math.min(source.range.first, target.range.first),
     last: Math.max(source.range.last, target.range.last),

@@ -25,8 +25,8 @@ export class PlannerIndex {
 
       const info = {
         zone: labels.zone ?? null,
-        serves: lifecycle === 'serving',
-        votes: mayVote(node),
+        isServing: lifecycle === 'serving',
+        mayVote: mayVote(node),
       };
       this.#nodes.set(id, { ...(nodeViews.get(id) ?? UNKNOWN_NODE), ...info });
     }

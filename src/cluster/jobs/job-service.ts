@@ -10,7 +10,6 @@ import { groupId, nodeId } from '../../common/ids.js';
 import type { JobRequest, JobStatus } from '../../common/jobs.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Options } from '../../config/options.js';
-import type { JobsAdmin } from '../../server/admin.js';
 import { type ClusterMetadata, findJob, findNode } from '../metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../metadata/commands.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
@@ -97,7 +96,7 @@ export class JobService {
     if (!reply.ok) throw new RkvError(reply.code, reply.message);
     const job = must(findJob(metadata, reply.job ?? 0), 'the previewed job');
     const noProgress = { done: 0, total: 0 };
-    const details = { etaMs: null, waits: null, maxBytesPerSecond: null };
+    const details = { etaMs: null, blocker: null, maxBytesPerSecond: null };
     return { ...jobStatus(metadata, job, noProgress, details), state: 'queued' };
   }
 

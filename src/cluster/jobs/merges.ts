@@ -127,7 +127,7 @@ function restoreUnknownMerges(metadata: ClusterMetadata): ClusterMetadata {
       continue;
     const { attempt, partner } = mergeState;
     const [target, source] = mergeState.kind === 'held' ? [id, partner] : [partner, id];
-    const defaults = { job: 0, tries: 0, frozen: null, why: null };
+    const defaults = { job: 0, tries: 0, frozen: null, reason: null };
     merges = [...merges, { attempt, target, source, phase: 'prepare', ...defaults }];
   }
   const isUnchanged = merges === metadata.merges && nextAttempt === metadata.nextAttempt;

@@ -54,7 +54,10 @@ export interface DataDirOptions {
 }
 
 export type AssignedIdentity = Required<
-  Pick<Identity, 'format' | 'clusterId' | 'nodeId' | 'hard' | 'seeds' | 'former'>
+  Pick<
+    Identity,
+    'clusterVersion' | 'clusterId' | 'nodeId' | 'immutableOptions' | 'seeds' | 'former'
+  >
 >;
 
 export interface DataDir {
@@ -153,6 +156,8 @@ async function prepareDirectory({ dir, logger }: DataDirOptions): Promise<void> 
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
     await checkIsDataDir(dir);
+    // Reject an unsupported format before changing the mode or writing the lock.
+    await readIdentity(dir);
     const { mode } = await stat(dir);
     if ((mode & 0o077) === 0 || (await restrictPermissions(dir))) return;
     logger?.warn(
@@ -216,7 +221,7 @@ async function bootIdentity(
   if (stored !== null) {
     checkIdentityMatches(stored, request);
     const { bootRejected, ...before } = stored;
-    if (bootRejected === true && stored.boots.length > 0) return { identity: before, fresh: false };
+    if (bootRejected === true) return { identity: before, fresh: false };
     const boots = [randomUUID(), ...stored.boots].slice(0, MAX_BOOT_HISTORY);
     return { identity: { ...before, bootCount: stored.bootCount + 1, boots }, fresh: false };
   }

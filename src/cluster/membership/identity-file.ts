@@ -6,10 +6,10 @@ import { crc32 } from '../../common/checksum.js';
 import { RkvError } from '../../common/errors.js';
 import { type NodeId, nodeId } from '../../common/ids.js';
 import type { ImmutableOptions } from '../../config/options.js';
-import { MIN_CLUSTER_VERSION, SUPPORTED_VERSIONS } from './versions.js';
+import { SUPPORTED_VERSIONS } from './versions.js';
 
 /** Format of the data directory. Unreleased builds wrote 1 and 2, which cannot be migrated. */
-const FORMAT = 1;
+const FORMAT = 3;
 
 export interface Identity {
   /**
@@ -72,47 +72,47 @@ function decodeWithCrc(text: string, path: string): Fields {
   return fields;
 }
 
+function unsupported(message: string, isNewer: boolean): RkvError {
+  const hint = isNewer
+    ? 'start the newer rkv that wrote this data directory'
+    : 'this directory is from an older rkv and cannot be migrated: use that build, or an empty data directory';
+  return new RkvError('WRONG_IDENTITY', message, { hint });
+}
+
 function checkFormat(format: unknown, path: string): void {
   if (format === FORMAT) return;
-  throw new RkvError(
-    'WRONG_IDENTITY',
-    `${path} has format ${String(format)}; this version of rkv knows ${FORMAT}`,
-  );
+  const message = `${path} has data format ${String(format)}, but this rkv only reads format ${FORMAT}`;
+  throw unsupported(message, Number(format) > FORMAT);
 }
 
 function checkClusterVersion(version: unknown, path: string): number {
-  const isSpoken = typeof version === 'number' && version >= MIN_CLUSTER_VERSION;
-  if (isSpoken && version <= SUPPORTED_VERSIONS.max) return version;
-  throw new RkvError(
-    'WRONG_IDENTITY',
-    `${path}: the data are of a cluster at version ${String(version)}, ` +
-      `this rkv speaks versions up to ${SUPPORTED_VERSIONS.max}`,
-    { hint: 'start the newer rkv that has written them' },
+  const { min, max } = SUPPORTED_VERSIONS;
+  if (typeof version === 'number' && version >= min && version <= max) return version;
+  const isNewer = Number(version) > max;
+  throw unsupported(
+    `${path} belongs to a cluster at version ${String(version)}, ` +
+      `but this rkv supports versions ${isNewer ? `up to ${max}` : `from ${min}`}`,
+    isNewer,
   );
 }
 
-export const encodeIdentity = (identity: Identity): string => encodeWithCrc({ ...identity });
+export const encodeIdentity = (identity: Identity): string =>
+  encodeWithCrc({ format: FORMAT, ...identity });
 
 /**
  * @throws {RkvError} `CORRUPT`, or `WRONG_IDENTITY` for an unsupported format or cluster version.
  */
 export function decodeIdentity(text: string, path: string): Identity {
   const fields = decodeWithCrc(text, path);
-  const clusterVersion = checkClusterVersion(fields.format, path);
-  const {
-    clusterId,
-    diskId,
-    bootCount,
-    bootstrapped,
-    hard: immutableOptions,
-    seeds,
-    former,
-  } = fields;
-  const { boots, removed, inVain: bootRejected } = fields;
+  checkFormat(fields.format, path);
+  const clusterVersion = checkClusterVersion(fields.clusterVersion, path);
+  const { clusterId, diskId, bootCount, bootstrapped, immutableOptions, seeds, former } = fields;
+  const { boots, removed, bootRejected } = fields;
   const isComplete =
     typeof clusterId === 'string' &&
     typeof diskId === 'string' &&
     typeof bootCount === 'number' &&
+    Array.isArray(boots) &&
     typeof bootstrapped === 'boolean' &&
     typeof immutableOptions === 'object' &&
     immutableOptions !== null;
@@ -123,7 +123,7 @@ export function decodeIdentity(text: string, path: string): Identity {
     nodeId: nodeId(fields.nodeId as number),
     diskId,
     bootCount,
-    boots: Array.isArray(boots) ? boots.map(String) : [],
+    boots: boots.map(String),
     bootstrapped,
     immutableOptions: immutableOptions as ImmutableOptions,
     ...(Array.isArray(seeds) ? { seeds: seeds.map(String) } : {}),

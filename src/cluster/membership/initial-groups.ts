@@ -44,7 +44,7 @@ export function initialMetadata(
       labels: {},
       release: null,
       versions: { min: MIN_CLUSTER_VERSION, max: MIN_CLUSTER_VERSION },
-      duty: 'serving',
+      lifecycle: 'serving',
     })),
     shards: shards.map((plan) => ({
       id: plan.group,
@@ -57,10 +57,10 @@ export function initialMetadata(
         role: must(role, 'initial role'),
       })),
       nextReplica: plan.members.length + 1,
-      pact: NOT_MERGING,
-      leaderWish: null,
-      wanted: null,
-      cut: null,
+      mergeState: NOT_MERGING,
+      preferredLeader: null,
+      desired: null,
+      pendingSplit: null,
     })),
     nextShard: shards.length + 1,
     nextNode: Math.max(...nodes) + 1,
@@ -98,7 +98,7 @@ function initialDescriptor(plan: GroupPlan, node: NodeId, state: NodeState): Des
     clusterTime: 0 as EpochMs,
     sessionHorizon: 0 as EpochMs,
     state: 'live',
-    pact: NOT_MERGING,
+    mergeState: NOT_MERGING,
   };
 }
 

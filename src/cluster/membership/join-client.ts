@@ -78,7 +78,7 @@ const joinTimeoutError = (timeoutMs: number, reasons: readonly string[]): RkvErr
 export async function verifyClusterId(context: JoinContext, clusterId: string): Promise<void> {
   const deadline = context.clock.monotonic() + CLUSTER_CHECK_TIMEOUT_MS;
   let mismatch: string | null = null;
-  for await (const { endpoint, response } of callSeeds(context, { ask: 'cluster' }, deadline)) {
+  for await (const { endpoint, response } of callSeeds(context, { kind: 'cluster' }, deadline)) {
     if (typeof response === 'string' || response.kind !== 'cluster') continue;
     const { cluster } = response;
     if (cluster.clusterId === clusterId) return;

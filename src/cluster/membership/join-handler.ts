@@ -47,7 +47,7 @@ export async function handleJoinRequest(
   }
   const { clusterId, immutableOptions, meta } = deps;
   const { clusterName } = meta.metadata;
-  if (request.ask === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
+  if (request.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
   if (request.clusterId !== null && request.clusterId !== clusterId) {
     const message = `this is cluster ${clusterId} ('${clusterName}'), not ${request.clusterId}`;
     return { kind: 'refused', code: 'WRONG_IDENTITY', message };
@@ -75,7 +75,7 @@ const notReady = (message: string): JoinResponse => ({
 
 async function propose(
   deps: JoinHandlerDeps,
-  { id, fresh, node }: Extract<JoinRequest, { readonly ask: 'join' }>,
+  { id, fresh, node }: Extract<JoinRequest, { readonly kind: 'join' }>,
 ): Promise<JoinResponse> {
   const { clock, raftStore, meta, metaClient } = deps;
   // A restarting member needs no proposal. After a full restart there may be no quorum without it.

@@ -6,10 +6,10 @@ import type { ClusterMetadata, NodeInfo } from '../metadata/cluster-metadata.js'
 
 export type JoinRequest =
   /** Requests the cluster's ID and name. */
-  | { readonly ask: 'cluster' }
+  | { readonly kind: 'cluster' }
   /** Requests membership. An existing member gets its ID again, with the current metadata. */
   | {
-      readonly ask: 'join';
+      readonly kind: 'join';
       /** Null accepts any cluster. */
       readonly clusterId: string | null;
       /** Null allocates the next free node ID. */
@@ -55,9 +55,9 @@ const isPositiveInteger = (value: unknown): value is number =>
 /** Returns null if the request is malformed. */
 export function parseJoinRequest(value: unknown): JoinRequest | null {
   if (!isRecord(value)) return null;
-  if (value.ask === 'cluster') return { ask: 'cluster' };
-  const { ask, clusterId, id, hard: immutableOptions, fresh, node } = value;
-  if (ask !== 'join' || !isRecord(immutableOptions) || !isRecord(node) || !isRecord(node.versions))
+  if (value.kind === 'cluster') return { kind: 'cluster' };
+  const { kind, clusterId, id, immutableOptions, fresh, node } = value;
+  if (kind !== 'join' || !isRecord(immutableOptions) || !isRecord(node) || !isRecord(node.versions))
     return null;
   if (clusterId !== null && !isText(clusterId)) return null;
   if (id !== null && !(isPositiveInteger(id) && id <= 65_535)) return null;
@@ -76,7 +76,7 @@ export function parseJoinRequest(value: unknown): JoinRequest | null {
   const nodeInfo = { ...fields, versions: { min, max } };
   const isFresh = fresh === true;
   return {
-    ask,
+    kind,
     clusterId,
     id,
     immutableOptions: immutableOptions as ImmutableOptions,
@@ -97,13 +97,13 @@ export function parseJoinResponse(value: unknown): JoinResponse | null {
   if (!isRecord(body) || !isText(body.clusterId) || typeof body.clusterName !== 'string') {
     return null;
   }
-  const { clusterId, clusterName, node, hard: immutableOptions, metadata, former } = body;
+  const { clusterId, clusterName, node, immutableOptions, metadata, former } = body;
   if (value.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
   if (!isPositiveInteger(node) || !isRecord(immutableOptions) || !isRecord(metadata)) return null;
   if (!Array.isArray(metadata.nodes) || !Array.isArray(metadata.shards)) return null;
   if (!Number.isSafeInteger(former)) return null;
   const fields = {
-    hard: immutableOptions as ImmutableOptions,
+    immutableOptions: immutableOptions as ImmutableOptions,
     metadata: metadata as unknown as ClusterMetadata,
     former: former as number,
   };

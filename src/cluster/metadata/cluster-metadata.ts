@@ -33,7 +33,7 @@ export interface NodeRecord {
 export type NodeLifecycle = 'serving' | 'draining' | 'lost';
 
 /** What a node reports about itself. The operator controls its lifecycle. */
-export type NodeInfo = Omit<NodeRecord, 'duty'>;
+export type NodeInfo = Omit<NodeRecord, 'lifecycle'>;
 
 export interface Placement {
   readonly node: number;
@@ -72,7 +72,7 @@ export interface ShardRecord {
 }
 
 /** The state committed in a shard's own log, without the desired state. */
-export type ShardReport = Omit<ShardRecord, 'leaderWish' | 'wanted' | 'cut'>;
+export type ShardReport = Omit<ShardRecord, 'preferredLeader' | 'desired' | 'pendingSplit'>;
 
 export interface PendingSplit {
   readonly at: number;

@@ -63,7 +63,7 @@ export async function readLatestMetadata(
  * node or the leader. Returns null if neither responds.
  */
 export async function findUpToDateNode(
-  { clock, raftStore, peers }: Pick<MetadataReadDeps, 'clock' | 'host' | 'calls'>,
+  { clock, raftStore, peers }: Pick<MetadataReadDeps, 'clock' | 'raftStore' | 'peers'>,
   group: GroupId,
   deadline: MonoMs,
 ): Promise<NodeId | null> {

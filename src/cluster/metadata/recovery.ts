@@ -80,9 +80,9 @@ export function recover(metadata: ClusterMetadata, recovery: Recovery): MetaResu
       .sort((a, b) => a.id - b.id)
       .map((shard) => ({
         ...shard,
-        leaderWish: null,
-        wanted: placementWithoutLost(shard, lost),
-        cut: null,
+        preferredLeader: null,
+        desired: placementWithoutLost(shard, lost),
+        pendingSplit: null,
       })),
     nextShard: Math.max(metadata.nextShard, nextShard),
     merges: metadata.merges.map((merge) => resolveMerge(merge, metadata, recovery)),

@@ -60,7 +60,7 @@ export class ShardReporter {
     const command =
       request.kind === 'commit'
         ? ({ op: 'commit-merge', attempt, source: toShardReport(request.source) } as const)
-        : ({ op: 'abort-merge', attempt, why: request.reason } as const);
+        : ({ op: 'abort-merge', attempt, reason: request.reason } as const);
     await this.#deps.metaClient.propose(command, REPORT_TIMEOUT_MS).catch(() => null);
   }
 

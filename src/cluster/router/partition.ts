@@ -107,7 +107,7 @@ function partitionByRange(
     const end = parts[i + 1] ?? lastBucket + 1;
     const isPartialShard =
       isBoundary(bucket) && isBoundary(end) ? {} : { isPartialShard: true as const };
-    return { ...singlePart(bucket, command), last: end - 1, ...isPartialShard };
+    return { ...singlePart(bucket, command), lastBucket: end - 1, ...isPartialShard };
   });
 }
 
@@ -121,7 +121,7 @@ function partitionByKey(routing: RouterDeps, spec: CommandSpec, command: Command
   });
   return split.map(({ group, command: part, positions }) => ({
     bucket: bucketByGroup.get(group) ?? 0,
-    others: NO_BUCKETS,
+    otherBuckets: NO_BUCKETS,
     command: part,
     positions,
   }));

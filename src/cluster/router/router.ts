@@ -147,7 +147,7 @@ function shardRequestOptions(
   { requestId, read, deadline }: RoutedRequest,
   spec: CommandSpec,
   part: Part,
-  callbacks: Pick<ShardRequestOptions, 'done' | 'onCut'>,
+  callbacks: Pick<ShardRequestOptions, 'done' | 'onRepartition'>,
 ): ShardRequestOptions {
   const { bucket, otherBuckets, command, parent = null } = part;
   const { access, routing } = spec;

@@ -121,7 +121,7 @@ export class ShardRequest {
     };
     const requestId = nodeRequestId?.requestId ?? this.#request.requestId;
     this.#request.onRepartition(
-      parts.map((part) => ({ ...part, before: { stamp: requestId, mayBeApplied, end } })),
+      parts.map((part) => ({ ...part, parent: { requestId, mayBeApplied, end } })),
     );
   }
 
@@ -147,7 +147,7 @@ export class ShardRequest {
     const { routing } = this.#deps;
     const { deadline } = this.#request;
     const requestId = this.#requestId(route.group);
-    const write = { command: this.#command, stamp: requestId, rangeEpoch: route.rangeEpoch };
+    const write = { command: this.#command, requestId, rangeEpoch: route.rangeEpoch };
     const local = routing.local(route.group);
     if (local?.isLeader) {
       local.write({ write, deadline, done: this.#onResponse });

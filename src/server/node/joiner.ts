@@ -84,7 +84,7 @@ export class Joiner {
     const { labels, join: joinOptions } = this.#nodeOptions;
     const node = { diskId, labels, release: RELEASE, versions: SUPPORTED_VERSIONS };
     return join(this.#joinContext(seeds), {
-      ask: 'join',
+      kind: 'join',
       ...identity,
       immutableOptions: joinOptions?.immutableOptions ?? {},
       node,

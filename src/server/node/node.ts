@@ -132,10 +132,10 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     node: self,
     clusterId,
     clock,
-    host: raftStore,
+    raftStore,
     meta,
     metaClient,
-    calls: peers,
+    peers,
     router,
   };
   const validator = createValidator();
@@ -204,19 +204,22 @@ function servePeers(
     forward: forwarder.forward,
     now: () => clock.monotonic(),
   });
-  const { clusterId, immutableOptions: hard } = dataDir.identity;
+  const { clusterId, immutableOptions: storedOptions } = dataDir.identity;
   const readDeps = {
     clock,
     node: raftStore.node,
-    host: raftStore,
+    raftStore,
     meta,
-    calls: peers,
-    ownReport: report,
+    peers,
+    localReport: report,
   };
   link.serve(
     (method, body, respond) => serveCall(services, clock, method, body, respond),
     (request) =>
-      handleJoinRequest({ clusterId, immutableOptions: hard, ...readDeps, metaClient }, request),
+      handleJoinRequest(
+        { clusterId, immutableOptions: storedOptions, ...readDeps, metaClient },
+        request,
+      ),
   );
 }
 
@@ -346,7 +349,7 @@ async function stop({ clock, dataDir }: NodeContext, deps: ShutdownDeps): Promis
   await dataDir.release();
 }
 
-interface MachineDeps extends Required<Pick<StateMachineOptions, 'state' | 'partner'>> {
+interface MachineDeps extends Required<Pick<StateMachineOptions, 'state' | 'mergeSource'>> {
   readonly group: GroupId;
   readonly meta: MetadataState;
   readonly observer: NodeObserver | null;

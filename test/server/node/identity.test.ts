@@ -323,10 +323,10 @@ describe('crashes', () => {
 describe('a directory that joins', () => {
   const former = [[2, 7]] as const;
   const admitted = {
-    format: SUPPORTED_VERSIONS.max,
+    clusterVersion: SUPPORTED_VERSIONS.max,
     clusterId: 'c9',
     nodeId: nodeId(4),
-    hard: {},
+    immutableOptions: {},
     seeds: ['a:1'],
     former,
   };

@@ -70,7 +70,7 @@ describe('serve', () => {
       addresses: ['a:7413', 'b:7413'],
       timeoutMs: 30_000,
       nodeId: null,
-      hard: {},
+      immutableOptions: {},
     });
     const env = { RKV_DATA_DIR: join(dir, 'data'), RKV_JOIN: 'c:1, d:1' };
     expect(await joined({ file, env })).toMatchObject({ addresses: ['c:1', 'd:1'] });
@@ -78,7 +78,7 @@ describe('serve', () => {
     expect(await joined({ env, join: 'e:1', flags })).toMatchObject({
       addresses: ['e:1'],
       nodeId: 4,
-      hard: { leaseReads: true },
+      immutableOptions: { leaseReads: true },
     });
     await born(3, 16);
     expect(await joined({ join: 'e:1' })).toMatchObject({ nodeId: 3 });

@@ -40,11 +40,11 @@ export class SimDataDir {
     const before = this.#identity;
     const diskId = `disk-${request.nodeId}${this.#idSuffix}`;
     const initial = {
-      format: MIN_CLUSTER_VERSION,
+      clusterVersion: MIN_CLUSTER_VERSION,
       clusterId: request.clusterId ?? request.freshClusterId ?? 'sim',
       nodeId: request.nodeId,
       bootstrapped: false,
-      hard: request.immutableOptions,
+      immutableOptions: request.immutableOptions,
     };
     const joined = before === null ? await request.join?.(diskId) : undefined;
     const isNew = before?.bootRejected !== true;

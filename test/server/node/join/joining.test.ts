@@ -15,7 +15,7 @@ import type { MonoMs } from '../../../../src/common/ids.js';
 import { silentLogger } from '../../../../src/common/logging/logger.js';
 
 const QUESTION: JoinRequest = {
-  ask: 'join',
+  kind: 'join',
   clusterId: null,
   id: null,
   immutableOptions: {},

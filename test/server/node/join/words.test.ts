@@ -6,12 +6,19 @@ import {
 } from '../../../../src/cluster/membership/join-protocol.js';
 
 const node = { diskId: 'd', release: '1', labels: { zone: 'a' }, versions: { min: 1, max: 2 } };
-const question = { ask: 'join', clusterId: null, id: 4, hard: { shards: 4 }, fresh: true, node };
+const question = {
+  kind: 'join',
+  clusterId: null,
+  id: 4,
+  immutableOptions: { shards: 4 },
+  fresh: true,
+  node,
+};
 
 describe('questions', () => {
   it('are taken as they were sent, without what does not belong there', () => {
     expect(parseJoinRequest({ ...question, more: 1 })).toEqual(question);
-    expect(parseJoinRequest({ ask: 'cluster', id: 'x' })).toEqual({ ask: 'cluster' });
+    expect(parseJoinRequest({ kind: 'cluster', id: 'x' })).toEqual({ kind: 'cluster' });
   });
 
   it.each([
@@ -19,14 +26,14 @@ describe('questions', () => {
     'join',
     [],
     {},
-    { ...question, ask: 'leave' },
+    { ...question, kind: 'leave' },
     { ...question, clusterId: 7 },
     { ...question, clusterId: 'x'.repeat(257) },
     { ...question, id: 0 },
     { ...question, id: 65_536 },
     { ...question, id: 1.5 },
     { ...question, id: undefined },
-    { ...question, hard: undefined },
+    { ...question, immutableOptions: undefined },
     { ...question, node: null },
     { ...question, node: { ...node, diskId: '' } },
     { ...question, node: { ...node, labels: { zone: 1 } } },
@@ -42,7 +49,7 @@ describe('answers', () => {
     clusterId: 'c',
     clusterName: 'x',
     node: 4,
-    hard: {},
+    immutableOptions: {},
     metadata,
     former: 3,
   };
@@ -62,7 +69,7 @@ describe('answers', () => {
     { kind: 'cluster', cluster: {} },
     { kind: 'member', member: { ...member, node: -1 } },
     { kind: 'member', member: { ...member, metadata: {} } },
-    { kind: 'member', member: { ...member, hard: null } },
+    { kind: 'member', member: { ...member, immutableOptions: null } },
     { kind: 'member', member: { ...member, former: '3' } },
   ])('%j is none', (value) => {
     expect(parseJoinResponse(value)).toBeNull();
