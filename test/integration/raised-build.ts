@@ -1,15 +1,15 @@
 /**
- * The next version of rkv, as far as others can see: a copy of the built package that speaks one
- * cluster version more and reads entries of one rule version more. With RKV_RAISED_ENTRIES it also
- * writes them, against the rule that no new kind is proposed before every node reads it.
+ * Simulates the next release: a patched copy of the build that supports one more cluster version
+ * and reads one more entry version. With RKV_RAISED_ENTRIES it also writes such entries,
+ * deliberately before all nodes can read them.
  */
 import { cp, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PROJECT } from './support.js';
 
-/** What stands in the node's code, in how many places, and what the next version has instead. */
-const CHANGES: readonly (readonly [from: string, places: number, to: string])[] = [
-  ['max: CLUSTER_VERSION }', 1, 'max: CLUSTER_VERSION + 1 }'],
+/** Text replacements in the bundle, with the expected number of matches. */
+const CHANGES: readonly (readonly [from: string, occurrences: number, to: string])[] = [
+  ['max: MAX_CLUSTER_VERSION }', 1, 'max: MAX_CLUSTER_VERSION + 1 }'],
   [
     'out.byte(rulesOf(payload))',
     1,
@@ -18,7 +18,7 @@ const CHANGES: readonly (readonly [from: string, places: number, to: string])[] 
   ['version > ENTRY_VERSION', 1, 'version > ENTRY_VERSION + 1'],
 ];
 
-/** Gives the launcher of the copy in `folder`. Throws when the build lacks a line to patch. */
+/** Creates the copy in `folder` and returns its executable. Throws if a patch does not match. */
 export async function raisedBuild(folder: string): Promise<string> {
   for (const part of ['dist', 'bin', 'package.json']) {
     await cp(join(PROJECT, part), join(folder, part), { recursive: true });
@@ -37,7 +37,8 @@ export async function raisedBuild(folder: string): Promise<string> {
     await writeFile(join(chunks, name), text);
   }
   for (const [at, [from, places]] of CHANGES.entries()) {
-    if (found[at] !== places) throw new Error(`${from} stands in ${found[at]} places`);
+    if (found[at] !== places)
+      throw new Error(`'${from}' unexpectedly occurs ${found[at]} times in the bundle`);
   }
   return join(folder, 'bin', 'run.js');
 }

@@ -1,4 +1,4 @@
-/** A node of the next version beside nodes of this one (DESIGN section 6, "Versions"). */
+/** Mixed-version clusters and rolling upgrades. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -43,7 +43,7 @@ async function running(child: ChildProcess): Promise<Running> {
   return { child, grpc, ended };
 }
 
-/** Those who do not answer may be those who have just stopped. */
+/** The node that is called may have just stopped. */
 const ONCE = { timeoutMs: 1_000 };
 
 async function leadEverywhere(client: Client, node: number, enough = () => false): Promise<void> {
@@ -56,7 +56,7 @@ async function leadEverywhere(client: Client, node: number, enough = () => false
   });
 }
 
-/** Starts node `id` of three, by this build or by another; the same list of founders each time. */
+/** Returns a function that starts one of three bootstrap nodes with either build. */
 async function threeNodes(raised: string) {
   const peers = await freePorts(3);
   const bootstrap = peers.map((port, i) => `${i + 1}=127.0.0.1:${port}`).join(',');
@@ -77,23 +77,23 @@ async function threeNodes(raised: string) {
 const open = (all: readonly Running[]): Promise<Client> =>
   connect({ endpoints: all.map(({ grpc }) => grpc), timeoutMs: 15_000 });
 
-it('speaks the common version; its newer entry stops the others instead of being skipped', async () => {
+it('a mixed cluster runs at the common version, and old nodes stop on a newer entry', async () => {
   const program = await raisedBuild(sandbox.path('raised'));
   const serve = await threeNodes(program);
   const nodes = await Promise.all([serve(1, 'this'), serve(2, 'this'), serve(3, 'raised')]);
   let client = await open(nodes);
   for (let i = 0; i < 20; i++) await client.set(`k${i}`, `v${i}`);
-  await waitFor('all to be whole', async () => settled(await client.admin.status()));
+  await waitFor('all replicas to be healthy', async () => settled(await client.admin.status()));
   await leadEverywhere(client, 3);
   for (let i = 0; i < 20; i++) await client.set(`by3:${i}`, 'written');
   for (const node of [1, 2, 3]) {
-    await waitFor(`node ${node} to have it`, async () => {
+    await waitFor(`node ${node} to apply the write`, async () => {
       const read = await client.admin.localRead(0, Buffer.from('by3:19'), { node });
       return read !== null && Buffer.from(read).toString() === 'written';
     });
   }
   const version = async () => (await client.admin.status()).cluster.version;
-  await waitFor('what all speak', async () => (await version()) === 2);
+  await waitFor('the common cluster version', async () => (await version()) === 2);
   await client.close();
 
   const [first, second, third] = nodes;
@@ -101,7 +101,7 @@ it('speaks the common version; its newer entry stops the others instead of being
   expect((await third?.ended)?.code).toBe(0);
   const raised = await serve(3, 'raised', { RKV_RAISED_ENTRIES: '1' });
   client = await open([raised]);
-  // As soon as it leads, its first entry of the new version meets the others.
+  // Once node 3 leads, it replicates an entry of the new version.
   const ends = Promise.all([first?.ended, second?.ended]);
   let stopped = false;
   const pushing = leadEverywhere(client, 3, () => stopped);
@@ -114,7 +114,7 @@ it('speaks the common version; its newer entry stops the others instead of being
   await pushing;
 });
 
-it('the cluster is raised when the last node speaks the next version, and no old one comes back', async () => {
+it('the cluster version rises after the last upgrade, and old builds are then rejected', async () => {
   const serve = await threeNodes(await raisedBuild(sandbox.path('raised')));
   const nodes = await Promise.all([1, 2, 3].map((id) => serve(id, 'this')));
   const version = async (): Promise<number> => {
@@ -132,14 +132,14 @@ it('the cluster is raised when the last node speaks the next version, and no old
     expect((await old?.ended)?.code).toBe(0);
   };
   for (const id of [1, 2, 3]) {
-    await waitFor('all to be there', async () => (await version()) === 2);
+    await waitFor('all nodes to be up', async () => (await version()) === 2);
     await stop(id);
     nodes[id - 1] = await serve(id, 'raised');
   }
-  await waitFor('the cluster to be raised', async () => (await version()) === 3);
+  await waitFor('the cluster version to rise', async () => (await version()) === 3);
   await stop(3);
-  // Before it opens the data, and whoever else is there.
+  // The data directory alone causes the rejection, before any peer is contacted.
   await expect(serve(3, 'this')).rejects.toThrow(
-    /^serve ended with 7: .* a cluster at version 3, this rkv speaks versions up to 2/,
+    /^serve ended with 7: .* a cluster at version 3, but this rkv supports versions up to 2/,
   );
 });

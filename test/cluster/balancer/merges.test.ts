@@ -1,4 +1,4 @@
-/** The balancer takes back its own cuts when what they part has become small, and no others. */
+/** The balancer undoes its own splits, and only those, once the shards have become small. */
 import { describe, expect, it } from 'vitest';
 import {
   balancerRequestId,
@@ -21,14 +21,16 @@ const RULES = {
 };
 const SMALL: ShardStats = { bytes: MIB, load: 10, loadSplit: null };
 
-/** Split in the middle, by the balancer or a person. */
+/** Splits a shard in half on behalf of the balancer or an operator. */
 function split(
   metadata: ClusterMetadata,
   shard: number,
   by: 'balancer' | 'operator',
 ): ClusterMetadata {
   const request =
-    by === 'balancer' ? balancerRequestId(metadata, theShard(metadata, shard)) : `person ${shard}`;
+    by === 'balancer'
+      ? balancerRequestId(metadata, theShard(metadata, shard))
+      : `operator ${shard}`;
   const plan = { kind: 'split', args: { shard, at: null, into: 2 } } as const;
   const running = taken(metadata, { op: 'start-job', request, plan });
   return new ModelLeaders(running).settle(running);
@@ -39,7 +41,7 @@ const seen = (
   sizes: Readonly<Record<number, ShardStats>> = {},
 ): ClusterView => ({
   metadata,
-  nodes: new Map(metadata.nodes.map(({ id }) => [id, { state: 'up', roomBytes: null }])),
+  nodes: new Map(metadata.nodes.map(({ id }) => [id, { state: 'up', availableBytes: null }])),
   shards: new Map(metadata.shards.map(({ id }) => [id, sizes[id] ?? SMALL])),
   policy: RULES,
   stableBoundaries: null,
@@ -48,23 +50,25 @@ const seen = (
 const mergesOf = (sight: ClusterView) =>
   [...planAll(sight)].flatMap((step) => (step.do === 'merge' ? [[step.shard, step.into]] : []));
 
-describe('small neighbours', () => {
-  it('merge again where the balancer has cut: the elder keeps its name', () => {
+describe('small adjacent shards', () => {
+  it('merge across a balancer split, and the older shard keeps its ID', () => {
     const twice = split(split(newMetadata(), 1, 'balancer'), 1, 'balancer');
     expect(twice.autoBoundaries).toEqual([16, 32]);
     const sight = seen(twice);
-    expect(nextSteps(sight)).toEqual([{ do: 'merge', shard: 6, into: 1, why: 'small neighbours' }]);
+    expect(nextSteps(sight)).toEqual([
+      { do: 'merge', shard: 6, into: 1, why: 'small adjacent shards' },
+    ]);
     expect(mergesOf(sight)).toEqual([
       [6, 1],
       [5, 1],
     ]);
   });
 
-  it('stay apart where a person has cut, or the cluster was born so', () => {
+  it('do not merge across an operator split or an initial boundary', () => {
     expect(mergesOf(seen(newMetadata()))).toEqual([]);
     const byPerson = split(newMetadata(), 4, 'operator');
     expect(mergesOf(seen(byPerson))).toEqual([]);
-    // Who cuts where the balancer has cut before means it.
+    // An operator split takes ownership of a former balancer boundary.
     const merge = { kind: 'merge', args: { target: 4, source: 5 } } as const;
     const own = split(newMetadata(), 4, 'balancer');
     const running = taken(own, { op: 'start-job', request: 'merge', plan: merge });
@@ -73,7 +77,7 @@ describe('small neighbours', () => {
     expect(mergesOf(seen(split(merged, 4, 'operator')))).toEqual([]);
   });
 
-  it('are small by what splits a shard: a quarter of it, both together', () => {
+  it('must total at most a quarter of the split thresholds', () => {
     const metadata = split(newMetadata(), 1, 'balancer');
     const isSmall = (
       size: Partial<ShardStats>,
@@ -97,7 +101,7 @@ describe('small neighbours', () => {
 describe('a merge', () => {
   const metadata = split(newMetadata(), 1, 'balancer');
 
-  it('waits until it has been calm there, and for everything else there is to do', () => {
+  it('waits for the merge delay and for all other work', () => {
     const sight = seen(metadata);
     expect(mergesOf({ ...sight, stableBoundaries: new Set() })).toEqual([]);
     expect(mergesOf({ ...sight, stableBoundaries: new Set([32]) })).toEqual([[5, 1]]);
@@ -110,7 +114,7 @@ describe('a merge', () => {
     expect(mergesOf(seen(busy))).toEqual([]);
   });
 
-  it('leaves alone what a person leads somewhere, has refused, or what has a node down', () => {
+  it('skips shards with a pinned leader, a canceled merge or an unreachable node', () => {
     const preference = { node: 2, by: 'operator' } as const;
     expect(
       mergesOf(seen(taken(metadata, { op: 'set-preferred-leader', shard: 5, preference }))),
@@ -126,7 +130,7 @@ describe('a merge', () => {
     expect(mergesOf({ ...sight, nodes })).toEqual([]);
   });
 
-  it('is not tried for ever, and its shards are free for everything else', () => {
+  it('is not retried forever, and its failure does not block other steps', () => {
     const plan = { kind: 'merge', args: { target: 1, source: 5 } } as const;
     const request = balancerRequestId(metadata, theShard(metadata, 5));
     let now = taken(metadata, { op: 'start-job', request, plan });
@@ -145,7 +149,7 @@ describe('a merge', () => {
     expect(nextSteps(seen(now, large))).toMatchObject([{ do: 'split', shard: 5 }]);
   });
 
-  it('prefers neighbours that live together, and copies only to where there is room', () => {
+  it('prefers colocated shards and only copies to nodes with capacity', () => {
     const drawn = [
       [0, 1],
       [2, 3],
@@ -153,11 +157,13 @@ describe('a merge', () => {
       [0, 1],
       [2, 3],
       [2, 3],
-    ].map((places) => ({ ...SMALL, places, leaderWish: null }));
+    ].map((nodeIndexes) => ({ ...SMALL, nodeIndexes, preferredLeader: null }));
     const sight = sightOf(Array(4).fill(PLAIN), drawn, null, RULES);
     const ranges = sight.metadata.shards.map(({ range }) => range.first);
-    const nextOf = (autoBoundaries: number[], roomBytes: number | null = null) => {
-      const nodes = new Map([1, 2, 3, 4].map((id) => [id, { state: 'up', roomBytes }] as const));
+    const nextOf = (autoBoundaries: number[], availableBytes: number | null = null) => {
+      const nodes = new Map(
+        [1, 2, 3, 4].map((id) => [id, { state: 'up', availableBytes }] as const),
+      );
       const next = nextMerge({ ...sight, nodes, metadata: { ...sight.metadata, autoBoundaries } });
       return next === null ? null : [next.source.id, next.target.id];
     };

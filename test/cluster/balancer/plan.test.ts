@@ -1,4 +1,4 @@
-/** From wherever it starts, the balancer comes to an end and only does what is allowed. */
+/** From any starting state, the planner terminates and only takes valid steps. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { balancerRequestId, type ClusterView } from '../../../src/cluster/balancer/cluster-view.js';
@@ -25,11 +25,11 @@ import {
 const MIB = 1024 * 1024;
 const planOf = (sight: ClusterView) => [...planAll(sight)];
 const small: DrawnShard = {
-  places: [0, 1, 2],
+  nodeIndexes: [0, 1, 2],
   bytes: 1000,
   load: 0,
   loadSplit: null,
-  leaderWish: null,
+  preferredLeader: null,
 };
 
 const anySight = fc
@@ -76,7 +76,7 @@ function mustBeAllowed(sight: ClusterView): void {
 }
 
 describe('any plan', () => {
-  it('ends, never comes back to where it was, and puts no two replicas on a node', () => {
+  it('terminates, never revisits a state, and never puts two replicas of a shard on one node', () => {
     fc.assert(
       fc.property(anySight, (start) => {
         const seen = new Set([placesOf(start)]);
@@ -86,9 +86,9 @@ describe('any plan', () => {
           const steps = nextSteps(now);
           if (steps.length === 0) break;
           now = simulateSteps(now, steps);
-          const places = placesOf(now);
-          expect(seen.has(places)).toBe(false);
-          seen.add(places);
+          const nodeIndexes = placesOf(now);
+          expect(seen.has(nodeIndexes)).toBe(false);
+          seen.add(nodeIndexes);
         }
         expect(planOf(now)).toEqual([]);
       }),
@@ -96,7 +96,7 @@ describe('any plan', () => {
     );
   });
 
-  it('betters zones or numbers with each step, or leaves both as they are', () => {
+  it('never worsens zone spread or replica counts', () => {
     fc.assert(
       fc.property(anySight, (start) => {
         const worth = (sight: ClusterView): readonly number[] => [
@@ -117,9 +117,9 @@ describe('any plan', () => {
     );
   });
 
-  it('ends with leaders and replicas within one, where nothing stands against it', () => {
+  it('evens out leader and replica counts to within one when unconstrained', () => {
     const shards = fc.array(
-      anyShard.map((shard) => ({ ...shard, places: [0, 1, 2], bytes: 0, load: 0 })),
+      anyShard.map((shard) => ({ ...shard, nodeIndexes: [0, 1, 2], bytes: 0, load: 0 })),
       { minLength: 1, maxLength: 20 },
     );
     fc.assert(
@@ -135,14 +135,14 @@ describe('any plan', () => {
 });
 
 describe('the balancer', () => {
-  it('gives a fourth node its part, and says why', () => {
+  it('gives a fourth node its share and reports the reasons', () => {
     const plan = planOf(sightOf(Array(4).fill(PLAIN), Array(4).fill(small)));
     expect(plan.filter(({ do: kind }) => kind === 'move')).toHaveLength(3);
     expect(plan[0]).toMatchObject({ do: 'move', to: 4, why: 'replicas by number' });
     expect(plan.at(-1)).toMatchObject({ do: 'lead', why: 'leaders by number' });
   });
 
-  it('moves nothing while a node is away, and counts on it no more when it is lost', () => {
+  it('moves nothing while a node is unreachable, and ignores the node once it is lost', () => {
     const withFourth = (state: 'unreachable' | 'lost') =>
       sightOf([PLAIN, PLAIN, PLAIN, PLAIN, { ...PLAIN, state }], Array(4).fill(small));
     expect(nextMoves(withFourth('unreachable'))).toEqual([]);
@@ -157,9 +157,9 @@ describe('the balancer', () => {
     });
   });
 
-  it('leads in the preferred zone, except where a person chose otherwise', () => {
+  it('moves leaders to the preferred zone unless an operator pinned them', () => {
     const zones = (['a', 'b', 'c'] as const).map((zone) => ({ ...PLAIN, zone }));
-    const chosen: DrawnShard = { ...small, leaderWish: { node: 1, by: 'operator' } };
+    const chosen: DrawnShard = { ...small, preferredLeader: { node: 1, by: 'operator' } };
     const plan = planOf(sightOf(zones, [small, small, small, chosen], 'b'));
     expect(plan).toMatchObject([
       { do: 'lead', shard: 1, to: 2 },
@@ -168,12 +168,12 @@ describe('the balancer', () => {
     expect(plan).toHaveLength(2);
   });
 
-  it('moves for bytes only when the difference is worth it, and then changes places', () => {
+  it('swaps replicas to balance bytes only when the difference exceeds the tolerance', () => {
     const pair = (bytes: number): DrawnShard[] => [
-      { ...small, places: [0], bytes },
-      { ...small, places: [0], bytes },
-      { ...small, places: [1] },
-      { ...small, places: [1] },
+      { ...small, nodeIndexes: [0], bytes },
+      { ...small, nodeIndexes: [0], bytes },
+      { ...small, nodeIndexes: [1] },
+      { ...small, nodeIndexes: [1] },
     ];
     const two = [PLAIN, PLAIN];
     expect(planOf(sightOf(two, pair(40 * MIB)))).toEqual([]);
@@ -184,7 +184,7 @@ describe('the balancer', () => {
     ]);
   });
 
-  it('gives each zone that does not vote one replica to read from, and no other', () => {
+  it('adds exactly one read replica per non-voting zone', () => {
     const reader = { ...PLAIN, zone: 'a' as const, votes: false };
     const nodes = [PLAIN, PLAIN, PLAIN, reader, reader, { ...reader, zone: 'b' as const }];
     const steps = planOf(sightOf(nodes, [small, small]));
@@ -201,14 +201,14 @@ describe('the balancer', () => {
     ]);
   });
 
-  it('goes on where a job of its own has failed, and not where somebody has cancelled it', () => {
+  it('continues after its job fails, but not after an operator cancels it', () => {
     const sight = sightOf(Array(4).fill(PLAIN), [{ ...small, bytes: 900 * MIB }], null, {
       splitBytes: 300 * MIB,
     });
     const { metadata } = sight;
     const request = balancerRequestId(metadata, theShard(metadata, 1));
-    const wanted = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
-    const plan = { kind: 'rebalance', args: { shard: 1, wanted } } as const;
+    const desired = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
+    const plan = { kind: 'rebalance', args: { shard: 1, desired } } as const;
     const started = taken(metadata, { op: 'start-job', request, plan });
     const lose = { kind: 'replace', args: { node: 4 } } as const;
     const failed = taken(started, { op: 'start-job', request: 'lost', plan: lose });
@@ -219,7 +219,7 @@ describe('the balancer', () => {
     expect(nextMoves({ ...sight, metadata: refused })).toEqual([]);
   });
 
-  it('splits what is too large in the middle, until nothing is', () => {
+  it('halves oversized shards until none is left', () => {
     const large = { ...small, bytes: 300 * MIB };
     const sight = sightOf([PLAIN, PLAIN, PLAIN], [large, small], null, { splitBytes: 100 * MIB });
     const splits = planOf(sight).filter((step) => step.do === 'split');
@@ -230,12 +230,12 @@ describe('the balancer', () => {
     ]);
   });
 
-  it('splits a shard with more load than a node should have, at the border that halves it', () => {
-    const busy = { ...small, load: 30_000, halves: { at: 40, part: 0.4 } };
+  it('splits an overloaded shard at the boundary that halves its load', () => {
+    const busy = { ...small, load: 30_000, loadSplit: { at: 40, part: 0.4 } };
     const nextOf = (first: DrawnShard, others: DrawnShard) =>
       nextMoves(sightOf(Array(3).fill(PLAIN), [first, others], null, { splitLoad: 10_000 }));
     expect(nextOf(busy, small)).toMatchObject([{ do: 'split', shard: 1, at: 40 * 64 }]);
-    // A single key has it all; all are as busy; nobody would notice.
+    // No split for a single hot key, for load below the threshold, or for uniform load.
     expect(nextOf({ ...busy, loadSplit: { at: 40, part: 0.1 } }, small)).toEqual([]);
     expect(nextOf({ ...busy, load: 9_000 }, small)).toEqual([]);
     const alike = sightOf(Array(3).fill(PLAIN), Array(4).fill(busy), null, { splitLoad: 10_000 });

@@ -3,14 +3,14 @@ import { type Item, spread } from '../../../src/cluster/balancer/spread.js';
 
 const MIB = 1024 * 1024;
 
-it('finds the best of thousands of pairs without asking for each where it may go', () => {
+it('finds the best swap among thousands of pairs with a linear number of penalty lookups', () => {
   let asked = 0;
   const pieces = Array.from({ length: 400 }, (_, i): Item => {
     const node = (i % 2) + 1;
     return {
       shard: i + 1,
       node,
-      // One node has 200 MiB for each MiB that the other has.
+      // Items on node 1 are 200 times as large as those on node 2.
       bytes: (node === 1 ? 200 : 1) * MIB + i,
       load: 0,
       pinned: false,
@@ -23,7 +23,7 @@ it('finds the best of thousands of pairs without asking for each where it may go
   });
   const change = spread(pieces, [1, 2]);
   expect(change?.reason).toBe('bytes');
-  // The largest of the one for the smallest of the other.
+  // Node 1's largest item is swapped with node 2's smallest.
   expect(change?.moves.map(({ item, to }) => [item.shard, to])).toEqual([
     [399, 2],
     [2, 1],

@@ -1,4 +1,4 @@
-/** Sights of random clusters, and measures that know nothing of how the planner thinks. */
+/** Generators of random cluster views, and balance metrics that are independent of the planner. */
 import fc from 'fast-check';
 import type {
   ClusterView,
@@ -17,40 +17,40 @@ const MIB = 1024 * 1024;
 
 export interface Drawn {
   readonly zone: 'a' | 'b' | 'c' | null;
-  readonly duty: NodeRecord['lifecycle'];
+  readonly lifecycle: NodeRecord['lifecycle'];
   readonly state: NodeView['state'];
-  readonly roomBytes: number | null;
+  readonly availableBytes: number | null;
   readonly votes: boolean;
 }
 
 export const PLAIN: Drawn = {
   zone: null,
-  duty: 'serving',
+  lifecycle: 'serving',
   state: 'up',
-  roomBytes: null,
+  availableBytes: null,
   votes: true,
 };
 
 export interface DrawnShard extends ShardStats {
-  /** Picks its nodes. */
-  readonly places: readonly number[];
-  readonly leaderWish: ShardRecord['preferredLeader'];
+  /** Zero-based node indexes, modulo the node count. */
+  readonly nodeIndexes: readonly number[];
+  readonly preferredLeader: ShardRecord['preferredLeader'];
 }
 
 export const anyNode: fc.Arbitrary<Drawn> = fc.record({
   zone: fc.constantFrom('a', 'b', 'c', null),
-  duty: fc.constantFrom('serving', 'serving', 'serving', 'draining'),
+  lifecycle: fc.constantFrom('serving', 'serving', 'serving', 'draining'),
   state: fc.constantFrom('up', 'up', 'up', 'up', 'up', 'lost', 'unreachable'),
-  roomBytes: fc.constantFrom(null, null, 0, 500 * MIB, 1e12),
+  availableBytes: fc.constantFrom(null, null, 0, 500 * MIB, 1e12),
   votes: fc.constantFrom(true, true, true, true, false),
 });
 
 export const anyShard: fc.Arbitrary<DrawnShard> = fc.record({
-  places: fc.uniqueArray(fc.nat(8), { minLength: 1, maxLength: 3 }),
+  nodeIndexes: fc.uniqueArray(fc.nat(8), { minLength: 1, maxLength: 3 }),
   bytes: fc.constantFrom(0, 1000, 10 * MIB, 200 * MIB, 900 * MIB),
   load: fc.constantFrom(0, 10, 900, 20_000),
-  halves: fc.option(fc.record({ at: fc.nat(255), part: fc.constantFrom(0.1, 0.3, 0.5) })),
-  leaderWish: fc.option(
+  loadSplit: fc.option(fc.record({ at: fc.nat(255), part: fc.constantFrom(0.1, 0.3, 0.5) })),
+  preferredLeader: fc.option(
     fc.record({
       node: fc.integer({ min: 1, max: 9 }),
       by: fc.constantFrom('operator', 'balancer'),
@@ -58,7 +58,7 @@ export const anyShard: fc.Arbitrary<DrawnShard> = fc.record({
   ),
 });
 
-/** A cluster of these nodes, numbered from 1, and shards. */
+/** Builds a view of these nodes and shards, both numbered from 1. */
 export function sightOf(
   nodes: readonly Drawn[],
   shards: readonly DrawnShard[],
@@ -69,13 +69,13 @@ export function sightOf(
   const metadata: ClusterMetadata = {
     ...born,
     nodes: born.nodes.map((node, i) => {
-      const { zone, duty, votes } = nodes[i] as Drawn;
+      const { zone, lifecycle, votes } = nodes[i] as Drawn;
       const labels = { ...(zone === null ? {} : { zone }), ...(votes ? {} : { votes: 'no' }) };
-      return { ...node, duty, labels };
+      return { ...node, lifecycle, labels };
     }),
     shards: born.shards.map((shard, i): ShardRecord => {
-      const { places, leaderWish: preferredLeader } = shards[i] as DrawnShard;
-      const members = [...new Set(places.map((place) => (place % nodes.length) + 1))].map(
+      const { nodeIndexes, preferredLeader: preferredLeader } = shards[i] as DrawnShard;
+      const members = [...new Set(nodeIndexes.map((place) => (place % nodes.length) + 1))].map(
         (node, at) => ({ node, replica: at + 1, role: 'voter' as const }),
       );
       return { ...shard, members, preferredLeader };
@@ -83,9 +83,9 @@ export function sightOf(
   };
   return {
     metadata,
-    nodes: new Map(nodes.map(({ state, roomBytes }, i) => [i + 1, { state, roomBytes }])),
+    nodes: new Map(nodes.map(({ state, availableBytes }, i) => [i + 1, { state, availableBytes }])),
     shards: new Map(
-      shards.map(({ bytes, load, loadSplit }, i) => [i + 1, { bytes, load, halves: loadSplit }]),
+      shards.map(({ bytes, load, loadSplit }, i) => [i + 1, { bytes, load, loadSplit: loadSplit }]),
     ),
     policy: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...rules },
     stableBoundaries: null,
@@ -95,7 +95,7 @@ export function sightOf(
 const tally = (nodes: readonly (number | null)[], all: readonly NodeRecord[]): readonly number[] =>
   all.map(({ id }) => nodes.filter((node) => node === id).length);
 
-/** Leaders and replicas by node. */
+/** Number of leaders on each node. */
 export const leadersOf = ({ metadata }: ClusterView): readonly number[] =>
   tally(metadata.shards.map(preferredLeaderNode), metadata.nodes);
 
@@ -115,7 +115,7 @@ export const votersWhereNoneMayBe = ({ metadata }: ClusterView): number => {
   return members.filter(({ node, role }) => role === 'voter' && mayNot.has(node)).length;
 };
 
-/** Pairs of voters of one shard that stand in one zone. */
+/** Number of voters that share a zone with an earlier voter of the same shard. */
 export const sharedZones = ({ metadata }: ClusterView): number =>
   metadata.shards.reduce((sum, { members }) => {
     const zones = members

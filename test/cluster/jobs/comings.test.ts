@@ -1,4 +1,4 @@
-/** Replicas on their way to a node that leaves, or that dies before it has them. */
+/** Replica moves whose target node is drained or goes down. */
 import { describe, expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
@@ -14,12 +14,12 @@ const starts = (plan: JobPlan, request: string = plan.kind): MetaCommand => ({
 const drain = (node: number): MetaCommand => starts({ kind: 'drain', args: { node } });
 const move = (from: number, to: number): MetaCommand =>
   starts({ kind: 'move', args: { shard: 1, from, to } });
-/** As the balancer gives node 4 a replica. */
+/** A balancer job that moves a replica to node 4. */
 const give = (request = 'balance-1-1-1'): MetaCommand => {
   const desired = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
   return starts({ kind: 'rebalance', args: { shard: 1, desired } }, request);
 };
-/** Node 4 has joined three others. */
+/** A three-node cluster that node 4 has joined. */
 const four = (): ClusterMetadata =>
   taken(newMetadata(), { op: 'join-node', id: 4, node: nodeFacts(4, 'disk-4') });
 const ends = ({ jobs }: ClusterMetadata) =>
@@ -27,11 +27,11 @@ const ends = ({ jobs }: ClusterMetadata) =>
 const homesOf = (metadata: ClusterMetadata, shard = 1) =>
   theShard(metadata, shard).members.map(({ node }) => node);
 
-describe('a node that is drained', () => {
+describe('a draining node', () => {
   it.each([
     ['a move', move(3, 4)],
     ['the balancer', give()],
-  ])('gets nothing that %s was bringing', (_, bring) => {
+  ])('does not receive the replica requested by %s', (_, bring) => {
     const before = taken(four(), bring);
     const leaders = new ModelLeaders(before);
     const now = taken(before, drain(4));
@@ -40,12 +40,12 @@ describe('a node that is drained', () => {
     expect(homesOf(leaders.settle(now))).toEqual([1, 2, 3]);
   });
 
-  it('waits for a learner on its way to go, and needs nobody to take it', () => {
+  it('waits for an incoming learner to be removed, without needing a target for it', () => {
     const before = taken(four(), move(3, 4));
     const leaders = new ModelLeaders(before);
     leaders.work(1, before);
     const now = taken(before, leaders.report(1), drain(4));
-    expect(now.jobs[1]).toMatchObject({ state: 'running', step: /settled/ });
+    expect(now.jobs[1]).toMatchObject({ state: 'running', step: /pending change/ });
     expect(applyMetaCommand(now, { op: 'remove-node', node: 4 }).reply).toMatchObject({
       ok: false,
     });
@@ -54,7 +54,7 @@ describe('a node that is drained', () => {
     expect(homesOf(settled)).toEqual([1, 2, 3]);
   });
 
-  it('is drained again when a shard tells late that it had moved there', () => {
+  it('is drained again if a late report shows a replica on it', () => {
     const before = taken(four(), move(3, 4));
     const leaders = new ModelLeaders(before);
     while (leaders.work(1, before));
@@ -68,7 +68,7 @@ describe('a node that is drained', () => {
     taken(settled, { op: 'remove-node', node: 4 });
   });
 
-  it('gets no new shard that was still being cut', () => {
+  it('does not receive a new shard that was still being split off', () => {
     const create = starts({ kind: 'create', args: { first: 10, last: 20, nodes: [1, 2, 4] } });
     const now = taken(four(), create, drain(4));
     const settled = new ModelLeaders(now).settle(now);
@@ -78,7 +78,7 @@ describe('a node that is drained', () => {
     );
   });
 
-  it('and is dead is not to be started first', () => {
+  it('that is down is not suggested as its own target', () => {
     const now = taken(newMetadata(), { op: 'report-unreachable', nodes: [3] });
     expect(applyMetaCommand(now, drain(3)).reply).toMatchObject({
       message: 'no other node can take shard 1 from node 3: add a node first',
@@ -86,10 +86,10 @@ describe('a node that is drained', () => {
   });
 });
 
-describe('a node that dies before it has its replica', () => {
+describe('a target node that goes down during a move', () => {
   const dead = { op: 'report-unreachable', nodes: [4] } as const;
 
-  it('is not waited for by the cluster itself, which may try again', () => {
+  it('fails a balancer job, which can be retried', () => {
     const now = taken(four(), give(), dead);
     expect(ends(now)).toEqual([['rebalance', 'failed', 'node 4 is down']]);
     expect(theShard(now, 1).desired).toBeNull();
@@ -98,14 +98,14 @@ describe('a node that dies before it has its replica', () => {
     expect(homesOf(new ModelLeaders(again).settle(again))).toEqual([1, 2, 4]);
   });
 
-  it('is waited for by who has asked for it, until it is removed', () => {
+  it("keeps an operator's job running until the node is removed", () => {
     const now = taken(four(), move(3, 4), dead);
     expect(now.jobs[0]).toMatchObject({ state: 'running' });
     const removed = taken(now, drain(4), { op: 'remove-node', node: 4 });
     expect(ends(removed)[0]).toEqual(['move', 'failed', 'node 4 is being drained']);
   });
 
-  it('a growing shard tries again as often as that happens', () => {
+  it('makes up-replication retry every time', () => {
     const join = (id: number): MetaCommand => {
       return { op: 'join-node', id, node: nodeFacts(id, `disk-${id}`) };
     };
@@ -119,7 +119,7 @@ describe('a node that dies before it has its replica', () => {
   });
 });
 
-it('a voter on a node that was removed before anybody knew is replaced', () => {
+it('replaces a voter whose node was removed before the move was reported', () => {
   const before = taken(newMetadata(4, 1), move(1, 4));
   const leaders = new ModelLeaders(before);
   while (leaders.work(1, before));

@@ -1,7 +1,7 @@
 /**
- * Random jobs and cancels while leaders work, sleep and report late, and nodes leave: in the end
- * every job is over, no wish is left, every bucket has one owner and every shard its replicas, none
- * of them where it was drained.
+ * Runs random jobs, cancellations and node removals against leaders that stall and report late. In
+ * the end every job has finished, no change is pending, every bucket has one owner, and every shard
+ * is fully replicated on nodes that are not drained.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -38,7 +38,7 @@ const plan: fc.Arbitrary<JobPlan> = fc.oneof(
   }),
   fc.tuple(shard, fc.uniqueArray(node, { minLength: 3, maxLength: 3 })).map(([id, nodes]) => ({
     kind: 'rebalance' as const,
-    args: { shard: id, wanted: nodes.map((one) => ({ node: one, role: 'voter' as const })) },
+    args: { shard: id, desired: nodes.map((one) => ({ node: one, role: 'voter' as const })) },
   })),
   fc
     .tuple(bucket, bucket, fc.option(fc.uniqueArray(node, { minLength: 3, maxLength: 3 })))
@@ -49,7 +49,7 @@ const plan: fc.Arbitrary<JobPlan> = fc.oneof(
 );
 
 const event = fc.oneof(
-  { weight: 2, arbitrary: plan.map((asked) => ({ do: 'start' as const, asked })) },
+  { weight: 2, arbitrary: plan.map((jobPlan) => ({ do: 'start' as const, jobPlan })) },
   {
     weight: 1,
     arbitrary: fc.integer({ min: 1, max: 12 }).map((id) => ({ do: 'cancel' as const, id })),
@@ -62,7 +62,7 @@ const event = fc.oneof(
     weight: 1,
     arbitrary: fc
       .uniqueArray(node, { maxLength: 2 })
-      .map((nodes) => ({ do: 'silent' as const, nodes: nodes.sort((a, b) => a - b) })),
+      .map((nodes) => ({ do: 'unreachable' as const, nodes: nodes.sort((a, b) => a - b) })),
   },
   {
     weight: 6,
@@ -83,11 +83,11 @@ function check(metadata: ClusterMetadata): void {
     for (let at = range.first; at <= range.last; at++) owners[at] = (owners[at] ?? 0) + 1;
   }
   expect(Math.max(...owners)).toBe(1);
-  // Nothing moves on without news.
+  // Every command leaves the jobs at a fixed point.
   expect(advanceJobs(metadata)).toBe(metadata);
 }
 
-/** With success, as the last one who wanted it has heard. */
+/** Whether the node's latest drain job succeeded. */
 function isDrained({ nodes, jobs }: ClusterMetadata, id: number): boolean {
   const drains = jobs.filter((job) => job.kind === 'drain' && job.args.node === id);
   const isLeaving = nodes.some((one) => one.id === id && one.lifecycle === 'draining');
@@ -98,7 +98,7 @@ let disks = 0;
 const lostNode = ({ nodes }: ClusterMetadata) =>
   nodes.find(({ lifecycle }) => lifecycle === 'lost');
 
-it('all jobs end, whatever their leaders sleep through', () => {
+it('all jobs finish, however far the shard leaders lag', () => {
   fc.assert(
     fc.property(fc.array(event, { maxLength: 60, size: 'max' }), (events) => {
       let metadata = newMetadata(5);
@@ -114,13 +114,13 @@ it('all jobs end, whatever their leaders sleep through', () => {
         past.push(metadata);
       };
       events.forEach((one, i) => {
-        if (one.do === 'start') apply({ op: 'start-job', request: `${i}`, plan: one.asked });
+        if (one.do === 'start') apply({ op: 'start-job', request: `${i}`, plan: one.jobPlan });
         else if (one.do === 'cancel') apply({ op: 'cancel-job', job: one.id });
         else if (one.do === 'again') {
           const job = metadata.jobs.find(({ id }) => id === one.id);
           apply({ op: 'cancel-job', job: one.id });
           if (job !== undefined) apply({ op: 'start-job', request: `${i}`, plan: job });
-        } else if (one.do === 'silent') apply({ op: 'report-unreachable', nodes: one.nodes });
+        } else if (one.do === 'unreachable') apply({ op: 'report-unreachable', nodes: one.nodes });
         else if (one.do === 'leave') apply({ op: 'remove-node', node: one.id });
         else if (one.do === 'work')
           leaders.work(one.id, past.at(-1 - (one.ago % past.length)) as ClusterMetadata);
@@ -133,7 +133,7 @@ it('all jobs end, whatever their leaders sleep through', () => {
       });
       apply({ op: 'report-unreachable', nodes: [] });
       metadata = leaders.settle(metadata, applyChecked);
-      // Whose disk was lost comes with another one as soon as it is let in.
+      // Each node with a lost disk rejoins with a new one.
       for (let lost = lostNode(metadata); lost !== undefined; lost = lostNode(metadata)) {
         const before = metadata;
         apply({ op: 'join-node', id: lost.id, node: nodeFacts(lost.id, `disk ${++disks}`) });
@@ -151,7 +151,7 @@ it('all jobs end, whatever their leaders sleep through', () => {
         0,
       );
       expect(covered).toBe(BUCKETS);
-      // Disks that are lost while others are drained may leave two nodes.
+      // Lost disks combined with drains may leave only two nodes.
       const isRoom = metadata.nodes.filter(({ lifecycle }) => lifecycle === 'serving').length >= 3;
       for (const { members } of metadata.shards) {
         expect(members.every(({ role }) => role === 'voter')).toBe(true);

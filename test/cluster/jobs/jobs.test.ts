@@ -41,17 +41,20 @@ const nodesOf = (metadata: ClusterMetadata, id: number) =>
     .sort();
 
 describe('a split', () => {
-  it('wishes a cut in the middle, and is done when parent and child have reported', () => {
+  it('defaults to the middle and finishes when parent and child have reported', () => {
     const running = started(newMetadata(), split(4));
     expect(theShard(running, 4).pendingSplit).toEqual({ at: 224, child: 5, attempt: 1 });
     expect(theJob(running)).toMatchObject({ state: 'running', shards: [4, 5] });
     const done = settle(running);
     expect(theJob(done)).toMatchObject({ state: 'done', shards: [4, 5], error: null });
-    expect(theShard(done, 4)).toMatchObject({ cut: null, range: { first: 192, last: 223 } });
+    expect(theShard(done, 4)).toMatchObject({
+      pendingSplit: null,
+      range: { first: 192, last: 223 },
+    });
     expect(theShard(done, 5).range).toEqual({ first: 224, last: 255 });
   });
 
-  it('into several cuts from the end, one after the other', () => {
+  it('into several shards proceeds from the highest split point down', () => {
     const done = settle(started(newMetadata(), split(1, null, 4)));
     expect(ranges(done).slice(0, 4)).toEqual([
       [1, 0, 15],
@@ -62,9 +65,9 @@ describe('a split', () => {
     expect(theJob(done)).toMatchObject({ state: 'done', shards: [1, 5, 6, 7] });
   });
 
-  it('behind another of the same shard finds the middle of what is left', () => {
+  it('queued behind another split halves the remaining range', () => {
     const two = started(started(newMetadata(), split(4)), split(4));
-    expect(theJob(two, 2)).toMatchObject({ state: 'queued', step: 'waits for job 1' });
+    expect(theJob(two, 2)).toMatchObject({ state: 'queued', step: 'waiting for job 1' });
     expect(ranges(settle(two)).slice(3)).toEqual([
       [4, 192, 207],
       [6, 208, 223],
@@ -74,10 +77,14 @@ describe('a split', () => {
 
   it.each([
     [split(9), 'NOT_FOUND', 'there is no shard 9'],
-    [split(4, 192), 'CONFLICT', 'shard 4 begins at slot 12288 already'],
+    [split(4, 192), 'CONFLICT', 'shard 4 already starts at slot 12288; choose a higher slot'],
     [split(4, 3), 'CONFLICT', 'slot 192 is not in shard 4, which has 12288-16383'],
-    [split(4, null, 65), 'CONFLICT', 'shard 4 has 64 x 64 slots: it cannot become 65 shards'],
-  ])('that cannot be is refused and nothing begun: %j', (plan, code, message) => {
+    [
+      split(4, null, 65),
+      'CONFLICT',
+      'shard 4 has only 64 x 64 slots and cannot be split into 65 shards',
+    ],
+  ])('is rejected without side effects if invalid: %j', (plan, code, message) => {
     const metadata = newMetadata();
     const result = start(metadata, plan);
     expect(result.reply).toEqual({ ok: false, code, message });
@@ -85,20 +92,20 @@ describe('a split', () => {
   });
 });
 
-describe('a split that is decided after it was cancelled', () => {
-  /** Its leader has proposed it by then; the next job comes before anybody tells of it. */
+describe('a split that commits after it was canceled', () => {
+  /** The leader had already proposed the split, and the next job starts before it is reported. */
   const late = (next: JobPlan): ClusterMetadata => {
     const running = started(newMetadata(), split(1, 32));
     const leaders = new ModelLeaders(running);
     const again = started(taken(running, { op: 'cancel-job', job: 1 }), next);
     leaders.work(1, running);
-    // The parent tells first: what has left it has no owner yet.
+    // The parent reports first, so the split-off range has no owner yet.
     const told = taken(again, leaders.report(1));
     expect(theJob(told, 2)).toMatchObject({ state: 'running', shards: [1, 6] });
     return leaders.settle(told);
   };
 
-  it('is what the next one asks for, and its shard is the one that this tells of', () => {
+  it('satisfies an identical later job, which adopts its child', () => {
     const done = late(split(1, 32));
     expect(theJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5] });
     expect(done.shards.map(({ id, pendingSplit }) => [id, pendingSplit])).toEqual(
@@ -106,7 +113,7 @@ describe('a split that is decided after it was cancelled', () => {
     );
   });
 
-  it('leaves the cut of the next one to the part that has the slot', () => {
+  it('makes a later job split the shard that now owns the slot', () => {
     const done = late(split(1, 48));
     expect(theJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5, 7] });
     expect(ranges(done).slice(0, 3)).toEqual([
@@ -116,14 +123,14 @@ describe('a split that is decided after it was cancelled', () => {
     ]);
   });
 
-  it('fails a new shard whose slots it has divided', () => {
+  it('fails a create job whose range it divided', () => {
     const create = (first: number, last: number): JobPlan => ({
       kind: 'create',
       args: { first, last, nodes: null },
     });
     expect(theJob(late(create(24, 39)), 2)).toMatchObject({
       state: 'failed',
-      error: 'these slots are in shards 1, 5: a new shard is cut out of one',
+      error: 'these slots are in shards 1, 5; choose a range within a single shard',
     });
     expect(ranges(late(create(40, 47))).slice(0, 4)).toEqual([
       [1, 0, 31],
@@ -135,7 +142,7 @@ describe('a split that is decided after it was cancelled', () => {
 });
 
 describe('a move', () => {
-  it('wishes the new place and is done when only that one is left', () => {
+  it('sets the desired placement and finishes when the old replica is removed', () => {
     const running = started(fourNodes(), move(2, 1, 4));
     expect(
       theShard(running, 2)
@@ -152,27 +159,31 @@ describe('a move', () => {
     [move(9, 1, 4), 'NOT_FOUND', 'there is no shard 9'],
     [move(2, 8, 4), 'NOT_FOUND', 'there is no node 8'],
     [move(2, 1, 8), 'NOT_FOUND', 'there is no node 8'],
-    [move(2, 4, 1), 'CONFLICT', 'node 4 has no replica of shard 2: nodes 2, 3, 1 have'],
-    [move(2, 1, 3), 'CONFLICT', 'node 3 has a replica of shard 2 already'],
-  ])('that cannot be is refused and nothing begun: %j', (plan, code, message) => {
+    [
+      move(2, 4, 1),
+      'CONFLICT',
+      'node 4 has no replica of shard 2; its replicas are on nodes 2, 3, 1',
+    ],
+    [move(2, 1, 3), 'CONFLICT', 'node 3 already has a replica of shard 2; choose another node'],
+  ])('is rejected without side effects if invalid: %j', (plan, code, message) => {
     expect(start(fourNodes(), plan).reply).toEqual({ ok: false, code, message });
   });
 });
 
-it('no replica that votes goes to where none may', () => {
+it('no job places a voter on a non-voting node', () => {
   const reader = { ...newcomer, labels: { votes: 'no' } };
   const metadata = taken(newMetadata(), { op: 'join-node', id: null, node: reader });
   const create: JobPlan = { kind: 'create', args: { first: 0, last: 63, nodes: [1, 2, 4] } };
-  const wanted = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
+  const desired = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
   for (const plan of [
     move(1, 1, 4),
     create,
-    { kind: 'rebalance', args: { shard: 1, wanted } } as const,
+    { kind: 'rebalance', args: { shard: 1, desired } } as const,
   ]) {
     expect(start(metadata, plan).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
-      message: 'node 4 takes no replicas that vote: its label says votes=no',
+      message: 'node 4 cannot host a voting replica because it is labeled votes=no',
     });
   }
 });
@@ -190,10 +201,10 @@ describe('a drain', () => {
     });
   });
 
-  it('that is asked for again is the same job', () => {
+  it('requested twice is one job', () => {
     const drain: JobPlan = { kind: 'drain', args: { node: 2 } };
     const running = started(fourNodes(), drain);
-    // With its first replica under way no other node is left that could take it.
+    // While the first replica is moving, a new drain would find no free target.
     const leaders = new ModelLeaders(running);
     leaders.work(1, running);
     const underWay = taken(running, leaders.report(1));
@@ -204,7 +215,7 @@ describe('a drain', () => {
     expect(settle(back).nodes.every(({ lifecycle }) => lifecycle === 'serving')).toBe(true);
   });
 
-  it('counts on what other jobs will have moved by then', () => {
+  it('takes the pending moves of other jobs into account', () => {
     const moving = started(fourNodes(), move(1, 1, 4));
     const leaders = new ModelLeaders(moving);
     leaders.work(1, moving);
@@ -214,7 +225,7 @@ describe('a drain', () => {
     for (const shard of done.shards) expect(nodesOf(done, shard.id)).toEqual([1, 3, 4]);
   });
 
-  it('without a node that could take over is refused', () => {
+  it('is rejected if there is no target node', () => {
     expect(start(newMetadata(), { kind: 'drain', args: { node: 2 } }).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
@@ -228,7 +239,7 @@ describe('a drained node', () => {
   const dutyOf = (metadata: ClusterMetadata, id: number) =>
     metadata.nodes.find((node) => node.id === id)?.lifecycle;
 
-  it('serves again when that is asked for, while it is drained and afterwards', () => {
+  it('can return to service during or after the drain', () => {
     const running = started(fourNodes(), drain(2));
     for (const drained of [running, settle(running)]) {
       const back = taken(drained, { op: 'serve-node', node: 2 });
@@ -243,7 +254,7 @@ describe('a drained node', () => {
     });
   });
 
-  it('its replicas go to no node that is silent, nor wait for one that has become so', () => {
+  it('picks another target when the first becomes unreachable', () => {
     const five = taken(fourNodes(), {
       op: 'join-node',
       id: null,
@@ -262,7 +273,7 @@ describe('a drained node', () => {
     expect(holders).not.toContain(2);
   });
 
-  it('without another node that is up is refused, or waits for one', () => {
+  it('with no reachable target is rejected, or waits if the drain has started', () => {
     const silent = taken(fourNodes(), { op: 'report-unreachable', nodes: [4] });
     expect(start(silent, drain(2)).reply).toMatchObject({
       message: 'no other node can take shard 1 from node 2: start node 4 first',
@@ -283,7 +294,7 @@ describe('a new shard', () => {
     args: { first, last, nodes },
   });
 
-  it('is cut out of the one around it, then placed', () => {
+  it('is split out of the enclosing shard, then placed', () => {
     const done = settle(started(fourNodes(), create(200, 215, [2, 3, 4])));
     expect(ranges(done).slice(3)).toEqual([
       [4, 192, 199],
@@ -295,18 +306,18 @@ describe('a new shard', () => {
   });
 
   it.each([
-    [[], 'replicas vote, so their number is odd: a shard cannot have 0'],
-    [[1, 2], 'replicas vote, so their number is odd: a shard cannot have 2'],
-    [[1, 4, 1], 'node 1 stands there twice'],
+    [[], 'a shard needs an odd number of voting replicas, not 0'],
+    [[1, 2], 'a shard needs an odd number of voting replicas, not 2'],
+    [[1, 4, 1], 'node 1 is listed twice'],
   ])('cannot have its replicas on nodes %j', (nodes, message) => {
     const { reply } = start(fourNodes(), create(0, 63, nodes));
     expect(reply).toEqual({ ok: false, code: 'USAGE', message });
   });
 
-  it('over the border of two shards, or there already, is refused', () => {
+  it('is rejected if it spans two shards or already exists', () => {
     expect(start(fourNodes(), create(60, 70)).reply).toMatchObject({
       code: 'CONFLICT',
-      message: 'these slots are in shards 1, 2: a new shard is cut out of one',
+      message: 'these slots are in shards 1, 2; choose a range within a single shard',
     });
     expect(start(fourNodes(), create(64, 127)).reply).toMatchObject({ code: 'CONFLICT' });
     expect(start(fourNodes(), create(64, 70, [1, 2, 9])).reply).toMatchObject({
@@ -315,10 +326,10 @@ describe('a new shard', () => {
   });
 });
 
-describe('cancelling', () => {
+describe('canceling', () => {
   const cancel = (job: number) => ({ op: 'cancel-job', job }) as const;
 
-  it('takes back a move whose copy is under way; the next job waits until that is so', () => {
+  it('rolls back a move that is copying, and the next job waits for the rollback', () => {
     const running = started(fourNodes(), move(2, 1, 4));
     const leaders = new ModelLeaders(running);
     leaders.work(2, running);
@@ -327,13 +338,13 @@ describe('cancelling', () => {
     const back = taken(copying, cancel(1));
     expect(theJob(back).state).toBe('cancelled');
     const next = started(back, split(2));
-    expect(theJob(next, 2).step).toBe('waits until shard 2 has settled');
+    expect(theJob(next, 2).step).toBe('waiting for a pending change to shard 2');
     const settled = settle(next);
     expect(nodesOf(settled, 2)).toEqual([1, 2, 3]);
     expect(theJob(settled, 2).state).toBe('done');
   });
 
-  it('comes too late once the shard has decided its members', () => {
+  it('is rejected once the shard has committed its new members', () => {
     const running = started(fourNodes(), move(2, 1, 4));
     const { preferredLeader, desired, pendingSplit, ...facts } = theShard(running, 2);
     const joint = [...facts.members, { replica: 9, node: 4, role: 'voter' }] as const;
@@ -342,7 +353,7 @@ describe('cancelling', () => {
     expect(applyMetaCommand(decided, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
   });
 
-  it('leaves the cuts that are made, and takes the node of a drain back into service', () => {
+  it('clears a pending split and returns a draining node to service', () => {
     const cutting = taken(started(newMetadata(), split(4)), cancel(1));
     expect(theShard(cutting, 4).pendingSplit).toBeNull();
     const drained = started(fourNodes(), { kind: 'drain', args: { node: 2 } });
@@ -351,7 +362,7 @@ describe('cancelling', () => {
     );
   });
 
-  it('what is over or was never there is refused', () => {
+  it('is rejected for a finished or unknown job', () => {
     const done = settle(started(newMetadata(), split(4)));
     expect(applyMetaCommand(done, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
     expect(applyMetaCommand(done, cancel(7)).reply).toMatchObject({ code: 'NOT_FOUND' });
@@ -359,7 +370,7 @@ describe('cancelling', () => {
 });
 
 describe('the list of jobs', () => {
-  it('has one job for a request that came twice', () => {
+  it('deduplicates a repeated request', () => {
     const command = { op: 'start-job', request: 'once', plan: split(4) } as const;
     const first = applyMetaCommand(newMetadata(), command);
     const again = applyMetaCommand(first.metadata, command);
@@ -367,7 +378,7 @@ describe('the list of jobs', () => {
     expect(again.metadata).toBe(first.metadata);
   });
 
-  it('is bounded: old ones are forgotten, too many open ones refused', () => {
+  it('limits both open and finished jobs', () => {
     let metadata = newMetadata();
     for (let i = 0; i < MAX_OPEN_JOBS; i++) metadata = started(metadata, split(1, 1 + (i % 60)));
     expect(start(metadata, split(2)).reply).toMatchObject({ code: 'OVERLOADED' });
@@ -378,7 +389,7 @@ describe('the list of jobs', () => {
     expect(metadata.jobs.at(-1)?.id).toBe(MAX_OPEN_JOBS);
   });
 
-  it('keeps those that ended last, whenever they were started', () => {
+  it('keeps the most recently finished jobs, regardless of start order', () => {
     let metadata = started(newMetadata(), split(1));
     for (let id = 2; id <= MAX_FINISHED_JOBS + 2; id++) {
       metadata = taken(started(metadata, split(2)), { op: 'cancel-job', job: id });

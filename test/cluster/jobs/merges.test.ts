@@ -22,7 +22,7 @@ const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata => {
 const theJob = (metadata: ClusterMetadata) => metadata.jobs[0] ?? expect.fail('a job');
 const abort = (attempt: number): MetaCommand => ({ op: 'abort-merge', attempt, reason: 'a test' });
 
-/** A merge of 2 into 1 whose source is frozen, not yet settled. */
+/** An undecided merge of shard 2 into shard 1, with the source frozen. */
 function frozen() {
   const running = started(newMetadata(), merge(1, 2));
   const leaders = new ModelLeaders(running);
@@ -34,7 +34,7 @@ function frozen() {
 }
 
 describe('a merge', () => {
-  it('leaves the target with all buckets, and the source is no more', () => {
+  it('gives all buckets to the target and removes the source', () => {
     const done = new ModelLeaders(newMetadata()).settle(started(newMetadata(), merge(2, 3)));
     expect(theJob(done)).toMatchObject({ state: 'done', shards: [2, 3], error: null });
     expect(done.shards.map(({ id }) => id)).toEqual([1, 2, 4]);
@@ -59,9 +59,9 @@ describe('a merge', () => {
     [
       merge(1, 3),
       'CONFLICT',
-      'shards 1 and 3 are no neighbours: they have slots 0-4095 and 8192-12287',
+      'shards 1 and 3 are not adjacent: they have slots 0-4095 and 8192-12287',
     ],
-  ])('that cannot be is refused and nothing begun: %j', (plan, code, message) => {
+  ])('is rejected without side effects if invalid: %j', (plan, code, message) => {
     const metadata = newMetadata();
     const result = start(metadata, plan);
     expect(result.reply).toEqual({ ok: false, code, message });
@@ -70,17 +70,17 @@ describe('a merge', () => {
 });
 
 describe('the decision of an attempt', () => {
-  it('is the first of commit and abort, whatever comes after it', () => {
+  it('is whichever of commit and abort comes first', () => {
     const { held, commit } = frozen();
     const yes = taken(held, commit);
     expect(yes.merges[0]).toMatchObject({ phase: 'commit' });
     expect(taken(yes, abort(1))).toBe(yes);
     const no = taken(held, abort(1));
-    expect(no.merges[0]).toMatchObject({ phase: 'abort', why: 'a test' });
+    expect(no.merges[0]).toMatchObject({ phase: 'abort', reason: 'a test' });
     expect(taken(no, commit)).toBe(no);
   });
 
-  it('is no commit before the target is known to be held', () => {
+  it('cannot be commit until the target has reported that it is held', () => {
     const { commit } = frozen();
     const unaware = started(newMetadata(), merge(1, 2));
     expect(taken(unaware, commit)).toBe(unaware);
@@ -94,7 +94,7 @@ describe('the decision of an attempt', () => {
     expect(moved.merges[0]).toMatchObject({ phase: 'abort' });
   });
 
-  it('ends the attempt only when both have acted on it; then the next begins', () => {
+  it('ends the attempt only after both shards have acted on it', () => {
     const { held, leaders } = frozen();
     const given = taken(held, abort(1));
     leaders.work(1, given);
@@ -107,7 +107,7 @@ describe('the decision of an attempt', () => {
     expect(theJob(leaders.settle(both)).state).toBe('done');
   });
 
-  it('that is no too often fails the job, with the reason', () => {
+  it('fails the job with the reason after too many aborts', () => {
     let now = started(newMetadata(), merge(1, 2));
     const leaders = new ModelLeaders(now);
     for (let attempt = 1; attempt <= MAX_MERGE_ATTEMPTS; attempt++) {
@@ -119,16 +119,16 @@ describe('the decision of an attempt', () => {
     }
     expect(theJob(now)).toMatchObject({
       state: 'failed',
-      error: `${MAX_MERGE_ATTEMPTS} attempts were given up, the last one because a test`,
+      error: `${MAX_MERGE_ATTEMPTS} merge attempts were aborted, the last one because a test`,
     });
     expect(now.merges).toEqual([]);
   });
 });
 
-describe('cancelling a merge', () => {
+describe('canceling a merge', () => {
   const cancel = { op: 'cancel-job', job: 1 } as const;
 
-  it('gives the attempt up, and both shards serve on', () => {
+  it('aborts the attempt and releases both shards', () => {
     const { held, leaders } = frozen();
     const back = taken(held, cancel);
     expect(theJob(back).state).toBe('cancelled');
@@ -137,23 +137,23 @@ describe('cancelling a merge', () => {
     for (const id of [1, 2]) expect(theShard(settled, id).mergeState.kind).toBe('none');
   });
 
-  it('comes too late once it is decided', () => {
+  it('is rejected after the commit', () => {
     const { held, commit } = frozen();
     const decided = taken(held, commit);
     expect(applyMetaCommand(decided, cancel).reply).toMatchObject({ ok: false, code: 'CONFLICT' });
   });
 });
 
-/** Whoever leads a shard may see a catalogue of long ago, and repeat what it has asked before. */
-it('leaders with old catalogues never merge what was not decided', () => {
-  const one = <What extends string>(what: What, ago: number) =>
+/** A leader may act on arbitrarily stale metadata and repeat earlier proposals. */
+it('leaders with stale metadata never perform an uncommitted merge', () => {
+  const eventOfKind = <What extends string>(what: What, ago: number) =>
     fc.record({ do: fc.constant(what), id: fc.integer({ min: 1, max: 4 }), ago: fc.nat(ago) });
   const event = fc.oneof(
-    { weight: 6, arbitrary: one('work', 6) },
-    { weight: 6, arbitrary: one('report', 0) },
-    { weight: 2, arbitrary: one('again', 40) },
-    { weight: 1, arbitrary: one('abort', 0) },
-    { weight: 1, arbitrary: one('start', 3) },
+    { weight: 6, arbitrary: eventOfKind('work', 6) },
+    { weight: 6, arbitrary: eventOfKind('report', 0) },
+    { weight: 2, arbitrary: eventOfKind('again', 40) },
+    { weight: 1, arbitrary: eventOfKind('abort', 0) },
+    { weight: 1, arbitrary: eventOfKind('start', 3) },
   );
   fc.assert(
     fc.property(fc.array(event, { maxLength: 120, size: 'max' }), (events) => {

@@ -1,4 +1,4 @@
-/** A lost disk: nobody keeps a place for what was on it, then its node comes with another one. */
+/** Replacing a lost disk: its replicas are removed, and then the node rejoins with a new disk. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
@@ -23,14 +23,14 @@ const nodesOf = (metadata: ClusterMetadata) =>
   metadata.shards.map(({ members }) => members.map(({ node }) => node).sort());
 
 describe('a lost disk', () => {
-  it('is forgotten by every shard first; the next one gets all of its replicas', () => {
+  it('is removed from every shard before the new disk gets its replicas', () => {
     const lost = taken(young(), replace);
     const leaders = new ModelLeaders(lost);
     expect(applyMetaCommand(lost, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
     const forgotten = leaders.settle(lost);
-    expect(stepOf(forgotten)).toEqual(['running', 'waits for node 2 with a new disk']);
+    expect(stepOf(forgotten)).toEqual(['running', 'waiting for node 2 to rejoin with a new disk']);
     expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
-    // Its replica of the meta group would be made again without its memory.
+    // Its metadata group replica would be recreated without its log and vote.
     expect(applyMetaCommand(forgotten, comes('new'), [1, 2, 3]).reply).toMatchObject({
       code: 'NOT_READY',
     });
@@ -49,7 +49,7 @@ describe('a lost disk', () => {
     });
   });
 
-  it('ends merges, which need all replicas, and is looked after at once', () => {
+  it('fails merges, which need all replicas, instead of waiting for them', () => {
     const merge = (target: number, source: number): MetaCommand => {
       const args = { target, source };
       return { op: 'start-job', request: `${source}`, plan: { kind: 'merge', args } };
@@ -61,7 +61,7 @@ describe('a lost disk', () => {
     expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
   });
 
-  it('ends a move to it that began while its replacement had to wait', () => {
+  it('fails a move to the node that started while the replace job was queued', () => {
     const moves = (shard: number, from: number, to: number): MetaCommand => {
       const args = { shard, from, to };
       return { op: 'start-job', request: `${shard} to ${to}`, plan: { kind: 'move', args } };
@@ -77,7 +77,7 @@ describe('a lost disk', () => {
     expect(theShard(now, 1).desired).toBeNull();
   });
 
-  it('leaves each shard whole, also when another one was lost with it and never comes back', () => {
+  it('leaves every shard fully replicated even if a second lost node never returns', () => {
     const lose = (node: number): MetaCommand => {
       return { op: 'start-job', request: `${node}`, plan: { kind: 'replace', args: { node } } };
     };
@@ -91,7 +91,7 @@ describe('a lost disk', () => {
     }
   });
 
-  it('its replicas are remembered for the next one, however long ago they left', () => {
+  it('has its former replica IDs passed on to the new disk', () => {
     const before = young();
     const leaders = new ModelLeaders(before);
     const forgotten = leaders.settle(taken(before, replace));
@@ -103,11 +103,11 @@ describe('a lost disk', () => {
     }
   });
 
-  it('a child of a split that is yet to tell where it lives is waited for', () => {
+  it('blocks the rejoin until a split child has reported its members', () => {
     const lost = taken(newMetadata(4, 1), replace);
     const [shard] = lost.shards;
     const { range } = shard ?? expect.fail('a shard');
-    // Its leader has cut it, and has moved away from node 2; the child is unknown.
+    // The shard has split and moved off node 2, but the child has not reported.
     const parent = { ...theShard(lost, 1), range: { first: range.first, last: 99 }, rangeEpoch: 2 };
     const members = parent.members.filter(({ node }) => node !== 2);
     const told = taken(lost, {
@@ -117,7 +117,7 @@ describe('a lost disk', () => {
     expect(applyMetaCommand(told, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
   });
 
-  it('asked for twice it is one job; taken back, the old disk may come again', () => {
+  it('has a single replace job, and canceling it readmits the old disk', () => {
     const lost = new ModelLeaders(young()).settle(taken(young(), replace));
     const again = applyMetaCommand(lost, { ...replace, request: 'other' });
     expect(again.reply).toEqual({ ok: true, changed: false, job: 1 });
@@ -126,7 +126,7 @@ describe('a lost disk', () => {
     expect(applyMetaCommand(back, comes('new')).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
   });
 
-  it('the disk that came for it may be lost as well, before all its replicas were copied', () => {
+  it('can be replaced again if the new disk is lost during the copy', () => {
     const lost = taken(young(), replace);
     const leaders = new ModelLeaders(lost);
     const silent: MetaCommand = { op: 'report-unreachable', nodes: [2] };
@@ -134,7 +134,7 @@ describe('a lost disk', () => {
     while (!leaders.work(1, now)) now = taken(now, leaders.report(1));
     now = taken(now, leaders.report(1));
     const again: MetaCommand = { ...replace, request: 'again' };
-    // It may just be starting.
+    // The node may still be starting.
     expect(applyMetaCommand(now, again).reply).toMatchObject({ code: 'NOT_READY' });
     expect(applyMetaCommand(now, replace).reply).toEqual({ ok: true, changed: false, job: 1 });
     now = taken(now, silent, again);
@@ -149,7 +149,7 @@ describe('a lost disk', () => {
     expect(nodesOf(back)).toEqual(Array(4).fill([1, 2, 3]));
   });
 
-  it('ends the jobs that wait for the node to take a replica', () => {
+  it('fails the jobs that are moving a replica to the node', () => {
     const move = { kind: 'move', args: { shard: 1, from: 1, to: 4 } } as const;
     const moving = taken(newMetadata(4), { op: 'start-job', request: 'm', plan: move });
     const lost = taken(moving, {
@@ -168,7 +168,7 @@ describe('a lost disk', () => {
     expect(applyMetaCommand(newMetadata(3, 4, 1), replace).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
-      message: 'shard 2 was on node 2 alone: nobody else has its data',
+      message: 'cannot replace node 2: it had the only voting replica of shard 2',
     });
     const unknown = { ...replace, plan: { kind: 'replace', args: { node: 9 } } } as const;
     expect(applyMetaCommand(newMetadata(), unknown).reply).toMatchObject({ code: 'NOT_FOUND' });

@@ -5,7 +5,7 @@ import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { commonVersion, nextVersion } from '../../../src/cluster/metadata/nodes.js';
 import { newMetadata, nodeFacts, taken } from './support.js';
 
-describe('nodes in the catalogue', () => {
+describe('node records', () => {
   it('a node registers once and may change its address', () => {
     const first = applyMetaCommand(newMetadata(), {
       op: 'register-node',
@@ -26,7 +26,7 @@ describe('nodes in the catalogue', () => {
     expect(findNode(moved.metadata, 1)?.addresses.grpc).toBe('b:9');
   });
 
-  it('another disk under a known number is refused', () => {
+  it('a different disk for a known node ID is rejected', () => {
     const { metadata } = applyMetaCommand(newMetadata(), {
       op: 'register-node',
       node: nodeFacts(2, 'disk-a'),
@@ -36,7 +36,7 @@ describe('nodes in the catalogue', () => {
     expect(wiped.metadata).toBe(metadata);
   });
 
-  it('a node nobody knows is refused', () => {
+  it('an unknown node is rejected', () => {
     const unknown = applyMetaCommand(newMetadata(), {
       op: 'register-node',
       node: nodeFacts(9, 'disk'),
@@ -45,8 +45,8 @@ describe('nodes in the catalogue', () => {
   });
 });
 
-describe('shards in the catalogue', () => {
-  it('the larger epoch wins, an older report changes nothing, the wish stays', () => {
+describe('shard records', () => {
+  it('the higher epoch wins, a stale report is ignored, and the preferred leader is kept', () => {
     const wished = applyMetaCommand(newMetadata(), {
       op: 'set-preferred-leader',
       shard: 2,
@@ -62,15 +62,15 @@ describe('shards in the catalogue', () => {
     const reported = applyMetaCommand(wished, { op: 'report-shard', shard: newer });
     expect(findShard(reported.metadata, 2)).toEqual({
       ...newer,
-      leaderWish: { node: 3, by: 'operator' },
-      wanted: desired,
-      cut: pendingSplit,
+      preferredLeader: { node: 3, by: 'operator' },
+      desired: desired,
+      pendingSplit: pendingSplit,
     });
     const late = applyMetaCommand(reported.metadata, { op: 'report-shard', shard: known });
     expect(late.reply).toEqual({ ok: true, changed: false });
   });
 
-  it('a leader can be wished for among the voters only', () => {
+  it('the preferred leader must be a voter', () => {
     expect(
       applyMetaCommand(newMetadata(), {
         op: 'set-preferred-leader',
@@ -93,7 +93,7 @@ describe('shards in the catalogue', () => {
 });
 
 describe('the cluster version', () => {
-  it('is raised only when every node speaks it', () => {
+  it('is raised only when every node supports it', () => {
     const op = 'register-node' as const;
     const one = applyMetaCommand(newMetadata(), {
       op: 'register-node',
@@ -109,7 +109,7 @@ describe('the cluster version', () => {
       one,
     );
     expect([nextVersion(one), commonVersion(one)]).toEqual([null, one.clusterVersion]);
-    // Their directories are not marked yet: an older build could open them.
+    // The data directories do not record the version yet, so an older build could open them.
     expect([nextVersion(all), commonVersion(all)]).toEqual([null, 3]);
     const marked = [1, 2, 3].map((id) => nodeFacts(id, id === 1 ? 'a' : `d${id}`, 3, 3));
     const two = taken(all, ...marked.slice(1).map((node) => ({ op, node })));
@@ -126,8 +126,8 @@ describe('the cluster version', () => {
   });
 });
 
-describe('the stored catalogue', () => {
-  it('comes back as it was; another format is refused, never guessed', () => {
+describe('the metadata encoding', () => {
+  it('round-trips and rejects other formats', () => {
     const metadata = newMetadata();
     expect(decodeMetadata(encodeMetadata(metadata))).toEqual(metadata);
     const other = encodeMetadata({ ...metadata, formatVersion: 99 });

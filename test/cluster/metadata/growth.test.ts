@@ -1,4 +1,4 @@
-/** A cluster born on one node that grows: each shard gets the replicas that were asked for. */
+/** As a single-node cluster grows, its shards reach the configured replication factor. */
 import { describe, expect, it } from 'vitest';
 import { isFinished } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
@@ -16,7 +16,7 @@ const homes = ({ shards }: ClusterMetadata) =>
 const open = ({ jobs }: ClusterMetadata) => jobs.filter((job) => !isFinished(job));
 
 describe('the replication factor', () => {
-  it('stays at one with two nodes and comes to three with the third', () => {
+  it('stays at one with two nodes and rises to three with the third', () => {
     const two = come(newMetadata(1, 2), 2);
     expect(open(two)).toEqual([]);
     const three = come(two, 3);
@@ -30,7 +30,7 @@ describe('the replication factor', () => {
     expect(open(come(grown, 4))).toEqual([]);
   });
 
-  it('counts a node when it has come, not when it was let in', () => {
+  it('counts a node once it has registered, not when it joins', () => {
     const two = come(newMetadata(1, 1), 2);
     const { addresses, ...node } = nodeFacts(3, 'disk-3');
     const nowhere = { ...addresses, peer: null };
@@ -43,22 +43,22 @@ describe('the replication factor', () => {
     expect(open(come(invited, 3))).toHaveLength(1);
   });
 
-  it('counts nobody who does not vote', () => {
+  it('ignores non-voting nodes', () => {
     const two = come(newMetadata(1, 1), 2);
     const third = nodeFacts(3, 'disk-3');
     const reader = { ...third, labels: { votes: 'no' } };
     const three = taken(two, { op: 'join-node', id: 3, node: reader });
     expect(open(taken(three, { op: 'register-node', node: reader }))).toEqual([]);
     expect(open(come(three, 4))).toMatchObject([
-      { args: { wanted: [{ node: 1 }, { node: 2 }, { node: 4 }] } },
+      { args: { desired: [{ node: 1 }, { node: 2 }, { node: 4 }] } },
     ]);
   });
 
-  it('is what was asked for: one stays one', () => {
+  it('stays at one if so configured', () => {
     expect(open(come(come(newMetadata(1, 2, 1), 2), 3))).toEqual([]);
   });
 
-  it('is the least that a new shard is made with: it would get the others at once', () => {
+  it('is the minimum number of nodes for a new shard', () => {
     const create = (metadata: ClusterMetadata) =>
       applyMetaCommand(metadata, {
         op: 'start-job',
@@ -68,7 +68,7 @@ describe('the replication factor', () => {
     expect(create(newMetadata(3)).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
-      message: 'shards have 3 replicas here: name 3 nodes, not 1',
+      message: 'shards in this cluster have 3 replicas; list 3 nodes, not 1',
     });
     for (const young of [newMetadata(2), newMetadata(3, 4, 1)]) {
       const { metadata } = create(young);
@@ -76,7 +76,7 @@ describe('the replication factor', () => {
     }
   });
 
-  it('leaves a shard alone whose job an operator has cancelled', () => {
+  it('is not enforced on a shard whose job an operator canceled', () => {
     const three = come(come(newMetadata(1, 1), 2), 3);
     const [job] = open(three);
     const cancelled = taken(three, { op: 'cancel-job', job: job?.id ?? 0 });
@@ -85,21 +85,18 @@ describe('the replication factor', () => {
     expect(open(come(settled, 4))).toEqual([]);
   });
 
-  it.each([1, 2, 3])(
-    'comes after a node has lost its disk %d times before its replica',
-    (times) => {
-      let now = come(come(newMetadata(1, 1), 2), 3);
-      for (let i = 1; i <= times; i++) {
-        const plan = { kind: 'replace', args: { node: 3 } } as const;
-        const lost = taken(now, { op: 'start-job', request: `lost-${i}`, plan });
-        const node = nodeFacts(3, `another disk ${i}`);
-        now = taken(new ModelLeaders(lost).settle(lost), { op: 'join-node', id: 3, node });
-      }
-      expect(homes(new ModelLeaders(now).settle(now))).toEqual([[1, 2, 3]]);
-    },
-  );
+  it.each([1, 2, 3])('is reached after the target node loses its disk %d times', (times) => {
+    let now = come(come(newMetadata(1, 1), 2), 3);
+    for (let i = 1; i <= times; i++) {
+      const plan = { kind: 'replace', args: { node: 3 } } as const;
+      const lost = taken(now, { op: 'start-job', request: `lost-${i}`, plan });
+      const node = nodeFacts(3, `another disk ${i}`);
+      now = taken(new ModelLeaders(lost).settle(lost), { op: 'join-node', id: 3, node });
+    }
+    expect(homes(new ModelLeaders(now).settle(now))).toEqual([[1, 2, 3]]);
+  });
 
-  it('many shards grow some at a time, until all have', () => {
+  it('is reached for many shards, a few at a time', () => {
     const young = come(come(newMetadata(1, 40), 2), 3);
     expect(open(young).length).toBeLessThan(40);
     const grown = new ModelLeaders(young).settle(young);

@@ -1,6 +1,6 @@
 /**
- * Leaders as the catalogue meets them: they work towards the wishes in small steps, in their own
- * logs, and report what these have decided, sometimes late.
+ * A model of the shard leaders. They reconcile toward the desired state in small steps and report
+ * their committed state, possibly late.
  */
 import { expect } from 'vitest';
 import { findMerge } from '../../../src/cluster/jobs/merges.js';
@@ -23,7 +23,7 @@ const bare = ({
 }: ShardRecord): ShardReport => facts;
 
 export class ModelLeaders {
-  /** The truth: what each shard's log has decided. */
+  /** The authoritative state, as committed in each shard's log. */
   readonly shards = new Map<number, ShardReport>();
   #nextReplica = 100;
 
@@ -31,14 +31,17 @@ export class ModelLeaders {
     for (const shard of metadata.shards) this.shards.set(shard.id, bare(shard));
   }
 
-  /** One step of one shard's leader, who sees this catalogue; false: nothing is left to do. */
+  /**
+   * Takes one step for a shard, based on the given metadata. Returns false if there is nothing to
+   * do.
+   */
   work(id: number, metadata: ClusterMetadata): boolean {
     const shard = this.shards.get(id);
     const known = metadata.shards.find((one) => one.id === id);
     if (shard === undefined || known === undefined) return false;
     if (this.workOnMerge(id, metadata)) return true;
     const { pendingSplit, desired } = known;
-    // What binds a shard leaves its range and members alone.
+    // A merging shard does not split or change members.
     if (shard.mergeState.kind !== 'none') return false;
     const isOld = pendingSplit === null || shard.mergeState.attempt >= pendingSplit.attempt;
     if (!isOld && shard.range.first < pendingSplit.at && pendingSplit.at <= shard.range.last) {
@@ -57,9 +60,9 @@ export class ModelLeaders {
     return desired !== null && this.#move(shard, desired);
   }
 
-  #move(shard: ShardReport, wanted: readonly { node: number; role: 'voter' | 'learner' }[]) {
+  #move(shard: ShardReport, desired: readonly { node: number; role: 'voter' | 'learner' }[]) {
     const has = (node: number) => shard.members.some((member) => member.node === node);
-    const missing = wanted.find((place) => !has(place.node));
+    const missing = desired.find((place) => !has(place.node));
     let members: readonly ShardMember[];
     let { nextReplica } = shard;
     if (missing !== undefined) {
@@ -67,8 +70,8 @@ export class ModelLeaders {
       nextReplica = replica + 1;
       members = [...shard.members, { replica, node: missing.node, role: 'learner' }];
     } else {
-      const roleOf = (node: number) => wanted.find((place) => place.node === node)?.role;
-      // Who shall leave is a learner first.
+      const roleOf = (node: number) => desired.find((place) => place.node === node)?.role;
+      // Outgoing voters are demoted before they are removed.
       const swapped = shard.members.map((one) => ({ ...one, role: roleOf(one.node) ?? 'learner' }));
       const isSwapped = JSON.stringify(swapped) === JSON.stringify(shard.members);
       members = isSwapped ? swapped.filter(({ node }) => roleOf(node) !== undefined) : swapped;
@@ -79,7 +82,7 @@ export class ModelLeaders {
     return true;
   }
 
-  /** Towards the attempt that this catalogue shows, which may be an old one. */
+  /** Takes one step of the merge attempt in the given, possibly stale, metadata. */
   workOnMerge(id: number, metadata: ClusterMetadata): boolean {
     const shard = this.shards.get(id);
     const merge = findMerge(metadata, id);
@@ -111,7 +114,7 @@ export class ModelLeaders {
 
   #takeOver(target: ShardReport, { attempt, source: id }: MergeRecord): boolean {
     if (target.mergeState.kind !== 'held' || target.mergeState.attempt !== attempt) return false;
-    const source = must(this.shards.get(id), `source ${id} of a merge that was decided`);
+    const source = must(this.shards.get(id), `source ${id} of a committed merge`);
     expect(source.mergeState).toMatchObject({ kind: 'frozen', attempt });
     const [low, high] =
       target.range.first < source.range.first ? [target, source] : [source, target];
@@ -126,7 +129,7 @@ export class ModelLeaders {
     return true;
   }
 
-  /** What the leader of a source asks the meta group to decide; null: it is not frozen. */
+  /** The commit request that a source's leader sends, or null if the shard is not frozen. */
   verdict(id: number): MetaCommand | null {
     const source = this.shards.get(id);
     if (source?.mergeState.kind !== 'frozen') return null;
@@ -138,7 +141,7 @@ export class ModelLeaders {
     return { op: 'report-shard', shard };
   }
 
-  /** All work and report until there is nothing left to do and no news. */
+  /** Steps and reports all shards until the metadata stops changing. */
   settle(metadata: ClusterMetadata, apply = applyMetaCommand): ClusterMetadata {
     let now = metadata;
     for (let before: ClusterMetadata | null = null; before !== now; ) {

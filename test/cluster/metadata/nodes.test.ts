@@ -7,23 +7,23 @@ const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
 const join = { op: 'join-node', id: null, node: newcomer } as const;
 
 describe('a node that joins', () => {
-  it('gets the next number, and the same one however often it asks', () => {
+  it('gets the next ID, and the same one on every retry', () => {
     const first = applyMetaCommand(newMetadata(), join);
     expect(first.reply).toEqual({ ok: true, changed: true, node: 4 });
-    expect(findNode(first.metadata, 4)).toEqual({ ...newcomer, id: 4, duty: 'serving' });
+    expect(findNode(first.metadata, 4)).toEqual({ ...newcomer, id: 4, lifecycle: 'serving' });
     const again = applyMetaCommand(first.metadata, join);
     expect(again.reply).toEqual({ ok: true, changed: false, node: 4 });
     expect(again.metadata).toBe(first.metadata);
   });
 
-  it('may choose a free number, which later ones step over', () => {
+  it('may choose a free ID, after which allocation continues', () => {
     const chosen = applyMetaCommand(newMetadata(), { ...join, id: 7 });
     expect(chosen.reply).toMatchObject({ node: 7 });
     const next = { ...join, node: { ...newcomer, diskId: 'another' } };
     expect(applyMetaCommand(chosen.metadata, next).reply).toMatchObject({ node: 8 });
   });
 
-  it('gets the lowest number that no node has had when the last one is taken', () => {
+  it('gets the lowest unused ID once the maximum is taken', () => {
     const chosen = applyMetaCommand(newMetadata(), { ...join, id: 65_535 }).metadata;
     const next = { ...join, node: { ...newcomer, diskId: 'another' } };
     const removed = { ...chosen, removedNodes: [4] };
@@ -32,11 +32,11 @@ describe('a node that joins', () => {
     expect(applyMetaCommand({ ...chosen, removedNodes }, next).reply).toEqual({
       ok: false,
       code: 'CONFLICT',
-      message: 'this cluster has no node id left',
+      message: 'this cluster has used up all node IDs',
     });
   });
 
-  it('is refused a number that is taken or was removed, or two numbers for one disk', () => {
+  it('cannot use a taken or removed ID, or a second ID for the same disk', () => {
     expect(applyMetaCommand(newMetadata(), { ...join, id: 2 }).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
     });
@@ -48,25 +48,25 @@ describe('a node that joins', () => {
     });
   });
 
-  it('must speak the version of the cluster', () => {
+  it('must support the cluster version', () => {
     const raised = { ...newMetadata(), clusterVersion: 3 };
     expect(applyMetaCommand(raised, join).reply).toMatchObject({ code: 'CONFLICT' });
   });
 });
 
-describe('a node that leaves', () => {
-  it('is not there, is the last one, or holds replicas: refused', () => {
+describe('removing a node', () => {
+  it('is rejected if it is unknown, is the last node, or holds replicas', () => {
     const refusal = (metadata: ReturnType<typeof newMetadata>, node: number) =>
       applyMetaCommand(metadata, { op: 'remove-node', node }).reply;
     expect(refusal(newMetadata(), 9)).toMatchObject({ code: 'NOT_FOUND' });
     expect(refusal(newMetadata(1), 1)).toMatchObject({ code: 'CONFLICT' });
     expect(refusal(newMetadata(), 2)).toMatchObject({
       code: 'CONFLICT',
-      message: 'node 2 holds replicas of shards 1, 2, 3, 4',
+      message: 'node 2 holds replicas of shards 1, 2, 3, 4; drain it first',
     });
   });
 
-  it('is gone for good, and removing it again changes nothing', () => {
+  it('is permanent and idempotent', () => {
     const gone = taken(newMetadata(), join, { op: 'remove-node', node: 4 });
     expect(findNode(gone, 4)).toBeUndefined();
     expect(applyMetaCommand(gone, { op: 'remove-node', node: 4 }).reply).toEqual({

@@ -7,7 +7,7 @@ const registered = (id: number) =>
 const nearlyFull = (id: number) =>
   ({ op: 'register-node', node: { ...nodeFacts(id, `d${id}`), nearlyFull: true } }) as const;
 
-it('who takes over a replica has room on its disk, if anybody has', () => {
+it('prefers a target node that is not nearly full', () => {
   const one = newMetadata(3, 1, 1);
   const successor = (now = one) => pickTargetNode(now, theShard(now, 1), 1)?.id;
   expect(successor()).toBe(2);
@@ -17,7 +17,7 @@ it('who takes over a replica has room on its disk, if anybody has', () => {
   expect(successor(taken(full, registered(2)))).toBe(2);
 });
 
-it('majorities wait for whoever votes in a shard, also for a node that would rather not', () => {
+it('a votes=no node counts toward quorums while it is a voter of any shard', () => {
   const three = newMetadata(3, 1, 3);
   const labelled = (id: number, votes: string) =>
     ({ op: 'register-node', node: { ...nodeFacts(id, `d${id}`), labels: { votes } } }) as const;

@@ -1,4 +1,4 @@
-/** The catalogue of a cluster that goes on from what was left of it. */
+/** The cluster metadata after disaster recovery. */
 import { describe, expect, it } from 'vitest';
 import type {
   ClusterMetadata,
@@ -9,18 +9,18 @@ import { logIndex, shardId, term } from '../../../src/common/ids.js';
 import { ModelLeaders } from './model-leaders.js';
 import { newMetadata, taken } from './support.js';
 
-it('only who is left counts; shards let go of the others, and open jobs have failed', () => {
+it('removes the lost nodes and their replicas, and fails open jobs', () => {
   const drain = { kind: 'drain', args: { node: 5 } } as const;
   const before = taken(newMetadata(5, 5), { op: 'start-job', request: 'r', plan: drain });
   const facts = before.shards.map(
     ({ preferredLeader: _, desired: __, pendingSplit: ___, ...rest }) => rest,
   );
-  const recovery = { lost: [3, 4, 5], shards: facts, kept: [], nextShard: 1_006 };
+  const recovery = { lost: [3, 4, 5], shards: facts, forced: [], nextShard: 1_006 };
   const command: MetaCommand = { op: 'recover', recovery };
   const after = taken(before, command);
   expect(after.nodes.map(({ id }) => id)).toEqual([1, 2]);
   expect(after).toMatchObject({ removedNodes: [3, 4, 5], nextShard: 1_006 });
-  expect(after.jobs).toMatchObject([{ state: 'failed', error: 'the cluster lost its majority' }]);
+  expect(after.jobs).toMatchObject([{ state: 'failed', error: 'the cluster lost its quorum' }]);
   expect(after.shards[0]?.desired?.map(({ node }) => node)).toEqual([1, 2]);
   expect(applyMetaCommand(after, command).metadata).toBe(after);
   const nobody = { op: 'recover', recovery: { ...recovery, lost: [1, 2, 3, 4, 5] } } as const;
@@ -35,66 +35,66 @@ describe('a merge', () => {
   );
   const [target, source] = facts as [ShardReport, ShardReport];
   const at = { index: logIndex(20), term: term(5) };
-  const held = { ...target, pact: { kind: 'held', attempt, partner: shardId(2) } } as const;
+  const held = { ...target, mergeState: { kind: 'held', attempt, partner: shardId(2) } } as const;
   const frozen = {
     ...source,
-    pact: { kind: 'frozen', attempt, partner: shardId(1), at },
+    mergeState: { kind: 'frozen', attempt, partner: shardId(1), at },
     rangeEpoch: 2,
   } as const;
-  const merge = { attempt, job: 1, tries: 0, target: 1, source: 2, why: null } as const;
+  const merge = { attempt, job: 1, tries: 0, target: 1, source: 2, reason: null } as const;
   const prepared = { ...merge, phase: 'prepare', frozen: null } as const;
   const decided = { ...merge, phase: 'commit', frozen } as const;
   const over = { kind: 'none', attempt } as const;
-  const widened = { ...target, range: { first: 0, last: 255 }, rangeEpoch: 3, pact: over };
+  const widened = { ...target, range: { first: 0, last: 255 }, rangeEpoch: 3, mergeState: over };
 
   const recovered = (
     merges: ClusterMetadata['merges'],
     shards: readonly ShardReport[],
-    kept = [0],
+    forced = [0],
   ) => {
-    const recovery = { lost: [3], shards, kept, nextShard: 2_000 };
+    const recovery = { lost: [3], shards, forced, nextShard: 2_000 };
     return taken({ ...before, merges }, { op: 'recover', recovery });
   };
 
-  it('is off where one copy is all that is left, and goes on where a majority is', () => {
-    const released = [target, source].map((shard) => ({ ...shard, pact: over }));
-    for (const kept of [[1, 2], []]) {
-      const now = recovered([decided], released, kept);
+  it('is aborted if its shards lost quorum, and continues otherwise', () => {
+    const released = [target, source].map((shard) => ({ ...shard, mergeState: over }));
+    for (const forced of [[1, 2], []]) {
+      const now = recovered([decided], released, forced);
       expect(now).toMatchObject({ merges: [], merged: [], shards: [{ id: 1 }, { id: 2 }] });
     }
     expect(recovered([decided], [held, frozen]).merges).toEqual([decided]);
     expect(recovered([prepared], [held, frozen]).merges).toEqual([prepared]);
   });
 
-  it('that the target has taken part in is done, whatever the catalogue knew of it', () => {
+  it('that the target has applied is complete, whatever phase the metadata shows', () => {
     const part = { shard: 2, into: 1, attempt };
     const replicas = source.members.map(({ replica }) => replica);
     for (const merge of [decided, prepared]) {
       const now = recovered([merge], [widened]);
       expect(now).toMatchObject({ merges: [], merged: [{ ...part, replicas }] });
     }
-    // It stood in the target's log, and nobody had applied it yet.
+    // The commit was in the target's log but not yet applied.
     const later = recovered([prepared], [held, frozen]);
     const told = taken(later, { op: 'report-shard', shard: widened });
     expect(told).toMatchObject({ merges: [], merged: [part] });
   });
 
-  it('that the catalogue has forgotten binds nobody for ever', () => {
+  it('missing from the metadata is restored and can be decided', () => {
     const now = recovered([], [held, frozen]);
     expect(now.merges).toMatchObject([{ attempt, target: 1, source: 2, phase: 'prepare' }]);
     expect(now.nextAttempt).toBe(attempt + 1);
     const settled = taken(now, { op: 'commit-merge', attempt, source: frozen });
     expect(settled.merges[0]?.phase).toBe('commit');
-    // The target was let go by what was decided then.
+    // The lost decision had already released the target.
     const late = recovered([], [{ ...target, mergeState: over }, frozen]);
     const off = taken(late, { op: 'commit-merge', attempt, source: frozen });
     expect(off.merges).toMatchObject([{ phase: 'abort' }]);
-    const free = { ...source, pact: over, rangeEpoch: 3 };
+    const free = { ...source, mergeState: over, rangeEpoch: 3 };
     expect(taken(off, { op: 'report-shard', shard: free }).merges).toEqual([]);
   });
 
-  it('or a split that comes later has a number that no shard has heard of', () => {
-    const free = [target, source].map((shard) => ({ ...shard, pact: over }));
+  it('or split after recovery uses an attempt number that no shard has seen', () => {
+    const free = [target, source].map((shard) => ({ ...shard, mergeState: over }));
     const now = recovered([], free);
     expect(now.nextAttempt).toBe(attempt + 1);
     for (const plan of [

@@ -14,13 +14,13 @@ const factsOf = (metadata: ClusterMetadata, id: number): ShardReport => {
 const report = (metadata: ClusterMetadata, ...shards: ShardReport[]): ClusterMetadata =>
   taken(metadata, ...shards.map((shard) => ({ op: 'report-shard', shard }) as const));
 
-describe('a split in the catalogue', () => {
+describe('reports of a split', () => {
   const start = newMetadata();
   const whole = factsOf(start, 4);
   const parent = { ...whole, rangeEpoch: 2, range: { first: 192, last: 223 } };
   const child = { ...whole, id: 5, rangeEpoch: 2, range: { first: 224, last: 255 } };
 
-  it('stands there once both have reported, whoever is first', () => {
+  it('give the same result in either order', () => {
     const one = report(start, parent, child);
     expect(report(start, child, parent)).toEqual(one);
     expect(factsOf(one, 4)).toEqual(parent);
@@ -32,13 +32,13 @@ describe('a split in the catalogue', () => {
     expect(theShard(report(start, child), 4).range).toEqual(parent.range);
   });
 
-  it('a parent that slept through the split takes nothing back', () => {
+  it("a stale parent report does not reclaim the child's range", () => {
     const late = { ...whole, membersEpoch: 7 };
     expect(theShard(report(start, child, late), 4).range).toEqual(parent.range);
     expect(theShard(report(start, child, late), 5).range).toEqual(child.range);
   });
 
-  it('a merge swallows the source, whose late report changes nothing', () => {
+  it('a merge removes the source, whose late report is ignored', () => {
     const merged = { ...parent, rangeEpoch: 3, range: whole.range };
     const one = report(start, parent, child, merged);
     expect(one.shards.map((shard) => shard.id)).toEqual([1, 2, 3, 4]);
@@ -46,7 +46,7 @@ describe('a split in the catalogue', () => {
   });
 });
 
-/** Splits and merges as the logs decide them: each step is what its leader reports. */
+/** Generates a history of splits and merges, with the report for each step. */
 function history(steps: readonly (readonly [number, number])[]) {
   const start = newMetadata();
   let shards = start.shards.map(({ id }) => factsOf(start, id));
@@ -85,7 +85,7 @@ function owners(metadata: ClusterMetadata): number[] {
 }
 
 describe('reports in any order, late and repeated', () => {
-  it('never give a bucket two owners; once the living have told, each has its own', () => {
+  it('never give a bucket two owners, and converge once the current shards have reported', () => {
     const steps = fc.array(fc.tuple(fc.nat(50), fc.nat(500)), { maxLength: 30 });
     fc.assert(
       fc.property(steps, fc.array(fc.nat(1000), { maxLength: 60 }), (changes, order) => {

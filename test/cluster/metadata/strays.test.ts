@@ -1,4 +1,4 @@
-/** Learners that no job wishes any more: their leader had not heard yet that it is over. */
+/** Learners left behind by a leader that had not yet seen its job's cancellation. */
 import { expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
@@ -14,7 +14,7 @@ const placesOf = ({ shards }: ClusterMetadata) =>
   shards.map(({ members }) => members.map(({ node, role }) => `${node} ${role}`).join());
 const THREE_VOTERS = /^\d voter,\d voter,\d voter$/;
 
-/** Cancelled when the leader of shard 1 has taken so many steps, and told of none. */
+/** Cancels the job after shard 1's leader has taken `steps` steps without reporting. */
 function cancelledAfter(steps: number, plan: JobPlan) {
   const running = started(newMetadata(5), plan);
   const leaders = new ModelLeaders(running);
@@ -22,20 +22,20 @@ function cancelledAfter(steps: number, plan: JobPlan) {
   return { leaders, metadata: cancelled(running) };
 }
 
-it('one that was added before its leader heard of the cancel is taken back', () => {
+it('removes a learner that was added before the leader saw the cancellation', () => {
   const { leaders, metadata } = cancelledAfter(1, { kind: 'drain', args: { node: 1 } });
   expect(leaders.shards.get(1)?.members).toHaveLength(4);
   expect(placesOf(leaders.settle(metadata))).toEqual(placesOf(newMetadata(5)));
 });
 
-it('one that has left the voters already goes: the change was decided', () => {
+it('removes a demoted voter, because its change has committed', () => {
   const { leaders, metadata } = cancelledAfter(2, move);
   const told = taken(metadata, leaders.report(1));
   expect(placesOf(told)[0]).toBe('1 voter,2 voter,3 learner,5 voter');
   expect(placesOf(leaders.settle(told))[0]).toBe('1 voter,2 voter,5 voter');
 });
 
-it('no child of a split keeps one that its parent had not told of', () => {
+it('removes an unreported learner that a split child inherited', () => {
   const { leaders, metadata } = cancelledAfter(1, move);
   const cut = started(metadata, { kind: 'split', args: { shard: 1, at: null, into: 2 } });
   expect(leaders.work(1, cut)).toBe(true);
@@ -45,7 +45,7 @@ it('no child of a split keeps one that its parent had not told of', () => {
   for (const places of placesOf(settled)) expect(places).toMatch(THREE_VOTERS);
 });
 
-it('a disk that is lost as soon as it votes leaves none behind', () => {
+it('leaves no learner when a disk is lost right after its promotion', () => {
   const { leaders, metadata } = cancelledAfter(2, move);
   const lost = leaders.settle(started(metadata, { kind: 'replace', args: { node: 5 } }));
   expect(placesOf(lost)[0]).toBe('1 voter,2 voter');
@@ -53,7 +53,7 @@ it('a disk that is lost as soon as it votes leaves none behind', () => {
   for (const places of placesOf(back)) expect(places).toMatch(THREE_VOTERS);
 });
 
-it('a replica to read from does not move to where nodes vote', () => {
+it('does not move a read replica to a voting node', () => {
   const reader = { ...nodeFacts(0, 'reader'), labels: { votes: 'no' } };
   const six = taken(newMetadata(5), { op: 'join-node', id: null, node: reader });
   const desired = [...theShard(six, 1).members, { node: 6, role: 'learner' as const }];
@@ -64,6 +64,6 @@ it('a replica to read from does not move to where nodes vote', () => {
   const away = { kind: 'move', args: { shard: 1, from: 6, to: 4 } } as const;
   expect(started(settled, away).jobs.at(-1)).toMatchObject({
     state: 'failed',
-    error: 'node 4 takes replicas that vote',
+    error: 'node 4 is a voting node and cannot host a read replica',
   });
 });

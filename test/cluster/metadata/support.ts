@@ -1,4 +1,4 @@
-/** A young cluster's catalogue, and commands applied to it. */
+/** Helpers that build cluster metadata and apply commands to it. */
 import { expect } from 'vitest';
 import { initialMetadata } from '../../../src/cluster/membership/initial-groups.js';
 import { SUPPORTED_VERSIONS } from '../../../src/cluster/membership/versions.js';
@@ -36,7 +36,7 @@ export const nodeFacts = (
   versions: { min, max },
 });
 
-/** Applies commands that must be taken. */
+/** Applies the commands and asserts that each succeeds. */
 export const taken = (metadata: ClusterMetadata, ...commands: MetaCommand[]): ClusterMetadata =>
   commands.reduce((now, command) => {
     const { metadata: next, reply } = applyMetaCommand(now, command);

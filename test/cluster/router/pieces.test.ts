@@ -1,4 +1,4 @@
-/** Very many keys of several shards: scenario 97. */
+/** Chunking of multi-shard commands with many keys. */
 import { describe, expect, it } from 'vitest';
 import { chunkParts, MAX_CHUNK_KEYS } from '../../../src/cluster/router/chunks.js';
 import type { Part } from '../../../src/cluster/router/partition.js';
@@ -6,7 +6,7 @@ import { commandCode } from '../../../src/common/commands/table.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { ok, setup } from './support.js';
 
-/** A part with these keys, each followed by a word that says where it stood. */
+/** An MSET part in which each key's value is its index. */
 const partOf = (keys: readonly string[]): Part => ({
   bucket: 0,
   otherBuckets: [],
@@ -18,14 +18,14 @@ const partOf = (keys: readonly string[]): Part => ({
   positions: keys.map((_, i) => 2 * i),
 });
 
-describe('the pieces of a part', () => {
+describe('the chunks of a part', () => {
   const keys = Array.from({ length: 5_000 }, (_, i) => `k${i % 4_000}`);
   const pieces = chunkParts([partOf(keys), partOf(['other'])], 2).filter(
     ({ command }) => command.args.length > 2,
   );
   const keysOf = ({ command }: Part) => command.args.filter((_, i) => i % 2 === 0).map(String);
 
-  it('never share a bucket: a session would take the second for a copy of the first', () => {
+  it('never share a bucket, since the second would be deduplicated', () => {
     const seen = new Set<number>();
     for (const piece of pieces) {
       const buckets = new Set(keysOf(piece).map((key) => keyBucket(Buffer.from(key))));
@@ -36,7 +36,7 @@ describe('the pieces of a part', () => {
     expect(pieces.flatMap(keysOf)).toHaveLength(keys.length);
   });
 
-  it('keep every key with its words and its number, and those of one name in their order', () => {
+  it("preserve each key's arguments, position and relative order", () => {
     for (const piece of pieces) {
       const places = piece.command.args.filter((_, i) => i % 2 === 1).map(Number);
       expect(piece.positions).toEqual(places.map((at) => 2 * at));
@@ -45,16 +45,16 @@ describe('the pieces of a part', () => {
     }
   });
 
-  it('are larger when one bucket alone has more', () => {
+  it('exceed the limit when a single bucket does', () => {
     const tagged = Array.from({ length: 3_000 }, (_, i) => `{t}${i}`);
     const [first] = chunkParts([partOf(tagged), partOf(['other'])], 2);
     expect(first?.command.args).toHaveLength(6_000);
   });
 });
 
-describe('pieces', () => {
-  it('very many keys go to each shard in pieces, a few at once', () => {
-    const { state, run, answers } = setup();
+describe('the router', () => {
+  it('sends a large command in chunks, with bounded concurrency', () => {
+    const { state, run, responses } = setup();
     const keys = Array.from({ length: 20_000 }, (_, i) => `k${i}`);
     run('exists', keys);
     const sizes: number[] = [];
@@ -68,14 +68,14 @@ describe('pieces', () => {
       sent?.done(ok);
     }
     expect(Math.max(...sizes)).toBeLessThanOrEqual(1024);
-    expect(answers).toHaveLength(1);
-    const pieces = (answers[0] as { value: bigint }).value;
+    expect(responses).toHaveLength(1);
+    const pieces = (responses[0] as { value: bigint }).value;
     expect(pieces).toBeGreaterThanOrEqual(20n);
     expect(pieces).toBeLessThanOrEqual(24n);
   });
 
-  it('no further piece begins when one has failed', () => {
-    const { state, run, answers } = setup();
+  it('starts no more chunks after one fails', () => {
+    const { state, run, responses } = setup();
     run(
       'exists',
       Array.from({ length: 20_000 }, (_, i) => `k${i}`),
@@ -86,6 +86,6 @@ describe('pieces', () => {
     for (const own of state.local.splice(0)) own.done(ok);
     for (const sent of state.forwarded.splice(0)) sent.done(ok);
     expect([state.local.length, state.forwarded.length]).toEqual([0, 0]);
-    expect(answers).toMatchObject([{ code: 'OVERLOADED' }]);
+    expect(responses).toMatchObject([{ code: 'OVERLOADED' }]);
   });
 });

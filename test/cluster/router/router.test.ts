@@ -16,8 +16,8 @@ const codeOfAnswer = (answer: RoutedResponse | undefined): string | null =>
   answer instanceof RkvError ? answer.code : null;
 
 describe('one key', () => {
-  it('is run here when this node leads its shard, forwarded when another does', () => {
-    const { state, run, answers } = setup();
+  it('runs locally if this node leads the shard and is forwarded otherwise', () => {
+    const { state, run, responses } = setup();
     run('set', [FIRST, 'v']);
     expect(state.local).toHaveLength(1);
     run('set', [SECOND, 'v']);
@@ -25,11 +25,11 @@ describe('one key', () => {
     expect(state.forwarded[0]?.node).toBe(2);
     state.local[0]?.done(ok);
     state.forwarded[0]?.done(ok);
-    expect(answers).toHaveLength(2);
+    expect(responses).toHaveLength(2);
   });
 
-  it('a write without leader waits for one inside its deadline', () => {
-    const { clock, state, run, answers } = setup();
+  it('a write waits for a leader until its deadline', () => {
+    const { clock, state, run, responses } = setup();
     state.leaders.clear();
     state.localLeads = false;
     run('set', [FIRST, 'v']);
@@ -40,40 +40,40 @@ describe('one key', () => {
     clock.endTurns();
     expect(state.forwarded[0]?.node).toBe(3);
     state.forwarded[0]?.done(ok);
-    expect(answers).toHaveLength(1);
+    expect(responses).toHaveLength(1);
   });
 
-  it('a refusal that comes behind the news of another leader is followed at once', () => {
-    const { clock, state, run, answers } = setup();
+  it('a rejection that arrives after a leader change is retried immediately', () => {
+    const { clock, state, run, responses } = setup();
     run('set', [SECOND, '1']);
     state.leaders.set(groupId(2), nodeId(3));
     state.change();
     state.forwarded[0]?.done({ kind: 'not-leader' });
     clock.endTurns();
     expect(state.forwarded[1]?.node).toBe(3);
-    // Without any it waits for some.
+    // Without a routing change, the retry is delayed.
     state.forwarded[1]?.done({ kind: 'not-leader' });
     clock.endTurns();
     expect(state.forwarded).toHaveLength(2);
     clock.advance(30);
     state.forwarded[2]?.done(ok);
-    expect(answers).toHaveLength(1);
+    expect(responses).toHaveLength(1);
   });
 
-  it('nothing was proposed when the deadline passes: refused, may be asked again', () => {
-    const { clock, state, run, answers } = setup();
+  it('a write that was never proposed fails as not applied at the deadline', () => {
+    const { clock, state, run, responses } = setup();
     state.leaders.clear();
     state.localLeads = false;
     run('set', [FIRST, 'v'], LINEARIZABLE, 300);
     clock.advance(400);
-    expect(codeOfAnswer(answers[0])).toBe('NO_LEADER');
-    expect((answers[0] as RkvError).kind).toBe('refused');
+    expect(codeOfAnswer(responses[0])).toBe('NO_LEADER');
+    expect((responses[0] as RkvError).kind).toBe('refused');
   });
 
-  it('a write that may be applied is asked again under the same stamp only', () => {
-    const { clock, state, run, answers } = setup();
+  it('a write that may have been applied is retried with the same request ID', () => {
+    const { clock, state, run, responses } = setup();
     run('incr', [FIRST, '1']);
-    const first = state.local[0]?.stamp;
+    const first = state.local[0]?.requestId;
     state.local[0]?.done({ kind: 'dropped' });
     state.localLeads = false;
     state.leaders.set(groupId(1), nodeId(2));
@@ -81,77 +81,77 @@ describe('one key', () => {
     const second = state.forwarded[0]?.forward;
     expect(second?.kind === 'write' ? second.write.requestId : null).toEqual(first);
     state.forwarded[0]?.done(ok);
-    expect(answers).toHaveLength(1);
+    expect(responses).toHaveLength(1);
   });
 
-  it('and is unknown when the deadline passes before anybody answers', () => {
-    const { clock, state, run, answers } = setup();
+  it('a write whose response is lost has an unknown outcome at the deadline', () => {
+    const { clock, state, run, responses } = setup();
     run('incr', [FIRST, '1'], LINEARIZABLE, 200);
     state.localLeads = false;
     state.leaders.clear();
     state.local[0]?.done({ kind: 'dropped' });
     clock.advance(400);
-    expect(codeOfAnswer(answers[0])).toBe('OUTCOME_UNKNOWN');
+    expect(codeOfAnswer(responses[0])).toBe('OUTCOME_UNKNOWN');
   });
 
-  it('a settled or expired record after a lost answer says nothing: unknown', () => {
+  it('SETTLED or EXPIRED after a lost response means an unknown outcome', () => {
     for (const code of ['SETTLED', 'EXPIRED'] as const) {
-      const { clock, state, run, answers } = setup();
+      const { clock, state, run, responses } = setup();
       run('incr', [FIRST, '1']);
       state.local[0]?.done({ kind: 'dropped' });
       clock.advance(50);
       state.local[1]?.done({ kind: 'refused', code });
-      expect(codeOfAnswer(answers[0])).toBe('OUTCOME_UNKNOWN');
+      expect(codeOfAnswer(responses[0])).toBe('OUTCOME_UNKNOWN');
     }
   });
 
-  it('a refusal of a later try says nothing of an earlier one: asked again, or unknown', () => {
+  it('a rejected retry does not prove that an earlier try was not applied', () => {
     for (const code of ['FULL', 'OVERLOADED', 'NOT_READY', 'LIMIT'] as const) {
-      const { clock, state, run, answers } = setup();
+      const { clock, state, run, responses } = setup();
       run('incr', [FIRST, '1'], LINEARIZABLE, 200);
       state.local[0]?.done({ kind: 'dropped' });
       clock.advance(50);
       state.local[1]?.done({ kind: 'refused', code });
       clock.advance(50);
       state.local[2]?.done({ kind: 'late' });
-      expect(codeOfAnswer(answers[0])).toBe('OUTCOME_UNKNOWN');
+      expect(codeOfAnswer(responses[0])).toBe('OUTCOME_UNKNOWN');
     }
-    const { clock, state, run, answers } = setup();
+    const { clock, state, run, responses } = setup();
     run('incr', [FIRST, '1']);
     state.local[0]?.done({ kind: 'dropped' });
     clock.advance(50);
     state.local[1]?.done({ kind: 'refused', code: 'FULL' });
     clock.advance(50);
     state.local[2]?.done(ok);
-    expect(answers).toEqual([ok.reply]);
-    expect(state.local[2]?.stamp).toEqual(state.local[0]?.stamp);
+    expect(responses).toEqual([ok.reply]);
+    expect(state.local[2]?.requestId).toEqual(state.local[0]?.requestId);
   });
 
-  it('a refusal for a full disk names the node', () => {
-    const { state, run, answers } = setup();
+  it('a disk-full error names the node', () => {
+    const { state, run, responses } = setup();
     run('mset', [FIRST, 'v']);
     run('set', [SECOND, 'v']);
     state.local[0]?.done({ kind: 'refused', code: 'FULL' });
     state.forwarded[0]?.done({ kind: 'refused', code: 'FULL' });
-    expect(answers).toMatchObject([
+    expect(responses).toMatchObject([
       { code: 'FULL', message: 'free disk space of node 1 is below the reserve' },
       { code: 'FULL', message: 'free disk space of node 2 is below the reserve' },
     ]);
   });
 
-  it('different requests of one node never share a sequence; the mark follows the answers', () => {
+  it('sequence numbers are unique and the ack watermark follows the responses', () => {
     const { state, run } = setup();
     run('set', [FIRST, '1']);
     run('set', [FIRST, '2']);
-    expect(state.local.map((one) => one.stamp?.sequence)).toEqual([1, 2]);
+    expect(state.local.map((one) => one.requestId?.sequence)).toEqual([1, 2]);
     state.local[0]?.done(ok);
     state.local[1]?.done(ok);
     run('set', [FIRST, '3']);
-    expect(state.local[2]?.stamp).toMatchObject({ sequence: 3, mark: 3 });
+    expect(state.local[2]?.requestId).toMatchObject({ sequence: 3, mark: 3 });
   });
 });
 
-describe('a leader that only this node cannot hear', () => {
+describe('a leader that only this node cannot reach', () => {
   const silent = () => {
     const parts = setup();
     parts.state.leaders.clear();
@@ -159,8 +159,8 @@ describe('a leader that only this node cannot hear', () => {
     return parts;
   };
 
-  it('is reached through another replica: one asks, the others follow when it got through', () => {
-    const { clock, state, run, answers } = silent();
+  it('is reached through a relay, which one request probes for the others', () => {
+    const { clock, state, run, responses } = silent();
     for (const value of ['1', '2', '3']) run('set', [FIRST, value]);
     clock.advance(275);
     expect(state.forwarded).toHaveLength(0);
@@ -174,12 +174,12 @@ describe('a leader that only this node cannot hear', () => {
     clock.advance(50);
     expect(state.forwarded.map(({ node }) => node)).toEqual([2, 3, 3, 3]);
     for (const { done } of state.forwarded.slice(2)) done(ok);
-    expect(answers).toHaveLength(3);
+    expect(responses).toHaveLength(3);
     run('set', [FIRST, '4']);
     expect(state.forwarded.at(-1)?.node).toBe(3);
   });
 
-  it('is asked for itself again as soon as it is heard', () => {
+  it('is contacted directly again once it is known', () => {
     const { clock, state, run } = silent();
     run('set', [FIRST, '1']);
     clock.advance(325);
@@ -193,8 +193,8 @@ describe('a leader that only this node cannot hear', () => {
     expect(state.forwarded).toHaveLength(2);
   });
 
-  it('is not looked for while its way is known to be lost, nor asked twice for a lost answer', () => {
-    const { clock, state, run, answers } = silent();
+  it('gets the same request ID when a relayed response is lost', () => {
+    const { clock, state, run, responses } = silent();
     run('incr', [FIRST, '1'], LINEARIZABLE, 2_000);
     clock.advance(325);
     const [first] = state.forwarded;
@@ -205,11 +205,11 @@ describe('a leader that only this node cannot hear', () => {
       one?.forward.kind === 'write' ? one.forward.write.requestId : null;
     expect(stampOf(second)).toEqual(stampOf(first));
     second?.done(ok);
-    expect(answers).toHaveLength(1);
+    expect(responses).toHaveLength(1);
   });
 
   it('is read through another replica', () => {
-    const { clock, state, run, answers } = silent();
+    const { clock, state, run, responses } = silent();
     run('get', [FIRST]);
     expect(state.local).toHaveLength(1);
     state.local[0]?.done({ kind: 'not-leader' });
@@ -217,12 +217,12 @@ describe('a leader that only this node cannot hear', () => {
     expect(state.local).toHaveLength(1);
     expect(state.forwarded[0]).toMatchObject({ node: 2, forward: { kind: 'read' } });
     state.forwarded[0]?.done(ok);
-    expect(answers).toHaveLength(1);
+    expect(responses).toHaveLength(1);
   });
 });
 
 describe('reads', () => {
-  it('the replica of this node serves them; without one the leader does', () => {
+  it('use the local replica, or the leader if there is none', () => {
     const { state, run } = setup();
     state.localLeads = false;
     run('get', [FIRST]);
@@ -238,7 +238,7 @@ describe('reads', () => {
     expect([2, 3]).toContain(state.forwarded[0]?.node);
   });
 
-  it('a stale read is for the replica here, then for each other in turn, led or not', () => {
+  it('a stale read tries the local replica and then the others, even without a leader', () => {
     const { clock, state, run } = setup();
     state.localLeads = false;
     state.leaders.clear();
@@ -253,8 +253,8 @@ describe('reads', () => {
     expect(state.forwarded[1]?.forward).toMatchObject({ kind: 'read', mode: stale });
   });
 
-  it('a fenced replica sends its readers to the leader', () => {
-    const { clock, state, run, answers } = setup();
+  it('a read on a quarantined replica is retried on the leader', () => {
+    const { clock, state, run, responses } = setup();
     state.localLeads = false;
     state.leaders.set(groupId(1), nodeId(3));
     run('get', [FIRST]);
@@ -262,13 +262,13 @@ describe('reads', () => {
     clock.advance(30);
     expect(state.forwarded[0]?.node).toBe(3);
     state.forwarded[0]?.done(ok);
-    expect(answers).toHaveLength(1);
+    expect(responses).toHaveLength(1);
   });
 });
 
 describe('several shards', () => {
-  it('mget is taken apart, and its answers put together in the order asked', () => {
-    const { state, run, answers } = setup();
+  it('mget is partitioned and its replies are merged in request order', () => {
+    const { state, run, responses } = setup();
     run('mget', [`${SECOND}1`, `${FIRST}1`, `${SECOND}2`]);
     const item = (text: string) => ({ kind: 'bytes', bytes: Buffer.from(text) }) as const;
     state.local[0]?.done({ kind: 'reply', reply: { kind: 'list', items: [item('f1')] } });
@@ -276,19 +276,19 @@ describe('several shards', () => {
       kind: 'reply',
       reply: { kind: 'list', items: [item('s1'), item('s2')] },
     });
-    expect(answers).toEqual([{ kind: 'list', items: [item('s1'), item('f1'), item('s2')] }]);
+    expect(responses).toEqual([{ kind: 'list', items: [item('s1'), item('f1'), item('s2')] }]);
   });
 
-  it('an mset of which one part was applied and the other refused is unknown, not refused', () => {
-    const { state, run, answers } = setup();
+  it('a partly applied mset has an unknown outcome', () => {
+    const { state, run, responses } = setup();
     run('mset', [`${FIRST}1`, 'v', `${SECOND}1`, 'v']);
     state.local[0]?.done(ok);
     state.forwarded[0]?.done({ kind: 'refused', code: 'FULL' });
-    expect(codeOfAnswer(answers[0])).toBe('OUTCOME_UNKNOWN');
+    expect(codeOfAnswer(responses[0])).toBe('OUTCOME_UNKNOWN');
   });
 
-  it('so many scans are put together at once, the others in turn, and not for ever', () => {
-    const { clock, state, run, answers } = setup();
+  it('concurrent scans are limited, and queued ones time out', () => {
+    const { clock, state, run, responses } = setup();
     for (let i = 0; i < 2; i++) run('scan', ['', '']);
     run('scan', ['', ''], LINEARIZABLE, 100);
     run('scan', ['', ''], LINEARIZABLE, 10_000);
@@ -298,30 +298,32 @@ describe('several shards', () => {
     clock.advance(500);
     const page: RouteResult = { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
     state.local[1]?.done(page);
-    expect(answers).toEqual([]);
+    expect(responses).toEqual([]);
     state.forwarded[1]?.done(page);
-    expect(answers.map(codeOfAnswer)).toEqual(['TIMEOUT', null]);
+    expect(responses.map(codeOfAnswer)).toEqual(['TIMEOUT', null]);
     expect([state.local.length, state.forwarded.length]).toEqual([4, 3]);
   });
 
-  it('a scan asks every shard', () => {
-    const { state, run, answers } = setup();
+  it('a scan goes to every shard', () => {
+    const { state, run, responses } = setup();
     run('scan', ['', '', 'LIMIT', '10']);
     const page: RouteResult = { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
     state.local[0]?.done(page);
     state.forwarded[0]?.done(page);
-    expect(answers).toEqual([{ kind: 'page', items: [], next: null }]);
+    expect(responses).toEqual([{ kind: 'page', items: [], next: null }]);
   });
 
-  it('a scan asks nobody but the bucket that its hash tag names', () => {
+  it('a scan with a hash tag prefix goes only to that bucket', () => {
     const { state, run } = setup();
     run('scan', ['', '', 'PREFIX', FIRST]);
     expect(state.forwarded).toEqual([]);
-    expect(state.local.map(({ words }) => words)).toEqual([`  PREFIX ${FIRST} FIRST 51 LAST 51`]);
+    expect(state.local.map(({ argText }) => argText)).toEqual([
+      `  PREFIX ${FIRST} FIRST 51 LAST 51`,
+    ]);
   });
 
-  it('sends keys that belong together to their one shard, or refuses them', () => {
-    const { state, run, answers } = setup();
+  it('sends an atomic command to its shard, or rejects it with CROSS_SHARD', () => {
+    const { state, run, responses } = setup();
     run('rename', [`${FIRST}1`, `${FIRST}2`]);
     expect(state.local).toHaveLength(1);
     state.local[0]?.done(ok);
@@ -340,11 +342,11 @@ describe('several shards', () => {
     }
     expect(state.forwarded).toHaveLength(2);
     expect(
-      answers.map((answer) => (answer instanceof RkvError ? answer.code : answer.kind)),
+      responses.map((answer) => (answer instanceof RkvError ? answer.code : answer.kind)),
     ).toEqual(['integer', 'CROSS_SHARD', 'CROSS_SHARD']);
   });
 
-  it('asks the shard that has the bucket of a position', () => {
+  it('routes a cursor to the shard that owns its bucket', () => {
     const { state, run } = setup();
     run('walk', [Buffer.from([0, 3])]);
     expect(state.local).toHaveLength(1);
@@ -352,8 +354,8 @@ describe('several shards', () => {
     expect(state.forwarded).toHaveLength(1);
   });
 
-  it('picks a random key with odds by the shards’ numbers of keys', () => {
-    const { state, run, answers } = setup();
+  it("picks a random key weighted by each shard's key count", () => {
+    const { state, run, responses } = setup();
     const shard = (keys: bigint, key: string): RouteResult => {
       const picked = { kind: 'bytes', bytes: Buffer.from(key) } as const;
       const items = [{ kind: 'integer', value: keys } as const, picked];
@@ -364,10 +366,10 @@ describe('several shards', () => {
       state.local.pop()?.done(shard(1n, 'first'));
       state.forwarded.pop()?.done(shard(3n, 'second'));
     }
-    const first = answers.filter(
+    const first = responses.filter(
       (one) => 'bytes' in one && Buffer.from(one.bytes).equals(Buffer.from('first')),
     );
     expect(first).toHaveLength(20);
-    expect(answers).toHaveLength(80);
+    expect(responses).toHaveLength(80);
   });
 });

@@ -1,4 +1,4 @@
-/** A shard is split while commands of several keys are on their way to it. */
+/** A shard splits while a multi-key command is in flight to it. */
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import type { RouteResult } from '../../../src/common/forward.js';
@@ -16,16 +16,16 @@ const integer = (value: bigint): RouteResult => ({
 
 /** The first shard keeps the buckets before 64; the others are led by node 3. */
 function cut({ state, clock }: ReturnType<typeof setup>): void {
-  state.cutAt = 64;
+  state.splitAt = 64;
   state.leaders.set(groupId(3), nodeId(3));
   state.change();
   clock.endTurns();
 }
 
-describe('a split under a command', () => {
-  it('sends each shard the keys that are its own now', () => {
+describe('a split during a command', () => {
+  it('sends each key to its new shard', () => {
     const stage = setup();
-    const { state, run, answers } = stage;
+    const { state, run, responses } = stage;
     run('mdel', [LOW, HIGH]);
     expect(state.local).toHaveLength(1);
     state.local[0]?.done({ kind: 'moved' });
@@ -38,12 +38,12 @@ describe('a split under a command', () => {
     });
     state.local[1]?.done(integer(1n));
     state.forwarded[0]?.done(integer(1n));
-    expect(answers).toEqual([{ kind: 'integer', value: 2n }]);
+    expect(responses).toEqual([{ kind: 'integer', value: 2n }]);
   });
 
-  it('begins each part once, also when the first is answered at once, as stale reads are', () => {
+  it('starts each part once, even if the first completes synchronously', () => {
     const stage = setup();
-    const { state, run, answers } = stage;
+    const { state, run, responses } = stage;
     run('exists', [LOW, HIGH, '{foo}'], { kind: 'stale', maxStalenessMs: 1000 });
     state.local[0]?.done({ kind: 'moved' });
     state.local.push = (...asked) => {
@@ -53,12 +53,12 @@ describe('a split under a command', () => {
     cut(stage);
     expect(state.forwarded).toHaveLength(2);
     for (const { done } of state.forwarded) done(integer(1n));
-    expect(answers).toEqual([{ kind: 'integer', value: 3n }]);
+    expect(responses).toEqual([{ kind: 'integer', value: 3n }]);
   });
 
-  it('is answered once when a part is refused at once', () => {
+  it('responds once if a part is rejected synchronously', () => {
     const stage = setup();
-    const { state, run, answers } = stage;
+    const { state, run, responses } = stage;
     run('mdel', [LOW, HIGH, '{foo}']);
     state.forwarded[0]?.done(integer(1n));
     state.local[0]?.done({ kind: 'moved' });
@@ -67,30 +67,30 @@ describe('a split under a command', () => {
       return 0;
     };
     cut(stage);
-    expect(answers).toHaveLength(1);
+    expect(responses).toHaveLength(1);
   });
 
-  it('keeps the stamp of a try that may be applied, for both', () => {
+  it('keeps the request ID of a possibly applied try for both shards', () => {
     const stage = setup();
-    const { state, run, answers, clock } = stage;
+    const { state, run, responses, clock } = stage;
     run('mdel', [LOW, HIGH]);
-    const stamp = state.local[0]?.stamp;
+    const requestId = state.local[0]?.requestId;
     state.local[0]?.done({ kind: 'dropped' });
     cut(stage);
     const forward = state.forwarded[0]?.forward;
-    expect(forward?.kind === 'write' ? forward.write.requestId : null).toEqual(stamp);
-    expect(state.local[1]?.stamp).toEqual(stamp);
+    expect(forward?.kind === 'write' ? forward.write.requestId : null).toEqual(requestId);
+    expect(state.local[1]?.requestId).toEqual(requestId);
     state.local[1]?.done(integer(1n));
     clock.advance(2000);
     state.forwarded[0]?.done({ kind: 'not-leader' });
     clock.advance(2000);
-    const [answer] = answers;
+    const [answer] = responses;
     expect(answer instanceof RkvError ? answer.code : answer).toBe('OUTCOME_UNKNOWN');
   });
 
-  it('asks both for what is counted over all keys', () => {
+  it('sends a shard-wide command to both shards', () => {
     const stage = setup();
-    const { state, run, answers } = stage;
+    const { state, run, responses } = stage;
     run('dbsize', []);
     expect(state.local).toHaveLength(1);
     expect(state.forwarded).toHaveLength(1);
@@ -100,6 +100,6 @@ describe('a split under a command', () => {
     expect(state.forwarded[1]?.forward).toMatchObject({ kind: 'read', group: 3, rangeEpoch: 2 });
     state.local[1]?.done(integer(1n));
     state.forwarded[1]?.done(integer(2n));
-    expect(answers).toEqual([{ kind: 'integer', value: 8n }]);
+    expect(responses).toEqual([{ kind: 'integer', value: 8n }]);
   });
 });

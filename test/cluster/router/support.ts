@@ -1,4 +1,4 @@
-/** A router over two shards whose answers the test gives. */
+/** A router over two fake shards whose responses the test controls. */
 
 import { createRouter } from '../../../src/cluster/router/router.js';
 import type {
@@ -37,8 +37,8 @@ export function setup() {
     localLeads: true,
     localReadable: true,
     local: [] as {
-      stamp: RequestId | null;
-      words: string;
+      requestId: RequestId | null;
+      argText: string;
       done: (answer: RouteResult) => void;
     }[],
     forwarded: [] as {
@@ -47,18 +47,18 @@ export function setup() {
       done: (answer: RouteResult) => void;
     }[],
     change: (): void => undefined,
-    /** From this bucket on the first shard has become a third one. */
-    cutAt: 128,
-    /** The first shard has taken over the second. */
+    /** Buckets from here to 127 have been split off to shard 3. */
+    splitAt: 128,
+    /** Shard 2 has been merged into shard 1. */
     merged: false,
   };
   const groupOf = (bucket: number): number => {
     if (bucket >= 128) return state.merged ? 1 : 2;
-    return bucket < state.cutAt ? 1 : 3;
+    return bucket < state.splitAt ? 1 : 3;
   };
   const route = (bucket: number) => ({
     group: groupId(groupOf(bucket)),
-    rangeEpoch: epoch(state.merged ? 3 : state.cutAt < 128 && bucket < 128 ? 2 : 1),
+    rangeEpoch: epoch(state.merged ? 3 : state.splitAt < 128 && bucket < 128 ? 2 : 1),
     nodes: [1, 2, 3].map(nodeId),
   });
   let session = 0;
@@ -71,7 +71,7 @@ export function setup() {
     route,
     firstBuckets: () => {
       if (state.merged) return [0];
-      return state.cutAt < 128 ? [0, state.cutAt, 128] : [0, 128];
+      return state.splitAt < 128 ? [0, state.splitAt, 128] : [0, 128];
     },
     leader: (group) => state.leaders.get(group) ?? null,
     alive: () => true,
@@ -83,9 +83,9 @@ export function setup() {
             isLeader: state.localLeads,
             readable: state.localReadable,
             write: ({ write: { command, requestId }, done }) =>
-              void state.local.push({ stamp: requestId, words: wordsOf(command), done }),
+              void state.local.push({ requestId: requestId, argText: wordsOf(command), done }),
             read: ({ command, done }) =>
-              void state.local.push({ stamp: null, words: wordsOf(command), done }),
+              void state.local.push({ requestId: null, argText: wordsOf(command), done }),
           },
     forward: (node, forward, _timeout, done) => void state.forwarded.push({ node, forward, done }),
     onChange: (listener) => {
@@ -94,7 +94,7 @@ export function setup() {
     newSession: () => String(++session).padStart(16, '0'),
   };
   const router = createRouter(ports);
-  const answers: RoutedResponse[] = [];
+  const responses: RoutedResponse[] = [];
   const run = (
     name: string,
     args: readonly (string | Uint8Array)[],
@@ -114,7 +114,7 @@ export function setup() {
         deadline: (clock.monotonic() + timeoutMs) as MonoMs,
         ...part,
       },
-      (answer) => answers.push(answer),
+      (answer) => responses.push(answer),
     );
-  return { clock, state, run, answers };
+  return { clock, state, run, responses };
 }

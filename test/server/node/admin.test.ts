@@ -1,4 +1,4 @@
-/** What a node tells its clients of who leads. */
+/** The topology version and the health probe. */
 import { expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { LeaderCache } from '../../../src/raftstore/leader-cache.js';
@@ -6,13 +6,13 @@ import { type AdminDeps, createAdmin } from '../../../src/server/node/admin.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 import { manualClock } from '../../support/manual-clock.js';
 
-it('a node that is cut off says so by version 0, and counts on afterwards', () => {
+it('an isolated node reports topology version 0 until it reconnects', () => {
   const clock = manualClock();
   const beats = { hearsMajority: true, whenTimeIsKnown: () => undefined };
   const admin = createAdmin({
     clusterId: 'c',
     clock,
-    host: { leaders: new LeaderCache(), beats },
+    raftStore: { leaders: new LeaderCache(), beats },
     meta: { metadata: { nodes: [], shards: [] }, watch: (changed: () => void) => changed() },
   } as unknown as AdminDeps);
   const before = admin.topology().version;
@@ -26,19 +26,22 @@ it('a node that is cut off says so by version 0, and counts on afterwards', () =
 it.each([
   [true, 'OUTCOME_UNKNOWN'],
   [false, 'FULL'],
-])('a probe that fails says so when the disk is the reason: %s', async (takesAppends, code) => {
-  const execute = (_request: unknown, done: (answer: RkvError) => void) =>
-    done(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
-  const admin = createAdmin({
-    clock: manualClock(),
-    node: 1,
-    host: {
-      leaders: new LeaderCache(),
-      beats: { whenTimeIsKnown: () => undefined },
-      duties: { takesAppends },
-    },
-    meta: { metadata: newMetadata(), watch: () => undefined },
-    router: { execute },
-  } as unknown as AdminDeps);
-  await expect(admin.probe(1000)).rejects.toMatchObject({ code });
-});
+])(
+  'a failed probe reports a full disk as the cause (accepts appends: %s)',
+  async (takesAppends, code) => {
+    const execute = (_request: unknown, done: (answer: RkvError) => void) =>
+      done(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
+    const admin = createAdmin({
+      clock: manualClock(),
+      node: 1,
+      raftStore: {
+        leaders: new LeaderCache(),
+        beats: { whenTimeIsKnown: () => undefined },
+        duties: { takesAppends },
+      },
+      meta: { metadata: newMetadata(), watch: () => undefined },
+      router: { execute },
+    } as unknown as AdminDeps);
+    await expect(admin.probe(1000)).rejects.toMatchObject({ code });
+  },
+);

@@ -20,7 +20,7 @@ const options = () => ({
   ballastBytes: 1024 * 1024,
 });
 
-describe('a node inside this process', () => {
+describe('an embedded node', () => {
   it('serves, stops, and finds its data at the next start', async () => {
     const first = await startNode({ options: options() });
     const client = await connect({ endpoints: [first.addresses.grpc ?? ''] });
@@ -38,7 +38,7 @@ describe('a node inside this process', () => {
     await second.stop();
   });
 
-  it('takes undefined as not given', async () => {
+  it('treats undefined options as unset', async () => {
     const node = await startNode({ options: { ...options(), shards: undefined } });
     await node.stop();
     await (await startNode({ options: options() })).stop();
@@ -47,7 +47,7 @@ describe('a node inside this process', () => {
   it.each([
     [{ shards: 1000 }, 'shards must be an integer from 1 to 256'],
     [{ shard: 4 }, "unknown option 'shard'"],
-  ])('refuses %j before anything is touched', async (wrong, message) => {
+  ])('rejects %j without creating files', async (wrong, message) => {
     const error = await startNode({ options: { ...options(), ...wrong } }).catch(
       (thrown) => thrown,
     );
@@ -55,7 +55,7 @@ describe('a node inside this process', () => {
     expect(await readdir(dir)).toEqual([]);
   });
 
-  it('stays in its directory when the program goes to another one', async () => {
+  it('keeps its data directory when the working directory changes', async () => {
     const home = process.cwd();
     const away = join(dir, 'away');
     await mkdir(away);
@@ -75,7 +75,7 @@ describe('a node inside this process', () => {
     }
   });
 
-  it('takes a batch of everything a client can ask', async () => {
+  it('serves the common client operations', async () => {
     const node = await startNode({ options: options() });
     const client = await connect({ endpoints: [node.addresses.grpc ?? ''] });
     try {

@@ -1,4 +1,4 @@
-/** What a node ends with when log or store cannot go on. */
+/** Error codes for fatal WAL and store failures. */
 import { expect, it } from 'vitest';
 import { toNodeError } from '../../../src/server/node/errors.js';
 import { StoreFailed } from '../../../src/storage/engine/errors.js';
@@ -9,7 +9,7 @@ it.each([
   ['EDQUOT', 'Disk quota exceeded', 'FULL', 5],
   ['EMFILE', 'Too many open files', 'OVERLOADED', 5],
   ['EIO', 'Input/output error', 'STORAGE_FAILED', 8],
-])('%s is the same from log and store', (system, text, code, exitCode) => {
+])('%s maps to the same code from the WAL and the store', (system, text, code, exitCode) => {
   const cause = Object.assign(new Error(text), { code: system });
   const ofLog = toNodeError(new LogFailure('/wal', 'writing', cause));
   const ofStore = toNodeError(new StoreFailed('write', new Error(`IO error: /db: ${text}`)));

@@ -9,7 +9,7 @@ import {
 
 let dir = '';
 beforeEach(async () => {
-  dir = await mkdtemp(join(tmpdir(), 'rkv-first-room-'));
+  dir = await mkdtemp(join(tmpdir(), 'rkv-startup-reserve-'));
   await writeFile(join(dir, 'ballast'), 'x');
   await writeStartupReserve(dir);
 });
@@ -18,7 +18,7 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 const full = Object.assign(new Error('no space'), { code: 'ENOSPC' });
 const ours = async () => true;
 
-/** A start that works when only these are left. */
+/** A start that fails with ENOSPC while there are more files than arguments. */
 const startWith =
   (...left: string[]) =>
   async () => {
@@ -27,7 +27,7 @@ const startWith =
     return names;
   };
 
-it('a start without room gets a little, and the ballast only when that is not enough', async () => {
+it('deletes the reserve on a full disk, and the ballast only if that is not enough', async () => {
   expect(await retryWithReserve(dir, ours, startWith('1', '2'))).toEqual([
     'ballast',
     'ballast.first',
@@ -39,7 +39,7 @@ it('a start without room gets a little, and the ballast only when that is not en
   await expect(retryWithReserve(dir, ours, () => Promise.reject(full))).rejects.toBe(full);
 });
 
-it('takes nothing from a process that runs, nor for another error', async () => {
+it('deletes nothing if the directory is locked or the error is unrelated', async () => {
   const theirs = async () => false;
   await expect(retryWithReserve(dir, theirs, startWith())).rejects.toBe(full);
   const other = new Error('other');

@@ -1,4 +1,4 @@
-/** What a data directory says about itself, and to whom it opens. */
+/** Data directory identity, locking and validation. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fsp, {
@@ -49,21 +49,21 @@ const request = (changes: Partial<DataDirOptions> = {}): DataDirOptions => ({
   ...changes,
 });
 
-/** Opens and closes: leaves a directory that has an identity. */
+/** Creates a directory with an identity. */
 async function born(changes: Partial<DataDirOptions> = {}): Promise<void> {
   await (await openDataDir(request(changes))).release();
 }
 
 const file = (name: string): string => join(dir, name);
 
-/** The system refuses this call from here on: these tests may be root, whom it refuses nothing. */
+/** Mocks the call to fail. Real permissions would have no effect if the tests run as root. */
 function refuse(call: 'access' | 'chmod', code: string): void {
   vi.spyOn(fsp, call).mockRejectedValue(Object.assign(new Error(code), { code }));
   syncBuiltinESMExports();
 }
 
 describe('a data directory', () => {
-  it('is born once, private, and counts its starts', async () => {
+  it('is initialized once, is private, and counts its boots', async () => {
     const first = await openDataDir(request());
     expect(first.fresh).toBe(true);
     expect(first.identity).toMatchObject({
@@ -81,7 +81,7 @@ describe('a data directory', () => {
     const boots = [second.bootId, first.bootId];
     expect(second.identity).toEqual({ ...first.identity, bootCount: 2, boots });
     expect(second.bootId).not.toBe(first.bootId);
-    // Whoever turns out not to have the store was no boot.
+    // A boot only counts after the store has been locked.
     expect(await readIdentity(dir)).toEqual(first.identity);
     await second.persistBoot();
     expect(await readIdentity(dir)).toEqual(second.identity);
@@ -106,7 +106,7 @@ describe('a data directory', () => {
     });
   });
 
-  it('goes on with a boot that its peers took for that of an old copy', async () => {
+  it('reuses a boot that peers rejected as a stale copy', async () => {
     await born();
     const refused = await openDataDir(request());
     await refused.persistBoot();
@@ -128,14 +128,14 @@ describe('a data directory', () => {
     expect((await stat(dir)).mode & 0o777).toBe(0o700);
   });
 
-  it('may be the root of a new volume, and its folders, too', async () => {
+  it('may be a volume root, as may its subdirectories', async () => {
     for (const name of ['lost+found', 'wal/lost+found'])
       await mkdir(file(name), { recursive: true });
     await born();
     expect((await readIdentity(dir))?.clusterId).toBe('c1');
   });
 
-  it("may be another user's, if this one can write there; says so", async () => {
+  it('may belong to another user if it is writable, with a warning', async () => {
     await mkdir(dir);
     await chmod(dir, 0o775);
     refuse('chmod', 'EPERM');
@@ -144,7 +144,7 @@ describe('a data directory', () => {
     expect(warn.mock.calls).toEqual([[{ dir, mode: '775' }, expect.stringMatching(/not private/)]]);
   });
 
-  it('takes the id offered for a fresh cluster, else a random one', async () => {
+  it('uses the given ID for a new cluster, or else a random one', async () => {
     await born({ clusterId: null, freshClusterId: 'offered' });
     expect((await readIdentity(dir))?.clusterId).toBe('offered');
     await rm(dir, { recursive: true });
@@ -170,8 +170,8 @@ describe('a data directory', () => {
   });
 });
 
-describe('refusals', () => {
-  it('in use, naming the process', async () => {
+describe('openDataDir rejects', () => {
+  it('a directory in use, naming the process', async () => {
     const open = await openDataDir(request());
     await expect(openDataDir(request())).rejects.toMatchObject({
       code: 'IN_USE',
@@ -185,9 +185,9 @@ describe('refusals', () => {
     ['another cluster', { clusterId: 'c2' }, 'cluster c1, not to c2'],
     ['another node', { nodeId: nodeId(2) }, 'node 1, not to node 2'],
     [
-      'another hard option',
+      'a different immutable option',
       { immutableOptions: immutableOptions(defaultOptions({ shards: 8 })) },
-      'a cluster born with shards 4, not 8',
+      'a cluster created with shards 4, not 8',
     ],
   ])('%s, leaving lock and boot count alone', async (_, changes, words) => {
     await born();
@@ -199,7 +199,7 @@ describe('refusals', () => {
     await born();
   });
 
-  it('data of a cluster version that this build does not speak', async () => {
+  it('data of an unsupported cluster version', async () => {
     const open = await openDataDir(request());
     expect(open.identity.clusterVersion).toBe(MIN_CLUSTER_VERSION);
     await open.markVersion(SUPPORTED_VERSIONS.max);
@@ -212,7 +212,7 @@ describe('refusals', () => {
     const error = openDataDir(request());
     await expect(error).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
     await expect(error).rejects.toThrow(
-      `cluster at version ${SUPPORTED_VERSIONS.max + 1}, this rkv speaks versions up to ${SUPPORTED_VERSIONS.max}`,
+      `cluster at version ${SUPPORTED_VERSIONS.max + 1}, but this rkv supports versions up to ${SUPPORTED_VERSIONS.max}`,
     );
   });
 
@@ -224,12 +224,12 @@ describe('refusals', () => {
       bad[at] = (bad[at] ?? 0) ^ (1 << (at % 8));
       await writeFile(file('node.json'), bad);
       const identity = await readIdentity(dir).catch((error: { code?: string }) => error.code);
-      // white space between the fields carries no meaning
+      // Whitespace between fields is not covered by the checksum.
       if (identity !== 'CORRUPT') expect(/\s/.test(String.fromCharCode(good[at] ?? 0))).toBe(true);
     }
   });
 
-  it('data without an identity: it was lost, the directory is not new', async () => {
+  it('data without node.json', async () => {
     await born();
     await writeFile(file('wal/0001'), 'x');
     await writeFile(file('ballast'), 'x');
@@ -237,7 +237,7 @@ describe('refusals', () => {
     await expect(openDataDir(request())).rejects.toMatchObject({ code: 'CORRUPT', exitCode: 8 });
   });
 
-  it("somebody's folder, or a file", async () => {
+  it('an unrelated directory or a file', async () => {
     await mkdir(dir);
     await chmod(dir, 0o1777);
     await writeFile(file('thesis.txt'), 'x');
@@ -266,7 +266,7 @@ describe('refusals', () => {
 });
 
 describe('the memory engine', () => {
-  it('is another disk at each start and writes nothing', async () => {
+  it('gets a new disk ID on each start and writes nothing', async () => {
     const first = await openDataDir(request({ ephemeral: true }));
     await first.markBootstrapped();
     await first.recordPeerBoot(nodeId(2), { count: 1, bootId: 'a', diskId: 'd' });
@@ -278,7 +278,7 @@ describe('the memory engine', () => {
     await second.release();
   });
 
-  it('is refused where data of the other engine lie', async () => {
+  it('rejects a directory with LevelDB data', async () => {
     await born();
     await expect(openDataDir(request({ ephemeral: true }))).rejects.toMatchObject({
       code: 'WRONG_IDENTITY',
@@ -303,7 +303,7 @@ describe('crashes', () => {
     ['between the folders', () => mkdir(file('wal'))],
     ['before node.json was renamed', () => writeFile(file('node.json.tmp'), '{"format"')],
     ['while taking the lock', () => writeFile(file('LOCK.host.1.0'), '{}')],
-  ])('of the first start, %s', async (_, prepare) => {
+  ])('during the first start, %s', async (_, prepare) => {
     await mkdir(dir);
     await prepare();
     const open = await openDataDir(request());
@@ -311,7 +311,7 @@ describe('crashes', () => {
     await open.release();
   });
 
-  it('of a later start, before the boot count was renamed', async () => {
+  it('during a later start, before node.json was renamed', async () => {
     await born();
     await writeFile(file('node.json.tmp'), '{"format"');
     const open = await openDataDir(request());
@@ -331,7 +331,7 @@ describe('a directory that joins', () => {
     former,
   };
 
-  it('asks with one disk, whatever the start it died in, and is then a node', async () => {
+  it('keeps its disk ID across a crash and stores the assigned identity', async () => {
     const disks: string[] = [];
     const admit = async (disk: string) => {
       disks.push(disk);

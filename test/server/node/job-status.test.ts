@@ -23,11 +23,11 @@ function started(plan: JobPlan): { readonly metadata: ClusterMetadata; readonly 
   return { metadata, job: metadata.jobs[0] ?? expect.fail('a job') };
 }
 
-/** Node 2 leads shard 2; its new replica on node 4 is as far as `state` and `sentBytes` say. */
+/** Node 2 leads shard 2 and reports the given progress for the new replica on node 4. */
 function reports(state: 'snapshot' | 'replicate', sentBytes: number) {
   const group = {
     group: 2,
-    leads: true,
+    isLeader: true,
     term: 3,
     bytes: 1000,
     members: [{ replica: 4, node: 4, role: 'learner' }],
@@ -39,7 +39,7 @@ function reports(state: 'snapshot' | 'replicate', sentBytes: number) {
 describe('the progress of a job', () => {
   const { metadata, job } = started({ kind: 'move', args: { shard: 2, from: 1, to: 4 } });
 
-  it('counts the bytes on their way to a new replica, never more than there are', () => {
+  it('counts the bytes sent to a new replica, capped at the shard size', () => {
     const copied = (...args: Parameters<typeof reports>) =>
       jobCopyProgress(metadata, job, reports(...args));
     expect(copied('snapshot', 0)).toEqual({ done: 0, total: 1000 });
@@ -49,10 +49,10 @@ describe('the progress of a job', () => {
     expect(jobCopyProgress(metadata, job, new Map())).toEqual({ done: 0, total: 0 });
   });
 
-  it('is a share of the steps and of the copy under way', () => {
+  it('combines completed steps with the current copy', () => {
     const at = (etaMs: number | null) => ({
       etaMs,
-      waits: null,
+      blocker: null,
       maxBytesPerSecond: 20,
     });
     const status = jobStatus(metadata, job, { done: 400, total: 1000 }, at(900));
@@ -60,7 +60,7 @@ describe('the progress of a job', () => {
       id: 1,
       kind: 'move',
       state: 'running',
-      step: 'moves shard 2 to nodes 2, 3, 4',
+      step: 'moving shard 2 to nodes 2, 3, 4',
       progress: 0.4,
       etaMs: 900,
       bytesDone: 400,
@@ -77,30 +77,30 @@ describe('the progress of a job', () => {
     expect(jobStatus(metadata, { ...job, state: 'failed' }, none, at(null)).progress).toBe(0);
   });
 
-  it('says who keeps it from going on', () => {
+  it('names what blocks the job', () => {
     const waits = (down: number | null, headless = 0) =>
       describeBlocker(metadata, job, { node: (id) => id !== down, shard: (id) => id !== headless });
     expect([waits(null), waits(1), waits(4), waits(4, 2)]).toEqual([
       null,
       null,
-      'waits for node 4, which is down',
-      'waits for shard 2, which has no leader',
+      'waiting for node 4, which is down',
+      'waiting for shard 2, which has no leader',
     ]);
-    const waiting = { etaMs: null, waits: waits(4), maxBytesPerSecond: 20 };
+    const waiting = { etaMs: null, blocker: waits(4), maxBytesPerSecond: 20 };
     expect(jobStatus(metadata, job, { done: 0, total: 0 }, waiting).step).toBe(
-      'moves shard 2 to nodes 2, 3, 4; waits for node 4, which is down',
+      'moving shard 2 to nodes 2, 3, 4; waiting for node 4, which is down',
     );
   });
 
-  it('says which node a drain misses', () => {
+  it('names the node that a drain is waiting for', () => {
     const { metadata, job } = started({ kind: 'drain', args: { node: 2 } });
-    const now = taken(metadata, { op: 'report-silent', nodes: [4] });
+    const now = taken(metadata, { op: 'report-unreachable', nodes: [4] });
     const down = { node: (id: number) => id !== 4, shard: () => true };
-    expect(describeBlocker(now, job, down)).toBe('waits for node 4, which is down');
+    expect(describeBlocker(now, job, down)).toBe('waiting for node 4, which is down');
     expect(describeBlocker(now, job, { ...down, node: () => true })).toBeNull();
   });
 
-  it('tells the time left once bytes have come, and begins anew with the copy', () => {
+  it('has an ETA once bytes were copied, which resets when the copy restarts', () => {
     const etas = new EtaEstimator();
     const at = (ms: number, done: number) =>
       etas.estimate(job, { done, total: 1000 }, ms as MonoMs);
@@ -111,16 +111,16 @@ describe('the progress of a job', () => {
     expect(at(4000, 500)).toBe(1000);
   });
 
-  it('tells the time that a drain needs for all its shards', () => {
+  it("includes all remaining shards in a drain's ETA", () => {
     const { metadata, job } = started({ kind: 'drain', args: { node: 2 } });
-    const groups = [1, 2, 3, 4].map((group) => ({ group, leads: true, term: 3, bytes: 1000 }));
+    const groups = [1, 2, 3, 4].map((group) => ({ group, isLeader: true, term: 3, bytes: 1000 }));
     const all = new Map([[2 as NodeId, { groups } as unknown as NodeReport]]);
     const ahead = queuedBytes(metadata, job, all);
     expect(ahead).toBe(3000);
     const etas = new EtaEstimator();
     expect(etas.estimate(job, { done: 0, total: 1000 }, 0 as MonoMs, ahead)).toBeNull();
     expect(etas.estimate(job, { done: 500, total: 1000 }, 1000 as MonoMs, ahead)).toBe(7000);
-    // The next one goes on at the same pace.
+    // The rate carries over to the next shard.
     expect(etas.estimate(job, { done: 0, total: 1000 }, 2000 as MonoMs, 2000)).toBe(6000);
     expect(queuedBytes(metadata, { ...job, kind: 'replace' } as JobRecord, all)).toBe(0);
   });

@@ -1,4 +1,4 @@
-/** Who asks for a job hears of all that was acknowledged, however far behind the asked node is. */
+/** Job queries reflect every acknowledged command, even on a lagging node. */
 import { describe, expect, it } from 'vitest';
 import { JobService, type JobServiceDeps } from '../../../src/cluster/jobs/job-service.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
@@ -15,8 +15,8 @@ const after = taken(before, {
 });
 
 /**
- * Node 3, whose copy of the catalogue is from before the job. Its replica answers reads as
- * `answers` says, one after the other, and has applied everything when it answers well.
+ * Fakes node 3, whose metadata predates the job. Its replica returns `readResults` in order and
+ * catches up on a successful read.
  */
 function nodeBehind(
   answers: readonly ('not-leader' | 'reply')[] | null,
@@ -24,14 +24,14 @@ function nodeBehind(
   leader: number | null = null,
 ) {
   const meta = new MetadataState(before);
-  const asked: string[] = [];
+  const events: string[] = [];
   let now = 0;
   let reads = 0;
   const replica = {
     silent: false,
     read({ done }: PendingRead) {
       const kind = answers?.[reads++] ?? 'not-leader';
-      asked.push(`here: ${kind}`);
+      events.push(`here: ${kind}`);
       if (kind === 'not-leader') return done({ kind });
       meta.adopt(newest);
       done({ kind, reply: { kind: 'integer', value: 0n } });
@@ -48,60 +48,60 @@ function nodeBehind(
         return { cancel: () => undefined };
       },
     },
-    host: {
+    raftStore: {
       node: 3,
       replicas: new Map(answers === null ? [] : [[META_GROUP, replica]]),
       leaders: { of: () => leader },
     },
     meta,
-    calls: {
+    peers: {
       forward(to: number, _read: unknown, _ms: number, done: PendingRead['done']) {
-        asked.push(`node ${to} confirms`);
+        events.push(`node ${to} confirms`);
         done({ kind: 'reply', reply: { kind: 'integer', value: 0n } });
       },
-      async catalogue(to: number) {
-        asked.push(`node ${to} tells`);
+      async metadata(to: number) {
+        events.push(`node ${to} sends metadata`);
         return newest;
       },
     },
   } as unknown as JobServiceDeps;
-  return { jobs: new JobService(parts), asked };
+  return { jobs: new JobService(parts), events };
 }
 
-describe('a node that is behind', () => {
-  it('finds a job that it has not heard of, also when the leader has just died', async () => {
-    const { jobs, asked } = nodeBehind(['not-leader', 'reply'], after);
+describe('a lagging node', () => {
+  it('finds a job that it has not applied yet, even during an election', async () => {
+    const { jobs, events } = nodeBehind(['not-leader', 'reply'], after);
     expect(await jobs.watch(1, 1)).toMatchObject({ id: 1, state: 'running' });
-    expect(asked).toEqual(['here: not-leader', 'here: reply']);
+    expect(events).toEqual(['here: not-leader', 'here: reply']);
   });
 
-  it('lists no less than was acknowledged', async () => {
+  it('lists every acknowledged job', async () => {
     expect(await nodeBehind(['reply'], after).jobs.list()).toMatchObject([{ id: 1 }]);
   });
 
-  it('asks the leader when its replica cannot tell, or it has none of the meta group', async () => {
+  it('falls back to the leader if its replica is missing or cannot serve the read', async () => {
     const none = nodeBehind(null, after, 1);
     expect(await none.jobs.watch(1, 1)).toMatchObject({ id: 1, state: 'running' });
-    expect(none.asked).toEqual(['node 1 confirms', 'node 1 tells']);
+    expect(none.events).toEqual(['node 1 confirms', 'node 1 sends metadata']);
     const lost = nodeBehind([], after, 1);
     expect(await lost.jobs.list()).toMatchObject([{ id: 1 }]);
-    expect(lost.asked).toEqual(['here: not-leader', 'node 1 confirms', 'node 1 tells']);
+    expect(lost.events).toEqual(['here: not-leader', 'node 1 confirms', 'node 1 sends metadata']);
   });
 
-  it('shows what would come of a job, and begins nothing', async () => {
-    const { jobs, asked } = nodeBehind(['reply'], after);
+  it('previews a job without starting it', async () => {
+    const { jobs, events } = nodeBehind(['reply'], after);
     const split = { kind: 'split', shard: 2, at: null, into: 2 } as const;
     expect(await jobs.preview(split)).toMatchObject({
       state: 'queued',
-      step: 'splits shard 2 at slot 6144',
+      step: 'splitting shard 2 at slot 6144',
     });
-    expect(asked).toEqual(['here: reply']);
+    expect(events).toEqual(['here: reply']);
     await expect(nodeBehind(['reply'], after).jobs.preview({ ...split, shard: 9 })).rejects.toThrow(
       'there is no shard 9',
     );
   });
 
-  it('says that there is no such job only when the group has confirmed it', async () => {
+  it('returns NOT_FOUND only after a linearizable read', async () => {
     const confirmed = nodeBehind(['reply'], before).jobs;
     await expect(confirmed.watch(1, 1)).rejects.toMatchObject({ code: 'NOT_FOUND' });
     const alone = nodeBehind([], before).jobs;

@@ -1,4 +1,4 @@
-/** Clients leave log and store the files they need. */
+/** The connection limit leaves enough file descriptors for the WAL and the store. */
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions } from '../../../src/config/options.js';
@@ -9,7 +9,7 @@ it.each([
   [1_048_576, 10_000],
   [1024, 334],
   [100, 1],
-])('of %s open files %s may be clients of each door', async (limit, connections) => {
+])('a file limit of %s allows %s connections per server', async (limit, connections) => {
   const lines: string[] = [];
   const logger = { ...silentLogger, warn: (_: object, line: string) => void lines.push(line) };
   const options = await capConnectionsToFileLimit(defaultOptions(), logger, Promise.resolve(limit));

@@ -12,30 +12,42 @@ function setup(listed: string | null) {
   const clock = manualClock();
   const seen = { up: false };
   const bootstrap = listed === null ? null : new Map([[two, listed]]);
-  const where = new PeerAddresses({ clock, bootstrap, connected: () => seen.up });
-  return { clock, seen, where };
+  const addresses = new PeerAddresses({ clock, bootstrap, connected: () => seen.up });
+  return { clock, seen, addresses };
 }
 
-it('who is not reached is looked for at both addresses, in turns', () => {
-  const { clock, seen, where } = setup('new:1');
+it('alternates between both addresses of an unreachable peer', () => {
+  const { clock, seen, addresses } = setup('new:1');
   const nodes = [{ id: 2, ...at('old:1') }];
-  expect([where.dialAddress(two, at('old:1')), where.needsRedial(nodes)]).toEqual(['old:1', false]);
+  expect([addresses.dialAddress(two, at('old:1')), addresses.needsRedial(nodes)]).toEqual([
+    'old:1',
+    false,
+  ]);
   clock.advance(3_000);
-  expect([where.dialAddress(two, at('old:1')), where.needsRedial(nodes)]).toEqual(['new:1', true]);
-  expect(where.needsRedial(nodes)).toBe(false);
+  expect([addresses.dialAddress(two, at('old:1')), addresses.needsRedial(nodes)]).toEqual([
+    'new:1',
+    true,
+  ]);
+  expect(addresses.needsRedial(nodes)).toBe(false);
   clock.advance(3_000);
-  expect([where.dialAddress(two, at('old:1')), where.needsRedial(nodes)]).toEqual(['old:1', true]);
+  expect([addresses.dialAddress(two, at('old:1')), addresses.needsRedial(nodes)]).toEqual([
+    'old:1',
+    true,
+  ]);
   clock.advance(3_000);
   seen.up = true;
-  expect([where.dialAddress(two, at('old:1')), where.needsRedial(nodes)]).toEqual(['old:1', false]);
+  expect([addresses.dialAddress(two, at('old:1')), addresses.needsRedial(nodes)]).toEqual([
+    'old:1',
+    false,
+  ]);
 });
 
-it('without another address the catalogue alone is asked', () => {
+it('uses the registered address if there is no other', () => {
   for (const listed of [null, 'old:1']) {
-    const { clock, where } = setup(listed);
+    const { clock, addresses } = setup(listed);
     clock.advance(3_000);
-    expect(where.dialAddress(two, at('old:1'))).toBe('old:1');
-    expect(where.needsRedial([{ id: 2, ...at('old:1') }])).toBe(false);
-    expect(where.dialAddress(two, at(null))).toBeNull();
+    expect(addresses.dialAddress(two, at('old:1'))).toBe('old:1');
+    expect(addresses.needsRedial([{ id: 2, ...at('old:1') }])).toBe(false);
+    expect(addresses.dialAddress(two, at(null))).toBeNull();
   }
 });

@@ -29,7 +29,7 @@ const WRITE: ForwardRequest = {
   write: { command, requestId: stamp, rangeEpoch: epoch(1) },
 };
 
-/** What becomes of a forward whose request ends so. */
+/** The result of a forwarded request, given the transport's outcome. */
 function answerTo(
   forward: ForwardRequest,
   failure: CallFailure | null,
@@ -44,8 +44,8 @@ function answerTo(
   return given[0];
 }
 
-describe('a forward', () => {
-  it('gives the answer of the other node', () => {
+describe('a forwarded request', () => {
+  it("returns the peer's response", () => {
     const answer: RouteResult = { kind: 'reply', reply: { kind: 'integer', value: 7n } };
     expect(answerTo(WRITE, null, encodeForwardResponse(answer))).toEqual(answer);
   });
@@ -56,7 +56,7 @@ describe('a forward', () => {
     expect(answerTo(READ, { outcome: 'unknown' })).toEqual({ kind: 'unreachable' });
   });
 
-  it('whose answer cannot be read counts as lost', () => {
+  it('with an undecodable response counts as lost', () => {
     for (const bytes of [[], [99], [0, 99], [0, 3, 200], [1, 3, 65, 66, 67]]) {
       expect(answerTo(WRITE, null, Buffer.from(bytes))).toEqual({ kind: 'dropped' });
       expect(answerTo(READ, null, Buffer.from(bytes))).toEqual({ kind: 'unreachable' });
@@ -66,14 +66,14 @@ describe('a forward', () => {
 
 const clock = { monotonic: () => 0, wall: () => 0 } as unknown as Clock;
 
-describe('the answer to a forward', () => {
+describe('the response to a forwarded request', () => {
   const large = Buffer.alloc(MAX_VALUE_BYTES);
   const values = (count: number): Reply => ({
     kind: 'list',
     items: Array.from({ length: count }, () => ({ kind: 'bytes', bytes: large })),
   });
 
-  /** What is sent back, and what in its place when there is no room. */
+  /** Returns the response and its fallback for a full send queue. */
   function answersTo(forward: ForwardRequest, reply: Reply) {
     const services = {
       forward: (_forward, _deadline, done) => done({ kind: 'reply', reply }),
@@ -85,13 +85,13 @@ describe('the answer to a forward', () => {
     return given.map((body) => body && decodeForwardResponse(body));
   }
 
-  it('that no node could carry says so at once, and is never put together', () => {
-    // 5 GB: more than a buffer can be
+  it('is replaced without being encoded if it is too large', () => {
+    // 5 GB exceeds the maximum buffer size.
     expect(answersTo(READ, values(600))).toEqual([{ kind: 'refused', code: 'REPLY_TOO_LARGE' }]);
     expect(answersTo(WRITE, values(600))).toEqual([{ kind: 'reply', reply: { kind: 'applied' } }]);
   });
 
-  it('has a short one in its place where too many wait', () => {
+  it('has a short fallback for a full send queue', () => {
     const reply: Reply = { kind: 'bytes', bytes: Buffer.alloc(300) };
     const whole = { kind: 'reply', reply };
     expect(answersTo(READ, reply)).toEqual([whole, { kind: 'refused', code: 'OVERLOADED' }]);
@@ -99,41 +99,41 @@ describe('the answer to a forward', () => {
     expect(answersTo(WRITE, reply)).toEqual([whole, applied]);
   });
 
-  it('finds room always when it is short itself: a counter tells its number', () => {
+  it('is its own fallback if it is small', () => {
     const reply: Reply = { kind: 'integer', value: 7n };
     const whole = { kind: 'reply', reply };
     for (const forward of [READ, WRITE]) expect(answersTo(forward, reply)).toEqual([whole, whole]);
   });
 });
 
-describe('a call of a newer build', () => {
+describe('a call from a newer build', () => {
   const done: string[] = [];
-  /** Notes what is asked of it. */
+  /** Records which handlers are called. */
   const services = new Proxy({} as PeerServices, {
     get: (_, name) => () => void done.push(String(name)),
   });
-  const answers: Uint8Array[] = [];
+  const responses: Uint8Array[] = [];
   const call = (method: number, ...body: number[]) =>
-    serveCall(services, clock, method, Buffer.from(body), (answer) => void answers.push(answer));
+    serveCall(services, clock, method, Buffer.from(body), (answer) => void responses.push(answer));
 
-  it('that this one does not know stays without an answer, and does no harm', () => {
+  it('is ignored if its method is unknown', () => {
     call(Math.max(...Object.values(METHOD)) + 1);
     call(0);
-    expect({ done, answers }).toEqual({ done: [], answers: [] });
+    expect({ done, responses }).toEqual({ done: [], responses: [] });
   });
 
   it.each([
     'forward',
     'digest',
-    'fence',
+    'quarantine',
     'snapshot',
-    'gone',
-    'askGone',
-    'askApplied',
+    'replicaRemoved',
+    'queryRemoved',
+    'queryApplied',
     'transfer',
-  ] as const)('whose body this one cannot read either: %s', (name) => {
+  ] as const)('is ignored if its body is undecodable: %s', (name) => {
     call(METHOD[name], 123, 99, 200);
     call(METHOD[name]);
-    expect({ done, answers }).toEqual({ done: [], answers: [] });
+    expect({ done, responses }).toEqual({ done: [], responses: [] });
   });
 });

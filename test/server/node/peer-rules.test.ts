@@ -13,11 +13,11 @@ import type { PeerHello } from '../../../src/rpc/transport/types.js';
 function rules(
   boots = new Map<number, PeerBoot>(),
   diskId: string | null = null,
-  duty: NodeLifecycle = 'serving',
+  lifecycle: NodeLifecycle = 'serving',
   applied: LogIndex | null = logIndex(20),
   bootstrapped = true,
 ) {
-  const node = { id: 2, diskId, duty };
+  const node = { id: 2, diskId, lifecycle };
   const metadata = { nodes: [node], removedNodes: [7] } as unknown as ClusterMetadata;
   const dataDir = {
     identity: { diskId: 'disk', bootstrapped },
@@ -25,14 +25,14 @@ function rules(
     recordPeerBoot: async (peer: number, boot: PeerBoot) => void boots.set(peer, boot),
   } as unknown as DataDir;
   const parts = { self: nodeId(2), meta: new MetadataState(metadata), dataDir };
-  const peerRules = new PeerValidator({ ...parts, applied: () => applied });
-  /** Who is not refused is reached, too. */
+  const validator = new PeerValidator({ ...parts, applied: () => applied });
+  /** Simulates a completed connection for every accepted handshake. */
   const check = (hello: PeerHello) => {
-    const refusal = peerRules.check(hello);
-    if (refusal === null) peerRules.onPeerUp(hello.node, hello);
+    const refusal = validator.check(hello);
+    if (refusal === null) validator.onPeerUp(hello.node, hello);
     return refusal;
   };
-  return { check, boots, peerRules };
+  return { check, boots, validator };
 }
 
 const hello = (bootId: string, bootCount: number, diskId = 'disk', node = 2): PeerHello => ({
@@ -47,65 +47,65 @@ const hello = (bootId: string, bootCount: number, diskId = 'disk', node = 2): Pe
   earlierBoots: [],
 });
 
-describe('which peers are talked to', () => {
-  it('a node nobody knows is not', () => {
+describe('PeerValidator', () => {
+  it('rejects an unknown node', () => {
     expect(rules().check(hello('x', 1, 'disk', 9))).toBe('unknown-node');
   });
 
-  it('one that was removed is told so', () => {
+  it('rejects a removed node', () => {
     expect(rules().check(hello('x', 1, 'disk', 7))).toBe('removed-node');
   });
 
-  it('the same boot may come again and again, a newer one replaces it', () => {
+  it('accepts the same boot repeatedly, and a newer one', () => {
     const { check } = rules();
     expect(check(hello('x', 1))).toBeNull();
     expect(check(hello('x', 1))).toBeNull();
     expect(check(hello('y', 2))).toBeNull();
   });
 
-  it('a hello alone is not remembered: anybody can say one', () => {
-    const { check, peerRules } = rules();
+  it('does not record a boot from an inbound handshake alone', () => {
+    const { check, validator } = rules();
     expect(check(hello('x', 1))).toBeNull();
-    const claims = { ...hello('stranger', 2 ** 40), earlierBoots: ['x'] };
-    expect(peerRules.check({ ...claims, metadataAt: 2 ** 40 })).toBeNull();
+    const claims = { ...hello('impostor', 2 ** 40), earlierBoots: ['x'] };
+    expect(validator.check({ ...claims, metadataAt: 2 ** 40 })).toBeNull();
     expect(check({ ...hello('y', 2), earlierBoots: ['x'] })).toBeNull();
   });
 
-  it('a peer that kept running while this node restarted is known by its boot id', () => {
+  it('recognizes a running peer by its boot ID after a local restart', () => {
     const { boots } = rules();
     boots.set(2, { count: 5, bootId: 'x', diskId: 'disk' });
     expect(rules(boots).check(hello('x', 5))).toBeNull();
   });
 
-  it('an old copy of a directory comes with a count not above the last: refused', () => {
+  it('rejects a stale copy whose boot count has not advanced', () => {
     for (const count of [4, 5]) {
       const boots = new Map([[2, { count: 5, bootId: 'x', diskId: 'disk' }]]);
       expect(rules(boots).check(hello('copy', count))).toBe('old-boot');
     }
   });
 
-  it('an old copy lacks the boot that was seen last, however often it was started', () => {
+  it('rejects a stale copy that lacks the last seen boot, whatever its count', () => {
     const seen = { count: 5, bootId: 'e', diskId: 'disk' };
     const met = (bootCount: number, ...earlierBoots: readonly string[]) =>
       rules(new Map([[2, seen]])).check({ ...hello('new', bootCount), earlierBoots });
     expect(met(6, 'e', 'd')).toBeNull();
-    // Boots that met nobody, or others only.
+    // Boots that this node never saw.
     expect(met(8, 'g', 'f', 'e', 'd')).toBeNull();
     expect(met(6, 'copy 5', 'd')).toBe('old-boot');
     expect(met(8, 'copy 7', 'copy 6', 'copy 5', 'd')).toBe('old-boot');
-    // Further back than it remembers, as after a start of an earlier build.
+    // The last seen boot is older than the peer's history.
     expect(met(8, 'g', 'f')).toBeNull();
     expect(met(5, 'd')).toBe('old-boot');
   });
 
-  it('another disk is refused, by the catalogue or by the first meeting', () => {
+  it('rejects a disk that differs from the registered or first seen one', () => {
     expect(rules(new Map(), 'other').check(hello('x', 1))).toBe('wrong-disk');
     const { check } = rules();
     check(hello('x', 1, 'disk-a'));
     expect(check(hello('y', 2, 'disk-b'))).toBe('wrong-disk');
   });
 
-  it('a founder that is not born yet takes the others as they come, and remembers the last', () => {
+  it('accepts any disk before bootstrap and remembers the last one', () => {
     const boots = new Map<number, PeerBoot>();
     const unborn = rules(boots, null, 'serving', null, false);
     expect(unborn.check(hello('x', 1, 'disk-a'))).toBeNull();
@@ -114,7 +114,7 @@ describe('which peers are talked to', () => {
     expect(rules(boots).check(hello('z', 2, 'disk-b'))).toBeNull();
   });
 
-  it('a lost disk is refused at once, the next one as soon as it is let in, from its first boot on', () => {
+  it('rejects a lost disk, and accepts its replacement once that has joined', () => {
     const boots = new Map([[2, { count: 9, bootId: 'x', diskId: 'disk' }]]);
     const { check } = rules(boots, 'disk', 'lost');
     expect(check(hello('y', 10))).toBe('wrong-disk');
@@ -124,7 +124,7 @@ describe('which peers are talked to', () => {
     expect(later.check(hello('y', 10))).toBe('wrong-disk');
   });
 
-  it('a later catalogue than its own is believed: new nodes, new disks, but no removed one', () => {
+  it('trusts a peer with newer metadata, unless it is removed or a stale copy', () => {
     const later = { metadataAt: 21 };
     const { check } = rules(new Map(), 'other');
     for (const metadataAt of [0, 20]) {
@@ -136,17 +136,17 @@ describe('which peers are talked to', () => {
     expect(check({ ...hello('x', 1, 'disk', 7), ...later })).toBe('removed-node');
     expect(check({ ...hello('copy', 1), ...later })).toBe('old-boot');
     expect(rules(new Map(), 'other', 'lost').check({ ...hello('x', 1), ...later })).toBeNull();
-    // Without a replica of its own it cannot tell which is later.
+    // Without a local replica there is no index to compare.
     const without = rules(new Map(), 'other', 'serving', null);
     expect(without.check({ ...hello('x', 1), ...later })).toBe('wrong-disk');
   });
 
-  it('says how late its own catalogue is when that names its disk', () => {
-    expect(rules(new Map(), 'disk').peerRules.metadataAt).toBe(20);
-    expect(rules(new Map(), 'disk', 'draining').peerRules.metadataAt).toBe(20);
-    expect(rules(new Map(), 'disk', 'lost').peerRules.metadataAt).toBe(0);
-    expect(rules(new Map(), 'other').peerRules.metadataAt).toBe(0);
-    expect(rules().peerRules.metadataAt).toBe(0);
-    expect(rules(new Map(), 'disk', 'serving', null).peerRules.metadataAt).toBe(0);
+  it('advertises its metadata index only if the metadata lists its disk', () => {
+    expect(rules(new Map(), 'disk').validator.metadataAt).toBe(20);
+    expect(rules(new Map(), 'disk', 'draining').validator.metadataAt).toBe(20);
+    expect(rules(new Map(), 'disk', 'lost').validator.metadataAt).toBe(0);
+    expect(rules(new Map(), 'other').validator.metadataAt).toBe(0);
+    expect(rules().validator.metadataAt).toBe(0);
+    expect(rules(new Map(), 'disk', 'serving', null).validator.metadataAt).toBe(0);
   });
 });

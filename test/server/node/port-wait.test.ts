@@ -1,4 +1,4 @@
-/** A node that comes back and finds one of its ports taken. */
+/** A restarting node whose port is in use. */
 import { createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
@@ -31,20 +31,17 @@ function comeBack(door: (typeof doors)[number], waitMs: number, failures: unknow
   return { seen, outcome };
 }
 
-it.each(doors)(
-  'starts when it has the port again (%s), and says once what it waits for',
-  async (door) => {
-    const { seen, outcome } = comeBack(door, 20_000);
-    await new Promise((resolve) => setTimeout(resolve, 300));
-    expect(seen.starts).toBe(0);
-    other.close();
-    expect(await outcome).toBe('up');
-    expect(seen.starts).toBe(1);
-    expect(seen.warnings).toEqual([expect.stringContaining(`127.0.0.1:${port} (`)]);
-  },
-);
+it.each(doors)('starts once the port is free (%s) and warns once', async (door) => {
+  const { seen, outcome } = comeBack(door, 20_000);
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  expect(seen.starts).toBe(0);
+  other.close();
+  expect(await outcome).toBe('up');
+  expect(seen.starts).toBe(1);
+  expect(seen.warnings).toEqual([expect.stringContaining(`127.0.0.1:${port} (`)]);
+});
 
-it('names the port when it has waited long enough', async () => {
+it('names the port on timeout', async () => {
   const { seen, outcome } = comeBack('listenRedis', 150);
   await expect(outcome).rejects.toMatchObject({
     code: 'PORT_TAKEN',
@@ -53,14 +50,14 @@ it('names the port when it has waited long enough', async () => {
   expect(seen.starts).toBe(0);
 });
 
-it('tries again when a port is lost between the look and the start', async () => {
+it('retries if a port is taken between the check and the start', async () => {
   other.close();
   const { seen, outcome } = comeBack('listenGrpc', 20_000, [new RkvError('PORT_TAKEN', 'lost')]);
   expect(await outcome).toBe('up');
   expect(seen.starts).toBe(2);
 });
 
-it('waits for nothing else, and not at all unless it may', async () => {
+it('does not retry other errors, or when waiting is disabled', async () => {
   const broken = new RkvError('CORRUPT', 'rotten');
   other.close();
   const ill = comeBack('listenPeer', 20_000, [broken]);

@@ -1,11 +1,11 @@
-/** What a node says of its shards, and all of them of the cluster. */
+/** Node reports and the aggregated cluster status. */
 import { expect, it } from 'vitest';
 import { clusterStatus, GroupReporter } from '../../../src/cluster/status/reports.js';
 import type { Clock } from '../../../src/common/clock.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import { newMetadata } from '../../cluster/metadata/support.js';
 
-/** A replica of shard 4 that has served so many reads. */
+/** A fake replica of shard 4 with the given read count. */
 const replicaWith = (reads: number) => ({
   group: 4,
   self: 1,
@@ -19,7 +19,7 @@ const replicaWith = (reads: number) => ({
   traffic: { reads, writes: 0 },
 });
 
-it('a shard that comes back to a node is counted anew', () => {
+it('request rates reset when a shard returns to a node', () => {
   let now = 0;
   const replicas = new Map([[4, replicaWith(0)]]);
   const host = { replicas } as unknown as RaftStore;
@@ -34,16 +34,16 @@ it('a shard that comes back to a node is counted anew', () => {
   expect(rate()).toBe(0);
 });
 
-it('the next node is one that can be', () => {
+it('the reported next node ID is valid', () => {
   const nextNodeOf = (nextNode: number): number =>
     clusterStatus('c', { ...newMetadata(), nextNode }, [], new Map()).cluster.nextNode;
   expect([nextNodeOf(4), nextNodeOf(65_536)]).toEqual([4, 4]);
   expect(nextNodeOf(9)).toBe(9);
 });
 
-it('a node that takes no more data makes its cluster a degraded one', () => {
+it('a nearly full node makes the cluster degraded', () => {
   const metadata = newMetadata();
-  const meta = { group: 0, leads: true, members: [], progress: [], hottest: [] };
+  const meta = { group: 0, isLeader: true, members: [], progress: [], hottest: [] };
   const healthWith = (more: object) => {
     const reports = new Map(
       metadata.nodes.map(({ id }) => [id, { node: { id, ...more }, groups: [meta] }]),

@@ -1,4 +1,4 @@
-/** What `serve` makes of flags, file, environment and a directory that was born before. */
+/** How `serve` resolves options from flags, file, environment and an existing data directory. */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -38,7 +38,7 @@ async function born(id: number, shards: number): Promise<void> {
 }
 
 describe('serve', () => {
-  it('is a cluster of one without a word', async () => {
+  it('defaults to a single-node cluster', async () => {
     const { nodeOptions } = await resolve();
     expect(nodeOptions).toEqual({
       options: defaultOptions({ dataDir: join(dir, 'data') }),
@@ -48,7 +48,7 @@ describe('serve', () => {
     });
   });
 
-  it('takes founders and labels from flag over file', async () => {
+  it('prefers flags over the file for bootstrap nodes and labels', async () => {
     const file = join(dir, 'server.yaml');
     await writeFile(file, 'labels: {zone: a, rack: r1}\nbootstrap:\n  1: a:7413\n  2: b:7413\n');
     const fromFile = (await resolve({ file, labels: ['zone=b'] })).nodeOptions;
@@ -61,7 +61,7 @@ describe('serve', () => {
     expect([...(nodeOptions.bootstrap ?? [])]).toEqual([[1, 'c:1']]);
   });
 
-  it('takes members to join from flag, environment or file, and an id only if it is named', async () => {
+  it('takes seeds from flag, environment or file, and a node ID only if explicit', async () => {
     const file = join(dir, 'server.yaml');
     await writeFile(file, 'join: [a:7413, b:7413]\n');
     const joined = async (changes: Partial<ServeRequest>) =>
@@ -84,7 +84,7 @@ describe('serve', () => {
     expect(await joined({ join: 'e:1' })).toMatchObject({ nodeId: 3 });
   });
 
-  it('starts a directory again as it was born, unless told otherwise', async () => {
+  it("inherits the data directory's options unless they are overridden", async () => {
     await born(3, 16);
     const { options } = (await resolve()).nodeOptions;
     expect(options).toMatchObject({ nodeId: 3, shards: 16 });
@@ -92,7 +92,7 @@ describe('serve', () => {
     expect(named.options).toMatchObject({ nodeId: 4, shards: 8 });
   });
 
-  it('says what was given but has no effect', async () => {
+  it('warns about settings that have no effect', async () => {
     await born(1, 4);
     const said: string[] = [];
     const write = (_: object, message: string) => void said.push(message);
@@ -100,14 +100,17 @@ describe('serve', () => {
     const { warn } = await resolve({ flags, bootstrap: '1=a:1' });
     warn({ ...silentLogger, info: write, warn: write });
     expect(said).toEqual([
-      'the data directory has an identity: the bootstrap list founds no cluster',
-      'this door is not in this version of rkv',
-      'start node with --max-semi-space-size=17: only the launcher does it',
+      'the data directory is already initialized, so the bootstrap list does not create a new cluster',
+      'the HTTP server is not available in this version of rkv',
+      'pass --max-semi-space-size=17 to Node.js: only the launcher applies this option automatically',
     ]);
   });
 
   it.each<[Partial<ServeRequest>, string]>([
-    [{ join: 'a:1', bootstrap: '1=a:1' }, '--bootstrap founds a cluster, --join enters one'],
+    [
+      { join: 'a:1', bootstrap: '1=a:1' },
+      'use --bootstrap to create a cluster or --join to join one',
+    ],
     [{ join: 'a:1,b' }, "--join: invalid address 'b'"],
     [{ join: ',' }, '--join: at least one address is required'],
     [{ bootstrap: '2=a:1,3=b:1' }, 'node 1 is not in the bootstrap list (2, 3)'],
@@ -126,10 +129,10 @@ describe('serve', () => {
   });
 });
 
-describe('the cluster id of founders', () => {
+describe('the bootstrap cluster ID', () => {
   const list = (...pairs: [number, string][]) => new Map(pairs.map(([id, at]) => [nodeId(id), at]));
 
-  it('is the same for each of them, whatever the order of the list', () => {
+  it('does not depend on the order of the list', () => {
     const id = bootstrapClusterId('x', list([1, 'a:1'], [2, 'b:1']));
     expect(bootstrapClusterId('x', list([2, 'b:1'], [1, 'a:1']))).toBe(id);
     expect(id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);

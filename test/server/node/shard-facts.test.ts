@@ -4,7 +4,7 @@ import { nodeId, replicaId } from '../../../src/common/ids.js';
 import type { Member } from '../../../src/common/shard/descriptor.js';
 import { descriptorWith } from '../../support/descriptor.js';
 
-it('in the midst of a joint change a shard has as many voters as behind it', () => {
+it('reports only the incoming voters of a joint configuration', () => {
   const stays = { role: 'voter', outgoing: 'voter', demoted: false } as const;
   const comes = { role: 'voter', outgoing: null, demoted: false } as const;
   const leaves = { role: null, outgoing: 'voter', demoted: true } as const;

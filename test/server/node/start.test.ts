@@ -1,4 +1,4 @@
-/** A start that fails says why, and leaves nothing behind that keeps the next one out. */
+/** A failed start reports its cause and leaves nothing behind that blocks the next one. */
 import { mkdtemp, rename, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -44,7 +44,7 @@ function start({ options = {}, faults, machine = {} }: Start = {}) {
   return startNode(nodeOptions, silentLogger, { ...systemEnvironment, ...machine });
 }
 
-/** Starts in vain; resolves with the error when no timer of the node is left. */
+/** Returns the startup error, after asserting that no timer has leaked. */
 async function failToStart(how: Start): Promise<unknown> {
   const timers = new Set<object>();
   const clock: Clock = {
@@ -72,7 +72,7 @@ async function failToStart(how: Start): Promise<unknown> {
 
 describe('a start that fails', () => {
   it.each(['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster'] as const)(
-    'for a taken port (%s) can be repeated in the same process',
+    'on a taken port (%s) can be retried in the same process',
     async (door) => {
       const other = createServer();
       await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
@@ -84,9 +84,9 @@ describe('a start that fails', () => {
   );
 
   it.each([
-    ['store', 'db', 'it is lost'],
+    ['store', 'db', 'the store was lost'],
     ['log', 'wal', 'the log has lost synced data'],
-  ])('for a lost %s closes both, and what is there instead', async (_, part, why) => {
+  ])('on a lost %s closes the WAL and the store', async (_, part, why) => {
     await (await start()).stop();
     await rename(join(dir, part), join(dir, 'away'));
     for (let times = 0; times < 2; times++) {
@@ -99,7 +99,7 @@ describe('a start that fails', () => {
     await (await start()).stop();
   });
 
-  it('for a disk that fails under the first groups does not wait for them', async () => {
+  it('on a disk error during bootstrap does not hang', async () => {
     const faults = new FaultInjector();
     const observer: NodeObserver = {
       trace: () => undefined,

@@ -1,4 +1,4 @@
-/** Who may open log and store, and what a start that fails leaves of them. */
+/** The store's lock protects the WAL from a second process. */
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ const start = () =>
     labels: {},
   });
 
-/** Every file of the log, and the node's identity, by name with the sum of its bytes. */
+/** Names and checksums of the WAL files and node.json. */
 async function written(): Promise<readonly string[]> {
   const names = (await readdir(join(dir, 'wal'))).sort().map((name) => join('wal', name));
   const sums = [...names, 'node.json'].map(async (name) => {
@@ -39,11 +39,11 @@ async function written(): Promise<readonly string[]> {
   return Promise.all(sums);
 }
 
-describe('a data directory whose LOCK tells nothing', () => {
-  it('is left as it is while another process has the store', async () => {
+describe('a data directory whose LOCK file shows no holder', () => {
+  it('is left untouched while another process has the store open', async () => {
     await (await start()).stop();
     const before = await written();
-    // As from another container: the holder's pid means nothing here, but the kernel knows of it.
+    // Simulates a process in another container, which only the kernel lock reveals.
     const holder = await openLevelStore(join(dir, 'db'));
     const refused = start();
     await expect(refused).rejects.toMatchObject({ code: 'IN_USE', exitCode: 7 });

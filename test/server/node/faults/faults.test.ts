@@ -1,6 +1,4 @@
-/**
- * Disk and clock that can be made to fail: what each fault does to an operation, and to its count.
- */
+/** The effect of each injected disk and clock fault, and its hit count. */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +27,7 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 
 const disk = (fault: DiskFault): void => board.set({ disk: fault, clockOffsetMs: 0 });
 
-/** Writes 'x' to a new file through the port; resolves with the error or the bytes taken. */
+/** Writes 'x' to a new file through the wrapper. Resolves with the error or the bytes written. */
 async function write(name: string): Promise<Error | number> {
   const files = faultyLogFs(nodeLogFs, board);
   const fd = await files.open(join(dir, name), 'fill');
@@ -40,14 +38,14 @@ async function write(name: string): Promise<Error | number> {
   return result;
 }
 
-describe('the disk under the log', () => {
-  it('is as it is while there is no fault', async () => {
+describe('WAL disk faults', () => {
+  it('none: writes pass through', async () => {
     expect(await write('a')).toBe(1);
     expect(await readFile(join(dir, 'a'), 'latin1')).toBe('x');
     expect(board.hits).toEqual({ disk: 0, clock: 0 });
   });
 
-  it('slow: takes so much longer', async () => {
+  it('slow: delays the write', async () => {
     disk({ kind: 'slow', delayMs: 80 });
     const begin = performance.now();
     expect(await write('a')).toBe(1);
@@ -55,7 +53,7 @@ describe('the disk under the log', () => {
     expect(board.hits.disk).toBe(1);
   });
 
-  it('hang: nothing reaches the file until it is over', async () => {
+  it('hang: blocks the write until the fault is cleared', async () => {
     disk({ kind: 'hang' });
     let over = false;
     const writing = write('a').then((result) => {
@@ -69,7 +67,7 @@ describe('the disk under the log', () => {
     expect(await writing).toBe(1);
   });
 
-  it('error: fails as a broken disk does, and touches nothing', async () => {
+  it('error: fails with EIO and writes nothing', async () => {
     disk({ kind: 'error' });
     expect(await write('a')).toMatchObject({ code: 'EIO' });
     expect(await readFile(join(dir, 'a'), 'latin1')).toBe('');
@@ -81,8 +79,8 @@ describe('the disk under the log', () => {
   });
 });
 
-describe('the disk under the store', () => {
-  it('meets every batch and no read', async () => {
+describe('store disk faults', () => {
+  it('affect every batch but no reads', async () => {
     const store = faultyStore(await openMemoryStore(), board);
     const put = (key: string): Promise<void> => {
       const batch = store.batch();
@@ -107,7 +105,7 @@ describe('the disk under the store', () => {
 });
 
 describe('the clock', () => {
-  it('is put wrong, and right again; monotonic time goes on', () => {
+  it('can be offset and restored without affecting monotonic time', () => {
     const real = manualClock();
     const clock = shiftedClock(real, board);
     const [wall, monotonic] = [clock.wall(), clock.monotonic()];
@@ -132,12 +130,12 @@ describe('serve', () => {
       injectFaults,
     });
 
-  it('takes faults when it is told to, and then only', async () => {
+  it('enables fault injection only on request', async () => {
     expect((await asked({}, false)).nodeOptions.faults).toBeUndefined();
     expect((await asked({}, true)).nodeOptions.faults).toBeInstanceOf(FaultInjector);
   });
 
-  it('refuses faults on a door that others can reach', async () => {
+  it('rejects fault injection with a non-loopback listener', async () => {
     const open = { listenGrpc: '10.0.0.1:7410', insecureListen: 'true' };
     await expect(asked(open, true)).rejects.toMatchObject({
       code: 'USAGE',
@@ -147,7 +145,7 @@ describe('serve', () => {
     expect((await asked(open, false)).nodeOptions.faults).toBeUndefined();
   });
 
-  it('keeps everything but disk and clock', () => {
+  it('wraps only the disk and the clock', () => {
     const faulty = faultyEnvironment(systemEnvironment, board);
     const changed = Object.entries(faulty).filter(
       ([name, part]) => part !== systemEnvironment[name as keyof typeof systemEnvironment],

@@ -1,4 +1,4 @@
-/** Real nodes in this process: one founds a cluster, others enter it, or are refused. */
+/** Joins between real nodes running in this process. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -55,7 +55,7 @@ async function stop(node: RunningNode): Promise<void> {
 const peerOf = (node: RunningNode): string => node.addresses.peer ?? '';
 
 describe('joining a running cluster', () => {
-  it('gives an id, lets the node serve, and holds over a restart without --join', async () => {
+  it('assigns an ID, lets the node serve, and survives a restart without --join', async () => {
     const first = await start('one', null, { shards: 2 });
     const second = await start('two', { addresses: [peerOf(first)] });
     expect(second.nodeId).toBe(2);
@@ -77,7 +77,7 @@ describe('joining a running cluster', () => {
     await other.close();
   });
 
-  it('holds when all nodes start at once and no majority is up before them', async () => {
+  it('survives a simultaneous restart of all nodes', async () => {
     const first = await start('one', null);
     const addresses = [peerOf(first)];
     const others = [await start('two', { addresses }), await start('three', { addresses })];
@@ -94,7 +94,7 @@ describe('joining a running cluster', () => {
     await client.close();
   });
 
-  it('refuses a taken id and another cluster, and leaves nothing that blocks', async () => {
+  it('rejects a taken ID, another cluster or different options, and allows a retry', async () => {
     const first = await start('one', null);
     const addresses = [peerOf(first)];
     const taken = start('two', { addresses, nodeId: first.nodeId });
@@ -102,12 +102,12 @@ describe('joining a running cluster', () => {
     const elsewhere = start('two', { addresses }, { clusterId: 'another' });
     await expect(elsewhere).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
     const options = start('two', { addresses, immutableOptions: { leaseReads: true } });
-    await expect(options).rejects.toThrow('was born with leaseReads false, not true');
+    await expect(options).rejects.toThrow('was created with leaseReads false, not true');
     expect(await readIdentity(join(root, 'two'))).toBeNull();
     expect((await start('two', { addresses })).nodeId).toBe(2);
   });
 
-  it('is not asked for by a node that has not got its ports', async () => {
+  it('is not attempted if a listen port is taken', async () => {
     const first = await start('one', null);
     const addresses = [peerOf(first)];
     const port = first.addresses.grpc ?? '';
@@ -125,6 +125,8 @@ describe('joining a running cluster', () => {
     const first = await start('one', null);
     await stop(await start('two', null));
     const mixed = start('two', { addresses: [peerOf(first)] });
-    await expect(mixed).rejects.toThrow(/the data directory belongs to cluster .* is of cluster/);
+    await expect(mixed).rejects.toThrow(
+      /the data directory belongs to cluster .* belongs to cluster/,
+    );
   });
 });

@@ -1,4 +1,4 @@
-/** Whom a new node asks, how often, and what it makes of the answers. */
+/** Which seeds a joining node calls, how it retries, and how it handles the responses. */
 import { describe, expect, it } from 'vitest';
 import {
   type JoinContext,
@@ -40,7 +40,7 @@ const cluster = (clusterId: string): JoinResponse => ({
   cluster: { clusterId, clusterName: 'x' },
 });
 
-/** Every wait is over at once, and only it takes time. */
+/** A clock whose timers fire immediately and advance the time. */
 function hurriedClock(): Clock {
   let now = 0;
   return {
@@ -55,18 +55,18 @@ function hurriedClock(): Clock {
   };
 }
 
-/** `doors` says what stands at each record; a name without records is not known. */
+/** `records` is the fake DNS table. `respond` returns undefined for an unreachable address. */
 function search(
   records: Readonly<Record<string, readonly string[]>>,
   doors: (record: string, knocks: number) => unknown,
 ) {
-  const asked: string[] = [];
+  const called: string[] = [];
   const settings: JoinContext = {
     preJoin: {
       resolve: async (address) => records[address] ?? [],
       async call(record) {
-        asked.push(record);
-        const answer = doors(record, asked.length);
+        called.push(record);
+        const answer = doors(record, called.length);
         if (answer === undefined) throw new RkvError('UNREACHABLE', `${record} is not there`);
         return answer;
       },
@@ -77,64 +77,63 @@ function search(
     addresses: Object.keys(records),
     timeoutMs: 10_000,
   };
-  return { settings, asked };
+  return { settings, called };
 }
 
 describe('a node that joins', () => {
-  it('asks every address of every name until one lets it in', async () => {
+  it('tries every address of every seed until one admits it', async () => {
     const names = { 'all:1': ['a:1', 'b:1'], 'gone:1': [], 'c:1': ['c:1'] };
-    const { settings, asked } = search(names, (record) =>
+    const { settings, called } = search(names, (record) =>
       record === 'c:1' ? member('m') : undefined,
     );
     expect((await join(settings, QUESTION)).clusterId).toBe('m');
-    expect(asked).toEqual(['a:1', 'b:1', 'c:1']);
+    expect(called).toEqual(['a:1', 'b:1', 'c:1']);
   });
 
-  it('asks again when the cluster has no leader yet', async () => {
+  it('retries while the cluster has no leader', async () => {
     const busy = { kind: 'refused', code: 'NO_LEADER', message: 'no leader' };
-    const { settings, asked } = search({ 'a:1': ['a:1'] }, (_, knocks) =>
+    const { settings, called } = search({ 'a:1': ['a:1'] }, (_, knocks) =>
       knocks < 4 ? busy : member('m'),
     );
     expect((await join(settings, QUESTION)).node).toBe(4);
-    expect(asked).toHaveLength(4);
+    expect(called).toHaveLength(4);
   });
 
-  it('ends at once with a refusal that no waiting changes', async () => {
+  it('fails immediately on a non-retryable rejection', async () => {
     const refused = { kind: 'refused', code: 'WRONG_IDENTITY', message: 'this is cluster m' };
-    const { settings, asked } = search({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, () => refused);
+    const { settings, called } = search({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, () => refused);
     await expect(join(settings, QUESTION)).rejects.toMatchObject({
       code: 'WRONG_IDENTITY',
       exitCode: 7,
-      message: 'a:1 does not let this node in: this is cluster m',
+      message: 'a:1 rejected the join request: this is cluster m',
     });
-    expect(asked).toEqual(['a:1']);
+    expect(called).toEqual(['a:1']);
   });
 
-  it('gives up when the time is over, with the last reason of each', async () => {
+  it('times out with the last error from each seed', async () => {
     const names = { 'a:1': ['a:1'], 'no:1': [], 'old:1': ['old:1'] };
-    const { settings, asked } = search(names, (record) =>
+    const { settings, called } = search(names, (record) =>
       record === 'old:1' ? { kind: 'something else' } : undefined,
     );
     const error = await join(settings, QUESTION).catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ code: 'NOT_READY', exitCode: 5 });
     expect((error as Error).message).toBe(
-      'joined no cluster within 10000 ms: ' +
-        'a:1 is not there; no:1: no such host; old:1 speaks another protocol',
+      'could not join a cluster within 10000 ms: a:1 is not there; no:1: no such host; old:1 does not use the rkv join protocol',
     );
-    expect(asked.length).toBeGreaterThan(6);
+    expect(called.length).toBeGreaterThan(6);
   });
 });
 
-describe('a name server that does not answer', () => {
-  it('costs no more than the time there is', async () => {
+describe('an unresponsive DNS server', () => {
+  it('does not extend the timeout', async () => {
     const { settings } = search({ 'a:1': [], 'b:1': [], 'c:1': [] }, () => undefined);
     const waits: number[] = [];
-    const recordsOf = async (_: string, timeoutMs: number) => {
+    const resolve = async (_: string, timeoutMs: number) => {
       waits.push(timeoutMs);
       settings.clock.after(timeoutMs, () => undefined);
       return [];
     };
-    const dead = { ...settings, strangers: { ...settings.preJoin, recordsOf } };
+    const dead = { ...settings, preJoin: { ...settings.preJoin, resolve } };
     await verifyClusterId(dead, 'mine');
     expect(waits).toEqual([1_000]);
     await expect(join(dead, QUESTION)).rejects.toMatchObject({ code: 'NOT_READY' });
@@ -142,11 +141,11 @@ describe('a name server that does not answer', () => {
   });
 });
 
-describe('a directory that belongs to a cluster', () => {
+describe('verifying the cluster ID', () => {
   it.each([
-    ['somebody is of that cluster', [cluster('other'), cluster('mine')], true],
-    ['nobody answers', [undefined, undefined], true],
-    ['those who answer are of another one', [undefined, cluster('other')], false],
+    ['one seed matches', [cluster('other'), cluster('mine')], true],
+    ['no seed responds', [undefined, undefined], true],
+    ['all responding seeds are in another cluster', [undefined, cluster('other')], false],
   ])('when %s', async (_, answers, passes) => {
     const { settings } = search({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, (_, n) => answers[n - 1]);
     const check = verifyClusterId(settings, 'mine');

@@ -1,4 +1,4 @@
-/** What comes in at the peer door from strangers is checked before anything is made of it. */
+/** Validation of join messages, which come from unauthenticated peers. */
 import { describe, expect, it } from 'vitest';
 import {
   parseJoinRequest,
@@ -15,8 +15,8 @@ const question = {
   node,
 };
 
-describe('questions', () => {
-  it('are taken as they were sent, without what does not belong there', () => {
+describe('join requests', () => {
+  it('are parsed, dropping unknown fields', () => {
     expect(parseJoinRequest({ ...question, more: 1 })).toEqual(question);
     expect(parseJoinRequest({ kind: 'cluster', id: 'x' })).toEqual({ kind: 'cluster' });
   });
@@ -38,12 +38,12 @@ describe('questions', () => {
     { ...question, node: { ...node, diskId: '' } },
     { ...question, node: { ...node, labels: { zone: 1 } } },
     { ...question, node: { ...node, versions: { min: 1 } } },
-  ])('%j is none', (value) => {
+  ])('rejects %j', (value) => {
     expect(parseJoinRequest(value)).toBeNull();
   });
 });
 
-describe('answers', () => {
+describe('join responses', () => {
   const metadata = { nodes: [], shards: [] };
   const member = {
     clusterId: 'c',
@@ -54,7 +54,7 @@ describe('answers', () => {
     former: 3,
   };
 
-  it('are taken as they were sent', () => {
+  it('are parsed unchanged', () => {
     const refused = { kind: 'refused', code: 'CONFLICT', message: 'no' };
     const cluster = { kind: 'cluster', cluster: { clusterId: 'c', clusterName: 'x' } };
     for (const answer of [refused, cluster, { kind: 'member', member }]) {
@@ -71,7 +71,7 @@ describe('answers', () => {
     { kind: 'member', member: { ...member, metadata: {} } },
     { kind: 'member', member: { ...member, immutableOptions: null } },
     { kind: 'member', member: { ...member, former: '3' } },
-  ])('%j is none', (value) => {
+  ])('rejects %j', (value) => {
     expect(parseJoinResponse(value)).toBeNull();
   });
 });
