@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { PROJECT } from './support.js';
 
 /** Text replacements in the bundle, with the expected number of matches. */
-const CHANGES: readonly (readonly [from: string, occurrences: number, to: string])[] = [
+const PATCHES: readonly (readonly [from: string, occurrences: number, to: string])[] = [
   ['max: MAX_CLUSTER_VERSION }', 1, 'max: MAX_CLUSTER_VERSION + 1 }'],
   [
     'out.byte(rulesOf(payload))',
@@ -24,20 +24,20 @@ export async function raisedBuild(folder: string): Promise<string> {
     await cp(join(PROJECT, part), join(folder, part), { recursive: true });
   }
   await symlink(join(PROJECT, 'node_modules'), join(folder, 'node_modules'));
-  const found = CHANGES.map(() => 0);
+  const found = PATCHES.map(() => 0);
   const chunks = join(folder, 'dist', 'chunks');
   for (const name of await readdir(chunks)) {
     if (!name.endsWith('.js')) continue;
     let text = await readFile(join(chunks, name), 'utf8');
-    for (const [at, [from, , to]] of CHANGES.entries()) {
+    for (const [at, [from, , to]] of PATCHES.entries()) {
       const parts = text.split(from);
       found[at]! += parts.length - 1;
       text = parts.join(to);
     }
     await writeFile(join(chunks, name), text);
   }
-  for (const [at, [from, places]] of CHANGES.entries()) {
-    if (found[at] !== places)
+  for (const [at, [from, occurrences]] of PATCHES.entries()) {
+    if (found[at] !== occurrences)
       throw new Error(`'${from}' unexpectedly occurs ${found[at]} times in the bundle`);
   }
   return join(folder, 'bin', 'run.js');

@@ -25,14 +25,14 @@ interface Running {
   readonly ended: Promise<{ readonly code: number | null; readonly stderr: string }>;
 }
 
-async function running(child: ChildProcess): Promise<Running> {
-  const said: Buffer[] = [];
+async function waitUntilReady(child: ChildProcess): Promise<Running> {
+  const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) {
-    stream?.on('data', (bytes: Buffer) => said.push(bytes));
+    stream?.on('data', (bytes: Buffer) => output.push(bytes));
   }
   const ended = once(child, 'close').then(([code]) => ({
     code: code as number | null,
-    stderr: Buffer.concat(said).toString(),
+    stderr: Buffer.concat(output).toString(),
   }));
   const grpc = await new Promise<string>((resolve, reject) => {
     child.on('message', (message: { addresses?: { grpc: string } }) => {
@@ -44,14 +44,18 @@ async function running(child: ChildProcess): Promise<Running> {
 }
 
 /** The node that is called may have just stopped. */
-const ONCE = { timeoutMs: 1_000 };
+const SHORT_TIMEOUT = { timeoutMs: 1_000 };
 
-async function leadEverywhere(client: Client, node: number, enough = () => false): Promise<void> {
+async function transferAllLeaders(
+  client: Client,
+  node: number,
+  shouldStop = () => false,
+): Promise<void> {
   await waitFor(`node ${node} to lead`, async () => {
-    if (enough()) return true;
-    const { shards } = await client.admin.status(ONCE);
+    if (shouldStop()) return true;
+    const { shards } = await client.admin.status(SHORT_TIMEOUT);
     const others = shards.filter(({ leader }) => leader !== node);
-    for (const { id } of others) await client.admin.transferLeader(id, node, ONCE);
+    for (const { id } of others) await client.admin.transferLeader(id, node, SHORT_TIMEOUT);
     return others.length === 0;
   });
 }
@@ -68,9 +72,11 @@ async function threeNodes(raised: string) {
       `127.0.0.1:${peers[id - 1]}`,
       ...NO_REDIS,
     ];
-    const own = ['--node-id', `${id}`, '--data-dir', sandbox.path(`n${id}`)];
-    const args = ['serve', ...own, ...listen, '--bootstrap', bootstrap];
-    return running(sandbox.start(args, build === 'raised' ? { env, program: raised } : { env }));
+    const identity = ['--node-id', `${id}`, '--data-dir', sandbox.path(`n${id}`)];
+    const args = ['serve', ...identity, ...listen, '--bootstrap', bootstrap];
+    return waitUntilReady(
+      sandbox.start(args, build === 'raised' ? { env, program: raised } : { env }),
+    );
   };
 }
 
@@ -84,7 +90,7 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
   let client = await open(nodes);
   for (let i = 0; i < 20; i++) await client.set(`k${i}`, `v${i}`);
   await waitFor('all replicas to be healthy', async () => settled(await client.admin.status()));
-  await leadEverywhere(client, 3);
+  await transferAllLeaders(client, 3);
   for (let i = 0; i < 20; i++) await client.set(`by3:${i}`, 'written');
   for (const node of [1, 2, 3]) {
     await waitFor(`node ${node} to apply the write`, async () => {
@@ -104,14 +110,14 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
   // Once node 3 leads, it replicates an entry of the new version.
   const ends = Promise.all([first?.ended, second?.ended]);
   let stopped = false;
-  const pushing = leadEverywhere(client, 3, () => stopped);
+  const transferring = transferAllLeaders(client, 3, () => stopped);
   for (const end of await ends) {
     expect(end?.code).toBe(7);
     expect(end?.stderr).toContain('entry version 3 was written by a newer rkv');
   }
   stopped = true;
   await client.close();
-  await pushing;
+  await transferring;
 });
 
 it('the cluster version rises after the last upgrade, and old builds are then rejected', async () => {

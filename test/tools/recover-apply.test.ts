@@ -20,7 +20,7 @@ import { withStorage } from '../../src/tools/recover/data-dir.js';
 import { toWalRecords } from '../../src/tools/recover/force.js';
 import { planRecovery } from '../../src/tools/recover/plan.js';
 import { inspectSurvivor } from '../../src/tools/recover/survivor.js';
-import { nodeFacts } from '../cluster/metadata/support.js';
+import { nodeInfo } from '../cluster/metadata/support.js';
 
 let root: string;
 beforeEach(async () => {
@@ -109,7 +109,7 @@ it('a plan takes nobody out who has come since, or come back; run again it chang
     (await inspectSurvivor(dirOf(1))).replicas[0]?.descriptor ?? expect.fail('a copy');
   const placed = [4, 5].map((id, i) => ({ replica: replicaId(nextReplica + i), node: nodeId(id) }));
   const steps = placed.map(({ replica }) => ({ op: 'add-voter', replica }) as const);
-  const joined = [4, 5].map((id) => command({ op: 'join-node', id, node: nodeFacts(id, `${id}`) }));
+  const joined = [4, 5].map((id) => command({ op: 'join-node', id, node: nodeInfo(id, `${id}`) }));
   const changes: EntryPayload[] = [
     { kind: 'config', change: { kind: 'change', steps, autoLeave: true }, placed },
     { kind: 'config', change: { kind: 'leave' }, placed: [] },

@@ -9,11 +9,11 @@ import { mergeCandidates, nextMerge } from '../../../src/cluster/balancer/merges
 import { nextSteps, planAll } from '../../../src/cluster/balancer/plan.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newMetadata, taken, theShard } from '../metadata/support.js';
-import { PLAIN, sightOf } from './support.js';
+import { applyAll, getShard, newMetadata } from '../metadata/support.js';
+import { buildView, HEALTHY_NODE } from './support.js';
 
 const MIB = 1024 * 1024;
-const RULES = {
+const POLICY = {
   leaderZone: null,
   splitBytes: 1024 * MIB,
   splitLoad: 10_000,
@@ -29,62 +29,62 @@ function split(
 ): ClusterMetadata {
   const request =
     by === 'balancer'
-      ? balancerRequestId(metadata, theShard(metadata, shard))
+      ? balancerRequestId(metadata, getShard(metadata, shard))
       : `operator ${shard}`;
   const plan = { kind: 'split', args: { shard, at: null, into: 2 } } as const;
-  const running = taken(metadata, { op: 'start-job', request, plan });
-  return new ModelLeaders(running).settle(running);
+  const running = applyAll(metadata, { op: 'start-job', request, plan });
+  return new ModelLeaders(running).converge(running);
 }
 
-const seen = (
+const viewWithSizes = (
   metadata: ClusterMetadata,
   sizes: Readonly<Record<number, ShardStats>> = {},
 ): ClusterView => ({
   metadata,
   nodes: new Map(metadata.nodes.map(({ id }) => [id, { state: 'up', availableBytes: null }])),
   shards: new Map(metadata.shards.map(({ id }) => [id, sizes[id] ?? SMALL])),
-  policy: RULES,
+  policy: POLICY,
   stableBoundaries: null,
 });
 
-const mergesOf = (sight: ClusterView) =>
-  [...planAll(sight)].flatMap((step) => (step.do === 'merge' ? [[step.shard, step.into]] : []));
+const plannedMerges = (view: ClusterView) =>
+  [...planAll(view)].flatMap((step) => (step.do === 'merge' ? [[step.shard, step.into]] : []));
 
 describe('small adjacent shards', () => {
   it('merge across a balancer split, and the older shard keeps its ID', () => {
     const twice = split(split(newMetadata(), 1, 'balancer'), 1, 'balancer');
     expect(twice.autoBoundaries).toEqual([16, 32]);
-    const sight = seen(twice);
-    expect(nextSteps(sight)).toEqual([
+    const view = viewWithSizes(twice);
+    expect(nextSteps(view)).toEqual([
       { do: 'merge', shard: 6, into: 1, why: 'small adjacent shards' },
     ]);
-    expect(mergesOf(sight)).toEqual([
+    expect(plannedMerges(view)).toEqual([
       [6, 1],
       [5, 1],
     ]);
   });
 
   it('do not merge across an operator split or an initial boundary', () => {
-    expect(mergesOf(seen(newMetadata()))).toEqual([]);
-    const byPerson = split(newMetadata(), 4, 'operator');
-    expect(mergesOf(seen(byPerson))).toEqual([]);
+    expect(plannedMerges(viewWithSizes(newMetadata()))).toEqual([]);
+    const byOperator = split(newMetadata(), 4, 'operator');
+    expect(plannedMerges(viewWithSizes(byOperator))).toEqual([]);
     // An operator split takes ownership of a former balancer boundary.
     const merge = { kind: 'merge', args: { target: 4, source: 5 } } as const;
-    const own = split(newMetadata(), 4, 'balancer');
-    const running = taken(own, { op: 'start-job', request: 'merge', plan: merge });
-    const merged = new ModelLeaders(running).settle(running);
+    const byBalancer = split(newMetadata(), 4, 'balancer');
+    const running = applyAll(byBalancer, { op: 'start-job', request: 'merge', plan: merge });
+    const merged = new ModelLeaders(running).converge(running);
     expect(merged.shards).toHaveLength(4);
-    expect(mergesOf(seen(split(merged, 4, 'operator')))).toEqual([]);
+    expect(plannedMerges(viewWithSizes(split(merged, 4, 'operator')))).toEqual([]);
   });
 
   it('must total at most a quarter of the split thresholds', () => {
     const metadata = split(newMetadata(), 1, 'balancer');
     const isSmall = (
       size: Partial<ShardStats>,
-      rules: Partial<ClusterView['policy']> = {},
+      policy: Partial<ClusterView['policy']> = {},
     ): boolean => {
-      const sight = seen(metadata, { 1: { ...SMALL, ...size } });
-      return mergeCandidates({ ...sight, policy: { ...RULES, ...rules } }).length > 0;
+      const view = viewWithSizes(metadata, { 1: { ...SMALL, ...size } });
+      return mergeCandidates({ ...view, policy: { ...POLICY, ...policy } }).length > 0;
     };
     expect(isSmall({ bytes: 255 * MIB })).toBe(true);
     expect(isSmall({ bytes: 256 * MIB })).toBe(false);
@@ -93,8 +93,8 @@ describe('small adjacent shards', () => {
     expect(isSmall({ load: 1e6 }, { splitLoad: 0 })).toBe(true);
     expect(isSmall({}, { splitBytes: 0 })).toBe(false);
     expect(isSmall({}, { mergeAfterMs: 0 })).toBe(false);
-    const sight = seen(metadata);
-    expect(mergeCandidates({ ...sight, shards: new Map([[1, SMALL]]) })).toEqual([]);
+    const view = viewWithSizes(metadata);
+    expect(mergeCandidates({ ...view, shards: new Map([[1, SMALL]]) })).toEqual([]);
   });
 });
 
@@ -102,55 +102,57 @@ describe('a merge', () => {
   const metadata = split(newMetadata(), 1, 'balancer');
 
   it('waits for the merge delay and for all other work', () => {
-    const sight = seen(metadata);
-    expect(mergesOf({ ...sight, stableBoundaries: new Set() })).toEqual([]);
-    expect(mergesOf({ ...sight, stableBoundaries: new Set([32]) })).toEqual([[5, 1]]);
+    const view = viewWithSizes(metadata);
+    expect(plannedMerges({ ...view, stableBoundaries: new Set() })).toEqual([]);
+    expect(plannedMerges({ ...view, stableBoundaries: new Set([32]) })).toEqual([[5, 1]]);
     const large = { 3: { ...SMALL, bytes: 1_100 * MIB } };
-    const steps = [...planAll(seen(metadata, large))].map((step) => step.do);
+    const steps = [...planAll(viewWithSizes(metadata, large))].map((step) => step.do);
     expect(steps.indexOf('split')).toBe(0);
     expect(steps.indexOf('merge')).toBe(steps.length - 1);
     const plan = { kind: 'split', args: { shard: 3, at: null, into: 2 } } as const;
-    const busy = taken(metadata, { op: 'start-job', request: 'split', plan });
-    expect(mergesOf(seen(busy))).toEqual([]);
+    const busy = applyAll(metadata, { op: 'start-job', request: 'split', plan });
+    expect(plannedMerges(viewWithSizes(busy))).toEqual([]);
   });
 
   it('skips shards with a pinned leader, a canceled merge or an unreachable node', () => {
     const preference = { node: 2, by: 'operator' } as const;
     expect(
-      mergesOf(seen(taken(metadata, { op: 'set-preferred-leader', shard: 5, preference }))),
+      plannedMerges(
+        viewWithSizes(applyAll(metadata, { op: 'set-preferred-leader', shard: 5, preference })),
+      ),
     ).toEqual([]);
     const plan = { kind: 'merge', args: { target: 1, source: 5 } } as const;
-    const request = balancerRequestId(metadata, theShard(metadata, 5));
-    const running = taken(metadata, { op: 'start-job', request, plan });
+    const request = balancerRequestId(metadata, getShard(metadata, 5));
+    const running = applyAll(metadata, { op: 'start-job', request, plan });
     const [job] = running.jobs.slice(-1);
-    const refused = taken(running, { op: 'cancel-job', job: job?.id ?? 0 });
-    expect(mergesOf(seen(new ModelLeaders(refused).settle(refused)))).toEqual([]);
-    const sight = seen(metadata);
-    const nodes = new Map(sight.nodes).set(3, { state: 'unreachable', availableBytes: null });
-    expect(mergesOf({ ...sight, nodes })).toEqual([]);
+    const canceled = applyAll(running, { op: 'cancel-job', job: job?.id ?? 0 });
+    expect(plannedMerges(viewWithSizes(new ModelLeaders(canceled).converge(canceled)))).toEqual([]);
+    const view = viewWithSizes(metadata);
+    const nodes = new Map(view.nodes).set(3, { state: 'unreachable', availableBytes: null });
+    expect(plannedMerges({ ...view, nodes })).toEqual([]);
   });
 
   it('is not retried forever, and its failure does not block other steps', () => {
     const plan = { kind: 'merge', args: { target: 1, source: 5 } } as const;
-    const request = balancerRequestId(metadata, theShard(metadata, 5));
-    let now = taken(metadata, { op: 'start-job', request, plan });
-    const leaders = new ModelLeaders(now);
-    while (now.jobs.at(-1)?.state === 'running') {
-      const attempt = now.merges[0]?.attempt ?? 0;
-      now = taken(now, { op: 'abort-merge', attempt, reason: 'too slow' });
+    const request = balancerRequestId(metadata, getShard(metadata, 5));
+    let current = applyAll(metadata, { op: 'start-job', request, plan });
+    const leaders = new ModelLeaders(current);
+    while (current.jobs.at(-1)?.state === 'running') {
+      const attempt = current.merges[0]?.attempt ?? 0;
+      current = applyAll(current, { op: 'abort-merge', attempt, reason: 'too slow' });
       for (const id of [1, 5]) {
-        leaders.work(id, now);
-        now = taken(now, leaders.report(id));
+        leaders.step(id, current);
+        current = applyAll(current, leaders.report(id));
       }
     }
-    expect(now.jobs.at(-1)).toMatchObject({ state: 'failed', tries: 5 });
-    expect(mergesOf(seen(now))).toEqual([]);
+    expect(current.jobs.at(-1)).toMatchObject({ state: 'failed', tries: 5 });
+    expect(plannedMerges(viewWithSizes(current))).toEqual([]);
     const large = { 5: { ...SMALL, bytes: 1_100 * MIB } };
-    expect(nextSteps(seen(now, large))).toMatchObject([{ do: 'split', shard: 5 }]);
+    expect(nextSteps(viewWithSizes(current, large))).toMatchObject([{ do: 'split', shard: 5 }]);
   });
 
   it('prefers colocated shards and only copies to nodes with capacity', () => {
-    const drawn = [
+    const specs = [
       [0, 1],
       [2, 3],
       [0, 1],
@@ -158,17 +160,17 @@ describe('a merge', () => {
       [2, 3],
       [2, 3],
     ].map((nodeIndexes) => ({ ...SMALL, nodeIndexes, preferredLeader: null }));
-    const sight = sightOf(Array(4).fill(PLAIN), drawn, null, RULES);
-    const ranges = sight.metadata.shards.map(({ range }) => range.first);
-    const nextOf = (autoBoundaries: number[], availableBytes: number | null = null) => {
+    const view = buildView(Array(4).fill(HEALTHY_NODE), specs, null, POLICY);
+    const ranges = view.metadata.shards.map(({ range }) => range.first);
+    const nextMergeWith = (autoBoundaries: number[], availableBytes: number | null = null) => {
       const nodes = new Map(
         [1, 2, 3, 4].map((id) => [id, { state: 'up', availableBytes }] as const),
       );
-      const next = nextMerge({ ...sight, nodes, metadata: { ...sight.metadata, autoBoundaries } });
+      const next = nextMerge({ ...view, nodes, metadata: { ...view.metadata, autoBoundaries } });
       return next === null ? null : [next.source.id, next.target.id];
     };
-    expect(nextOf(ranges)).toEqual([4, 3]);
-    expect(nextOf(ranges.slice(0, 2))).toEqual([2, 1]);
-    expect(nextOf(ranges.slice(0, 2), MIB)).toBe(null);
+    expect(nextMergeWith(ranges)).toEqual([4, 3]);
+    expect(nextMergeWith(ranges.slice(0, 2))).toEqual([2, 1]);
+    expect(nextMergeWith(ranges.slice(0, 2), MIB)).toBe(null);
   });
 });

@@ -4,8 +4,8 @@ import { type Item, spread } from '../../../src/cluster/balancer/spread.js';
 const MIB = 1024 * 1024;
 
 it('finds the best swap among thousands of pairs with a linear number of penalty lookups', () => {
-  let asked = 0;
-  const pieces = Array.from({ length: 400 }, (_, i): Item => {
+  let penaltyCalls = 0;
+  const items = Array.from({ length: 400 }, (_, i): Item => {
     const node = (i % 2) + 1;
     return {
       shard: i + 1,
@@ -16,17 +16,17 @@ it('finds the best swap among thousands of pairs with a linear number of penalty
       pinned: false,
       moveCost: i,
       penaltyAt() {
-        asked++;
+        penaltyCalls++;
         return 0;
       },
     };
   });
-  const change = spread(pieces, [1, 2]);
+  const change = spread(items, [1, 2]);
   expect(change?.reason).toBe('bytes');
   // Node 1's largest item is swapped with node 2's smallest.
   expect(change?.moves.map(({ item, to }) => [item.shard, to])).toEqual([
     [399, 2],
     [2, 1],
   ]);
-  expect(asked).toBeLessThan(10 * pieces.length);
+  expect(penaltyCalls).toBeLessThan(10 * items.length);
 });

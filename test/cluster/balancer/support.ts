@@ -15,7 +15,7 @@ import { newMetadata } from '../metadata/support.js';
 
 const MIB = 1024 * 1024;
 
-export interface Drawn {
+export interface NodeSpec {
   readonly zone: 'a' | 'b' | 'c' | null;
   readonly lifecycle: NodeRecord['lifecycle'];
   readonly state: NodeView['state'];
@@ -23,7 +23,7 @@ export interface Drawn {
   readonly votes: boolean;
 }
 
-export const PLAIN: Drawn = {
+export const HEALTHY_NODE: NodeSpec = {
   zone: null,
   lifecycle: 'serving',
   state: 'up',
@@ -31,13 +31,13 @@ export const PLAIN: Drawn = {
   votes: true,
 };
 
-export interface DrawnShard extends ShardStats {
+export interface ShardSpec extends ShardStats {
   /** Zero-based node indexes, modulo the node count. */
   readonly nodeIndexes: readonly number[];
   readonly preferredLeader: ShardRecord['preferredLeader'];
 }
 
-export const anyNode: fc.Arbitrary<Drawn> = fc.record({
+export const anyNode: fc.Arbitrary<NodeSpec> = fc.record({
   zone: fc.constantFrom('a', 'b', 'c', null),
   lifecycle: fc.constantFrom('serving', 'serving', 'serving', 'draining'),
   state: fc.constantFrom('up', 'up', 'up', 'up', 'up', 'lost', 'unreachable'),
@@ -45,7 +45,7 @@ export const anyNode: fc.Arbitrary<Drawn> = fc.record({
   votes: fc.constantFrom(true, true, true, true, false),
 });
 
-export const anyShard: fc.Arbitrary<DrawnShard> = fc.record({
+export const anyShard: fc.Arbitrary<ShardSpec> = fc.record({
   nodeIndexes: fc.uniqueArray(fc.nat(8), { minLength: 1, maxLength: 3 }),
   bytes: fc.constantFrom(0, 1000, 10 * MIB, 200 * MIB, 900 * MIB),
   load: fc.constantFrom(0, 10, 900, 20_000),
@@ -59,23 +59,23 @@ export const anyShard: fc.Arbitrary<DrawnShard> = fc.record({
 });
 
 /** Builds a view of these nodes and shards, both numbered from 1. */
-export function sightOf(
-  nodes: readonly Drawn[],
-  shards: readonly DrawnShard[],
+export function buildView(
+  nodes: readonly NodeSpec[],
+  shards: readonly ShardSpec[],
   leaderZone: string | null = null,
-  rules: Partial<ClusterView['policy']> = {},
+  policy: Partial<ClusterView['policy']> = {},
 ): ClusterView {
-  const born = newMetadata(nodes.length, shards.length);
+  const initial = newMetadata(nodes.length, shards.length);
   const metadata: ClusterMetadata = {
-    ...born,
-    nodes: born.nodes.map((node, i) => {
-      const { zone, lifecycle, votes } = nodes[i] as Drawn;
+    ...initial,
+    nodes: initial.nodes.map((node, i) => {
+      const { zone, lifecycle, votes } = nodes[i] as NodeSpec;
       const labels = { ...(zone === null ? {} : { zone }), ...(votes ? {} : { votes: 'no' }) };
       return { ...node, lifecycle, labels };
     }),
-    shards: born.shards.map((shard, i): ShardRecord => {
-      const { nodeIndexes, preferredLeader: preferredLeader } = shards[i] as DrawnShard;
-      const members = [...new Set(nodeIndexes.map((place) => (place % nodes.length) + 1))].map(
+    shards: initial.shards.map((shard, i): ShardRecord => {
+      const { nodeIndexes, preferredLeader: preferredLeader } = shards[i] as ShardSpec;
+      const members = [...new Set(nodeIndexes.map((index) => (index % nodes.length) + 1))].map(
         (node, at) => ({ node, replica: at + 1, role: 'voter' as const }),
       );
       return { ...shard, members, preferredLeader };
@@ -87,7 +87,7 @@ export function sightOf(
     shards: new Map(
       shards.map(({ bytes, load, loadSplit }, i) => [i + 1, { bytes, load, loadSplit: loadSplit }]),
     ),
-    policy: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...rules },
+    policy: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...policy },
     stableBoundaries: null,
   };
 }
@@ -96,10 +96,10 @@ const tally = (nodes: readonly (number | null)[], all: readonly NodeRecord[]): r
   all.map(({ id }) => nodes.filter((node) => node === id).length);
 
 /** Number of leaders on each node. */
-export const leadersOf = ({ metadata }: ClusterView): readonly number[] =>
+export const leaderCounts = ({ metadata }: ClusterView): readonly number[] =>
   tally(metadata.shards.map(preferredLeaderNode), metadata.nodes);
 
-export const replicasOf = ({ metadata }: ClusterView): readonly number[] =>
+export const replicaCounts = ({ metadata }: ClusterView): readonly number[] =>
   tally(
     metadata.shards.flatMap((shard) => shard.members.map(({ node }) => node)),
     metadata.nodes,
@@ -107,12 +107,12 @@ export const replicasOf = ({ metadata }: ClusterView): readonly number[] =>
 
 export const gap = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts);
 
-export const votersWhereNoneMayBe = ({ metadata }: ClusterView): number => {
-  const mayNot = new Set(
+export const votersOnNonVotingNodes = ({ metadata }: ClusterView): number => {
+  const nonVoting = new Set(
     metadata.nodes.filter(({ labels }) => labels.votes === 'no').map(({ id }) => id),
   );
   const members = metadata.shards.flatMap((shard) => shard.members);
-  return members.filter(({ node, role }) => role === 'voter' && mayNot.has(node)).length;
+  return members.filter(({ node, role }) => role === 'voter' && nonVoting.has(node)).length;
 };
 
 /** Number of voters that share a zone with an earlier voter of the same shard. */

@@ -11,7 +11,7 @@ import { type ClusterMetadata, findNode } from '../../../src/cluster/metadata/cl
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newMetadata, nodeFacts } from '../metadata/support.js';
+import { newMetadata, nodeInfo } from '../metadata/support.js';
 
 const shard = fc.integer({ min: 1, max: 9 });
 const node = fc.integer({ min: 1, max: 6 });
@@ -38,7 +38,7 @@ const plan: fc.Arbitrary<JobPlan> = fc.oneof(
   }),
   fc.tuple(shard, fc.uniqueArray(node, { minLength: 3, maxLength: 3 })).map(([id, nodes]) => ({
     kind: 'rebalance' as const,
-    args: { shard: id, desired: nodes.map((one) => ({ node: one, role: 'voter' as const })) },
+    args: { shard: id, desired: nodes.map((item) => ({ node: item, role: 'voter' as const })) },
   })),
   fc
     .tuple(bucket, bucket, fc.option(fc.uniqueArray(node, { minLength: 3, maxLength: 3 })))
@@ -90,7 +90,7 @@ function check(metadata: ClusterMetadata): void {
 /** Whether the node's latest drain job succeeded. */
 function isDrained({ nodes, jobs }: ClusterMetadata, id: number): boolean {
   const drains = jobs.filter((job) => job.kind === 'drain' && job.args.node === id);
-  const isLeaving = nodes.some((one) => one.id === id && one.lifecycle === 'draining');
+  const isLeaving = nodes.some((item) => item.id === id && item.lifecycle === 'draining');
   return isLeaving && drains.at(-1)?.state === 'done';
 }
 
@@ -103,8 +103,8 @@ it('all jobs finish, however far the shard leaders lag', () => {
     fc.property(fc.array(event, { maxLength: 60, size: 'max' }), (events) => {
       let metadata = newMetadata(5);
       const leaders = new ModelLeaders(metadata);
-      const applyChecked: typeof applyMetaCommand = (now, command) => {
-        const result = applyMetaCommand(now, command);
+      const applyChecked: typeof applyMetaCommand = (current, command) => {
+        const result = applyMetaCommand(current, command);
         check(result.metadata);
         return result;
       };
@@ -113,37 +113,38 @@ it('all jobs finish, however far the shard leaders lag', () => {
         metadata = applyChecked(metadata, command).metadata;
         past.push(metadata);
       };
-      events.forEach((one, i) => {
-        if (one.do === 'start') apply({ op: 'start-job', request: `${i}`, plan: one.jobPlan });
-        else if (one.do === 'cancel') apply({ op: 'cancel-job', job: one.id });
-        else if (one.do === 'again') {
-          const job = metadata.jobs.find(({ id }) => id === one.id);
-          apply({ op: 'cancel-job', job: one.id });
+      events.forEach((item, i) => {
+        if (item.do === 'start') apply({ op: 'start-job', request: `${i}`, plan: item.jobPlan });
+        else if (item.do === 'cancel') apply({ op: 'cancel-job', job: item.id });
+        else if (item.do === 'again') {
+          const job = metadata.jobs.find(({ id }) => id === item.id);
+          apply({ op: 'cancel-job', job: item.id });
           if (job !== undefined) apply({ op: 'start-job', request: `${i}`, plan: job });
-        } else if (one.do === 'unreachable') apply({ op: 'report-unreachable', nodes: one.nodes });
-        else if (one.do === 'leave') apply({ op: 'remove-node', node: one.id });
-        else if (one.do === 'work')
-          leaders.work(one.id, past.at(-1 - (one.ago % past.length)) as ClusterMetadata);
-        else if (one.do === 'abort')
-          apply({ op: 'abort-merge', attempt: one.attempt, reason: 'late' });
-        else if (one.do === 'settle') {
-          const verdict = leaders.verdict(one.id);
-          if (verdict !== null) apply(verdict);
-        } else if (leaders.shards.has(one.id)) apply(leaders.report(one.id));
+        } else if (item.do === 'unreachable')
+          apply({ op: 'report-unreachable', nodes: item.nodes });
+        else if (item.do === 'leave') apply({ op: 'remove-node', node: item.id });
+        else if (item.do === 'work')
+          leaders.step(item.id, past.at(-1 - (item.ago % past.length)) as ClusterMetadata);
+        else if (item.do === 'abort')
+          apply({ op: 'abort-merge', attempt: item.attempt, reason: 'late' });
+        else if (item.do === 'settle') {
+          const commitRequest = leaders.commitRequest(item.id);
+          if (commitRequest !== null) apply(commitRequest);
+        } else if (leaders.shards.has(item.id)) apply(leaders.report(item.id));
       });
       apply({ op: 'report-unreachable', nodes: [] });
-      metadata = leaders.settle(metadata, applyChecked);
+      metadata = leaders.converge(metadata, applyChecked);
       // Each node with a lost disk rejoins with a new one.
       for (let lost = lostNode(metadata); lost !== undefined; lost = lostNode(metadata)) {
         const before = metadata;
-        apply({ op: 'join-node', id: lost.id, node: nodeFacts(lost.id, `disk ${++disks}`) });
+        apply({ op: 'join-node', id: lost.id, node: nodeInfo(lost.id, `disk ${++disks}`) });
         expect(metadata).not.toBe(before);
-        metadata = leaders.settle(metadata, applyChecked);
+        metadata = leaders.converge(metadata, applyChecked);
       }
       expect(metadata.jobs.filter((job) => !isFinished(job))).toEqual([]);
       expect(metadata.merges).toEqual([]);
       expect(
-        metadata.shards.filter((one) => one.desired !== null || one.pendingSplit !== null),
+        metadata.shards.filter((item) => item.desired !== null || item.pendingSplit !== null),
       ).toEqual([]);
       expect(metadata.shards).toHaveLength(leaders.shards.size);
       const covered = metadata.shards.reduce(
@@ -152,13 +153,14 @@ it('all jobs finish, however far the shard leaders lag', () => {
       );
       expect(covered).toBe(BUCKETS);
       // Lost disks combined with drains may leave only two nodes.
-      const isRoom = metadata.nodes.filter(({ lifecycle }) => lifecycle === 'serving').length >= 3;
+      const hasEnoughNodes =
+        metadata.nodes.filter(({ lifecycle }) => lifecycle === 'serving').length >= 3;
       for (const { members } of metadata.shards) {
         expect(members.every(({ role }) => role === 'voter')).toBe(true);
         expect(members.filter(({ node }) => isDrained(metadata, node))).toEqual([]);
-        if (isRoom) expect(members).toHaveLength(3);
+        if (hasEnoughNodes) expect(members).toHaveLength(3);
         const isKnown = ({ node }: { readonly node: number }) => findNode(metadata, node);
-        if (isRoom) expect(members.every(isKnown)).toBe(true);
+        if (hasEnoughNodes) expect(members.every(isKnown)).toBe(true);
         expect(new Set(members.map(({ node }) => node)).size).toBe(members.length);
       }
     }),

@@ -5,15 +5,15 @@ import { MAX_OPEN_JOBS } from '../../../src/cluster/jobs/job-commands.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';
+import { applyAll, getShard, newMetadata, nodeInfo } from '../metadata/support.js';
 
-const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
+const { id: _, ...newNode } = nodeInfo(0, 'disk-new');
 const fourNodes = (): ClusterMetadata =>
-  taken(newMetadata(), { op: 'join-node', id: null, node: newcomer });
+  applyAll(newMetadata(), { op: 'join-node', id: null, node: newNode });
 
-let asked = 0;
+let requestCount = 0;
 const start = (metadata: ClusterMetadata, plan: JobPlan) =>
-  applyMetaCommand(metadata, { op: 'start-job', request: `request ${++asked}`, plan });
+  applyMetaCommand(metadata, { op: 'start-job', request: `request ${++requestCount}`, plan });
 const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata => {
   const { metadata: next, reply } = start(metadata, plan);
   expect(reply).toMatchObject({ ok: true, changed: true });
@@ -27,48 +27,48 @@ const move = (shard: number, from: number, to: number): JobPlan => ({
   kind: 'move',
   args: { shard, from, to },
 });
-const theJob = (metadata: ClusterMetadata, id = 1): JobRecord =>
+const getJob = (metadata: ClusterMetadata, id = 1): JobRecord =>
   metadata.jobs.find((job) => job.id === id) ?? expect.fail(`job ${id}`);
 
-const settle = (metadata: ClusterMetadata) => new ModelLeaders(metadata).settle(metadata);
+const converge = (metadata: ClusterMetadata) => new ModelLeaders(metadata).converge(metadata);
 const ranges = (metadata: ClusterMetadata) =>
   [...metadata.shards]
     .sort((a, b) => a.range.first - b.range.first)
     .map(({ id, range }) => [id, range.first, range.last]);
-const nodesOf = (metadata: ClusterMetadata, id: number) =>
-  theShard(metadata, id)
+const memberNodes = (metadata: ClusterMetadata, id: number) =>
+  getShard(metadata, id)
     .members.map((member) => member.node)
     .sort();
 
 describe('a split', () => {
   it('defaults to the middle and finishes when parent and child have reported', () => {
     const running = started(newMetadata(), split(4));
-    expect(theShard(running, 4).pendingSplit).toEqual({ at: 224, child: 5, attempt: 1 });
-    expect(theJob(running)).toMatchObject({ state: 'running', shards: [4, 5] });
-    const done = settle(running);
-    expect(theJob(done)).toMatchObject({ state: 'done', shards: [4, 5], error: null });
-    expect(theShard(done, 4)).toMatchObject({
+    expect(getShard(running, 4).pendingSplit).toEqual({ at: 224, child: 5, attempt: 1 });
+    expect(getJob(running)).toMatchObject({ state: 'running', shards: [4, 5] });
+    const done = converge(running);
+    expect(getJob(done)).toMatchObject({ state: 'done', shards: [4, 5], error: null });
+    expect(getShard(done, 4)).toMatchObject({
       pendingSplit: null,
       range: { first: 192, last: 223 },
     });
-    expect(theShard(done, 5).range).toEqual({ first: 224, last: 255 });
+    expect(getShard(done, 5).range).toEqual({ first: 224, last: 255 });
   });
 
   it('into several shards proceeds from the highest split point down', () => {
-    const done = settle(started(newMetadata(), split(1, null, 4)));
+    const done = converge(started(newMetadata(), split(1, null, 4)));
     expect(ranges(done).slice(0, 4)).toEqual([
       [1, 0, 15],
       [7, 16, 31],
       [6, 32, 47],
       [5, 48, 63],
     ]);
-    expect(theJob(done)).toMatchObject({ state: 'done', shards: [1, 5, 6, 7] });
+    expect(getJob(done)).toMatchObject({ state: 'done', shards: [1, 5, 6, 7] });
   });
 
   it('queued behind another split halves the remaining range', () => {
     const two = started(started(newMetadata(), split(4)), split(4));
-    expect(theJob(two, 2)).toMatchObject({ state: 'queued', step: 'waiting for job 1' });
-    expect(ranges(settle(two)).slice(3)).toEqual([
+    expect(getJob(two, 2)).toMatchObject({ state: 'queued', step: 'waiting for job 1' });
+    expect(ranges(converge(two)).slice(3)).toEqual([
       [4, 192, 207],
       [6, 208, 223],
       [5, 224, 255],
@@ -94,28 +94,28 @@ describe('a split', () => {
 
 describe('a split that commits after it was canceled', () => {
   /** The leader had already proposed the split, and the next job starts before it is reported. */
-  const late = (next: JobPlan): ClusterMetadata => {
+  const afterLateSplit = (next: JobPlan): ClusterMetadata => {
     const running = started(newMetadata(), split(1, 32));
     const leaders = new ModelLeaders(running);
-    const again = started(taken(running, { op: 'cancel-job', job: 1 }), next);
-    leaders.work(1, running);
+    const again = started(applyAll(running, { op: 'cancel-job', job: 1 }), next);
+    leaders.step(1, running);
     // The parent reports first, so the split-off range has no owner yet.
-    const told = taken(again, leaders.report(1));
-    expect(theJob(told, 2)).toMatchObject({ state: 'running', shards: [1, 6] });
-    return leaders.settle(told);
+    const reported = applyAll(again, leaders.report(1));
+    expect(getJob(reported, 2)).toMatchObject({ state: 'running', shards: [1, 6] });
+    return leaders.converge(reported);
   };
 
   it('satisfies an identical later job, which adopts its child', () => {
-    const done = late(split(1, 32));
-    expect(theJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5] });
+    const done = afterLateSplit(split(1, 32));
+    expect(getJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5] });
     expect(done.shards.map(({ id, pendingSplit }) => [id, pendingSplit])).toEqual(
       [1, 2, 3, 4, 5].map((id) => [id, null]),
     );
   });
 
   it('makes a later job split the shard that now owns the slot', () => {
-    const done = late(split(1, 48));
-    expect(theJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5, 7] });
+    const done = afterLateSplit(split(1, 48));
+    expect(getJob(done, 2)).toMatchObject({ state: 'done', shards: [1, 5, 7] });
     expect(ranges(done).slice(0, 3)).toEqual([
       [1, 0, 31],
       [5, 32, 47],
@@ -128,11 +128,11 @@ describe('a split that commits after it was canceled', () => {
       kind: 'create',
       args: { first, last, nodes: null },
     });
-    expect(theJob(late(create(24, 39)), 2)).toMatchObject({
+    expect(getJob(afterLateSplit(create(24, 39)), 2)).toMatchObject({
       state: 'failed',
       error: 'these slots are in shards 1, 5; choose a range within a single shard',
     });
-    expect(ranges(late(create(40, 47))).slice(0, 4)).toEqual([
+    expect(ranges(afterLateSplit(create(40, 47))).slice(0, 4)).toEqual([
       [1, 0, 31],
       [5, 32, 39],
       [8, 40, 47],
@@ -145,14 +145,14 @@ describe('a move', () => {
   it('sets the desired placement and finishes when the old replica is removed', () => {
     const running = started(fourNodes(), move(2, 1, 4));
     expect(
-      theShard(running, 2)
-        .desired?.map((place) => place.node)
+      getShard(running, 2)
+        .desired?.map((placement) => placement.node)
         .sort(),
     ).toEqual([2, 3, 4]);
-    const done = settle(running);
-    expect(theJob(done).state).toBe('done');
-    expect(nodesOf(done, 2)).toEqual([2, 3, 4]);
-    expect(theShard(done, 2).desired).toBeNull();
+    const done = converge(running);
+    expect(getJob(done).state).toBe('done');
+    expect(memberNodes(done, 2)).toEqual([2, 3, 4]);
+    expect(getShard(done, 2).desired).toBeNull();
   });
 
   it.each([
@@ -171,8 +171,8 @@ describe('a move', () => {
 });
 
 it('no job places a voter on a non-voting node', () => {
-  const reader = { ...newcomer, labels: { votes: 'no' } };
-  const metadata = taken(newMetadata(), { op: 'join-node', id: null, node: reader });
+  const reader = { ...newNode, labels: { votes: 'no' } };
+  const metadata = applyAll(newMetadata(), { op: 'join-node', id: null, node: reader });
   const create: JobPlan = { kind: 'create', args: { first: 0, last: 63, nodes: [1, 2, 4] } };
   const desired = [1, 2, 4].map((node) => ({ node, role: 'voter' as const }));
   for (const plan of [
@@ -193,9 +193,9 @@ describe('a drain', () => {
     const running = started(fourNodes(), { kind: 'drain', args: { node: 2 } });
     expect(running.nodes.find((node) => node.id === 2)?.lifecycle).toBe('draining');
     expect(start(running, move(1, 1, 2)).reply).toMatchObject({ code: 'CONFLICT' });
-    const done = settle(running);
-    expect(theJob(done).state).toBe('done');
-    for (const shard of done.shards) expect(nodesOf(done, shard.id)).toEqual([1, 3, 4]);
+    const done = converge(running);
+    expect(getJob(done).state).toBe('done');
+    for (const shard of done.shards) expect(memberNodes(done, shard.id)).toEqual([1, 3, 4]);
     expect(applyMetaCommand(done, { op: 'remove-node', node: 2 }).reply).toMatchObject({
       ok: true,
     });
@@ -206,23 +206,23 @@ describe('a drain', () => {
     const running = started(fourNodes(), drain);
     // While the first replica is moving, a new drain would find no free target.
     const leaders = new ModelLeaders(running);
-    leaders.work(1, running);
-    const underWay = taken(running, leaders.report(1));
-    expect(nodesOf(underWay, 1)).toEqual([1, 2, 3, 4]);
-    const again = start(underWay, drain);
+    leaders.step(1, running);
+    const inProgress = applyAll(running, leaders.report(1));
+    expect(memberNodes(inProgress, 1)).toEqual([1, 2, 3, 4]);
+    const again = start(inProgress, drain);
     expect(again.reply).toMatchObject({ ok: true, job: 1 });
-    const back = taken(again.metadata, { op: 'serve-node', node: 2 });
-    expect(settle(back).nodes.every(({ lifecycle }) => lifecycle === 'serving')).toBe(true);
+    const back = applyAll(again.metadata, { op: 'serve-node', node: 2 });
+    expect(converge(back).nodes.every(({ lifecycle }) => lifecycle === 'serving')).toBe(true);
   });
 
   it('takes the pending moves of other jobs into account', () => {
     const moving = started(fourNodes(), move(1, 1, 4));
     const leaders = new ModelLeaders(moving);
-    leaders.work(1, moving);
-    const underWay = taken(moving, leaders.report(1));
-    const done = settle(started(underWay, { kind: 'drain', args: { node: 2 } }));
-    expect(theJob(done, 2)).toMatchObject({ state: 'done' });
-    for (const shard of done.shards) expect(nodesOf(done, shard.id)).toEqual([1, 3, 4]);
+    leaders.step(1, moving);
+    const inProgress = applyAll(moving, leaders.report(1));
+    const done = converge(started(inProgress, { kind: 'drain', args: { node: 2 } }));
+    expect(getJob(done, 2)).toMatchObject({ state: 'done' });
+    for (const shard of done.shards) expect(memberNodes(done, shard.id)).toEqual([1, 3, 4]);
   });
 
   it('is rejected if there is no target node', () => {
@@ -236,55 +236,58 @@ describe('a drain', () => {
 
 describe('a drained node', () => {
   const drain = (node: number): JobPlan => ({ kind: 'drain', args: { node } });
-  const dutyOf = (metadata: ClusterMetadata, id: number) =>
+  const nodeLifecycle = (metadata: ClusterMetadata, id: number) =>
     metadata.nodes.find((node) => node.id === id)?.lifecycle;
 
   it('can return to service during or after the drain', () => {
     const running = started(fourNodes(), drain(2));
-    for (const drained of [running, settle(running)]) {
-      const back = taken(drained, { op: 'serve-node', node: 2 });
-      expect(dutyOf(back, 2)).toBe('serving');
-      expect(settle(back).shards.every(({ members }) => members.length === 3)).toBe(true);
+    for (const drained of [running, converge(running)]) {
+      const back = applyAll(drained, { op: 'serve-node', node: 2 });
+      expect(nodeLifecycle(back, 2)).toBe('serving');
+      expect(converge(back).shards.every(({ members }) => members.length === 3)).toBe(true);
       expect(start(back, move(1, 1, 2)).reply).not.toMatchObject({ code: 'NOT_FOUND' });
       expect(applyMetaCommand(back, { op: 'serve-node', node: 2 }).metadata).toBe(back);
     }
-    expect(theJob(taken(running, { op: 'serve-node', node: 2 })).state).toBe('cancelled');
+    expect(getJob(applyAll(running, { op: 'serve-node', node: 2 })).state).toBe('cancelled');
     expect(applyMetaCommand(running, { op: 'serve-node', node: 9 }).reply).toMatchObject({
       code: 'NOT_FOUND',
     });
   });
 
   it('picks another target when the first becomes unreachable', () => {
-    const five = taken(fourNodes(), {
+    const five = applyAll(fourNodes(), {
       op: 'join-node',
       id: null,
-      node: { ...newcomer, diskId: 'disk-five' },
+      node: { ...newNode, diskId: 'disk-five' },
     });
     const running = started(five, drain(2));
     const [first] = running.shards.filter(({ desired }) => desired !== null);
     const chosen = first?.desired?.find(({ node }) => node > 3)?.node ?? 0;
-    const silent = taken(running, { op: 'report-unreachable', nodes: [chosen] });
-    const places = theShard(silent, first?.id ?? 0).desired?.map(({ node }) => node);
+    const unreachable = applyAll(running, { op: 'report-unreachable', nodes: [chosen] });
+    const places = getShard(unreachable, first?.id ?? 0).desired?.map(({ node }) => node);
     expect(places).toEqual(expect.arrayContaining([9 - chosen]));
-    const done = settle(silent);
-    expect(theJob(done).state).toBe('done');
+    const done = converge(unreachable);
+    expect(getJob(done).state).toBe('done');
     const holders = done.shards.flatMap(({ members }) => members.map(({ node }) => node));
     expect(holders).not.toContain(chosen);
     expect(holders).not.toContain(2);
   });
 
   it('with no reachable target is rejected, or waits if the drain has started', () => {
-    const silent = taken(fourNodes(), { op: 'report-unreachable', nodes: [4] });
-    expect(start(silent, drain(2)).reply).toMatchObject({
+    const unreachable = applyAll(fourNodes(), { op: 'report-unreachable', nodes: [4] });
+    expect(start(unreachable, drain(2)).reply).toMatchObject({
       message: 'no other node can take shard 1 from node 2: start node 4 first',
     });
-    const waiting = taken(started(fourNodes(), drain(2)), { op: 'report-unreachable', nodes: [4] });
-    expect(theJob(waiting)).toMatchObject({
+    const waiting = applyAll(started(fourNodes(), drain(2)), {
+      op: 'report-unreachable',
+      nodes: [4],
+    });
+    expect(getJob(waiting)).toMatchObject({
       state: 'running',
       step: 'no other node can take shard 1',
     });
-    const back = taken(waiting, { op: 'report-unreachable', nodes: [] });
-    expect(theJob(settle(back)).state).toBe('done');
+    const back = applyAll(waiting, { op: 'report-unreachable', nodes: [] });
+    expect(getJob(converge(back)).state).toBe('done');
   });
 });
 
@@ -295,14 +298,14 @@ describe('a new shard', () => {
   });
 
   it('is split out of the enclosing shard, then placed', () => {
-    const done = settle(started(fourNodes(), create(200, 215, [2, 3, 4])));
+    const done = converge(started(fourNodes(), create(200, 215, [2, 3, 4])));
     expect(ranges(done).slice(3)).toEqual([
       [4, 192, 199],
       [6, 200, 215],
       [5, 216, 255],
     ]);
-    expect(nodesOf(done, 6)).toEqual([2, 3, 4]);
-    expect(nodesOf(done, 5)).toEqual(nodesOf(done, 4));
+    expect(memberNodes(done, 6)).toEqual([2, 3, 4]);
+    expect(memberNodes(done, 5)).toEqual(memberNodes(done, 4));
   });
 
   it.each([
@@ -332,38 +335,38 @@ describe('canceling', () => {
   it('rolls back a move that is copying, and the next job waits for the rollback', () => {
     const running = started(fourNodes(), move(2, 1, 4));
     const leaders = new ModelLeaders(running);
-    leaders.work(2, running);
-    const copying = taken(running, leaders.report(2));
-    expect(nodesOf(copying, 2)).toEqual([1, 2, 3, 4]);
-    const back = taken(copying, cancel(1));
-    expect(theJob(back).state).toBe('cancelled');
+    leaders.step(2, running);
+    const copying = applyAll(running, leaders.report(2));
+    expect(memberNodes(copying, 2)).toEqual([1, 2, 3, 4]);
+    const back = applyAll(copying, cancel(1));
+    expect(getJob(back).state).toBe('cancelled');
     const next = started(back, split(2));
-    expect(theJob(next, 2).step).toBe('waiting for a pending change to shard 2');
-    const settled = settle(next);
-    expect(nodesOf(settled, 2)).toEqual([1, 2, 3]);
-    expect(theJob(settled, 2).state).toBe('done');
+    expect(getJob(next, 2).step).toBe('waiting for a pending change to shard 2');
+    const converged = converge(next);
+    expect(memberNodes(converged, 2)).toEqual([1, 2, 3]);
+    expect(getJob(converged, 2).state).toBe('done');
   });
 
   it('is rejected once the shard has committed its new members', () => {
     const running = started(fourNodes(), move(2, 1, 4));
-    const { preferredLeader, desired, pendingSplit, ...facts } = theShard(running, 2);
-    const joint = [...facts.members, { replica: 9, node: 4, role: 'voter' }] as const;
-    const shard = { ...facts, members: joint, membersEpoch: facts.membersEpoch + 2 };
-    const decided = taken(running, { op: 'report-shard', shard });
+    const { preferredLeader, desired, pendingSplit, ...fields } = getShard(running, 2);
+    const joint = [...fields.members, { replica: 9, node: 4, role: 'voter' }] as const;
+    const shard = { ...fields, members: joint, membersEpoch: fields.membersEpoch + 2 };
+    const decided = applyAll(running, { op: 'report-shard', shard });
     expect(applyMetaCommand(decided, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
   });
 
   it('clears a pending split and returns a draining node to service', () => {
-    const cutting = taken(started(newMetadata(), split(4)), cancel(1));
-    expect(theShard(cutting, 4).pendingSplit).toBeNull();
+    const splitting = applyAll(started(newMetadata(), split(4)), cancel(1));
+    expect(getShard(splitting, 4).pendingSplit).toBeNull();
     const drained = started(fourNodes(), { kind: 'drain', args: { node: 2 } });
-    expect(taken(drained, cancel(1)).nodes.every((node) => node.lifecycle === 'serving')).toBe(
+    expect(applyAll(drained, cancel(1)).nodes.every((node) => node.lifecycle === 'serving')).toBe(
       true,
     );
   });
 
   it('is rejected for a finished or unknown job', () => {
-    const done = settle(started(newMetadata(), split(4)));
+    const done = converge(started(newMetadata(), split(4)));
     expect(applyMetaCommand(done, cancel(1)).reply).toMatchObject({ code: 'CONFLICT' });
     expect(applyMetaCommand(done, cancel(7)).reply).toMatchObject({ code: 'NOT_FOUND' });
   });
@@ -383,7 +386,7 @@ describe('the list of jobs', () => {
     for (let i = 0; i < MAX_OPEN_JOBS; i++) metadata = started(metadata, split(1, 1 + (i % 60)));
     expect(start(metadata, split(2)).reply).toMatchObject({ code: 'OVERLOADED' });
     for (const job of metadata.jobs) {
-      metadata = taken(metadata, { op: 'cancel-job', job: job.id });
+      metadata = applyAll(metadata, { op: 'cancel-job', job: job.id });
     }
     expect(metadata.jobs).toHaveLength(MAX_FINISHED_JOBS);
     expect(metadata.jobs.at(-1)?.id).toBe(MAX_OPEN_JOBS);
@@ -392,12 +395,12 @@ describe('the list of jobs', () => {
   it('keeps the most recently finished jobs, regardless of start order', () => {
     let metadata = started(newMetadata(), split(1));
     for (let id = 2; id <= MAX_FINISHED_JOBS + 2; id++) {
-      metadata = taken(started(metadata, split(2)), { op: 'cancel-job', job: id });
+      metadata = applyAll(started(metadata, split(2)), { op: 'cancel-job', job: id });
     }
     const ids = ({ jobs }: ClusterMetadata) => jobs.map(({ id }) => id);
     expect(ids(metadata).slice(0, 2)).toEqual([1, 3]);
-    const done = settle(metadata);
-    expect(theJob(done).state).toBe('done');
+    const done = converge(metadata);
+    expect(getJob(done).state).toBe('done');
     expect(ids(done).slice(0, 2)).toEqual([1, 4]);
     expect(done.jobs).toHaveLength(MAX_FINISHED_JOBS);
   });

@@ -6,7 +6,7 @@ import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-meta
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newMetadata, taken, theShard } from '../metadata/support.js';
+import { applyAll, getShard, newMetadata } from '../metadata/support.js';
 
 const merge = (target: number, source: number): JobPlan => ({
   kind: 'merge',
@@ -19,37 +19,37 @@ const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata => {
   expect(reply).toMatchObject({ ok: true, changed: true });
   return next;
 };
-const theJob = (metadata: ClusterMetadata) => metadata.jobs[0] ?? expect.fail('a job');
+const getJob = (metadata: ClusterMetadata) => metadata.jobs[0] ?? expect.fail('a job');
 const abort = (attempt: number): MetaCommand => ({ op: 'abort-merge', attempt, reason: 'a test' });
 
 /** An undecided merge of shard 2 into shard 1, with the source frozen. */
 function frozen() {
   const running = started(newMetadata(), merge(1, 2));
   const leaders = new ModelLeaders(running);
-  leaders.work(1, running);
-  const held = taken(running, leaders.report(1));
-  leaders.work(2, held);
-  const commit = leaders.verdict(2) ?? expect.fail('the source is not frozen');
+  leaders.step(1, running);
+  const held = applyAll(running, leaders.report(1));
+  leaders.step(2, held);
+  const commit = leaders.commitRequest(2) ?? expect.fail('the source is not frozen');
   return { leaders, held, commit };
 }
 
 describe('a merge', () => {
   it('gives all buckets to the target and removes the source', () => {
-    const done = new ModelLeaders(newMetadata()).settle(started(newMetadata(), merge(2, 3)));
-    expect(theJob(done)).toMatchObject({ state: 'done', shards: [2, 3], error: null });
+    const done = new ModelLeaders(newMetadata()).converge(started(newMetadata(), merge(2, 3)));
+    expect(getJob(done)).toMatchObject({ state: 'done', shards: [2, 3], error: null });
     expect(done.shards.map(({ id }) => id)).toEqual([1, 2, 4]);
-    expect(theShard(done, 2).range).toEqual({ first: 64, last: 191 });
+    expect(getShard(done, 2).range).toEqual({ first: 64, last: 191 });
     expect(done.merged).toMatchObject([{ shard: 3, into: 2, attempt: 1, replicas: [1, 2, 3] }]);
     expect(done.merges).toEqual([]);
   });
 
   it("moves the source to the target's nodes first", () => {
     const running = started(newMetadata(5), merge(1, 2));
-    expect(theShard(running, 2).desired?.map(({ node }) => node)).toEqual([1, 2, 3]);
+    expect(getShard(running, 2).desired?.map(({ node }) => node)).toEqual([1, 2, 3]);
     expect(running.merges).toEqual([]);
-    const done = new ModelLeaders(running).settle(running);
-    expect(theJob(done).state).toBe('done');
-    expect(theShard(done, 1).range).toEqual({ first: 0, last: 127 });
+    const done = new ModelLeaders(running).converge(running);
+    expect(getJob(done).state).toBe('done');
+    expect(getShard(done, 1).range).toEqual({ first: 0, last: 127 });
   });
 
   it.each([
@@ -72,56 +72,56 @@ describe('a merge', () => {
 describe('the decision of an attempt', () => {
   it('is whichever of commit and abort comes first', () => {
     const { held, commit } = frozen();
-    const yes = taken(held, commit);
-    expect(yes.merges[0]).toMatchObject({ phase: 'commit' });
-    expect(taken(yes, abort(1))).toBe(yes);
-    const no = taken(held, abort(1));
-    expect(no.merges[0]).toMatchObject({ phase: 'abort', reason: 'a test' });
-    expect(taken(no, commit)).toBe(no);
+    const committed = applyAll(held, commit);
+    expect(committed.merges[0]).toMatchObject({ phase: 'commit' });
+    expect(applyAll(committed, abort(1))).toBe(committed);
+    const aborted = applyAll(held, abort(1));
+    expect(aborted.merges[0]).toMatchObject({ phase: 'abort', reason: 'a test' });
+    expect(applyAll(aborted, commit)).toBe(aborted);
   });
 
   it('cannot be commit until the target has reported that it is held', () => {
     const { commit } = frozen();
     const unaware = started(newMetadata(), merge(1, 2));
-    expect(taken(unaware, commit)).toBe(unaware);
+    expect(applyAll(unaware, commit)).toBe(unaware);
   });
 
   it('is an abort when the replicas turn out to be on different nodes', () => {
     const { held, commit } = frozen();
     if (commit.op !== 'commit-merge') return expect.fail('a commit');
     const members = commit.source.members.map((member, i) => ({ ...member, node: i + 2 }));
-    const moved = taken(held, { ...commit, source: { ...commit.source, members } });
+    const moved = applyAll(held, { ...commit, source: { ...commit.source, members } });
     expect(moved.merges[0]).toMatchObject({ phase: 'abort' });
   });
 
   it('ends the attempt only after both shards have acted on it', () => {
     const { held, leaders } = frozen();
-    const given = taken(held, abort(1));
-    leaders.work(1, given);
-    const one = taken(given, leaders.report(1));
-    expect(one.merges).toHaveLength(1);
-    leaders.work(2, one);
-    const both = taken(one, leaders.report(2));
-    expect(both.merges).toMatchObject([{ attempt: 2, phase: 'prepare', tries: 1 }]);
-    expect(theJob(both).tries).toBe(1);
-    expect(theJob(leaders.settle(both)).state).toBe('done');
+    const aborted = applyAll(held, abort(1));
+    leaders.step(1, aborted);
+    const targetReleased = applyAll(aborted, leaders.report(1));
+    expect(targetReleased.merges).toHaveLength(1);
+    leaders.step(2, targetReleased);
+    const bothReleased = applyAll(targetReleased, leaders.report(2));
+    expect(bothReleased.merges).toMatchObject([{ attempt: 2, phase: 'prepare', tries: 1 }]);
+    expect(getJob(bothReleased).tries).toBe(1);
+    expect(getJob(leaders.converge(bothReleased)).state).toBe('done');
   });
 
   it('fails the job with the reason after too many aborts', () => {
-    let now = started(newMetadata(), merge(1, 2));
-    const leaders = new ModelLeaders(now);
+    let current = started(newMetadata(), merge(1, 2));
+    const leaders = new ModelLeaders(current);
     for (let attempt = 1; attempt <= MAX_MERGE_ATTEMPTS; attempt++) {
-      now = taken(now, abort(attempt));
+      current = applyAll(current, abort(attempt));
       for (const id of [1, 2]) {
-        leaders.work(id, now);
-        now = taken(now, leaders.report(id));
+        leaders.step(id, current);
+        current = applyAll(current, leaders.report(id));
       }
     }
-    expect(theJob(now)).toMatchObject({
+    expect(getJob(current)).toMatchObject({
       state: 'failed',
       error: `${MAX_MERGE_ATTEMPTS} merge attempts were aborted, the last one because a test`,
     });
-    expect(now.merges).toEqual([]);
+    expect(current.merges).toEqual([]);
   });
 });
 
@@ -130,24 +130,24 @@ describe('canceling a merge', () => {
 
   it('aborts the attempt and releases both shards', () => {
     const { held, leaders } = frozen();
-    const back = taken(held, cancel);
-    expect(theJob(back).state).toBe('cancelled');
-    const settled = leaders.settle(back);
-    expect(settled.merges).toEqual([]);
-    for (const id of [1, 2]) expect(theShard(settled, id).mergeState.kind).toBe('none');
+    const back = applyAll(held, cancel);
+    expect(getJob(back).state).toBe('cancelled');
+    const converged = leaders.converge(back);
+    expect(converged.merges).toEqual([]);
+    for (const id of [1, 2]) expect(getShard(converged, id).mergeState.kind).toBe('none');
   });
 
   it('is rejected after the commit', () => {
     const { held, commit } = frozen();
-    const decided = taken(held, commit);
+    const decided = applyAll(held, commit);
     expect(applyMetaCommand(decided, cancel).reply).toMatchObject({ ok: false, code: 'CONFLICT' });
   });
 });
 
 /** A leader may act on arbitrarily stale metadata and repeat earlier proposals. */
 it('leaders with stale metadata never perform an uncommitted merge', () => {
-  const eventOfKind = <What extends string>(what: What, ago: number) =>
-    fc.record({ do: fc.constant(what), id: fc.integer({ min: 1, max: 4 }), ago: fc.nat(ago) });
+  const eventOfKind = <Kind extends string>(kind: Kind, ago: number) =>
+    fc.record({ do: fc.constant(kind), id: fc.integer({ min: 1, max: 4 }), ago: fc.nat(ago) });
   const event = fc.oneof(
     { weight: 6, arbitrary: eventOfKind('work', 6) },
     { weight: 6, arbitrary: eventOfKind('report', 0) },
@@ -158,28 +158,28 @@ it('leaders with stale metadata never perform an uncommitted merge', () => {
   fc.assert(
     fc.property(fc.array(event, { maxLength: 120, size: 'max' }), (events) => {
       const past: ClusterMetadata[] = [newMetadata()];
-      const asked: MetaCommand[] = [];
+      const proposed: MetaCommand[] = [];
       const leaders = new ModelLeaders(newMetadata());
       const apply = (command: MetaCommand): void => {
-        asked.push(command);
+        proposed.push(command);
         past.push(applyMetaCommand(past.at(-1) as ClusterMetadata, command).metadata);
       };
-      events.forEach(({ do: what, id, ago }, i) => {
+      events.forEach(({ do: kind, id, ago }, i) => {
         const seen = past.at(-1 - (ago % past.length)) as ClusterMetadata;
-        if (what === 'work') leaders.workOnMerge(id, seen);
-        else if (what === 'abort') apply(abort(past.at(-1)?.merges[0]?.attempt ?? id));
-        else if (what === 'again' && asked.length > 0)
-          apply(asked.at(-1 - (ago % asked.length)) as MetaCommand);
-        else if (what === 'start') {
+        if (kind === 'work') leaders.stepMerge(id, seen);
+        else if (kind === 'abort') apply(abort(past.at(-1)?.merges[0]?.attempt ?? id));
+        else if (kind === 'again' && proposed.length > 0)
+          apply(proposed.at(-1 - (ago % proposed.length)) as MetaCommand);
+        else if (kind === 'start') {
           const plan = merge(id, id + (ago % 2 === 0 ? 1 : -1));
           apply({ op: 'start-job', request: `${i}`, plan });
         } else if (leaders.shards.has(id)) {
-          const verdict = leaders.verdict(id);
-          if (verdict !== null) apply(verdict);
+          const commitRequest = leaders.commitRequest(id);
+          if (commitRequest !== null) apply(commitRequest);
           apply(leaders.report(id));
         }
       });
-      const end = leaders.settle(past.at(-1) as ClusterMetadata);
+      const end = leaders.converge(past.at(-1) as ClusterMetadata);
       expect(end.jobs.filter((job) => !isFinished(job))).toEqual([]);
       expect(end.merges).toEqual([]);
       expect(end.shards.map(({ id }) => id)).toEqual([...leaders.shards.keys()].sort());

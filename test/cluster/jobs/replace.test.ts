@@ -4,46 +4,47 @@ import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-meta
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { formerReplicas } from '../../../src/cluster/metadata/nodes.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
-import { newMetadata, nodeFacts, taken, theShard } from '../metadata/support.js';
+import { applyAll, getShard, newMetadata, nodeInfo } from '../metadata/support.js';
 
 const plan = { kind: 'replace', args: { node: 2 } } as const;
 const replace: MetaCommand = { op: 'start-job', request: 'r', plan };
-const comes = (disk: string, id = 2): MetaCommand => ({
+const joinWithDisk = (disk: string, id = 2): MetaCommand => ({
   op: 'join-node',
   id,
-  node: nodeFacts(id, disk),
+  node: nodeInfo(id, disk),
 });
-const registers = (disk: string): MetaCommand => ({
+const registerWithDisk = (disk: string): MetaCommand => ({
   op: 'register-node',
-  node: nodeFacts(2, disk),
+  node: nodeInfo(2, disk),
 });
-const young = (nodes = 3): ClusterMetadata => taken(newMetadata(nodes), registers('old'));
-const stepOf = ({ jobs }: ClusterMetadata) => [jobs[0]?.state, jobs[0]?.step];
-const nodesOf = (metadata: ClusterMetadata) =>
+const newCluster = (nodes = 3): ClusterMetadata =>
+  applyAll(newMetadata(nodes), registerWithDisk('old'));
+const jobStep = ({ jobs }: ClusterMetadata) => [jobs[0]?.state, jobs[0]?.step];
+const memberNodes = (metadata: ClusterMetadata) =>
   metadata.shards.map(({ members }) => members.map(({ node }) => node).sort());
 
 describe('a lost disk', () => {
   it('is removed from every shard before the new disk gets its replicas', () => {
-    const lost = taken(young(), replace);
+    const lost = applyAll(newCluster(), replace);
     const leaders = new ModelLeaders(lost);
-    expect(applyMetaCommand(lost, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
-    const forgotten = leaders.settle(lost);
-    expect(stepOf(forgotten)).toEqual(['running', 'waiting for node 2 to rejoin with a new disk']);
-    expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
+    expect(applyMetaCommand(lost, joinWithDisk('new')).reply).toMatchObject({ code: 'NOT_READY' });
+    const removed = leaders.converge(lost);
+    expect(jobStep(removed)).toEqual(['running', 'waiting for node 2 to rejoin with a new disk']);
+    expect(memberNodes(removed)).toEqual(Array(4).fill([1, 3]));
     // Its metadata group replica would be recreated without its log and vote.
-    expect(applyMetaCommand(forgotten, comes('new'), [1, 2, 3]).reply).toMatchObject({
+    expect(applyMetaCommand(removed, joinWithDisk('new'), [1, 2, 3]).reply).toMatchObject({
       code: 'NOT_READY',
     });
-    for (const command of [comes('old'), registers('old'), registers('new')]) {
-      expect(applyMetaCommand(forgotten, command).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
+    for (const command of [joinWithDisk('old'), registerWithDisk('old'), registerWithDisk('new')]) {
+      expect(applyMetaCommand(removed, command).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
     }
-    const back = leaders.settle(taken(forgotten, comes('new')));
-    expect(stepOf(back)).toEqual(['done', 'done']);
-    expect(nodesOf(back)).toEqual(Array(4).fill([1, 2, 3]));
-    expect(back.shards.flatMap(({ members }) => members).every((one) => one.role === 'voter')).toBe(
-      true,
-    );
-    expect(applyMetaCommand(back, comes('third')).reply).toMatchObject({
+    const restored = leaders.converge(applyAll(removed, joinWithDisk('new')));
+    expect(jobStep(restored)).toEqual(['done', 'done']);
+    expect(memberNodes(restored)).toEqual(Array(4).fill([1, 2, 3]));
+    expect(
+      restored.shards.flatMap(({ members }) => members).every((member) => member.role === 'voter'),
+    ).toBe(true);
+    expect(applyMetaCommand(restored, joinWithDisk('third')).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
       message: expect.stringContaining('rkv node replace 2'),
     });
@@ -54,11 +55,11 @@ describe('a lost disk', () => {
       const args = { target, source };
       return { op: 'start-job', request: `${source}`, plan: { kind: 'merge', args } };
     };
-    const lost = taken(young(), merge(1, 2), merge(2, 3), replace);
-    const forgotten = new ModelLeaders(lost).settle(lost);
-    const why = 'node 2 has lost its disk';
-    expect(forgotten.jobs.map(({ error }) => error)).toEqual([why, why, null]);
-    expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
+    const lost = applyAll(newCluster(), merge(1, 2), merge(2, 3), replace);
+    const removed = new ModelLeaders(lost).converge(lost);
+    const reason = 'node 2 has lost its disk';
+    expect(removed.jobs.map(({ error }) => error)).toEqual([reason, reason, null]);
+    expect(memberNodes(removed)).toEqual(Array(4).fill([1, 3]));
   });
 
   it('fails a move to the node that started while the replace job was queued', () => {
@@ -68,13 +69,14 @@ describe('a lost disk', () => {
     };
     const lose = { kind: 'replace', args: { node: 4 } } as const;
     const lost: MetaCommand = { op: 'start-job', request: 'lose', plan: lose };
-    let now = taken(newMetadata(5), moves(2, 4, 5), lost, moves(1, 3, 4));
-    const leaders = new ModelLeaders(now);
-    const states = () => now.jobs.map(({ state }) => state);
+    let current = applyAll(newMetadata(5), moves(2, 4, 5), lost, moves(1, 3, 4));
+    const leaders = new ModelLeaders(current);
+    const states = () => current.jobs.map(({ state }) => state);
     expect(states()).toEqual(['running', 'queued', 'running']);
-    while (states()[0] === 'running' && leaders.work(2, now)) now = taken(now, leaders.report(2));
+    while (states()[0] === 'running' && leaders.step(2, current))
+      current = applyAll(current, leaders.report(2));
     expect(states()).toEqual(['done', 'running', 'failed']);
-    expect(theShard(now, 1).desired).toBeNull();
+    expect(getShard(current, 1).desired).toBeNull();
   });
 
   it('leaves every shard fully replicated even if a second lost node never returns', () => {
@@ -82,77 +84,81 @@ describe('a lost disk', () => {
       return { op: 'start-job', request: `${node}`, plan: { kind: 'replace', args: { node } } };
     };
     const drain = { kind: 'drain', args: { node: 2 } } as const;
-    const asked: MetaCommand = { op: 'start-job', request: 'drain', plan: drain };
-    const lost = taken(newMetadata(5), lose(2), lose(1), asked);
+    const startDrain: MetaCommand = { op: 'start-job', request: 'drain', plan: drain };
+    const lost = applyAll(newMetadata(5), lose(2), lose(1), startDrain);
     const leaders = new ModelLeaders(lost);
-    const back = leaders.settle(taken(leaders.settle(lost), comes('new', 1)));
-    for (const { members } of back.shards) {
+    const restored = leaders.converge(applyAll(leaders.converge(lost), joinWithDisk('new', 1)));
+    for (const { members } of restored.shards) {
       expect(members.map(({ role }) => role)).toEqual(['voter', 'voter', 'voter']);
     }
   });
 
   it('has its former replica IDs passed on to the new disk', () => {
-    const before = young();
+    const before = newCluster();
     const leaders = new ModelLeaders(before);
-    const forgotten = leaders.settle(taken(before, replace));
-    expect(formerReplicas(forgotten, 2)).toEqual([1, 2, 3, 4].map((id) => [id, 3]));
-    const back = leaders.settle(taken(forgotten, comes('new')));
-    for (const [shard, former] of formerReplicas(back, 2)) {
-      const own = theShard(back, shard).members.find(({ node }) => node === 2);
-      expect(own?.replica).toBe(former + 1);
+    const removed = leaders.converge(applyAll(before, replace));
+    expect(formerReplicas(removed, 2)).toEqual([1, 2, 3, 4].map((id) => [id, 3]));
+    const restored = leaders.converge(applyAll(removed, joinWithDisk('new')));
+    for (const [shard, former] of formerReplicas(restored, 2)) {
+      const member = getShard(restored, shard).members.find(({ node }) => node === 2);
+      expect(member?.replica).toBe(former + 1);
     }
   });
 
   it('blocks the rejoin until a split child has reported its members', () => {
-    const lost = taken(newMetadata(4, 1), replace);
+    const lost = applyAll(newMetadata(4, 1), replace);
     const [shard] = lost.shards;
     const { range } = shard ?? expect.fail('a shard');
     // The shard has split and moved off node 2, but the child has not reported.
-    const parent = { ...theShard(lost, 1), range: { first: range.first, last: 99 }, rangeEpoch: 2 };
+    const parent = { ...getShard(lost, 1), range: { first: range.first, last: 99 }, rangeEpoch: 2 };
     const members = parent.members.filter(({ node }) => node !== 2);
-    const told = taken(lost, {
+    const reported = applyAll(lost, {
       op: 'report-shard',
       shard: { ...parent, members, membersEpoch: 9 },
     });
-    expect(applyMetaCommand(told, comes('new')).reply).toMatchObject({ code: 'NOT_READY' });
+    expect(applyMetaCommand(reported, joinWithDisk('new')).reply).toMatchObject({
+      code: 'NOT_READY',
+    });
   });
 
   it('has a single replace job, and canceling it readmits the old disk', () => {
-    const lost = new ModelLeaders(young()).settle(taken(young(), replace));
+    const lost = new ModelLeaders(newCluster()).converge(applyAll(newCluster(), replace));
     const again = applyMetaCommand(lost, { ...replace, request: 'other' });
     expect(again.reply).toEqual({ ok: true, changed: false, job: 1 });
-    const back = taken(lost, { op: 'cancel-job', job: 1 });
-    expect(applyMetaCommand(back, registers('old')).reply).toMatchObject({ ok: true });
-    expect(applyMetaCommand(back, comes('new')).reply).toMatchObject({ code: 'WRONG_IDENTITY' });
+    const restored = applyAll(lost, { op: 'cancel-job', job: 1 });
+    expect(applyMetaCommand(restored, registerWithDisk('old')).reply).toMatchObject({ ok: true });
+    expect(applyMetaCommand(restored, joinWithDisk('new')).reply).toMatchObject({
+      code: 'WRONG_IDENTITY',
+    });
   });
 
   it('can be replaced again if the new disk is lost during the copy', () => {
-    const lost = taken(young(), replace);
+    const lost = applyAll(newCluster(), replace);
     const leaders = new ModelLeaders(lost);
-    const silent: MetaCommand = { op: 'report-unreachable', nodes: [2] };
-    let now = taken(leaders.settle(taken(lost, silent)), comes('second'));
-    while (!leaders.work(1, now)) now = taken(now, leaders.report(1));
-    now = taken(now, leaders.report(1));
+    const unreachable: MetaCommand = { op: 'report-unreachable', nodes: [2] };
+    let current = applyAll(leaders.converge(applyAll(lost, unreachable)), joinWithDisk('second'));
+    while (!leaders.step(1, current)) current = applyAll(current, leaders.report(1));
+    current = applyAll(current, leaders.report(1));
     const again: MetaCommand = { ...replace, request: 'again' };
     // The node may still be starting.
-    expect(applyMetaCommand(now, again).reply).toMatchObject({ code: 'NOT_READY' });
-    expect(applyMetaCommand(now, replace).reply).toEqual({ ok: true, changed: false, job: 1 });
-    now = taken(now, silent, again);
-    expect(applyMetaCommand(now, registers('second')).reply).toMatchObject({
+    expect(applyMetaCommand(current, again).reply).toMatchObject({ code: 'NOT_READY' });
+    expect(applyMetaCommand(current, replace).reply).toEqual({ ok: true, changed: false, job: 1 });
+    current = applyAll(current, unreachable, again);
+    expect(applyMetaCommand(current, registerWithDisk('second')).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
     });
-    const forgotten = leaders.settle(now);
-    expect(nodesOf(forgotten)).toEqual(Array(4).fill([1, 3]));
-    expect(applyMetaCommand(forgotten, again).reply).toEqual({ ok: true, changed: false, job: 1 });
-    const back = leaders.settle(taken(forgotten, comes('third')));
-    expect(stepOf(back)).toEqual(['done', 'done']);
-    expect(nodesOf(back)).toEqual(Array(4).fill([1, 2, 3]));
+    const removed = leaders.converge(current);
+    expect(memberNodes(removed)).toEqual(Array(4).fill([1, 3]));
+    expect(applyMetaCommand(removed, again).reply).toEqual({ ok: true, changed: false, job: 1 });
+    const restored = leaders.converge(applyAll(removed, joinWithDisk('third')));
+    expect(jobStep(restored)).toEqual(['done', 'done']);
+    expect(memberNodes(restored)).toEqual(Array(4).fill([1, 2, 3]));
   });
 
   it('fails the jobs that are moving a replica to the node', () => {
     const move = { kind: 'move', args: { shard: 1, from: 1, to: 4 } } as const;
-    const moving = taken(newMetadata(4), { op: 'start-job', request: 'm', plan: move });
-    const lost = taken(moving, {
+    const moving = applyAll(newMetadata(4), { op: 'start-job', request: 'm', plan: move });
+    const lost = applyAll(moving, {
       op: 'start-job',
       request: 'r',
       plan: { kind: 'replace', args: { node: 4 } },

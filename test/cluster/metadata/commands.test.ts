@@ -3,25 +3,25 @@ import { findNode, findShard } from '../../../src/cluster/metadata/cluster-metad
 import { decodeMetadata, encodeMetadata } from '../../../src/cluster/metadata/codec.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { commonVersion, nextVersion } from '../../../src/cluster/metadata/nodes.js';
-import { newMetadata, nodeFacts, taken } from './support.js';
+import { applyAll, newMetadata, nodeInfo } from './support.js';
 
 describe('node records', () => {
   it('a node registers once and may change its address', () => {
     const first = applyMetaCommand(newMetadata(), {
       op: 'register-node',
-      node: nodeFacts(1, 'disk-a'),
+      node: nodeInfo(1, 'disk-a'),
     });
     expect(first.reply).toEqual({ ok: true, changed: true });
     const again = applyMetaCommand(first.metadata, {
       op: 'register-node',
-      node: nodeFacts(1, 'disk-a'),
+      node: nodeInfo(1, 'disk-a'),
     });
     expect(again.reply).toEqual({ ok: true, changed: false });
     expect(again.metadata).toBe(first.metadata);
-    const addresses = { ...nodeFacts(1, 'disk-a').addresses, grpc: 'b:9' };
+    const addresses = { ...nodeInfo(1, 'disk-a').addresses, grpc: 'b:9' };
     const moved = applyMetaCommand(first.metadata, {
       op: 'register-node',
-      node: { ...nodeFacts(1, 'disk-a'), addresses },
+      node: { ...nodeInfo(1, 'disk-a'), addresses },
     });
     expect(findNode(moved.metadata, 1)?.addresses.grpc).toBe('b:9');
   });
@@ -29,9 +29,9 @@ describe('node records', () => {
   it('a different disk for a known node ID is rejected', () => {
     const { metadata } = applyMetaCommand(newMetadata(), {
       op: 'register-node',
-      node: nodeFacts(2, 'disk-a'),
+      node: nodeInfo(2, 'disk-a'),
     });
-    const wiped = applyMetaCommand(metadata, { op: 'register-node', node: nodeFacts(2, 'disk-b') });
+    const wiped = applyMetaCommand(metadata, { op: 'register-node', node: nodeInfo(2, 'disk-b') });
     expect(wiped.reply).toMatchObject({ ok: false, code: 'WRONG_IDENTITY' });
     expect(wiped.metadata).toBe(metadata);
   });
@@ -39,7 +39,7 @@ describe('node records', () => {
   it('an unknown node is rejected', () => {
     const unknown = applyMetaCommand(newMetadata(), {
       op: 'register-node',
-      node: nodeFacts(9, 'disk'),
+      node: nodeInfo(9, 'disk'),
     });
     expect(unknown.reply).toMatchObject({ ok: false, code: 'NOT_FOUND' });
   });
@@ -47,7 +47,7 @@ describe('node records', () => {
 
 describe('shard records', () => {
   it('the higher epoch wins, a stale report is ignored, and the preferred leader is kept', () => {
-    const wished = applyMetaCommand(newMetadata(), {
+    const withPreference = applyMetaCommand(newMetadata(), {
       op: 'set-preferred-leader',
       shard: 2,
       preference: { node: 3, by: 'operator' },
@@ -57,9 +57,9 @@ describe('shard records', () => {
       desired,
       pendingSplit,
       ...known
-    } = findShard(wished, 2) ?? expect.fail('shard 2');
+    } = findShard(withPreference, 2) ?? expect.fail('shard 2');
     const newer = { ...known, membersEpoch: 5 };
-    const reported = applyMetaCommand(wished, { op: 'report-shard', shard: newer });
+    const reported = applyMetaCommand(withPreference, { op: 'report-shard', shard: newer });
     expect(findShard(reported.metadata, 2)).toEqual({
       ...newer,
       preferredLeader: { node: 3, by: 'operator' },
@@ -95,32 +95,35 @@ describe('shard records', () => {
 describe('the cluster version', () => {
   it('is raised only when every node supports it', () => {
     const op = 'register-node' as const;
-    const one = applyMetaCommand(newMetadata(), {
+    const oneUpgraded = applyMetaCommand(newMetadata(), {
       op: 'register-node',
-      node: nodeFacts(1, 'a', 3),
+      node: nodeInfo(1, 'a', 3),
     }).metadata;
-    expect(applyMetaCommand(one, { op: 'raise-version', version: 3 }).reply).toMatchObject({
+    expect(applyMetaCommand(oneUpgraded, { op: 'raise-version', version: 3 }).reply).toMatchObject({
       code: 'CONFLICT',
     });
     const all = [2, 3].reduce(
       (metadata, id) =>
-        applyMetaCommand(metadata, { op: 'register-node', node: nodeFacts(id, `d${id}`, 3) })
+        applyMetaCommand(metadata, { op: 'register-node', node: nodeInfo(id, `d${id}`, 3) })
           .metadata,
-      one,
+      oneUpgraded,
     );
-    expect([nextVersion(one), commonVersion(one)]).toEqual([null, one.clusterVersion]);
+    expect([nextVersion(oneUpgraded), commonVersion(oneUpgraded)]).toEqual([
+      null,
+      oneUpgraded.clusterVersion,
+    ]);
     // The data directories do not record the version yet, so an older build could open them.
     expect([nextVersion(all), commonVersion(all)]).toEqual([null, 3]);
-    const marked = [1, 2, 3].map((id) => nodeFacts(id, id === 1 ? 'a' : `d${id}`, 3, 3));
-    const two = taken(all, ...marked.slice(1).map((node) => ({ op, node })));
-    const ready = taken(all, ...marked.map((node) => ({ op, node })));
+    const marked = [1, 2, 3].map((id) => nodeInfo(id, id === 1 ? 'a' : `d${id}`, 3, 3));
+    const two = applyAll(all, ...marked.slice(1).map((node) => ({ op, node })));
+    const ready = applyAll(all, ...marked.map((node) => ({ op, node })));
     expect([nextVersion(two), nextVersion(ready)]).toEqual([null, 3]);
     const raised = applyMetaCommand(all, { op: 'raise-version', version: 3 });
     expect(nextVersion(raised.metadata)).toBeNull();
     expect(raised.metadata.clusterVersion).toBe(3);
     const old = applyMetaCommand(raised.metadata, {
       op: 'register-node',
-      node: nodeFacts(3, 'd3', 1),
+      node: nodeInfo(3, 'd3', 1),
     });
     expect(old.reply).toMatchObject({ ok: false, code: 'CONFLICT' });
   });

@@ -4,58 +4,58 @@ import { isFinished } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from './model-leaders.js';
-import { newMetadata, nodeFacts, taken } from './support.js';
+import { applyAll, newMetadata, nodeInfo } from './support.js';
 
-const come = (metadata: ClusterMetadata, id: number): ClusterMetadata => {
-  const node = nodeFacts(id, `disk-${id}`);
-  const joined = taken(metadata, { op: 'join-node', id, node });
-  return taken(joined, { op: 'register-node', node });
+const addNode = (metadata: ClusterMetadata, id: number): ClusterMetadata => {
+  const node = nodeInfo(id, `disk-${id}`);
+  const joined = applyAll(metadata, { op: 'join-node', id, node });
+  return applyAll(joined, { op: 'register-node', node });
 };
-const homes = ({ shards }: ClusterMetadata) =>
+const memberNodes = ({ shards }: ClusterMetadata) =>
   shards.map(({ members }) => members.map(({ node }) => node).sort((a, b) => a - b));
-const open = ({ jobs }: ClusterMetadata) => jobs.filter((job) => !isFinished(job));
+const openJobs = ({ jobs }: ClusterMetadata) => jobs.filter((job) => !isFinished(job));
 
 describe('the replication factor', () => {
   it('stays at one with two nodes and rises to three with the third', () => {
-    const two = come(newMetadata(1, 2), 2);
-    expect(open(two)).toEqual([]);
-    const three = come(two, 3);
-    expect(open(three)).toHaveLength(2);
-    const grown = new ModelLeaders(three).settle(three);
-    expect(homes(grown)).toEqual([
+    const two = addNode(newMetadata(1, 2), 2);
+    expect(openJobs(two)).toEqual([]);
+    const three = addNode(two, 3);
+    expect(openJobs(three)).toHaveLength(2);
+    const grown = new ModelLeaders(three).converge(three);
+    expect(memberNodes(grown)).toEqual([
       [1, 2, 3],
       [1, 2, 3],
     ]);
-    expect(open(grown)).toEqual([]);
-    expect(open(come(grown, 4))).toEqual([]);
+    expect(openJobs(grown)).toEqual([]);
+    expect(openJobs(addNode(grown, 4))).toEqual([]);
   });
 
   it('counts a node once it has registered, not when it joins', () => {
-    const two = come(newMetadata(1, 1), 2);
-    const { addresses, ...node } = nodeFacts(3, 'disk-3');
-    const nowhere = { ...addresses, peer: null };
-    const invited = taken(two, {
+    const two = addNode(newMetadata(1, 1), 2);
+    const { addresses, ...node } = nodeInfo(3, 'disk-3');
+    const unregistered = { ...addresses, peer: null };
+    const joined = applyAll(two, {
       op: 'join-node',
       id: 3,
-      node: { ...node, addresses: nowhere },
+      node: { ...node, addresses: unregistered },
     });
-    expect(open(invited)).toEqual([]);
-    expect(open(come(invited, 3))).toHaveLength(1);
+    expect(openJobs(joined)).toEqual([]);
+    expect(openJobs(addNode(joined, 3))).toHaveLength(1);
   });
 
   it('ignores non-voting nodes', () => {
-    const two = come(newMetadata(1, 1), 2);
-    const third = nodeFacts(3, 'disk-3');
+    const two = addNode(newMetadata(1, 1), 2);
+    const third = nodeInfo(3, 'disk-3');
     const reader = { ...third, labels: { votes: 'no' } };
-    const three = taken(two, { op: 'join-node', id: 3, node: reader });
-    expect(open(taken(three, { op: 'register-node', node: reader }))).toEqual([]);
-    expect(open(come(three, 4))).toMatchObject([
+    const three = applyAll(two, { op: 'join-node', id: 3, node: reader });
+    expect(openJobs(applyAll(three, { op: 'register-node', node: reader }))).toEqual([]);
+    expect(openJobs(addNode(three, 4))).toMatchObject([
       { args: { desired: [{ node: 1 }, { node: 2 }, { node: 4 }] } },
     ]);
   });
 
   it('stays at one if so configured', () => {
-    expect(open(come(come(newMetadata(1, 2, 1), 2), 3))).toEqual([]);
+    expect(openJobs(addNode(addNode(newMetadata(1, 2, 1), 2), 3))).toEqual([]);
   });
 
   it('is the minimum number of nodes for a new shard', () => {
@@ -70,36 +70,36 @@ describe('the replication factor', () => {
       code: 'CONFLICT',
       message: 'shards in this cluster have 3 replicas; list 3 nodes, not 1',
     });
-    for (const young of [newMetadata(2), newMetadata(3, 4, 1)]) {
-      const { metadata } = create(young);
-      expect(homes(new ModelLeaders(metadata).settle(metadata))[5]).toEqual([2]);
+    for (const cluster of [newMetadata(2), newMetadata(3, 4, 1)]) {
+      const { metadata } = create(cluster);
+      expect(memberNodes(new ModelLeaders(metadata).converge(metadata))[5]).toEqual([2]);
     }
   });
 
   it('is not enforced on a shard whose job an operator canceled', () => {
-    const three = come(come(newMetadata(1, 1), 2), 3);
-    const [job] = open(three);
-    const cancelled = taken(three, { op: 'cancel-job', job: job?.id ?? 0 });
-    const settled = new ModelLeaders(cancelled).settle(cancelled);
-    expect(homes(settled)).toEqual([[1]]);
-    expect(open(come(settled, 4))).toEqual([]);
+    const three = addNode(addNode(newMetadata(1, 1), 2), 3);
+    const [job] = openJobs(three);
+    const cancelled = applyAll(three, { op: 'cancel-job', job: job?.id ?? 0 });
+    const converged = new ModelLeaders(cancelled).converge(cancelled);
+    expect(memberNodes(converged)).toEqual([[1]]);
+    expect(openJobs(addNode(converged, 4))).toEqual([]);
   });
 
   it.each([1, 2, 3])('is reached after the target node loses its disk %d times', (times) => {
-    let now = come(come(newMetadata(1, 1), 2), 3);
+    let current = addNode(addNode(newMetadata(1, 1), 2), 3);
     for (let i = 1; i <= times; i++) {
       const plan = { kind: 'replace', args: { node: 3 } } as const;
-      const lost = taken(now, { op: 'start-job', request: `lost-${i}`, plan });
-      const node = nodeFacts(3, `another disk ${i}`);
-      now = taken(new ModelLeaders(lost).settle(lost), { op: 'join-node', id: 3, node });
+      const lost = applyAll(current, { op: 'start-job', request: `lost-${i}`, plan });
+      const node = nodeInfo(3, `another disk ${i}`);
+      current = applyAll(new ModelLeaders(lost).converge(lost), { op: 'join-node', id: 3, node });
     }
-    expect(homes(new ModelLeaders(now).settle(now))).toEqual([[1, 2, 3]]);
+    expect(memberNodes(new ModelLeaders(current).converge(current))).toEqual([[1, 2, 3]]);
   });
 
   it('is reached for many shards, a few at a time', () => {
-    const young = come(come(newMetadata(1, 40), 2), 3);
-    expect(open(young).length).toBeLessThan(40);
-    const grown = new ModelLeaders(young).settle(young);
-    expect(new Set(homes(grown).map((nodes) => nodes.join()))).toEqual(new Set(['1,2,3']));
+    const cluster = addNode(addNode(newMetadata(1, 40), 2), 3);
+    expect(openJobs(cluster).length).toBeLessThan(40);
+    const grown = new ModelLeaders(cluster).converge(cluster);
+    expect(new Set(memberNodes(grown).map((nodes) => nodes.join()))).toEqual(new Set(['1,2,3']));
   });
 });

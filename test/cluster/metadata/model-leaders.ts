@@ -15,12 +15,12 @@ import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadat
 import { must } from '../../../src/common/assert.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';
 
-const bare = ({
+const toReport = ({
   preferredLeader: _,
   desired: __,
   pendingSplit: ___,
-  ...facts
-}: ShardRecord): ShardReport => facts;
+  ...fields
+}: ShardRecord): ShardReport => fields;
 
 export class ModelLeaders {
   /** The authoritative state, as committed in each shard's log. */
@@ -28,23 +28,23 @@ export class ModelLeaders {
   #nextReplica = 100;
 
   constructor(metadata: ClusterMetadata) {
-    for (const shard of metadata.shards) this.shards.set(shard.id, bare(shard));
+    for (const shard of metadata.shards) this.shards.set(shard.id, toReport(shard));
   }
 
   /**
    * Takes one step for a shard, based on the given metadata. Returns false if there is nothing to
    * do.
    */
-  work(id: number, metadata: ClusterMetadata): boolean {
+  step(id: number, metadata: ClusterMetadata): boolean {
     const shard = this.shards.get(id);
-    const known = metadata.shards.find((one) => one.id === id);
+    const known = metadata.shards.find((candidate) => candidate.id === id);
     if (shard === undefined || known === undefined) return false;
-    if (this.workOnMerge(id, metadata)) return true;
+    if (this.stepMerge(id, metadata)) return true;
     const { pendingSplit, desired } = known;
     // A merging shard does not split or change members.
     if (shard.mergeState.kind !== 'none') return false;
-    const isOld = pendingSplit === null || shard.mergeState.attempt >= pendingSplit.attempt;
-    if (!isOld && shard.range.first < pendingSplit.at && pendingSplit.at <= shard.range.last) {
+    const isStale = pendingSplit === null || shard.mergeState.attempt >= pendingSplit.attempt;
+    if (!isStale && shard.range.first < pendingSplit.at && pendingSplit.at <= shard.range.last) {
       const rangeEpoch = shard.rangeEpoch + 1;
       const { first, last } = shard.range;
       this.shards.set(id, { ...shard, rangeEpoch, range: { first, last: pendingSplit.at - 1 } });
@@ -62,7 +62,7 @@ export class ModelLeaders {
 
   #move(shard: ShardReport, desired: readonly { node: number; role: 'voter' | 'learner' }[]) {
     const has = (node: number) => shard.members.some((member) => member.node === node);
-    const missing = desired.find((place) => !has(place.node));
+    const missing = desired.find((placement) => !has(placement.node));
     let members: readonly ShardMember[];
     let { nextReplica } = shard;
     if (missing !== undefined) {
@@ -70,11 +70,15 @@ export class ModelLeaders {
       nextReplica = replica + 1;
       members = [...shard.members, { replica, node: missing.node, role: 'learner' }];
     } else {
-      const roleOf = (node: number) => desired.find((place) => place.node === node)?.role;
+      const desiredRole = (node: number) =>
+        desired.find((placement) => placement.node === node)?.role;
       // Outgoing voters are demoted before they are removed.
-      const swapped = shard.members.map((one) => ({ ...one, role: roleOf(one.node) ?? 'learner' }));
+      const swapped = shard.members.map((candidate) => ({
+        ...candidate,
+        role: desiredRole(candidate.node) ?? 'learner',
+      }));
       const isSwapped = JSON.stringify(swapped) === JSON.stringify(shard.members);
-      members = isSwapped ? swapped.filter(({ node }) => roleOf(node) !== undefined) : swapped;
+      members = isSwapped ? swapped.filter(({ node }) => desiredRole(node) !== undefined) : swapped;
     }
     if (JSON.stringify(members) === JSON.stringify(shard.members)) return false;
     const membersEpoch = shard.membersEpoch + 1;
@@ -83,20 +87,20 @@ export class ModelLeaders {
   }
 
   /** Takes one step of the merge attempt in the given, possibly stale, metadata. */
-  workOnMerge(id: number, metadata: ClusterMetadata): boolean {
+  stepMerge(id: number, metadata: ClusterMetadata): boolean {
     const shard = this.shards.get(id);
     const merge = findMerge(metadata, id);
     if (shard === undefined || merge === undefined) return false;
     const { attempt, phase } = merge;
     if (phase === 'abort') return this.#release(shard, attempt);
-    if (phase === 'commit') return id === merge.target && this.#takeOver(shard, merge);
+    if (phase === 'commit') return id === merge.target && this.#commitMerge(shard, merge);
     if (shard.mergeState.kind !== 'none' || shard.mergeState.attempt >= attempt) return false;
     if (id === merge.target) {
       const mergeState = { kind: 'held', attempt, partner: shardId(merge.source) } as const;
       this.shards.set(id, { ...shard, mergeState });
       return true;
     }
-    const target = metadata.shards.find((one) => one.id === merge.target);
+    const target = metadata.shards.find((candidate) => candidate.id === merge.target);
     if (target?.mergeState.kind !== 'held' || target.mergeState.attempt !== attempt) return false;
     const at = { index: logIndex(100), term: term(6) };
     const mergeState = { kind: 'frozen', attempt, partner: shardId(merge.target), at } as const;
@@ -105,14 +109,14 @@ export class ModelLeaders {
   }
 
   #release(shard: ShardReport, attempt: number): boolean {
-    const { kind, attempt: heard } = shard.mergeState;
-    if (kind === 'none' ? heard >= attempt : heard !== attempt) return false;
+    const { kind, attempt: lastAttempt } = shard.mergeState;
+    if (kind === 'none' ? lastAttempt >= attempt : lastAttempt !== attempt) return false;
     const rangeEpoch = shard.rangeEpoch + (kind === 'frozen' ? 1 : 0);
     this.shards.set(shard.id, { ...shard, rangeEpoch, mergeState: { kind: 'none', attempt } });
     return true;
   }
 
-  #takeOver(target: ShardReport, { attempt, source: id }: MergeRecord): boolean {
+  #commitMerge(target: ShardReport, { attempt, source: id }: MergeRecord): boolean {
     if (target.mergeState.kind !== 'held' || target.mergeState.attempt !== attempt) return false;
     const source = must(this.shards.get(id), `source ${id} of a committed merge`);
     expect(source.mergeState).toMatchObject({ kind: 'frozen', attempt });
@@ -130,7 +134,7 @@ export class ModelLeaders {
   }
 
   /** The commit request that a source's leader sends, or null if the shard is not frozen. */
-  verdict(id: number): MetaCommand | null {
+  commitRequest(id: number): MetaCommand | null {
     const source = this.shards.get(id);
     if (source?.mergeState.kind !== 'frozen') return null;
     return { op: 'commit-merge', attempt: source.mergeState.attempt, source };
@@ -142,17 +146,17 @@ export class ModelLeaders {
   }
 
   /** Steps and reports all shards until the metadata stops changing. */
-  settle(metadata: ClusterMetadata, apply = applyMetaCommand): ClusterMetadata {
-    let now = metadata;
-    for (let before: ClusterMetadata | null = null; before !== now; ) {
-      before = now;
+  converge(metadata: ClusterMetadata, apply = applyMetaCommand): ClusterMetadata {
+    let current = metadata;
+    for (let before: ClusterMetadata | null = null; before !== current; ) {
+      before = current;
       for (const id of [...this.shards.keys()]) {
-        while (this.work(id, now));
-        const verdict = this.verdict(id);
-        if (verdict !== null) now = apply(now, verdict).metadata;
-        if (this.shards.has(id)) now = apply(now, this.report(id)).metadata;
+        while (this.step(id, current));
+        const commitRequest = this.commitRequest(id);
+        if (commitRequest !== null) current = apply(current, commitRequest).metadata;
+        if (this.shards.has(id)) current = apply(current, this.report(id)).metadata;
       }
     }
-    return now;
+    return current;
   }
 }

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest';
 import { findNode } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
-import { newMetadata, nodeFacts, taken } from './support.js';
+import { applyAll, newMetadata, nodeInfo } from './support.js';
 
-const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
-const join = { op: 'join-node', id: null, node: newcomer } as const;
+const { id: _, ...newNode } = nodeInfo(0, 'disk-new');
+const join = { op: 'join-node', id: null, node: newNode } as const;
 
 describe('a node that joins', () => {
   it('gets the next ID, and the same one on every retry', () => {
     const first = applyMetaCommand(newMetadata(), join);
     expect(first.reply).toEqual({ ok: true, changed: true, node: 4 });
-    expect(findNode(first.metadata, 4)).toEqual({ ...newcomer, id: 4, lifecycle: 'serving' });
+    expect(findNode(first.metadata, 4)).toEqual({ ...newNode, id: 4, lifecycle: 'serving' });
     const again = applyMetaCommand(first.metadata, join);
     expect(again.reply).toEqual({ ok: true, changed: false, node: 4 });
     expect(again.metadata).toBe(first.metadata);
@@ -19,13 +19,13 @@ describe('a node that joins', () => {
   it('may choose a free ID, after which allocation continues', () => {
     const chosen = applyMetaCommand(newMetadata(), { ...join, id: 7 });
     expect(chosen.reply).toMatchObject({ node: 7 });
-    const next = { ...join, node: { ...newcomer, diskId: 'another' } };
+    const next = { ...join, node: { ...newNode, diskId: 'another' } };
     expect(applyMetaCommand(chosen.metadata, next).reply).toMatchObject({ node: 8 });
   });
 
   it('gets the lowest unused ID once the maximum is taken', () => {
     const chosen = applyMetaCommand(newMetadata(), { ...join, id: 65_535 }).metadata;
-    const next = { ...join, node: { ...newcomer, diskId: 'another' } };
+    const next = { ...join, node: { ...newNode, diskId: 'another' } };
     const removed = { ...chosen, removedNodes: [4] };
     expect(applyMetaCommand(removed, next).reply).toMatchObject({ node: 5 });
     const removedNodes = Array.from({ length: 65_531 }, (_, i) => i + 4);
@@ -40,12 +40,14 @@ describe('a node that joins', () => {
     expect(applyMetaCommand(newMetadata(), { ...join, id: 2 }).reply).toMatchObject({
       code: 'WRONG_IDENTITY',
     });
-    const removed = taken(newMetadata(), join, { op: 'remove-node', node: 4 });
+    const removed = applyAll(newMetadata(), join, { op: 'remove-node', node: 4 });
     expect(applyMetaCommand(removed, { ...join, id: 4 }).reply).toMatchObject({ code: 'CONFLICT' });
     expect(applyMetaCommand(removed, join).reply).toMatchObject({ node: 5 });
-    expect(applyMetaCommand(taken(newMetadata(), join), { ...join, id: 5 }).reply).toMatchObject({
-      code: 'WRONG_IDENTITY',
-    });
+    expect(applyMetaCommand(applyAll(newMetadata(), join), { ...join, id: 5 }).reply).toMatchObject(
+      {
+        code: 'WRONG_IDENTITY',
+      },
+    );
   });
 
   it('must support the cluster version', () => {
@@ -56,25 +58,25 @@ describe('a node that joins', () => {
 
 describe('removing a node', () => {
   it('is rejected if it is unknown, is the last node, or holds replicas', () => {
-    const refusal = (metadata: ReturnType<typeof newMetadata>, node: number) =>
+    const remove = (metadata: ReturnType<typeof newMetadata>, node: number) =>
       applyMetaCommand(metadata, { op: 'remove-node', node }).reply;
-    expect(refusal(newMetadata(), 9)).toMatchObject({ code: 'NOT_FOUND' });
-    expect(refusal(newMetadata(1), 1)).toMatchObject({ code: 'CONFLICT' });
-    expect(refusal(newMetadata(), 2)).toMatchObject({
+    expect(remove(newMetadata(), 9)).toMatchObject({ code: 'NOT_FOUND' });
+    expect(remove(newMetadata(1), 1)).toMatchObject({ code: 'CONFLICT' });
+    expect(remove(newMetadata(), 2)).toMatchObject({
       code: 'CONFLICT',
       message: 'node 2 holds replicas of shards 1, 2, 3, 4; drain it first',
     });
   });
 
   it('is permanent and idempotent', () => {
-    const gone = taken(newMetadata(), join, { op: 'remove-node', node: 4 });
-    expect(findNode(gone, 4)).toBeUndefined();
-    expect(applyMetaCommand(gone, { op: 'remove-node', node: 4 }).reply).toEqual({
+    const removed = applyAll(newMetadata(), join, { op: 'remove-node', node: 4 });
+    expect(findNode(removed, 4)).toBeUndefined();
+    expect(applyMetaCommand(removed, { op: 'remove-node', node: 4 }).reply).toEqual({
       ok: true,
       changed: false,
     });
     expect(
-      applyMetaCommand(gone, { op: 'register-node', node: nodeFacts(4, 'disk-new') }).reply,
+      applyMetaCommand(removed, { op: 'register-node', node: nodeInfo(4, 'disk-new') }).reply,
     ).toMatchObject({ code: 'NOT_FOUND' });
   });
 });

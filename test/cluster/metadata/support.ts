@@ -22,7 +22,7 @@ export function newMetadata(nodes = 3, shards = 4, factor = 3): ClusterMetadata 
   };
 }
 
-export const nodeFacts = (
+export const nodeInfo = (
   id: number,
   disk: string,
   max = SUPPORTED_VERSIONS.max,
@@ -37,12 +37,12 @@ export const nodeFacts = (
 });
 
 /** Applies the commands and asserts that each succeeds. */
-export const taken = (metadata: ClusterMetadata, ...commands: MetaCommand[]): ClusterMetadata =>
-  commands.reduce((now, command) => {
-    const { metadata: next, reply } = applyMetaCommand(now, command);
+export const applyAll = (metadata: ClusterMetadata, ...commands: MetaCommand[]): ClusterMetadata =>
+  commands.reduce((current, command) => {
+    const { metadata: next, reply } = applyMetaCommand(current, command);
     expect(reply).toMatchObject({ ok: true });
     return next;
   }, metadata);
 
-export const theShard = (metadata: ClusterMetadata, id: number): ShardRecord =>
+export const getShard = (metadata: ClusterMetadata, id: number): ShardRecord =>
   findShard(metadata, id) ?? expect.fail(`shard ${id}`);

@@ -16,25 +16,25 @@ function merge({ state, clock }: ReturnType<typeof setup>): void {
 
 describe('a merge during a shard-wide command', () => {
   it.each(['flush', 'dbsize'])('covers each range once: %s', (name) => {
-    const stage = setup();
-    const { state, run, responses } = stage;
+    const fixture = setup();
+    const { state, run, responses } = fixture;
     run(name, []);
     expect(state.local.map(({ argText }) => argText)).toEqual(['']);
     expect(state.forwarded).toHaveLength(1);
     state.local[0]?.done(integer(5n));
     state.forwarded[0]?.done({ kind: 'moved' });
-    merge(stage);
+    merge(fixture);
     expect(state.local.map(({ argText }) => argText)).toEqual(['', 'FIRST 128 LAST 255']);
     state.local[1]?.done(integer(2n));
     expect(responses).toEqual([{ kind: 'integer', value: 7n }]);
   });
 
   it('repartitions if the merged shard splits again', () => {
-    const stage = setup();
-    const { state, run, responses, clock } = stage;
+    const fixture = setup();
+    const { state, run, responses, clock } = fixture;
     run('dbsize', []);
     state.forwarded[0]?.done(integer(1n));
-    merge(stage);
+    merge(fixture);
     state.local[0]?.done({ kind: 'moved' });
     clock.endTurns();
     expect(state.local[1]?.argText).toBe('FIRST 0 LAST 127');

@@ -7,7 +7,7 @@ import { keyBucket } from '../../../src/common/shard/slot.js';
 import { ok, setup } from './support.js';
 
 /** An MSET part in which each key's value is its index. */
-const partOf = (keys: readonly string[]): Part => ({
+const msetPart = (keys: readonly string[]): Part => ({
   bucket: 0,
   otherBuckets: [],
   command: {
@@ -20,34 +20,34 @@ const partOf = (keys: readonly string[]): Part => ({
 
 describe('the chunks of a part', () => {
   const keys = Array.from({ length: 5_000 }, (_, i) => `k${i % 4_000}`);
-  const pieces = chunkParts([partOf(keys), partOf(['other'])], 2).filter(
+  const chunks = chunkParts([msetPart(keys), msetPart(['other'])], 2).filter(
     ({ command }) => command.args.length > 2,
   );
-  const keysOf = ({ command }: Part) => command.args.filter((_, i) => i % 2 === 0).map(String);
+  const partKeys = ({ command }: Part) => command.args.filter((_, i) => i % 2 === 0).map(String);
 
   it('never share a bucket, since the second would be deduplicated', () => {
     const seen = new Set<number>();
-    for (const piece of pieces) {
-      const buckets = new Set(keysOf(piece).map((key) => keyBucket(Buffer.from(key))));
+    for (const chunk of chunks) {
+      const buckets = new Set(partKeys(chunk).map((key) => keyBucket(Buffer.from(key))));
       for (const bucket of buckets) expect(seen).not.toContain(bucket);
       for (const bucket of buckets) seen.add(bucket);
-      expect(keysOf(piece).length).toBeLessThanOrEqual(MAX_CHUNK_KEYS);
+      expect(partKeys(chunk).length).toBeLessThanOrEqual(MAX_CHUNK_KEYS);
     }
-    expect(pieces.flatMap(keysOf)).toHaveLength(keys.length);
+    expect(chunks.flatMap(partKeys)).toHaveLength(keys.length);
   });
 
   it("preserve each key's arguments, position and relative order", () => {
-    for (const piece of pieces) {
-      const places = piece.command.args.filter((_, i) => i % 2 === 1).map(Number);
-      expect(piece.positions).toEqual(places.map((at) => 2 * at));
-      expect(places).toEqual([...places].sort((a, b) => a - b));
-      expect(keysOf(piece)).toEqual(places.map((at) => keys[at]));
+    for (const chunk of chunks) {
+      const indexes = chunk.command.args.filter((_, i) => i % 2 === 1).map(Number);
+      expect(chunk.positions).toEqual(indexes.map((at) => 2 * at));
+      expect(indexes).toEqual([...indexes].sort((a, b) => a - b));
+      expect(partKeys(chunk)).toEqual(indexes.map((at) => keys[at]));
     }
   });
 
   it('exceed the limit when a single bucket does', () => {
     const tagged = Array.from({ length: 3_000 }, (_, i) => `{t}${i}`);
-    const [first] = chunkParts([partOf(tagged), partOf(['other'])], 2);
+    const [first] = chunkParts([msetPart(tagged), msetPart(['other'])], 2);
     expect(first?.command.args).toHaveLength(6_000);
   });
 });
@@ -60,18 +60,18 @@ describe('the router', () => {
     const sizes: number[] = [];
     for (;;) {
       expect(state.local.length + state.forwarded.length).toBeLessThanOrEqual(8);
-      const own = state.local.shift();
+      const local = state.local.shift();
       const sent = state.forwarded.shift();
-      if (own === undefined && sent === undefined) break;
+      if (local === undefined && sent === undefined) break;
       if (sent?.forward.kind === 'read') sizes.push(sent.forward.command.args.length);
-      own?.done(ok);
+      local?.done(ok);
       sent?.done(ok);
     }
     expect(Math.max(...sizes)).toBeLessThanOrEqual(1024);
     expect(responses).toHaveLength(1);
-    const pieces = (responses[0] as { value: bigint }).value;
-    expect(pieces).toBeGreaterThanOrEqual(20n);
-    expect(pieces).toBeLessThanOrEqual(24n);
+    const chunks = (responses[0] as { value: bigint }).value;
+    expect(chunks).toBeGreaterThanOrEqual(20n);
+    expect(chunks).toBeLessThanOrEqual(24n);
   });
 
   it('starts no more chunks after one fails', () => {
@@ -80,10 +80,10 @@ describe('the router', () => {
       'exists',
       Array.from({ length: 20_000 }, (_, i) => `k${i}`),
     );
-    const begun = state.local.length + state.forwarded.length;
-    expect(begun).toBe(8);
+    const started = state.local.length + state.forwarded.length;
+    expect(started).toBe(8);
     state.local.shift()?.done({ kind: 'refused', code: 'OVERLOADED' });
-    for (const own of state.local.splice(0)) own.done(ok);
+    for (const local of state.local.splice(0)) local.done(ok);
     for (const sent of state.forwarded.splice(0)) sent.done(ok);
     expect([state.local.length, state.forwarded.length]).toEqual([0, 0]);
     expect(responses).toMatchObject([{ code: 'OVERLOADED' }]);

@@ -6,14 +6,14 @@ import { RkvError } from '../../../src/common/errors.js';
 import type { RouteResult } from '../../../src/common/forward.js';
 import { groupId, nodeId } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
-import { here, ok, setup } from './support.js';
+import { localNode, ok, setup } from './support.js';
 
 // Slots by Redis Cluster: {b} is 3300 (bucket 51, shard 1), {a} is 15495 (bucket 242, shard 2).
 const FIRST = '{b}';
 const SECOND = '{a}';
 
-const codeOfAnswer = (answer: RoutedResponse | undefined): string | null =>
-  answer instanceof RkvError ? answer.code : null;
+const errorCode = (response: RoutedResponse | undefined): string | null =>
+  response instanceof RkvError ? response.code : null;
 
 describe('one key', () => {
   it('runs locally if this node leads the shard and is forwarded otherwise', () => {
@@ -66,7 +66,7 @@ describe('one key', () => {
     state.localLeads = false;
     run('set', [FIRST, 'v'], LINEARIZABLE, 300);
     clock.advance(400);
-    expect(codeOfAnswer(responses[0])).toBe('NO_LEADER');
+    expect(errorCode(responses[0])).toBe('NO_LEADER');
     expect((responses[0] as RkvError).kind).toBe('refused');
   });
 
@@ -91,7 +91,7 @@ describe('one key', () => {
     state.leaders.clear();
     state.local[0]?.done({ kind: 'dropped' });
     clock.advance(400);
-    expect(codeOfAnswer(responses[0])).toBe('OUTCOME_UNKNOWN');
+    expect(errorCode(responses[0])).toBe('OUTCOME_UNKNOWN');
   });
 
   it('SETTLED or EXPIRED after a lost response means an unknown outcome', () => {
@@ -101,7 +101,7 @@ describe('one key', () => {
       state.local[0]?.done({ kind: 'dropped' });
       clock.advance(50);
       state.local[1]?.done({ kind: 'refused', code });
-      expect(codeOfAnswer(responses[0])).toBe('OUTCOME_UNKNOWN');
+      expect(errorCode(responses[0])).toBe('OUTCOME_UNKNOWN');
     }
   });
 
@@ -114,7 +114,7 @@ describe('one key', () => {
       state.local[1]?.done({ kind: 'refused', code });
       clock.advance(50);
       state.local[2]?.done({ kind: 'late' });
-      expect(codeOfAnswer(responses[0])).toBe('OUTCOME_UNKNOWN');
+      expect(errorCode(responses[0])).toBe('OUTCOME_UNKNOWN');
     }
     const { clock, state, run, responses } = setup();
     run('incr', [FIRST, '1']);
@@ -143,7 +143,7 @@ describe('one key', () => {
     const { state, run } = setup();
     run('set', [FIRST, '1']);
     run('set', [FIRST, '2']);
-    expect(state.local.map((one) => one.requestId?.sequence)).toEqual([1, 2]);
+    expect(state.local.map((entry) => entry.requestId?.sequence)).toEqual([1, 2]);
     state.local[0]?.done(ok);
     state.local[1]?.done(ok);
     run('set', [FIRST, '3']);
@@ -152,15 +152,15 @@ describe('one key', () => {
 });
 
 describe('a leader that only this node cannot reach', () => {
-  const silent = () => {
-    const parts = setup();
-    parts.state.leaders.clear();
-    parts.state.localLeads = false;
-    return parts;
+  const setupWithoutLeader = () => {
+    const fixture = setup();
+    fixture.state.leaders.clear();
+    fixture.state.localLeads = false;
+    return fixture;
   };
 
   it('is reached through a relay, which one request probes for the others', () => {
-    const { clock, state, run, responses } = silent();
+    const { clock, state, run, responses } = setupWithoutLeader();
     for (const value of ['1', '2', '3']) run('set', [FIRST, value]);
     clock.advance(275);
     expect(state.forwarded).toHaveLength(0);
@@ -180,7 +180,7 @@ describe('a leader that only this node cannot reach', () => {
   });
 
   it('is contacted directly again once it is known', () => {
-    const { clock, state, run } = silent();
+    const { clock, state, run } = setupWithoutLeader();
     run('set', [FIRST, '1']);
     clock.advance(325);
     state.forwarded[0]?.done(ok);
@@ -194,22 +194,22 @@ describe('a leader that only this node cannot reach', () => {
   });
 
   it('gets the same request ID when a relayed response is lost', () => {
-    const { clock, state, run, responses } = silent();
+    const { clock, state, run, responses } = setupWithoutLeader();
     run('incr', [FIRST, '1'], LINEARIZABLE, 2_000);
     clock.advance(325);
     const [first] = state.forwarded;
     first?.done({ kind: 'dropped' });
     clock.advance(150);
     const second = state.forwarded[1];
-    const stampOf = (one: typeof first): unknown =>
-      one?.forward.kind === 'write' ? one.forward.write.requestId : null;
-    expect(stampOf(second)).toEqual(stampOf(first));
+    const sentRequestId = (entry: typeof first): unknown =>
+      entry?.forward.kind === 'write' ? entry.forward.write.requestId : null;
+    expect(sentRequestId(second)).toEqual(sentRequestId(first));
     second?.done(ok);
     expect(responses).toHaveLength(1);
   });
 
   it('is read through another replica', () => {
-    const { clock, state, run, responses } = silent();
+    const { clock, state, run, responses } = setupWithoutLeader();
     run('get', [FIRST]);
     expect(state.local).toHaveLength(1);
     state.local[0]?.done({ kind: 'not-leader' });
@@ -248,7 +248,7 @@ describe('reads', () => {
     state.local[0]?.done({ kind: 'not-leader' });
     clock.advance(30);
     expect(state.forwarded[0]?.forward).toMatchObject({ kind: 'read', mode: stale });
-    expect(state.forwarded[0]?.node).not.toBe(here);
+    expect(state.forwarded[0]?.node).not.toBe(localNode);
     run('get', [SECOND], stale);
     expect(state.forwarded[1]?.forward).toMatchObject({ kind: 'read', mode: stale });
   });
@@ -284,7 +284,7 @@ describe('several shards', () => {
     run('mset', [`${FIRST}1`, 'v', `${SECOND}1`, 'v']);
     state.local[0]?.done(ok);
     state.forwarded[0]?.done({ kind: 'refused', code: 'FULL' });
-    expect(codeOfAnswer(responses[0])).toBe('OUTCOME_UNKNOWN');
+    expect(errorCode(responses[0])).toBe('OUTCOME_UNKNOWN');
   });
 
   it('concurrent scans are limited, and queued ones time out', () => {
@@ -300,7 +300,7 @@ describe('several shards', () => {
     state.local[1]?.done(page);
     expect(responses).toEqual([]);
     state.forwarded[1]?.done(page);
-    expect(responses.map(codeOfAnswer)).toEqual(['TIMEOUT', null]);
+    expect(responses.map(errorCode)).toEqual(['TIMEOUT', null]);
     expect([state.local.length, state.forwarded.length]).toEqual([4, 3]);
   });
 
@@ -342,7 +342,7 @@ describe('several shards', () => {
     }
     expect(state.forwarded).toHaveLength(2);
     expect(
-      responses.map((answer) => (answer instanceof RkvError ? answer.code : answer.kind)),
+      responses.map((response) => (response instanceof RkvError ? response.code : response.kind)),
     ).toEqual(['integer', 'CROSS_SHARD', 'CROSS_SHARD']);
   });
 
@@ -367,7 +367,7 @@ describe('several shards', () => {
       state.forwarded.pop()?.done(shard(3n, 'second'));
     }
     const first = responses.filter(
-      (one) => 'bytes' in one && Buffer.from(one.bytes).equals(Buffer.from('first')),
+      (entry) => 'bytes' in entry && Buffer.from(entry.bytes).equals(Buffer.from('first')),
     );
     expect(first).toHaveLength(20);
     expect(responses).toHaveLength(80);

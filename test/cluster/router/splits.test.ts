@@ -15,7 +15,7 @@ const integer = (value: bigint): RouteResult => ({
 });
 
 /** The first shard keeps the buckets before 64; the others are led by node 3. */
-function cut({ state, clock }: ReturnType<typeof setup>): void {
+function split({ state, clock }: ReturnType<typeof setup>): void {
   state.splitAt = 64;
   state.leaders.set(groupId(3), nodeId(3));
   state.change();
@@ -24,12 +24,12 @@ function cut({ state, clock }: ReturnType<typeof setup>): void {
 
 describe('a split during a command', () => {
   it('sends each key to its new shard', () => {
-    const stage = setup();
-    const { state, run, responses } = stage;
+    const fixture = setup();
+    const { state, run, responses } = fixture;
     run('mdel', [LOW, HIGH]);
     expect(state.local).toHaveLength(1);
     state.local[0]?.done({ kind: 'moved' });
-    cut(stage);
+    split(fixture);
     expect(state.local).toHaveLength(2);
     expect(state.forwarded).toHaveLength(1);
     expect(state.forwarded[0]?.forward).toMatchObject({
@@ -42,41 +42,41 @@ describe('a split during a command', () => {
   });
 
   it('starts each part once, even if the first completes synchronously', () => {
-    const stage = setup();
-    const { state, run, responses } = stage;
+    const fixture = setup();
+    const { state, run, responses } = fixture;
     run('exists', [LOW, HIGH, '{foo}'], { kind: 'stale', maxStalenessMs: 1000 });
     state.local[0]?.done({ kind: 'moved' });
-    state.local.push = (...asked) => {
-      for (const { done } of asked) done(integer(1n));
+    state.local.push = (...requests) => {
+      for (const { done } of requests) done(integer(1n));
       return 0;
     };
-    cut(stage);
+    split(fixture);
     expect(state.forwarded).toHaveLength(2);
     for (const { done } of state.forwarded) done(integer(1n));
     expect(responses).toEqual([{ kind: 'integer', value: 3n }]);
   });
 
   it('responds once if a part is rejected synchronously', () => {
-    const stage = setup();
-    const { state, run, responses } = stage;
+    const fixture = setup();
+    const { state, run, responses } = fixture;
     run('mdel', [LOW, HIGH, '{foo}']);
     state.forwarded[0]?.done(integer(1n));
     state.local[0]?.done({ kind: 'moved' });
-    state.local.push = (...asked) => {
-      for (const { done } of asked) done({ kind: 'refused', code: 'FULL' });
+    state.local.push = (...requests) => {
+      for (const { done } of requests) done({ kind: 'refused', code: 'FULL' });
       return 0;
     };
-    cut(stage);
+    split(fixture);
     expect(responses).toHaveLength(1);
   });
 
   it('keeps the request ID of a possibly applied try for both shards', () => {
-    const stage = setup();
-    const { state, run, responses, clock } = stage;
+    const fixture = setup();
+    const { state, run, responses, clock } = fixture;
     run('mdel', [LOW, HIGH]);
     const requestId = state.local[0]?.requestId;
     state.local[0]?.done({ kind: 'dropped' });
-    cut(stage);
+    split(fixture);
     const forward = state.forwarded[0]?.forward;
     expect(forward?.kind === 'write' ? forward.write.requestId : null).toEqual(requestId);
     expect(state.local[1]?.requestId).toEqual(requestId);
@@ -84,19 +84,19 @@ describe('a split during a command', () => {
     clock.advance(2000);
     state.forwarded[0]?.done({ kind: 'not-leader' });
     clock.advance(2000);
-    const [answer] = responses;
-    expect(answer instanceof RkvError ? answer.code : answer).toBe('OUTCOME_UNKNOWN');
+    const [response] = responses;
+    expect(response instanceof RkvError ? response.code : response).toBe('OUTCOME_UNKNOWN');
   });
 
   it('sends a shard-wide command to both shards', () => {
-    const stage = setup();
-    const { state, run, responses } = stage;
+    const fixture = setup();
+    const { state, run, responses } = fixture;
     run('dbsize', []);
     expect(state.local).toHaveLength(1);
     expect(state.forwarded).toHaveLength(1);
     state.forwarded[0]?.done(integer(5n));
     state.local[0]?.done({ kind: 'moved' });
-    cut(stage);
+    split(fixture);
     expect(state.forwarded[1]?.forward).toMatchObject({ kind: 'read', group: 3, rangeEpoch: 2 });
     state.local[1]?.done(integer(1n));
     state.forwarded[1]?.done(integer(2n));

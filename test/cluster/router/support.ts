@@ -18,20 +18,20 @@ import {
 } from '../../../src/common/request.js';
 import { manualClock } from '../../support/manual-clock.js';
 
-export const here = nodeId(1);
+export const localNode = nodeId(1);
 export const ok = {
   kind: 'reply',
   reply: { kind: 'integer', value: 1n },
 } as const satisfies RouteResult;
 
-const wordsOf = ({ args }: Command): string => args.map(String).join(' ');
+const formatArgs = ({ args }: Command): string => args.map(String).join(' ');
 
 /** Two shards of 128 buckets; this node holds a replica of the first. */
 export function setup() {
   const clock = manualClock();
   const state = {
     leaders: new Map<GroupId, NodeId>([
-      [groupId(1), here],
+      [groupId(1), localNode],
       [groupId(2), nodeId(2)],
     ]),
     localLeads: true,
@@ -39,12 +39,12 @@ export function setup() {
     local: [] as {
       requestId: RequestId | null;
       argText: string;
-      done: (answer: RouteResult) => void;
+      done: (response: RouteResult) => void;
     }[],
     forwarded: [] as {
       node: NodeId;
       forward: ForwardRequest;
-      done: (answer: RouteResult) => void;
+      done: (response: RouteResult) => void;
     }[],
     change: (): void => undefined,
     /** Buckets from here to 127 have been split off to shard 3. */
@@ -52,18 +52,18 @@ export function setup() {
     /** Shard 2 has been merged into shard 1. */
     merged: false,
   };
-  const groupOf = (bucket: number): number => {
+  const bucketGroup = (bucket: number): number => {
     if (bucket >= 128) return state.merged ? 1 : 2;
     return bucket < state.splitAt ? 1 : 3;
   };
   const route = (bucket: number) => ({
-    group: groupId(groupOf(bucket)),
+    group: groupId(bucketGroup(bucket)),
     rangeEpoch: epoch(state.merged ? 3 : state.splitAt < 128 && bucket < 128 ? 2 : 1),
     nodes: [1, 2, 3].map(nodeId),
   });
   let session = 0;
-  const ports: RouterDeps = {
-    node: here,
+  const deps: RouterDeps = {
+    node: localNode,
     monotonic: () => clock.monotonic(),
     clusterNow: () => 5 as EpochMs,
     after: (ms, run) => void clock.after(ms, run),
@@ -83,9 +83,9 @@ export function setup() {
             isLeader: state.localLeads,
             readable: state.localReadable,
             write: ({ write: { command, requestId }, done }) =>
-              void state.local.push({ requestId: requestId, argText: wordsOf(command), done }),
+              void state.local.push({ requestId, argText: formatArgs(command), done }),
             read: ({ command, done }) =>
-              void state.local.push({ requestId: null, argText: wordsOf(command), done }),
+              void state.local.push({ requestId: null, argText: formatArgs(command), done }),
           },
     forward: (node, forward, _timeout, done) => void state.forwarded.push({ node, forward, done }),
     onChange: (listener) => {
@@ -93,7 +93,7 @@ export function setup() {
     },
     newSession: () => String(++session).padStart(16, '0'),
   };
-  const router = createRouter(ports);
+  const router = createRouter(deps);
   const responses: RoutedResponse[] = [];
   const run = (
     name: string,
@@ -114,7 +114,7 @@ export function setup() {
         deadline: (clock.monotonic() + timeoutMs) as MonoMs,
         ...part,
       },
-      (answer) => responses.push(answer),
+      (response) => responses.push(response),
     );
   return { clock, state, run, responses };
 }

@@ -29,7 +29,7 @@ it.each([
 ])(
   'a failed probe reports a full disk as the cause (accepts appends: %s)',
   async (takesAppends, code) => {
-    const execute = (_request: unknown, done: (answer: RkvError) => void) =>
+    const execute = (_request: unknown, done: (response: RkvError) => void) =>
       done(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
     const admin = createAdmin({
       clock: manualClock(),

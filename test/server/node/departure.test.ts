@@ -4,29 +4,32 @@ import { type RemoveNodeDeps, removeNode } from '../../../src/cluster/membership
 import type { PeerClient } from '../../../src/cluster/peers/peer-rpc.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
 
-type Duty = 'serving' | 'draining';
+type Lifecycle = 'serving' | 'draining';
 
 /**
  * Fakes node 1, which is removing node 2. `roles` are node 2's roles in the metadata group on
  * successive polls. Node 1's local metadata may show a stale lifecycle.
  */
 function cluster(
-  lifecycle: Duty,
+  lifecycle: Lifecycle,
   roles: readonly ('voter' | 'learner')[],
-  { shown = lifecycle, epochs = [3] }: { shown?: Duty; epochs?: readonly number[] } = {},
+  {
+    localLifecycle = lifecycle,
+    epochs = [3],
+  }: { localLifecycle?: Lifecycle; epochs?: readonly number[] } = {},
 ) {
   const proposed: unknown[] = [];
   let now = 0;
-  let looks = 0;
-  let asked = 0;
-  const metadataWith = (known: Duty) => ({
+  let polls = 0;
+  let statusCalls = 0;
+  const metadataWith = (known: Lifecycle) => ({
     nodes: [{ id: 2, lifecycle: known }],
     shards: [{ id: 5, membersEpoch: 3 }],
   });
   const replica = {
-    read: ({ done }: { done(answer: unknown): void }) => done({ kind: 'not-leader' }),
+    read: ({ done }: { done(response: unknown): void }) => done({ kind: 'not-leader' }),
     get descriptor() {
-      const role = roles[Math.min(looks++, roles.length - 1)];
+      const role = roles[Math.min(polls++, roles.length - 1)];
       return { members: [{ node: 2, role, outgoing: null }] };
     },
   };
@@ -45,14 +48,14 @@ function cluster(
       leaders: { of: () => 3 },
       beats: { alive: () => true },
     },
-    meta: { metadata: metadataWith(shown) },
+    meta: { metadata: metadataWith(localLifecycle) },
     peers: {
       forward: (...[, , , done]: Parameters<PeerClient['forward']>) =>
         done({ kind: 'reply', reply: { kind: 'integer', value: 0n } }),
       metadata: async () => metadataWith(lifecycle),
       // Node 2's view of shard 5 on successive calls.
       async status() {
-        const membersEpoch = epochs[Math.min(asked++, epochs.length - 1)];
+        const membersEpoch = epochs[Math.min(statusCalls++, epochs.length - 1)];
         return { groups: [{ group: 5, membersEpoch, members: [{ node: 2 }] }] };
       },
     },
@@ -74,7 +77,7 @@ describe('removeNode', () => {
   });
 
   it('uses the latest metadata, not the local copy', async () => {
-    const { deps, proposed } = cluster('draining', ['learner'], { shown: 'serving' });
+    const { deps, proposed } = cluster('draining', ['learner'], { localLifecycle: 'serving' });
     await removeNode(deps, 2, 1_000);
     expect(proposed).toHaveLength(1);
   });

@@ -11,8 +11,8 @@ it.each([
   ['EIO', 'Input/output error', 'STORAGE_FAILED', 8],
 ])('%s maps to the same code from the WAL and the store', (system, text, code, exitCode) => {
   const cause = Object.assign(new Error(text), { code: system });
-  const ofLog = toNodeError(new LogFailure('/wal', 'writing', cause));
-  const ofStore = toNodeError(new StoreFailed('write', new Error(`IO error: /db: ${text}`)));
-  expect(ofLog).toMatchObject({ code, exitCode });
-  expect(ofStore).toMatchObject({ code, exitCode });
+  const walError = toNodeError(new LogFailure('/wal', 'writing', cause));
+  const storeError = toNodeError(new StoreFailed('write', new Error(`IO error: /db: ${text}`)));
+  expect(walError).toMatchObject({ code, exitCode });
+  expect(storeError).toMatchObject({ code, exitCode });
 });

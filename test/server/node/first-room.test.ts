@@ -16,33 +16,33 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
 const full = Object.assign(new Error('no space'), { code: 'ENOSPC' });
-const ours = async () => true;
+const unlocked = async () => true;
 
 /** A start that fails with ENOSPC while there are more files than arguments. */
 const startWith =
-  (...left: string[]) =>
+  (...remaining: string[]) =>
   async () => {
     const names = await readdir(dir);
-    if (names.length > left.length) throw full;
+    if (names.length > remaining.length) throw full;
     return names;
   };
 
 it('deletes the reserve on a full disk, and the ballast only if that is not enough', async () => {
-  expect(await retryWithReserve(dir, ours, startWith('1', '2'))).toEqual([
+  expect(await retryWithReserve(dir, unlocked, startWith('1', '2'))).toEqual([
     'ballast',
     'ballast.first',
   ]);
-  expect(await retryWithReserve(dir, ours, startWith('1'))).toEqual(['ballast']);
+  expect(await retryWithReserve(dir, unlocked, startWith('1'))).toEqual(['ballast']);
   await writeStartupReserve(dir);
   expect((await stat(join(dir, 'ballast.first'))).size).toBe(256 * 1024);
-  expect(await retryWithReserve(dir, ours, startWith())).toEqual([]);
-  await expect(retryWithReserve(dir, ours, () => Promise.reject(full))).rejects.toBe(full);
+  expect(await retryWithReserve(dir, unlocked, startWith())).toEqual([]);
+  await expect(retryWithReserve(dir, unlocked, () => Promise.reject(full))).rejects.toBe(full);
 });
 
 it('deletes nothing if the directory is locked or the error is unrelated', async () => {
-  const theirs = async () => false;
-  await expect(retryWithReserve(dir, theirs, startWith())).rejects.toBe(full);
+  const locked = async () => false;
+  await expect(retryWithReserve(dir, locked, startWith())).rejects.toBe(full);
   const other = new Error('other');
-  await expect(retryWithReserve(dir, ours, () => Promise.reject(other))).rejects.toBe(other);
+  await expect(retryWithReserve(dir, unlocked, () => Promise.reject(other))).rejects.toBe(other);
   expect(await readdir(dir)).toEqual(['ballast', 'ballast.first']);
 });

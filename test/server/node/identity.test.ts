@@ -50,14 +50,14 @@ const request = (changes: Partial<DataDirOptions> = {}): DataDirOptions => ({
 });
 
 /** Creates a directory with an identity. */
-async function born(changes: Partial<DataDirOptions> = {}): Promise<void> {
+async function initialize(changes: Partial<DataDirOptions> = {}): Promise<void> {
   await (await openDataDir(request(changes))).release();
 }
 
 const file = (name: string): string => join(dir, name);
 
 /** Mocks the call to fail. Real permissions would have no effect if the tests run as root. */
-function refuse(call: 'access' | 'chmod', code: string): void {
+function failSyscall(call: 'access' | 'chmod', code: string): void {
   vi.spyOn(fsp, call).mockRejectedValue(Object.assign(new Error(code), { code }));
   syncBuiltinESMExports();
 }
@@ -107,7 +107,7 @@ describe('a data directory', () => {
   });
 
   it('reuses a boot that peers rejected as a stale copy', async () => {
-    await born();
+    await initialize();
     const refused = await openDataDir(request());
     await refused.persistBoot();
     await refused.markBootRejected();
@@ -124,31 +124,31 @@ describe('a data directory', () => {
 
   it('is made private when it was not', async () => {
     await mkdir(dir, { mode: 0o755 });
-    await born();
+    await initialize();
     expect((await stat(dir)).mode & 0o777).toBe(0o700);
   });
 
   it('may be a volume root, as may its subdirectories', async () => {
     for (const name of ['lost+found', 'wal/lost+found'])
       await mkdir(file(name), { recursive: true });
-    await born();
+    await initialize();
     expect((await readIdentity(dir))?.clusterId).toBe('c1');
   });
 
   it('may belong to another user if it is writable, with a warning', async () => {
     await mkdir(dir);
     await chmod(dir, 0o775);
-    refuse('chmod', 'EPERM');
+    failSyscall('chmod', 'EPERM');
     const warn = vi.fn();
-    await born({ logger: { ...silentLogger, warn } });
+    await initialize({ logger: { ...silentLogger, warn } });
     expect(warn.mock.calls).toEqual([[{ dir, mode: '775' }, expect.stringMatching(/not private/)]]);
   });
 
   it('uses the given ID for a new cluster, or else a random one', async () => {
-    await born({ clusterId: null, freshClusterId: 'offered' });
+    await initialize({ clusterId: null, freshClusterId: 'offered' });
     expect((await readIdentity(dir))?.clusterId).toBe('offered');
     await rm(dir, { recursive: true });
-    await born({ clusterId: null });
+    await initialize({ clusterId: null });
     expect((await readIdentity(dir))?.clusterId).toMatch(/^[0-9a-f-]{36}$/);
   });
 
@@ -189,14 +189,14 @@ describe('openDataDir rejects', () => {
       { immutableOptions: immutableOptions(defaultOptions({ shards: 8 })) },
       'a cluster created with shards 4, not 8',
     ],
-  ])('%s, leaving lock and boot count alone', async (_, changes, words) => {
-    await born();
+  ])('%s, leaving lock and boot count alone', async (_, changes, message) => {
+    await initialize();
     const before = await readFile(file('node.json'), 'utf8');
     const error = openDataDir(request(changes));
     await expect(error).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
-    await expect(error).rejects.toThrow(words);
+    await expect(error).rejects.toThrow(message);
     expect(await readFile(file('node.json'), 'utf8')).toBe(before);
-    await born();
+    await initialize();
   });
 
   it('data of an unsupported cluster version', async () => {
@@ -204,7 +204,7 @@ describe('openDataDir rejects', () => {
     expect(open.identity.clusterVersion).toBe(MIN_CLUSTER_VERSION);
     await open.markVersion(SUPPORTED_VERSIONS.max);
     await open.release();
-    await born();
+    await initialize();
     expect((await readIdentity(dir))?.clusterVersion).toBe(SUPPORTED_VERSIONS.max);
     const newer = await openDataDir(request());
     await newer.markVersion(SUPPORTED_VERSIONS.max + 1);
@@ -217,7 +217,7 @@ describe('openDataDir rejects', () => {
   });
 
   it('every flipped bit of node.json', async () => {
-    await born();
+    await initialize();
     const good = await readFile(file('node.json'));
     for (let at = 0; at < good.length; at += 1) {
       const bad = Buffer.from(good);
@@ -230,7 +230,7 @@ describe('openDataDir rejects', () => {
   });
 
   it('data without node.json', async () => {
-    await born();
+    await initialize();
     await writeFile(file('wal/0001'), 'x');
     await writeFile(file('ballast'), 'x');
     await rm(file('node.json'));
@@ -254,8 +254,8 @@ describe('openDataDir rejects', () => {
     async (code) => {
       await mkdir(dir);
       await chmod(dir, 0o775);
-      refuse('chmod', code);
-      refuse('access', 'EACCES');
+      failSyscall('chmod', code);
+      failSyscall('access', 'EACCES');
       await expect(openDataDir(request())).rejects.toMatchObject({
         code: 'CONFLICT',
         message: `cannot use ${dir} as data directory: ${code}`,
@@ -279,7 +279,7 @@ describe('the memory engine', () => {
   });
 
   it('rejects a directory with LevelDB data', async () => {
-    await born();
+    await initialize();
     await expect(openDataDir(request({ ephemeral: true }))).rejects.toMatchObject({
       code: 'WRONG_IDENTITY',
     });
@@ -288,14 +288,14 @@ describe('the memory engine', () => {
 
 describe('crashes', () => {
   it('opens again after its process was killed', async () => {
-    await born();
+    await initialize();
     const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
     await once(child, 'spawn');
     await writeFile(file('LOCK'), JSON.stringify(identifyProcess(child.pid as number)));
     await expect(openDataDir(request())).rejects.toThrow(`in use by process ${child.pid}`);
     child.kill('SIGKILL');
     await once(child, 'exit');
-    await born();
+    await initialize();
   });
 
   it.each([
@@ -312,7 +312,7 @@ describe('crashes', () => {
   });
 
   it('during a later start, before node.json was renamed', async () => {
-    await born();
+    await initialize();
     await writeFile(file('node.json.tmp'), '{"format"');
     const open = await openDataDir(request());
     expect(open.identity.bootCount).toBe(2);

@@ -10,14 +10,14 @@ import {
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import type { GroupReport, NodeReport } from '../../../src/cluster/status/reports.js';
 import type { MonoMs, NodeId } from '../../../src/common/ids.js';
-import { newMetadata, nodeFacts, taken } from '../../cluster/metadata/support.js';
+import { applyAll, newMetadata, nodeInfo } from '../../cluster/metadata/support.js';
 
-const { id: _, ...newcomer } = nodeFacts(0, 'disk-new');
+const { id: _, ...newNode } = nodeInfo(0, 'disk-new');
 
 function started(plan: JobPlan): { readonly metadata: ClusterMetadata; readonly job: JobRecord } {
-  const metadata = taken(
+  const metadata = applyAll(
     newMetadata(),
-    { op: 'join-node', id: null, node: newcomer },
+    { op: 'join-node', id: null, node: newNode },
     { op: 'start-job', request: 'r', plan },
   );
   return { metadata, job: metadata.jobs[0] ?? expect.fail('a job') };
@@ -78,15 +78,18 @@ describe('the progress of a job', () => {
   });
 
   it('names what blocks the job', () => {
-    const waits = (down: number | null, headless = 0) =>
-      describeBlocker(metadata, job, { node: (id) => id !== down, shard: (id) => id !== headless });
-    expect([waits(null), waits(1), waits(4), waits(4, 2)]).toEqual([
+    const blocker = (down: number | null, leaderless = 0) =>
+      describeBlocker(metadata, job, {
+        node: (id) => id !== down,
+        shard: (id) => id !== leaderless,
+      });
+    expect([blocker(null), blocker(1), blocker(4), blocker(4, 2)]).toEqual([
       null,
       null,
       'waiting for node 4, which is down',
       'waiting for shard 2, which has no leader',
     ]);
-    const waiting = { etaMs: null, blocker: waits(4), maxBytesPerSecond: 20 };
+    const waiting = { etaMs: null, blocker: blocker(4), maxBytesPerSecond: 20 };
     expect(jobStatus(metadata, job, { done: 0, total: 0 }, waiting).step).toBe(
       'moving shard 2 to nodes 2, 3, 4; waiting for node 4, which is down',
     );
@@ -94,7 +97,7 @@ describe('the progress of a job', () => {
 
   it('names the node that a drain is waiting for', () => {
     const { metadata, job } = started({ kind: 'drain', args: { node: 2 } });
-    const now = taken(metadata, { op: 'report-unreachable', nodes: [4] });
+    const now = applyAll(metadata, { op: 'report-unreachable', nodes: [4] });
     const down = { node: (id: number) => id !== 4, shard: () => true };
     expect(describeBlocker(now, job, down)).toBe('waiting for node 4, which is down');
     expect(describeBlocker(now, job, { ...down, node: () => true })).toBeNull();
@@ -115,11 +118,11 @@ describe('the progress of a job', () => {
     const { metadata, job } = started({ kind: 'drain', args: { node: 2 } });
     const groups = [1, 2, 3, 4].map((group) => ({ group, isLeader: true, term: 3, bytes: 1000 }));
     const all = new Map([[2 as NodeId, { groups } as unknown as NodeReport]]);
-    const ahead = queuedBytes(metadata, job, all);
-    expect(ahead).toBe(3000);
+    const queued = queuedBytes(metadata, job, all);
+    expect(queued).toBe(3000);
     const etas = new EtaEstimator();
-    expect(etas.estimate(job, { done: 0, total: 1000 }, 0 as MonoMs, ahead)).toBeNull();
-    expect(etas.estimate(job, { done: 500, total: 1000 }, 1000 as MonoMs, ahead)).toBe(7000);
+    expect(etas.estimate(job, { done: 0, total: 1000 }, 0 as MonoMs, queued)).toBeNull();
+    expect(etas.estimate(job, { done: 500, total: 1000 }, 1000 as MonoMs, queued)).toBe(7000);
     // The rate carries over to the next shard.
     expect(etas.estimate(job, { done: 0, total: 1000 }, 2000 as MonoMs, 2000)).toBe(6000);
     expect(queuedBytes(metadata, { ...job, kind: 'replace' } as JobRecord, all)).toBe(0);

@@ -5,10 +5,10 @@ import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-meta
 import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
 import type { PendingRead } from '../../../src/raftstore/replica/types.js';
-import { newMetadata, taken } from '../../cluster/metadata/support.js';
+import { applyAll, newMetadata } from '../../cluster/metadata/support.js';
 
 const before = newMetadata();
-const after = taken(before, {
+const after = applyAll(before, {
   op: 'start-job',
   request: 'r',
   plan: { kind: 'split', args: { shard: 1, at: null, into: 2 } },
@@ -18,8 +18,8 @@ const after = taken(before, {
  * Fakes node 3, whose metadata predates the job. Its replica returns `readResults` in order and
  * catches up on a successful read.
  */
-function nodeBehind(
-  answers: readonly ('not-leader' | 'reply')[] | null,
+function laggingNode(
+  readResults: readonly ('not-leader' | 'reply')[] | null,
   newest: ClusterMetadata,
   leader: number | null = null,
 ) {
@@ -30,14 +30,14 @@ function nodeBehind(
   const replica = {
     silent: false,
     read({ done }: PendingRead) {
-      const kind = answers?.[reads++] ?? 'not-leader';
+      const kind = readResults?.[reads++] ?? 'not-leader';
       events.push(`here: ${kind}`);
       if (kind === 'not-leader') return done({ kind });
       meta.adopt(newest);
       done({ kind, reply: { kind: 'integer', value: 0n } });
     },
   };
-  const parts = {
+  const deps = {
     node: 3,
     options: { jobBytesPerSecond: 20 },
     clock: {
@@ -50,7 +50,7 @@ function nodeBehind(
     },
     raftStore: {
       node: 3,
-      replicas: new Map(answers === null ? [] : [[META_GROUP, replica]]),
+      replicas: new Map(readResults === null ? [] : [[META_GROUP, replica]]),
       leaders: { of: () => leader },
     },
     meta,
@@ -65,46 +65,46 @@ function nodeBehind(
       },
     },
   } as unknown as JobServiceDeps;
-  return { jobs: new JobService(parts), events };
+  return { jobs: new JobService(deps), events };
 }
 
 describe('a lagging node', () => {
   it('finds a job that it has not applied yet, even during an election', async () => {
-    const { jobs, events } = nodeBehind(['not-leader', 'reply'], after);
+    const { jobs, events } = laggingNode(['not-leader', 'reply'], after);
     expect(await jobs.watch(1, 1)).toMatchObject({ id: 1, state: 'running' });
     expect(events).toEqual(['here: not-leader', 'here: reply']);
   });
 
   it('lists every acknowledged job', async () => {
-    expect(await nodeBehind(['reply'], after).jobs.list()).toMatchObject([{ id: 1 }]);
+    expect(await laggingNode(['reply'], after).jobs.list()).toMatchObject([{ id: 1 }]);
   });
 
   it('falls back to the leader if its replica is missing or cannot serve the read', async () => {
-    const none = nodeBehind(null, after, 1);
+    const none = laggingNode(null, after, 1);
     expect(await none.jobs.watch(1, 1)).toMatchObject({ id: 1, state: 'running' });
     expect(none.events).toEqual(['node 1 confirms', 'node 1 sends metadata']);
-    const lost = nodeBehind([], after, 1);
+    const lost = laggingNode([], after, 1);
     expect(await lost.jobs.list()).toMatchObject([{ id: 1 }]);
     expect(lost.events).toEqual(['here: not-leader', 'node 1 confirms', 'node 1 sends metadata']);
   });
 
   it('previews a job without starting it', async () => {
-    const { jobs, events } = nodeBehind(['reply'], after);
+    const { jobs, events } = laggingNode(['reply'], after);
     const split = { kind: 'split', shard: 2, at: null, into: 2 } as const;
     expect(await jobs.preview(split)).toMatchObject({
       state: 'queued',
       step: 'splitting shard 2 at slot 6144',
     });
     expect(events).toEqual(['here: reply']);
-    await expect(nodeBehind(['reply'], after).jobs.preview({ ...split, shard: 9 })).rejects.toThrow(
-      'there is no shard 9',
-    );
+    await expect(
+      laggingNode(['reply'], after).jobs.preview({ ...split, shard: 9 }),
+    ).rejects.toThrow('there is no shard 9');
   });
 
   it('returns NOT_FOUND only after a linearizable read', async () => {
-    const confirmed = nodeBehind(['reply'], before).jobs;
+    const confirmed = laggingNode(['reply'], before).jobs;
     await expect(confirmed.watch(1, 1)).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    const alone = nodeBehind([], before).jobs;
+    const alone = laggingNode([], before).jobs;
     await expect(alone.watch(1, 1)).rejects.toMatchObject({ code: 'NO_LEADER' });
   });
 });

@@ -20,46 +20,46 @@ import {
 import type { CallFailure, Transport } from '../../../src/rpc/transport/transport.js';
 
 const command = { code: commandCode('get'), database: 0, args: [Buffer.from('k')] };
-const stamp = { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs };
+const requestId = { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs };
 const group = groupId(1);
 const READ: ForwardRequest = { kind: 'read', group, command, mode: LINEARIZABLE };
 const WRITE: ForwardRequest = {
   kind: 'write',
   group,
-  write: { command, requestId: stamp, rangeEpoch: epoch(1) },
+  write: { command, requestId, rangeEpoch: epoch(1) },
 };
 
 /** The result of a forwarded request, given the transport's outcome. */
-function answerTo(
+function forwardResult(
   forward: ForwardRequest,
   failure: CallFailure | null,
   body: Buffer = Buffer.alloc(0),
 ) {
   const request: Transport['request'] = (_to, _method, _bytes, _timeoutMs, done) =>
     done(failure, body);
-  const given: RouteResult[] = [];
-  const calls = new PeerClient({ request } as unknown as Transport);
-  calls.forward(nodeId(2), forward, 1000, (answer) => void given.push(answer));
-  expect(given).toHaveLength(1);
-  return given[0];
+  const results: RouteResult[] = [];
+  const client = new PeerClient({ request } as unknown as Transport);
+  client.forward(nodeId(2), forward, 1000, (response) => void results.push(response));
+  expect(results).toHaveLength(1);
+  return results[0];
 }
 
 describe('a forwarded request', () => {
   it("returns the peer's response", () => {
-    const answer: RouteResult = { kind: 'reply', reply: { kind: 'integer', value: 7n } };
-    expect(answerTo(WRITE, null, encodeForwardResponse(answer))).toEqual(answer);
+    const response: RouteResult = { kind: 'reply', reply: { kind: 'integer', value: 7n } };
+    expect(forwardResult(WRITE, null, encodeForwardResponse(response))).toEqual(response);
   });
 
   it('that was lost may have been applied, unless it was never sent or only reads', () => {
-    expect(answerTo(WRITE, { outcome: 'not-sent' })).toEqual({ kind: 'unreachable' });
-    expect(answerTo(WRITE, { outcome: 'unknown' })).toEqual({ kind: 'dropped' });
-    expect(answerTo(READ, { outcome: 'unknown' })).toEqual({ kind: 'unreachable' });
+    expect(forwardResult(WRITE, { outcome: 'not-sent' })).toEqual({ kind: 'unreachable' });
+    expect(forwardResult(WRITE, { outcome: 'unknown' })).toEqual({ kind: 'dropped' });
+    expect(forwardResult(READ, { outcome: 'unknown' })).toEqual({ kind: 'unreachable' });
   });
 
   it('with an undecodable response counts as lost', () => {
     for (const bytes of [[], [99], [0, 99], [0, 3, 200], [1, 3, 65, 66, 67]]) {
-      expect(answerTo(WRITE, null, Buffer.from(bytes))).toEqual({ kind: 'dropped' });
-      expect(answerTo(READ, null, Buffer.from(bytes))).toEqual({ kind: 'unreachable' });
+      expect(forwardResult(WRITE, null, Buffer.from(bytes))).toEqual({ kind: 'dropped' });
+      expect(forwardResult(READ, null, Buffer.from(bytes))).toEqual({ kind: 'unreachable' });
     }
   });
 });
@@ -74,35 +74,37 @@ describe('the response to a forwarded request', () => {
   });
 
   /** Returns the response and its fallback for a full send queue. */
-  function answersTo(forward: ForwardRequest, reply: Reply) {
+  function serveForward(forward: ForwardRequest, reply: Reply) {
     const services = {
       forward: (_forward, _deadline, done) => done({ kind: 'reply', reply }),
     } as Partial<PeerServices> as PeerServices;
-    const given: (Uint8Array | undefined)[] = [];
+    const results: (Uint8Array | undefined)[] = [];
     serveCall(services, clock, METHOD.forward, encodeForward(forward, 1000), (...bodies) => {
-      given.push(...bodies);
+      results.push(...bodies);
     });
-    return given.map((body) => body && decodeForwardResponse(body));
+    return results.map((body) => body && decodeForwardResponse(body));
   }
 
   it('is replaced without being encoded if it is too large', () => {
     // 5 GB exceeds the maximum buffer size.
-    expect(answersTo(READ, values(600))).toEqual([{ kind: 'refused', code: 'REPLY_TOO_LARGE' }]);
-    expect(answersTo(WRITE, values(600))).toEqual([{ kind: 'reply', reply: { kind: 'applied' } }]);
+    expect(serveForward(READ, values(600))).toEqual([{ kind: 'refused', code: 'REPLY_TOO_LARGE' }]);
+    expect(serveForward(WRITE, values(600))).toEqual([
+      { kind: 'reply', reply: { kind: 'applied' } },
+    ]);
   });
 
   it('has a short fallback for a full send queue', () => {
     const reply: Reply = { kind: 'bytes', bytes: Buffer.alloc(300) };
-    const whole = { kind: 'reply', reply };
-    expect(answersTo(READ, reply)).toEqual([whole, { kind: 'refused', code: 'OVERLOADED' }]);
+    const full = { kind: 'reply', reply };
+    expect(serveForward(READ, reply)).toEqual([full, { kind: 'refused', code: 'OVERLOADED' }]);
     const applied = { kind: 'reply', reply: { kind: 'applied' } };
-    expect(answersTo(WRITE, reply)).toEqual([whole, applied]);
+    expect(serveForward(WRITE, reply)).toEqual([full, applied]);
   });
 
   it('is its own fallback if it is small', () => {
     const reply: Reply = { kind: 'integer', value: 7n };
-    const whole = { kind: 'reply', reply };
-    for (const forward of [READ, WRITE]) expect(answersTo(forward, reply)).toEqual([whole, whole]);
+    const full = { kind: 'reply', reply };
+    for (const forward of [READ, WRITE]) expect(serveForward(forward, reply)).toEqual([full, full]);
   });
 });
 
@@ -114,7 +116,13 @@ describe('a call from a newer build', () => {
   });
   const responses: Uint8Array[] = [];
   const call = (method: number, ...body: number[]) =>
-    serveCall(services, clock, method, Buffer.from(body), (answer) => void responses.push(answer));
+    serveCall(
+      services,
+      clock,
+      method,
+      Buffer.from(body),
+      (response) => void responses.push(response),
+    );
 
   it('is ignored if its method is unknown', () => {
     call(Math.max(...Object.values(METHOD)) + 1);

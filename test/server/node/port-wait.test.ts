@@ -15,11 +15,11 @@ beforeEach(async () => {
 });
 afterEach(() => void other.close());
 
-const doors = ['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster'] as const;
+const listeners = ['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster'] as const;
 
-function comeBack(door: (typeof doors)[number], waitMs: number, failures: unknown[] = []) {
-  const free = Object.fromEntries(doors.map((name) => [name, '127.0.0.1:0']));
-  const options = defaultOptions({ ...free, [door]: `127.0.0.1:${port}` });
+function restart(listener: (typeof listeners)[number], waitMs: number, failures: unknown[] = []) {
+  const free = Object.fromEntries(listeners.map((name) => [name, '127.0.0.1:0']));
+  const options = defaultOptions({ ...free, [listener]: `127.0.0.1:${port}` });
   const seen = { starts: 0, warnings: [] as string[] };
   const warn = (fields: object) => void seen.warnings.push(JSON.stringify(fields));
   const start = async () => {
@@ -31,8 +31,8 @@ function comeBack(door: (typeof doors)[number], waitMs: number, failures: unknow
   return { seen, outcome };
 }
 
-it.each(doors)('starts once the port is free (%s) and warns once', async (door) => {
-  const { seen, outcome } = comeBack(door, 20_000);
+it.each(listeners)('starts once the port is free (%s) and warns once', async (listener) => {
+  const { seen, outcome } = restart(listener, 20_000);
   await new Promise((resolve) => setTimeout(resolve, 300));
   expect(seen.starts).toBe(0);
   other.close();
@@ -42,7 +42,7 @@ it.each(doors)('starts once the port is free (%s) and warns once', async (door) 
 });
 
 it('names the port on timeout', async () => {
-  const { seen, outcome } = comeBack('listenRedis', 150);
+  const { seen, outcome } = restart('listenRedis', 150);
   await expect(outcome).rejects.toMatchObject({
     code: 'PORT_TAKEN',
     message: `127.0.0.1:${port} (Redis) is taken by another process`,
@@ -52,7 +52,7 @@ it('names the port on timeout', async () => {
 
 it('retries if a port is taken between the check and the start', async () => {
   other.close();
-  const { seen, outcome } = comeBack('listenGrpc', 20_000, [new RkvError('PORT_TAKEN', 'lost')]);
+  const { seen, outcome } = restart('listenGrpc', 20_000, [new RkvError('PORT_TAKEN', 'lost')]);
   expect(await outcome).toBe('up');
   expect(seen.starts).toBe(2);
 });
@@ -60,10 +60,10 @@ it('retries if a port is taken between the check and the start', async () => {
 it('does not retry other errors, or when waiting is disabled', async () => {
   const broken = new RkvError('CORRUPT', 'rotten');
   other.close();
-  const ill = comeBack('listenPeer', 20_000, [broken]);
-  await expect(ill.outcome).rejects.toBe(broken);
+  const corrupt = restart('listenPeer', 20_000, [broken]);
+  await expect(corrupt.outcome).rejects.toBe(broken);
   const lost = new RkvError('PORT_TAKEN', 'lost');
-  const first = comeBack('listenPeer', 0, [lost]);
+  const first = restart('listenPeer', 0, [lost]);
   await expect(first.outcome).rejects.toBe(lost);
-  expect([ill.seen.starts, first.seen.starts]).toEqual([1, 1]);
+  expect([corrupt.seen.starts, first.seen.starts]).toEqual([1, 1]);
 });

@@ -22,8 +22,8 @@ const replicaWith = (reads: number) => ({
 it('request rates reset when a shard returns to a node', () => {
   let now = 0;
   const replicas = new Map([[4, replicaWith(0)]]);
-  const host = { replicas } as unknown as RaftStore;
-  const reporter = new GroupReporter(host, { monotonic: () => now } as unknown as Clock);
+  const raftStore = { replicas } as unknown as RaftStore;
+  const reporter = new GroupReporter(raftStore, { monotonic: () => now } as unknown as Clock);
   const rate = () => reporter.groups()[0]?.readsPerSecond;
   expect(rate()).toBe(0);
   now += 5_000;
@@ -35,10 +35,10 @@ it('request rates reset when a shard returns to a node', () => {
 });
 
 it('the reported next node ID is valid', () => {
-  const nextNodeOf = (nextNode: number): number =>
+  const reportedNextNode = (nextNode: number): number =>
     clusterStatus('c', { ...newMetadata(), nextNode }, [], new Map()).cluster.nextNode;
-  expect([nextNodeOf(4), nextNodeOf(65_536)]).toEqual([4, 4]);
-  expect(nextNodeOf(9)).toBe(9);
+  expect([reportedNextNode(4), reportedNextNode(65_536)]).toEqual([4, 4]);
+  expect(reportedNextNode(9)).toBe(9);
 });
 
 it('a nearly full node makes the cluster degraded', () => {

@@ -27,7 +27,7 @@ const resolve = async (changes: Partial<ServeRequest> = {}) =>
     ...changes,
   });
 
-async function born(id: number, shards: number): Promise<void> {
+async function initializeDataDir(id: number, shards: number): Promise<void> {
   const opened = await openDataDir({
     dir: join(dir, 'data'),
     nodeId: nodeId(id),
@@ -80,26 +80,26 @@ describe('serve', () => {
       nodeId: 4,
       immutableOptions: { leaseReads: true },
     });
-    await born(3, 16);
+    await initializeDataDir(3, 16);
     expect(await joined({ join: 'e:1' })).toMatchObject({ nodeId: 3 });
   });
 
   it("inherits the data directory's options unless they are overridden", async () => {
-    await born(3, 16);
+    await initializeDataDir(3, 16);
     const { options } = (await resolve()).nodeOptions;
     expect(options).toMatchObject({ nodeId: 3, shards: 16 });
-    const named = (await resolve({ flags: { nodeId: '4', shards: '8' } })).nodeOptions;
-    expect(named.options).toMatchObject({ nodeId: 4, shards: 8 });
+    const explicit = (await resolve({ flags: { nodeId: '4', shards: '8' } })).nodeOptions;
+    expect(explicit.options).toMatchObject({ nodeId: 4, shards: 8 });
   });
 
   it('warns about settings that have no effect', async () => {
-    await born(1, 4);
-    const said: string[] = [];
-    const write = (_: object, message: string) => void said.push(message);
+    await initializeDataDir(1, 4);
+    const logged: string[] = [];
+    const write = (_: object, message: string) => void logged.push(message);
     const flags = { listenHttp: '127.0.0.1:1', semiSpaceMb: '17' };
     const { warn } = await resolve({ flags, bootstrap: '1=a:1' });
     warn({ ...silentLogger, info: write, warn: write });
-    expect(said).toEqual([
+    expect(logged).toEqual([
       'the data directory is already initialized, so the bootstrap list does not create a new cluster',
       'the HTTP server is not available in this version of rkv',
       'pass --max-semi-space-size=17 to Node.js: only the launcher applies this option automatically',
@@ -122,10 +122,10 @@ describe('serve', () => {
     [{ labels: ['zone'] }, "expected name=value, got 'zone'"],
     [{ labels: ['zone=a b'] }, "invalid label 'a b'"],
     [{ labels: ['zone=a', 'zone=b'] }, "'zone' is listed twice"],
-  ])('refuses %j', async (changes, words) => {
+  ])('refuses %j', async (changes, message) => {
     const error = (await resolve(changes).catch((thrown: unknown) => thrown)) as Error;
     expect(error).toMatchObject({ code: 'USAGE', exitCode: 2 });
-    expect(error.message).toContain(words);
+    expect(error.message).toContain(message);
   });
 });
 

@@ -5,12 +5,12 @@ import type { Member } from '../../../src/common/shard/descriptor.js';
 import { descriptorWith } from '../../support/descriptor.js';
 
 it('reports only the incoming voters of a joint configuration', () => {
-  const stays = { role: 'voter', outgoing: 'voter', demoted: false } as const;
-  const comes = { role: 'voter', outgoing: null, demoted: false } as const;
-  const leaves = { role: null, outgoing: 'voter', demoted: true } as const;
-  const members = [leaves, stays, stays, comes].map((half, i): Member => {
-    return { replica: replicaId(i + 1), node: nodeId(i + 1), ...half };
+  const staying = { role: 'voter', outgoing: 'voter', demoted: false } as const;
+  const incoming = { role: 'voter', outgoing: null, demoted: false } as const;
+  const outgoing = { role: null, outgoing: 'voter', demoted: true } as const;
+  const members = [outgoing, staying, staying, incoming].map((roles, i): Member => {
+    return { replica: replicaId(i + 1), node: nodeId(i + 1), ...roles };
   });
-  const { members: told } = toShardReport({ ...descriptorWith(), members });
-  expect(told.map(({ role }) => role)).toEqual(['learner', 'voter', 'voter', 'voter']);
+  const { members: reported } = toShardReport({ ...descriptorWith(), members });
+  expect(reported.map(({ role }) => role)).toEqual(['learner', 'voter', 'voter', 'voter']);
 });

@@ -22,13 +22,13 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true }));
 
-interface Start {
+interface StartOptions {
   readonly options?: Partial<Options>;
   readonly faults?: FaultInjector;
-  readonly machine?: Partial<Environment>;
+  readonly environment?: Partial<Environment>;
 }
 
-function start({ options = {}, faults, machine = {} }: Start = {}) {
+function start({ options = {}, faults, environment = {} }: StartOptions = {}) {
   const all = defaultOptions({
     dataDir: dir,
     listenGrpc: '127.0.0.1:0',
@@ -41,11 +41,11 @@ function start({ options = {}, faults, machine = {} }: Start = {}) {
   });
   const membership = { bootstrap: null, join: null, labels: {} };
   const nodeOptions = { options: all, ...membership, ...(faults === undefined ? {} : { faults }) };
-  return startNode(nodeOptions, silentLogger, { ...systemEnvironment, ...machine });
+  return startNode(nodeOptions, silentLogger, { ...systemEnvironment, ...environment });
 }
 
 /** Returns the startup error, after asserting that no timer has leaked. */
-async function failToStart(how: Start): Promise<unknown> {
+async function failToStart(startOptions: StartOptions): Promise<unknown> {
   const timers = new Set<object>();
   const clock: Clock = {
     ...systemClock,
@@ -63,9 +63,10 @@ async function failToStart(how: Start): Promise<unknown> {
       };
     },
   };
-  const error = await start({ ...how, machine: { ...how.machine, clock } }).catch(
-    (thrown) => thrown,
-  );
+  const error = await start({
+    ...startOptions,
+    environment: { ...startOptions.environment, clock },
+  }).catch((thrown) => thrown);
   expect(timers.size).toBe(0);
   return error;
 }
@@ -73,10 +74,10 @@ async function failToStart(how: Start): Promise<unknown> {
 describe('a start that fails', () => {
   it.each(['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster'] as const)(
     'on a taken port (%s) can be retried in the same process',
-    async (door) => {
+    async (listener) => {
       const other = createServer();
       await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
-      const options = { [door]: `127.0.0.1:${(other.address() as { port: number }).port}` };
+      const options = { [listener]: `127.0.0.1:${(other.address() as { port: number }).port}` };
       expect(await failToStart({ options })).toMatchObject({ code: 'PORT_TAKEN', exitCode: 7 });
       await new Promise((resolve) => other.close(resolve));
       await (await start({ options })).stop();
@@ -86,16 +87,16 @@ describe('a start that fails', () => {
   it.each([
     ['store', 'db', 'the store was lost'],
     ['log', 'wal', 'the log has lost synced data'],
-  ])('on a lost %s closes the WAL and the store', async (_, part, why) => {
+  ])('on a lost %s closes the WAL and the store', async (_, folder, message) => {
     await (await start()).stop();
-    await rename(join(dir, part), join(dir, 'away'));
+    await rename(join(dir, folder), join(dir, 'away'));
     for (let times = 0; times < 2; times++) {
       const error = await failToStart({});
       expect(error).toMatchObject({ code: 'CORRUPT', exitCode: 8 });
-      expect(error).toHaveProperty('message', expect.stringContaining(why));
+      expect(error).toHaveProperty('message', expect.stringContaining(message));
     }
-    await rm(join(dir, part), { recursive: true });
-    await rename(join(dir, 'away'), join(dir, part));
+    await rm(join(dir, folder), { recursive: true });
+    await rename(join(dir, 'away'), join(dir, folder));
     await (await start()).stop();
   });
 
@@ -110,7 +111,7 @@ describe('a start that fails', () => {
         return log;
       },
     };
-    const error = await failToStart({ faults, machine: { observer } });
+    const error = await failToStart({ faults, environment: { observer } });
     expect(error).toMatchObject({ code: 'STORAGE_FAILED', exitCode: 8 });
     await (await start()).stop();
   });

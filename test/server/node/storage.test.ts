@@ -31,7 +31,7 @@ const start = () =>
   });
 
 /** Names and checksums of the WAL files and node.json. */
-async function written(): Promise<readonly string[]> {
+async function fileChecksums(): Promise<readonly string[]> {
   const names = (await readdir(join(dir, 'wal'))).sort().map((name) => join('wal', name));
   const sums = [...names, 'node.json'].map(async (name) => {
     return `${name} ${crc32(await readFile(join(dir, name)))}`;
@@ -42,13 +42,13 @@ async function written(): Promise<readonly string[]> {
 describe('a data directory whose LOCK file shows no holder', () => {
   it('is left untouched while another process has the store open', async () => {
     await (await start()).stop();
-    const before = await written();
+    const before = await fileChecksums();
     // Simulates a process in another container, which only the kernel lock reveals.
     const holder = await openLevelStore(join(dir, 'db'));
     const refused = start();
     await expect(refused).rejects.toMatchObject({ code: 'IN_USE', exitCode: 7 });
     await expect(refused).rejects.toThrow(`${dir} is in use by another process`);
-    expect(await written()).toEqual(before);
+    expect(await fileChecksums()).toEqual(before);
     await holder.close();
     await (await start()).stop();
   });

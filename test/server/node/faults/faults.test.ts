@@ -18,18 +18,18 @@ import { nodeLogFs } from '../../../../src/storage/wal/fs.js';
 import { manualClock } from '../../../support/manual-clock.js';
 
 let dir: string;
-let board: FaultInjector;
+let injector: FaultInjector;
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'rkv-faults-'));
-  board = new FaultInjector();
+  injector = new FaultInjector();
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
-const disk = (fault: DiskFault): void => board.set({ disk: fault, clockOffsetMs: 0 });
+const disk = (fault: DiskFault): void => injector.set({ disk: fault, clockOffsetMs: 0 });
 
 /** Writes 'x' to a new file through the wrapper. Resolves with the error or the bytes written. */
 async function write(name: string): Promise<Error | number> {
-  const files = faultyLogFs(nodeLogFs, board);
+  const files = faultyLogFs(nodeLogFs, injector);
   const fd = await files.open(join(dir, name), 'fill');
   const result = await new Promise<Error | number>((resolve) => {
     files.write(fd, Buffer.from('x'), 0, 1, 0, (error, bytes) => resolve(error ?? bytes));
@@ -42,7 +42,7 @@ describe('WAL disk faults', () => {
   it('none: writes pass through', async () => {
     expect(await write('a')).toBe(1);
     expect(await readFile(join(dir, 'a'), 'latin1')).toBe('x');
-    expect(board.hits).toEqual({ disk: 0, clock: 0 });
+    expect(injector.hits).toEqual({ disk: 0, clock: 0 });
   });
 
   it('slow: delays the write', async () => {
@@ -50,20 +50,20 @@ describe('WAL disk faults', () => {
     const begin = performance.now();
     expect(await write('a')).toBe(1);
     expect(performance.now() - begin).toBeGreaterThanOrEqual(79);
-    expect(board.hits.disk).toBe(1);
+    expect(injector.hits.disk).toBe(1);
   });
 
   it('hang: blocks the write until the fault is cleared', async () => {
     disk({ kind: 'hang' });
-    let over = false;
+    let finished = false;
     const writing = write('a').then((result) => {
-      over = true;
+      finished = true;
       return result;
     });
-    while (board.hits.disk === 0) await new Promise((resolve) => setImmediate(resolve));
+    while (injector.hits.disk === 0) await new Promise((resolve) => setImmediate(resolve));
     expect(await readFile(join(dir, 'a'), 'latin1')).toBe('');
-    expect(over).toBe(false);
-    board.set(NO_FAULTS);
+    expect(finished).toBe(false);
+    injector.set(NO_FAULTS);
     expect(await writing).toBe(1);
   });
 
@@ -71,7 +71,7 @@ describe('WAL disk faults', () => {
     disk({ kind: 'error' });
     expect(await write('a')).toMatchObject({ code: 'EIO' });
     expect(await readFile(join(dir, 'a'), 'latin1')).toBe('');
-    const files = faultyLogFs(nodeLogFs, board);
+    const files = faultyLogFs(nodeLogFs, injector);
     await expect(files.dirsync(dir)).rejects.toMatchObject({ code: 'EIO' });
     await expect(files.truncate(join(dir, 'a'), 0)).rejects.toMatchObject({ code: 'EIO' });
     const synced = new Promise((resolve) => files.datasync(0, resolve));
@@ -81,7 +81,7 @@ describe('WAL disk faults', () => {
 
 describe('store disk faults', () => {
   it('affect every batch but no reads', async () => {
-    const store = faultyStore(await openMemoryStore(), board);
+    const store = faultyStore(await openMemoryStore(), injector);
     const put = (key: string): Promise<void> => {
       const batch = store.batch();
       batch.put(Buffer.from(key), Buffer.from('v'));
@@ -95,11 +95,11 @@ describe('store disk faults', () => {
     const third = put('c');
     expect(store.getSync(Buffer.from('c'))).toBeUndefined();
     expect(Buffer.from(store.getSync(Buffer.from('a')) ?? '').toString()).toBe('v');
-    board.set(NO_FAULTS);
+    injector.set(NO_FAULTS);
     await third;
     const found = await store.getMany(['a', 'b', 'c'].map((key) => Buffer.from(key)));
     expect(found.map((value) => value !== undefined)).toEqual([true, false, true]);
-    expect(board.hits.disk).toBe(2);
+    expect(injector.hits.disk).toBe(2);
     await store.close();
   });
 });
@@ -107,19 +107,19 @@ describe('store disk faults', () => {
 describe('the clock', () => {
   it('can be offset and restored without affecting monotonic time', () => {
     const real = manualClock();
-    const clock = shiftedClock(real, board);
+    const clock = shiftedClock(real, injector);
     const [wall, monotonic] = [clock.wall(), clock.monotonic()];
-    board.set({ disk: { kind: 'none' }, clockOffsetMs: -3_600_000 });
+    injector.set({ disk: { kind: 'none' }, clockOffsetMs: -3_600_000 });
     expect(clock.wall() - wall).toBe(-3_600_000);
     expect(clock.monotonic()).toBe(monotonic);
-    board.set(NO_FAULTS);
+    injector.set(NO_FAULTS);
     expect(clock.wall()).toBe(wall);
-    expect(board.hits).toEqual({ disk: 0, clock: 1 });
+    expect(injector.hits).toEqual({ disk: 0, clock: 1 });
   });
 });
 
 describe('serve', () => {
-  const asked = (flags: Record<string, string>, injectFaults: boolean) =>
+  const resolveWith = (flags: Record<string, string>, injectFaults: boolean) =>
     resolveServe({
       file: undefined,
       flags: { dataDir: dir, ...flags },
@@ -131,22 +131,22 @@ describe('serve', () => {
     });
 
   it('enables fault injection only on request', async () => {
-    expect((await asked({}, false)).nodeOptions.faults).toBeUndefined();
-    expect((await asked({}, true)).nodeOptions.faults).toBeInstanceOf(FaultInjector);
+    expect((await resolveWith({}, false)).nodeOptions.faults).toBeUndefined();
+    expect((await resolveWith({}, true)).nodeOptions.faults).toBeInstanceOf(FaultInjector);
   });
 
   it('rejects fault injection with a non-loopback listener', async () => {
     const open = { listenGrpc: '10.0.0.1:7410', insecureListen: 'true' };
-    await expect(asked(open, true)).rejects.toMatchObject({
+    await expect(resolveWith(open, true)).rejects.toMatchObject({
       code: 'USAGE',
       exitCode: 2,
       message: '--inject-faults requires loopback listeners, but found listenGrpc 10.0.0.1:7410',
     });
-    expect((await asked(open, false)).nodeOptions.faults).toBeUndefined();
+    expect((await resolveWith(open, false)).nodeOptions.faults).toBeUndefined();
   });
 
   it('wraps only the disk and the clock', () => {
-    const faulty = faultyEnvironment(systemEnvironment, board);
+    const faulty = faultyEnvironment(systemEnvironment, injector);
     const changed = Object.entries(faulty).filter(
       ([name, part]) => part !== systemEnvironment[name as keyof typeof systemEnvironment],
     );

@@ -24,7 +24,7 @@ const MIB = 1024 * 1024;
 
 async function start(
   name: string,
-  wish: Partial<JoinOptions> | null,
+  joinOptions: Partial<JoinOptions> | null,
   changes: Partial<Options> = {},
 ): Promise<RunningNode> {
   const options = defaultOptions({
@@ -40,7 +40,13 @@ async function start(
   const node = await startNode({
     options,
     bootstrap: null,
-    join: wish && { addresses: [], timeoutMs: 10_000, nodeId: null, immutableOptions: {}, ...wish },
+    join: joinOptions && {
+      addresses: [],
+      timeoutMs: 10_000,
+      nodeId: null,
+      immutableOptions: {},
+      ...joinOptions,
+    },
     labels: {},
   });
   running.push(node);
@@ -48,16 +54,16 @@ async function start(
 }
 
 async function stop(node: RunningNode): Promise<void> {
-  running = running.filter((one) => one !== node);
+  running = running.filter((other) => other !== node);
   await node.stop();
 }
 
-const peerOf = (node: RunningNode): string => node.addresses.peer ?? '';
+const peerAddress = (node: RunningNode): string => node.addresses.peer ?? '';
 
 describe('joining a running cluster', () => {
   it('assigns an ID, lets the node serve, and survives a restart without --join', async () => {
     const first = await start('one', null, { shards: 2 });
-    const second = await start('two', { addresses: [peerOf(first)] });
+    const second = await start('two', { addresses: [peerAddress(first)] });
     expect(second.nodeId).toBe(2);
     const client = await connect({ endpoints: [second.addresses.grpc ?? ''], timeoutMs: 20_000 });
     await client.set('k', 'v');
@@ -79,9 +85,9 @@ describe('joining a running cluster', () => {
 
   it('survives a simultaneous restart of all nodes', async () => {
     const first = await start('one', null);
-    const addresses = [peerOf(first)];
+    const addresses = [peerAddress(first)];
     const others = [await start('two', { addresses }), await start('three', { addresses })];
-    const listenPeer = peerOf(first);
+    const listenPeer = peerAddress(first);
     await Promise.all([first, ...others].map(stop));
     const again = await Promise.all([
       start('one', null, { listenPeer }),
@@ -96,7 +102,7 @@ describe('joining a running cluster', () => {
 
   it('rejects a taken ID, another cluster or different options, and allows a retry', async () => {
     const first = await start('one', null);
-    const addresses = [peerOf(first)];
+    const addresses = [peerAddress(first)];
     const taken = start('two', { addresses, nodeId: first.nodeId });
     await expect(taken).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });
     const elsewhere = start('two', { addresses }, { clusterId: 'another' });
@@ -109,10 +115,10 @@ describe('joining a running cluster', () => {
 
   it('is not attempted if a listen port is taken', async () => {
     const first = await start('one', null);
-    const addresses = [peerOf(first)];
+    const addresses = [peerAddress(first)];
     const port = first.addresses.grpc ?? '';
-    for (const door of ['listenGrpc', 'listenRedis', 'listenRedisCluster'] as const) {
-      const taken = start('two', { addresses }, { [door]: port });
+    for (const listener of ['listenGrpc', 'listenRedis', 'listenRedisCluster'] as const) {
+      const taken = start('two', { addresses }, { [listener]: port });
       await expect(taken).rejects.toMatchObject({ code: 'PORT_TAKEN', exitCode: 7 });
     }
     const client = await connect({ endpoints: [port] });
@@ -124,7 +130,7 @@ describe('joining a running cluster', () => {
   it('refuses a directory of another cluster', async () => {
     const first = await start('one', null);
     await stop(await start('two', null));
-    const mixed = start('two', { addresses: [peerOf(first)] });
+    const mixed = start('two', { addresses: [peerAddress(first)] });
     await expect(mixed).rejects.toThrow(
       /the data directory belongs to cluster .* belongs to cluster/,
     );

@@ -14,7 +14,7 @@ import { RkvError } from '../../../../src/common/errors.js';
 import type { MonoMs } from '../../../../src/common/ids.js';
 import { silentLogger } from '../../../../src/common/logging/logger.js';
 
-const QUESTION: JoinRequest = {
+const REQUEST: JoinRequest = {
   kind: 'join',
   clusterId: null,
   id: null,
@@ -41,7 +41,7 @@ const cluster = (clusterId: string): JoinResponse => ({
 });
 
 /** A clock whose timers fire immediately and advance the time. */
-function hurriedClock(): Clock {
+function instantClock(): Clock {
   let now = 0;
   return {
     monotonic: () => now as MonoMs,
@@ -56,9 +56,9 @@ function hurriedClock(): Clock {
 }
 
 /** `records` is the fake DNS table. `respond` returns undefined for an unreachable address. */
-function search(
+function setup(
   records: Readonly<Record<string, readonly string[]>>,
-  doors: (record: string, knocks: number) => unknown,
+  respond: (record: string, callCount: number) => unknown,
 ) {
   const called: string[] = [];
   const settings: JoinContext = {
@@ -66,12 +66,12 @@ function search(
       resolve: async (address) => records[address] ?? [],
       async call(record) {
         called.push(record);
-        const answer = doors(record, called.length);
-        if (answer === undefined) throw new RkvError('UNREACHABLE', `${record} is not there`);
-        return answer;
+        const response = respond(record, called.length);
+        if (response === undefined) throw new RkvError('UNREACHABLE', `${record} is not there`);
+        return response;
       },
     },
-    clock: hurriedClock(),
+    clock: instantClock(),
     logger: silentLogger,
     random: () => 0,
     addresses: Object.keys(records),
@@ -83,26 +83,26 @@ function search(
 describe('a node that joins', () => {
   it('tries every address of every seed until one admits it', async () => {
     const names = { 'all:1': ['a:1', 'b:1'], 'gone:1': [], 'c:1': ['c:1'] };
-    const { settings, called } = search(names, (record) =>
+    const { settings, called } = setup(names, (record) =>
       record === 'c:1' ? member('m') : undefined,
     );
-    expect((await join(settings, QUESTION)).clusterId).toBe('m');
+    expect((await join(settings, REQUEST)).clusterId).toBe('m');
     expect(called).toEqual(['a:1', 'b:1', 'c:1']);
   });
 
   it('retries while the cluster has no leader', async () => {
     const busy = { kind: 'refused', code: 'NO_LEADER', message: 'no leader' };
-    const { settings, called } = search({ 'a:1': ['a:1'] }, (_, knocks) =>
-      knocks < 4 ? busy : member('m'),
+    const { settings, called } = setup({ 'a:1': ['a:1'] }, (_, callCount) =>
+      callCount < 4 ? busy : member('m'),
     );
-    expect((await join(settings, QUESTION)).node).toBe(4);
+    expect((await join(settings, REQUEST)).node).toBe(4);
     expect(called).toHaveLength(4);
   });
 
   it('fails immediately on a non-retryable rejection', async () => {
     const refused = { kind: 'refused', code: 'WRONG_IDENTITY', message: 'this is cluster m' };
-    const { settings, called } = search({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, () => refused);
-    await expect(join(settings, QUESTION)).rejects.toMatchObject({
+    const { settings, called } = setup({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, () => refused);
+    await expect(join(settings, REQUEST)).rejects.toMatchObject({
       code: 'WRONG_IDENTITY',
       exitCode: 7,
       message: 'a:1 rejected the join request: this is cluster m',
@@ -112,10 +112,10 @@ describe('a node that joins', () => {
 
   it('times out with the last error from each seed', async () => {
     const names = { 'a:1': ['a:1'], 'no:1': [], 'old:1': ['old:1'] };
-    const { settings, called } = search(names, (record) =>
+    const { settings, called } = setup(names, (record) =>
       record === 'old:1' ? { kind: 'something else' } : undefined,
     );
-    const error = await join(settings, QUESTION).catch((thrown: unknown) => thrown);
+    const error = await join(settings, REQUEST).catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ code: 'NOT_READY', exitCode: 5 });
     expect((error as Error).message).toBe(
       'could not join a cluster within 10000 ms: a:1 is not there; no:1: no such host; old:1 does not use the rkv join protocol',
@@ -126,7 +126,7 @@ describe('a node that joins', () => {
 
 describe('an unresponsive DNS server', () => {
   it('does not extend the timeout', async () => {
-    const { settings } = search({ 'a:1': [], 'b:1': [], 'c:1': [] }, () => undefined);
+    const { settings } = setup({ 'a:1': [], 'b:1': [], 'c:1': [] }, () => undefined);
     const waits: number[] = [];
     const resolve = async (_: string, timeoutMs: number) => {
       waits.push(timeoutMs);
@@ -136,7 +136,7 @@ describe('an unresponsive DNS server', () => {
     const dead = { ...settings, preJoin: { ...settings.preJoin, resolve } };
     await verifyClusterId(dead, 'mine');
     expect(waits).toEqual([1_000]);
-    await expect(join(dead, QUESTION)).rejects.toMatchObject({ code: 'NOT_READY' });
+    await expect(join(dead, REQUEST)).rejects.toMatchObject({ code: 'NOT_READY' });
     expect(settings.clock.monotonic()).toBeLessThanOrEqual(1_000 + 10_000);
   });
 });
@@ -146,8 +146,8 @@ describe('verifying the cluster ID', () => {
     ['one seed matches', [cluster('other'), cluster('mine')], true],
     ['no seed responds', [undefined, undefined], true],
     ['all responding seeds are in another cluster', [undefined, cluster('other')], false],
-  ])('when %s', async (_, answers, passes) => {
-    const { settings } = search({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, (_, n) => answers[n - 1]);
+  ])('when %s', async (_, responses, passes) => {
+    const { settings } = setup({ 'a:1': ['a:1'], 'b:1': ['b:1'] }, (_, n) => responses[n - 1]);
     const check = verifyClusterId(settings, 'mine');
     if (passes) await check;
     else await expect(check).rejects.toMatchObject({ code: 'WRONG_IDENTITY', exitCode: 7 });

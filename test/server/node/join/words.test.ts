@@ -6,7 +6,7 @@ import {
 } from '../../../../src/cluster/membership/join-protocol.js';
 
 const node = { diskId: 'd', release: '1', labels: { zone: 'a' }, versions: { min: 1, max: 2 } };
-const question = {
+const request = {
   kind: 'join',
   clusterId: null,
   id: 4,
@@ -17,7 +17,7 @@ const question = {
 
 describe('join requests', () => {
   it('are parsed, dropping unknown fields', () => {
-    expect(parseJoinRequest({ ...question, more: 1 })).toEqual(question);
+    expect(parseJoinRequest({ ...request, more: 1 })).toEqual(request);
     expect(parseJoinRequest({ kind: 'cluster', id: 'x' })).toEqual({ kind: 'cluster' });
   });
 
@@ -26,18 +26,18 @@ describe('join requests', () => {
     'join',
     [],
     {},
-    { ...question, kind: 'leave' },
-    { ...question, clusterId: 7 },
-    { ...question, clusterId: 'x'.repeat(257) },
-    { ...question, id: 0 },
-    { ...question, id: 65_536 },
-    { ...question, id: 1.5 },
-    { ...question, id: undefined },
-    { ...question, immutableOptions: undefined },
-    { ...question, node: null },
-    { ...question, node: { ...node, diskId: '' } },
-    { ...question, node: { ...node, labels: { zone: 1 } } },
-    { ...question, node: { ...node, versions: { min: 1 } } },
+    { ...request, kind: 'leave' },
+    { ...request, clusterId: 7 },
+    { ...request, clusterId: 'x'.repeat(257) },
+    { ...request, id: 0 },
+    { ...request, id: 65_536 },
+    { ...request, id: 1.5 },
+    { ...request, id: undefined },
+    { ...request, immutableOptions: undefined },
+    { ...request, node: null },
+    { ...request, node: { ...node, diskId: '' } },
+    { ...request, node: { ...node, labels: { zone: 1 } } },
+    { ...request, node: { ...node, versions: { min: 1 } } },
   ])('rejects %j', (value) => {
     expect(parseJoinRequest(value)).toBeNull();
   });
@@ -57,8 +57,8 @@ describe('join responses', () => {
   it('are parsed unchanged', () => {
     const refused = { kind: 'refused', code: 'CONFLICT', message: 'no' };
     const cluster = { kind: 'cluster', cluster: { clusterId: 'c', clusterName: 'x' } };
-    for (const answer of [refused, cluster, { kind: 'member', member }]) {
-      expect(parseJoinResponse(answer)).toEqual(answer);
+    for (const response of [refused, cluster, { kind: 'member', member }]) {
+      expect(parseJoinResponse(response)).toEqual(response);
     }
   });
 
