@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { isFinished } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
-import { ModelLeaders } from './model-leaders.js';
-import { applyAll, newMetadata, nodeInfo } from './support.js';
+import { ModelLeaders } from '../metadata/model-leaders.js';
+import { applyAll, newMetadata, nodeInfo } from '../metadata/support.js';
 
 const addNode = (metadata: ClusterMetadata, id: number): ClusterMetadata => {
   const node = nodeInfo(id, `disk-${id}`);

@@ -4,15 +4,12 @@ import {
   type JoinContext,
   join,
   verifyClusterId,
-} from '../../../../src/cluster/membership/join-client.js';
-import type {
-  JoinRequest,
-  JoinResponse,
-} from '../../../../src/cluster/membership/join-protocol.js';
-import type { Clock } from '../../../../src/common/clock.js';
-import { RkvError } from '../../../../src/common/errors.js';
-import type { MonoMs } from '../../../../src/common/ids.js';
-import { silentLogger } from '../../../../src/common/logging/logger.js';
+} from '../../../src/cluster/membership/join-client.js';
+import type { JoinRequest, JoinResponse } from '../../../src/cluster/membership/join-protocol.js';
+import type { Clock } from '../../../src/common/clock.js';
+import { RkvError } from '../../../src/common/errors.js';
+import type { MonoMs } from '../../../src/common/ids.js';
+import { silentLogger } from '../../../src/common/logging/logger.js';
 
 const REQUEST: JoinRequest = {
   kind: 'join',

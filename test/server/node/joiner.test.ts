@@ -3,11 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { connect } from '../../../../src/client/connect.js';
-import { readIdentity } from '../../../../src/cluster/membership/data-dir.js';
-import { defaultOptions, type Options } from '../../../../src/config/options.js';
-import { startNode } from '../../../../src/server/node/node.js';
-import type { JoinOptions, RunningNode } from '../../../../src/server/node/types.js';
+import { connect } from '../../../src/client/connect.js';
+import { readIdentity } from '../../../src/cluster/membership/data-dir.js';
+import { defaultOptions, type Options } from '../../../src/config/options.js';
+import { startNode } from '../../../src/server/node/node.js';
+import type { JoinOptions, RunningNode } from '../../../src/server/node/types.js';
 
 let root: string;
 let running: RunningNode[] = [];

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { clusterStatus, GroupReporter } from '../../../src/cluster/status/reports.js';
 import type { Clock } from '../../../src/common/clock.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
-import { newMetadata } from '../../cluster/metadata/support.js';
+import { newMetadata } from '../metadata/support.js';
 
 /** A fake replica of shard 4 with the given read count. */
 const replicaWith = (reads: number) => ({

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import {
   parseJoinRequest,
   parseJoinResponse,
-} from '../../../../src/cluster/membership/join-protocol.js';
+} from '../../../src/cluster/membership/join-protocol.js';
 
 const node = { diskId: 'd', release: '1', labels: { zone: 'a' }, versions: { min: 1, max: 2 } };
 const request = {

@@ -5,7 +5,7 @@ import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-meta
 import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import { META_GROUP, type MonoMs } from '../../../src/common/ids.js';
 import type { PendingRead } from '../../../src/raftstore/replica/types.js';
-import { applyAll, newMetadata } from '../../cluster/metadata/support.js';
+import { applyAll, newMetadata } from '../metadata/support.js';
 
 const before = newMetadata();
 const after = applyAll(before, {

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest';
 import type { JobPlan } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
-import { ModelLeaders } from './model-leaders.js';
-import { applyAll, getShard, newMetadata, nodeInfo } from './support.js';
+import { ModelLeaders } from '../metadata/model-leaders.js';
+import { applyAll, getShard, newMetadata, nodeInfo } from '../metadata/support.js';
 
 const started = (metadata: ClusterMetadata, plan: JobPlan): ClusterMetadata =>
   applyAll(metadata, { op: 'start-job', request: plan.kind, plan });

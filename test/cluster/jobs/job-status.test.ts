@@ -10,7 +10,7 @@ import {
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
 import type { GroupReport, NodeReport } from '../../../src/cluster/status/reports.js';
 import type { MonoMs, NodeId } from '../../../src/common/ids.js';
-import { applyAll, newMetadata, nodeInfo } from '../../cluster/metadata/support.js';
+import { applyAll, newMetadata, nodeInfo } from '../metadata/support.js';
 
 const { id: _, ...newNode } = nodeInfo(0, 'disk-new');
 
