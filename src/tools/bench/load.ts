@@ -3,13 +3,15 @@
  * an open loop, requests are scheduled at a fixed rate and latency is measured from the scheduled
  * time, which avoids coordinated omission.
  */
+
+import { createHistogram } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { commandCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
 import type { Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
-import { Histogram } from './histogram.js';
+import { recordLatency, summarizeLatency } from './histogram.js';
 import { type KeyChooser, keyChooser, keyName } from './keys.js';
 import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
 import { createValueGenerator, type ValueGenerator } from './value.js';
@@ -36,8 +38,8 @@ export class LoadRun {
   readonly #keys: KeyChooser;
   readonly #values: ValueGenerator;
   readonly #prng;
-  readonly #writes = new Histogram();
-  readonly #reads = new Histogram();
+  readonly #writes = createHistogram();
+  readonly #reads = createHistogram();
   readonly #errors = new Map<string, number>();
   /** Open loop only: idle clients, and the scheduled start times waiting for one. */
   readonly #idle: number[] = [];
@@ -188,7 +190,7 @@ export class LoadRun {
       this.#succeededInWindow += 1;
       this.#trackStall(returnUs);
     }
-    (kind === 'get' ? this.#reads : this.#writes).record(returnUs - sinceUs);
+    recordLatency(kind === 'get' ? this.#reads : this.#writes, returnUs - sinceUs);
   }
 
   #trackStall(nowUs: number): void {
@@ -197,16 +199,16 @@ export class LoadRun {
   }
 
   #result(elapsedMs: number): LoadResult {
-    const all = new Histogram();
+    const all = createHistogram();
     all.add(this.#writes);
     all.add(this.#reads);
     return {
       elapsedMs,
       operations: all.count,
       perSecond: elapsedMs === 0 ? 0 : Math.round((this.#succeededInWindow / elapsedMs) * 1000),
-      writes: this.#writes.summary(),
-      reads: this.#reads.summary(),
-      all: all.summary(),
+      writes: summarizeLatency(this.#writes),
+      reads: summarizeLatency(this.#reads),
+      all: summarizeLatency(all),
       longestStallMs: Math.round(this.#longestStallUs / 100) / 10,
       errors: Object.fromEntries(this.#errors),
       unsent: this.#backlog.length,
