@@ -330,7 +330,9 @@ describe('a cluster that is not proxied', () => {
     await refused(['--record', sandbox.path('no', 'folder', 'h')], '--record:');
     const lines = await chaos('--pause', '--rate', 'pause=60', '--verify', '--ops', '20');
     expect(lines.code).toBe(5);
-    expect(lines.stdout.trimEnd().split('\n').at(-1)).toMatch(/^inconclusive: .*100 are needed/);
+    expect(lines.stdout.trimEnd().split('\n').at(-1)).toMatch(
+      /^inconclusive: .*at least 100 are required/,
+    );
     const paused = await chaos('--pause', '--rate', 'pause=60', '--json');
     const report = JSON.parse(paused.stdout) as Report;
     expect(paused.code).toBe(0);

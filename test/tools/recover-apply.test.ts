@@ -1,4 +1,4 @@
-/** Directories of nodes that never ran together: a plan is made for them, and carried out. */
+/** Plans and applies recovery on data directories built offline. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ afterEach(() => rm(root, { recursive: true, force: true }));
 
 const dirOf = (node: number): string => join(root, `${node}`);
 
-/** Directories of the first nodes of a new cluster, as their first start leaves them. */
+/** Creates the surviving nodes' directories as bootstrap would leave them. */
 async function born(left: readonly number[], nodes: number): Promise<void> {
   const ids = Array.from({ length: nodes }, (_, i) => nodeId(i + 1));
   const plans = initialGroups(ids, nodes, 3);
@@ -53,7 +53,7 @@ async function born(left: readonly number[], nodes: number): Promise<void> {
   }
 }
 
-/** The node has run since, and so has the other. */
+/** Records that `node` has seen a later boot of `other`. */
 async function met(node: number, other: number): Promise<void> {
   const fingerprint = immutableOptions(defaultOptions({ shards: 3 }));
   const request = { dir: dirOf(node), nodeId: nodeId(node), clusterId: 'c', fingerprint };
@@ -63,7 +63,7 @@ async function met(node: number, other: number): Promise<void> {
   await opened.release();
 }
 
-/** In the log of the node alone; `committed`: its group has decided it. */
+/** Appends entries to one node's metadata log, optionally marking them committed. */
 async function logged(
   node: number,
   payloads: readonly EntryPayload[],
@@ -71,7 +71,7 @@ async function logged(
 ): Promise<void> {
   const { replicas } = await inspectSurvivor(dirOf(node));
   const meta = replicas.find(({ descriptor }) => descriptor.shard === META_GROUP);
-  if (meta === undefined) return expect.fail('no catalogue');
+  if (meta === undefined) return expect.fail('no metadata replica');
   const [entries, state] = toWalRecords(meta, payloads);
   if (entries === undefined || state === undefined) return expect.fail('no records');
   const records = committed ? [entries, state] : [entries];
@@ -86,7 +86,10 @@ const command = (told: MetaCommand): EntryPayload => ({
   commands: [encodeMetaCommand(told)],
 });
 
-/** Members, and who was removed, as the node will say when it runs; null: it has to ask another. */
+/**
+ * Formats the members and removed nodes in a node's cluster metadata, or returns null if it has
+ * none.
+ */
 async function nodesOf(node: number): Promise<string | null> {
   const { metadata } = await inspectSurvivor(dirOf(node));
   if (metadata === null) return null;
@@ -94,11 +97,14 @@ async function nodesOf(node: number): Promise<string | null> {
   return `${members} without ${metadata.removedNodes}`;
 }
 
-it('a plan takes nobody out who has come since, or come back; run again it changes nothing', async () => {
+it('is idempotent, and rejects a plan if a node has since joined or restarted', async () => {
   await born([1], 3);
   const early = await planRecovery([dirOf(1)]);
   await met(1, 2);
-  const back = { code: 'CONFLICT', message: expect.stringContaining('node 2 was not lost') };
+  const back = {
+    code: 'CONFLICT',
+    message: expect.stringContaining('lists node 2 as lost, but it has been up'),
+  };
   await expect(applyPlan(early)).rejects.toMatchObject(back);
   const plan = await planRecovery([dirOf(1)]);
   await applyPlan(plan);
@@ -120,9 +126,9 @@ it('a plan takes nobody out who has come since, or come back; run again it chang
   expect(await nodesOf(1)).toBe('1,4,5 without 2,3');
 });
 
-it('the lost are shut out, also where the catalogue has kept its majority', async () => {
+it('removes lost nodes even if the metadata group kept its quorum', async () => {
   await born([1, 2], 4);
-  // Nobody knows whether it was decided: it counts, and is not applied before the rest is.
+  // A possibly committed entry must be kept, but not applied during planning.
   await logged(2, [command({ op: 'set-balancing', on: false })], false);
   const plan = await planRecovery([1, 2].map(dirOf));
   const fates = [plan.meta, ...plan.shards].map(({ fate }) => fate);
@@ -134,7 +140,7 @@ it('the lost are shut out, also where the catalogue has kept its majority', asyn
   }
 });
 
-it('a directory whose log is lost is named, and the others are recovered without it', async () => {
+it('names a directory that lost its WAL, and can plan without it', async () => {
   await born([1, 2], 4);
   await rm(join(dirOf(2), 'wal'), { recursive: true });
   await expect(planRecovery([1, 2].map(dirOf))).rejects.toMatchObject({

@@ -1,4 +1,4 @@
-/** What is made of surviving directories: pure, from what each of them says of its replicas. */
+/** Tests the pure recovery logic on descriptions of surviving replicas. */
 import { describe, expect, it } from 'vitest';
 import type { Identity } from '../../src/cluster/membership/identity-file.js';
 import type { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js';
@@ -65,8 +65,8 @@ const fates = (survivors: readonly Survivor[]) =>
     return [fate.kind, shard, first, last, fate.kind === 'gone' ? null : fate.copy.node];
   });
 
-describe('what is left of a cluster', () => {
-  it('is not all of the catalogue when a damaged copy of it had gone on further', () => {
+describe('assess', () => {
+  it('reports possible metadata loss if a damaged replica has a newer log', () => {
     const three = [1, 2, 3].map((node) => survivor(node, [copy(node, 1, [0, 255], {})]));
     const fateIn = (survivors: readonly Survivor[]) =>
       buildPlan(survivors, assess(survivors)).meta.fate;
@@ -79,7 +79,7 @@ describe('what is left of a cluster', () => {
     );
   });
 
-  it('is the copy with the newest log, as Raft compares them', () => {
+  it('chooses the replica with the most up-to-date log', () => {
     const nodes = [2, 3, 4, 5];
     const two = survivor(2, [copy(2, 1, [0, 255], { nodes, last: 90, term: 5 })]);
     const three = survivor(3, [copy(3, 1, [0, 255], { nodes, last: 30, term: 6 })]);
@@ -87,7 +87,7 @@ describe('what is left of a cluster', () => {
     expect(assess([two, three]).lost).toEqual([1, 4, 5]);
   });
 
-  it('needs a majority of both halves of a change of members to be whole', () => {
+  it('requires both majorities during joint consensus', () => {
     const leaving = (node: number): Member => ({ ...voter(node), role: null, outgoing: 'voter' });
     const joint = [voter(1), voter(2), leaving(4), leaving(5)];
     const one = survivor(1, [copy(1, 1, [0, 255], { change: { members: joint } })]);
@@ -98,7 +98,7 @@ describe('what is left of a cluster', () => {
     expect(fates(whole)).toEqual([['whole', 1, 0, 255, 1]]);
   });
 
-  it('buckets without any copy begin anew under an id that nobody can have given out', () => {
+  it('recreates lost buckets under an unused shard ID', () => {
     const one = survivor(1, [copy(1, 1, [0, 99], {}), copy(1, 2, [200, 255], {})]);
     expect(fates([one])).toEqual([
       ['kept', 1, 0, 99, 1],
@@ -107,17 +107,17 @@ describe('what is left of a cluster', () => {
     ]);
   });
 
-  it('a copy from before a merge does not count', () => {
+  it('ignores a pre-merge replica', () => {
     const merged = copy(1, 1, [0, 255], { change: { rangeEpoch: 3 as never } });
     const source = copy(1, 2, [128, 255], { change: { rangeEpoch: 1 as never } });
     expect(fates([survivor(1, [source, merged])])).toEqual([['kept', 1, 0, 255, 1]]);
-    // Where a majority is left, the other node may have to apply the merge yet, and needs it.
+    // With a surviving quorum, the other node may still need the source to apply the merge.
     const late = copy(2, 2, [128, 255], { change: { rangeEpoch: 1 as never } });
     const found = assess([survivor(1, [merged]), survivor(2, [late])]);
     expect(found).toMatchObject({ shards: [{ kind: 'whole' }], merged: [2] });
   });
 
-  it('a copy from before splits goes on as what nobody newer has, each run a shard', () => {
+  it('splits a stale replica into the ranges that no newer shard owns', () => {
     const old = copy(1, 1, [0, 255], { nodes: [1, 3, 4] });
     const child = (shard: number, range: readonly [number, number]) =>
       copy(2, shard, range, { nodes: [2, 3, 4], change: { rangeEpoch: 3 as never } });
@@ -147,18 +147,18 @@ describe('what is left of a cluster', () => {
     expect(Math.max(...ids)).toBeLessThan(assess(left).nextShard);
   });
 
-  it('damaged rows are nothing to go on from', () => {
+  it('refuses to recover from a damaged replica', () => {
     const one = survivor(1, [copy(1, 1, [0, 255], { change: { state: 'fenced' } })]);
-    expect(() => fates([one])).toThrow('the only copies of shard 1 are damaged');
+    expect(() => fates([one])).toThrow('all surviving replicas of shard 1 are damaged');
   });
 });
 
-describe('a group that goes on from one copy', () => {
+describe('forceSingleMember', () => {
   it.each([
     ['three voters', [1, 2, 3].map(voter)],
     ['a learner', [{ ...voter(1), role: 'learner' as const }, voter(2), voter(3)]],
-    ['the midst of a change', [voter(1), { ...voter(2), role: null, outgoing: 'voter' as const }]],
-  ])('has no other member any more: from %s', (_, members) => {
+    ['a joint configuration', [voter(1), { ...voter(2), role: null, outgoing: 'voter' as const }]],
+  ])('leaves a single voter, starting from %s', (_, members) => {
     const left = copy(1, 1, [0, 255], { change: { members } });
     const { descriptor, payloads } = forceSingleMember({ copy: left, splits: [] });
     expect(toRaftMembers(descriptor)).toMatchObject({ voters: [1], outgoing: [], learners: [] });

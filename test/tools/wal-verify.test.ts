@@ -1,4 +1,4 @@
-/** The offline tools read what a node wrote, name what is wrong, and touch nothing. */
+/** The offline WAL tools report contents and corruption without modifying any file. */
 import { expect, test } from 'vitest';
 import { segmentName } from '../../src/storage/wal/segment.js';
 import { dumpWal } from '../../src/tools/wal-dump.js';
@@ -47,7 +47,7 @@ async function dumped(files: CrashFs): Promise<string[]> {
   return lines;
 }
 
-test('verify tells what a log holds', async () => {
+test('verify reports the contents of the WAL', async () => {
   const files = await sample();
   const report = await verifyWal(DIR, files);
   expect(report).toMatchObject({
@@ -93,16 +93,16 @@ test('dump gives every record in order, values as sizes only', async () => {
     '2 append 2 entries 11..12 of term 6, noop+normal, 12 bytes',
     '2 hard-state 2 term 6, vote 1, commit 11',
     '3 append 2 entry 12 of term 7, normal, 7 bytes',
-    '4 snapshot 3 index 40, term 2, space 7, keeps nothing, 13 bytes',
+    '4 snapshot 3 index 40, term 2, storage prefix 7, discards all entries, 13 bytes',
     '4 installed 3 up to index 39',
-    '5 tombstone 4 no replica up to 9 comes back',
+    '5 tombstone 4 replica IDs up to 9 are removed',
     '6 seal -',
   ]);
   expect(lines.join()).not.toContain('secret');
   expect(changes(files)).toEqual([]);
 });
 
-test('a torn tail is told, and left as it is', async () => {
+test('reports a torn tail without truncating it', async () => {
   const files = await sample();
   const bytes = files.bytes(file(1));
   bytes.write('garbage', (await verifyWal(DIR, files)).segments[0]?.usedBytes ?? 0);
@@ -118,7 +118,7 @@ test('a torn tail is told, and left as it is', async () => {
   expect(changes(files)).toEqual([]);
 });
 
-test('corruption is a problem that names file and offset; dump gives what is before it', async () => {
+test('reports corruption with file and offset; dump yields the preceding records', async () => {
   const files = await sample();
   const bytes = files.bytes(file(1));
   bytes[200] = (bytes[200] ?? 0) ^ 1;
@@ -135,7 +135,7 @@ test('corruption is a problem that names file and offset; dump gives what is bef
   expect(lines).toEqual(['floor', 'hard-state']);
 });
 
-test('a bad last frame is corruption where another segment follows, for the dump as well', async () => {
+test('treats a bad last frame as corruption if another segment follows', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { segmentBytes: 1024 });
   for (let i = 1; i < 40; i++) {
@@ -159,7 +159,7 @@ test('a bad last frame is corruption where another segment follows, for the dump
   expect(lines).toEqual(before.slice(0, -1));
 });
 
-test('a gap in a group and a missing segment are problems too', async () => {
+test('reports a gap in a group and a missing segment', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { segmentBytes: 1024 });
   for (let i = 1; i < 40; i++) {

@@ -20,8 +20,8 @@ function faultLines({ faults }: ChaosReport): string[] {
 
 function reshardLines({ reshards }: ChaosReport): string[] {
   if (reshards === null) return [];
-  const counts = Object.entries(reshards).map(([kind, { done, vain }]) => {
-    return `${kind} ${done}${vain === 0 ? '' : ` (${vain} failed)`}`;
+  const counts = Object.entries(reshards).map(([kind, { done, failed }]) => {
+    return `${kind} ${done}${failed === 0 ? '' : ` (${failed} failed)`}`;
   });
   return [`shards      ${counts.join(', ')}`];
 }
@@ -74,5 +74,13 @@ export function chaosReportToJson(report: ChaosReport): object {
     ...report,
     operations: { ...report.operations, perSecond: (ok * 1000) / report.durationMs },
     faults: Object.fromEntries(report.faults),
+    reshards:
+      report.reshards &&
+      Object.fromEntries(
+        Object.entries(report.reshards).map(([kind, { done, failed }]) => [
+          kind,
+          { done, vain: failed },
+        ]),
+      ),
   };
 }

@@ -16,11 +16,8 @@ const STOP_TIMEOUT_MS = 10_000;
 
 export interface ReshardCounts {
   readonly done: number;
-  /**
-   * Operations that were rejected, failed or have an unknown outcome. The name is part of the JSON
-   * output.
-   */
-  readonly vain: number;
+  /** Operations that were rejected, failed or have an unknown outcome. */
+  readonly failed: number;
 }
 
 export type Reshards = Readonly<Record<ReshardKind, ReshardCounts>>;
@@ -31,8 +28,8 @@ export class Resharder {
   readonly #admin: Admin;
   readonly #prng: Prng;
   readonly #log: (message: string) => void;
-  readonly #counts = new Map<ReshardKind, { done: number; vain: number }>(
-    RESHARD_KINDS.map((kind) => [kind, { done: 0, vain: 0 }]),
+  readonly #counts = new Map<ReshardKind, { done: number; failed: number }>(
+    RESHARD_KINDS.map((kind) => [kind, { done: 0, failed: 0 }]),
   );
   #work: Promise<void> = Promise.resolve();
   /** When to cancel the current job. Infinite until `stop` is called. */
@@ -67,7 +64,7 @@ export class Resharder {
           return false;
         });
         const counts = this.#counts.get(next.kind);
-        if (counts !== undefined) counts[isDone ? 'done' : 'vain'] += 1;
+        if (counts !== undefined) counts[isDone ? 'done' : 'failed'] += 1;
       }
       await pause();
     }

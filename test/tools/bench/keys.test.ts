@@ -28,11 +28,11 @@ describe('keyChooser', () => {
     expect(total(0, 100)).toBeGreaterThan(60_000);
   });
 
-  it('takes any number of keys', () => {
+  it('supports very small key counts', () => {
     for (const keys of [1, 2, 3]) expect(counts('zipf', keys, 100)).toHaveLength(keys);
   });
 
-  it('names keys with one length', () => {
+  it('generates fixed-length key names', () => {
     expect(keyName(0)).toHaveLength(keyName(99_999).length);
   });
 });

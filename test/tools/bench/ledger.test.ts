@@ -18,7 +18,7 @@ const write = (
 ): Operation => ({ client: 0, kind: 'set', key: 5, id, callUs, returnUs, reply });
 
 describe('values', () => {
-  it('name their write', () => {
+  it('contain their write ID', () => {
     expect(value(123)).toHaveLength(32);
     expect(parseWriteId(value(123), 'test')).toBe(123);
     expect(parseWriteId(Buffer.from('hello'), 'test')).toBeNull();
@@ -26,13 +26,13 @@ describe('values', () => {
     expect(parseWriteId(new Uint8Array(0), 'test')).toBeNull();
   });
 
-  it('of another run are none of this one', () => {
+  it('from another run are not recognized', () => {
     expect(parseWriteId(createValueGenerator(32, 1, 'more')(123), 'test')).toBeNull();
     expect(newRunId()).toHaveLength(4);
     expect(newRunId()).not.toBe(newRunId());
   });
 
-  it('may be shorter than their names when nobody asks for these', () => {
+  it('may be shorter than the ID header', () => {
     for (const bytes of [1, 4, 5])
       expect(createValueGenerator(bytes, 1, 'test')(123)).toHaveLength(bytes);
   });
@@ -45,46 +45,46 @@ describe('Ledger', () => {
     return ledger;
   };
 
-  it('accepts a write that met a replica which had just stopped: it may have been applied', () => {
+  it('accepts a write that failed on a quarantined replica, since it may have been applied', () => {
     const ledger = ledgerOf(write(1, 0, 10), write(2, 20, 30, new RkvError('FENCED', 'why')));
     expect(ledger.check(5, value(2))).toBeNull();
     const refused = ledgerOf(write(1, 0, 10), write(2, 20, 30, new RkvError('FULL', 'why')));
-    expect(refused.check(5, value(2))?.why).toContain('never sent');
+    expect(refused.check(5, value(2))?.why).toContain('never wrote');
   });
 
-  it('accepts the last of two writes and refuses the first, an empty key and foreign bytes', () => {
+  it('accepts only the last of two sequential writes', () => {
     const ledger = ledgerOf(write(1, 0, 10), write(2, 20, 30));
     expect(ledger.acknowledged).toBe(2);
     expect(ledger.keys()).toEqual([5]);
     expect(ledger.check(5, value(2))).toBeNull();
     expect(ledger.check(5, value(1))?.why).toContain('older write 1');
-    expect(ledger.check(5, null)?.why).toContain('nothing is there');
+    expect(ledger.check(5, null)?.why).toContain('the key is missing');
     expect(ledger.check(5, Buffer.from('?'))?.why).toContain('foreign');
-    expect(ledger.check(5, value(3))?.why).toContain('never sent');
+    expect(ledger.check(5, value(3))?.why).toContain('never wrote');
   });
 
-  it('accepts either of two that overlapped', () => {
+  it('accepts either of two concurrent writes', () => {
     const ledger = ledgerOf(write(1, 0, 25), write(2, 20, 30));
     expect(ledger.check(5, value(1))).toBeNull();
     expect(ledger.check(5, value(2))).toBeNull();
   });
 
-  it('accepts a write of unknown outcome at any later time, a refused one never', () => {
+  it('accepts a late write with an unknown outcome, but never a rejected one', () => {
     const unknown = new RkvError('OUTCOME_UNKNOWN', 'late');
     const refused = new RkvError('NO_LEADER', 'none');
     const ledger = ledgerOf(write(1, 0, 5, unknown), write(2, 10, 20), write(3, 11, 12, refused));
     expect(ledger.acknowledged).toBe(1);
     expect(ledger.check(5, value(1))).toBeNull();
-    expect(ledger.check(5, value(3))?.why).toContain('never sent');
+    expect(ledger.check(5, value(3))?.why).toContain('never wrote');
   });
 
-  it('asks nothing of a key that no acknowledged write touched', () => {
+  it('ignores keys without an acknowledged write', () => {
     expect(ledgerOf(write(1, 0, 5, new RkvError('NO_LEADER', 'none'))).check(5, null)).toBeNull();
   });
 });
 
 describe('historyLine', () => {
-  it('has the shape of the contract', () => {
+  it('uses the history file format', () => {
     expect(JSON.parse(historyLine(write(7, 1.5, 2.5), 'test'))).toEqual({
       client: 0,
       op: 'set',
@@ -97,7 +97,7 @@ describe('historyLine', () => {
     });
   });
 
-  it('tells refused from unknown, and what a read saw', () => {
+  it('distinguishes refused from unknown, and records read values', () => {
     const line = (operation: Operation): object =>
       JSON.parse(historyLine(operation, 'test')) as object;
     const late = new RkvError('OUTCOME_UNKNOWN', 'late');

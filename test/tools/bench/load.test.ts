@@ -1,4 +1,4 @@
-/** The load generator against a store in memory whose answers come a turn later. */
+/** Tests the load generator against an asynchronous in-memory target. */
 import { describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { keyName } from '../../../src/tools/bench/keys.js';
@@ -32,7 +32,7 @@ async function run(
 }
 
 describe('LoadRun', () => {
-  it('keeps callers × in-flight requests on the way, and waits for the last answer', async () => {
+  it('keeps clients × inFlight requests outstanding and waits for the last reply', async () => {
     const { result, operations, target } = await run({});
     expect(target.most).toBe(8);
     expect(target.onTheWay).toBe(0);
@@ -43,7 +43,7 @@ describe('LoadRun', () => {
     expect(result.errors).toEqual({});
   });
 
-  it('mixes reads and writes by share', async () => {
+  it('mixes reads and writes in the configured ratio', async () => {
     const { result } = await run({ reads: 0.5 });
     const share = result.reads.count / result.operations;
     expect(share).toBeGreaterThan(0.4);
@@ -59,12 +59,12 @@ describe('LoadRun', () => {
     const held = await run({ rate: 2_000, durationMs: 300 });
     expect(held.result.perSecond).toBeGreaterThan(800);
     expect(held.result.perSecond).toBeLessThan(2_500);
-    // One caller that answers after 20 ms cannot serve 200 a second: the queue must show.
+    // One client with 20 ms latency cannot sustain 200 ops/s, so queueing must show in the latency.
     const late = await run({ rate: 200, callers: 1, inFlight: 1, durationMs: 300 }, slow);
     expect(late.result.writes.maxUs).toBeGreaterThan(60_000);
   });
 
-  it('counts refusals by code and rests after them', async () => {
+  it('counts errors by code and backs off after them', async () => {
     const target = new MemoryTarget();
     target.failWith = new RkvError('NO_LEADER', 'none');
     const { result, operations } = await run({}, target);
@@ -74,8 +74,8 @@ describe('LoadRun', () => {
     expect(result.longestStallMs).toBeGreaterThan(100);
   });
 
-  describe('that ends while nobody answers', () => {
-    /** Holds what comes after the first hundred requests until `answer` is called. */
+  describe('when it ends during a stall', () => {
+    /** Holds all requests after the first 100. Returns a function that releases them. */
     const stalling = (target: MemoryTarget) => {
       const held: (() => void)[] = [];
       const submit = target.submit.bind(target);
@@ -90,7 +90,7 @@ describe('LoadRun', () => {
       };
     };
 
-    it.each([null, 4_000])('counts what was on its way at a rate of %s', async (rate) => {
+    it.each([null, 4_000])('counts in-flight requests at rate %s', async (rate) => {
       const target = new MemoryTarget();
       const answer = stalling(target);
       const stop = new AbortController();
@@ -107,7 +107,7 @@ describe('LoadRun', () => {
       expect(result.unsent > 0).toBe(rate !== null);
     });
 
-    it('counts what failed then', async () => {
+    it('counts in-flight requests that fail', async () => {
       const target = new MemoryTarget();
       const answer = stalling(target);
       const stop = new AbortController();
@@ -121,7 +121,7 @@ describe('LoadRun', () => {
     });
   });
 
-  it('tells when its operations were sent, also in an open loop that lags', async () => {
+  it('reports actual send times in an open loop that falls behind', async () => {
     const target = new MemoryTarget();
     const submit = target.submit.bind(target);
     target.submit = (command, done) => void setTimeout(() => submit(command, done), 2);
@@ -135,7 +135,7 @@ describe('LoadRun', () => {
     expect(ended.size).toBe(4);
   });
 
-  it.each([0, 7])('with every %i-th write lost is judged rightly by the ledger', async (every) => {
+  it.each([0, 7])('lets the ledger detect lost writes (loseEvery = %i)', async (every) => {
     const target = new MemoryTarget();
     target.loseEvery = every;
     const { operations } = await run({}, target);

@@ -1,4 +1,4 @@
-/** A store in memory whose answers come a turn later, and which can be made to misbehave. */
+/** An asynchronous in-memory benchmark target with fault injection. */
 import { toByteKey } from '../../../src/common/bytes.js';
 import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
@@ -12,14 +12,14 @@ export class MemoryTarget implements Target {
   submitted = 0;
   onTheWay = 0;
   most = 0;
-  /** The same of deletions alone. */
+  /** Current and peak number of deletions in flight. */
   deletions = 0;
   mostDeletions = 0;
-  /** Answers with this instead of doing anything. */
+  /** If set, every request fails with this error. */
   failWith: RkvError | null = null;
-  /** Answers the next requests with these. */
+  /** Errors to return for the next requests, in order. */
   readonly hiccups: RkvError[] = [];
-  /** Loses every so many-th write without a word. */
+  /** Silently drops every nth write; 0 drops none. */
   loseEvery = 0;
   #writes = 0;
 

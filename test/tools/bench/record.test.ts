@@ -1,4 +1,4 @@
-/** What a run writes down for `rkv verify`: above all, which writes may have been applied. */
+/** Tests the recorded history, especially which failed writes count as possibly applied. */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { historyLine, Recorder } from '../../../src/tools/bench/recorder.js';
 import type { Operation } from '../../../src/tools/bench/types.js';
 import { RECORDING_BEGIN, RECORDING_END } from '../../../src/tools/verify/history.js';
 
-const BASE = { caller: 3, key: 7, callUs: 10.7, returnUs: 20.2 } as const;
+const BASE = { client: 3, key: 7, callUs: 10.7, returnUs: 20.2 } as const;
 const write = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'set', id: 5, reply });
 const read = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'get', id: 0, reply });
 
@@ -17,7 +17,7 @@ const resultOf = (operation: Operation): string =>
   (JSON.parse(historyLine(operation, 'test')) as { result: string }).result;
 
 describe('a recorded run', () => {
-  it('has a write as refused only when it was surely not applied', () => {
+  it('marks a write as refused only if it was definitely not applied', () => {
     const codes = Object.keys(ERRORS) as ErrorCode[];
     const refused = codes.filter((code) => {
       return resultOf(write(new RkvError(code, 'why'))) === 'refused';
@@ -29,13 +29,13 @@ describe('a recorded run', () => {
     }
   });
 
-  it('has a read without an answer as refused: it changed nothing', () => {
+  it('marks every failed read as refused', () => {
     for (const code of Object.keys(ERRORS) as ErrorCode[]) {
       expect(resultOf(read(new RkvError(code, 'why')))).toBe('refused');
     }
   });
 
-  it('never makes an operation shorter than it was', () => {
+  it('rounds call times down and return times up', () => {
     const line = historyLine(
       write({ kind: 'written', applied: true, revision: revision(1), previous: null }),
       'test',
@@ -43,7 +43,7 @@ describe('a recorded run', () => {
     expect(JSON.parse(line)).toMatchObject({ client: 3, op: 'set', call: 10, return: 21 });
   });
 
-  it('is a file of one line each between its marks', async () => {
+  it('has one line per operation between the begin and end markers', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'rkv-record-'));
     try {
       const recorder = await Recorder.open(join(folder, 'h'), 'test');

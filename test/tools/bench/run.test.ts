@@ -1,4 +1,4 @@
-/** A whole run against a store in memory in the place of the client. */
+/** Tests complete benchmark runs against an in-memory fake client. */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ const OPTIONS: BenchOptions = {
   keep: false,
 };
 
-/** The parts of a status that the bench looks at. */
+/** Only the status fields that the benchmark reads. */
 function statusOf(nodes: number, sync = true): ClusterStatus {
   const voters = Array.from({ length: 3 }, (_, i) => ({ node: i + 1, role: 'voter' }));
   return {
@@ -57,7 +57,7 @@ const run = (options: Partial<BenchOptions>, target = new MemoryTarget(), status
   runBench(clientOf(target, status), { ...OPTIONS, ...options }, () => undefined);
 
 describe('runBench', () => {
-  it('refuses another configuration than the default, unless told not to', async () => {
+  it('rejects a non-default configuration unless --any is set', async () => {
     const asked = run({}, new MemoryTarget(), statusOf(5, false));
     await expect(asked).rejects.toMatchObject({ code: 'CONFLICT', exitCode: 7 });
     await expect(asked).rejects.toThrow('5 nodes instead of 3, sync is off');
@@ -66,7 +66,7 @@ describe('runBench', () => {
     expect(formatBenchReport(OPTIONS, report)).toContain('not the default: sync is off');
   });
 
-  it('waits for the leaders of a cluster that has just come up', async () => {
+  it('waits for a new cluster to balance its leaders', async () => {
     const early = statusOf(3);
     const [first, ...others] = early.nodes;
     const unspread = { ...early, nodes: [{ ...first, leaders: 0 }, ...others] } as ClusterStatus;
@@ -79,7 +79,7 @@ describe('runBench', () => {
     expect(report.deviations).toEqual([]);
   });
 
-  it('fills the keys it will read, and deletes what it wrote', async () => {
+  it('prefills keys for reads and deletes them afterward', async () => {
     const target = new MemoryTarget();
     const report = await run({ reads: 1 }, target);
     expect(report.result.reads.count).toBeGreaterThan(0);
@@ -87,14 +87,14 @@ describe('runBench', () => {
     expect(target.data.size).toBe(0);
   });
 
-  it('leaves few requests to be remembered: it deletes a part after the other', async () => {
+  it('limits concurrent deletions, to leave few deduplication records', async () => {
     const target = new MemoryTarget();
     await run({ keys: 4000, reads: 1 }, target);
     expect(target.data.size).toBe(0);
     expect(target.mostDeletions).toBe(4);
   });
 
-  it('an election or a slow answer while keys are filled ends nothing, and is recorded', async () => {
+  it('retries and records transient errors during prefill', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'rkv-bench-'));
     try {
       const record = join(folder, 'history.jsonl');
@@ -116,9 +116,9 @@ describe('runBench', () => {
     }
   });
 
-  it('ends when nobody answers any more', async () => {
+  it('fails when no request succeeds', async () => {
     const target = new MemoryTarget();
-    target.failWith = new RkvError('NO_LEADER', 'nobody leads');
+    target.failWith = new RkvError('NO_LEADER', 'no leader');
     const asked = run({ reads: 0.5, timeoutMs: 10 }, target);
     await expect(asked).rejects.toMatchObject({ code: 'NO_LEADER' });
   });
@@ -129,11 +129,11 @@ describe('runBench', () => {
     expect(target.data.size).toBe(OPTIONS.keys);
   });
 
-  it('verifies what was acknowledged, and names a loss', async () => {
+  it('verifies acknowledged writes and reports losses', async () => {
     const good = await run({ verify: true });
     expect(good.verified?.acknowledged).toBeGreaterThan(0);
     expect(good.losses).toEqual([]);
-    expect(formatBenchReport(OPTIONS, good)).toContain('all there');
+    expect(formatBenchReport(OPTIONS, good)).toContain('none lost');
     const bad = new MemoryTarget();
     bad.loseEvery = 5;
     const report = await run({ verify: true }, bad);
@@ -141,21 +141,21 @@ describe('runBench', () => {
     expect(formatBenchReport(OPTIONS, report)).toContain('LOST');
   });
 
-  /** Answers one kind of command with an error for good. */
+  /** Returns a target that always fails one command. */
   const refusing = (name: string, loseEvery = 0): MemoryTarget => {
     const target = new MemoryTarget();
     target.loseEvery = loseEvery;
     const submit = target.submit.bind(target);
     target.submit = (command, done) => {
       if (command.code !== commandCode(name)) submit(command, done);
-      else setImmediate(() => done(new RkvError('NO_LEADER', 'nobody leads')));
+      else setImmediate(() => done(new RkvError('NO_LEADER', 'no leader')));
     };
     return target;
   };
 
-  it('sees a loss also where a run with the same seed has left its keys', async () => {
+  it('detects losses despite keys left by a run with the same seed', async () => {
     const target = new MemoryTarget();
-    // So many that most are written once: then both runs give them the same number.
+    // With this many keys most are written once, and get the same write ID in both runs.
     const keys = 1_000_000;
     await run({ keys, keep: true, durationMs: 100 }, target);
     target.loseEvery = 1;
@@ -164,21 +164,21 @@ describe('runBench', () => {
     expect(report.losses.length).toBeGreaterThan(0);
   });
 
-  it('tells of a loss also when the keys cannot be deleted afterwards', async () => {
+  it('reports losses even if cleanup fails', async () => {
     const report = await run({ verify: true, timeoutMs: 10 }, refusing('mdel', 5));
     expect(report.losses.length).toBeGreaterThan(0);
-    expect(report.undeleted).toBe('nobody leads');
+    expect(report.undeleted).toBe('no leader');
   });
 
-  it('has its figures also when nothing can be read back, and does not call that verified', async () => {
+  it('reports unverified results if read-back fails', async () => {
     const report = await run({ verify: true, timeoutMs: 10 }, refusing('get'));
     expect(report).toMatchObject({ verified: null, losses: [], undeleted: null });
-    expect(report.unverified).toMatch(/^nobody leads, after 0 of \d+ keys$/);
+    expect(report.unverified).toMatch(/^no leader, after 0 of \d+ keys$/);
     expect(report.result.operations).toBeGreaterThan(0);
-    expect(formatBenchReport(OPTIONS, report)).toContain('not verified: nobody leads');
+    expect(formatBenchReport(OPTIONS, report)).toContain('not verified: no leader');
   });
 
-  it('a signal ends it in order: all that began is in the history, and the keys go', async () => {
+  it('on abort, records every started operation and deletes the keys', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'rkv-bench-'));
     try {
       const record = join(folder, 'history.jsonl');
@@ -210,7 +210,7 @@ describe('runBench', () => {
     }
   });
 
-  it('a signal ends the filling of keys as well, also while nobody leads', async () => {
+  it('aborts during prefill, even without a leader', async () => {
     const target = new MemoryTarget();
     const stop = new AbortController();
     target.hiccups.push(...Array.from({ length: 40 }, () => new RkvError('NO_LEADER', 'none')));
@@ -222,23 +222,23 @@ describe('runBench', () => {
     expect(target.data.size).toBe(0);
   });
 
-  it('needs values that can name their write to verify', async () => {
+  it('rejects --verify with values too small for a write ID', async () => {
     await expect(run({ verify: true, valueBytes: 8 })).rejects.toMatchObject({ code: 'USAGE' });
   });
 
-  it('refuses values that no store takes, instead of counting refusals', async () => {
+  it('rejects oversized values up front', async () => {
     const asked = run({ valueBytes: 8 * 1024 * 1024 + 1 });
     await expect(asked).rejects.toMatchObject({ code: 'USAGE' });
   });
 
-  it('asks nothing of the cluster when the file of the history cannot be opened', async () => {
+  it('writes no keys if the history file cannot be opened', async () => {
     const target = new MemoryTarget();
     const asked = run({ reads: 0.5, record: join(tmpdir(), 'no', 'such', 'folder') }, target);
     await expect(asked).rejects.toMatchObject({ code: 'USAGE' });
     expect(target.data.size).toBe(0);
   });
 
-  it('a disk that fills up under the history costs the history alone', async () => {
+  it('completes the run if the disk holding the history fills up', async () => {
     const target = new MemoryTarget();
     const report = await run({ verify: true, record: '/dev/full' }, target);
     expect(report.result.operations).toBeGreaterThan(0);

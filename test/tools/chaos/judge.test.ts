@@ -1,4 +1,4 @@
-/** When a run proves something, when it shows a bug, and when it proves nothing. */
+/** Tests the verdict and report of a chaos run. */
 import { describe, expect, it } from 'vitest';
 import type { FaultKind } from '../../../src/launcher/fault-types.js';
 import { chaosReportToJson, formatChaosReport } from '../../../src/tools/chaos/report.js';
@@ -30,7 +30,7 @@ const GOOD: Findings = {
   reshards: null,
   notServing: null,
 };
-const VAIN = { done: 0, vain: 2 };
+const VAIN = { done: 0, failed: 2 };
 const PROOF: Verification = {
   history: { kind: 'linearizable', operations: 6_015, keys: 64 },
   replicas: { kind: 'equal', replicas: 15 },
@@ -52,29 +52,37 @@ const GET: HistoryOp = {
 };
 const BROKEN: Verification['history'] = { kind: 'violation', parts: [{ key: 'k', part: [GET] }] };
 
-describe('judge', () => {
-  it('linearizable: busy, under fire, all back, history and replicas right', () => {
+describe('computeVerdict', () => {
+  it('linearizable: enough load and faults, full recovery and no violation', () => {
     expect(computeVerdict(GOOD, PROOF)).toEqual({ kind: 'linearizable' });
   });
 
   it.each<[string, Findings, string]>([
-    ['too few operations', operations({ ok: 5_999 }), '100.0 operations a second succeeded'],
-    ['too few faults with effect', { ...GOOD, faults: faults(11) }, '11 faults had an effect; 12'],
+    ['too few operations', operations({ ok: 5_999 }), '100.0 operations per second succeeded'],
     [
-      'a run so short that no fault came',
+      'too few faults with effect',
+      { ...GOOD, faults: faults(11) },
+      '11 faults had an effect; a run of this length requires 12',
+    ],
+    [
+      'a run too short for any fault',
       { ...GOOD, durationMs: 3_000, faults: new Map() },
-      '0 faults had an effect; 1 are needed',
+      '0 faults had an effect; a run of this length requires 1',
     ],
-    ['too much unknown', operations({ unknown: 1_503 }), '20 % of the outcomes are unknown'],
     [
-      'no change of a shard where they were asked for',
+      'too many unknown outcomes',
+      operations({ unknown: 1_503 }),
+      '20 % of the outcomes are unknown',
+    ],
+    [
+      'resharding enabled but never completed',
       { ...GOOD, reshards: { split: VAIN, merge: VAIN, move: VAIN, transfer: VAIN } },
-      'no shard was split, merged, moved',
+      'no split, merge, move',
     ],
     [
-      'a shard that does not come back',
+      'a shard that does not recover',
       { ...GOOD, notServing: 'shard 3 has no leader' },
-      'not every shard served 10 s after the last fault: shard 3 has no leader',
+      'not every shard was available 10 s after the last fault: shard 3 has no leader',
     ],
   ])('inconclusive: %s', (_, findings, words) => {
     const verdict = computeVerdict(findings, PROOF);
@@ -84,7 +92,7 @@ describe('judge', () => {
     ]);
   });
 
-  it('the bounds themselves are good enough', () => {
+  it('thresholds are inclusive', () => {
     const bound = operations({ ok: 6_000, refused: 0, unknown: 1_500 });
     expect(computeVerdict(bound, PROOF)).toEqual({ kind: 'linearizable' });
     expect(computeVerdict({ ...GOOD, durationMs: 59_999 }, PROOF)).toEqual({
@@ -103,11 +111,11 @@ describe('judge', () => {
     });
   });
 
-  it('violation: a history, replicas that differ; whatever else the run lacks', () => {
+  it('violation: a bad history or diverged replicas, even in an otherwise inconclusive run', () => {
     const idle = operations({ ok: 0 });
     expect(computeVerdict(idle, { ...PROOF, history: BROKEN })).toEqual({
       kind: 'violation',
-      reasons: ['no order of its operations explains key k'],
+      reasons: ['the history of key k is not linearizable'],
     });
     const differ: Verification['replicas'] = { kind: 'differ', what: ['shard 2 differs'] };
     expect(computeVerdict(GOOD, { ...PROOF, replicas: differ })).toEqual({
@@ -130,17 +138,17 @@ describe('the report', () => {
     ...change,
   });
 
-  it('ends with the verdict, and says what was done and seen', () => {
+  it('summarizes the run and ends with the verdict', () => {
     expect(formatChaosReport(report())).toBe(
       [
         'cluster     default, via grpc, seed 7, 60 s',
-        'operations  6000 ok (100 a second), 10 refused, 5 unknown',
+        'operations  6000 ok (100/s), 10 refused, 5 unknown',
         'faults',
         '  kill       2 injected, 1 with effect (3 hits): node 2 × 1',
         '  delay      12 injected, 11 with effect (33 hits): node 2 × 11',
         'leaders     4 changes',
         'longest gap 900 ms without a success',
-        'afterwards  every shard serves',
+        'afterwards  all shards available',
         'history     6015 operations on 64 keys checked',
         'replicas    15 with equal digests',
         'linearizable',
@@ -148,20 +156,20 @@ describe('the report', () => {
     );
   });
 
-  it('shows the operations that no order explains', () => {
+  it('shows the counterexample', () => {
     const proof = { ...PROOF, history: BROKEN };
     const lines = formatChaosReport(report({ proof, verdict: computeVerdict(GOOD, proof) })).split(
       '\n',
     );
-    expect(lines.at(-1)).toBe('violation: no order of its operations explains key k');
+    expect(lines.at(-1)).toBe('violation: the history of key k is not linearizable');
     const shown = lines.find((line) => line.startsWith('  {')) ?? '';
     expect(JSON.parse(shown)).toEqual(GET);
   });
 
-  it('without --verify has no verdict; as a document it is JSON', () => {
+  it('has no verdict without --verify, and serializes to JSON', () => {
     const plain = report({ proof: null, verdict: null, interrupted: true });
     expect(formatChaosReport(plain)).toContain('interrupted');
-    expect(formatChaosReport(plain).endsWith('every shard serves')).toBe(true);
+    expect(formatChaosReport(plain).endsWith('all shards available')).toBe(true);
     expect(JSON.parse(JSON.stringify(chaosReportToJson(plain)))).toMatchObject({
       seed: 7,
       operations: { ok: 6_000, perSecond: 100 },

@@ -1,4 +1,4 @@
-/** Which faults take part: those asked for, refused where the cluster cannot have them. */
+/** Tests the selection of fault kinds and rates. */
 import { describe, expect, it } from 'vitest';
 import type { RkvError } from '../../../src/common/errors.js';
 import { FAULT_KINDS } from '../../../src/launcher/fault-types.js';
@@ -7,15 +7,15 @@ import { parseRate, resolveRates } from '../../../src/tools/chaos/rates.js';
 const PROXIED = { proxied: true, nodes: 3, inMemory: false, cluster: 'c' };
 const PLAIN = { ...PROXIED, proxied: false };
 
-describe('ratesFor', () => {
-  it('takes all that the cluster can do when nothing is asked for', () => {
+describe('resolveRates', () => {
+  it('defaults to all supported kinds', () => {
     expect([...resolveRates([], new Map(), PROXIED).keys()]).toEqual([...FAULT_KINDS]);
     expect([...resolveRates([], new Map(), PLAIN).keys()]).toEqual(['kill', 'pause']);
     const lone = resolveRates([], new Map(), { ...PROXIED, nodes: 1 });
     expect([...lone.keys()]).toEqual(['kill', 'pause', 'slow-disk', 'clock']);
   });
 
-  it('shares 30 a minute, unless a rate is given', () => {
+  it('divides 30 per minute among the kinds, unless a rate is given', () => {
     expect(resolveRates(['kill', 'clock'], new Map(), PROXIED)).toEqual(
       new Map([
         ['kill', 15],
@@ -40,7 +40,7 @@ describe('ratesFor', () => {
     },
   );
 
-  it('what is in memory only is neither killed nor on a slow disk', () => {
+  it('excludes kill and slow-disk for in-memory clusters', () => {
     const ability = { ...PROXIED, inMemory: true };
     const kinds = [...resolveRates([], new Map(), ability).keys()];
     expect(kinds).toEqual(['pause', 'partition', 'delay', 'clock']);
@@ -48,7 +48,7 @@ describe('ratesFor', () => {
     expect(() => resolveRates(['kill'], new Map(), ability)).toThrow(sentence);
   });
 
-  it('proxies are advised only where they would help', () => {
+  it('suggests --proxied only where it would help', () => {
     const hintFor = (kind: 'kill' | 'clock'): unknown => {
       try {
         return resolveRates([kind], new Map(), { ...PLAIN, inMemory: true });
@@ -60,7 +60,7 @@ describe('ratesFor', () => {
     expect(hintFor('kill')).toBeUndefined();
   });
 
-  it('a node alone has no links', () => {
+  it('rejects network faults on a single node', () => {
     expect(() => resolveRates(['partition'], new Map(), { ...PROXIED, nodes: 1 })).toThrow(
       "--partition: cluster 'c' has only one node",
     );
@@ -73,7 +73,7 @@ describe('parseRate', () => {
   });
 
   it.each(['kill', 'kill=', 'kill=often', 'kill=0', 'kill=-1', 'kill=601', 'flood=1', ''])(
-    "'%s' is none",
+    'rejects "%s"',
     (word) => {
       expect(() => parseRate(word)).toThrow(expect.objectContaining({ code: 'USAGE' }));
     },

@@ -1,4 +1,4 @@
-/** What a caller on the Redis door makes of answers and of their absence. */
+/** Tests how the Redis workload client classifies replies, errors and timeouts. */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -11,7 +11,7 @@ import { Workload } from '../../../src/tools/chaos/workload.js';
 import type { WorkloadClient } from '../../../src/tools/chaos/workload-client.js';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
-/** By the first words of a command; `close`: the connection ends instead; `silence`: nothing. */
+/** Raw reply by command name. `close` drops the connection and `silence` sends nothing. */
 type Script = Readonly<Record<string, string>>;
 
 const ends: (() => void)[] = [];
@@ -21,7 +21,7 @@ afterEach(() => {
 
 const GREETING: Script = { HELLO: '+OK\r\n' };
 
-/** Commands as lists of words; a double for a door that reads whole requests. */
+/** Parses RESP commands, assuming that each arrives in one chunk. */
 function wordsOf(text: string): string[][] {
   return text
     .split(/(?=\*\d+\r\n\$)/)
@@ -75,7 +75,7 @@ const CAS: WorkloadOperation = { op: 'cas', key: 'k', args: ['old', 'new'] };
 const GET: WorkloadOperation = { op: 'get', key: 'k', args: [], follower: false };
 const FOUND = { WATCH: '+OK\r\n', GET: '$3\r\nold\r\n', MULTI: '+OK\r\n', SET: '+QUEUED\r\n' };
 
-/** `kind code` of what it rejects with, or what it answers. */
+/** Returns the result, or `<kind> <code>` on error. */
 async function outcome(caller: WorkloadClient, next: WorkloadOperation): Promise<unknown> {
   try {
     return await caller.execute(next);
@@ -92,7 +92,7 @@ describe('one command', () => {
     [SET, { SET: '-TRYAGAIN later\r\n' }, 'refused NOT_READY'],
     [SET, { SET: '-OOM disk\r\n' }, 'refused FULL'],
     [SET, { SET: '-UNKNOWNOUTCOME may be\r\n' }, 'unknown OUTCOME_UNKNOWN'],
-    // no word vouches for it
+    // A generic error does not guarantee that the write was not applied.
     [SET, { SET: '-ERR what\r\n' }, 'unknown OUTCOME_UNKNOWN'],
     [SET, { SET: ':7\r\n' }, 'unknown OUTCOME_UNKNOWN'],
     [SET, { SET: 'HTTP/1.1 400\r\n' }, 'unknown OUTCOME_UNKNOWN'],
@@ -114,7 +114,7 @@ describe('one command', () => {
     expect(await outcome(caller, next)).toEqual(expected);
   });
 
-  it('that has no answer in time is unknown, and its late answer is nobody’s', async () => {
+  it('that times out has an unknown outcome and forces a reconnect', async () => {
     const [caller, door] = await callerOn({ SET: 'silence' }, 500);
     expect(await outcome(caller, SET)).toBe('unknown OUTCOME_UNKNOWN');
     door.script = { ...door.script, GET: '$1\r\nx\r\n' };
@@ -123,7 +123,7 @@ describe('one command', () => {
   });
 });
 
-describe('every other compare-and-set watches', () => {
+describe('every second compare-and-set uses WATCH', () => {
   async function second(script: Script): Promise<[unknown, FakeDoor, WorkloadClient]> {
     const [caller, door] = await callerOn({ SET: '$-1\r\n' });
     await caller.execute(CAS);
@@ -134,8 +134,8 @@ describe('every other compare-and-set watches', () => {
 
   it.each<[string, Script, unknown]>([
     ['done', { ...FOUND, EXEC: '*1\r\n+OK\r\n' }, { applied: true }],
-    ['somebody wrote it', { ...FOUND, EXEC: '*-1\r\n' }, { applied: false }],
-    ['somebody wrote it, RESP3', { ...FOUND, EXEC: '_\r\n' }, { applied: false }],
+    ['concurrent write', { ...FOUND, EXEC: '*-1\r\n' }, { applied: false }],
+    ['concurrent write, RESP3', { ...FOUND, EXEC: '_\r\n' }, { applied: false }],
     ['refused', { ...FOUND, EXEC: '-TRYAGAIN later\r\n' }, 'refused NOT_READY'],
     ['aborted', { ...FOUND, EXEC: '-EXECABORT no\r\n' }, 'refused NOT_READY'],
     ['unknown', { ...FOUND, EXEC: '-UNKNOWNOUTCOME may be\r\n' }, 'unknown OUTCOME_UNKNOWN'],
@@ -151,10 +151,10 @@ describe('every other compare-and-set watches', () => {
     expect(door.asked.includes('MULTI')).toBe(value.includes('old') && watch !== 'close');
   });
 
-  it('and what one that failed half-way had watched does not end the next', async () => {
+  it('clears the watch left by a failed attempt', async () => {
     const [found, door, caller] = await second({ ...FOUND, GET: '-TRYAGAIN later\r\n' });
     expect(found).toBe('refused NOT_READY');
-    // the one between watches nothing
+    // The third attempt uses SET IFEQ.
     for (const _ of [3, 4]) await outcome(caller, CAS);
     const watches = door.asked.filter((words) => /^(UN)?WATCH|^EXEC/.test(words));
     expect(watches).toEqual(['UNWATCH', 'WATCH k', 'UNWATCH', 'WATCH k']);
@@ -162,7 +162,7 @@ describe('every other compare-and-set watches', () => {
 });
 
 describe('connections', () => {
-  it('go to the next node when one is over or none comes about', async () => {
+  it('fail over to the next node on disconnect or connection failure', async () => {
     const doors = [new FakeDoor({}), new FakeDoor({})];
     const nodes = await Promise.all(doors.map((door) => door.listen()));
     const gone = await new FakeDoor({}).listen();
@@ -177,7 +177,7 @@ describe('connections', () => {
     expect(second.asked).toEqual(['HELLO 2', 'SET k v']);
   });
 
-  it('speak RESP2 and RESP3, and never ask for what may be old', async () => {
+  it('use both RESP2 and RESP3, and never request stale reads', async () => {
     const door = new FakeDoor({ GET: '$-1\r\n' });
     const nodes = [await door.listen()];
     for (const index of [0, 1]) {
@@ -190,7 +190,7 @@ describe('connections', () => {
   });
 });
 
-describe('callers of a cluster', () => {
+describe('createWorkloadClients', () => {
   const view = (redis: string | null): ClusterView => ({
     name: 'x',
     dir: '/',
@@ -210,7 +210,7 @@ describe('callers of a cluster', () => {
   });
   const settings = { connections: [], clients: 5, timeoutMs: 100 };
 
-  it('are as many as asked for, or none where the door is off', () => {
+  it('creates the requested number, or fails without a Redis listener', () => {
     expect(createWorkloadClients('redis', { ...settings, view: view('127.0.0.1:1') })).toHaveLength(
       5,
     );
@@ -221,7 +221,7 @@ describe('callers of a cluster', () => {
 });
 
 describe('the workload', () => {
-  it('records what kind of news it is: a read that failed has changed nothing', async () => {
+  it('records failed reads as refused and ambiguous writes as unknown', async () => {
     const seen: HistoryOp[] = [];
     const kinds = ['OUTCOME_UNKNOWN', 'NO_LEADER', 'LIMIT'] as const;
     let asked = 0;

@@ -1,4 +1,4 @@
-/** Changes of shards beside the faults: only what is possible is drawn, each is seen through. */
+/** Tests the choice and execution of resharding operations. */
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import type { JobRequest, JobStatus } from '../../../src/common/jobs.js';
@@ -33,8 +33,8 @@ const drawn = (status: ClusterStatus) => {
   return Array.from({ length: 300 }, () => chooseReshard(prng, status));
 };
 
-describe('the next change', () => {
-  it('is of every kind where all are possible, and never to a member', () => {
+describe('chooseReshard', () => {
+  it('chooses every possible kind, with valid targets', () => {
     const status = cluster(
       4,
       HALVES.map((slots, i) => shard(i + 1, slots, THREE)),
@@ -48,7 +48,7 @@ describe('the next change', () => {
     }
   });
 
-  it('merges neighbours only, and splits no shard of one bucket', () => {
+  it('merges only adjacent shards and never splits a single bucket', () => {
     const ranges: readonly Slots[] = [
       [0, 63],
       [64, 127],
@@ -67,12 +67,12 @@ describe('the next change', () => {
     }
   });
 
-  it('is nothing where one node has one bucket', () => {
+  it('returns null for one node with one bucket', () => {
     expect(chooseReshard(createPrng(1), cluster(1, [shard(1, [0, 63], [1])]))).toBeNull();
   });
 });
 
-/** A cluster of one shard: it can be split, again and again, and nothing else. */
+/** A fake single-shard cluster, where only splits are possible. */
 class Admin {
   readonly started: JobRequest[] = [];
   readonly cancelled: number[] = [];
@@ -86,7 +86,8 @@ class Admin {
   async startJob(request: JobRequest): Promise<JobStatus> {
     this.started.push(request);
     this.onStart();
-    if (this.started.length === 1) throw new RkvError('NO_LEADER', 'nobody leads the catalogue');
+    if (this.started.length === 1)
+      throw new RkvError('NO_LEADER', 'the metadata group has no leader');
     return this.#job('running');
   }
 
@@ -106,8 +107,8 @@ class Admin {
   }
 }
 
-describe('changes beside the faults', () => {
-  it('go on after one that was refused, and end with the run', async () => {
+describe('Resharder', () => {
+  it('continues after a rejection and stops with the run', async () => {
     const admin = new Admin();
     const resharder = new Resharder(admin, 1, () => undefined);
     await new Promise<void>((resolve) => {
@@ -117,7 +118,7 @@ describe('changes beside the faults', () => {
       resharder.start();
     });
     await resharder.stop();
-    expect(resharder.counts.split).toEqual({ done: 2, vain: 1 });
+    expect(resharder.counts.split).toEqual({ done: 2, failed: 1 });
     const { length } = admin.started;
     await resharder.stop();
     expect(admin.started).toHaveLength(length);

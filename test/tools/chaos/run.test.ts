@@ -1,4 +1,4 @@
-/** The parts of a run that act: faults at their time, callers, counts, history lines, digests. */
+/** Tests the components of a chaos run. */
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ const pause = (atMs: number, index: number): PlannedFault => ({
   spec: { kind: 'pause' },
 });
 
-/** A supervisor whose faults last until the test ends them. */
+/** A fake supervisor whose faults last until the test ends them. */
 class Stage {
   readonly asked: Fault[] = [];
   readonly done: CompletedFault[] = [];
@@ -66,11 +66,11 @@ class Stage {
 }
 
 describe('the injector', () => {
-  it('does faults at their time, several at once, and tells when they are over', async () => {
+  it('injects overlapping faults on schedule and reports their completion', async () => {
     const stage = new Stage();
     const running = stage.injector.run([pause(0, 0), pause(30, 1)]);
     await stage.until(2);
-    // the second would have cost the majority: it meets the node that is out already
+    // The second fault would break quorum, so it targets the already paused node.
     expect(stage.asked).toEqual([
       { kind: 'pause', node: 1, forMs: 300 },
       { kind: 'pause', node: 1, forMs: 300 },
@@ -87,7 +87,7 @@ describe('the injector', () => {
     for (const { callUs, returnUs } of stage.done) expect(returnUs).toBeGreaterThan(callUs);
   });
 
-  it('waits for a killed node to come back before it does anything to it', async () => {
+  it('waits for a killed node to restart before targeting it', async () => {
     const stage = new Stage();
     const kill: PlannedFault = { ...pause(0, 0), spec: { kind: 'kill' } };
     const running = stage.injector.run([kill, pause(0, 0), pause(0, 2)]);
@@ -98,7 +98,7 @@ describe('the injector', () => {
     await stage.until(3);
     await stage.injector.stop();
     await running;
-    // they were let go in one moment, and still do not cost the majority
+    // Both faults resume at the same time and must still preserve quorum.
     expect(stage.asked.slice(1)).toEqual([
       { kind: 'pause', node: 1, forMs: 300 },
       { kind: 'pause', node: 1, forMs: 300 },
@@ -106,7 +106,7 @@ describe('the injector', () => {
     expect(stage.done).toHaveLength(3);
   });
 
-  it('leaves out what a node that stays down would make wait for long', async () => {
+  it('skips a fault whose target stays down', async () => {
     const stage = new Stage();
     const kill: PlannedFault = { ...pause(0, 0), spec: { kind: 'kill' } };
     const running = stage.injector.run([kill, pause(0, 0)]);
@@ -116,7 +116,7 @@ describe('the injector', () => {
     expect(stage.asked.map(({ kind }) => kind)).toEqual(['kill']);
   });
 
-  it('stopped before its time begins nothing more, and heals', async () => {
+  it('heals and injects nothing more when stopped early', async () => {
     const stage = new Stage();
     const running = stage.injector.run([pause(0, 0), pause(3_600_000, 1)]);
     await stage.until(1);
@@ -126,7 +126,7 @@ describe('the injector', () => {
     expect(stage.healed).toBe(1);
   });
 
-  it('a fault that cannot be done ends the plan with the reason', async () => {
+  it('rejects when an injection fails', async () => {
     const stage = new Stage();
     stage.inject = () => Promise.reject(new RkvError('NO_CLUSTER', 'the supervisor is gone'));
     const running = stage.injector.run([pause(0, 0), pause(3_600_000, 1)]);
@@ -135,7 +135,7 @@ describe('the injector', () => {
 });
 
 describe('operations', () => {
-  it('use every key and kind, values once, and fit the key they are for', () => {
+  it('cover every key, use unique values and match the key kind', () => {
     const source = new OperationGenerator(createPrng(5), 'p:', 40);
     const seen = new Map<string, Set<string>>();
     const values = new Set<string>();
@@ -159,7 +159,7 @@ describe('operations', () => {
     });
   });
 
-  it('a cas expects what was seen last', () => {
+  it('use the last observed value in compare-and-set', () => {
     const source = new OperationGenerator(createPrng(5), 'p:', 1);
     source.observe('p:register:0', 'here');
     const all = Array.from({ length: 200 }, () => source.next());
@@ -215,7 +215,7 @@ describe('the workload', () => {
     }
   });
 
-  it('says which key could not be read', async () => {
+  it('reports the key that could not be read', async () => {
     const [unread] = await readBack(forgetful(null, Number.POSITIVE_INFINITY));
     expect(unread).toMatch(/^key p:\w+:\d could not be read$/);
   });
@@ -241,8 +241,8 @@ const DONE: CompletedFault = {
   hits: 1,
 };
 
-describe('the tally', () => {
-  it('counts outcomes and finds the longest gap, to the very end', () => {
+describe('RunStats', () => {
+  it('counts outcomes and the longest gap, including a trailing one', () => {
     const tally = new RunStats(0, ['kill']);
     for (const at of [1_000_000, 1_500_000, 4_500_000]) tally.operation(op({ return: at }));
     tally.operation(op({ result: 'unknown', return: 3e6, out: { code: 'OUTCOME_UNKNOWN' } }));
@@ -257,7 +257,7 @@ describe('the tally', () => {
     expect(tally.operations(9_000_000).longestGapMs).toBe(4_500);
   });
 
-  it('counts faults with and without effect, and whom they met', () => {
+  it('counts faults, their effects and their targets', () => {
     const tally = new RunStats(0, ['kill', 'delay']);
     tally.fault(DONE);
     tally.fault({ ...DONE, hits: 0 });
@@ -307,14 +307,14 @@ describe('the recorder', () => {
     ]);
   });
 
-  it('a file that cannot be written is told before anything happens', async () => {
+  it('fails on open if the file is not writable', async () => {
     const opened = Recorder.open(join(dir, 'no', 'such', 'folder'));
     await expect(opened).rejects.toMatchObject({ code: 'USAGE', exitCode: 2 });
   });
 });
 
-describe('the watch', () => {
-  it('counts a change when another leads, not when nobody does', () => {
+describe('LeaderMonitor', () => {
+  it('counts new leaders but ignores leaderless intervals', () => {
     let leaders: (number | null)[] = [1, 2];
     const topology = (): Topology => ({
       clusterId: 'c',
@@ -372,7 +372,7 @@ describe('digests', () => {
     })),
   });
 
-  it('differ only where two of one index are unequal', () => {
+  it('mismatch only if they differ at the same index', () => {
     expect(digestMismatches(shard([[5, 'a'], [5, 'a'], null]))).toEqual([]);
     expect(
       digestMismatches(

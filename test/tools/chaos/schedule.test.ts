@@ -1,4 +1,4 @@
-/** The plan of a run: from a seed alone, inside its time, of the kinds asked for. */
+/** Tests the generation of fault schedules. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FAULT_KINDS, type FaultKind } from '../../../src/launcher/fault-types.js';
@@ -6,7 +6,7 @@ import { type FaultSpec, planFaults } from '../../../src/tools/chaos/schedule.js
 
 const ALL: ReadonlyMap<FaultKind, number> = new Map(FAULT_KINDS.map((kind) => [kind, 5]));
 
-/** What of a fault is a choice among few. */
+/** Identifies a fault's discrete variant. */
 function shapeOf(plot: FaultSpec): string {
   switch (plot.kind) {
     case 'partition':
@@ -24,12 +24,12 @@ function shapeOf(plot: FaultSpec): string {
 }
 
 describe('planFaults', () => {
-  it('gives the same plan for the same seed, another for another', () => {
+  it('is determined by the seed', () => {
     expect(planFaults(7, 60_000, ALL)).toEqual(planFaults(7, 60_000, ALL));
     expect(planFaults(7, 60_000, ALL)).not.toEqual(planFaults(8, 60_000, ALL));
   });
 
-  it('keeps every fault inside the time, after a first second of peace, in order', () => {
+  it('orders faults within the run, starting after one second', () => {
     fc.assert(
       fc.property(fc.nat(), fc.integer({ min: 1, max: 120_000 }), (seed, durationMs) => {
         const plan = planFaults(seed, durationMs, ALL);
@@ -44,7 +44,7 @@ describe('planFaults', () => {
     );
   });
 
-  it('keeps to the rates, on the long run', () => {
+  it('matches the rates over a long run', () => {
     const rates = new Map<FaultKind, number>([
       ['kill', 40],
       ['clock', 20],
@@ -57,7 +57,7 @@ describe('planFaults', () => {
     expect(plan.every(({ spec }) => spec.kind === 'kill' || spec.kind === 'clock')).toBe(true);
   });
 
-  it('has enough faults for a verdict in a short run too, whatever the seed', () => {
+  it('schedules enough faults for a verdict even in a short run', () => {
     fc.assert(
       fc.property(fc.nat(), (seed) => {
         expect(planFaults(seed, 10_000, ALL).length).toBeGreaterThanOrEqual(3);
@@ -65,7 +65,7 @@ describe('planFaults', () => {
     );
   });
 
-  it('draws every shape of every fault, aims at leaders and nodes', () => {
+  it('covers every fault variant and target kind', () => {
     const plan = planFaults(1, 60 * 60_000, ALL);
     const shapes = new Set(plan.map(({ spec }) => shapeOf(spec)));
     expect(shapes.size).toBe(2 + 5 * 2 + 2 + 2 + 8);

@@ -1,13 +1,12 @@
 /**
- * The definition, without any cleverness: every order of the operations that keeps real time, with
- * every choice of unknown ones, is tried. Its own idea of what operations do, from the commands'
- * documentation. For tiny histories only; the checker must always agree with it.
+ * A reference linearizability checker for tiny histories. Tries every order consistent with real
+ * time and every subset of unknown operations, using an independent model of the commands.
  */
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 
 type Value = string | null;
 
-/** The value afterwards, and whether the answer fits. */
+/** Returns the next value, and whether the reply is consistent. */
 function apply(op: HistoryOp, value: Value): { fits: boolean; value: Value } {
   const known = op.result === 'ok';
   const { out, args } = op;

@@ -1,9 +1,9 @@
 /**
- * Histories of a store that is right: each operation takes effect at one instant between its call
- * and its return, drawn at random, or, when its outcome is unknown, at any time after its call or
- * never. As a program it times the checker:
+ * Generates linearizable histories. Each operation takes effect at a random point between its call
+ * and return; one with an unknown outcome does so later or never. Run it directly to time the
+ * checker:
  *
- *   npx tsx test/tools/verify/generate.ts [operations] [clients] [keys] [unknown in 1000] [seed]
+ *     npx tsx test/tools/verify/generate.ts [operations] [clients] [keys] [unknown per 1000] [seed]
  */
 import { createPrng, type Prng } from '../../../src/common/prng.js';
 import type { HistoryOp, HistoryOut, HistoryResult } from '../../../src/tools/verify/history.js';
@@ -12,21 +12,21 @@ export interface GeneratorOptions {
   readonly operations: number;
   readonly clients: number;
   readonly keys: number;
-  /** Of 1,000 operations, how many have an unknown outcome; as many are refused. */
+  /** Rate of unknown outcomes per thousand, and also the rate of refusals. */
   readonly unknownPerMille: number;
   readonly seed: number;
-  /** Names of operations, drawn evenly; one that stands there twice comes twice as often. */
+  /** Operation names, chosen uniformly. Repeat a name to weight it. */
   readonly mix?: readonly string[];
-  /** Values of set and cas come from so few; 0: each is written once. */
+  /** Number of distinct values for set and cas; 0 makes them unique. */
   readonly values?: number;
   readonly maxLatencyUs?: number;
-  /** As `rkv chaos` does: registers, counters and lists, and half of it on eight keys. */
+  /** Mimics `rkv chaos`: registers, counters and lists, with eight hot keys. */
   readonly families?: boolean;
 }
 
 export const FULL_MIX = ['get', 'get', 'get', 'set', 'set', 'cas', 'cad', 'incr', 'append', 'del'];
 
-/** Names of operations by family, and what they are drawn with, of 100. */
+/** Operation percentages for each key family. */
 const FAMILIES: readonly (readonly (readonly [op: string, share: number])[])[] = [
   [
     ['get', 45],
@@ -63,13 +63,13 @@ interface Plan {
   readonly call: number;
   readonly return: number;
   readonly result: HistoryResult;
-  /** When it takes effect; null: never. */
+  /** The linearization point, or null if it never takes effect. */
   readonly point: number | null;
 }
 
 type Value = string | null;
 
-/** What the operation answers to this value, and the value after it. */
+/** Returns the operation's reply and the next value. */
 function run(plan: Plan, value: Value): { out: HistoryOut; after: Value; failed?: boolean } {
   const [first = '1', second = ''] = plan.args;
   switch (plan.op) {
@@ -144,7 +144,7 @@ class Generator {
       if (dice < share) return { op, key };
       dice -= share;
     }
-    throw new RangeError('shares are 100 in all');
+    throw new RangeError('shares must sum to 100');
   }
 
   #plan(client: number, call: number): Plan {
@@ -211,7 +211,7 @@ async function main(words: readonly string[]): Promise<void> {
     ['all operations', {}],
     ['get and set', { mix: ['get', 'set'] }],
     ['get and incr', { mix: ['get', 'incr'] }],
-    ['as chaos does', { families: true }],
+    ['chaos workload', { families: true }],
   ] as const) {
     const history = generateHistory({
       ...{ operations, clients, keys, unknownPerMille, seed, ...options },

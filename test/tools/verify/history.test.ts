@@ -1,4 +1,4 @@
-/** A line is an operation, or it is refused with what is wrong with it. */
+/** Tests the parsing and validation of history lines. */
 import { describe, expect, it } from 'vitest';
 import {
   formatHistoryLine,
@@ -28,7 +28,7 @@ const ANSWERED = (out: object, ...args: string[]) =>
 const parse = (fields: object, number = 1) => parseHistoryLine(JSON.stringify(fields), number);
 
 describe('a history line', () => {
-  it('comes back as it was written', () => {
+  it('round-trips', () => {
     expect(parse(LINE)).toEqual(LINE);
     const options = { operations: 200, clients: 4, keys: 3, unknownPerMille: 50, seed: 9 };
     for (const op of generateHistory(options)) {
@@ -36,7 +36,7 @@ describe('a history line', () => {
     }
   });
 
-  it('has its fields in the order of the contract', () => {
+  it('has a stable field order', () => {
     const [op] = generateHistory({
       operations: 1,
       clients: 1,
@@ -48,17 +48,17 @@ describe('a history line', () => {
     expect(names).toEqual(['client', 'op', 'key', 'args', 'call', 'return', 'result', 'out']);
   });
 
-  it('may leave out what an unknown outcome does not have', () => {
+  it('may omit return and out for an unknown outcome', () => {
     const { return: _, out: __, ...rest } = LINE;
     expect(parse({ ...rest, result: 'unknown' })).toMatchObject({ return: 1200, out: {} });
   });
 
-  it('may have the conditions of set, in any order and case', () => {
+  it('accepts set options in any order and case', () => {
     for (const args of [['v', 'NX', 'GET'], ['v', 'get', 'xx'], ['NX'], ['v', 'IFREV', '7', 'GET']])
       expect(parse({ ...LINE, op: 'set', args })).toMatchObject({ args });
   });
 
-  it('may tell of a fault instead', () => {
+  it('may describe a fault', () => {
     const fault = { fault: 'kill', what: 'node 2', call: 1, return: 2 };
     expect(parse(fault)).toEqual({ fault: 'kill' });
   });
@@ -70,60 +70,64 @@ describe('a history line', () => {
   });
 
   it.each([
-    ['no JSON', 'hello', 'not JSON'],
-    ['no object', '[1]', 'no JSON object'],
+    ['no JSON', 'hello', 'invalid JSON'],
+    ['no object', '[1]', 'not a JSON object'],
     ['another document', '{"key":"k","value":"v"}', 'client'],
     ['an unknown operation', JSON.stringify({ ...LINE, op: 'zadd' }), 'op "zadd"'],
     ['no operation', JSON.stringify({ ...LINE, op: 5 }), 'op 5'],
-    ['too few arguments', JSON.stringify({ ...LINE, args: ['1'] }), 'cas with 1 args'],
-    ['arguments that are none', JSON.stringify({ ...LINE, args: [1, 2] }), 'args'],
-    ['a condition unknown here', SET('v', 'IFEQ', 'w'), 'set with "IFEQ"'],
-    ['a deadline', SET('v', 'nx', 'PX', '100'), 'set with "PX"'],
-    ['a revision that is none', SET('v', 'IFREV', 'GET'), 'IFREV'],
+    ['too few arguments', JSON.stringify({ ...LINE, args: ['1'] }), 'cas does not take 1 args'],
+    ['non-string arguments', JSON.stringify({ ...LINE, args: [1, 2] }), 'args'],
+    ['an unsupported condition', SET('v', 'IFEQ', 'w'), 'unsupported set option "IFEQ"'],
+    ['an expiry option', SET('v', 'nx', 'PX', '100'), 'unsupported set option "PX"'],
+    ['an invalid revision', SET('v', 'IFREV', 'GET'), 'IFREV'],
     [
-      'a step that is none',
+      'a non-integer increment',
       JSON.stringify({ ...LINE, op: 'incr', args: ['1.5'] }),
-      'incr by "1.5"',
+      'invalid incr amount "1.5"',
     ],
-    ['a key beyond bytes', JSON.stringify({ ...LINE, key: 'ключ' }), 'key is no byte string'],
+    ['a non-latin1 key', JSON.stringify({ ...LINE, key: 'ключ' }), 'key must be a byte string'],
     [
-      'a value beyond bytes',
+      'a non-latin1 value',
       JSON.stringify({ ...LINE, op: 'get', args: [], out: { value: '€' } }),
       'value',
     ],
-    ['a time that is none', JSON.stringify({ ...LINE, call: '5' }), 'microseconds'],
+    ['a non-numeric time', JSON.stringify({ ...LINE, call: '5' }), 'microseconds'],
     ['no return', JSON.stringify({ ...LINE, return: null }), 'microseconds'],
-    ['time backwards', JSON.stringify({ ...LINE, return: 5 }), 'before it was called'],
-    ['another result', JSON.stringify({ ...LINE, result: 'maybe' }), 'result'],
-    ['an answer that is none', JSON.stringify({ ...LINE, out: 5 }), 'out'],
-    ['an answer of other types', JSON.stringify({ ...LINE, out: { applied: 1 } }), 'boolean'],
+    ['time backwards', JSON.stringify({ ...LINE, return: 5 }), 'earlier than call'],
+    ['an invalid result', JSON.stringify({ ...LINE, result: 'maybe' }), 'result'],
+    ['a non-object reply', JSON.stringify({ ...LINE, out: 5 }), 'out'],
+    ['a mistyped reply field', JSON.stringify({ ...LINE, out: { applied: 1 } }), 'boolean'],
     [
-      'an answer by another name',
+      'a misspelled reply field',
       JSON.stringify({ ...LINE, out: { Value: null } }),
-      'out has "Value"',
+      'unknown field "Value" in out',
     ],
     [
-      "another operation's answer",
+      'a reply field of another operation',
       JSON.stringify({ ...LINE, op: 'append', args: ['ab'], out: { value: '999' } }),
-      'append answers "length", not "value"',
+      'append returns "length", not "value"',
     ],
-    ['a value before that nobody asked for', ANSWERED({ previous: 'old' }, 'v'), 'without GET'],
+    ['a previous value without GET', ANSWERED({ previous: 'old' }, 'v'), 'without GET'],
     ['a value of set with GET', ANSWERED({ value: 'old' }, 'v', 'GET'), 'not "value"'],
-    ['a success with an error', ANSWERED({ code: 'NO_LEADER' }, 'v'), 'result ok with a code'],
     [
-      'an answer beside out',
+      'a success with an error',
+      ANSWERED({ code: 'NO_LEADER' }, 'v'),
+      'result ok must not have a code',
+    ],
+    [
+      'an unknown top-level field',
       JSON.stringify({ ...LINE, output: { applied: false } }),
-      'it has "output"',
+      'unknown field "output"',
     ],
     ['two conditions', SET('v', 'NX', 'GET', 'xx'), 'more than one condition'],
     ['a condition and a revision', SET('v', 'IFREV', '7', 'NX'), 'more than one condition'],
     [
-      'a length that is none',
+      'a non-numeric length',
       JSON.stringify({ ...LINE, op: 'append', args: ['ab'], out: { length: '3' } }),
       'length',
     ],
-    ['a code that is none', JSON.stringify({ ...LINE, out: { code: 3 } }), 'code'],
-  ])('is refused: %s', (_, line, problem) => {
+    ['a non-string code', JSON.stringify({ ...LINE, out: { code: 3 } }), 'code'],
+  ])('is rejected: %s', (_, line, problem) => {
     expect(() => parseHistoryLine(line, 17)).toThrow(HistoryError);
     expect(() => parseHistoryLine(line, 17)).toThrow(/^line 17: /);
     expect(() => parseHistoryLine(line, 17)).toThrow(problem);

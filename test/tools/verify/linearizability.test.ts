@@ -1,4 +1,4 @@
-/** Histories whose verdict is known, by hand and by construction. */
+/** Tests the checker on hand-written and generated histories with known verdicts. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
@@ -9,7 +9,7 @@ import { NO, op, REFUSED, saw, UNKNOWN, YES } from './support.js';
 
 const BAD: Record<string, HistoryOp[]> = {
   'a stale read': [op('set 1', 0, 1), op('set 2', 2, 3), op('get', 4, 5, saw('1'))],
-  'a read that goes back': [
+  'a non-monotonic read': [
     op('set 1', 0, 1),
     op('set 2', 2, 20),
     op('get', 3, 4, saw('2')),
@@ -17,7 +17,7 @@ const BAD: Record<string, HistoryOp[]> = {
   ],
   'a lost update': [op('incr', 0, 5, saw('1')), op('incr', 0, 5, saw('1'))],
   'a write that vanished': [op('set 1', 0, 1), op('get', 2, 3, saw(null))],
-  'a number counted twice': [op('incr', 0, 1, saw('1')), op('get', 2, 3, saw('2'))],
+  'an increment applied twice': [op('incr', 0, 1, saw('1')), op('get', 2, 3, saw('2'))],
   'a deleted key that comes back': [
     op('set 1', 0, 1),
     op('del', 2, 3, YES),
@@ -33,7 +33,7 @@ const BAD: Record<string, HistoryOp[]> = {
     op('append x', 0, 1, {}, UNKNOWN),
     op('get', 2, 3, saw('xx')),
   ],
-  'an unknown write that comes and goes': [
+  'an unknown write that is observed and then reverted': [
     op('set 1', 0, 1),
     op('set 2', 2, 3, {}, UNKNOWN),
     op('get', 4, 5, saw('2')),
@@ -43,14 +43,14 @@ const BAD: Record<string, HistoryOp[]> = {
     op('get', 0, 1, saw('2')),
     op('set 2', 2, 3, {}, UNKNOWN),
   ],
-  'a value nobody wrote': [op('set 1', 0, 1), op('get', 2, 3, saw('9'))],
+  'a value that was never written': [op('set 1', 0, 1), op('get', 2, 3, saw('9'))],
   'a refused write that is seen': [op('set 1', 0, 1, {}, REFUSED), op('get', 2, 3, saw('1'))],
   'two compare-and-sets that both won': [
     op('set 1', 0, 1),
     op('cas 1 2', 2, 9, YES),
     op('cas 1 3', 2, 9, YES),
   ],
-  'a compare-and-set that lost to nobody': [op('set 1', 0, 1), op('cas 1 2', 2, 3, NO)],
+  'a compare-and-set that failed despite matching': [op('set 1', 0, 1), op('cas 1 2', 2, 3, NO)],
   'two creations of one key': [op('set 1 NX', 0, 9, YES), op('set 2 NX', 0, 9, YES)],
   'two creations of one key, each if it was at revision 0': [
     op('set 1 IFREV 0', 0, 1, YES),
@@ -74,8 +74,8 @@ const BAD: Record<string, HistoryOp[]> = {
     op('append a', 0, 1, { length: 1 }),
     op('append b', 2, 3, { length: 3 }),
   ],
-  'a deletion of what was there said to be of nothing': [op('set 1', 0, 1), op('del', 2, 3, NO)],
-  'a number refused as none': [
+  'a delete that missed an existing key': [op('set 1', 0, 1), op('del', 2, 3, NO)],
+  'an integer rejected as NOT_INTEGER': [
     op('set 1', 0, 1),
     op('incr', 2, 3, { code: 'NOT_INTEGER' }, REFUSED),
   ],
@@ -84,7 +84,7 @@ const BAD: Record<string, HistoryOp[]> = {
     op('del', 2, 3),
     op('exists', 4, 5, { found: true }),
   ],
-  'a previous value that was not': [
+  'a wrong previous value': [
     op('set 1', 0, 1),
     op('set 2 GET', 2, 3, { applied: true, previous: null }),
   ],
@@ -130,7 +130,7 @@ const GOOD: Record<string, HistoryOp[]> = {
     op('append c', 2, 3, { length: 3 }),
     op('get', 4, 5, saw('bac')),
   ],
-  'an unknown append of nothing, which makes an empty value of none': [
+  'an unknown empty append that creates the key': [
     op('set x', 0, 1),
     op('del', 2, 3, {}, UNKNOWN),
     op('append ', 4, 5, {}, UNKNOWN),
@@ -165,8 +165,8 @@ const GOOD: Record<string, HistoryOp[]> = {
     op('del', 4, 5, YES),
     op('set 3 IFREV 0', 6, 7, YES),
   ],
-  'answers without a word': [op('set 1', 0, 1), op('append 2', 2, 3), op('get', 4, 5, saw('12'))],
-  'an increment of what is no number': [
+  'replies without fields': [op('set 1', 0, 1), op('append 2', 2, 3), op('get', 4, 5, saw('12'))],
+  'an increment of a non-integer': [
     op('set x', 0, 1),
     op('incr', 2, 3, { code: 'NOT_INTEGER' }, REFUSED),
   ],
@@ -176,17 +176,17 @@ const GOOD: Record<string, HistoryOp[]> = {
     op('incr', 4, 5, { code: 'OVERFLOW' }, REFUSED),
     op('incr -9223372036854775807', 6, 7, saw('0')),
   ],
-  'parts of many-key commands': [op('mset 1', 0, 1), op('mget', 2, 3, saw('1')), op('mdel', 4, 5)],
+  'multi-key commands': [op('mset 1', 0, 1), op('mget', 2, 3, saw('1')), op('mdel', 4, 5)],
 };
 
-/** Lines of many-key commands as the command for one key. */
+/** Converts a multi-key command's line to its single-key equivalent. */
 const asSingle = (line: HistoryOp): HistoryOp => ({ ...line, op: line.op.replace(/^m/, '') });
 
 const SMALL = { operations: 100, clients: 4, keys: 2, unknownPerMille: 60, seed: 1, values: 0 };
 
 const ANSWERS = [YES, NO, saw(null), saw('1'), saw('2'), { length: 1 }, { length: 2 }, {}];
 
-/** Any line on one key: few values and short times, so that answers fit now and then. */
+/** An arbitrary line on one key. Small domains make some of the histories linearizable. */
 const LINE = fc
   .record({
     line: fc.constantFrom(
@@ -242,14 +242,14 @@ describe('a good history is accepted', () => {
   for (const [name, history] of Object.entries(GOOD)) {
     it(name, () => {
       expect(checkHistory(history).kind).toBe('linearizable');
-      // The oracle counts in plain numbers.
+      // The reference checker does not support 64-bit integers.
       if (!name.includes('64 bits')) expect(bruteForce(history.map(asSingle))).toBe(true);
     });
   }
 });
 
 describe('keys', () => {
-  it('are checked apart, and the bad one is named', () => {
+  it('are checked independently', () => {
     const verdict = checkHistory([
       op('set 1', 0, 1, YES, { key: 'a' }),
       op('get', 2, 3, saw('1'), { key: 'a' }),
@@ -259,7 +259,7 @@ describe('keys', () => {
     expect(verdict.kind === 'violation' && verdict.violations.map(({ key }) => key)).toEqual(['b']);
   });
 
-  it('are undecided when they are told to stop, and never called linearizable', () => {
+  it('are undecided if the search is stopped', () => {
     const values = 2;
     const ops = generateHistory({ ...SMALL, operations: 2000, keys: 1, values, seed: 4 });
     const asked: number[] = [];
@@ -274,7 +274,7 @@ describe('keys', () => {
     expect(asked).toEqual([0, 256]);
   });
 
-  it('a violation elsewhere stands beside an undecided key', () => {
+  it('report a violation even if another key is undecided', () => {
     const ops = generateHistory({ ...SMALL, operations: 2000, keys: 1, values: 2, seed: 4 });
     const verdict = checkHistory([...ops, op('get', 0, 1, saw('9'), { key: 'b' })], {
       shouldStop: (_, steps) => steps > 0,
@@ -283,7 +283,7 @@ describe('keys', () => {
   });
 });
 
-describe('the smallest part', () => {
+describe('the counterexample', () => {
   it('is the stale read, with the two writes it contradicts', () => {
     const before = generateHistory({ ...SMALL, operations: 300, keys: 1, mix: ['get', 'set'] });
     const end = Math.max(...before.map((line) => line.return)) + 1;
@@ -297,13 +297,13 @@ describe('the smallest part', () => {
     expect(bruteForce(part)).toBe(false);
   });
 
-  it('is a read alone when nobody wrote what it saw', () => {
+  it('is a single read if its value was never written', () => {
     const wrong = op('get', 50, 51, saw('never'));
     const ops = [op('set 1', 0, 1), op('set 2', 2, 3), wrong, op('set 3', 60, 61)];
     expect(partOf(ops)).toEqual({ key: 'k', part: [wrong], at: 51 });
   });
 
-  it('has nothing in it that could be left out', () => {
+  it('is small and still non-linearizable', () => {
     for (let seed = 0; seed < 16; seed += 1) {
       const { part } = partOf(spoiled(seed, 400));
       expect(part.length).toBeLessThanOrEqual(8);
@@ -312,7 +312,7 @@ describe('the smallest part', () => {
   });
 });
 
-/** A right history of one key with one answer of a read made impossible. */
+/** A linearizable single-key history with one read changed to an impossible value. */
 function spoiled(seed: number, operations: number): HistoryOp[] {
   const ops = generateHistory({ ...SMALL, operations, keys: 1, seed });
   const reads = ops.flatMap((line, at) => (line.op === 'get' && line.result === 'ok' ? [at] : []));
@@ -325,7 +325,7 @@ function spoiled(seed: number, operations: number): HistoryOp[] {
 describe('properties', () => {
   const seed = fc.integer({ min: 0, max: 2 ** 31 });
 
-  it('accepts whatever a right store could have answered', () => {
+  it('accepts every generated linearizable history', () => {
     const clients = fc.integer({ min: 1, max: 12 });
     const values = fc.integer({ min: 0, max: 3 });
     const mix = fc.subarray(FULL_MIX, { minLength: 2 });
@@ -338,7 +338,7 @@ describe('properties', () => {
     );
   });
 
-  it('rejects it with one answer made impossible', () => {
+  it('rejects a history with one impossible read', () => {
     fc.assert(
       fc.property(seed, (seed) => {
         expect(checkHistory(spoiled(seed, 100)).kind).toBe('violation');
@@ -347,7 +347,7 @@ describe('properties', () => {
     );
   });
 
-  it('agrees with the definition on tiny histories', () => {
+  it('agrees with brute force on tiny histories', () => {
     let good = 0;
     let bad = 0;
     fc.assert(
@@ -365,7 +365,7 @@ describe('properties', () => {
     expect(Math.min(good, bad)).toBeGreaterThan(400);
   });
 
-  it('agrees with the definition on right histories with a changed answer', () => {
+  it('agrees with brute force on valid histories with one altered reply', () => {
     fc.assert(
       fc.property(seed, fc.nat({ max: 6 }), fc.constantFrom(...ANSWERS), (seed, at, out) => {
         const ops = generateHistory({ ...SMALL, operations: 7, keys: 1, values: 2, seed });

@@ -1,4 +1,4 @@
-/** Anomalies by hand, one per name, and whole histories that a right store could have given. */
+/** Tests each anomaly by example, and generated strictly serializable histories. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../../src/common/prng.js';
@@ -11,7 +11,7 @@ import {
   type ListTransaction,
 } from '../../../src/tools/verify/list-append.js';
 
-/** `a x1` appends 1 to x; `r x 1 2` reads [1 2] from it; `r x ?` what is not known. */
+/** `a x 1` appends 1 to x; `r x 1 2` reads [1 2]; `r x ?` is a read with an unknown result. */
 function steps(text: string): ListStep[] {
   return text.split(', ').map((part) => {
     const [kind, key = '', ...words] = part.split(' ');
@@ -33,52 +33,52 @@ const checkInTime = (...history: ListTransaction[]) =>
   namesOf(checkListAppend(history, { realTime: true }).anomalies);
 
 describe('single reads', () => {
-  it('G1a: an element that was refused', () => {
+  it('G1a: aborted read', () => {
     expect(check(T('a x 1', 'refused'), T('r x 1'))).toEqual(['G1a']);
   });
 
-  it('G1b: a list in the midst of a transaction', () => {
+  it('G1b: intermediate read', () => {
     expect(check(T('a x 1, a x 2'), T('r x 1'))).toContain('G1b');
     expect(check(T('a x 1, a x 2'), T('r x 1 2'))).toEqual([]);
   });
 
-  it('internal: not what it had read and appended itself', () => {
+  it('internal: inconsistent with its own reads and appends', () => {
     expect(check(T('r x, a x 1, r x'))).toEqual(['internal']);
     expect(check(T('a x 1, r x'))).toEqual(['internal']);
     expect(check(T('a x 1, r x 1'), T('r x'))).toEqual([]);
     expect(check(T('a x 1'), T('r x 1, a x 2, r x 1 2'))).toEqual([]);
   });
 
-  it('lists of which neither begins with the other', () => {
+  it('lists where neither is a prefix of the other', () => {
     expect(check(T('a x 1'), T('a x 2'), T('r x 1'), T('r x 2'))).toContain('incompatible-order');
     expect(check(T('a x 1'), T('a x 2'), T('r x 1 2'), T('r x 2'))).toContain('incompatible-order');
   });
 
-  it('an element twice, or from nobody', () => {
+  it('duplicate and unknown elements', () => {
     expect(check(T('a x 1'), T('r x 1 1'))).toContain('duplicate-element');
     expect(check(T('a y 1'), T('r x 1'))).toContain('unknown-element');
   });
 });
 
 describe('cycles', () => {
-  it('G0: writes in one order here, in the other there', () => {
+  it('G0: write cycle', () => {
     const seen = T('r x 1 2, r y 2 1');
     expect(check(T('a x 1, a y 1'), T('a x 2, a y 2'), seen)).toEqual(['G0']);
   });
 
-  it('G1c: each saw the other', () => {
+  it('G1c: circular information flow', () => {
     expect(check(T('a x 1, r y 1'), T('a y 1, r x 1'))).toEqual(['G1c']);
   });
 
-  it('G-single: half of a transaction seen', () => {
+  it('G-single: read skew', () => {
     expect(check(T('a x 1, a y 1'), T('r x, r y 1'), T('r x 1'))).toEqual(['G-single']);
     // A lost update: both read the same and appended.
     expect(check(T('r x, a x 1'), T('r x, a x 2'), T('r x 1 2'))).toContain('G-single');
   });
 
-  it('G2: each did not see the other', () => {
+  it('G2: write skew', () => {
     expect(check(T('r x, a y 1'), T('r y, a x 1'), T('r x 1'), T('r y 1'))).toEqual(['G2']);
-    // Nobody read the elements afterwards, but both transactions say they ran.
+    // The elements were never read, but both transactions committed.
     expect(check(T('r x, a y 1'), T('r y, a x 1'))).toEqual(['G2']);
   });
 
@@ -90,11 +90,11 @@ describe('cycles', () => {
     expect(anomalies[0]).toMatchObject({ kind: 'cycle', realTime: true });
   });
 
-  it('at the same instant nothing comes before anything', () => {
+  it('equal timestamps are concurrent', () => {
     expect(checkInTime(T('a x 1', 'ok', [0, 2]), T('r x', 'ok', [2, 3]))).toEqual([]);
   });
 
-  it('is told with its transactions and why one comes before the other', () => {
+  it('are described with their transactions and dependencies', () => {
     const { anomalies } = checkListAppend([T('a x 1, r y 1'), T('a y 1, r x 1')]);
     const text = describeAnomaly(anomalies[0] as Anomaly);
     expect(text).toContain('G1c');
@@ -106,20 +106,20 @@ describe('cycles', () => {
 });
 
 describe('unknown outcomes', () => {
-  it('count once somebody saw them, and bind nothing before', () => {
+  it('count as committed only once observed', () => {
     expect(check(T('a x 1', 'unknown'), T('r x'))).toEqual([]);
     expect(check(T('a x 1', 'unknown'), T('r x 1'), T('r x'))).toEqual([]);
     expect(check(T('a x 1, a y 1', 'unknown'), T('r x, r y 1'), T('r x 1'))).toEqual(['G-single']);
   });
 
-  it('may come any time after their call', () => {
+  it('may take effect at any time after the call', () => {
     const late = T('a x 1', 'unknown', [0, 1]);
     expect(checkInTime(late, T('r x', 'ok', [2, 3]), T('r x 1', 'ok', [4, 5]))).toEqual([]);
     const early = T('a x 1', 'unknown', [6, 7]);
     expect(checkInTime(T('r x 1', 'ok', [2, 3]), early)).toEqual(['G1c']);
   });
 
-  it('of a read are no read', () => {
+  it('of reads are ignored', () => {
     expect(check(T('r x ?'), T('r x 9', 'unknown'))).toEqual([]);
   });
 });
@@ -168,7 +168,7 @@ function serial(seed: number, count: number): ListTransaction[] {
 describe('properties', () => {
   const seed = fc.integer({ min: 0, max: 2 ** 31 });
 
-  it('a right store is never accused', () => {
+  it('reports no anomaly for a strictly serializable history', () => {
     fc.assert(
       fc.property(seed, fc.integer({ min: 1, max: 60 }), (seed, count) => {
         expect(checkListAppend(serial(seed, count), { realTime: true }).anomalies).toEqual([]);
@@ -177,7 +177,7 @@ describe('properties', () => {
     );
   });
 
-  it('a read that misses what had returned is found', () => {
+  it('detects a read that misses a completed write', () => {
     let found = 0;
     fc.assert(
       fc.property(seed, (seed) => {

@@ -1,4 +1,4 @@
-/** Histories by hand: `op('get', 1, 2, …)` is one that ran from time 1 to time 2 on key `k`. */
+/** Builders for hand-written histories: `op('get', 1, 2)` ran on key `k` from time 1 to 2. */
 import type { HistoryOp, HistoryOut } from '../../../src/tools/verify/history.js';
 
 type Extra = Partial<Pick<HistoryOp, 'client' | 'key' | 'result'>>;
