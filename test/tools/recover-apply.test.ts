@@ -28,15 +28,15 @@ beforeEach(async () => {
 });
 afterEach(() => rm(root, { recursive: true, force: true }));
 
-const dirOf = (node: number): string => join(root, `${node}`);
+const nodeDir = (node: number): string => join(root, `${node}`);
 
 /** Creates the surviving nodes' directories as bootstrap would leave them. */
-async function born(left: readonly number[], nodes: number): Promise<void> {
+async function bootstrap(survivors: readonly number[], nodes: number): Promise<void> {
   const ids = Array.from({ length: nodes }, (_, i) => nodeId(i + 1));
   const plans = initialGroups(ids, nodes, 3);
   const peers = new Map(ids.map((id) => [id, `127.0.0.1:${id}`]));
-  for (const node of left) {
-    const dir = dirOf(node);
+  for (const node of survivors) {
+    const dir = nodeDir(node);
     const fingerprint = immutableOptions(defaultOptions({ shards: nodes }));
     const opened = await openDataDir({
       dir,
@@ -54,9 +54,9 @@ async function born(left: readonly number[], nodes: number): Promise<void> {
 }
 
 /** Records that `node` has seen a later boot of `other`. */
-async function met(node: number, other: number): Promise<void> {
+async function recordRestart(node: number, other: number): Promise<void> {
   const fingerprint = immutableOptions(defaultOptions({ shards: 3 }));
-  const request = { dir: dirOf(node), nodeId: nodeId(node), clusterId: 'c', fingerprint };
+  const request = { dir: nodeDir(node), nodeId: nodeId(node), clusterId: 'c', fingerprint };
   const opened = await openDataDir(request);
   const boot = { count: 2, bootId: 'its second start', diskId: 'its disk' };
   await opened.recordPeerBoot(nodeId(other), boot);
@@ -64,55 +64,55 @@ async function met(node: number, other: number): Promise<void> {
 }
 
 /** Appends entries to one node's metadata log, optionally marking them committed. */
-async function logged(
+async function appendMetadataEntries(
   node: number,
   payloads: readonly EntryPayload[],
   committed: boolean,
 ): Promise<void> {
-  const { replicas } = await inspectSurvivor(dirOf(node));
+  const { replicas } = await inspectSurvivor(nodeDir(node));
   const meta = replicas.find(({ descriptor }) => descriptor.shard === META_GROUP);
   if (meta === undefined) return expect.fail('no metadata replica');
   const [entries, state] = toWalRecords(meta, payloads);
   if (entries === undefined || state === undefined) return expect.fail('no records');
   const records = committed ? [entries, state] : [entries];
-  await withStorage(dirOf(node), ({ log }) => {
+  await withStorage(nodeDir(node), ({ log }) => {
     return new Promise<void>((resolve) => log.write(records, true, resolve));
   });
 }
 
-const command = (told: MetaCommand): EntryPayload => ({
+const command = (metaCommand: MetaCommand): EntryPayload => ({
   kind: 'meta',
   timestamp: 0 as EpochMs,
-  commands: [encodeMetaCommand(told)],
+  commands: [encodeMetaCommand(metaCommand)],
 });
 
 /**
  * Formats the members and removed nodes in a node's cluster metadata, or returns null if it has
  * none.
  */
-async function nodesOf(node: number): Promise<string | null> {
-  const { metadata } = await inspectSurvivor(dirOf(node));
+async function membership(node: number): Promise<string | null> {
+  const { metadata } = await inspectSurvivor(nodeDir(node));
   if (metadata === null) return null;
   const members = metadata.nodes.map(({ id }) => id);
   return `${members} without ${metadata.removedNodes}`;
 }
 
 it('is idempotent, and rejects a plan if a node has since joined or restarted', async () => {
-  await born([1], 3);
-  const early = await planRecovery([dirOf(1)]);
-  await met(1, 2);
-  const back = {
+  await bootstrap([1], 3);
+  const early = await planRecovery([nodeDir(1)]);
+  await recordRestart(1, 2);
+  const restartedError = {
     code: 'CONFLICT',
     message: expect.stringContaining('lists node 2 as lost, but it has been up'),
   };
-  await expect(applyPlan(early)).rejects.toMatchObject(back);
-  const plan = await planRecovery([dirOf(1)]);
+  await expect(applyPlan(early)).rejects.toMatchObject(restartedError);
+  const plan = await planRecovery([nodeDir(1)]);
   await applyPlan(plan);
   await applyPlan(plan);
-  expect(await nodesOf(1)).toBe('1 without 2,3');
+  expect(await membership(1)).toBe('1 without 2,3');
 
   const { nextReplica } =
-    (await inspectSurvivor(dirOf(1))).replicas[0]?.descriptor ?? expect.fail('a copy');
+    (await inspectSurvivor(nodeDir(1))).replicas[0]?.descriptor ?? expect.fail('a copy');
   const placed = [4, 5].map((id, i) => ({ replica: replicaId(nextReplica + i), node: nodeId(id) }));
   const steps = placed.map(({ replica }) => ({ op: 'add-voter', replica }) as const);
   const joined = [4, 5].map((id) => command({ op: 'join-node', id, node: nodeInfo(id, `${id}`) }));
@@ -120,33 +120,36 @@ it('is idempotent, and rejects a plan if a node has since joined or restarted', 
     { kind: 'config', change: { kind: 'change', steps, autoLeave: true }, placed },
     { kind: 'config', change: { kind: 'leave' }, placed: [] },
   ];
-  await logged(1, [...joined, ...changes], true);
-  const wanted = { code: 'CONFLICT', message: expect.stringContaining('node 4 would be lost') };
-  await expect(applyPlan(plan)).rejects.toMatchObject(wanted);
-  expect(await nodesOf(1)).toBe('1,4,5 without 2,3');
+  await appendMetadataEntries(1, [...joined, ...changes], true);
+  const joinedError = {
+    code: 'CONFLICT',
+    message: expect.stringContaining('node 4 would be lost'),
+  };
+  await expect(applyPlan(plan)).rejects.toMatchObject(joinedError);
+  expect(await membership(1)).toBe('1,4,5 without 2,3');
 });
 
 it('removes lost nodes even if the metadata group kept its quorum', async () => {
-  await born([1, 2], 4);
+  await bootstrap([1, 2], 4);
   // A possibly committed entry must be kept, but not applied during planning.
-  await logged(2, [command({ op: 'set-balancing', on: false })], false);
-  const plan = await planRecovery([1, 2].map(dirOf));
+  await appendMetadataEntries(2, [command({ op: 'set-balancing', on: false })], false);
+  const plan = await planRecovery([1, 2].map(nodeDir));
   const fates = [plan.meta, ...plan.shards].map(({ fate }) => fate);
   expect(fates).toEqual(['whole', 'whole', 'kept', 'kept', 'whole']);
   for (const _ of ['written', 'applied']) {
     await applyPlan(plan);
-    expect([await nodesOf(1), await nodesOf(2)]).toEqual([null, '1,2 without 3,4']);
-    expect((await inspectSurvivor(dirOf(2))).metadata?.balancing).toBe(false);
+    expect([await membership(1), await membership(2)]).toEqual([null, '1,2 without 3,4']);
+    expect((await inspectSurvivor(nodeDir(2))).metadata?.balancing).toBe(false);
   }
 });
 
 it('names a directory that lost its WAL, and can plan without it', async () => {
-  await born([1, 2], 4);
-  await rm(join(dirOf(2), 'wal'), { recursive: true });
-  await expect(planRecovery([1, 2].map(dirOf))).rejects.toMatchObject({
+  await bootstrap([1, 2], 4);
+  await rm(join(nodeDir(2), 'wal'), { recursive: true });
+  await expect(planRecovery([1, 2].map(nodeDir))).rejects.toMatchObject({
     code: 'CORRUPT',
-    message: expect.stringMatching(`^${dirOf(2)}: .*the log has lost synced data`),
+    message: expect.stringMatching(`^${nodeDir(2)}: .*the log has lost synced data`),
     details: { hint: expect.stringContaining('without this directory') },
   });
-  expect((await planRecovery([dirOf(1)])).lost.map(({ node }) => node)).toEqual([2, 3, 4]);
+  expect((await planRecovery([nodeDir(1)])).lost.map(({ node }) => node)).toEqual([2, 3, 4]);
 });

@@ -31,9 +31,9 @@ async function sample(): Promise<CrashFs> {
   await write(snapshot(3, 40, 2, false), installed(3, 39));
   await write(tombstone(4, 9));
   await ticking(clock, log.close());
-  const rest = files.clone();
-  rest.trail.length = 0;
-  return rest;
+  const copy = files.clone();
+  copy.trail.length = 0;
+  return copy;
 }
 
 const changes = (files: CrashFs): readonly string[] =>
@@ -165,12 +165,12 @@ test('reports a gap in a group and a missing segment', async () => {
   for (let i = 1; i < 40; i++) {
     await ticking(clock, written(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
   }
-  const headless = files.clone();
-  headless.remove(file(1));
-  expect((await verifyWal(DIR, headless)).problems[0]).toContain('group 1 lacks entry 1');
-  const holed = files.clone();
-  holed.remove(file(2));
-  expect((await verifyWal(DIR, holed)).problems[0]).toContain('segment 2 is missing');
+  const missingFirst = files.clone();
+  missingFirst.remove(file(1));
+  expect((await verifyWal(DIR, missingFirst)).problems[0]).toContain('group 1 lacks entry 1');
+  const missingMiddle = files.clone();
+  missingMiddle.remove(file(2));
+  expect((await verifyWal(DIR, missingMiddle)).problems[0]).toContain('segment 2 is missing');
 });
 
 test('a directory without a log is an empty log', async () => {

@@ -23,7 +23,7 @@ describe('keyChooser', () => {
   it('prefers a few keys by Zipf’s law', () => {
     const seen = counts('zipf', 1_000, 100_000);
     const total = (from: number, to: number): number =>
-      seen.slice(from, to).reduce((sum, one) => sum + one, 0);
+      seen.slice(from, to).reduce((sum, count) => sum + count, 0);
     expect(seen[0]).toBeGreaterThan(10_000);
     expect(total(0, 100)).toBeGreaterThan(60_000);
   });

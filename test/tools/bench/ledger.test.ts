@@ -39,21 +39,21 @@ describe('values', () => {
 });
 
 describe('Ledger', () => {
-  const ledgerOf = (...operations: Operation[]): Ledger => {
+  const ledgerWith = (...operations: Operation[]): Ledger => {
     const ledger = new Ledger('test');
     for (const operation of operations) ledger.record(operation);
     return ledger;
   };
 
   it('accepts a write that failed on a quarantined replica, since it may have been applied', () => {
-    const ledger = ledgerOf(write(1, 0, 10), write(2, 20, 30, new RkvError('FENCED', 'why')));
+    const ledger = ledgerWith(write(1, 0, 10), write(2, 20, 30, new RkvError('FENCED', 'why')));
     expect(ledger.check(5, value(2))).toBeNull();
-    const refused = ledgerOf(write(1, 0, 10), write(2, 20, 30, new RkvError('FULL', 'why')));
+    const refused = ledgerWith(write(1, 0, 10), write(2, 20, 30, new RkvError('FULL', 'why')));
     expect(refused.check(5, value(2))?.why).toContain('never wrote');
   });
 
   it('accepts only the last of two sequential writes', () => {
-    const ledger = ledgerOf(write(1, 0, 10), write(2, 20, 30));
+    const ledger = ledgerWith(write(1, 0, 10), write(2, 20, 30));
     expect(ledger.acknowledged).toBe(2);
     expect(ledger.keys()).toEqual([5]);
     expect(ledger.check(5, value(2))).toBeNull();
@@ -64,7 +64,7 @@ describe('Ledger', () => {
   });
 
   it('accepts either of two concurrent writes', () => {
-    const ledger = ledgerOf(write(1, 0, 25), write(2, 20, 30));
+    const ledger = ledgerWith(write(1, 0, 25), write(2, 20, 30));
     expect(ledger.check(5, value(1))).toBeNull();
     expect(ledger.check(5, value(2))).toBeNull();
   });
@@ -72,14 +72,14 @@ describe('Ledger', () => {
   it('accepts a late write with an unknown outcome, but never a rejected one', () => {
     const unknown = new RkvError('OUTCOME_UNKNOWN', 'late');
     const refused = new RkvError('NO_LEADER', 'none');
-    const ledger = ledgerOf(write(1, 0, 5, unknown), write(2, 10, 20), write(3, 11, 12, refused));
+    const ledger = ledgerWith(write(1, 0, 5, unknown), write(2, 10, 20), write(3, 11, 12, refused));
     expect(ledger.acknowledged).toBe(1);
     expect(ledger.check(5, value(1))).toBeNull();
     expect(ledger.check(5, value(3))?.why).toContain('never wrote');
   });
 
   it('ignores keys without an acknowledged write', () => {
-    expect(ledgerOf(write(1, 0, 5, new RkvError('NO_LEADER', 'none'))).check(5, null)).toBeNull();
+    expect(ledgerWith(write(1, 0, 5, new RkvError('NO_LEADER', 'none'))).check(5, null)).toBeNull();
   });
 });
 

@@ -27,15 +27,17 @@ async function run(
   target = new MemoryTarget(),
 ): Promise<{ result: LoadResult; operations: Operation[]; target: MemoryTarget }> {
   const operations: Operation[] = [];
-  const load = new LoadRun(target, { ...OPTIONS, ...options }, (one) => operations.push(one));
+  const load = new LoadRun(target, { ...OPTIONS, ...options }, (operation) =>
+    operations.push(operation),
+  );
   return { result: await load.run(), operations, target };
 }
 
 describe('LoadRun', () => {
   it('keeps clients × inFlight requests outstanding and waits for the last reply', async () => {
     const { result, operations, target } = await run({});
-    expect(target.most).toBe(8);
-    expect(target.onTheWay).toBe(0);
+    expect(target.maxInFlight).toBe(8);
+    expect(target.inFlight).toBe(0);
     expect(result.writes.count).toBeGreaterThan(0);
     expect(result.operations).toBe(result.writes.count);
     expect(operations.length).toBeGreaterThan(result.operations);
@@ -92,15 +94,15 @@ describe('LoadRun', () => {
 
     it.each([null, 4_000])('counts in-flight requests at rate %s', async (rate) => {
       const target = new MemoryTarget();
-      const answer = stalling(target);
+      const resume = stalling(target);
       const stop = new AbortController();
       const load = new LoadRun(target, { ...OPTIONS, warmupMs: 0, durationMs: 3_600_000, rate });
       const ended = load.run(stop.signal);
-      await vi.waitUntil(() => target.submitted === 100 && target.onTheWay === 0);
+      await vi.waitUntil(() => target.submitted === 100 && target.inFlight === 0);
       await new Promise((resolve) => setTimeout(resolve, 50));
       stop.abort();
       await new Promise((resolve) => setTimeout(resolve, 50));
-      answer();
+      resume();
       const result = await ended;
       expect(result.operations).toBe(108);
       expect(result.perSecond).toBe(Math.round(100_000 / result.elapsedMs));
@@ -109,14 +111,14 @@ describe('LoadRun', () => {
 
     it('counts in-flight requests that fail', async () => {
       const target = new MemoryTarget();
-      const answer = stalling(target);
+      const resume = stalling(target);
       const stop = new AbortController();
       const ended = new LoadRun(target, { ...OPTIONS, warmupMs: 0 }).run(stop.signal);
-      await vi.waitUntil(() => target.submitted === 100 && target.onTheWay === 0);
+      await vi.waitUntil(() => target.submitted === 100 && target.inFlight === 0);
       stop.abort();
       await new Promise((resolve) => setTimeout(resolve, 0));
       target.failWith = new RkvError('OUTCOME_UNKNOWN', 'late');
-      answer();
+      resume();
       expect((await ended).errors).toEqual({ OUTCOME_UNKNOWN: 8 });
     });
   });

@@ -10,30 +10,30 @@ import type { Target } from '../../../src/tools/bench/types.js';
 export class MemoryTarget implements Target {
   readonly data = new Map<string, Uint8Array>();
   submitted = 0;
-  onTheWay = 0;
-  most = 0;
+  inFlight = 0;
+  maxInFlight = 0;
   /** Current and peak number of deletions in flight. */
   deletions = 0;
-  mostDeletions = 0;
+  maxDeletions = 0;
   /** If set, every request fails with this error. */
   failWith: RkvError | null = null;
   /** Errors to return for the next requests, in order. */
-  readonly hiccups: RkvError[] = [];
+  readonly nextErrors: RkvError[] = [];
   /** Silently drops every nth write; 0 drops none. */
   loseEvery = 0;
   #writes = 0;
 
   submit({ code, args }: Command, done: Parameters<Target['submit']>[1]): void {
     this.submitted += 1;
-    this.onTheWay += 1;
-    this.most = Math.max(this.most, this.onTheWay);
+    this.inFlight += 1;
+    this.maxInFlight = Math.max(this.maxInFlight, this.inFlight);
     const deletes = code === commandCode('mdel') ? 1 : 0;
     this.deletions += deletes;
-    this.mostDeletions = Math.max(this.mostDeletions, this.deletions);
+    this.maxDeletions = Math.max(this.maxDeletions, this.deletions);
     setImmediate(() => {
-      this.onTheWay -= 1;
+      this.inFlight -= 1;
       this.deletions -= deletes;
-      done(this.failWith ?? this.hiccups.shift() ?? this.#run(code, args));
+      done(this.failWith ?? this.nextErrors.shift() ?? this.#run(code, args));
     });
   }
 
@@ -45,7 +45,7 @@ export class MemoryTarget implements Target {
       return { kind: 'item', value: found, revision: revision(1), expiresAt: null };
     }
     if (code === commandCode('mdel')) {
-      for (const one of args) this.data.delete(toByteKey(one));
+      for (const arg of args) this.data.delete(toByteKey(arg));
       return { kind: 'integer', value: BigInt(args.length) };
     }
     this.#writes += 1;

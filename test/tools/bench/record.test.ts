@@ -13,25 +13,25 @@ const BASE = { client: 3, key: 7, callUs: 10.7, returnUs: 20.2 } as const;
 const write = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'set', id: 5, reply });
 const read = (reply: Operation['reply']): Operation => ({ ...BASE, kind: 'get', id: 0, reply });
 
-const resultOf = (operation: Operation): string =>
+const recordedResult = (operation: Operation): string =>
   (JSON.parse(historyLine(operation, 'test')) as { result: string }).result;
 
 describe('a recorded run', () => {
   it('marks a write as refused only if it was definitely not applied', () => {
     const codes = Object.keys(ERRORS) as ErrorCode[];
     const refused = codes.filter((code) => {
-      return resultOf(write(new RkvError(code, 'why'))) === 'refused';
+      return recordedResult(write(new RkvError(code, 'why'))) === 'refused';
     });
-    const sure = codes.filter((code) => ['refused', 'usage'].includes(ERRORS[code].kind));
-    expect(refused).toEqual(sure);
+    const definite = codes.filter((code) => ['refused', 'usage'].includes(ERRORS[code].kind));
+    expect(refused).toEqual(definite);
     for (const code of ['OUTCOME_UNKNOWN', 'FENCED', 'STORAGE_FAILED', 'INTERNAL'] as const) {
-      expect(resultOf(write(new RkvError(code, 'why')))).toBe('unknown');
+      expect(recordedResult(write(new RkvError(code, 'why')))).toBe('unknown');
     }
   });
 
   it('marks every failed read as refused', () => {
     for (const code of Object.keys(ERRORS) as ErrorCode[]) {
-      expect(resultOf(read(new RkvError(code, 'why')))).toBe('refused');
+      expect(recordedResult(read(new RkvError(code, 'why')))).toBe('refused');
     }
   });
 
@@ -54,8 +54,8 @@ describe('a recorded run', () => {
       expect([lines[0], lines.at(-1)]).toEqual([RECORDING_BEGIN, RECORDING_END]);
       const operations = lines.slice(1, -1).map((line) => JSON.parse(line) as { op: string });
       expect(operations.map(({ op }) => op)).toEqual(['get', 'set']);
-      const nowhere = Recorder.open(join(folder, 'no', 'h'), 'test');
-      await expect(nowhere).rejects.toMatchObject({ code: 'USAGE' });
+      const badPath = Recorder.open(join(folder, 'no', 'h'), 'test');
+      await expect(badPath).rejects.toMatchObject({ code: 'USAGE' });
     } finally {
       await rm(folder, { recursive: true });
     }

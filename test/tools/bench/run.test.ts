@@ -32,7 +32,7 @@ const OPTIONS: BenchOptions = {
 };
 
 /** Only the status fields that the benchmark reads. */
-function statusOf(nodes: number, sync = true): ClusterStatus {
+function fakeStatus(nodes: number, sync = true): ClusterStatus {
   const voters = Array.from({ length: 3 }, (_, i) => ({ node: i + 1, role: 'voter' }));
   return {
     cluster: { name: 'default', id: 'x', version: 1, health: 'ok' },
@@ -46,36 +46,36 @@ function statusOf(nodes: number, sync = true): ClusterStatus {
   } as unknown as ClusterStatus;
 }
 
-function clientOf(target: MemoryTarget, status = statusOf(3)): Client {
+function fakeClient(target: MemoryTarget, status = fakeStatus(3)): Client {
   return {
     submit: target.submit.bind(target),
     admin: { status: async () => status, options: async () => ({ leaseReads: false }) },
   } as unknown as Client;
 }
 
-const run = (options: Partial<BenchOptions>, target = new MemoryTarget(), status = statusOf(3)) =>
-  runBench(clientOf(target, status), { ...OPTIONS, ...options }, () => undefined);
+const run = (options: Partial<BenchOptions>, target = new MemoryTarget(), status = fakeStatus(3)) =>
+  runBench(fakeClient(target, status), { ...OPTIONS, ...options }, () => undefined);
 
 describe('runBench', () => {
   it('rejects a non-default configuration unless --any is set', async () => {
-    const asked = run({}, new MemoryTarget(), statusOf(5, false));
-    await expect(asked).rejects.toMatchObject({ code: 'CONFLICT', exitCode: 7 });
-    await expect(asked).rejects.toThrow('5 nodes instead of 3, sync is off');
-    const report = await run({ any: true }, new MemoryTarget(), statusOf(5, false));
+    const subject = run({}, new MemoryTarget(), fakeStatus(5, false));
+    await expect(subject).rejects.toMatchObject({ code: 'CONFLICT', exitCode: 7 });
+    await expect(subject).rejects.toThrow('5 nodes instead of 3, sync is off');
+    const report = await run({ any: true }, new MemoryTarget(), fakeStatus(5, false));
     expect(report.deviations).toHaveLength(2);
     expect(formatBenchReport(OPTIONS, report)).toContain('not the default: sync is off');
   });
 
   it('waits for a new cluster to balance its leaders', async () => {
-    const early = statusOf(3);
+    const early = fakeStatus(3);
     const [first, ...others] = early.nodes;
-    const unspread = { ...early, nodes: [{ ...first, leaders: 0 }, ...others] } as ClusterStatus;
-    const answers = [unspread, unspread, early];
-    const client = clientOf(new MemoryTarget());
-    const status = async () => answers.shift() ?? early;
-    const asked = { ...client, admin: { ...client.admin, status } } as unknown as Client;
-    const report = await runBench(asked, OPTIONS, () => undefined);
-    expect(answers).toEqual([]);
+    const unbalanced = { ...early, nodes: [{ ...first, leaders: 0 }, ...others] } as ClusterStatus;
+    const statuses = [unbalanced, unbalanced, early];
+    const client = fakeClient(new MemoryTarget());
+    const status = async () => statuses.shift() ?? early;
+    const subject = { ...client, admin: { ...client.admin, status } } as unknown as Client;
+    const report = await runBench(subject, OPTIONS, () => undefined);
+    expect(statuses).toEqual([]);
     expect(report.deviations).toEqual([]);
   });
 
@@ -91,7 +91,7 @@ describe('runBench', () => {
     const target = new MemoryTarget();
     await run({ keys: 4000, reads: 1 }, target);
     expect(target.data.size).toBe(0);
-    expect(target.mostDeletions).toBe(4);
+    expect(target.maxDeletions).toBe(4);
   });
 
   it('retries and records transient errors during prefill', async () => {
@@ -100,7 +100,7 @@ describe('runBench', () => {
       const record = join(folder, 'history.jsonl');
       const target = new MemoryTarget();
       const codes = ['OUTCOME_UNKNOWN', 'NO_LEADER'] as const;
-      target.hiccups.push(...codes.map((code) => new RkvError(code, 'an election')));
+      target.nextErrors.push(...codes.map((code) => new RkvError(code, 'an election')));
       const report = await run({ reads: 0.5, verify: true, record }, target);
       expect(report.result.errors).toEqual({});
       expect(report.losses).toEqual([]);
@@ -119,8 +119,8 @@ describe('runBench', () => {
   it('fails when no request succeeds', async () => {
     const target = new MemoryTarget();
     target.failWith = new RkvError('NO_LEADER', 'no leader');
-    const asked = run({ reads: 0.5, timeoutMs: 10 }, target);
-    await expect(asked).rejects.toMatchObject({ code: 'NO_LEADER' });
+    const subject = run({ reads: 0.5, timeoutMs: 10 }, target);
+    await expect(subject).rejects.toMatchObject({ code: 'NO_LEADER' });
   });
 
   it('keeps the keys when asked to', async () => {
@@ -185,26 +185,26 @@ describe('runBench', () => {
       const target = new MemoryTarget();
       const stop = new AbortController();
       const submit = target.submit.bind(target);
-      let begun = 0;
+      let started = 0;
       target.submit = (command, done) => {
-        if (command.code !== commandCode('mdel')) begun += 1;
-        if (begun === 100) stop.abort();
+        if (command.code !== commandCode('mdel')) started += 1;
+        if (started === 100) stop.abort();
         submit(command, done);
       };
       const options = { ...OPTIONS, durationMs: 3_600_000, record, verify: true };
-      const told: number[] = [];
-      const report = await runBench(clientOf(target), options, () => undefined, {
+      const keysAtReport: number[] = [];
+      const report = await runBench(fakeClient(target), options, () => undefined, {
         signal: stop.signal,
-        report: async () => void told.push(target.data.size),
+        report: async () => void keysAtReport.push(target.data.size),
       });
       expect(report).toMatchObject({ interrupted: true, verified: null, unrecorded: null });
       expect(report.result.elapsedMs).toBeLessThan(options.durationMs);
       expect(formatBenchReport(options, report)).toContain('interrupted');
-      expect(told[0]).toBeGreaterThan(0);
+      expect(keysAtReport[0]).toBeGreaterThan(0);
       expect(target.data.size).toBe(0);
       const lines = (await readFile(record, 'utf8')).trim().split('\n');
       expect(lines.at(-1)).toBe(RECORDING_END);
-      expect(lines).toHaveLength(begun + 2);
+      expect(lines).toHaveLength(started + 2);
     } finally {
       await rm(folder, { recursive: true });
     }
@@ -213,12 +213,12 @@ describe('runBench', () => {
   it('aborts during prefill, even without a leader', async () => {
     const target = new MemoryTarget();
     const stop = new AbortController();
-    target.hiccups.push(...Array.from({ length: 40 }, () => new RkvError('NO_LEADER', 'none')));
-    const client = clientOf(target);
-    const asked = runBench(client, { ...OPTIONS, reads: 1 }, () => stop.abort(), {
+    target.nextErrors.push(...Array.from({ length: 40 }, () => new RkvError('NO_LEADER', 'none')));
+    const client = fakeClient(target);
+    const subject = runBench(client, { ...OPTIONS, reads: 1 }, () => stop.abort(), {
       signal: stop.signal,
     });
-    await expect(asked).resolves.toMatchObject({ interrupted: true, result: { operations: 0 } });
+    await expect(subject).resolves.toMatchObject({ interrupted: true, result: { operations: 0 } });
     expect(target.data.size).toBe(0);
   });
 
@@ -227,14 +227,14 @@ describe('runBench', () => {
   });
 
   it('rejects oversized values up front', async () => {
-    const asked = run({ valueBytes: 8 * 1024 * 1024 + 1 });
-    await expect(asked).rejects.toMatchObject({ code: 'USAGE' });
+    const subject = run({ valueBytes: 8 * 1024 * 1024 + 1 });
+    await expect(subject).rejects.toMatchObject({ code: 'USAGE' });
   });
 
   it('writes no keys if the history file cannot be opened', async () => {
     const target = new MemoryTarget();
-    const asked = run({ reads: 0.5, record: join(tmpdir(), 'no', 'such', 'folder') }, target);
-    await expect(asked).rejects.toMatchObject({ code: 'USAGE' });
+    const subject = run({ reads: 0.5, record: join(tmpdir(), 'no', 'such', 'folder') }, target);
+    await expect(subject).rejects.toMatchObject({ code: 'USAGE' });
     expect(target.data.size).toBe(0);
   });
 

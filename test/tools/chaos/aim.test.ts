@@ -19,39 +19,39 @@ const planned = (spec: FaultSpec, change: Partial<PlannedFault> = {}): PlannedFa
   ...change,
 });
 const KILL: FaultSpec = { kind: 'kill' };
-const scene = (out: readonly number[] = [], leaders: readonly number[] = []) => ({
+const clusterState = (disabled: readonly number[] = [], leaders: readonly number[] = []) => ({
   nodes: NODES,
   leaders,
-  disabled: new Set(out),
+  disabled: new Set(disabled),
 });
 
 describe('chooseVictim', () => {
   it('picks the targeted node or leader', () => {
-    expect(chooseVictim(planned(KILL), scene())).toBe(2);
+    expect(chooseVictim(planned(KILL), clusterState())).toBe(2);
     const target = { kind: 'leader', index: 4 } as const;
-    expect(chooseVictim(planned(KILL, { target }), scene([], [3, 3, 1]))).toBe(3);
-    expect(chooseVictim(planned(KILL, { target }), scene())).toBe(2);
+    expect(chooseVictim(planned(KILL, { target }), clusterState([], [3, 3, 1]))).toBe(3);
+    expect(chooseVictim(planned(KILL, { target }), clusterState())).toBe(2);
   });
 
   it('picks an already disabled node rather than break quorum', () => {
-    expect(chooseVictim(planned(KILL), scene([3]))).toBe(3);
-    expect(chooseVictim(planned({ kind: 'slow-disk', delayMs: null }), scene([3]))).toBe(3);
+    expect(chooseVictim(planned(KILL), clusterState([3]))).toBe(3);
+    expect(chooseVictim(planned({ kind: 'slow-disk', delayMs: null }), clusterState([3]))).toBe(3);
     const five = { nodes: [1, 2, 3, 4, 5], leaders: [], disabled: new Set([3]) };
     expect(chooseVictim(planned(KILL), five)).toBe(2);
   });
 
   it('keeps the target if the fault may break quorum or disables no node', () => {
-    expect(chooseVictim(planned(KILL, { mayBreakQuorum: true }), scene([3]))).toBe(2);
-    expect(chooseVictim(planned({ kind: 'clock', offsetMs: 5 }), scene([3]))).toBe(2);
-    expect(chooseVictim(planned({ kind: 'slow-disk', delayMs: 9 }), scene([3]))).toBe(2);
+    expect(chooseVictim(planned(KILL, { mayBreakQuorum: true }), clusterState([3]))).toBe(2);
+    expect(chooseVictim(planned({ kind: 'clock', offsetMs: 5 }), clusterState([3]))).toBe(2);
+    expect(chooseVictim(planned({ kind: 'slow-disk', delayMs: 9 }), clusterState([3]))).toBe(2);
     const pair: FaultSpec = { kind: 'partition', shape: 'pair', clog: false };
-    expect(chooseVictim(planned(pair), scene([3]))).toBe(2);
+    expect(chooseVictim(planned(pair), clusterState([3]))).toBe(2);
   });
 });
 
 describe('resolveFault', () => {
-  const links = (plot: FaultSpec, peerIndex = 0): string => {
-    const fault = resolveFault(planned(plot, { peerIndex }), 2, NODES);
+  const links = (spec: FaultSpec, peerIndex = 0): string => {
+    const fault = resolveFault(planned(spec, { peerIndex }), 2, NODES);
     if (!('links' in fault)) return expect.fail('no links');
     return fault.links.map(({ from, to }) => `${from}>${to}`).join(' ');
   };
@@ -82,9 +82,9 @@ describe('resolveFault', () => {
     [{ kind: 'slow-disk', delayMs: null }, 'disk of node 2 hangs for 700 ms', [2]],
     [{ kind: 'slow-disk', delayMs: 9 }, 'disk of node 2 slowed by 9 ms for 700 ms', [2]],
     [{ kind: 'clock', offsetMs: -60 }, 'clock of node 2 off by -60 ms for 700 ms', [2]],
-  ])('describes %j and its affected nodes', (plot, words, nodes) => {
-    const fault = resolveFault(planned(plot), 2, NODES);
-    expect(describeFault(fault)).toBe(words);
+  ])('describes %j and its affected nodes', (spec, description, nodes) => {
+    const fault = resolveFault(planned(spec), 2, NODES);
+    expect(describeFault(fault)).toBe(description);
     expect(affectedNodes(fault)).toEqual(nodes);
   });
 });

@@ -30,8 +30,8 @@ const GOOD: Findings = {
   reshards: null,
   notServing: null,
 };
-const VAIN = { done: 0, failed: 2 };
-const PROOF: Verification = {
+const ALL_FAILED = { done: 0, failed: 2 };
+const VERIFIED: Verification = {
   history: { kind: 'linearizable', operations: 6_015, keys: 64 },
   replicas: { kind: 'equal', replicas: 15 },
 };
@@ -54,7 +54,7 @@ const BROKEN: Verification['history'] = { kind: 'violation', parts: [{ key: 'k',
 
 describe('computeVerdict', () => {
   it('linearizable: enough load and faults, full recovery and no violation', () => {
-    expect(computeVerdict(GOOD, PROOF)).toEqual({ kind: 'linearizable' });
+    expect(computeVerdict(GOOD, VERIFIED)).toEqual({ kind: 'linearizable' });
   });
 
   it.each<[string, Findings, string]>([
@@ -76,7 +76,10 @@ describe('computeVerdict', () => {
     ],
     [
       'resharding enabled but never completed',
-      { ...GOOD, reshards: { split: VAIN, merge: VAIN, move: VAIN, transfer: VAIN } },
+      {
+        ...GOOD,
+        reshards: { split: ALL_FAILED, merge: ALL_FAILED, move: ALL_FAILED, transfer: ALL_FAILED },
+      },
       'no split, merge, move',
     ],
     [
@@ -84,18 +87,18 @@ describe('computeVerdict', () => {
       { ...GOOD, notServing: 'shard 3 has no leader' },
       'not every shard was available 10 s after the last fault: shard 3 has no leader',
     ],
-  ])('inconclusive: %s', (_, findings, words) => {
-    const verdict = computeVerdict(findings, PROOF);
+  ])('inconclusive: %s', (_, findings, reason) => {
+    const verdict = computeVerdict(findings, VERIFIED);
     expect(verdict.kind).toBe('inconclusive');
     expect(verdict.kind === 'inconclusive' && verdict.reasons).toEqual([
-      expect.stringContaining(words),
+      expect.stringContaining(reason),
     ]);
   });
 
   it('thresholds are inclusive', () => {
     const bound = operations({ ok: 6_000, refused: 0, unknown: 1_500 });
-    expect(computeVerdict(bound, PROOF)).toEqual({ kind: 'linearizable' });
-    expect(computeVerdict({ ...GOOD, durationMs: 59_999 }, PROOF)).toEqual({
+    expect(computeVerdict(bound, VERIFIED)).toEqual({ kind: 'linearizable' });
+    expect(computeVerdict({ ...GOOD, durationMs: 59_999 }, VERIFIED)).toEqual({
       kind: 'linearizable',
     });
   });
@@ -113,12 +116,12 @@ describe('computeVerdict', () => {
 
   it('violation: a bad history or diverged replicas, even in an otherwise inconclusive run', () => {
     const idle = operations({ ok: 0 });
-    expect(computeVerdict(idle, { ...PROOF, history: BROKEN })).toEqual({
+    expect(computeVerdict(idle, { ...VERIFIED, history: BROKEN })).toEqual({
       kind: 'violation',
       reasons: ['the history of key k is not linearizable'],
     });
     const differ: Verification['replicas'] = { kind: 'differ', what: ['shard 2 differs'] };
-    expect(computeVerdict(GOOD, { ...PROOF, replicas: differ })).toEqual({
+    expect(computeVerdict(GOOD, { ...VERIFIED, replicas: differ })).toEqual({
       kind: 'violation',
       reasons: ['shard 2 differs'],
     });
@@ -132,8 +135,8 @@ describe('the report', () => {
     via: 'grpc',
     seed: 7,
     interrupted: false,
-    proof: PROOF,
-    verdict: computeVerdict(GOOD, PROOF),
+    proof: VERIFIED,
+    verdict: computeVerdict(GOOD, VERIFIED),
     unrecorded: null,
     ...change,
   });
@@ -157,7 +160,7 @@ describe('the report', () => {
   });
 
   it('shows the counterexample', () => {
-    const proof = { ...PROOF, history: BROKEN };
+    const proof = { ...VERIFIED, history: BROKEN };
     const lines = formatChaosReport(report({ proof, verdict: computeVerdict(GOOD, proof) })).split(
       '\n',
     );

@@ -33,19 +33,19 @@ describe('resolveRates', () => {
   it.each(['partition', 'delay', 'slow-disk', 'clock'] as const)(
     '--%s needs a proxied cluster',
     (kind) => {
-      const sentence = { code: 'USAGE', message: `--${kind}: cluster 'c' is not proxied` };
-      const expected = expect.objectContaining(sentence);
+      const error = { code: 'USAGE', message: `--${kind}: cluster 'c' is not proxied` };
+      const expected = expect.objectContaining(error);
       expect(() => resolveRates([kind], new Map(), PLAIN)).toThrow(expected);
       expect(() => resolveRates([], new Map([[kind, 1]]), PLAIN)).toThrow(expected);
     },
   );
 
   it('excludes kill and slow-disk for in-memory clusters', () => {
-    const ability = { ...PROXIED, inMemory: true };
-    const kinds = [...resolveRates([], new Map(), ability).keys()];
+    const capabilities = { ...PROXIED, inMemory: true };
+    const kinds = [...resolveRates([], new Map(), capabilities).keys()];
     expect(kinds).toEqual(['pause', 'partition', 'delay', 'clock']);
-    const sentence = "--kill: cluster 'c' is in memory only";
-    expect(() => resolveRates(['kill'], new Map(), ability)).toThrow(sentence);
+    const error = "--kill: cluster 'c' is in memory only";
+    expect(() => resolveRates(['kill'], new Map(), capabilities)).toThrow(error);
   });
 
   it('suggests --proxied only where it would help', () => {
@@ -74,8 +74,8 @@ describe('parseRate', () => {
 
   it.each(['kill', 'kill=', 'kill=often', 'kill=0', 'kill=-1', 'kill=601', 'flood=1', ''])(
     'rejects "%s"',
-    (word) => {
-      expect(() => parseRate(word)).toThrow(expect.objectContaining({ code: 'USAGE' }));
+    (text) => {
+      expect(() => parseRate(text)).toThrow(expect.objectContaining({ code: 'USAGE' }));
     },
   );
 });

@@ -14,29 +14,29 @@ import type { HistoryOp } from '../../../src/tools/verify/history.js';
 /** Raw reply by command name. `close` drops the connection and `silence` sends nothing. */
 type Script = Readonly<Record<string, string>>;
 
-const ends: (() => void)[] = [];
+const cleanups: (() => void)[] = [];
 afterEach(() => {
-  for (const end of ends.splice(0)) end();
+  for (const cleanup of cleanups.splice(0)) cleanup();
 });
 
-const GREETING: Script = { HELLO: '+OK\r\n' };
+const HANDSHAKE: Script = { HELLO: '+OK\r\n' };
 
 /** Parses RESP commands, assuming that each arrives in one chunk. */
-function wordsOf(text: string): string[][] {
+function parseCommands(text: string): string[][] {
   return text
     .split(/(?=\*\d+\r\n\$)/)
-    .map((one) => one.split('\r\n').filter((_, at) => at > 0 && at % 2 === 0));
+    .map((command) => command.split('\r\n').filter((_, at) => at > 0 && at % 2 === 0));
 }
 
-class FakeDoor {
-  readonly asked: string[] = [];
+class FakeRespServer {
+  readonly received: string[] = [];
   readonly #server: Server;
   script: Script;
 
   constructor(script: Script) {
-    this.script = { ...GREETING, ...script };
+    this.script = { ...HANDSHAKE, ...script };
     this.#server = createServer((socket) => this.#onSocket(socket));
-    ends.push(() => this.#server.close());
+    cleanups.push(() => this.#server.close());
   }
 
   async listen(): Promise<string> {
@@ -46,12 +46,12 @@ class FakeDoor {
   }
 
   #onSocket(socket: Socket): void {
-    ends.push(() => socket.destroy());
+    cleanups.push(() => socket.destroy());
     socket.on('error', () => undefined);
     socket.on('data', (bytes: Buffer) => {
-      for (const words of wordsOf(bytes.toString('latin1'))) {
-        this.asked.push(words.join(' '));
-        const reply = this.script[words[0] ?? ''] ?? '+OK\r\n';
+      for (const args of parseCommands(bytes.toString('latin1'))) {
+        this.received.push(args.join(' '));
+        const reply = this.script[args[0] ?? ''] ?? '+OK\r\n';
         if (reply === 'close') {
           socket.destroy();
           return;
@@ -62,12 +62,15 @@ class FakeDoor {
   }
 }
 
-async function callerOn(script: Script, timeoutMs = 2_000): Promise<[WorkloadClient, FakeDoor]> {
-  const door = new FakeDoor(script);
-  const address = await door.listen();
-  const caller = new RedisWorkloadClient([address], 0, timeoutMs);
-  ends.push(() => caller.close());
-  return [caller, door];
+async function connectToFake(
+  script: Script,
+  timeoutMs = 2_000,
+): Promise<[WorkloadClient, FakeRespServer]> {
+  const server = new FakeRespServer(script);
+  const address = await server.listen();
+  const client = new RedisWorkloadClient([address], 0, timeoutMs);
+  cleanups.push(() => client.close());
+  return [client, server];
 }
 
 const SET: WorkloadOperation = { op: 'set', key: 'k', args: ['v'] };
@@ -76,9 +79,9 @@ const GET: WorkloadOperation = { op: 'get', key: 'k', args: [], follower: false 
 const FOUND = { WATCH: '+OK\r\n', GET: '$3\r\nold\r\n', MULTI: '+OK\r\n', SET: '+QUEUED\r\n' };
 
 /** Returns the result, or `<kind> <code>` on error. */
-async function outcome(caller: WorkloadClient, next: WorkloadOperation): Promise<unknown> {
+async function outcome(client: WorkloadClient, next: WorkloadOperation): Promise<unknown> {
   try {
-    return await caller.execute(next);
+    return await client.execute(next);
   } catch (error) {
     const { kind, code } = toRkvError(error);
     return `${kind} ${code}`;
@@ -110,26 +113,26 @@ describe('one command', () => {
     [CAS, { SET: '$-1\r\n' }, { applied: false }],
     [CAS, { SET: '+OK\r\n' }, { applied: true }],
   ])('%j %j', async (next, script, expected) => {
-    const [caller] = await callerOn(script);
-    expect(await outcome(caller, next)).toEqual(expected);
+    const [client] = await connectToFake(script);
+    expect(await outcome(client, next)).toEqual(expected);
   });
 
   it('that times out has an unknown outcome and forces a reconnect', async () => {
-    const [caller, door] = await callerOn({ SET: 'silence' }, 500);
-    expect(await outcome(caller, SET)).toBe('unknown OUTCOME_UNKNOWN');
-    door.script = { ...door.script, GET: '$1\r\nx\r\n' };
-    expect(await outcome(caller, GET)).toEqual({ value: 'x' });
-    expect(door.asked.filter((words) => words.startsWith('HELLO'))).toHaveLength(2);
+    const [client, server] = await connectToFake({ SET: 'silence' }, 500);
+    expect(await outcome(client, SET)).toBe('unknown OUTCOME_UNKNOWN');
+    server.script = { ...server.script, GET: '$1\r\nx\r\n' };
+    expect(await outcome(client, GET)).toEqual({ value: 'x' });
+    expect(server.received.filter((args) => args.startsWith('HELLO'))).toHaveLength(2);
   });
 });
 
 describe('every second compare-and-set uses WATCH', () => {
-  async function second(script: Script): Promise<[unknown, FakeDoor, WorkloadClient]> {
-    const [caller, door] = await callerOn({ SET: '$-1\r\n' });
-    await caller.execute(CAS);
-    expect(door.asked.at(-1)).toBe('SET k new IFEQ old');
-    door.script = { ...GREETING, ...script };
-    return [await outcome(caller, CAS), door, caller];
+  async function second(script: Script): Promise<[unknown, FakeRespServer, WorkloadClient]> {
+    const [client, server] = await connectToFake({ SET: '$-1\r\n' });
+    await client.execute(CAS);
+    expect(server.received.at(-1)).toBe('SET k new IFEQ old');
+    server.script = { ...HANDSHAKE, ...script };
+    return [await outcome(client, CAS), server, client];
   }
 
   it.each<[string, Script, unknown]>([
@@ -145,48 +148,48 @@ describe('every second compare-and-set uses WATCH', () => {
     ['another value', { ...FOUND, GET: '$1\r\nx\r\n' }, { applied: false }],
     ['no value', { ...FOUND, GET: '_\r\n' }, { applied: false }],
   ])('%s', async (_title, script, expected) => {
-    const [found, door] = await second(script);
+    const [found, server] = await second(script);
     expect(found).toEqual(expected);
     const { GET: value = '', WATCH: watch } = script;
-    expect(door.asked.includes('MULTI')).toBe(value.includes('old') && watch !== 'close');
+    expect(server.received.includes('MULTI')).toBe(value.includes('old') && watch !== 'close');
   });
 
   it('clears the watch left by a failed attempt', async () => {
-    const [found, door, caller] = await second({ ...FOUND, GET: '-TRYAGAIN later\r\n' });
+    const [found, server, client] = await second({ ...FOUND, GET: '-TRYAGAIN later\r\n' });
     expect(found).toBe('refused NOT_READY');
     // The third attempt uses SET IFEQ.
-    for (const _ of [3, 4]) await outcome(caller, CAS);
-    const watches = door.asked.filter((words) => /^(UN)?WATCH|^EXEC/.test(words));
+    for (const _ of [3, 4]) await outcome(client, CAS);
+    const watches = server.received.filter((args) => /^(UN)?WATCH|^EXEC/.test(args));
     expect(watches).toEqual(['UNWATCH', 'WATCH k', 'UNWATCH', 'WATCH k']);
   });
 });
 
 describe('connections', () => {
   it('fail over to the next node on disconnect or connection failure', async () => {
-    const doors = [new FakeDoor({}), new FakeDoor({})];
-    const nodes = await Promise.all(doors.map((door) => door.listen()));
-    const gone = await new FakeDoor({}).listen();
-    for (const end of ends.splice(-1)) end();
-    const caller = new RedisWorkloadClient([nodes[0] ?? '', gone, nodes[1] ?? ''], 0, 2_000);
-    ends.push(() => caller.close());
-    const [first, second] = doors as [FakeDoor, FakeDoor];
-    first.script = { ...GREETING, SET: 'close' };
-    expect(await outcome(caller, SET)).toBe('unknown OUTCOME_UNKNOWN');
-    expect(await outcome(caller, SET)).toBe('refused UNREACHABLE');
-    expect(await outcome(caller, SET)).toEqual({ applied: true });
-    expect(second.asked).toEqual(['HELLO 2', 'SET k v']);
+    const servers = [new FakeRespServer({}), new FakeRespServer({})];
+    const nodes = await Promise.all(servers.map((server) => server.listen()));
+    const gone = await new FakeRespServer({}).listen();
+    for (const cleanup of cleanups.splice(-1)) cleanup();
+    const client = new RedisWorkloadClient([nodes[0] ?? '', gone, nodes[1] ?? ''], 0, 2_000);
+    cleanups.push(() => client.close());
+    const [first, second] = servers as [FakeRespServer, FakeRespServer];
+    first.script = { ...HANDSHAKE, SET: 'close' };
+    expect(await outcome(client, SET)).toBe('unknown OUTCOME_UNKNOWN');
+    expect(await outcome(client, SET)).toBe('refused UNREACHABLE');
+    expect(await outcome(client, SET)).toEqual({ applied: true });
+    expect(second.received).toEqual(['HELLO 2', 'SET k v']);
   });
 
   it('use both RESP2 and RESP3, and never request stale reads', async () => {
-    const door = new FakeDoor({ GET: '$-1\r\n' });
-    const nodes = [await door.listen()];
+    const server = new FakeRespServer({ GET: '$-1\r\n' });
+    const nodes = [await server.listen()];
     for (const index of [0, 1]) {
-      const caller = new RedisWorkloadClient(nodes, index, 2_000);
-      ends.push(() => caller.close());
-      await caller.execute(GET);
-      await caller.execute({ ...GET, follower: true });
+      const client = new RedisWorkloadClient(nodes, index, 2_000);
+      cleanups.push(() => client.close());
+      await client.execute(GET);
+      await client.execute({ ...GET, follower: true });
     }
-    expect(door.asked).toEqual(['HELLO 2', 'GET k', 'GET k', 'HELLO 3', 'GET k', 'GET k']);
+    expect(server.received).toEqual(['HELLO 2', 'GET k', 'GET k', 'HELLO 3', 'GET k', 'GET k']);
   });
 });
 
@@ -224,15 +227,15 @@ describe('the workload', () => {
   it('records failed reads as refused and ambiguous writes as unknown', async () => {
     const seen: HistoryOp[] = [];
     const kinds = ['OUTCOME_UNKNOWN', 'NO_LEADER', 'LIMIT'] as const;
-    let asked = 0;
-    const caller: WorkloadClient = {
+    let calls = 0;
+    const client: WorkloadClient = {
       execute: async () => {
-        throw new RkvError(kinds[asked++ % kinds.length] ?? 'LIMIT', 'no');
+        throw new RkvError(kinds[calls++ % kinds.length] ?? 'LIMIT', 'no');
       },
       close: () => undefined,
     };
     const workload = new Workload({
-      workloadClients: [caller],
+      workloadClients: [client],
       opsPerSecond: 100_000,
       keys: 8,
       prefix: 'p:',

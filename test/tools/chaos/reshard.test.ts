@@ -28,7 +28,7 @@ const HALVES: readonly Slots[] = [
   [8192, 16383],
 ];
 const THREE = [1, 2, 3];
-const drawn = (status: ClusterStatus) => {
+const sample = (status: ClusterStatus) => {
   const prng = createPrng(7);
   return Array.from({ length: 300 }, () => chooseReshard(prng, status));
 };
@@ -39,12 +39,12 @@ describe('chooseReshard', () => {
       4,
       HALVES.map((slots, i) => shard(i + 1, slots, THREE)),
     );
-    const all = drawn(status);
-    expect(new Set(all.map((one) => one?.kind))).toEqual(new Set(RESHARD_KINDS));
-    for (const one of all) {
-      if (one?.kind === 'move') expect(one).toMatchObject({ to: 4 });
-      if (one?.kind === 'transfer') expect(one.to).not.toBe(1);
-      if (one?.kind === 'merge') expect(one.source).not.toBe(one.target);
+    const all = sample(status);
+    expect(new Set(all.map((choice) => choice?.kind))).toEqual(new Set(RESHARD_KINDS));
+    for (const choice of all) {
+      if (choice?.kind === 'move') expect(choice).toMatchObject({ to: 4 });
+      if (choice?.kind === 'transfer') expect(choice.to).not.toBe(1);
+      if (choice?.kind === 'merge') expect(choice.source).not.toBe(choice.target);
     }
   });
 
@@ -54,16 +54,16 @@ describe('chooseReshard', () => {
       [64, 127],
       [128, 191],
     ];
-    const all = drawn(
+    const all = sample(
       cluster(
         3,
         ranges.map((slots, i) => shard(i + 1, slots, THREE)),
       ),
     );
-    for (const one of all) {
-      expect(one?.kind).not.toBe('split');
-      expect(one?.kind).not.toBe('move');
-      if (one?.kind === 'merge') expect(Math.abs(one.source - one.target)).toBe(1);
+    for (const choice of all) {
+      expect(choice?.kind).not.toBe('split');
+      expect(choice?.kind).not.toBe('move');
+      if (choice?.kind === 'merge') expect(Math.abs(choice.source - choice.target)).toBe(1);
     }
   });
 
@@ -73,10 +73,10 @@ describe('chooseReshard', () => {
 });
 
 /** A fake single-shard cluster, where only splits are possible. */
-class Admin {
+class FakeAdmin {
   readonly started: JobRequest[] = [];
   readonly cancelled: number[] = [];
-  ends = true;
+  completesJobs = true;
   onStart: () => void = () => undefined;
 
   async status(): Promise<ClusterStatus> {
@@ -92,7 +92,7 @@ class Admin {
   }
 
   async watchJob(): Promise<JobStatus> {
-    return this.#job(this.ends ? 'done' : 'running');
+    return this.#job(this.completesJobs ? 'done' : 'running');
   }
 
   async cancelJob(id: number): Promise<JobStatus> {
@@ -109,7 +109,7 @@ class Admin {
 
 describe('Resharder', () => {
   it('continues after a rejection and stops with the run', async () => {
-    const admin = new Admin();
+    const admin = new FakeAdmin();
     const resharder = new Resharder(admin, 1, () => undefined);
     await new Promise<void>((resolve) => {
       admin.onStart = () => {

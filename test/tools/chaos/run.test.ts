@@ -29,11 +29,11 @@ const pause = (atMs: number, index: number): PlannedFault => ({
 });
 
 /** A fake supervisor whose faults last until the test ends them. */
-class Stage {
-  readonly asked: Fault[] = [];
+class FakeSupervisor {
+  readonly injected: Fault[] = [];
   readonly done: CompletedFault[] = [];
   healed = 0;
-  #endings: (() => void)[] = [];
+  #resolvers: (() => void)[] = [];
   #waiters: (() => void)[] = [];
   readonly injector = new Injector({
     nodes: [1, 2, 3],
@@ -49,17 +49,17 @@ class Stage {
   });
 
   inject(fault: Fault): Promise<FaultOutcome> {
-    this.asked.push(fault);
-    for (const tell of this.#waiters.splice(0)) tell();
-    return new Promise((resolve) => this.#endings.push(() => resolve({ hits: 5 })));
+    this.injected.push(fault);
+    for (const notify of this.#waiters.splice(0)) notify();
+    return new Promise((resolve) => this.#resolvers.push(() => resolve({ hits: 5 })));
   }
 
   end(): void {
-    for (const end of this.#endings) end();
+    for (const end of this.#resolvers) end();
   }
 
   async until(count: number): Promise<void> {
-    while (this.asked.length < count) {
+    while (this.injected.length < count) {
       await new Promise<void>((resolve) => this.#waiters.push(resolve));
     }
   }
@@ -67,69 +67,69 @@ class Stage {
 
 describe('the injector', () => {
   it('injects overlapping faults on schedule and reports their completion', async () => {
-    const stage = new Stage();
-    const running = stage.injector.run([pause(0, 0), pause(30, 1)]);
-    await stage.until(2);
+    const supervisor = new FakeSupervisor();
+    const running = supervisor.injector.run([pause(0, 0), pause(30, 1)]);
+    await supervisor.until(2);
     // The second fault would break quorum, so it targets the already paused node.
-    expect(stage.asked).toEqual([
+    expect(supervisor.injected).toEqual([
       { kind: 'pause', node: 1, forMs: 300 },
       { kind: 'pause', node: 1, forMs: 300 },
     ]);
-    expect(stage.done).toEqual([]);
-    await stage.injector.stop();
+    expect(supervisor.done).toEqual([]);
+    await supervisor.injector.stop();
     await running;
     expect(
-      stage.done.map(({ hits, description, nodes }) => ({ hits, what: description, nodes })),
+      supervisor.done.map(({ hits, description, nodes }) => ({ hits, what: description, nodes })),
     ).toEqual([
       { hits: 5, what: 'node 1 paused for 300 ms', nodes: [1] },
       { hits: 5, what: 'node 1 paused for 300 ms', nodes: [1] },
     ]);
-    for (const { callUs, returnUs } of stage.done) expect(returnUs).toBeGreaterThan(callUs);
+    for (const { callUs, returnUs } of supervisor.done) expect(returnUs).toBeGreaterThan(callUs);
   });
 
   it('waits for a killed node to restart before targeting it', async () => {
-    const stage = new Stage();
+    const supervisor = new FakeSupervisor();
     const kill: PlannedFault = { ...pause(0, 0), spec: { kind: 'kill' } };
-    const running = stage.injector.run([kill, pause(0, 0), pause(0, 2)]);
-    await stage.until(1);
+    const running = supervisor.injector.run([kill, pause(0, 0), pause(0, 2)]);
+    await supervisor.until(1);
     await new Promise((resolve) => setTimeout(resolve, 20));
-    expect(stage.asked).toEqual([{ kind: 'kill', node: 1, forMs: 300 }]);
-    stage.end();
-    await stage.until(3);
-    await stage.injector.stop();
+    expect(supervisor.injected).toEqual([{ kind: 'kill', node: 1, forMs: 300 }]);
+    supervisor.end();
+    await supervisor.until(3);
+    await supervisor.injector.stop();
     await running;
     // Both faults resume at the same time and must still preserve quorum.
-    expect(stage.asked.slice(1)).toEqual([
+    expect(supervisor.injected.slice(1)).toEqual([
       { kind: 'pause', node: 1, forMs: 300 },
       { kind: 'pause', node: 1, forMs: 300 },
     ]);
-    expect(stage.done).toHaveLength(3);
+    expect(supervisor.done).toHaveLength(3);
   });
 
   it('skips a fault whose target stays down', async () => {
-    const stage = new Stage();
+    const supervisor = new FakeSupervisor();
     const kill: PlannedFault = { ...pause(0, 0), spec: { kind: 'kill' } };
-    const running = stage.injector.run([kill, pause(0, 0)]);
+    const running = supervisor.injector.run([kill, pause(0, 0)]);
     await new Promise((resolve) => setTimeout(resolve, 600));
-    stage.end();
+    supervisor.end();
     await running;
-    expect(stage.asked.map(({ kind }) => kind)).toEqual(['kill']);
+    expect(supervisor.injected.map(({ kind }) => kind)).toEqual(['kill']);
   });
 
   it('heals and injects nothing more when stopped early', async () => {
-    const stage = new Stage();
-    const running = stage.injector.run([pause(0, 0), pause(3_600_000, 1)]);
-    await stage.until(1);
-    await stage.injector.stop();
+    const supervisor = new FakeSupervisor();
+    const running = supervisor.injector.run([pause(0, 0), pause(3_600_000, 1)]);
+    await supervisor.until(1);
+    await supervisor.injector.stop();
     await running;
-    expect(stage.asked).toHaveLength(1);
-    expect(stage.healed).toBe(1);
+    expect(supervisor.injected).toHaveLength(1);
+    expect(supervisor.healed).toBe(1);
   });
 
   it('rejects when an injection fails', async () => {
-    const stage = new Stage();
-    stage.inject = () => Promise.reject(new RkvError('NO_CLUSTER', 'the supervisor is gone'));
-    const running = stage.injector.run([pause(0, 0), pause(3_600_000, 1)]);
+    const supervisor = new FakeSupervisor();
+    supervisor.inject = () => Promise.reject(new RkvError('NO_CLUSTER', 'the supervisor is gone'));
+    const running = supervisor.injector.run([pause(0, 0), pause(3_600_000, 1)]);
     await expect(running).rejects.toMatchObject({ code: 'NO_CLUSTER' });
   });
 });
@@ -169,7 +169,7 @@ describe('operations', () => {
 });
 
 describe('the workload', () => {
-  const forgetful = (
+  const lossyClient = (
     lost: string | null,
     refuses = 0,
   ): WorkloadClient & { readonly data: Map<string, string> } => {
@@ -189,25 +189,25 @@ describe('the workload', () => {
       close: () => undefined,
     };
   };
-  const readBack = async (caller: WorkloadClient): Promise<[string | null, HistoryOp[]]> => {
+  const readBack = async (client: WorkloadClient): Promise<[string | null, HistoryOp[]]> => {
     const done: HistoryOp[] = [];
     const workload = new Workload({
-      workloadClients: [caller, caller],
+      workloadClients: [client, client],
       opsPerSecond: 1_000,
       keys: 9,
       prefix: 'p:',
       seed: 1,
       nowUs: () => performance.now() * 1000,
-      onDone: (one) => done.push(one),
+      onDone: (operation) => done.push(operation),
     });
-    await caller.execute({ op: 'set', key: 'p:register:0', args: ['v'] });
+    await client.execute({ op: 'set', key: 'p:register:0', args: ['v'] });
     return [await workload.readBack(), done];
   };
 
   it('reads every key back, so that a write lost late is seen', async () => {
     for (const lost of [null, 'p:register:0']) {
-      const [unread, done] = await readBack(forgetful(lost, 2));
-      expect(unread).toBeNull();
+      const [failure, done] = await readBack(lossyClient(lost, 2));
+      expect(failure).toBeNull();
       const ok = done.filter(({ result }) => result === 'ok');
       expect(ok.map(({ key }) => key.split(':')[2]).sort()).toEqual([...'012345678']);
       const value = ok.find(({ key }) => key === 'p:register:0')?.out.value;
@@ -216,8 +216,8 @@ describe('the workload', () => {
   });
 
   it('reports the key that could not be read', async () => {
-    const [unread] = await readBack(forgetful(null, Number.POSITIVE_INFINITY));
-    expect(unread).toMatch(/^key p:\w+:\d could not be read$/);
+    const [failure] = await readBack(lossyClient(null, Number.POSITIVE_INFINITY));
+    expect(failure).toMatch(/^key p:\w+:\d could not be read$/);
   });
 });
 
@@ -243,25 +243,25 @@ const DONE: CompletedFault = {
 
 describe('RunStats', () => {
   it('counts outcomes and the longest gap, including a trailing one', () => {
-    const tally = new RunStats(0, ['kill']);
-    for (const at of [1_000_000, 1_500_000, 4_500_000]) tally.operation(op({ return: at }));
-    tally.operation(op({ result: 'unknown', return: 3e6, out: { code: 'OUTCOME_UNKNOWN' } }));
-    tally.operation(op({ result: 'refused', return: 3e6, out: { code: 'NO_LEADER' } }));
-    expect(tally.operations(5_000_000)).toEqual({
+    const stats = new RunStats(0, ['kill']);
+    for (const at of [1_000_000, 1_500_000, 4_500_000]) stats.operation(op({ return: at }));
+    stats.operation(op({ result: 'unknown', return: 3e6, out: { code: 'OUTCOME_UNKNOWN' } }));
+    stats.operation(op({ result: 'refused', return: 3e6, out: { code: 'NO_LEADER' } }));
+    expect(stats.operations(5_000_000)).toEqual({
       ok: 3,
       refused: 1,
       unknown: 1,
       codes: { OUTCOME_UNKNOWN: 1, NO_LEADER: 1 },
       longestGapMs: 3_000,
     });
-    expect(tally.operations(9_000_000).longestGapMs).toBe(4_500);
+    expect(stats.operations(9_000_000).longestGapMs).toBe(4_500);
   });
 
   it('counts faults, their effects and their targets', () => {
-    const tally = new RunStats(0, ['kill', 'delay']);
-    tally.fault(DONE);
-    tally.fault({ ...DONE, hits: 0 });
-    expect(Object.fromEntries(tally.faults)).toEqual({
+    const stats = new RunStats(0, ['kill', 'delay']);
+    stats.fault(DONE);
+    stats.fault({ ...DONE, hits: 0 });
+    expect(Object.fromEntries(stats.faults)).toEqual({
       kill: { injected: 2, effective: 1, hits: 1, nodes: { 2: 2 } },
       delay: { injected: 0, effective: 0, hits: 0, nodes: {} },
     });
@@ -328,7 +328,7 @@ describe('LeaderMonitor', () => {
         leader,
       })),
     });
-    const watch = new LeaderMonitor(topology);
+    const monitor = new LeaderMonitor(topology);
     for (const next of [
       [1, 2],
       [null, 2],
@@ -337,11 +337,11 @@ describe('LeaderMonitor', () => {
       [2, 2],
     ]) {
       leaders = next;
-      watch.poll();
+      monitor.poll();
     }
-    watch.stop();
-    expect(watch.changes).toBe(3);
-    expect(watch.leaders).toEqual([2, 2]);
+    monitor.stop();
+    expect(monitor.changes).toBe(3);
+    expect(monitor.leaders).toEqual([2, 2]);
   });
 });
 

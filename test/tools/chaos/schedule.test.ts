@@ -7,19 +7,19 @@ import { type FaultSpec, planFaults } from '../../../src/tools/chaos/schedule.js
 const ALL: ReadonlyMap<FaultKind, number> = new Map(FAULT_KINDS.map((kind) => [kind, 5]));
 
 /** Identifies a fault's discrete variant. */
-function shapeOf(plot: FaultSpec): string {
-  switch (plot.kind) {
+function variant(spec: FaultSpec): string {
+  switch (spec.kind) {
     case 'partition':
-      return `partition ${plot.shape} ${plot.clog}`;
+      return `partition ${spec.shape} ${spec.clog}`;
     case 'delay':
-      return `delay ${plot.everywhere}`;
+      return `delay ${spec.everywhere}`;
     case 'slow-disk':
-      return `slow-disk ${plot.delayMs === null}`;
+      return `slow-disk ${spec.delayMs === null}`;
     case 'clock':
-      return `clock ${plot.offsetMs}`;
+      return `clock ${spec.offsetMs}`;
     case 'kill':
     case 'pause':
-      return plot.kind;
+      return spec.kind;
   }
 }
 
@@ -67,7 +67,7 @@ describe('planFaults', () => {
 
   it('covers every fault variant and target kind', () => {
     const plan = planFaults(1, 60 * 60_000, ALL);
-    const shapes = new Set(plan.map(({ spec }) => shapeOf(spec)));
+    const shapes = new Set(plan.map(({ spec }) => variant(spec)));
     expect(shapes.size).toBe(2 + 5 * 2 + 2 + 2 + 8);
     expect(new Set(plan.map(({ target }) => target.kind)).size).toBe(2);
     for (const { mayBreakQuorum, forMs } of plan)

@@ -20,9 +20,9 @@ function apply(op: HistoryOp, value: Value): { fits: boolean; value: Value } {
       return { fits: fits(out.found, value !== null), value };
     case 'set': {
       const creates = args.includes('NX') || /\bifrev 0$/i.test(args.join(' '));
-      const does = !(creates && value !== null);
-      const told = !args.includes('GET') || fits(out.previous, value);
-      return { fits: told && fits(out.applied, does), value: does ? first : value };
+      const applies = !(creates && value !== null);
+      const previousFits = !args.includes('GET') || fits(out.previous, value);
+      return { fits: previousFits && fits(out.applied, applies), value: applies ? first : value };
     }
     case 'cas':
       return { fits: fits(out.applied, value === first), value: value === first ? second : value };
@@ -49,13 +49,13 @@ function apply(op: HistoryOp, value: Value): { fits: boolean; value: Value } {
 
 const mustRun = (op: HistoryOp): boolean => op.result !== 'unknown';
 
-function explained(rest: readonly HistoryOp[], value: Value): boolean {
+function isLinearizable(rest: readonly HistoryOp[], value: Value): boolean {
   if (!rest.some(mustRun)) return true;
   return rest.some((op, at) => {
     const blocked = rest.some((other) => mustRun(other) && other.return < op.call);
     if (blocked) return false;
     const next = apply(op, value);
-    return next.fits && explained([...rest.slice(0, at), ...rest.slice(at + 1)], next.value);
+    return next.fits && isLinearizable([...rest.slice(0, at), ...rest.slice(at + 1)], next.value);
   });
 }
 
@@ -64,5 +64,5 @@ export function bruteForce(ops: readonly HistoryOp[]): boolean {
   const effective = ops.filter(
     ({ result, op, out }) => result !== 'refused' || (op === 'incr' && out.code === 'NOT_INTEGER'),
   );
-  return explained(effective, null);
+  return isLinearizable(effective, null);
 }

@@ -120,7 +120,7 @@ class Generator {
     return String(values === 0 ? this.#written : this.#prng.below(values));
   }
 
-  #argsOf(op: string): string[] {
+  #randomArgs(op: string): string[] {
     if (op === 'set') return this.#prng.below(8) === 0 ? [this.#value(), 'NX'] : [this.#value()];
     if (op === 'cas') {
       const { values = 0 } = this.#options;
@@ -139,10 +139,10 @@ class Generator {
     const { keys, mix = FULL_MIX, families = false } = this.#options;
     if (!families) return { op: mix[prng.below(mix.length)] as string, key: prng.below(keys) };
     const key = prng.below(prng.below(2) === 0 ? HOT_KEYS : keys);
-    let dice = prng.below(100);
+    let roll = prng.below(100);
     for (const [op, share] of FAMILIES[key % FAMILIES.length] as (typeof FAMILIES)[number]) {
-      if (dice < share) return { op, key };
-      dice -= share;
+      if (roll < share) return { op, key };
+      roll -= share;
     }
     throw new RangeError('shares must sum to 100');
   }
@@ -153,14 +153,14 @@ class Generator {
     const draw = this.#draw();
     const { op } = draw;
     const latency = 10 + prng.below(maxLatencyUs);
-    const drawn = prng.below(1000);
+    const roll = prng.below(1000);
     const key = `k${draw.key}`;
-    const plan = { client, op, key, args: this.#argsOf(op), call, return: call + latency };
-    if (drawn < unknownPerMille) {
+    const plan = { client, op, key, args: this.#randomArgs(op), call, return: call + latency };
+    if (roll < unknownPerMille) {
       const point = prng.below(2) === 0 ? null : call + prng.below(10 * maxLatencyUs);
       return { ...plan, result: 'unknown', point };
     }
-    if (drawn < 2 * unknownPerMille) return { ...plan, result: 'refused', point: null };
+    if (roll < 2 * unknownPerMille) return { ...plan, result: 'refused', point: null };
     return { ...plan, result: 'ok', point: call + prng.below(latency + 1) };
   }
 
@@ -203,10 +203,10 @@ export const generateHistory = (options: GeneratorOptions): HistoryOp[] =>
 
 const KEY_BUDGET_MS = 10_000;
 
-async function main(words: readonly string[]): Promise<void> {
+async function main(args: readonly string[]): Promise<void> {
   const { checkHistory } = await import('../../../src/tools/verify/linearizability.js');
   const [operations = 100_000, clients = 64, keys = 200, unknownPerMille = 10, seed = 1] =
-    words.map(Number);
+    args.map(Number);
   for (const [name, options] of [
     ['all operations', {}],
     ['get and set', { mix: ['get', 'set'] }],

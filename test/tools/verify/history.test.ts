@@ -22,7 +22,7 @@ const LINE = {
 
 const SET = (...args: string[]) => JSON.stringify({ ...LINE, op: 'set', args });
 
-const ANSWERED = (out: object, ...args: string[]) =>
+const SET_WITH_REPLY = (out: object, ...args: string[]) =>
   JSON.stringify({ ...LINE, op: 'set', args, out });
 
 const parse = (fields: object, number = 1) => parseHistoryLine(JSON.stringify(fields), number);
@@ -107,11 +107,11 @@ describe('a history line', () => {
       JSON.stringify({ ...LINE, op: 'append', args: ['ab'], out: { value: '999' } }),
       'append returns "length", not "value"',
     ],
-    ['a previous value without GET', ANSWERED({ previous: 'old' }, 'v'), 'without GET'],
-    ['a value of set with GET', ANSWERED({ value: 'old' }, 'v', 'GET'), 'not "value"'],
+    ['a previous value without GET', SET_WITH_REPLY({ previous: 'old' }, 'v'), 'without GET'],
+    ['a value of set with GET', SET_WITH_REPLY({ value: 'old' }, 'v', 'GET'), 'not "value"'],
     [
       'a success with an error',
-      ANSWERED({ code: 'NO_LEADER' }, 'v'),
+      SET_WITH_REPLY({ code: 'NO_LEADER' }, 'v'),
       'result ok must not have a code',
     ],
     [

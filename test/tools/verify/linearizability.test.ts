@@ -184,7 +184,7 @@ const asSingle = (line: HistoryOp): HistoryOp => ({ ...line, op: line.op.replace
 
 const SMALL = { operations: 100, clients: 4, keys: 2, unknownPerMille: 60, seed: 1, values: 0 };
 
-const ANSWERS = [YES, NO, saw(null), saw('1'), saw('2'), { length: 1 }, { length: 2 }, {}];
+const REPLIES = [YES, NO, saw(null), saw('1'), saw('2'), { length: 1 }, { length: 2 }, {}];
 
 /** An arbitrary line on one key. Small domains make some of the histories linearizable. */
 const LINE = fc
@@ -223,7 +223,7 @@ const LINE = fc
     return op(line, call, call + takes, out, { result: result as HistoryOp['result'] });
   });
 
-const partOf = (history: readonly HistoryOp[]): Violation => {
+const firstViolation = (history: readonly HistoryOp[]): Violation => {
   const verdict = checkHistory(history);
   if (verdict.kind !== 'violation') throw new Error(`${verdict.kind} instead of a violation`);
   return verdict.violations[0] as Violation;
@@ -262,16 +262,16 @@ describe('keys', () => {
   it('are undecided if the search is stopped', () => {
     const values = 2;
     const ops = generateHistory({ ...SMALL, operations: 2000, keys: 1, values, seed: 4 });
-    const asked: number[] = [];
+    const stopChecks: number[] = [];
     const verdict = checkHistory(ops, {
       shouldStop: (key, steps) => {
         expect(key).toBe('k0');
-        asked.push(steps);
+        stopChecks.push(steps);
         return steps > 0;
       },
     });
     expect(verdict).toMatchObject({ kind: 'undecided', undecided: ['k0'] });
-    expect(asked).toEqual([0, 256]);
+    expect(stopChecks).toEqual([0, 256]);
   });
 
   it('report a violation even if another key is undecided', () => {
@@ -291,7 +291,7 @@ describe('the counterexample', () => {
     const stale = [late('set old', 0), late('set new', 2), late('get', 9, saw('old'))];
     const noise = [late('get', 4, saw('new')), late('get', 6, saw('new'))];
     const all = [...before.map((line) => ({ ...line, key: 'k' })), ...noise, ...stale];
-    const { part } = partOf(all);
+    const { part } = firstViolation(all);
     expect(part.length).toBeLessThanOrEqual(3);
     expect(part).toContainEqual(stale[2]);
     expect(bruteForce(part)).toBe(false);
@@ -300,12 +300,12 @@ describe('the counterexample', () => {
   it('is a single read if its value was never written', () => {
     const wrong = op('get', 50, 51, saw('never'));
     const ops = [op('set 1', 0, 1), op('set 2', 2, 3), wrong, op('set 3', 60, 61)];
-    expect(partOf(ops)).toEqual({ key: 'k', part: [wrong], at: 51 });
+    expect(firstViolation(ops)).toEqual({ key: 'k', part: [wrong], at: 51 });
   });
 
   it('is small and still non-linearizable', () => {
     for (let seed = 0; seed < 16; seed += 1) {
-      const { part } = partOf(spoiled(seed, 400));
+      const { part } = firstViolation(withImpossibleRead(seed, 400));
       expect(part.length).toBeLessThanOrEqual(8);
       expect(bruteForce(part)).toBe(false);
     }
@@ -313,7 +313,7 @@ describe('the counterexample', () => {
 });
 
 /** A linearizable single-key history with one read changed to an impossible value. */
-function spoiled(seed: number, operations: number): HistoryOp[] {
+function withImpossibleRead(seed: number, operations: number): HistoryOp[] {
   const ops = generateHistory({ ...SMALL, operations, keys: 1, seed });
   const reads = ops.flatMap((line, at) => (line.op === 'get' && line.result === 'ok' ? [at] : []));
   const at = reads[seed % reads.length] as number;
@@ -341,7 +341,7 @@ describe('properties', () => {
   it('rejects a history with one impossible read', () => {
     fc.assert(
       fc.property(seed, (seed) => {
-        expect(checkHistory(spoiled(seed, 100)).kind).toBe('violation');
+        expect(checkHistory(withImpossibleRead(seed, 100)).kind).toBe('violation');
       }),
       { numRuns: 50 },
     );
@@ -352,9 +352,9 @@ describe('properties', () => {
     let bad = 0;
     fc.assert(
       fc.property(fc.array(LINE, { minLength: 1, maxLength: 6 }), (ops) => {
-        const right = bruteForce(ops);
+        const expected = bruteForce(ops);
         const verdict = checkHistory(ops);
-        expect(verdict.kind).toBe(right ? 'linearizable' : 'violation');
+        expect(verdict.kind).toBe(expected ? 'linearizable' : 'violation');
         if (verdict.kind === 'violation') {
           expect(bruteForce(verdict.violations[0]?.part as HistoryOp[])).toBe(false);
           bad += 1;
@@ -367,13 +367,13 @@ describe('properties', () => {
 
   it('agrees with brute force on valid histories with one altered reply', () => {
     fc.assert(
-      fc.property(seed, fc.nat({ max: 6 }), fc.constantFrom(...ANSWERS), (seed, at, out) => {
+      fc.property(seed, fc.nat({ max: 6 }), fc.constantFrom(...REPLIES), (seed, at, out) => {
         const ops = generateHistory({ ...SMALL, operations: 7, keys: 1, values: 2, seed });
         const changed = ops.map((line, index) =>
           index === at && line.result === 'ok' ? { ...line, out } : line,
         );
-        const right = bruteForce(changed);
-        expect(checkHistory(changed).kind).toBe(right ? 'linearizable' : 'violation');
+        const expected = bruteForce(changed);
+        expect(checkHistory(changed).kind).toBe(expected ? 'linearizable' : 'violation');
       }),
       { numRuns: 3000 },
     );

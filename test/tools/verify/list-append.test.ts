@@ -14,9 +14,9 @@ import {
 /** `a x 1` appends 1 to x; `r x 1 2` reads [1 2]; `r x ?` is a read with an unknown result. */
 function steps(text: string): ListStep[] {
   return text.split(', ').map((part) => {
-    const [kind, key = '', ...words] = part.split(' ');
-    if (kind === 'a') return { kind: 'append', key, element: words[0] as string };
-    return { kind: 'read', key, list: words[0] === '?' ? null : words };
+    const [kind, key = '', ...elements] = part.split(' ');
+    if (kind === 'a') return { kind: 'append', key, element: elements[0] as string };
+    return { kind: 'read', key, list: elements[0] === '?' ? null : elements };
   });
 }
 
@@ -27,10 +27,10 @@ const T = (
   [call, end]: readonly [number, number] = [0, 100],
 ): ListTransaction => ({ client: 1, call, return: end, result, steps: steps(text) });
 
-const namesOf = (anomalies: readonly Anomaly[]): string[] => anomalies.map(({ name }) => name);
-const check = (...history: ListTransaction[]) => namesOf(checkListAppend(history).anomalies);
-const checkInTime = (...history: ListTransaction[]) =>
-  namesOf(checkListAppend(history, { realTime: true }).anomalies);
+const anomalyNames = (anomalies: readonly Anomaly[]): string[] => anomalies.map(({ name }) => name);
+const check = (...history: ListTransaction[]) => anomalyNames(checkListAppend(history).anomalies);
+const checkStrict = (...history: ListTransaction[]) =>
+  anomalyNames(checkListAppend(history, { realTime: true }).anomalies);
 
 describe('single reads', () => {
   it('G1a: aborted read', () => {
@@ -85,13 +85,13 @@ describe('cycles', () => {
   it('in real time: a write that had returned was not seen', () => {
     const history = [T('a x 1', 'ok', [0, 1]), T('r x', 'ok', [2, 3]), T('r x 1', 'ok', [2, 3])];
     expect(check(...history)).toEqual([]);
-    expect(checkInTime(...history)).toEqual(['G-single']);
+    expect(checkStrict(...history)).toEqual(['G-single']);
     const { anomalies } = checkListAppend(history, { realTime: true });
     expect(anomalies[0]).toMatchObject({ kind: 'cycle', realTime: true });
   });
 
   it('equal timestamps are concurrent', () => {
-    expect(checkInTime(T('a x 1', 'ok', [0, 2]), T('r x', 'ok', [2, 3]))).toEqual([]);
+    expect(checkStrict(T('a x 1', 'ok', [0, 2]), T('r x', 'ok', [2, 3]))).toEqual([]);
   });
 
   it('are described with their transactions and dependencies', () => {
@@ -114,9 +114,9 @@ describe('unknown outcomes', () => {
 
   it('may take effect at any time after the call', () => {
     const late = T('a x 1', 'unknown', [0, 1]);
-    expect(checkInTime(late, T('r x', 'ok', [2, 3]), T('r x 1', 'ok', [4, 5]))).toEqual([]);
+    expect(checkStrict(late, T('r x', 'ok', [2, 3]), T('r x 1', 'ok', [4, 5]))).toEqual([]);
     const early = T('a x 1', 'unknown', [6, 7]);
-    expect(checkInTime(T('r x 1', 'ok', [2, 3]), early)).toEqual(['G1c']);
+    expect(checkStrict(T('r x 1', 'ok', [2, 3]), early)).toEqual(['G1c']);
   });
 
   it('of reads are ignored', () => {
@@ -196,8 +196,8 @@ describe('properties', () => {
         );
         if (!early) return;
         found += 1;
-        const spoiled = [{ ...read, list: [] }, ...victim.steps.slice(1)];
-        const bad = history.with(at, { ...victim, steps: spoiled });
+        const altered = [{ ...read, list: [] }, ...victim.steps.slice(1)];
+        const bad = history.with(at, { ...victim, steps: altered });
         expect(checkListAppend(bad, { realTime: true }).anomalies).not.toEqual([]);
       }),
       { numRuns: 200 },
