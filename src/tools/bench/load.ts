@@ -11,8 +11,8 @@ import { RkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
 import type { Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
-import { recordLatency, summarizeLatency } from './histogram.js';
 import { type KeyChooser, keyChooser, keyName } from './keys.js';
+import { recordLatency, summarizeLatency } from './latency.js';
 import type { LoadOptions, LoadResult, Observer, Operation, Target } from './types.js';
 import { createValueGenerator, type ValueGenerator } from './value.js';
 

@@ -1,5 +1,5 @@
 /** Formats a benchmark report for the terminal. */
-import type { LatencySummary } from './histogram.js';
+import type { LatencySummary } from './latency.js';
 import type { BenchOptions, BenchReport } from './run.js';
 
 const ms = (us: number): string => (us / 1000).toFixed(us < 100_000 ? 2 : 0).padStart(9);

@@ -1,16 +1,16 @@
 /** Tests the pure recovery logic on descriptions of surviving replicas. */
 import { describe, expect, it } from 'vitest';
-import type { Identity } from '../../src/cluster/membership/identity-file.js';
-import type { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js';
-import { groupId, META_GROUP, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
-import type { Descriptor, Member } from '../../src/common/shard/descriptor.js';
-import { emptyDescriptor } from '../../src/common/shard/descriptor.js';
-import { toRaftMembers } from '../../src/common/shard/members.js';
-import { assess, ID_SAFETY_GAP } from '../../src/tools/recover/assess.js';
-import { forceSingleMember, toWalRecords } from '../../src/tools/recover/force.js';
-import { buildPlan } from '../../src/tools/recover/plan.js';
-import type { SurvivingReplica, Survivor } from '../../src/tools/recover/survivor.js';
-import { newMetadata } from '../cluster/metadata/support.js';
+import type { Identity } from '../../../src/cluster/membership/identity-file.js';
+import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { groupId, META_GROUP, type NodeId, nodeId, replicaId } from '../../../src/common/ids.js';
+import type { Descriptor, Member } from '../../../src/common/shard/descriptor.js';
+import { emptyDescriptor } from '../../../src/common/shard/descriptor.js';
+import { toRaftMembers } from '../../../src/common/shard/members.js';
+import { assess, ID_SAFETY_GAP } from '../../../src/tools/recover/assess.js';
+import { forceSingleMember, toWalRecords } from '../../../src/tools/recover/force.js';
+import { buildPlan } from '../../../src/tools/recover/plan.js';
+import type { SurvivingReplica, Survivor } from '../../../src/tools/recover/survivor.js';
+import { newMetadata } from '../../cluster/metadata/support.js';
 
 const voter = (node: number): Member => ({
   replica: replicaId(node),

@@ -3,24 +3,24 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { openDataDir } from '../../src/cluster/membership/data-dir.js';
+import { openDataDir } from '../../../src/cluster/membership/data-dir.js';
 import {
   createInitialGroups,
   initialMetadata,
-} from '../../src/cluster/membership/initial-groups.js';
-import { encodeMetaCommand } from '../../src/cluster/metadata/codec.js';
-import type { MetaCommand } from '../../src/cluster/metadata/commands.js';
-import { MetadataState } from '../../src/cluster/metadata/metadata-state.js';
-import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../src/common/ids.js';
-import { initialGroups } from '../../src/common/shard/bootstrap.js';
-import { defaultOptions, immutableOptions } from '../../src/config/options.js';
-import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
-import { applyPlan } from '../../src/tools/recover/apply-plan.js';
-import { withStorage } from '../../src/tools/recover/data-dir.js';
-import { toWalRecords } from '../../src/tools/recover/force.js';
-import { planRecovery } from '../../src/tools/recover/plan.js';
-import { inspectSurvivor } from '../../src/tools/recover/survivor.js';
-import { nodeInfo } from '../cluster/metadata/support.js';
+} from '../../../src/cluster/membership/initial-groups.js';
+import { encodeMetaCommand } from '../../../src/cluster/metadata/codec.js';
+import type { MetaCommand } from '../../../src/cluster/metadata/commands.js';
+import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
+import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../../src/common/ids.js';
+import { initialGroups } from '../../../src/common/shard/bootstrap.js';
+import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
+import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
+import { applyPlan } from '../../../src/tools/recover/apply-plan.js';
+import { withStorage } from '../../../src/tools/recover/data-dir.js';
+import { toWalRecords } from '../../../src/tools/recover/force.js';
+import { planRecovery } from '../../../src/tools/recover/plan.js';
+import { inspectSurvivor } from '../../../src/tools/recover/survivor.js';
+import { nodeInfo } from '../../cluster/metadata/support.js';
 
 let root: string;
 beforeEach(async () => {
