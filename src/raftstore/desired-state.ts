@@ -48,7 +48,7 @@ export type DesiredMerge = {
   /** The target is held, so the source should freeze. */
   | { readonly phase: 'freeze' }
   | { readonly phase: 'release' }
-  | { readonly phase: 'take-over'; readonly request: CommitMergeRequest }
+  | { readonly phase: 'commit'; readonly request: CommitMergeRequest }
   /** Waiting for the other shard to act or report. */
   | { readonly phase: 'wait' }
 );

@@ -149,7 +149,7 @@ export class MergeProposer {
           });
         }
         break;
-      case 'take-over':
+      case 'commit':
         if (pact.kind === 'held' && pact.attempt === desired.attempt) {
           const { request } = desired;
           this.#propose(replica, {

@@ -39,6 +39,9 @@ export class NodeHealth {
     return !this.#diskStalled && !this.shuttingDown;
   }
 
+  get diskStalled(): boolean {
+    return this.#diskStalled;
+  }
   get diskSpaceLow(): boolean {
     return this.#diskSpace !== 'ok';
   }

@@ -43,9 +43,9 @@ describe('addresses', () => {
   it.each([
     ['[::1]:7410', { host: '::1', port: 7410 }],
     ['::ffff:127.0.0.1:7410', { host: '::ffff:127.0.0.1', port: 7410 }],
-  ])('of a socket: %s', (text, parts) => expect(splitAddress(text)).toEqual(parts));
+  ])('splits a socket address: %s', (text, parts) => expect(splitAddress(text)).toEqual(parts));
 
-  it('keeps the brackets beside another port', () => {
+  it('keeps IPv6 brackets when replacing the port', () => {
     expect(withPort('[::1]:0', 7410)).toBe('[::1]:7410');
   });
 });

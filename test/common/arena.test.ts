@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Arena } from '../../src/common/arena.js';
 
-it('what is cut never overlaps, across chunks and beyond a chunk’s size', () => {
+it('allocations never overlap, even across chunks or above the chunk size', () => {
   const arena = new Arena(64);
   const sizes = [10, 50, 1, 63, 64, 65, 200, 0, 3];
   const cut = sizes.map((size, i) => arena.allocate(size).fill(i));
@@ -11,7 +11,7 @@ it('what is cut never overlaps, across chunks and beyond a chunk’s size', () =
   });
 });
 
-it('room that was taken is given away only as far as it was kept', () => {
+it('consumes only the committed part of a reservation', () => {
   const arena = new Arena(64);
   const room = arena.reserve(20);
   expect(room.length).toBeGreaterThanOrEqual(20);

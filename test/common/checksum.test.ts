@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { crc32 } from '../../src/common/checksum.js';
 
-it('goes on from a seed, over no bytes too', () => {
+it('continues from a seed, including on empty input', () => {
   const whole = crc32(Buffer.from('123456789'));
   expect(whole).toBe(0xcbf43926);
   expect(crc32(Buffer.from('6789'), crc32(Buffer.from('12345')))).toBe(whole);

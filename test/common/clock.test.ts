@@ -5,7 +5,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it('waits for longer than a timer of Node can', () => {
+it('supports delays beyond Node’s maximum timeout', () => {
   vi.useFakeTimers();
   const month = 30 * 24 * 3_600_000;
   let runs = 0;

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { RkvError, toRkvError } from '../../src/common/errors.js';
 
-it('an error of another copy of the module keeps its code, and nothing else passes for one', async () => {
+it('instanceof accepts an RkvError from another copy of the module, but no lookalikes', async () => {
   vi.resetModules();
   const other = await import('../../src/common/errors.js');
   const foreign = new other.RkvError('PORT_TAKEN', 'port 7410 is taken');

@@ -2,19 +2,19 @@ import { describe, expect, it } from 'vitest';
 import { AdaptiveBatcher, isBatchLargeEnough } from '../../src/common/adaptive-batcher.js';
 import { manualClock } from '../support/manual-clock.js';
 
-describe('who waits beside others on their way', () => {
-  it('leaves at once when those are few', () => {
+describe('AdaptiveBatcher', () => {
+  it('flushes immediately when few requests are in flight', () => {
     for (let underWay = 0; underWay < 8; underWay++)
       expect(isBatchLargeEnough(1, underWay)).toBe(true);
   });
 
-  it('leaves when as many have gathered, or when enough of those have their answer', () => {
+  it('flushes once as many requests are queued as are in flight', () => {
     expect(isBatchLargeEnough(9, 10)).toBe(false);
     expect(isBatchLargeEnough(10, 10)).toBe(true);
     expect(isBatchLargeEnough(9, 9)).toBe(true);
   });
 
-  it('is called after 5 ms when no answer comes, once, and may leave then', () => {
+  it('flushes once after 5 ms if no reply arrives', () => {
     const clock = manualClock();
     let calls = 0;
     const gathering = new AdaptiveBatcher(clock, () => {
@@ -33,9 +33,9 @@ describe('who waits beside others on their way', () => {
     expect(calls).toBe(1);
   });
 
-  it('is not called once it has left', () => {
+  it('cancels the timer on flush and on stop', () => {
     const clock = manualClock();
-    const gathering = new AdaptiveBatcher(clock, () => expect.fail('nobody waits'));
+    const gathering = new AdaptiveBatcher(clock, () => expect.fail('unexpected flush'));
     expect(gathering.shouldFlush(1, 20)).toBe(false);
     expect(gathering.shouldFlush(20, 20)).toBe(true);
     expect(gathering.shouldFlush(1, 20)).toBe(false);

@@ -4,7 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { expect, it } from 'vitest';
 import { listen, peerAddress } from '../../src/common/listener.js';
 
-it('takes connections at every address of a name, and says when a port is taken', async () => {
+it('listens on every resolved address and rejects if the port is in use', async () => {
   const came: string[] = [];
   const onSocket = (socket: Socket): void => {
     came.push(peerAddress(socket));

@@ -1,4 +1,3 @@
-/** A lock belongs to a process, not to a file that process left behind. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -15,7 +14,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true }));
 
-/** The mark of a process that has ended. */
+/** Returns the identity of a process that has exited. */
 async function deadMark(): Promise<ReturnType<typeof identifyProcess>> {
   const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
   await once(child, 'spawn');
@@ -33,7 +32,7 @@ async function mustTake() {
 }
 
 describe('lock file', () => {
-  it('is refused while the holder lives, even to the holder itself, and free after release', async () => {
+  it('is exclusive and non-reentrant until released', async () => {
     const lock = await mustTake();
     expect(await acquireLock(path)).toMatchObject({ kind: 'in-use', holder: { pid: process.pid } });
     await lock.release();
@@ -41,7 +40,7 @@ describe('lock file', () => {
     expect(await readdir(dir)).toEqual([]);
   });
 
-  it('is taken over from a killed process, by exactly one of many starters', async () => {
+  it('is acquired by exactly one contender after its holder is killed', async () => {
     for (let round = 0; round < 5; round += 1) {
       await writeFile(path, JSON.stringify({ ...(await deadMark()), nonce: 'x' }));
       const results = await Promise.all(Array.from({ length: 20 }, () => acquireLock(path)));
@@ -52,7 +51,7 @@ describe('lock file', () => {
     }
   });
 
-  it('does not believe a pid that another process has since', async () => {
+  it('detects PID reuse', async () => {
     const mark = identifyProcess(process.pid);
     if (mark.startTicks === null) return;
     expect(isAlive({ ...mark, startTicks: mark.startTicks - 1 })).toBe(false);
@@ -61,7 +60,7 @@ describe('lock file', () => {
     await (await mustTake()).release();
   });
 
-  it('knows what it cannot know: of another container, and of another machine', async () => {
+  it('reports unknown liveness for other containers and hosts', async () => {
     const mark = identifyProcess(process.pid);
     if (mark.startTicks === null) return;
     expect(checkLiveness(mark)).toBe('alive');
@@ -76,7 +75,7 @@ describe('lock file', () => {
     await (await mustTake()).release();
   });
 
-  it('gets over starters that died while taking over', async () => {
+  it('recovers from crashes while breaking a stale lock', async () => {
     const dead = JSON.stringify({ ...(await deadMark()), nonce: 'x' });
     await writeFile(path, dead);
     await writeFile(`${path}.break`, dead);
@@ -87,12 +86,12 @@ describe('lock file', () => {
     expect(await readdir(dir)).toEqual([]);
   });
 
-  it('takes rubbish for a dead lock', async () => {
+  it('treats an unparsable file as stale', async () => {
     await writeFile(path, '\0\0\0');
     await (await mustTake()).release();
   });
 
-  it('never removes a lock that has become another holder', async () => {
+  it('does not remove another holder’s lock on release', async () => {
     const lock = await mustTake();
     await writeFile(path, JSON.stringify({ ...identifyProcess(process.pid), nonce: 'other' }));
     await lock.release();

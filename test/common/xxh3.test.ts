@@ -1,4 +1,4 @@
-/** XXH3 against values of the reference library (libxxhash 0.8.1), one for each way it branches. */
+/** Test vectors from libxxhash 0.8.1, covering every length-dependent branch. */
 import { expect, it } from 'vitest';
 import { xxh3 } from '../../src/common/xxh3.js';
 
@@ -53,10 +53,10 @@ const pattern = (length: number): Buffer =>
 
 it.each(VALUES)('%i bytes', (length, digest) => {
   expect(hex(pattern(length))).toBe(digest);
-  // wherever they lie
+  // The same input at an unaligned offset.
   expect(hex(Buffer.concat([Buffer.of(1, 2, 3), pattern(length)]).subarray(3))).toBe(digest);
 });
 
-it('is what Redis documents', () => {
+it('matches the example in the Redis documentation', () => {
   expect(hex(Buffer.from('Hello world'))).toBe('b6acb9d84a38ff74');
 });

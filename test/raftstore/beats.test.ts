@@ -1,4 +1,3 @@
-/** Who may be given leadership, as the nodes tell each other. */
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../src/common/ids.js';
 import { NodeHeartbeats } from '../../src/raftstore/node-heartbeats.js';
@@ -10,7 +9,7 @@ import { manualClock } from '../support/manual-clock.js';
 const HEARTBEAT_MS = 100;
 const ELECTION_MS = 1_000;
 
-/** Node 1 among `nodes`; what it sends is kept. */
+/** Creates node 1 of a cluster of `nodes` and records the heartbeats it sends. */
 function setup(nodes: number) {
   const clock = manualClock();
   const sent: NodeHeartbeat[] = [];
@@ -18,105 +17,118 @@ function setup(nodes: number) {
     trusted: true,
     now: () => 0,
     adjust: () => undefined,
-    onBeat: () => undefined,
+    onHeartbeat: () => undefined,
   };
-  const duties = { fit: true };
+  const health = { acceptsLeadership: true };
   const host = {
     node: nodeId(1),
-    resting: false,
+    allQuiesced: () => false,
     replicas: new Map<number, unknown>(),
-    leaders: { learn: () => undefined, lose: () => undefined },
+    leaders: { update: () => undefined, invalidateNode: () => undefined },
     clusterClock,
-    duties,
+    health,
   };
   const limits = { heartbeatMs: HEARTBEAT_MS, electionMs: ELECTION_MS };
   const transport = {
-    beat: (_: NodeId, beat: NodeHeartbeat) => void sent.push(beat),
+    heartbeat: (_: NodeId, heartbeat: NodeHeartbeat) => void sent.push(heartbeat),
     flush: () => undefined,
   };
   const parts = { clock, limits, transport } as unknown as RaftStoreDeps;
-  const beats = new NodeHeartbeats(host as unknown as RaftStore, parts);
-  beats.setPeers(Array.from({ length: nodes - 1 }, (_, i) => nodeId(i + 2)));
-  beats.start();
-  const hear = (...from: number[]): void => {
+  const heartbeats = new NodeHeartbeats(host as unknown as RaftStore, parts);
+  heartbeats.setPeers(Array.from({ length: nodes - 1 }, (_, i) => nodeId(i + 2)));
+  heartbeats.start();
+  const receiveFrom = (...from: number[]): void => {
     for (const id of from) {
-      beats.onHeartbeat(nodeId(id), { node: nodeId(id), wallMs: 0, clusterMs: 0, leads: null });
+      heartbeats.onHeartbeat(nodeId(id), {
+        node: nodeId(id),
+        wallMs: 0,
+        clusterMs: 0,
+        leads: null,
+      });
     }
   };
-  const says = (): boolean => {
+  const advertisesEligible = (): boolean => {
     clock.advance(HEARTBEAT_MS);
     return sent.at(-1)?.ineligible !== true;
   };
-  return { clock, beats, duties, hear, says, sent, replicas: host.replicas };
+  return {
+    clock,
+    heartbeats,
+    health,
+    receiveFrom,
+    advertisesEligible,
+    sent,
+    replicas: host.replicas,
+  };
 }
 
-describe('a node takes leadership', () => {
-  it('only while it hears a majority: whom it does not reach cannot elect it', () => {
-    const { clock, hear, says } = setup(5);
-    expect(says()).toBe(false);
-    hear(2);
-    expect(says()).toBe(false);
-    hear(2, 3);
-    expect(says()).toBe(true);
+describe('a node accepts leadership', () => {
+  it('only while it can reach a majority', () => {
+    const { clock, receiveFrom, advertisesEligible } = setup(5);
+    expect(advertisesEligible()).toBe(false);
+    receiveFrom(2);
+    expect(advertisesEligible()).toBe(false);
+    receiveFrom(2, 3);
+    expect(advertisesEligible()).toBe(true);
     clock.advance(ELECTION_MS / 2);
-    hear(2);
+    receiveFrom(2);
     clock.advance(ELECTION_MS / 2);
-    expect(says()).toBe(false);
+    expect(advertisesEligible()).toBe(false);
   });
 
-  it('only when it can work, however many it hears', () => {
-    const { duties, hear, says, beats } = setup(3);
-    hear(2, 3);
-    expect(says()).toBe(true);
-    expect(beats.acceptsLeadership(nodeId(1))).toBe(true);
-    duties.fit = false;
-    expect(says()).toBe(false);
-    expect(beats.acceptsLeadership(nodeId(1))).toBe(false);
+  it('only while it is healthy', () => {
+    const { health, receiveFrom, advertisesEligible, heartbeats } = setup(3);
+    receiveFrom(2, 3);
+    expect(advertisesEligible()).toBe(true);
+    expect(heartbeats.acceptsLeadership(nodeId(1))).toBe(true);
+    health.acceptsLeadership = false;
+    expect(advertisesEligible()).toBe(false);
+    expect(heartbeats.acceptsLeadership(nodeId(1))).toBe(false);
   });
 
-  it('however many are off that no majority waits for', () => {
-    const { beats, hear } = setup(6);
+  it('regardless of non-voting nodes', () => {
+    const { heartbeats, receiveFrom } = setup(6);
     const readers = new Set([4, 5, 6].map(nodeId));
-    beats.setPeers([2, 3, 4, 5, 6].map(nodeId), readers);
-    hear(4, 5, 6);
-    expect(beats.majorityAlive).toBe(false);
-    hear(2);
-    expect(beats.majorityAlive).toBe(true);
-    expect(beats.allAlive).toBe(false);
-    hear(3);
-    expect(beats.allAlive).toBe(true);
-    // Where all are outside, somebody has to decide all the same.
-    beats.setPeers([nodeId(2)], new Set([1, 2].map(nodeId)));
-    expect(beats.majorityAlive).toBe(true);
+    heartbeats.setPeers([2, 3, 4, 5, 6].map(nodeId), readers);
+    receiveFrom(4, 5, 6);
+    expect(heartbeats.majorityAlive).toBe(false);
+    receiveFrom(2);
+    expect(heartbeats.majorityAlive).toBe(true);
+    expect(heartbeats.allAlive).toBe(false);
+    receiveFrom(3);
+    expect(heartbeats.allAlive).toBe(true);
+    // If every node is non-voting, all of them count.
+    heartbeats.setPeers([nodeId(2)], new Set([1, 2].map(nodeId)));
+    expect(heartbeats.majorityAlive).toBe(true);
   });
 
   it('when it is alone in its cluster', () => {
-    const { beats } = setup(1);
-    expect(beats.acceptsLeadership(nodeId(1))).toBe(true);
+    const { heartbeats } = setup(1);
+    expect(heartbeats.acceptsLeadership(nodeId(1))).toBe(true);
   });
 });
 
-describe('a node says that it leads', () => {
+describe('a node announces its leadership', () => {
   const replica = (role: string, term: number) => ({
-    // As of its last turn.
-    leads: true,
+    // Stale: the value from when the replica was last processed.
+    isLeader: true,
     self: 4,
     view: () => ({ role, term }),
   });
 
-  it('at once, also right behind a change of its peers', () => {
-    const { clock, beats, sent, replicas } = setup(3);
+  it('immediately, even just after its peers changed', () => {
+    const { clock, heartbeats, sent, replicas } = setup(3);
     clock.endTurns();
-    beats.setPeers([2, 3, 4].map(nodeId));
+    heartbeats.setPeers([2, 3, 4].map(nodeId));
     clock.endTurns();
     replicas.set(1, replica('leader', 7));
-    beats.onLeadershipChanged();
+    heartbeats.onLeadershipChanged();
     const before = sent.length;
     clock.endTurns();
     expect(sent.slice(before).map(({ leads }) => leads?.length)).toEqual([1, 1, 1]);
   });
 
-  it('in the term in which it does, and no more once its core has heard of a later one', () => {
+  it('using the Raft core’s current role and term', () => {
     const { clock, sent, replicas } = setup(3);
     replicas.set(1, replica('leader', 7));
     replicas.set(2, replica('follower', 8));
@@ -125,18 +137,18 @@ describe('a node says that it leads', () => {
   });
 });
 
-describe('the silence of a node', () => {
-  it('is counted from when it was expected', () => {
-    const { beats, clock, hear } = setup(3);
-    hear(2);
+describe('silentMs', () => {
+  it('restarts when the node is expected to join', () => {
+    const { heartbeats, clock, receiveFrom } = setup(3);
+    receiveFrom(2);
     clock.advance(60_000);
-    expect(beats.silentMs(nodeId(2))).toBe(60_000);
-    // It comes again, with another disk.
-    beats.expectNode(nodeId(2));
+    expect(heartbeats.silentMs(nodeId(2))).toBe(60_000);
+    // The node rejoins with a new disk.
+    heartbeats.expectNode(nodeId(2));
     clock.advance(5_000);
-    expect(beats.silentMs(nodeId(2))).toBe(5_000);
-    hear(2);
-    beats.expectNode(nodeId(2));
-    expect(beats.silentMs(nodeId(2))).toBe(0);
+    expect(heartbeats.silentMs(nodeId(2))).toBe(5_000);
+    receiveFrom(2);
+    heartbeats.expectNode(nodeId(2));
+    expect(heartbeats.silentMs(nodeId(2))).toBe(0);
   });
 });

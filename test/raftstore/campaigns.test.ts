@@ -1,4 +1,3 @@
-/** Who asks for votes before an election timeout has passed. */
 import { expect, it } from 'vitest';
 import { groupId } from '../../src/common/ids.js';
 import { EagerCampaigns } from '../../src/raftstore/eager-campaigns.js';
@@ -9,46 +8,46 @@ import { manualClock } from '../support/manual-clock.js';
 const GROUP = groupId(1);
 const ELECTION_MS = 1_000;
 
-function campaigns() {
+function setup() {
   const clock = manualClock();
   const view = { role: 'follower', leader: null as number | null };
-  const beats = { hearsAll: false };
-  let asked = 0;
-  const core = { campaign: () => void asked++ };
-  const replicas = new Map([[GROUP, { core, view: () => view }]]);
-  const host = { replicas, beats, wake: () => undefined };
+  const heartbeats = { allAlive: false };
+  let campaignCount = 0;
+  const raft = { campaign: () => void campaignCount++ };
+  const replicas = new Map([[GROUP, { raft, view: () => view }]]);
+  const host = { replicas, heartbeats, scheduler: { wake: () => undefined } };
   const parts = { clock, limits: { electionMs: ELECTION_MS } };
   return {
     clock,
     view,
-    beats,
+    heartbeats,
     campaigns: new EagerCampaigns(host as unknown as RaftStore, parts as unknown as RaftStoreDeps),
-    asked: () => asked,
+    campaignCount: () => campaignCount,
   };
 }
 
-it('the child of a split asks at once, and again until somebody leads', () => {
-  const one = campaigns();
+it('a split child campaigns immediately and retries until there is a leader', () => {
+  const one = setup();
   one.campaigns.start(GROUP, false);
   one.campaigns.onTick();
-  expect(one.asked()).toBe(2);
+  expect(one.campaignCount()).toBe(2);
   one.view.leader = 2;
   one.campaigns.onTick();
   one.view.leader = null;
   one.campaigns.onTick();
-  expect(one.asked()).toBe(2);
+  expect(one.campaignCount()).toBe(2);
 });
 
-it('a node that starts asks when all have met, and leaves it to the timeouts when one is away', () => {
-  const one = campaigns();
+it('a starting node campaigns only once all nodes are alive, for one election timeout', () => {
+  const one = setup();
   one.campaigns.start(GROUP, true);
   one.campaigns.onTick();
-  expect(one.asked()).toBe(0);
-  one.beats.hearsAll = true;
+  expect(one.campaignCount()).toBe(0);
+  one.heartbeats.allAlive = true;
   one.campaigns.onTick();
-  expect(one.asked()).toBe(1);
+  expect(one.campaignCount()).toBe(1);
   one.clock.advance(ELECTION_MS);
   one.campaigns.onTick();
   one.campaigns.onTick();
-  expect(one.asked()).toBe(1);
+  expect(one.campaignCount()).toBe(1);
 });

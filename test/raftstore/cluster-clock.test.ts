@@ -7,7 +7,7 @@ const HOUR = 3_600_000;
 const at = (ms: number): EpochMs => ms as EpochMs;
 
 describe('the cluster clock', () => {
-  it('goes on from applied time until a majority of the clocks is heard', () => {
+  it('runs from the applied time until a majority of clocks has reported', () => {
     const clock = manualClock(5 * HOUR);
     const cluster = new ClusterClock(clock, at(1_000));
     clock.advance(100);
@@ -25,7 +25,7 @@ describe('the cluster clock', () => {
     expect(cluster.now()).toBe(5 * HOUR);
   });
 
-  it('one of two goes by its own while the other is silent, one of four does not', () => {
+  it('trusts its own clock alone in a two-node cluster, but not in a four-node cluster', () => {
     const clock = manualClock(5 * HOUR);
     const cluster = new ClusterClock(clock, at(0));
     cluster.adjust(4);
@@ -35,7 +35,7 @@ describe('the cluster clock', () => {
     expect(cluster.now()).toBe(5 * HOUR);
   });
 
-  it('asks only those that decide: three are enough when as many readers are off', () => {
+  it('ignores the clocks of non-voting nodes', () => {
     const clock = manualClock(5 * HOUR);
     const readers = new Set([4, 5, 6].map(nodeId));
     const cluster = new ClusterClock(clock, at(0));
@@ -49,7 +49,7 @@ describe('the cluster clock', () => {
     expect(cluster.now()).toBe(clock.wall());
   });
 
-  it('of a reader has no say either', () => {
+  it('ignores its own clock on a non-voting node', () => {
     const clock = manualClock(5 * HOUR);
     const cluster = new ClusterClock(clock, at(0));
     const readers = new Set([nodeId(4)]);
@@ -61,7 +61,7 @@ describe('the cluster clock', () => {
     expect(cluster.now()).toBe(7 * HOUR);
   });
 
-  it('one wrong clock among three moves nothing', () => {
+  it('is unaffected by one wrong clock out of three', () => {
     for (const wrong of [-2 * HOUR, 2 * HOUR]) {
       const clock = manualClock(10 * HOUR);
       const cluster = new ClusterClock(clock, at(10 * HOUR));
@@ -75,7 +75,7 @@ describe('the cluster clock', () => {
     }
   });
 
-  it('a wrong clock that is gone does not side with the next that goes wrong', () => {
+  it('discards the wrong clock of a peer that went down', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
     const right = () => 10 * HOUR + clock.monotonic();
@@ -95,7 +95,7 @@ describe('the cluster clock', () => {
     }
   });
 
-  it('its own clock jumping back an hour moves nothing when two others stand', () => {
+  it('is unaffected when only the local wall clock jumps back', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
     const right = () => 10 * HOUR + clock.monotonic();
@@ -109,7 +109,7 @@ describe('the cluster clock', () => {
     expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
   });
 
-  it('of two clocks that disagree neither moves it, whichever is wrong', () => {
+  it('follows neither of two clocks that disagree', () => {
     const wrong = [-2 * HOUR, 2 * HOUR];
     for (const [own, other] of wrong.flatMap((by) => [[by, 0] as const, [0, by] as const])) {
       const clock = manualClock(10 * HOUR);
@@ -125,7 +125,7 @@ describe('the cluster clock', () => {
     }
   });
 
-  it('that starts among two that disagree goes on from what is applied', () => {
+  it('follows the applied time when it starts with two clocks that disagree', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR - 7_000));
     const right = () => 10 * HOUR + clock.monotonic();
@@ -133,13 +133,13 @@ describe('the cluster clock', () => {
       clock.advance(100);
       cluster.onHeartbeat(nodeId(2), right() - 2 * HOUR);
       cluster.adjust(3);
-      // Its leader knows the time.
+      // An entry from the leader carries the correct time.
       if (i === 10) cluster.advanceTo(at(right()));
     }
     expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
   });
 
-  it('that starts takes the time of who has it, whatever the wall clocks say', () => {
+  it('adopts a running peer’s cluster time at startup, regardless of wall clocks', () => {
     for (const wrong of [-2 * HOUR, 2 * HOUR]) {
       const clock = manualClock(10 * HOUR + wrong);
       const cluster = new ClusterClock(clock, at(10 * HOUR - 4_000));
@@ -147,7 +147,7 @@ describe('the cluster clock', () => {
       cluster.adjust(3);
       expect(cluster.now()).toBe(10 * HOUR + 20);
     }
-    // Also when all agree on another: they are slewed towards that together.
+    // Even if all wall clocks agree on another time: the nodes slew toward it together.
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR - 9_000));
     cluster.onHeartbeat(nodeId(2), 10 * HOUR, 10 * HOUR - 5_000);
@@ -156,14 +156,14 @@ describe('the cluster clock', () => {
     expect(cluster.now()).toBe(10 * HOUR - 5_000);
   });
 
-  it('cut off with a wrong clock of its own it goes on as it was', () => {
+  it('ignores its own wrong clock while partitioned', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
     const right = () => 10 * HOUR + clock.monotonic();
     for (let i = 0; i < 100; i++) {
       if (i === 50) clock.setWall(clock.wall() + HOUR);
       clock.advance(100);
-      // Its peers fall silent at the moment at which it goes wrong.
+      // The partition starts at the same moment as the clock jump.
       if (i < 50) cluster.onHeartbeat(nodeId(2), right());
       if (i < 50) cluster.onHeartbeat(nodeId(3), right());
       cluster.adjust(3);
@@ -171,7 +171,7 @@ describe('the cluster clock', () => {
     expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
   });
 
-  it('is slewed by a tenth of the time that passed, and never goes back', () => {
+  it('slews by at most 10% of the elapsed time and never goes backward', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
     cluster.onHeartbeat(nodeId(2), clock.wall());
@@ -191,7 +191,7 @@ describe('the cluster clock', () => {
     expect(last - start).toBeLessThanOrEqual(9_110);
   });
 
-  it('all clocks wrong for a moment take no deadline away', () => {
+  it('does not step when all clocks are briefly wrong', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
     const right = () => 10 * HOUR + clock.monotonic();
@@ -205,7 +205,7 @@ describe('the cluster clock', () => {
     expect(cluster.upperBound()).toBe(cluster.now());
   });
 
-  it('takes a long lead when it has stood for a minute, as after a sleep of the machine', () => {
+  it('steps forward after a large skew persists for a minute, as after a suspend', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
     cluster.adjust(1);
@@ -213,19 +213,19 @@ describe('the cluster clock', () => {
     for (let second = 0; second < 62; second++) {
       clock.advance(1_000);
       cluster.adjust(1);
-      // What is given a time to live meanwhile has it also when the clock turns out to be right.
+      // TTLs set in the meantime must survive the step.
       expect(cluster.upperBound()).toBe(clock.wall());
     }
     expect(cluster.now()).toBe(clock.wall());
   });
 
-  it('takes the median at once when it first hears a majority: nothing was stamped before', () => {
+  it('steps to the median on the first sync', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR - 6_000));
     cluster.onHeartbeat(nodeId(2), clock.wall());
     cluster.adjust(3);
     expect(cluster.now()).toBe(10 * HOUR);
-    // Later a lead of that size is slewed.
+    // After the first sync, a skew of this size is slewed.
     clock.setWall(clock.wall() + 6_000);
     clock.advance(1_000);
     cluster.onHeartbeat(nodeId(2), clock.wall());
@@ -233,7 +233,7 @@ describe('the cluster clock', () => {
     expect(cluster.now()).toBeLessThanOrEqual(10 * HOUR + 1_100);
   });
 
-  it('takes a lead of hours at once when it starts', () => {
+  it('steps forward by hours at startup', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(HOUR));
     cluster.onHeartbeat(nodeId(2), clock.wall());
@@ -242,7 +242,7 @@ describe('the cluster clock', () => {
     expect(cluster.now()).toBe(10 * HOUR);
   });
 
-  it('is not trusted before a majority was heard, so that nothing is stamped with it', () => {
+  it('is not trusted until a majority has reported', () => {
     const cluster = new ClusterClock(manualClock(5 * HOUR), at(0));
     cluster.adjust(3);
     expect(cluster.trusted).toBe(false);
@@ -251,7 +251,7 @@ describe('the cluster clock', () => {
     expect(cluster.trusted).toBe(true);
   });
 
-  it('is never behind a time that was applied here', () => {
+  it('is never behind an applied timestamp', () => {
     const clock = manualClock(HOUR);
     const cluster = new ClusterClock(clock, at(HOUR));
     cluster.advanceTo(at(HOUR + 500));

@@ -11,8 +11,8 @@ const report = (replica: number, index: number, digest: string) => ({
   digest,
 });
 
-describe('digests of the replicas', () => {
-  it('who differs from the majority at the same index is named, once', () => {
+describe('DigestTracker', () => {
+  it('flags a replica that disagrees with the majority, once', () => {
     const digests = new DigestTracker();
     expect(digests.onReport(report(1, 100, 'a'), voters)).toEqual([]);
     expect(digests.onReport(report(2, 100, 'b'), voters)).toEqual([]);
@@ -20,14 +20,14 @@ describe('digests of the replicas', () => {
     expect(digests.onReport(report(3, 100, 'a'), voters)).toEqual([]);
   });
 
-  it('the leader itself can be the one', () => {
+  it('can flag the leader', () => {
     const digests = new DigestTracker();
     digests.onReport(report(1, 100, 'x'), voters);
     digests.onReport(report(2, 100, 'a'), voters);
     expect(digests.onReport(report(3, 100, 'a'), voters)).toEqual([1]);
   });
 
-  it('without a majority nobody differs', () => {
+  it('flags no replica without a majority', () => {
     const digests = new DigestTracker();
     digests.onReport(report(1, 100, 'a'), voters);
     digests.onReport(report(2, 100, 'b'), voters);
@@ -38,7 +38,7 @@ describe('digests of the replicas', () => {
     expect(pair.onReport(report(2, 5, 'b'), two)).toEqual([]);
   });
 
-  it('different indexes are never compared; a late report of an old round says nothing', () => {
+  it('compares only digests at the same index and ignores late reports', () => {
     const digests = new DigestTracker();
     digests.onReport(report(1, 100, 'a'), voters);
     digests.onReport(report(2, 120, 'b'), voters);
@@ -48,7 +48,7 @@ describe('digests of the replicas', () => {
     expect(digests.onReport(report(3, 120, 'z'), voters)).toEqual([3]);
   });
 
-  it('a learner that differs is named, but does not vote on what is right', () => {
+  it('flags a divergent learner but does not count it toward the majority', () => {
     const digests = new DigestTracker();
     const learner = 4;
     digests.onReport(report(learner, 7, 'x'), voters);

@@ -1,8 +1,4 @@
-/**
- * An append that did not fit into the queue to a peer is told to the core: its progress goes back
- * to probing, and the peer gets everything in the end. On the real lanes, bounds and core; only the
- * sockets are missing.
- */
+/** Recovery from a full send queue, with the real peer queues and Raft core but no sockets. */
 import { describe, expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
 import { RaftStore } from '../../src/raftstore/raft-store.js';
@@ -18,7 +14,7 @@ const PEER = nodeId(2);
 const ENTRY_BYTES = 1_000;
 const QUEUE_BYTES = 4 * ENTRY_BYTES;
 
-/** A leader whose appends for replica 2 wait in a queue of four entries. */
+/** Creates a leader whose send queue to replica 2 holds four entries. */
 function setup() {
   const solo = new Solo().lead();
   solo.drain();
@@ -29,14 +25,14 @@ function setup() {
   solo.drain();
   const woken: number[] = [];
   const replica = {
-    core: solo.raft,
+    raft: solo.raft,
     stopped: false,
-    where: { memberOn: (node: NodeId) => (node === PEER ? id(2) : null) },
+    locations: { replicaOnNode: (node: NodeId) => (node === PEER ? id(2) : null) },
   };
-  const host = Object.create(RaftStore.prototype, {
-    replicas: { value: new Map([[GROUP, replica]]) },
-    wake: { value: (group: number) => void woken.push(group) },
-  }) as RaftStore;
+  const host = new PeerMonitor({
+    replicas: new Map([[GROUP, replica]]),
+    scheduler: { wake: (group: number) => void woken.push(group) },
+  } as unknown as PeerMonitorDeps);
   const dropped: number[] = [];
   const handler = {
     onDropped: (peer: NodeId, group: typeof GROUP) => {
@@ -46,56 +42,56 @@ function setup() {
   } as unknown as TransportHandler;
   const limits = { ...DEFAULT_TRANSPORT_LIMITS, appendQueueBytes: QUEUE_BYTES };
   const none = (): void => undefined;
-  const lanes = new PeerQueues(
+  const queues = new PeerQueues(
     PEER,
     { limits, clock: manualClock(), handler },
     { scheduleFlush: none, scheduleSweep: none, onOffer: none, onViolation: none },
   );
   const frames: AppendFrame[] = [];
   let open = false;
-  lanes.connect({
+  queues.connect({
     isWritable: (name) => open && name === 'append',
     control: none,
     appends: (frame) => void frames.push(frame),
     calls: none,
   });
-  /** What the core has to say to replica 2 goes into the lanes, as the host does it. */
-  const turn = (): void => {
+  /** Queues the leader's messages for replica 2, as the RaftStore would. */
+  const sendMessages = (): void => {
     for (const message of solo.messages()) {
       if (message.to !== id(2)) continue;
       const entries = message.kind === 'append' ? message.entries : [];
       const payloads = entries.map(() => Buffer.alloc(ENTRY_BYTES));
-      lanes.send({ group: GROUP, message, payloads });
+      queues.send({ group: GROUP, message, payloads });
     }
-    lanes.flush();
+    queues.flush();
   };
   const state = () => solo.raft.status().progress.find(({ replica: n }) => n === id(2))?.state;
   const release = (): void => {
     open = true;
   };
-  return { solo, turn, state, dropped, woken, frames, release, lanes };
+  return { solo, sendMessages, state, dropped, woken, frames, release, queues };
 }
 
-describe('an append that does not fit into the queue of its peer', () => {
-  it('is told to the core, which probes, and sends all of it once there is room', () => {
-    const { solo, turn, state, dropped, woken, frames, release, lanes } = setup();
+describe('an append dropped by a full send queue', () => {
+  it('switches the follower to probing and is resent once the queue drains', () => {
+    const { solo, sendMessages, state, dropped, woken, frames, release, queues } = setup();
     expect(state()).toBe('replicate');
     const first = solo.raft.status().lastIndex;
     for (let i = 0; i < 12 && dropped.length === 0; i++) {
       solo.raft.propose([ENTRY_BYTES]);
-      turn();
+      sendMessages();
     }
     expect(dropped).toEqual([GROUP]);
     expect(woken).toEqual([GROUP]);
     expect(state()).toBe('probe');
     release();
-    lanes.flush();
-    // The peer has what waited in the queue; its answer opens the progress again.
+    queues.flush();
+    // The follower received the queued appends. Its reply resumes replication.
     const { term, lastIndex } = solo.raft.status();
     expect(frames.flatMap(({ messages }) => messages).length).toBeGreaterThan(0);
     solo.step('append-reply', 2, term, { result: { ok: true, match: at(first + 1) }, round: 0 });
-    lanes.onAppend({ messages: [], counted: false, acked: frames.length });
-    turn();
+    queues.onAppend({ messages: [], counted: false, acked: frames.length });
+    sendMessages();
     const sent = frames.flatMap(({ messages }) => messages.map(({ message }) => message));
     const reach = sent.map((message) =>
       message.kind === 'append' ? message.prevIndex + message.entries.length : 0,

@@ -1,4 +1,3 @@
-/** Keys whose time is over. */
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import { type EpochMs, groupId } from '../../src/common/ids.js';
@@ -8,33 +7,33 @@ import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 
 const GROUP = groupId(1);
 
-/** A leader whose machine always has something due; `due` answers its searches. */
+/** Creates a leader that always has expired keys, with the given scan function. */
 function leaderWith(due: () => Promise<EntryPayload>) {
   const fatal: unknown[] = [];
   const queued: EntryPayload[] = [];
   const replica = {
-    leads: true,
+    isLeader: true,
     group: GROUP,
     stopped: false,
     machine: { state: { nextDeadline: () => 1 }, due },
     descriptor: { shard: GROUP, members: [] },
     view: () => ({ progress: [], lastIndex: 0 }),
-    queue: (payload: EntryPayload) => queued.push(payload),
+    proposeInternal: (payload: EntryPayload) => queued.push(payload),
   };
   const host = {
     replicas: new Map([[GROUP, replica]]),
     clusterClock: { now: () => 2 },
-    fencing: { onReplicaFatal: (_group: number, error: unknown) => fatal.push(error) },
-  } as unknown as RaftStore;
+    quarantine: { onReplicaFatal: (_group: number, error: unknown) => fatal.push(error) },
+  } as unknown as ExpirySchedulerDeps;
   return { expiry: new ExpiryScheduler(host), fatal, queued };
 }
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('expiry', () => {
-  it('is asked for again when the search was refused, and ends the node when it failed', async () => {
+  it('retries a rejected scan and treats other errors as fatal', async () => {
     const answers = [
-      new RkvError('OVERLOADED', 'too many pages of scans wait already'),
+      new RkvError('OVERLOADED', 'too many queued scans'),
       new RkvError('NOT_READY', 'the replica was replaced'),
       new Error('unforeseen'),
     ];
@@ -49,7 +48,7 @@ describe('expiry', () => {
     expect(fatal).toEqual([answers[2]]);
   });
 
-  it('goes on at once behind a full batch, some times a tick', async () => {
+  it('follows a full batch immediately, a limited number of times per tick', async () => {
     const one = { database: 0, key: Buffer.from('k'), deadline: 1 as EpochMs };
     let count = 256;
     const { expiry, queued } = leaderWith(async () => ({
@@ -66,7 +65,7 @@ describe('expiry', () => {
     const tick = () => searchesAfter(() => expiry.onTick());
     const applied = () => searchesAfter(() => expiry.onExpired(GROUP));
     expect([await tick(), await applied(), await applied(), await applied()]).toEqual([1, 1, 1, 0]);
-    // One that is not applied by the next tick is waited for once.
+    // A batch that is still unapplied skips one tick.
     expect([await tick(), await tick(), await tick()]).toEqual([1, 0, 1]);
     count = 255;
     expect([await applied(), await applied(), await tick()]).toEqual([1, 0, 1]);

@@ -1,4 +1,3 @@
-/** Replicas that are not believed, or have no room. */
 import { describe, expect, it } from 'vitest';
 import { groupId, type MonoMs } from '../../src/common/ids.js';
 import type { StateMachine } from '../../src/kv/types.js';
@@ -9,46 +8,46 @@ import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 const GROUP = groupId(1);
 const MACHINE = {} as StateMachine;
 
-function fencingOf(fenced: boolean): Quarantine {
-  const replica = { fenced, self: 1, fence: () => undefined };
+function fencingOf(quarantined: boolean): Quarantine {
+  const replica = { quarantined, self: 1, quarantine: () => undefined };
   const host = { replicas: new Map([[GROUP, replica]]) } as unknown as RaftStore;
   const parts = {
     clock: { monotonic: () => 0 as MonoMs },
-    say: () => undefined,
+    logEvent: () => undefined,
   } as unknown as RaftStoreDeps;
   return new Quarantine(host, parts);
 }
 
-describe('rows that a snapshot has brought', () => {
-  it('are refused when something is found wrong with them before the replica stands on them', async () => {
-    for (const fenced of [true, false]) {
-      const fencing = fencingOf(fenced);
+describe('opening a received snapshot', () => {
+  it('fails if corruption is reported while it opens', async () => {
+    for (const quarantined of [true, false]) {
+      const fencing = fencingOf(quarantined);
       const opening = fencing.openVerified(GROUP, async () => {
-        fencing.add(GROUP, 'a row behind the start is wrong');
+        fencing.add(GROUP, 'corrupt record in the snapshot');
         return MACHINE;
       });
       await expect(opening).rejects.toMatchObject({ code: 'CORRUPT' });
     }
   });
 
-  it('are taken whatever was wrong with those before them', async () => {
+  it('ignores corruption reported earlier', async () => {
     const fencing = fencingOf(true);
-    fencing.add(GROUP, 'a row of before');
-    fencing.add(groupId(2), 'a row of another');
+    fencing.add(GROUP, 'corrupt record in the old data');
+    fencing.add(groupId(2), 'corrupt record in another group');
     expect(await fencing.openVerified(GROUP, async () => MACHINE)).toBe(MACHINE);
   });
 });
 
-describe('entries on a disk without room for them', () => {
-  it('are not taken, and the leader is asked for a copy instead, which may be smaller', () => {
+describe('appends while disk space is critical', () => {
+  it('are dropped, and a possibly smaller snapshot is requested instead', () => {
     const asked: number[] = [];
     const replica = (bytes: number) => ({
       self: 3,
       machine: { state: { counts: () => ({ bytes }) } },
     });
     const replicas = new Map([1, 2, 3].map((group) => [groupId(group), replica(group - 1)]));
-    const duties = { takesAppends: false };
-    const host = { duties, replicas, leaders: { of: () => 2 }, node: 1 };
+    const health = { acceptsAppends: false };
+    const host = { health, replicas, leaders: { get: () => 2 }, node: 1 };
     let now = 0;
     const parts = {
       clock: { monotonic: () => now as MonoMs },
@@ -61,13 +60,13 @@ describe('entries on a disk without room for them', () => {
       return asked.splice(0);
     };
     expect(tick()).toEqual([]);
-    // There is nothing to be won where there is nothing.
+    // Group 1 is empty, so a snapshot cannot free any space.
     for (const group of [1, 2]) expect(fencing.admitMessage(groupId(group), 'append')).toBe(false);
     expect(fencing.admitMessage(groupId(3), 'heartbeat')).toBe(true);
     expect(tick()).toEqual([2]);
     expect(tick()).toEqual([]);
     fencing.admitMessage(groupId(3), 'append');
-    duties.takesAppends = true;
+    health.acceptsAppends = true;
     expect(fencing.admitMessage(groupId(2), 'append')).toBe(true);
     expect(tick()).toEqual([]);
   });

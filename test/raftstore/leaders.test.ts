@@ -4,8 +4,8 @@ import { LeaderCache } from '../../src/raftstore/leader-cache.js';
 
 const group = groupId(3);
 
-describe('who leads what', () => {
-  it('the larger term wins, a late word of an older one is ignored', () => {
+describe('LeaderCache', () => {
+  it('ignores updates from older terms', () => {
     const leaders = new LeaderCache();
     leaders.update(group, nodeId(1), term(5));
     leaders.update(group, nodeId(2), term(7));
@@ -14,7 +14,7 @@ describe('who leads what', () => {
     expect(leaders.term(group)).toBe(7);
   });
 
-  it('a term without a leader yet hides the old one', () => {
+  it('forgets the old leader when a new term has none yet', () => {
     const leaders = new LeaderCache();
     leaders.update(group, nodeId(1), term(5));
     leaders.update(group, null, term(6));
@@ -25,7 +25,7 @@ describe('who leads what', () => {
     expect(leaders.get(group)).toBe(3);
   });
 
-  it('a lost node leads nothing, and leads again when it says so in the same term', () => {
+  it('invalidates a node’s leadership until it is announced again', () => {
     const leaders = new LeaderCache();
     const told: number[] = [];
     leaders.onChange((changed) => told.push(changed));

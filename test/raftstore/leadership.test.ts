@@ -29,18 +29,18 @@ const at = (ms: number): MonoMs => ms as MonoMs;
 const everybody = () => true;
 
 describe('preferred leaders', () => {
-  it('members take turns by shard, so that every node leads something', () => {
+  it('are assigned round-robin by shard', () => {
     const nodes = [1, 2, 3, 4].map((shard) => preferredNode(descriptor(shard), null));
     expect(nodes).toEqual([1, 2, 3, 1]);
   });
 
-  it('an operator’s wish counts while that node holds a voter', () => {
+  it('follow the operator’s choice if that node hosts a voter', () => {
     expect(preferredNode(descriptor(1), nodeId(3))).toBe(3);
     expect(preferredNode(descriptor(1), nodeId(9))).toBe(1);
   });
 });
 
-describe('leaders go back', () => {
+describe('transfer to the preferred leader', () => {
   const next = (
     leadership: LeaderTransferPolicy,
     raft: RaftStatus,
@@ -48,14 +48,14 @@ describe('leaders go back', () => {
     takes = everybody,
   ) => leadership.pickTransferee(descriptor(2), raft, nodeId(1), null, takes, at(ms));
 
-  it('after the preferred replica has kept up for a while', () => {
+  it('starts once it has stayed caught up', () => {
     const leadership = new LeaderTransferPolicy();
     expect(next(leadership, view(1000), 0)).toBeNull();
     expect(next(leadership, view(1000), 1_000)).toBeNull();
     expect(next(leadership, view(990), 2_000)).toBe(2);
   });
 
-  it('ever later after hand-overs that came to nothing, and soon again after a while', () => {
+  it('backs off after failures and resets the backoff later', () => {
     const leadership = new LeaderTransferPolicy();
     const tries: number[] = [];
     const play = (from: number, to: number): void => {
@@ -72,7 +72,7 @@ describe('leaders go back', () => {
     expect(tries).toHaveLength(1);
   });
 
-  it('not to one that lags, probes or is not alive; and the wait begins again', () => {
+  it('restarts the wait if the target lags, is probing or is down', () => {
     for (const bad of [view(900), view(1000, 'probe')]) {
       const leadership = new LeaderTransferPolicy();
       next(leadership, view(1000), 0);
@@ -85,7 +85,7 @@ describe('leaders go back', () => {
     expect(next(leadership, view(1000), 5_000, () => false)).toBeNull();
   });
 
-  it('never away from the node that should lead', () => {
+  it('does nothing on the preferred node', () => {
     const leadership = new LeaderTransferPolicy();
     for (const ms of [0, 5_000, 10_000]) {
       const to = leadership.pickTransferee(

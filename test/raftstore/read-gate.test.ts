@@ -8,59 +8,59 @@ const [A, B, C] = [groupId(1), groupId(2), groupId(3)] as const;
 function setup() {
   const clock = manualClock();
   const woken: number[] = [];
-  const gate = new ReadIndexBatcher(clock, (group) => void woken.push(group));
-  const turn = (): void => gate.beginIteration();
-  return { clock, woken, gate, turn };
+  const batcher = new ReadIndexBatcher(clock, (group) => void woken.push(group));
+  const nextIteration = (): void => batcher.beginIteration();
+  return { clock, woken, batcher, nextIteration };
 }
 
-describe('the gate of read rounds', () => {
-  it('lets everybody of one turn in, and holds the others until the last answer of it', () => {
-    const { woken, gate, turn } = setup();
-    turn();
-    expect(gate.canStartRound(A)).toBe(true);
-    const a = gate.startRound(20);
-    expect(gate.canStartRound(B)).toBe(true);
-    const b = gate.startRound(1);
-    turn();
-    expect(gate.canStartRound(A)).toBe(false);
-    expect(gate.canStartRound(C)).toBe(false);
-    gate.endRound(a);
-    expect(gate.canStartRound(C)).toBe(false);
+describe('ReadIndexBatcher', () => {
+  it('batches the rounds of one iteration and delays others until they all finish', () => {
+    const { woken, batcher, nextIteration } = setup();
+    nextIteration();
+    expect(batcher.canStartRound(A)).toBe(true);
+    const a = batcher.startRound(20);
+    expect(batcher.canStartRound(B)).toBe(true);
+    const b = batcher.startRound(1);
+    nextIteration();
+    expect(batcher.canStartRound(A)).toBe(false);
+    expect(batcher.canStartRound(C)).toBe(false);
+    batcher.endRound(a);
+    expect(batcher.canStartRound(C)).toBe(false);
     expect(woken).toEqual([]);
-    gate.endRound(b);
+    batcher.endRound(b);
     expect(woken).toEqual([A, C]);
-    turn();
-    expect(gate.canStartRound(A)).toBe(true);
+    nextIteration();
+    expect(batcher.canStartRound(A)).toBe(true);
   });
 
-  it('holds nobody back while few reads are under way', () => {
-    const { gate, turn } = setup();
-    turn();
-    gate.startRound(4);
-    gate.startRound(3);
-    turn();
-    expect(gate.canStartRound(A)).toBe(true);
-    gate.startRound(1);
-    turn();
-    expect(gate.canStartRound(A)).toBe(true);
+  it('does not delay while few reads are in flight', () => {
+    const { batcher, nextIteration } = setup();
+    nextIteration();
+    batcher.startRound(4);
+    batcher.startRound(3);
+    nextIteration();
+    expect(batcher.canStartRound(A)).toBe(true);
+    batcher.startRound(1);
+    nextIteration();
+    expect(batcher.canStartRound(A)).toBe(true);
   });
 
-  it('waits for no answer that takes long: a peer that is away stops no other group', () => {
-    const { clock, woken, gate, turn } = setup();
-    turn();
-    const lost = gate.startRound(50);
-    turn();
-    expect(gate.canStartRound(B)).toBe(false);
+  it('stops delaying after a timeout, so one slow peer does not block other groups', () => {
+    const { clock, woken, batcher, nextIteration } = setup();
+    nextIteration();
+    const lost = batcher.startRound(50);
+    nextIteration();
+    expect(batcher.canStartRound(B)).toBe(false);
     clock.advance(1);
     expect(woken).toEqual([]);
     clock.advance(1);
     expect(woken).toEqual([B]);
-    turn();
-    expect(gate.canStartRound(B)).toBe(true);
-    gate.startRound(50);
-    turn();
-    // What was given up says nothing about the batch that followed it.
-    gate.endRound(lost);
-    expect(gate.canStartRound(B)).toBe(false);
+    nextIteration();
+    expect(batcher.canStartRound(B)).toBe(true);
+    batcher.startRound(50);
+    nextIteration();
+    // A late reply from an abandoned batch does not affect the current one.
+    batcher.endRound(lost);
+    expect(batcher.canStartRound(B)).toBe(false);
   });
 });

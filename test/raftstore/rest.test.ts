@@ -1,4 +1,4 @@
-/** A group at rest whose learner restarts: nobody but its leader can end the rest for it. */
+/** A restarted learner never campaigns, so only the leader can wake its quiesced group. */
 import { expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
 import { RaftStore } from '../../src/raftstore/raft-store.js';
@@ -7,7 +7,7 @@ import { id, members, Solo } from '../raft/support/build.js';
 const GROUP = groupId(0);
 const LEARNER = nodeId(3);
 
-it('a learner that comes back to a group at rest is found again without a new entry', () => {
+it('a quiesced leader resumes replication to a reconnected learner without a new entry', () => {
   const state = { members: members([1, 2], { learners: [3] }) };
   const solo = new Solo(state, { quiesceTicks: 3 }).lead();
   const { term } = solo.raft.status();
@@ -24,22 +24,22 @@ it('a learner that comes back to a group at rest is found again without a new en
   expect([solo.raft.status().quiesced, progress()]).toEqual([true, 'replicate']);
 
   const replica = {
-    core: solo.raft,
-    leads: true,
+    raft: solo.raft,
+    isLeader: true,
     stopped: false,
     view: () => solo.raft.status(),
-    where: {
-      memberOn: (node: NodeId) => (node === LEARNER ? id(3) : null),
-      nodeOf: (replica: number) => nodeId(replica),
+    locations: {
+      replicaOnNode: (node: NodeId) => (node === LEARNER ? id(3) : null),
+      nodeForReplica: (replica: number) => nodeId(replica),
     },
   };
   const none = (): void => undefined;
-  const host = Object.create(RaftStore.prototype, {
-    replicas: { value: new Map([[GROUP, replica]]) },
-    wake: { value: none },
-    leaders: { value: { lose: none } },
-    beats: { value: { onPeerUp: none, onPeerDown: none } },
-  }) as RaftStore;
+  const host = new PeerMonitor({
+    replicas: new Map([[GROUP, replica]]),
+    scheduler: { wake: none },
+    leaders: { invalidateNode: none },
+    heartbeats: { onPeerUp: none, onPeerDown: none },
+  } as unknown as PeerMonitorDeps);
   host.onPeerDown(LEARNER);
   solo.drain();
   expect(progress()).toBe('probe');

@@ -3,11 +3,11 @@ import { isRejection, SnapshotBackoff } from '../../src/raftstore/snapshot-backo
 import { SnapshotError } from '../../src/rpc/transport/errors.js';
 import { manualClock } from '../support/manual-clock.js';
 
-it('tells of refusals in a row later each time, and at once after another end', () => {
+it('backs off exponentially on consecutive rejections until reset', () => {
   const clock = manualClock();
   const backoff = new SnapshotBackoff(clock);
   let told = 0;
-  /** Seconds until it is told. */
+  /** Returns the number of seconds until the rejection is reported. */
   const refuse = (): number => {
     const before = told;
     backoff.add('1:2', () => void told++);
@@ -23,8 +23,8 @@ it('tells of refusals in a row later each time, and at once after another end', 
   expect(told).toBe(8);
 });
 
-it('knows a refusal from a stream that broke', () => {
-  expect(isRejection(new SnapshotError('refused', 'no room'))).toBe(true);
-  expect(isRejection(new SnapshotError('lost', 'it broke'))).toBe(false);
+it('distinguishes a rejection from a broken stream', () => {
+  expect(isRejection(new SnapshotError('refused', 'disk full'))).toBe(true);
+  expect(isRejection(new SnapshotError('lost', 'connection reset'))).toBe(false);
   expect(isRejection(null)).toBe(false);
 });

@@ -18,114 +18,114 @@ const HEADER: SnapshotHeader = {
 };
 const TOTALS = { chunks: 1, rows: 1, digest: 1, removals: Buffer.alloc(0) };
 
-/** A receiver that notes what happens to what it received, with so much room. */
+/** Starts receiving a snapshot with the given free disk space and records what happens to it. */
 function receiver(spareBytes = HEADER.dataBytes) {
-  const done: string[] = [];
+  const events: string[] = [];
   const offered: ReceivedSnapshot[] = [];
   let finished = (): void => undefined;
-  let refuse = (_error: Error): void => undefined;
+  let fail = (_error: Error): void => undefined;
   const incoming = {
-    space: 5,
+    storagePrefix: 5,
     chunk: async () => undefined,
     finish: () =>
       new Promise((resolve, reject) => {
-        refuse = reject;
+        fail = reject;
         finished = () => resolve({ members: [] });
       }),
-    abort: async () => void done.push('deleted'),
+    abort: async () => void events.push('deleted'),
   };
   const replica = {
     self: replicaId(2),
     stopped: false,
-    offer: (received: ReceivedSnapshot) => void offered.push(received),
+    offerSnapshot: (received: ReceivedSnapshot) => void offered.push(received),
   };
   const parts = {
-    room: { clock: systemClock, spareBytes: async () => spareBytes },
-    state: { receive: () => incoming, encodeDescriptor: () => new Uint8Array(0) },
+    diskSpace: { clock: systemClock, spareBytes: async () => spareBytes },
+    store: { receive: () => incoming, encodeDescriptor: () => new Uint8Array(0) },
     replica: () => replica,
-    say: () => undefined,
+    logEvent: () => undefined,
   } as unknown as SnapshotManagerDeps;
   const sink = new SnapshotManager(parts).receive(nodeId(1), HEADER);
-  return { sink, done, offered, finish: () => finished(), refuse: (error: Error) => refuse(error) };
+  return { sink, events, offered, finish: () => finished(), fail: (error: Error) => fail(error) };
 }
 
 const settled = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve));
 
-describe('a snapshot that comes in', () => {
-  it('is deleted when its stream breaks before its end', async () => {
-    const { sink, done } = receiver();
+describe('an incoming snapshot', () => {
+  it('is deleted if the stream breaks early', async () => {
+    const { sink, events } = receiver();
     await sink.chunk(new Uint8Array(1));
     sink.abort('gone');
     await settled();
-    expect(done).toEqual(['deleted']);
+    expect(events).toEqual(['deleted']);
   });
 
-  it('is refused and deleted when the disk has no room for it', async () => {
-    const { sink, done } = receiver(HEADER.dataBytes - 1);
+  it('is rejected and deleted if it does not fit on disk', async () => {
+    const { sink, events } = receiver(HEADER.dataBytes - 1);
     await expect(sink.chunk(new Uint8Array(1))).rejects.toMatchObject({ code: 'FULL' });
-    expect(done).toEqual(['deleted']);
+    expect(events).toEqual(['deleted']);
   });
 
-  it('is deleted when its sums are wrong at its end, once, before its sender hears of it', async () => {
-    const { sink, done, offered, refuse } = receiver();
+  it('is deleted exactly once on a digest mismatch, before the sender sees the error', async () => {
+    const { sink, events, offered, fail } = receiver();
     const ended = sink.finish(TOTALS);
-    refuse(new Error('its digest is another'));
-    await expect(ended).rejects.toThrow('its digest is another');
-    expect(done).toEqual(['deleted']);
-    sink.abort('its digest is another');
+    fail(new Error('digest mismatch'));
+    await expect(ended).rejects.toThrow('digest mismatch');
+    expect(events).toEqual(['deleted']);
+    sink.abort('digest mismatch');
     await settled();
-    expect(done).toEqual(['deleted']);
+    expect(events).toEqual(['deleted']);
     expect(offered).toEqual([]);
   });
 
-  it('stays when the stream breaks after it was offered: its record may be durable', async () => {
-    const { sink, done, offered, finish } = receiver();
+  it('is kept if the stream breaks after the offer, since its WAL record may be durable', async () => {
+    const { sink, events, offered, finish } = receiver();
     const ended = sink.finish(TOTALS);
     finish();
     await settled();
     expect(offered).toHaveLength(1);
     sink.abort('gone');
     await settled();
-    expect(done).toEqual([]);
+    expect(events).toEqual([]);
     offered[0]?.onInstalled();
     await ended;
-    expect(done).toEqual([]);
+    expect(events).toEqual([]);
   });
 
-  it('is not offered when the stream breaks while its last rows are written', async () => {
-    const { sink, done, offered, finish } = receiver();
+  it('is not offered if the stream breaks while its last records are written', async () => {
+    const { sink, events, offered, finish } = receiver();
     const ended = sink.finish(TOTALS);
     sink.abort('gone');
     finish();
     await expect(ended).rejects.toThrow('gone');
     expect(offered).toHaveLength(0);
-    expect(done).toEqual(['deleted']);
+    expect(events).toEqual(['deleted']);
   });
 
-  it('is deleted when the core does not want it', async () => {
-    const { sink, done, offered, finish } = receiver();
+  it('is deleted if Raft rejects it', async () => {
+    const { sink, events, offered, finish } = receiver();
     const ended = sink.finish(TOTALS);
     finish();
     await settled();
-    offered[0]?.onRejected('older than what is here');
+    offered[0]?.onRejected('older than the local state');
     await expect(ended).rejects.toThrow('older');
-    expect(done).toEqual(['deleted']);
+    expect(events).toEqual(['deleted']);
   });
 });
 
-/** A leader in term 7 of a group with one member to send to. */
+/** Starts sending a snapshot from a leader in term 7. */
 function sender(group = 1, role = 'voter') {
-  const taken: number[] = [];
+  const throttled: number[] = [];
   const sent: number[] = [];
   const headers: SnapshotHeader[] = [];
-  const done: string[] = [];
+  const events: string[] = [];
   const to = replicaId(2);
-  const standing = { role: 'leader', term: term(7) };
+  const status = { role: 'leader', term: term(7) };
   const replica = {
     self: replicaId(1),
     stopped: true,
-    where: { nodeOf: () => nodeId(2) },
-    view: () => standing,
+    locations: { nodeForReplica: () => nodeId(2) },
+    view: () => status,
     descriptor: { members: [{ replica: to, role }] },
   };
   async function* chunks() {
@@ -133,14 +133,14 @@ function sender(group = 1, role = 'voter') {
     yield new Uint8Array(4);
   }
   const descriptor = { applied: { index: logIndex(9), term: term(7) }, formatVersion: 1 };
-  const snapshot = { descriptor, chunks: chunks(), close: async () => void done.push('closed') };
+  const snapshot = { descriptor, chunks: chunks(), close: async () => void events.push('closed') };
   const parts = {
-    state: { snapshot: async () => snapshot, encodeDescriptor: () => new Uint8Array(0) },
-    log: { hold: () => undefined },
+    store: { snapshot: async () => snapshot, encodeDescriptor: () => new Uint8Array(0) },
+    wal: { hold: () => undefined },
     replica: () => replica,
-    room: { clock: systemClock },
-    pace: { take: async (bytes: number) => void taken.push(bytes) },
-    say: (line: string) => void done.push(line),
+    diskSpace: { clock: systemClock },
+    rateLimiter: { take: async (bytes: number) => void throttled.push(bytes) },
+    logEvent: (line: string) => void events.push(line),
     transport: {
       async sendSnapshot(_: number, header: SnapshotHeader, source: AsyncIterable<Uint8Array>) {
         headers.push(header);
@@ -149,27 +149,27 @@ function sender(group = 1, role = 'voter') {
     },
   } as unknown as SnapshotManagerDeps;
   new SnapshotManager(parts).send(groupId(group), to);
-  return { taken, sent, headers, done, standing };
+  return { throttled, sent, headers, events, status };
 }
 
-describe('a snapshot that goes out', () => {
+describe('an outgoing snapshot', () => {
   it.each([
     ['a new replica of a shard', 1, 'learner', [3, 4]],
     ['a voter that lags', 1, 'voter', []],
-    ['a new replica of the catalogue', 0, 'learner', []],
-  ])('keeps to the pace of jobs for %s', async (_, group, role, expected) => {
-    const { taken, sent, headers } = sender(group, role);
+    ['a new replica of the metadata group', 0, 'learner', []],
+  ])('is rate-limited only for shard learners: %s', async (_, group, role, expected) => {
+    const { throttled, sent, headers } = sender(group, role);
     while (sent.length < 2) await settled();
-    expect(taken).toEqual(expected);
+    expect(throttled).toEqual(expected);
     expect(headers).toMatchObject([{ term: 7 }]);
   });
 
-  it('is given up when another term begins before it does: who sends it may not lead there', async () => {
-    const { headers, done, standing } = sender();
-    standing.term = term(8);
-    while (!done.includes('closed')) await settled();
+  it('is abandoned if the term changes before streaming starts', async () => {
+    const { headers, events, status } = sender();
+    status.term = term(8);
+    while (!events.includes('closed')) await settled();
     await settled();
     expect(headers).toEqual([]);
-    expect(done).toEqual(['closed', 'snapshot not delivered']);
+    expect(events).toEqual(['closed', 'failed to send snapshot']);
   });
 });

@@ -1,4 +1,4 @@
-/** What becomes of a child whose snapshot was here before its birth. */
+/** Races between a split and a snapshot of its child. */
 import { expect, it, vi } from 'vitest';
 import {
   type Bucket,
@@ -25,70 +25,83 @@ const PARENT = descriptorWith({
   ],
 });
 
-const order = createSplitRequest(PARENT, 128 as Bucket, CHILD) ?? expect.fail('no such split');
-const plan = planSplit(PARENT, order) ?? expect.fail('it is void');
-const ENTRY = { payload: { kind: 'split', stamp: 0, order } } as unknown as CommittedEntry;
+const request = createSplitRequest(PARENT, 128 as Bucket, CHILD) ?? expect.fail('invalid split');
+const plan = planSplit(PARENT, request) ?? expect.fail('the split is a no-op');
+const ENTRY = { payload: { kind: 'split', timestamp: 0, request } } as unknown as CommittedEntry;
 
-it.each([true, false])('the child is late if its log is ahead of it: %s', async (isAhead) => {
-  const replicas = new Map<number, Replica>();
-  const host = {
-    replicas,
-    life: { mayLive: () => true },
-    campaigns: { begin: () => undefined },
-    write: (_records: unknown, _sync: boolean, done: () => void) => done(),
-    wake: () => undefined,
-  } as unknown as RaftStore;
-  const parts = {
-    state: { descriptors: new Map(), expect: () => undefined },
-    log: { held: () => null },
-    clock: { endOfTurn: () => undefined },
-    say: () => undefined,
-    bornMachine: (_group: number, machine: StateMachine) => machine,
-    onFatal: expect.unreachable,
-  } as unknown as RaftStoreDeps;
-  // The factory fences who stands below the beginning of its log.
-  const born = { quarantined: isAhead, awaitingInitialSnapshot: false } as Replica;
-  const splits = new SplitManager(host, parts, { living: () => born } as unknown as ReplicaFactory);
+it.each([true, false])(
+  'the child awaits a snapshot if its log is ahead of its data: %s',
+  async (isAhead) => {
+    const replicas = new Map<number, Replica>();
+    const host = {
+      replicas,
+      lifecycle: { canCreate: () => true },
+      campaigns: { start: () => undefined },
+      scheduler: {
+        write: (_records: unknown, _sync: boolean, done: () => void) => done(),
+        wake: () => undefined,
+      },
+    } as unknown as RaftStore;
+    const parts = {
+      store: { descriptors: new Map(), expect: () => undefined },
+      wal: { held: () => null },
+      clock: { defer: () => undefined },
+      logEvent: () => undefined,
+      wrapChildMachine: (_group: number, machine: StateMachine) => machine,
+      onFatal: expect.unreachable,
+    } as unknown as RaftStoreDeps;
+    // The factory quarantines a replica whose applied index is below its log floor.
+    const born = { quarantined: isAhead, awaitingInitialSnapshot: false } as Replica;
+    const splits = new SplitManager(host, parts, {
+      fromStateMachine: () => born,
+    } as unknown as ReplicaFactory);
 
-  await splits.beforeApply(PARENT, ENTRY);
-  const parent = { group: PARENT.shard, leads: false, descriptor: PARENT } as unknown as Replica;
-  splits.afterApply(parent, { child: plan.child, stateMachine: {} as StateMachine });
-  expect([replicas.get(CHILD), born.awaitingInitialSnapshot]).toEqual([born, isAhead]);
-});
+    await splits.beforeApply(PARENT, ENTRY);
+    const parent = {
+      group: PARENT.shard,
+      isLeader: false,
+      descriptor: PARENT,
+    } as unknown as Replica;
+    splits.afterApply(parent, { child: plan.child, stateMachine: {} as StateMachine });
+    expect([replicas.get(CHILD), born.awaitingInitialSnapshot]).toEqual([born, isAhead]);
+  },
+);
 
-it('a child opens on its snapshot when its parent goes in the midst of its birth', async () => {
+it('a child opens from its snapshot if the parent is removed during the split', async () => {
   const descriptors = new Map<number, unknown>();
-  // It was being installed when the parent came to the split.
+  // The child's snapshot is being installed when the parent reaches the split.
   const empty = {
     self: plan.child.replica,
     stop: () => undefined,
-    end: async () => void descriptors.set(CHILD, plan.child),
+    close: async () => void descriptors.set(CHILD, plan.child),
   } as unknown as Replica;
   const replicas = new Map<number, Replica>([[CHILD, empty]]);
   const host = {
     replicas,
-    life: { mayLive: () => true },
-    write: (_records: unknown, _sync: boolean, done: () => void) => done(),
-    wake: () => undefined,
+    lifecycle: { canCreate: () => true },
+    scheduler: {
+      write: (_records: unknown, _sync: boolean, done: () => void) => done(),
+      wake: () => undefined,
+    },
   } as unknown as RaftStore;
   const held = { floor: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
   const turns: (() => void)[] = [];
   const parts = {
-    state: { descriptors },
-    log: { held: () => held },
-    clock: { endOfTurn: (run: () => void) => turns.push(run) },
+    store: { descriptors },
+    wal: { held: () => held },
+    clock: { defer: (run: () => void) => turns.push(run) },
     onFatal: expect.unreachable,
   } as unknown as RaftStoreDeps;
   const child = { quarantined: false } as Replica;
   const factory = {
-    stored: async () => child,
-    logged: expect.unreachable,
+    fromStore: async () => child,
+    fromWal: expect.unreachable,
   } as unknown as ReplicaFactory;
   const splits = new SplitManager(host, parts, factory);
 
   await splits.beforeApply(PARENT, ENTRY);
   expect(replicas.size).toBe(0);
-  // The parent is gone: its entry is never applied here.
+  // The parent was removed, so the split entry is never applied.
   for (const run of turns) run();
   await vi.waitFor(() => expect(replicas.get(CHILD)).toBe(child));
 });

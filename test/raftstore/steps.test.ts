@@ -1,4 +1,3 @@
-/** From the members a shard has to where its replicas shall live: step by step, never with less. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { epoch, type NodeId, nodeId, replicaId } from '../../src/common/ids.js';
@@ -19,7 +18,7 @@ const place = (node: number, role: Placement['role'] = 'voter'): Placement => ({
   role,
 });
 
-/** Voters on nodes 1 … under the same numbers. */
+/** A shard with a voter on each node. Replica IDs equal node IDs. */
 const bornOn = (...nodes: readonly number[]): Shard => ({
   members: nodes.map(
     (node): Member => ({
@@ -35,7 +34,7 @@ const bornOn = (...nodes: readonly number[]): Shard => ({
   membersEpoch: epoch(1),
 });
 
-/** Everybody keeps up but who is `down`. */
+/** All replicas are caught up except those on `down` nodes. */
 function situation(descriptor: Shard, down: readonly number[] = []): GroupState {
   const isAlive = (node: NodeId): boolean => !down.includes(node);
   return {
@@ -51,10 +50,10 @@ function situation(descriptor: Shard, down: readonly number[] = []): GroupState 
   };
 }
 
-/** What the shard's log makes of a step; a joint change is left by itself. */
+/** Applies a step, automatically leaving any joint configuration. */
 function take(shard: Shard, { change, placed }: MembershipStep): Shard {
   const changed = nextConfState(toRaftMembers(shard as Descriptor), change);
-  if (!changed.ok) throw new Error(`the core refuses it: ${changed.reason}`);
+  if (!changed.ok) throw new Error(`Raft rejected the change: ${changed.reason}`);
   const next = applyConfigToDescriptor(shard as Descriptor, { placed }, changed.members);
   return next.autoLeave ? take(next, { change: { kind: 'leave' }, placed: [] }) : next;
 }
@@ -62,7 +61,7 @@ function take(shard: Shard, { change, placed }: MembershipStep): Shard {
 const votersOf = ({ members }: Shard): number =>
   members.filter(({ role }) => role === 'voter').length;
 
-describe('the way to where a shard shall live', () => {
+describe('nextMembershipStep', () => {
   it('adds, swaps in one change, then removes', () => {
     const wanted = [place(2), place(3), place(4)];
     let shard = bornOn(1, 2, 3);
@@ -83,7 +82,7 @@ describe('the way to where a shard shall live', () => {
     expect(shard.members.map(({ node }) => node)).toEqual([2, 3, 4]);
   });
 
-  it('gets there from anywhere, and never has fewer voters than before or after', () => {
+  it('converges from any placement without a dip in the number of voters', () => {
     const someNodes = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), {
       minLength: 1,
       maxLength: 5,
@@ -92,7 +91,7 @@ describe('the way to where a shard shall live', () => {
       fc.property(someNodes, someNodes, someNodes, (from, via, to) => {
         let shard = bornOn(...from);
         const least = Math.min(from.length, via.length, to.length);
-        // The wish changes after some steps: the rest goes on from wherever that was.
+        // The desired placement changes partway through.
         for (const [nodes, most] of [
           [via, via.length % 3],
           [to, 10],
@@ -112,7 +111,7 @@ describe('the way to where a shard shall live', () => {
     );
   });
 
-  it('waits for who is down, and for who has not caught up', () => {
+  it('waits for a new replica that is down or not caught up', () => {
     const wanted = [place(2), place(3), place(4)];
     const shard = bornOn(1, 2, 3);
     expect(nextMembershipStep(wanted, situation(shard, [4]))).toBeNull();
@@ -120,7 +119,7 @@ describe('the way to where a shard shall live', () => {
     expect(nextMembershipStep(wanted, situation(added, [4]))).toBeNull();
   });
 
-  it('replaces who is dead, but gives up no live voter for a dead one', () => {
+  it('replaces a dead voter but never drops a live one in favor of a dead one', () => {
     let shard = bornOn(1, 2, 3);
     const instead = [place(1), place(2), place(4)];
     for (let i = 0; i < 3; i++) {
@@ -131,7 +130,7 @@ describe('the way to where a shard shall live', () => {
     expect(nextMembershipStep(fewer, situation(bornOn(1, 2, 3), [3]))).toBeNull();
   });
 
-  it('leaves a joint change that nobody leaves, and wants at least one voter', () => {
+  it('leaves a joint configuration without autoLeave, and requires at least one voter', () => {
     const shard = bornOn(1, 2, 3);
     const joint = applyConfigToDescriptor(
       shard as Descriptor,

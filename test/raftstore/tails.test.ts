@@ -1,4 +1,3 @@
-/** DESIGN section 5: without the log behind its copy a follower under load would never catch up. */
 import { describe, expect, it } from 'vitest';
 import {
   type GroupId,
@@ -14,7 +13,7 @@ const group = groupId(1);
 const [second, third] = [replicaId(2), replicaId(3)];
 
 function setup() {
-  const seen = {
+  const state = {
     lastIndex: 1000,
     matches: new Map([
       [second, 0],
@@ -24,63 +23,63 @@ function setup() {
     held: null as LogIndex | null,
   };
   const replica = {
-    where: { nodeOf: () => nodeId(2) },
+    locations: { nodeForReplica: () => nodeId(2) },
     view: () => ({
-      lastIndex: seen.lastIndex,
-      progress: [...seen.matches].map(([one, match]) => ({ replica: one, match })),
+      lastIndex: state.lastIndex,
+      progress: [...state.matches].map(([one, match]) => ({ replica: one, match })),
     }),
   };
   const parts = {
-    log: {
+    wal: {
       hold(_: GroupId, index: LogIndex | null) {
-        seen.held = index;
+        state.held = index;
       },
     },
     replica: () => replica,
-    alive: () => seen.alive,
+    isAlive: () => state.alive,
   } as unknown as LogRetentionDeps;
-  return { seen, tails: new LogRetention(parts) };
+  return { state, retention: new LogRetention(parts) };
 }
 
-describe('the log behind a snapshot', () => {
-  it('stays until its receiver has caught up, and goes with it', () => {
-    const { seen, tails } = setup();
-    tails.begin(group, second, logIndex(500));
-    tails.onTick();
-    expect(seen.held).toBe(500);
-    seen.lastIndex = 5000;
-    seen.matches.set(second, 500);
-    tails.end(group, second, 'installed');
-    tails.onTick();
-    expect(seen.held).toBe(500);
-    seen.matches.set(second, 3000);
-    tails.onTick();
-    expect(seen.held).toBe(3000);
-    seen.matches.set(second, 4990);
-    tails.onTick();
-    expect(seen.held).toBeNull();
+describe('the log after a snapshot', () => {
+  it('is retained from the receiver’s match index until it catches up', () => {
+    const { state, retention } = setup();
+    retention.begin(group, second, logIndex(500));
+    retention.onTick();
+    expect(state.held).toBe(500);
+    state.lastIndex = 5000;
+    state.matches.set(second, 500);
+    retention.end(group, second, 'installed');
+    retention.onTick();
+    expect(state.held).toBe(500);
+    state.matches.set(second, 3000);
+    retention.onTick();
+    expect(state.held).toBe(3000);
+    state.matches.set(second, 4990);
+    retention.onTick();
+    expect(state.held).toBeNull();
   });
 
-  it('of several stays for the one that is furthest behind', () => {
-    const { seen, tails } = setup();
-    tails.begin(group, second, logIndex(500));
-    tails.begin(group, third, logIndex(700));
-    expect(seen.held).toBe(500);
-    tails.end(group, second, 'failed');
-    expect(seen.held).toBe(700);
-    tails.end(group, third, 'failed');
-    expect(seen.held).toBeNull();
+  it('is retained for the slowest of several receivers', () => {
+    const { state, retention } = setup();
+    retention.begin(group, second, logIndex(500));
+    retention.begin(group, third, logIndex(700));
+    expect(state.held).toBe(500);
+    retention.end(group, second, 'failed');
+    expect(state.held).toBe(700);
+    retention.end(group, third, 'failed');
+    expect(state.held).toBeNull();
   });
 
-  it.each(['is silent', 'is no member any more'])('is let go when its receiver %s', (what) => {
-    const { seen, tails } = setup();
-    tails.begin(group, second, logIndex(500));
-    tails.end(group, second, 'installed');
-    tails.onTick();
-    expect(seen.held).toBe(500);
-    if (what === 'is silent') seen.alive = false;
-    else seen.matches.clear();
-    tails.onTick();
-    expect(seen.held).toBeNull();
+  it.each(['is down', 'is removed'])('is released when the receiver %s', (what) => {
+    const { state, retention } = setup();
+    retention.begin(group, second, logIndex(500));
+    retention.end(group, second, 'installed');
+    retention.onTick();
+    expect(state.held).toBe(500);
+    if (what === 'is down') state.alive = false;
+    else state.matches.clear();
+    retention.onTick();
+    expect(state.held).toBeNull();
   });
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Ticker } from '../../src/raftstore/ticker.js';
 import { manualClock } from '../support/manual-clock.js';
 
-/** A ticker whose timers can fire late: the process was paused while monotonic time went on. */
+/** Creates a ticker whose timers can fire late, as after a process pause. */
 function stalling() {
   const clock = manualClock();
   let stalledMs = 0;
@@ -29,7 +29,7 @@ describe('the ticker', () => {
     expect(counts).toHaveLength(5);
   });
 
-  it('after a stall lets arrived messages in first, then ticks at most one election timeout', () => {
+  it('after a stall, yields to I/O and then delivers at most one election timeout of ticks', () => {
     const { clock, counts, stall } = stalling();
     stall(10_000);
     clock.advance(50);
@@ -40,7 +40,7 @@ describe('the ticker', () => {
     expect(counts).toEqual([20, 1]);
   });
 
-  it('can be told to catch up, and knows whether ticks are missing', () => {
+  it('reports overdue ticks and delivers them on catchUp', () => {
     const { clock, counts, ticker, stall } = stalling();
     ticker.catchUp();
     expect([ticker.upToDate, ...counts]).toEqual([true]);
@@ -52,7 +52,7 @@ describe('the ticker', () => {
     expect(counts).toEqual([3, 1]);
   });
 
-  it('slows down while every group rests, and goes on at once when one wakes', () => {
+  it('slows down while all groups are quiesced and resumes when one wakes', () => {
     const clock = manualClock();
     let resting = false;
     const counts: number[] = [];
@@ -71,7 +71,7 @@ describe('the ticker', () => {
     clock.advance(200);
     resting = false;
     ticker.resumeFullRate();
-    // The 200 ms before it woke are nobody's.
+    // The 200 ms before the wake-up produce no ticks.
     clock.advance(50);
     expect(counts).toEqual([1, 1, 5, 1]);
     ticker.resumeFullRate();

@@ -1,4 +1,4 @@
-/** The descriptor of a shard as most tests need it: live, with all buckets and one voter. */
+/** A default descriptor for tests: a live shard with all buckets and one voter. */
 import {
   epoch,
   epochMs,

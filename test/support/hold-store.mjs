@@ -1,4 +1,4 @@
-// Has the store open in the folder it is given, as a node would, until it is ended.
+// Holds the LevelDB lock on the given directory until killed.
 import { Level } from 'level';
 
 await new Level(process.argv[2]).open();

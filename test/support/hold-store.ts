@@ -1,11 +1,11 @@
-/** A process that has a store open, as a node would. */
+/** Locks a store from another process, as a running node would. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 
 const PROGRAM = join(import.meta.dirname, 'hold-store.mjs');
 
-/** Resolves when it has it, with what ends it. Rejects with what it said when it is refused. */
+/** Resolves with a release function once the store is locked. Rejects with the child's stderr. */
 export async function holdStore(dir: string): Promise<() => Promise<void>> {
   const child = spawn(process.execPath, [PROGRAM, dir], { stdio: ['ignore', 'pipe', 'pipe'] });
   let said = '';

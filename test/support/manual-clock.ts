@@ -1,21 +1,20 @@
-/** A clock whose hands the test turns: timers run in order of their time, turns end when asked. */
+/** A fake clock. Timers and deferred callbacks run only when the test asks. */
 import type { Clock, Timer } from '../../src/common/clock.js';
 import type { EpochMs, MonoMs } from '../../src/common/ids.js';
 
 export interface ManualClock extends Clock {
-  /** Moves monotonic and wall time on and runs what came due. */
+  /** Advances monotonic and wall time, running each timer at its scheduled time. */
   advance(ms: number): void;
-  /** As for a program that was busy for so long: all that is due runs late, at the end. */
+  /** Simulates a blocked event loop: advances time first, then runs the overdue timers. */
   stall(ms: number): void;
-  /** Sets the wall clock alone, as an operator or a bad battery would. */
+  /** Sets only the wall clock. */
   setWall(ms: number): void;
-  /** Runs everything that waits for the end of the turn, and what that makes wait again. */
+  /** Runs deferred callbacks, including any that they defer. */
   endTurns(): void;
-  /** Timers that are still to run. */
   readonly waiting: number;
 }
 
-/** With another `endOfTurn`, such as `setImmediate`, turns need no `endTurns`. */
+/** @param defer - Pass `setImmediate` to run deferred callbacks without `runDeferred`. */
 export function manualClock(
   wallStart = 1_000_000,
   endOfTurn: Clock['defer'] | null = null,

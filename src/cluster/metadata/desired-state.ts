@@ -64,7 +64,7 @@ function desiredMergeStep(
   if (phase === 'abort') return { ...common, phase: 'release' };
   if (phase === 'commit') {
     return isTarget && frozen !== null
-      ? { ...common, phase: 'take-over', request: createCommitMergeRequest(frozen) }
+      ? { ...common, phase: 'commit', request: createCommitMergeRequest(frozen) }
       : { ...common, phase: 'wait' };
   }
   if (isTarget) return { ...common, phase: 'hold', abortedAttempts };

@@ -48,14 +48,14 @@ function buildTable(shards: readonly ShardReport[]): RoutingTable {
 }
 
 /** Adapts a replica to the router's interface. */
-const localShard = (replica: Replica, { duties }: RaftStore): LocalShard => ({
+const localShard = (replica: Replica, { health }: RaftStore): LocalShard => ({
   get isLeader() {
     return replica.isLeader && !replica.quarantined && !replica.stopped;
   },
   get readable() {
     // Nothing is applied while the disk is stalled.
     return (
-      !duties.diskHangs && !replica.quarantined && !replica.stopped && replica.machine !== null
+      !health.diskStalled && !replica.quarantined && !replica.stopped && replica.machine !== null
     );
   },
   write: (pending) => replica.write(pending),

@@ -44,6 +44,7 @@ export interface Member {
   readonly demoted: boolean;
 }
 
+/** `installing`: waiting for a snapshot or a split. `fenced`: quarantined. */
 export type ReplicaState = 'live' | 'installing' | 'fenced';
 
 /** A shard's role in a merge. `attempt` is the latest merge attempt it has seen. */
@@ -76,6 +77,7 @@ export interface Descriptor {
   readonly applied: { readonly index: LogIndex; readonly term: Term };
   /** The last revision assigned. */
   readonly revision: Revision;
+  /** Log time: the latest timestamp of any applied entry. */
   readonly clusterTime: EpochMs;
   /** Requests first attempted before this time are rejected as `expired`. */
   readonly sessionHorizon: EpochMs;

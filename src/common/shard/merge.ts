@@ -51,7 +51,7 @@ export interface FrozenSource {
 /** The target's descriptor fields after the merge. */
 export type MergePlan = Pick<
   Descriptor,
-  'range' | 'pieces' | 'rangeEpoch' | 'revision' | 'clusterTime' | 'sessionHorizon' | 'pact'
+  'range' | 'spans' | 'rangeEpoch' | 'revision' | 'clusterTime' | 'sessionHorizon' | 'mergeState'
 >;
 
 /** The result of applying a commit-merge entry on one node. */
@@ -94,7 +94,7 @@ export function planMergeStep(
   shard: Descriptor,
   request: MergeStepRequest,
   at: Descriptor['applied'],
-): Partial<Pick<Descriptor, 'pact' | 'rangeEpoch'>> | null {
+): Partial<Pick<Descriptor, 'mergeState' | 'rangeEpoch'>> | null {
   const { attempt, step } = request;
   if (step === 'release') return release(shard, attempt);
   const epochsMatch =

@@ -21,7 +21,7 @@ export interface SplitRequest {
 }
 
 export interface SplitPlan {
-  readonly parent: Pick<Descriptor, 'range' | 'pieces' | 'rangeEpoch'>;
+  readonly parent: Pick<Descriptor, 'range' | 'spans' | 'rangeEpoch'>;
   /** Descriptor of the child's replica on this node. */
   readonly child: Descriptor;
 }

@@ -1,11 +1,8 @@
-/**
- * Scenario 96: whoever reads the log may stall; the node goes on, lines are dropped and counted.
- */
 import { describe, expect, it } from 'vitest';
 import { createLogSink, MAX_QUEUED_BYTES } from '../../../src/common/logging/log-sink.js';
 import { createLog } from '../../../src/common/logging/logger.js';
 
-/** A descriptor that takes nothing until told to. */
+/** Creates a sink whose writes block until `resume` is called. */
 function stalledSink() {
   const written: string[] = [];
   let release: (() => void) | null = null;
@@ -26,7 +23,7 @@ function stalledSink() {
 }
 
 describe('log sink', () => {
-  it('drops and counts when the reader stalls, and says so afterwards', async () => {
+  it('drops lines while the reader stalls and reports the count afterward', async () => {
     const { sink, written, resume } = stalledSink();
     const line = `${'x'.repeat(1023)}\n`;
     const fit = MAX_QUEUED_BYTES / line.length;
@@ -43,7 +40,7 @@ describe('log sink', () => {
     expect(sink.dropped()).toBe(7);
   });
 
-  it('gives up a flush after its time', async () => {
+  it('stops waiting for a flush after the timeout', async () => {
     const { sink, resume } = stalledSink();
     sink.write('a\n');
     await sink.flush(5);
@@ -68,7 +65,7 @@ describe('logger', () => {
     return written;
   };
 
-  it('writes one JSON object a line', () => {
+  it('writes one JSON object per line', () => {
     const lines = linesOf('json');
     expect(lines).toHaveLength(1);
     const line = JSON.parse(lines[0] ?? '') as Record<string, unknown>;
@@ -83,7 +80,7 @@ describe('logger', () => {
     });
   });
 
-  it('writes short lines for people', () => {
+  it('writes human-readable lines in pretty format', () => {
     expect(linesOf('pretty').join('')).toMatch(
       /^\d\d:\d\d:\d\d\.\d{3} WARN {2}peer lost {2}node=2 shard=4 peer=3 reason="timed out"\n$/,
     );

@@ -11,7 +11,7 @@ function watched() {
   return { lines, clock, log };
 }
 
-it('writes the first line of an address and minute, then how many came after it', () => {
+it('logs a message once per host and minute, then the suppressed count', () => {
   const { lines, clock, log } = watched();
   for (let port = 1; port <= 9; port++) log.warn(`10.0.0.1:${port}`, { port }, 'refused');
   log.warn('10.0.0.2:1', { port: 1 }, 'refused');
@@ -28,7 +28,7 @@ it('writes the first line of an address and minute, then how many came after it'
   expect(lines).toEqual([{ port: 7, message: 'refused' }]);
 });
 
-it('has a limit of addresses, and tells at its end what is not told yet', () => {
+it('bounds the tracked hosts and reports suppressed counts on flush', () => {
   const { lines, log } = watched();
   for (let i = 0; i < 10_000; i++) log.warn(`10.0.${i >> 8}.${i & 255}:1`, {}, 'refused');
   expect(lines).toHaveLength(257);

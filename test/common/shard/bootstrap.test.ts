@@ -7,7 +7,7 @@ import { BUCKETS } from '../../../src/common/shard/slot.js';
 const nodes = (count: number) => Array.from({ length: count }, (_, i) => nodeId(i + 1));
 
 describe('the groups of a new cluster', () => {
-  it('the factor is the largest odd number there is, at most what was asked for', () => {
+  it('the replication factor is capped at the largest odd node count', () => {
     expect([1, 2, 3, 4, 5, 9].map((count) => effectiveReplicationFactor(count, 3))).toEqual([
       1, 1, 3, 3, 3, 3,
     ]);
@@ -36,7 +36,7 @@ describe('the groups of a new cluster', () => {
     );
   });
 
-  it('is the same whatever order the founders are listed in', () => {
+  it('the layout does not depend on the order of the bootstrap nodes', () => {
     const forward = initialGroups(nodes(5), 4, 3);
     expect(initialGroups(nodes(5).reverse(), 4, 3)).toEqual(forward);
   });

@@ -1,4 +1,3 @@
-/** What the sample says of a load that is known. */
 import { describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
 import { LoadSampler } from '../../../src/common/shard/load-sampler.js';
@@ -11,15 +10,15 @@ const get = (key: string, database = 0) => ({
   args: [Buffer.from(key)],
 });
 
-/** Many requests: every `every`th for the hot key, the others all over. */
+/** Sends one request in `every` to the hot key and the rest to distinct keys. */
 function heated(every: number, hot = 'hot'): LoadSampler {
   const heat = new LoadSampler(7);
   for (let i = 0; i < 200_000; i++) heat.record(i % every === 0 ? get(hot, 2) : get(`k${i}`));
   return heat;
 }
 
-describe('the heat of a shard', () => {
-  it('names the key that is asked for most, and about how much', () => {
+describe('LoadSampler', () => {
+  it('finds the hottest key and estimates its share', () => {
     const [first, ...others] = heated(4).hottest(5);
     expect(first).toMatchObject({ key: 'hot', database: 2 });
     expect(first?.part).toBeGreaterThan(0.18);
@@ -27,7 +26,7 @@ describe('the heat of a shard', () => {
     expect(others).toEqual([]);
   });
 
-  it('names nobody when all are alike, nor when little was seen', () => {
+  it('reports no hot keys for a uniform load or too few samples', () => {
     const alike = new LoadSampler(1);
     for (let i = 0; i < 200_000; i++) alike.record(get(`k${i % 5_000}`));
     expect(alike.hottest(5)).toEqual([]);
@@ -37,13 +36,13 @@ describe('the heat of a shard', () => {
     expect(young.bestSplitPoint(all)).toBeNull();
   });
 
-  it('forgets what was hot', () => {
+  it('forgets keys that are no longer hot', () => {
     const heat = heated(2, 'old');
     for (let i = 0; i < 400_000; i++) heat.record(get(i % 2 === 0 ? 'new' : `k${i}`));
     expect(heat.hottest(5).map(({ key }) => key)).toEqual(['new']);
   });
 
-  it('finds the border that halves the load, and says when none does', () => {
+  it('finds the split point that best balances the load', () => {
     const even = heated(1_000_000).bestSplitPoint(all);
     expect(Math.abs((even?.at ?? 0) - BUCKETS / 2)).toBeLessThan(40);
     expect(even?.part).toBeGreaterThan(0.45);
@@ -54,7 +53,7 @@ describe('the heat of a shard', () => {
     expect(skewed?.at).toBe(bucket + 1);
   });
 
-  it('samples commands of many keys, and lets those without one pass', () => {
+  it('samples multi-key commands and ignores keyless ones', () => {
     const heat = new LoadSampler(3);
     const mget = {
       code: commandCode('mget'),

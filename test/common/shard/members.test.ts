@@ -12,7 +12,7 @@ const placed = (...numbers: number[]) =>
 describe('members', () => {
   const one = descriptorWith();
 
-  it('walks through a joint change and out of it', () => {
+  it('enters and leaves a joint configuration', () => {
     const joint = {
       voters: ids(2, 3),
       outgoing: ids(1),
@@ -48,7 +48,7 @@ describe('members', () => {
     });
   });
 
-  it('never gives a ReplicaId out again, and never moves a replica', () => {
+  it('never reuses a replica ID or moves a replica to another node', () => {
     const only = { voters: ids(1), outgoing: [], learners: [], learnersNext: [], autoLeave: false };
     expect(applyConfigToDescriptor(one, { placed: placed(9) }, only).nextReplica).toBe(10);
     const later = { ...one, nextReplica: 50 as ReplicaId };
@@ -59,7 +59,7 @@ describe('members', () => {
     expect(() => applyConfigToDescriptor(one, { placed: [] }, unknown)).toThrow(AssertionError);
   });
 
-  it('gives back any configuration it was given', () => {
+  it('round-trips any configuration', () => {
     const subset = fc
       .uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 5 })
       .map((list) => ids(...list.sort((a, b) => a - b)));
@@ -72,7 +72,7 @@ describe('members', () => {
     });
     fc.assert(
       fc.property(members, (raft) => {
-        const learners = raft.learners.filter((one) => !raft.voters.includes(one));
+        const learners = raft.learners.filter((id) => !raft.voters.includes(id));
         const proper = { ...raft, learners };
         const empty = { ...one, members: [] };
         const all = { placed: placed(1, 2, 3, 4, 5, 6, 7, 8, 9) };

@@ -1,4 +1,3 @@
-/** What binds two shards that merge, what the merge comes to, and what is void. */
 import { describe, expect, it } from 'vitest';
 import {
   epoch,
@@ -37,7 +36,7 @@ const member = (replica: number, node: number): Member => ({
 const target = descriptorWith({
   shard: TARGET,
   range: { first: 64, last: 127 },
-  pieces: [{ range: { first: 64, last: 127 }, space: 3 as StoragePrefix }],
+  spans: [{ range: { first: 64, last: 127 }, storagePrefix: 3 as StoragePrefix }],
   rangeEpoch: epoch(4),
   membersEpoch: epoch(6),
   members: [member(1, 1), member(2, 2)],
@@ -48,9 +47,9 @@ const target = descriptorWith({
 const source = descriptorWith({
   shard: SOURCE,
   range: { first: 128, last: 191 },
-  pieces: [
-    { range: { first: 128, last: 150 }, space: 3 as StoragePrefix },
-    { range: { first: 151, last: 191 }, space: 8 as StoragePrefix },
+  spans: [
+    { range: { first: 128, last: 150 }, storagePrefix: 3 as StoragePrefix },
+    { range: { first: 151, last: 191 }, storagePrefix: 8 as StoragePrefix },
   ],
   rangeEpoch: epoch(9),
   members: [member(7, 1), member(9, 2)],
@@ -61,7 +60,7 @@ const source = descriptorWith({
 
 const changed = (shard: Descriptor, order: MergeStepRequest | null): Descriptor => {
   const change = order === null ? null : planMergeStep(shard, order, AT);
-  if (change === null) throw new Error('void');
+  if (change === null) throw new Error('unexpected no-op');
   return { ...shard, ...change };
 };
 const hold = (shard: Descriptor, attempt: number) =>
@@ -74,14 +73,14 @@ const none = (attempt: number): MergeState => ({ kind: 'none', attempt });
 const held = changed(target, hold(target, 3));
 const frozen = changed(source, freeze(source, 3));
 
-describe('a pact', () => {
-  it('holds the target and freezes the source, whose epoch is another from then on', () => {
-    expect(held).toEqual({ ...target, pact: { kind: 'held', attempt: 3, partner: SOURCE } });
-    const pact = { kind: 'frozen', attempt: 3, partner: TARGET, at: AT };
-    expect(frozen).toEqual({ ...source, pact, rangeEpoch: 10 });
+describe('preparing a merge', () => {
+  it('holds the target, freezes the source and increments the source’s epoch', () => {
+    expect(held).toEqual({ ...target, mergeState: { kind: 'held', attempt: 3, partner: SOURCE } });
+    const mergeState = { kind: 'frozen', attempt: 3, partner: TARGET, at: AT };
+    expect(frozen).toEqual({ ...source, mergeState, rangeEpoch: 10 });
   });
 
-  it('is asked for on a shard that is free, as the proposer saw it', () => {
+  it('requires an idle shard with unchanged epochs', () => {
     expect(hold(held, 4)).toBeNull();
     expect(freeze(frozen, 4)).toBeNull();
     const joint = { ...target, members: [{ ...member(1, 1), outgoing: 'voter' as const }] };
@@ -93,20 +92,20 @@ describe('a pact', () => {
     expect(planMergeStep({ ...target, membersEpoch: epoch(7) }, order, AT)).toBeNull();
   });
 
-  it('ends by a release of its own attempt alone', () => {
-    expect(changed(held, release(3))).toEqual({ ...target, pact: none(3) });
-    expect(changed(frozen, release(3))).toEqual({ ...source, pact: none(3), rangeEpoch: 11 });
+  it('is rolled back only by a release of the same attempt', () => {
+    expect(changed(held, release(3))).toEqual({ ...target, mergeState: none(3) });
+    expect(changed(frozen, release(3))).toEqual({ ...source, mergeState: none(3), rangeEpoch: 11 });
     for (const attempt of [2, 4]) {
       expect(planMergeStep(held, release(attempt), AT)).toBeNull();
       expect(planMergeStep(frozen, release(attempt), AT)).toBeNull();
     }
   });
 
-  it('is barred by a release that comes before it, and by that of a later attempt', () => {
+  it('is a no-op after a release of the same or a later attempt', () => {
     const late = hold(target, 3) as MergeStepRequest;
     for (const attempt of [3, 7]) {
       const barred = changed(target, release(attempt));
-      expect(barred.pact).toEqual(none(attempt));
+      expect(barred.mergeState).toEqual(none(attempt));
       expect(planMergeStep(barred, late, AT)).toBeNull();
       expect(planMergeStep(barred, release(attempt), AT)).toBeNull();
       expect(planMergeStep(barred, release(2), AT)).toBeNull();
@@ -114,9 +113,9 @@ describe('a pact', () => {
     }
   });
 
-  it('keeps a shard from being split', () => {
+  it('blocks splits', () => {
     const order = createSplitRequest(target, 96, shardId(9));
-    if (order === null) throw new Error('no such split');
+    if (order === null) throw new Error('invalid split');
     expect(planSplit(target, order)).not.toBeNull();
     expect(planSplit(held, order)).toBeNull();
     expect(createSplitRequest(held, 96, shardId(9))).toBeNull();
@@ -124,10 +123,10 @@ describe('a pact', () => {
   });
 });
 
-describe('a takeover', () => {
+describe('committing a merge', () => {
   const order = createCommitMergeRequest({ ...frozen, id: SOURCE });
 
-  it('names the source as it froze, and where its replicas are', () => {
+  it('records the frozen source and its replicas in the request', () => {
     expect(order).toEqual({
       attempt: 3,
       source: SOURCE,
@@ -141,25 +140,25 @@ describe('a takeover', () => {
     });
   });
 
-  it('joins ranges and pieces, and goes on from the larger of all counters', () => {
+  it('joins ranges and spans and takes the maximum of each counter', () => {
     const merged = {
       range: { first: 64, last: 191 },
-      pieces: [
-        { range: { first: 64, last: 150 }, space: 3 },
-        { range: { first: 151, last: 191 }, space: 8 },
+      spans: [
+        { range: { first: 64, last: 150 }, storagePrefix: 3 },
+        { range: { first: 151, last: 191 }, storagePrefix: 8 },
       ],
       rangeEpoch: 11,
       revision: 900,
       clusterTime: 7000,
       sessionHorizon: 100,
-      pact: none(3),
+      mergeState: none(3),
     };
     expect(planMerge(held, frozen, order)).toEqual(merged);
     const other = planMerge({ ...held, range: { first: 192, last: 200 } }, frozen, order);
     expect(other?.range).toEqual({ first: 128, last: 200 });
   });
 
-  it('is void but for the shard that is held for it, and happens once', () => {
+  it('applies only once, and only to the held target', () => {
     const merged = { ...held, ...planMerge(held, frozen, order) };
     expect(planMerge(merged, frozen, order)).toBeNull();
     expect(planMerge(target, frozen, order)).toBeNull();
@@ -174,10 +173,10 @@ describe('a takeover', () => {
     expect(() => createCommitMergeRequest({ ...source, id: SOURCE })).toThrow(/frozen/);
   });
 
-  it('ends the replica whose source is not the one that the order speaks of', () => {
+  it('asserts that the source matches the request', () => {
     const at = { index: AT.index, term: term(5) };
-    const other = { ...frozen, pact: { ...frozen.pact, at } } as Descriptor;
-    expect(() => planMerge(held, other, order)).toThrow(/the log/);
+    const other = { ...frozen, mergeState: { ...frozen.mergeState, at } } as Descriptor;
+    expect(() => planMerge(held, other, order)).toThrow(/freeze term/);
     expect(() => planMerge(held, source, order)).toThrow(/frozen/);
   });
 });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { crc16, keySlot, prefixSlot, SLOTS } from '../../../src/common/shard/slot.js';
 
-/** The rule as the Redis Cluster specification words it ("Hash tags"). */
+/** Reference implementation from the Redis Cluster specification ("Hash tags"). */
 function slotBySpecification(key: Buffer): number {
   const text = key.toString('latin1');
   const open = text.indexOf('{');
@@ -12,7 +12,7 @@ function slotBySpecification(key: Buffer): number {
 }
 
 describe('the slot of a key', () => {
-  it('is that of the examples of the specification', () => {
+  it('matches the examples in the specification', () => {
     expect(crc16(Buffer.from('123456789'))).toBe(0x31c3);
     expect(keySlot(Buffer.from('foo'))).toBe(12_182);
     expect(keySlot(Buffer.from('{user1000}.following'))).toBe(
@@ -22,7 +22,7 @@ describe('the slot of a key', () => {
     expect(keySlot(Buffer.from('foo{{bar}}zap'))).toBe(crc16(Buffer.from('{bar')) % SLOTS);
   });
 
-  it('is known by a beginning with a whole hash tag, and by no other', () => {
+  it('is determined by a prefix only if the prefix has a complete hash tag', () => {
     const byte = fc.constantFrom(...Buffer.from('{}a'));
     const bytes = fc.array(byte, { maxLength: 6 }).map((some) => Buffer.from(some));
     fc.assert(
@@ -35,7 +35,7 @@ describe('the slot of a key', () => {
     );
   });
 
-  it('follows the rule for any bytes, braces where they please', () => {
+  it('matches the reference for arbitrary bytes and braces', () => {
     const byte = fc.oneof(fc.constantFrom(0x7b, 0x7d), fc.integer({ min: 0, max: 255 }));
     fc.assert(
       fc.property(fc.array(byte, { maxLength: 24 }), (bytes) => {

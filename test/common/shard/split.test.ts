@@ -1,4 +1,3 @@
-/** What a split comes to, and when it is void. */
 import { describe, expect, it } from 'vitest';
 import { epoch, nodeId, replicaId, type StoragePrefix, shardId } from '../../../src/common/ids.js';
 import type { Descriptor, Member } from '../../../src/common/shard/descriptor.js';
@@ -24,9 +23,9 @@ const PARENT: Descriptor = descriptorWith({
   replica: replicaId(7),
   nextReplica: replicaId(8),
   range: { first: 64, last: 127 },
-  pieces: [
-    { range: { first: 64, last: 95 }, space: 3 as StoragePrefix },
-    { range: { first: 96, last: 127 }, space: 4 as StoragePrefix },
+  spans: [
+    { range: { first: 64, last: 95 }, storagePrefix: 3 as StoragePrefix },
+    { range: { first: 96, last: 127 }, storagePrefix: 4 as StoragePrefix },
   ],
   rangeEpoch: epoch(4),
   membersEpoch: epoch(6),
@@ -35,47 +34,47 @@ const PARENT: Descriptor = descriptorWith({
 
 const order = (at: number): SplitRequest => {
   const found = createSplitRequest(PARENT, at, CHILD);
-  if (found === null) throw new Error('no such split');
+  if (found === null) throw new Error('invalid split');
   return found;
 };
 
 describe('a split', () => {
-  it('cuts range and pieces, and raises the epoch of both', () => {
+  it('divides the range and spans and increments both epochs', () => {
     const split = planSplit(PARENT, order(80));
     expect(split?.parent).toEqual({
       range: { first: 64, last: 79 },
-      pieces: [{ range: { first: 64, last: 79 }, space: 3 }],
+      spans: [{ range: { first: 64, last: 79 }, storagePrefix: 3 }],
       rangeEpoch: 5,
     });
     expect(split?.child).toMatchObject({
       shard: CHILD,
       range: { first: 80, last: 127 },
-      pieces: [
-        { range: { first: 80, last: 95 }, space: 3 },
-        { range: { first: 96, last: 127 }, space: 4 },
+      spans: [
+        { range: { first: 80, last: 95 }, storagePrefix: 3 },
+        { range: { first: 96, last: 127 }, storagePrefix: 4 },
       ],
       rangeEpoch: 5,
       applied: { index: 10, term: 5 },
     });
   });
 
-  it('gives the child a replica beside each of the parent, with its role', () => {
+  it('colocates each child replica with a parent replica of the same role', () => {
     const child = planSplit(PARENT, order(96))?.child;
     expect(child?.members).toEqual([member(1, 1), member(2, 3), member(3, 4, { role: 'learner' })]);
     expect(child?.replica).toBe(3);
     expect(child?.nextReplica).toBe(4);
   });
 
-  it('is not ordered where nothing would be left, or outside', () => {
+  it('is rejected outside the range or if it would leave an empty shard', () => {
     for (const at of [0, 63, 64, 128]) expect(createSplitRequest(PARENT, at, CHILD)).toBeNull();
   });
 
-  it('is void when an epoch has moved since', () => {
+  it('is a no-op if an epoch has changed', () => {
     expect(planSplit({ ...PARENT, rangeEpoch: epoch(5) }, order(96))).toBeNull();
     expect(planSplit({ ...PARENT, membersEpoch: epoch(7) }, order(96))).toBeNull();
   });
 
-  it('neither is ordered nor stands between two configurations', () => {
+  it('is neither proposed nor applied in a joint configuration', () => {
     const joint = { ...PARENT, members: [member(2, 1, { outgoing: 'voter' }), member(5, 3)] };
     expect(createSplitRequest(joint, 96, CHILD)).toBeNull();
     expect(planSplit(joint, order(96))).toBeNull();

@@ -8,15 +8,13 @@ interface Setup {
   readonly applier: Applier;
   readonly entries: Map<number, CommittedEntry>;
   loading: (() => void) | null;
-  /** A read of the log has brought what it was to bring. */
+  /** Completes the pending WAL read. */
   fetched: (() => void) | null;
-  /** What is wrong with this entry shows when it is applied. */
-  rotten: number;
+  /** Index of an entry that throws when applied. */
+  corrupt: number;
   saturated: boolean;
   now: number;
-  /** Time that each entry takes. */
   takes: number;
-  /** The entry that must wait. */
   held: number;
 }
 
@@ -28,7 +26,7 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
     entries: new Map(),
     loading: null,
     fetched: null,
-    rotten: 0,
+    corrupt: 0,
     saturated: false,
     now: 0,
     takes: 0,
@@ -53,7 +51,7 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
       });
     },
     apply(entry: CommittedEntry) {
-      if (entry.index === state.rotten) throw new Error(`rotten ${entry.index}`);
+      if (entry.index === state.corrupt) throw new Error(`corrupt ${entry.index}`);
       state.log.push(`apply ${entry.index}`);
       state.now += state.takes;
       return EMPTY;
@@ -87,8 +85,8 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve));
 const to = (index: number): LogIndex => logIndex(index);
 
-describe('applying in order', () => {
-  it('a run ends after so many commands and is asked to go on', () => {
+describe('Applier', () => {
+  it('yields and reschedules when the command budget is spent', () => {
     const { applier, log } = setup();
     applier.onCommitted(to(16));
     applier.run();
@@ -97,7 +95,7 @@ describe('applying in order', () => {
     expect(applier.applied).toBe(16);
   });
 
-  it('stands before an entry that must wait, until a turn finds that it need not', () => {
+  it('stops before a blocked entry until it is unblocked', () => {
     const state = setup();
     state.held = 12;
     state.applier.onCommitted(to(13));
@@ -111,7 +109,7 @@ describe('applying in order', () => {
     expect(state.applier.blocked).toBe(false);
   });
 
-  it('waits for rows to be loaded, and nothing is applied meanwhile', async () => {
+  it('applies nothing while a prefetch is pending', async () => {
     const state = setup((index) => index === 12);
     state.applier.onCommitted(to(13));
     state.applier.run();
@@ -122,7 +120,7 @@ describe('applying in order', () => {
     expect(state.applier.applied).toBe(13);
   });
 
-  it('gives the turn away after an entry that was waited for and took long', async () => {
+  it('counts a prefetched entry against the time budget', async () => {
     const state = setup((index) => index === 11);
     state.takes = 500;
     state.applier.onCommitted(to(12));
@@ -134,7 +132,7 @@ describe('applying in order', () => {
     expect(state.applier.applied).toBe(12);
   });
 
-  it('a snapshot that comes while rows are loaded wins: the old entry is not applied', async () => {
+  it('discards a prefetched entry if a snapshot was installed meanwhile', async () => {
     const state = setup((index) => index === 11);
     state.applier.onCommitted(to(12));
     state.applier.run();
@@ -148,8 +146,8 @@ describe('applying in order', () => {
     expect(state.log).toEqual(['load 11', 'apply 16', 'run to 16']);
   });
 
-  /** Entry 12 is no longer in memory, and a read of the log for it is under way. */
-  const fetching = (): { state: Setup; come: () => Promise<void> } => {
+  /** Evicts entry 12 and leaves its WAL read pending. */
+  const fetching = (): { state: Setup; finishFetch: () => Promise<void> } => {
     const state = setup((index) => index === 16);
     const entry = state.entries.get(12) as CommittedEntry;
     state.entries.delete(12);
@@ -158,42 +156,42 @@ describe('applying in order', () => {
     state.applier.run();
     expect(state.log).toEqual(['apply 11', 'fetch 12-14', 'run to 11']);
     state.log.length = 0;
-    const come = (): Promise<void> => {
+    const finishFetch = (): Promise<void> => {
       state.entries.set(12, entry);
       state.fetched?.();
       return settle();
     };
-    return { state, come };
+    return { state, finishFetch };
   };
 
-  it('entries that are no longer in memory come from the log, once', async () => {
-    const { state, come } = fetching();
-    await come();
+  it('fetches evicted entries from the WAL once', async () => {
+    const { state, finishFetch } = fetching();
+    await finishFetch();
     expect(state.log).toEqual(['apply 12', 'apply 13', 'apply 14', 'run to 14']);
   });
 
-  it('what is wrong with an entry that came from the log is told', async () => {
-    const { state, come } = fetching();
-    state.rotten = 12;
-    await come();
-    expect(state.log).toEqual(['Error: rotten 12']);
+  it('reports errors from applying a fetched entry', async () => {
+    const { state, finishFetch } = fetching();
+    state.corrupt = 12;
+    await finishFetch();
+    expect(state.log).toEqual(['Error: corrupt 12']);
   });
 
-  it('a read of the log that ends after a snapshot has come says nothing of the new rows', async () => {
-    const { state, come } = fetching();
+  it('ignores a fetch that completes after a snapshot install', async () => {
+    const { state, finishFetch } = fetching();
     state.applier.pause();
     state.applier.restart(to(15));
     state.applier.onCommitted(to(16));
     state.applier.run();
     expect(state.log).toEqual(['load 16']);
-    await come();
+    await finishFetch();
     expect(state.log).toEqual(['load 16']);
     state.loading?.();
     await settle();
     expect(state.log).toEqual(['load 16', 'apply 16', 'run to 16']);
   });
 
-  it('a full overlay makes it wait', () => {
+  it('waits while the overlay is full', () => {
     const state = setup();
     state.saturated = true;
     state.applier.onCommitted(to(12));
@@ -204,11 +202,11 @@ describe('applying in order', () => {
     expect(state.applier.applied).toBe(12);
   });
 
-  it('commit and applied never go back', () => {
+  it('asserts that the commit and applied indexes never decrease', () => {
     const { applier } = setup();
     applier.onCommitted(to(14));
-    expect(() => applier.onCommitted(to(13))).toThrow(/goes back/);
+    expect(() => applier.onCommitted(to(13))).toThrow(/must not decrease/);
     applier.run();
-    expect(() => applier.restart(to(11))).toThrow(/goes back/);
+    expect(() => applier.restart(to(11))).toThrow(/must not decrease/);
   });
 });

@@ -19,7 +19,7 @@ import type {
   ShardResult,
 } from '../../../src/raftstore/replica/types.js';
 
-/** A leader whose host may not know the time of day yet, or has a nearly full disk. */
+/** Creates a leader's request queues with the given clock and disk state. */
 function leader(trusted: boolean, spaceLow = false) {
   const host = {
     clusterNow: () => 0 as EpochMs,
@@ -52,7 +52,7 @@ function leader(trusted: boolean, spaceLow = false) {
   });
 }
 
-/** What a forwarded write is answered at once; null: it waits for its turn. */
+/** Returns the write's immediate result, or null if it was queued. */
 function answerTo(
   callers: PendingRequests,
   name: string,
@@ -82,27 +82,27 @@ function answerTo(
 }
 
 describe('a write that reaches a leader', () => {
-  it('gets no deadline from a clock that nobody trusts yet', () => {
+  it('is rejected if it has a relative TTL and the clock is not trusted', () => {
     const callers = leader(false);
     expect(answerTo(callers, 'set', ['k', 'v', 'PX', '9000'])).toEqual({ kind: 'not-leader' });
     expect(answerTo(callers, 'set', ['k', 'v'])).toBeNull();
     expect(answerTo(callers, 'set', ['k', 'v', 'PXAT', '1800000000000'])).toBeNull();
   });
 
-  it('gets its deadline from one that is trusted', () => {
+  it('may have a relative TTL once the clock is trusted', () => {
     expect(answerTo(leader(true), 'set', ['k', 'v', 'PX', '9000'])).toBeNull();
   });
 
-  it('is refused on a nearly full disk when data would grow; what a probe writes goes again', () => {
+  it('is rejected on a nearly full disk if it adds data, unless it is a readiness probe', () => {
     const callers = leader(true, true);
     expect(answerTo(callers, 'set', ['k', 'v'])).toEqual({ kind: 'refused', code: 'FULL' });
     expect(answerTo(callers, 'del', ['k'])).toBeNull();
     expect(answerTo(callers, 'set', ['k', 'v'], PROBE_DATABASE)).toBeNull();
   });
 
-  it('waits beside an entry of many writes until as many have gathered', () => {
+  it('is delayed behind a large in-flight batch until an equally large one has queued', () => {
     const callers = leader(true);
-    /** How many writes the entry has that leaves now, when so many more have come. */
+    /** Queues more writes and returns how many are then proposed. */
     const leaving = (more: number): number => {
       for (let i = 0; i < more; i++) answerTo(callers, 'set', ['k', 'v']);
       let writes = 0;
@@ -114,18 +114,18 @@ describe('a write that reaches a leader', () => {
     expect(leaving(10)).toBe(10);
     expect(leaving(9)).toBe(0);
     expect(leaving(1)).toBe(10);
-    // Two entries are on their way: the third waits whatever gathers.
+    // Two entries are in flight, which is the limit.
     expect(leaving(30)).toBe(0);
   });
 });
 
-describe('a command of the meta group', () => {
-  it('is told at its deadline that it was never proposed', () => {
+describe('a metadata command', () => {
+  it('fails as retryable if it times out before being proposed', () => {
     const callers = leader(false);
     const given: unknown[] = [];
     const done = (answer: unknown) => void given.push(answer);
     callers.proposeMeta({ command: Buffer.of(1), deadline: 1000 as MonoMs, done });
-    callers.submit(() => expect.fail('nothing is stamped yet'));
+    callers.submit(() => expect.fail('must not propose with an untrusted clock'));
     callers.rejectTimedOut(999 as MonoMs);
     expect(given).toEqual([]);
     callers.rejectTimedOut(1000 as MonoMs);

@@ -11,8 +11,8 @@ const entry = (index: number, inTerm: number, size: number) => ({
   bytes: new Uint8Array(size).fill(index),
 });
 
-describe('entries in memory', () => {
-  it('an entry is found by index and term; a conflict replaces it', () => {
+describe('EntryCache', () => {
+  it('looks up entries by index and term, and replaces conflicting ones', () => {
     const cache = new EntryCache(MAX_BYTES);
     cache.put(entry(5, 1, 10));
     expect(cache.get(logIndex(5), term(2))).toBeUndefined();
@@ -22,7 +22,7 @@ describe('entries in memory', () => {
     expect(cache.size).toBe(1);
   });
 
-  it('what was applied is let go of, what was not stays', () => {
+  it('evicts only applied entries on trim', () => {
     const cache = new EntryCache(MAX_BYTES);
     for (let i = 1; i <= 5; i++) cache.put(entry(i, 1, 10));
     cache.trim(logIndex(2));
@@ -36,7 +36,7 @@ describe('entries in memory', () => {
     expect(cache.size).toBe(1);
   });
 
-  it('beyond its bytes lets go of what is durable, and what remains is trimmed as ever', () => {
+  it('evicts durable entries when over its size limit', () => {
     const cache = new EntryCache(MAX_BYTES);
     const all = Array.from({ length: 6 }, (_, i) => entry(i + 1, 1, 30));
     const metas = all.map(({ bytes, ...rest }) => ({ ...rest, size: bytes.length }));
@@ -44,7 +44,7 @@ describe('entries in memory', () => {
     cache.onDurable(metas.slice(0, 3));
     expect(cache.size).toBe(3);
     for (const one of all.slice(3)) cache.put(one);
-    // Entry 5 was overwritten meanwhile: what came instead is not durable yet.
+    // Entry 5 is overwritten, and its replacement is not durable yet.
     cache.put(entry(5, 2, 30));
     cache.onDurable(metas.slice(3, 5));
     expect([4, 5, 6].map((i) => cache.get(logIndex(i), null)?.term)).toEqual([undefined, 2, 1]);
@@ -56,7 +56,7 @@ describe('entries in memory', () => {
     expect(cache.size).toBe(2);
   });
 
-  it('payloads of an append count only for the entries the core takes', () => {
+  it('caches staged payloads only for entries that Raft accepts', () => {
     const cache = new EntryCache(MAX_BYTES);
     cache.put(entry(7, 3, 4));
     const meta = (index: number, inTerm: number, size: number) => ({
@@ -65,7 +65,7 @@ describe('entries in memory', () => {
       kind: 'normal' as const,
       size,
     });
-    // A stale leader's append brings another entry 7: it must not replace what is here.
+    // A stale leader's entry 7 must not replace the cached one.
     cache.stage([meta(7, 2, 2), meta(8, 3, 1)], [new Uint8Array([9, 9]), new Uint8Array([8])]);
     expect(cache.get(logIndex(7), term(3))?.bytes).toHaveLength(4);
     expect(cache.take(meta(8, 3, 1)).bytes).toEqual(new Uint8Array([8]));

@@ -8,8 +8,8 @@ const waiter = (log: string[], name: string, deadline = 1000) => ({
 });
 const answer = (i: number): string => `ok${i}`;
 
-describe('who waits for which entry', () => {
-  it('answers every command of an entry in order', () => {
+describe('PendingProposals', () => {
+  it('completes an entry’s commands in order', () => {
     const flights = new PendingProposals<string>();
     const log: string[] = [];
     flights.add(logIndex(5), term(2), [waiter(log, 'a'), waiter(log, 'b')]);
@@ -20,7 +20,7 @@ describe('who waits for which entry', () => {
     expect(flights.size).toBe(0);
   });
 
-  it('an entry of another term at the same index: surely never applied', () => {
+  it('fails a proposal overwritten in another term', () => {
     const flights = new PendingProposals<string>();
     const log: string[] = [];
     flights.add(logIndex(5), term(2), [waiter(log, 'a')]);
@@ -28,7 +28,7 @@ describe('who waits for which entry', () => {
     expect(log).toEqual(['a:lost']);
   });
 
-  it('a snapshot that jumped over the index: lost too, later ones still wait', () => {
+  it('fails a skipped proposal without affecting later ones', () => {
     const flights = new PendingProposals<string>();
     const log: string[] = [];
     flights.add(logIndex(5), term(2), [waiter(log, 'a')]);
@@ -37,7 +37,7 @@ describe('who waits for which entry', () => {
     expect(log).toEqual(['a:lost', 'b:ok0']);
   });
 
-  it('past the deadline a caller is told once; its entry keeps its place', () => {
+  it('times a waiter out once and still completes the others', () => {
     const flights = new PendingProposals<string>();
     const log: string[] = [];
     flights.add(logIndex(5), term(2), [waiter(log, 'a', 10), waiter(log, 'b', 99)]);
@@ -47,7 +47,7 @@ describe('who waits for which entry', () => {
     expect(log).toEqual(['a:late', 'b:ok1']);
   });
 
-  it('leadership lost: everybody in flight hears the same, nobody twice', () => {
+  it('notifies each waiter exactly once when leadership is lost', () => {
     const flights = new PendingProposals<string>();
     const log: string[] = [];
     flights.add(logIndex(5), term(2), [waiter(log, 'a')]);

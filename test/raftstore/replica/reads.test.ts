@@ -18,16 +18,16 @@ function setup() {
     result: VALUE as ReadResult | Promise<ReadResult>,
     lease: true,
     log: [] as string[],
-    asked: [] as string[],
-    timed: [] as PendingRead[],
+    readIndexCalls: [] as string[],
+    needingTime: [] as PendingRead[],
     woken: 0,
-    mayAsk: true,
+    canStartRound: true,
     rounds: [] as string[],
     now: 0,
     costMs: 0,
-    pact: NOT_MERGING as MergeState,
+    mergeState: NOT_MERGING as MergeState,
   };
-  const descriptor = () => ({ pact: state.pact });
+  const descriptor = () => ({ mergeState: state.mergeState });
   const machine = {
     read: () => {
       state.now += state.costMs;
@@ -44,11 +44,11 @@ function setup() {
     applied: () => state.applied,
     monotonic: () => state.now as MonoMs,
     clusterNow: () => 0 as EpochMs,
-    advanceLogTime: (read) => state.timed.push(read),
+    advanceLogTime: (read) => state.needingTime.push(read),
     leaseHolds: () => state.lease,
     wake: () => void state.woken++,
     fail: (error) => state.log.push(String(error)),
-    canStartRound: () => state.mayAsk,
+    canStartRound: () => state.canStartRound,
     startRound: (reads) => state.rounds.push(`begins ${reads}`),
     endRound: (batch) => state.rounds.push(`ends ${batch}`),
   });
@@ -62,7 +62,7 @@ function setup() {
         state.log.push(`${name}:${answer.kind}${code}`);
       },
     });
-  /** As the replica does it: at once if it may, else with the next round. */
+  /** Like the replica: serves the read immediately if possible, otherwise queues it. */
   const stale = (name: string, maxStalenessMs: number) => {
     const pending: PendingRead = {
       command: { code: 1, database: 0, args: [] },
@@ -72,26 +72,27 @@ function setup() {
     };
     return queue.tryStaleRead(pending) || queue.add(pending);
   };
-  const begin = () => queue.submit((context, mode) => state.asked.push(`${context} ${mode}`));
+  const begin = () =>
+    queue.submit((context, mode) => state.readIndexCalls.push(`${context} ${mode}`));
   return { state, queue, read, stale, begin };
 }
 
 describe('linearizable reads', () => {
-  it('all that wait share one round; those that come later share the next', () => {
+  it('share one round, and later reads share the next', () => {
     const { state, queue, read, begin } = setup();
     read('a');
     read('b');
     begin();
     read('c');
     begin();
-    expect(state.asked).toEqual(['1 confirmed']);
+    expect(state.readIndexCalls).toEqual(['1 confirmed']);
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     begin();
     expect(state.log).toEqual(['a:reply', 'b:reply']);
-    expect(state.asked).toEqual(['1 confirmed', '2 confirmed']);
+    expect(state.readIndexCalls).toEqual(['1 confirmed', '2 confirmed']);
   });
 
-  it('that take long share the event loop: a turn runs some, the next goes on', () => {
+  it('yield when the time budget is spent and continue in the next iteration', () => {
     const { state, queue, read, begin } = setup();
     state.costMs = 1.5;
     for (const name of ['a', 'b', 'c']) read(name);
@@ -105,7 +106,7 @@ describe('linearizable reads', () => {
     expect(queue.pending).toBe(0);
   });
 
-  it('that apply has reached share it, too, and what is left may still come too late', () => {
+  it('also yield when released by apply, and deferred reads can time out', () => {
     const { state, queue, read, begin } = setup();
     state.costMs = 5;
     for (const name of ['a', 'b', 'c']) read(name);
@@ -120,15 +121,15 @@ describe('linearizable reads', () => {
     expect(state.log).toEqual(['a:reply', 'b:reply', 'c:refused TIMEOUT']);
   });
 
-  it('gather while the node holds its rounds back, and every round that begins ends', () => {
+  it('queue while the batcher delays rounds, and end every round they start', () => {
     const { state, queue, read, begin } = setup();
-    state.mayAsk = false;
+    state.canStartRound = false;
     read('a');
     read('b');
     begin();
     expect(queue.hasWork).toBe(false);
-    expect(state.asked).toEqual([]);
-    state.mayAsk = true;
+    expect(state.readIndexCalls).toEqual([]);
+    state.canStartRound = true;
     begin();
     expect(state.rounds).toEqual(['begins 2']);
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
@@ -139,7 +140,7 @@ describe('linearizable reads', () => {
     expect(state.rounds.slice(2)).toEqual(['begins 1', 'ends 3']);
   });
 
-  it('wait until their index is applied here', () => {
+  it('wait until their read index is applied', () => {
     const { state, queue, read, begin } = setup();
     read('a');
     begin();
@@ -150,7 +151,7 @@ describe('linearizable reads', () => {
     expect(state.log).toEqual(['a:reply']);
   });
 
-  it('an answer for a context that is gone is ignored: nothing rides on an old confirmation', () => {
+  it('ignore a confirmation for a finished round', () => {
     const { state, queue, read, begin } = setup();
     read('a');
     begin();
@@ -159,10 +160,10 @@ describe('linearizable reads', () => {
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(5) });
     expect(state.log).toEqual(['a:not-leader']);
     begin();
-    expect(state.asked.at(-1)).toBe('2 confirmed');
+    expect(state.readIndexCalls.at(-1)).toBe('2 confirmed');
   });
 
-  it('past its deadline a read is refused; too many are refused at once', () => {
+  it('are rejected on timeout or when the queue is full', () => {
     const { state, queue, read } = setup();
     expect(read('a', LINEARIZABLE, 10)).toBe(true);
     expect(read('b')).toBe(true);
@@ -172,33 +173,33 @@ describe('linearizable reads', () => {
     expect(state.log).toEqual(['a:refused TIMEOUT']);
   });
 
-  it('a lease lost between check and read sends the read through a round (scenario 22)', () => {
+  it('fall back to ReadIndex if the lease expires before the read completes', () => {
     const { state, queue, read, begin } = setup();
     read('a', LEASE);
     begin();
-    expect(state.asked).toEqual(['1 lease']);
+    expect(state.readIndexCalls).toEqual(['1 lease']);
     state.lease = false;
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.log).toEqual([]);
-    // It may have been read from the disk, in no turn of the replica's.
+    // A disk read can complete outside a scheduler run, so it must wake the replica.
     expect(state.woken).toBe(1);
     begin();
-    expect(state.asked).toEqual(['1 lease', '2 confirmed']);
+    expect(state.readIndexCalls).toEqual(['1 lease', '2 confirmed']);
   });
 
-  it('a passed deadline asks for time, once; then applied cluster time decides', () => {
+  it('advance log time once when they find an expired key', () => {
     const { state, queue, read, begin } = setup();
     state.result = { kind: 'needs-time' };
     read('a');
     begin();
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
-    expect(state.timed).toHaveLength(1);
+    expect(state.needingTime).toHaveLength(1);
     state.result = VALUE;
-    queue.run(state.timed[0] ?? expect.fail('no read'), true);
+    queue.run(state.needingTime[0] ?? expect.fail('no read'), true);
     expect(state.log).toEqual(['a:reply']);
   });
 
-  it('a replica that stops tells everybody', () => {
+  it('all fail when the replica stops', () => {
     const { state, queue, read, begin } = setup();
     read('a');
     begin();
@@ -216,28 +217,28 @@ describe('a read of a shard that is frozen', () => {
     at: { index: logIndex(10), term: term(1) },
   };
 
-  it('is asked again, until its keys have a new owner', () => {
+  it('fails with moved', () => {
     const { state, queue, read, begin } = setup();
     read('a');
     begin();
-    state.pact = frozen;
+    state.mergeState = frozen;
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.log).toEqual(['a:moved']);
   });
 
-  it('makes nothing fresh: the new owner may have taken writes by now', () => {
+  it('does not enable stale reads, since the merge target may have newer writes', () => {
     const { state, queue, read, stale, begin } = setup();
-    state.pact = frozen;
+    state.mergeState = frozen;
     read('a');
     begin();
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
-    state.pact = NOT_MERGING;
+    state.mergeState = NOT_MERGING;
     stale('b', 1000);
     expect(state.log).toEqual(['a:moved']);
   });
 });
 
-describe('a read that the machine rejects', () => {
+describe('a read that the state machine rejects', () => {
   const rejecting = async (error: unknown) => {
     const { state, queue, read, begin } = setup();
     state.result = Promise.reject(error);
@@ -248,23 +249,23 @@ describe('a read that the machine rejects', () => {
     return state.log;
   };
 
-  it('because the replica was replaced meanwhile is asked elsewhere, and the replica stays', async () => {
+  it('is retried elsewhere if the state machine was replaced', async () => {
     expect(await rejecting(new RkvError('NOT_READY', 'replaced'))).toEqual(['a:not-leader']);
   });
 
-  it('because too much waits, or its deadline passed, is refused as that', async () => {
+  it('keeps its OVERLOADED or TIMEOUT code', async () => {
     expect(await rejecting(new RkvError('OVERLOADED', 'full'))).toEqual(['a:refused OVERLOADED']);
     expect(await rejecting(new RkvError('TIMEOUT', 'late'))).toEqual(['a:refused TIMEOUT']);
   });
 
-  it('because a row is wrong, or for a reason nobody foresaw, is told to the node', async () => {
-    const corrupt = new RkvError('CORRUPT', 'a row');
+  it('is reported to the node on corruption or an unexpected error', async () => {
+    const corrupt = new RkvError('CORRUPT', 'bad checksum');
     expect(await rejecting(corrupt)).toEqual(['a:refused FENCED', String(corrupt)]);
     const other = new Error('what?');
     expect(await rejecting(other)).toEqual(['a:refused FENCED', String(other)]);
   });
 
-  it('a stale read runs at once while the last round served here is young enough', () => {
+  it('a stale read runs immediately if the last round is recent enough', () => {
     const { state, queue, read, stale, begin } = setup();
     stale('first', 1000);
     expect(state.log).toEqual([]);
@@ -273,7 +274,7 @@ describe('a read that the machine rejects', () => {
     state.now = 150;
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
     expect(state.log).toEqual(['first:reply']);
-    // The age counts from the beginning of the round, not from its end.
+    // Staleness is measured from the start of the round.
     state.now = 200;
     stale('young', 101);
     stale('old', 100);
@@ -285,7 +286,7 @@ describe('a read that the machine rejects', () => {
     expect(state.log).toHaveLength(3);
   });
 
-  it('an index that is not applied yet makes nothing fresh', () => {
+  it('a round enables stale reads only once its index is applied', () => {
     const { state, queue, read, stale, begin } = setup();
     read('a');
     begin();
@@ -297,7 +298,7 @@ describe('a read that the machine rejects', () => {
     expect(state.log).toEqual(['a:reply', 'c:reply']);
   });
 
-  it('a replica that was dropped and filled again has nothing fresh', () => {
+  it('rejectAll resets freshness', () => {
     const { state, queue, read, stale, begin } = setup();
     read('a');
     begin();

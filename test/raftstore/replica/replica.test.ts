@@ -1,4 +1,4 @@
-/** One replica with its real core: what its parts make of each other's news. */
+/** Tests how a replica's components interact, using the real Raft core. */
 import { describe, expect, it } from 'vitest';
 import { epoch, epochMs, shardId } from '../../../src/common/ids.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
@@ -14,7 +14,7 @@ describe('entries that a restarted replica reads back from its log', () => {
     expect(follower.replica.applied).toBe(2);
   });
 
-  it('tell the host what is wrong with them', async () => {
+  it('report apply errors as fatal', async () => {
     const follower = new Follower([ENTRY, ENTRY]);
     follower.apply = ({ index }) => {
       if (index === 2) throw new Error('written by a newer version');
@@ -25,7 +25,7 @@ describe('entries that a restarted replica reads back from its log', () => {
 });
 
 describe('a follower whose store is slower than its log', () => {
-  it('holds so many bytes in memory, and applies the others from its log', async () => {
+  it('caches entries up to the limit and reads the rest from the WAL', async () => {
     const follower = new Follower([], { maxUnappliedBytes: 10 });
     const applied: number[] = [];
     follower.apply = ({ index }) => void applied.push(index);
@@ -38,7 +38,7 @@ describe('a follower whose store is slower than its log', () => {
   });
 });
 
-describe('a snapshot whose record is on its way to the disk', () => {
+describe('while a snapshot’s WAL record is being written', () => {
   const request = {
     attempt: 1,
     source: shardId(2),
@@ -49,7 +49,7 @@ describe('a snapshot whose record is on its way to the disk', () => {
   };
   const TAKEOVER = encodeEntry({ kind: 'commitMerge', timestamp: epochMs(0), request });
 
-  it('is not overtaken by a replica that waited for a takeover', async () => {
+  it('apply stays paused even if a blocked merge becomes ready', async () => {
     const follower = new Follower();
     follower.mustWait = true;
     await follower.append(1, [ENTRY, TAKEOVER, ENTRY, ENTRY], 4).sync();
@@ -62,7 +62,7 @@ describe('a snapshot whose record is on its way to the disk', () => {
     expect(follower.replica.applied).toBe(4);
   });
 
-  it('is not overtaken by one that was behind with applying while its disk hung', async () => {
+  it('apply stays paused on a replica that fell behind during a disk stall', async () => {
     const follower = new Follower();
     follower.saturated = true;
     follower.diskHangs = true;
@@ -77,22 +77,22 @@ describe('a snapshot whose record is on its way to the disk', () => {
   });
 });
 
-it('a snapshot of a leader that leads no more is refused for that, not for its age', () => {
+it('a snapshot from a deposed leader is rejected with that reason', () => {
   const follower = new Follower().heartbeat(1, 1).heartbeat(3, 2).offer(500, 1, 1);
-  expect(follower.snapshots).toEqual(['refused: leadership has moved since it was begun']);
+  expect(follower.snapshots).toEqual(['refused: the leader changed during the snapshot transfer']);
 });
 
-it('a snapshot is judged also when the next entry to be applied meets a bad row', async () => {
+it('a snapshot is handled even if the next entry would hit a corrupt record', async () => {
   const follower = new Follower();
   follower.saturated = true;
   await follower.append(1, [ENTRY, ENTRY], 2).sync();
   follower.saturated = false;
   follower.apply = () => {
-    throw new Error('a row fails its check');
+    throw new Error('checksum mismatch');
   };
   follower.offer(1);
-  expect(follower.snapshots).toEqual(['refused: the snapshot is older than what is here']);
-  expect(() => follower.turn()).toThrow('a row fails its check');
+  expect(follower.snapshots).toEqual(["refused: the snapshot is older than the replica's state"]);
+  expect(() => follower.turn()).toThrow('checksum mismatch');
   follower.replica.quarantine();
   await follower.offer(500).sync();
   expect(follower.snapshots.slice(1)).toEqual(['installed']);

@@ -35,12 +35,14 @@ const append = (from: number, to: number): Message =>
     })),
   }) as unknown as Message;
 
-/** A member's messages out of a cache, a log's memory and a log's disk, with what was called. */
+/**
+ * Creates a sender with the given entry cache, WAL cache and disk contents, and records its calls.
+ */
 function ship(held: { cached?: LogEntry[]; recent?: LogEntry[] | null; disk?: LogEntry[] | null }) {
   const calls: string[] = [];
   const cache = new EntryCache(1000);
   for (const one of held.cached ?? []) cache.put(one);
-  const shipping = new MessageSender({
+  const sender = new MessageSender({
     group: 3 as never,
     raft: {
       pauseAppends: () => calls.push('pause'),
@@ -60,46 +62,46 @@ function ship(held: { cached?: LogEntry[]; recent?: LogEntry[] | null; disk?: Lo
     compact: () => calls.push('compact'),
     stopped: () => false,
   });
-  return { shipping, calls };
+  return { sender, calls };
 }
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-describe('where the bytes of an append come from', () => {
-  it('what is not applied yet comes from the cache, at once', () => {
-    const { shipping, calls } = ship({ cached: [entry(5), entry(6)] });
-    shipping.send(append(5, 6));
+describe('MessageSender', () => {
+  it('sends unapplied entries synchronously from the entry cache', () => {
+    const { sender, calls } = ship({ cached: [entry(5), entry(6)] });
+    sender.send(append(5, 6));
     expect(calls).toEqual(['send 5,6']);
   });
 
-  it('what was applied comes from the log’s memory, at once', () => {
-    const { shipping, calls } = ship({ cached: [entry(6)], recent: [entry(5), entry(6)] });
-    shipping.send(append(5, 6));
+  it('sends applied entries synchronously from the WAL cache', () => {
+    const { sender, calls } = ship({ cached: [entry(6)], recent: [entry(5), entry(6)] });
+    sender.send(append(5, 6));
     expect(calls).toEqual(['send 5,6']);
   });
 
-  it('what is older comes from the disk, and the member’s progress waits for it', async () => {
-    const { shipping, calls } = ship({ disk: [entry(5)] });
-    shipping.send(append(5, 5));
+  it('pauses replication while it reads older entries from disk', async () => {
+    const { sender, calls } = ship({ disk: [entry(5)] });
+    sender.send(append(5, 5));
     expect(calls).toEqual(['pause']);
     await settled();
     expect(calls).toEqual(['pause', 'send 5', 'wake', 'resume', 'wake']);
   });
 
-  it('what is older and what this turn adds go together: the log has both at its end', async () => {
+  it('reads the WAL only after the current run’s entries are written', async () => {
     const held = { cached: [entry(6)], disk: [entry(5)] };
-    const { shipping, calls } = ship(held);
-    shipping.send(append(5, 6));
+    const { sender, calls } = ship(held);
+    sender.send(append(5, 6));
     held.disk = [entry(5), entry(6)];
     await settled();
     expect(calls).toEqual(['pause', 'send 5,6', 'wake', 'resume', 'wake']);
   });
 
-  it('what comes behind an append from the disk is sent behind it, but heartbeats are not', async () => {
-    const { shipping, calls } = ship({ cached: [entry(6)], disk: [entry(5)] });
-    shipping.send(append(5, 5));
-    shipping.send(append(6, 6));
-    shipping.send({ kind: 'heartbeat', to: 2 as ReplicaId } as Message);
+  it('queues appends, but not heartbeats, behind a disk read', async () => {
+    const { sender, calls } = ship({ cached: [entry(6)], disk: [entry(5)] });
+    sender.send(append(5, 5));
+    sender.send(append(6, 6));
+    sender.send({ kind: 'heartbeat', to: 2 as ReplicaId } as Message);
     expect(calls).toEqual(['pause', 'send ']);
     await settled();
     const sent = calls.filter((call) => call.startsWith('send'));
@@ -107,9 +109,9 @@ describe('where the bytes of an append come from', () => {
     expect(calls.slice(-2)).toEqual(['resume', 'wake']);
   });
 
-  it('what the log has let go of is let go of by the core too, which then sends a snapshot', async () => {
-    const { shipping, calls } = ship({ disk: null });
-    shipping.send(append(5, 5));
+  it('notifies Raft when the entries were compacted', async () => {
+    const { sender, calls } = ship({ disk: null });
+    sender.send(append(5, 5));
     await settled();
     expect(calls).toEqual(['pause', 'compact', 'unreachable', 'resume', 'wake']);
   });

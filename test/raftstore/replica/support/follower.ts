@@ -1,4 +1,4 @@
-/** Replica 2 of a shard, which follows: its core is the real one, disk, store and host are not. */
+/** A follower (replica 2) with a real Raft core and a fake WAL, store and node. */
 import {
   type EpochMs,
   groupId,
@@ -25,22 +25,22 @@ const LIMITS = { runCommands: 1000, runMs: 1000, maxUnappliedBytes: 1000 };
 export class Follower {
   readonly replica: Replica;
   readonly sent: Message[] = [];
-  /** What ended the node. */
+  /** Fatal errors reported by the replica. */
   readonly fatal: string[] = [];
-  /** What became of the snapshots it was offered. */
+  /** The outcome of each offered snapshot. */
   readonly snapshots: string[] = [];
-  /** Where reads of the log began. */
+  /** The first index of each WAL read. */
   readonly reads: number[] = [];
-  /** The store is behind with its flushes. */
+  /** Simulates a full overlay. */
   saturated = false;
   diskHangs = false;
-  /** A shard that is to be taken over does not stand at its freeze yet. */
+  /** Simulates a merge source that has not applied its freeze yet. */
   mustWait = false;
   apply: (entry: CommittedEntry) => void = () => undefined;
   readonly #log = new Map<LogIndex, LogEntry>();
   readonly #writes: (() => void)[] = [];
 
-  /** `logged`: what its log holds at its start, all of it committed and nothing of it applied. */
+  /** @param logged - Initial log entries, all committed and none applied. */
   constructor(logged: readonly Uint8Array[] = [], limits: Partial<ReplicaLimits> = {}) {
     const entries = logged.map((bytes, i) => entryOf(i + 1, bytes));
     for (const entry of entries) this.#log.set(entry.index, entry);
@@ -64,7 +64,7 @@ export class Follower {
     });
   }
 
-  /** The leader's next entries, from `first` on. */
+  /** Delivers an append from the leader, starting at index `first`. */
   append(first: number, payloads: readonly Uint8Array[], commit: number): this {
     const entries = payloads.map((bytes, i) => metaOf(entryOf(first + i, bytes)));
     const prevTerm = term(first === 1 ? 0 : 1);
@@ -78,13 +78,13 @@ export class Follower {
     return this.turn();
   }
 
-  /** A turn, and what it writes stays on its way to the disk. */
+  /** Processes the replica once. Its WAL writes stay pending until `sync`. */
   turn(): this {
     this.replica.process();
     return this;
   }
 
-  /** All that was written is durable, and what follows from it is done. */
+  /** Completes WAL writes and processes the replica until none are pending. */
   async sync(): Promise<this> {
     do {
       for (const durable of this.#writes.splice(0)) durable();
@@ -94,7 +94,7 @@ export class Follower {
     return this;
   }
 
-  /** A snapshot of what was applied up to `index` has come from the leader of a term. */
+  /** Offers a snapshot at `index` from replica `from`. */
   offer(index: number, from = 1, inTerm = 1): this {
     const floor = { index: at(index), term: term(1) };
     const told = (what: string) => () => void this.snapshots.push(what);
