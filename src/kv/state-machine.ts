@@ -140,7 +140,7 @@ export class ShardStateMachine implements StateMachine {
   }
 
   async nextExpiryEntry(now: EpochMs, count: number): Promise<EntryPayload | null> {
-    if (this.state.descriptor.pact.kind === 'frozen') return null;
+    if (this.state.descriptor.mergeState.kind === 'frozen') return null;
     const next = this.state.nextExpiry();
     if (next === null || next > now) return null;
     const candidates = await this.state.findExpired(now, count);

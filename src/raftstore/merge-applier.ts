@@ -110,8 +110,8 @@ export class MergeApplier {
   #isSourceFrozen({ source, attempt }: CommitMergeRequest): boolean {
     const replica = this.#deps.replicas.get(source);
     if (replica === undefined || replica.unavailable) return false;
-    const { pact } = replica.descriptor;
-    return pact.kind === 'frozen' && pact.attempt === attempt;
+    const { mergeState } = replica.descriptor;
+    return mergeState.kind === 'frozen' && mergeState.attempt === attempt;
   }
 
   /** Wakes any target that is waiting for `group` to freeze. */
@@ -203,6 +203,6 @@ export class MergeApplier {
   #isSourceObsolete({ into, attempt }: CompletedMerge): boolean {
     const target = this.#deps.replicas.get(into);
     if (target === undefined) return this.#deps.lifecycle.hasTombstone(into);
-    return target.machine !== null && isAttemptFinished(target.descriptor.pact, attempt);
+    return target.machine !== null && isAttemptFinished(target.descriptor.mergeState, attempt);
   }
 }

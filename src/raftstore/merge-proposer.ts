@@ -113,8 +113,8 @@ export class MergeProposer {
 
   #advance(replica: Replica, desired: DesiredMerge, now: MonoMs): void {
     const { group, descriptor } = replica;
-    const { pact } = descriptor;
-    const name = `${desired.attempt} ${desired.phase} ${pact.kind}`;
+    const { mergeState } = descriptor;
+    const name = `${desired.attempt} ${desired.phase} ${mergeState.kind}`;
     const known = this.#stages.get(group);
     const stage = known?.name === name ? known : { name, since: now };
     if (stage !== known) {
@@ -125,7 +125,7 @@ export class MergeProposer {
     const waitedMs = now - stage.since;
     switch (desired.phase) {
       case 'hold':
-        if (pact.kind === 'held')
+        if (mergeState.kind === 'held')
           this.#abortIfTimedOut(
             group,
             desired,
@@ -136,11 +136,11 @@ export class MergeProposer {
           this.#prepare(replica, desired, 'hold', waitedMs);
         break;
       case 'freeze':
-        if (pact.kind === 'frozen') this.#maybeCommit(replica, desired, waitedMs);
+        if (mergeState.kind === 'frozen') this.#maybeCommit(replica, desired, waitedMs);
         else this.#prepare(replica, desired, 'freeze', waitedMs);
         break;
       case 'release':
-        if (!isAttemptFinished(pact, desired.attempt)) {
+        if (!isAttemptFinished(mergeState, desired.attempt)) {
           const request = { step: 'release', attempt: desired.attempt } as const;
           this.#propose(replica, {
             kind: 'mergeStep',
@@ -150,7 +150,7 @@ export class MergeProposer {
         }
         break;
       case 'commit':
-        if (pact.kind === 'held' && pact.attempt === desired.attempt) {
+        if (mergeState.kind === 'held' && mergeState.attempt === desired.attempt) {
           const { request } = desired;
           this.#propose(replica, {
             kind: 'commitMerge',
@@ -193,9 +193,9 @@ export class MergeProposer {
 
   #maybeCommit(replica: Replica, { attempt }: DesiredMerge, waitedMs: number): void {
     const { group, descriptor } = replica;
-    const { pact } = descriptor;
-    if (pact.kind !== 'frozen' || pact.attempt !== attempt) return;
-    const lagging = replica.view().progress.find(({ match }) => match < pact.at.index);
+    const { mergeState } = descriptor;
+    if (mergeState.kind !== 'frozen' || mergeState.attempt !== attempt) return;
+    const lagging = replica.view().progress.find(({ match }) => match < mergeState.at.index);
     this.#replicatingFreeze.delete(group);
     if (lagging === undefined) {
       this.#requestDecision(group, { kind: 'commit', attempt, source: descriptor });

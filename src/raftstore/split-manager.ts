@@ -109,7 +109,7 @@ export class SplitManager {
   #maybePropose(replica: Replica, now: MonoMs): void {
     const { group, raft, descriptor } = replica;
     const desired = this.#deps.desired().split(group);
-    const isObsolete = desired === null || descriptor.pact.attempt >= desired.attempt;
+    const isObsolete = desired === null || descriptor.mergeState.attempt >= desired.attempt;
     const request = isObsolete ? null : createSplitRequest(descriptor, desired.at, desired.child);
     if (request === null) {
       if (this.#retryAt.delete(group)) raft.setLeaseAllowed(true);

@@ -72,7 +72,7 @@ describe('connection pool', () => {
       const from = clock.monotonic();
       while (broken.length < call) {
         clock.advance(1000);
-        clock.endTurns();
+        clock.runDeferred();
       }
       timeouts.push(clock.monotonic() - from);
     }

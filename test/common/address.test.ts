@@ -16,7 +16,7 @@ describe('addresses', () => {
     ['host', null],
     ['host:70000', null],
     ['http://host:1', null],
-  ])('%s', (text, parts) => expect(parseAddress(text)).toEqual(parts));
+  ])('%s', (text, expected) => expect(parseAddress(text)).toEqual(expected));
 
   it.each([
     ['127.0.0.1:1', true],
@@ -27,7 +27,7 @@ describe('addresses', () => {
     ['[::]:1', false],
     ['127.example.net:1', false],
     ['10.0.0.1:1', false],
-  ])('loopback %s: %s', (text, yes) => expect(isLoopback(text)).toBe(yes));
+  ])('loopback %s: %s', (text, expected) => expect(isLoopback(text)).toBe(expected));
 
   it.each([
     ['0.0.0.0:1', true],
@@ -38,12 +38,16 @@ describe('addresses', () => {
     ['10.0.0.0:1', false],
     ['[::1]:1', false],
     ['localhost:1', false],
-  ])('wildcard %s: %s', (text, yes) => expect(isWildcard(splitAddress(text).host)).toBe(yes));
+  ])('wildcard %s: %s', (text, expected) =>
+    expect(isWildcard(splitAddress(text).host)).toBe(expected),
+  );
 
   it.each([
     ['[::1]:7410', { host: '::1', port: 7410 }],
     ['::ffff:127.0.0.1:7410', { host: '::ffff:127.0.0.1', port: 7410 }],
-  ])('splits a socket address: %s', (text, parts) => expect(splitAddress(text)).toEqual(parts));
+  ])('splits a socket address: %s', (text, expected) =>
+    expect(splitAddress(text)).toEqual(expected),
+  );
 
   it('keeps IPv6 brackets when replacing the port', () => {
     expect(withPort('[::1]:0', 7410)).toBe('[::1]:7410');

@@ -4,8 +4,8 @@ import { manualClock } from '../support/manual-clock.js';
 
 describe('AdaptiveBatcher', () => {
   it('flushes immediately when few requests are in flight', () => {
-    for (let underWay = 0; underWay < 8; underWay++)
-      expect(isBatchLargeEnough(1, underWay)).toBe(true);
+    for (let inFlight = 0; inFlight < 8; inFlight++)
+      expect(isBatchLargeEnough(1, inFlight)).toBe(true);
   });
 
   it('flushes once as many requests are queued as are in flight', () => {
@@ -17,29 +17,29 @@ describe('AdaptiveBatcher', () => {
   it('flushes once after 5 ms if no reply arrives', () => {
     const clock = manualClock();
     let calls = 0;
-    const gathering = new AdaptiveBatcher(clock, () => {
+    const batcher = new AdaptiveBatcher(clock, () => {
       calls++;
-      expect(gathering.shouldFlush(2, 20)).toBe(true);
+      expect(batcher.shouldFlush(2, 20)).toBe(true);
     });
-    expect(gathering.shouldFlush(1, 20)).toBe(false);
+    expect(batcher.shouldFlush(1, 20)).toBe(false);
     clock.advance(3);
-    expect(gathering.shouldFlush(2, 20)).toBe(false);
+    expect(batcher.shouldFlush(2, 20)).toBe(false);
     clock.advance(1);
     expect(calls).toBe(0);
     clock.advance(1);
     expect(calls).toBe(1);
-    expect(gathering.shouldFlush(1, 22)).toBe(false);
+    expect(batcher.shouldFlush(1, 22)).toBe(false);
     clock.advance(4);
     expect(calls).toBe(1);
   });
 
   it('cancels the timer on flush and on stop', () => {
     const clock = manualClock();
-    const gathering = new AdaptiveBatcher(clock, () => expect.fail('unexpected flush'));
-    expect(gathering.shouldFlush(1, 20)).toBe(false);
-    expect(gathering.shouldFlush(20, 20)).toBe(true);
-    expect(gathering.shouldFlush(1, 20)).toBe(false);
-    gathering.stop();
+    const batcher = new AdaptiveBatcher(clock, () => expect.fail('unexpected flush'));
+    expect(batcher.shouldFlush(1, 20)).toBe(false);
+    expect(batcher.shouldFlush(20, 20)).toBe(true);
+    expect(batcher.shouldFlush(1, 20)).toBe(false);
+    batcher.stop();
     clock.advance(100);
   });
 });

@@ -5,20 +5,20 @@ import { expect, it } from 'vitest';
 import { listen, peerAddress } from '../../src/common/listener.js';
 
 it('listens on every resolved address and rejects if the port is in use', async () => {
-  const came: string[] = [];
+  const accepted: string[] = [];
   const onSocket = (socket: Socket): void => {
-    came.push(peerAddress(socket));
+    accepted.push(peerAddress(socket));
     socket.end();
   };
   const listener = await listen('localhost:0', onSocket);
-  const left: string[] = [];
+  const dialed: string[] = [];
   for (const { address } of await lookup('localhost', { all: true })) {
     const socket = connect(listener.port, address);
     await once(socket, 'connect');
-    left.push(`${socket.localAddress}:${socket.localPort}`);
+    dialed.push(`${socket.localAddress}:${socket.localPort}`);
     await once(socket.resume(), 'close');
   }
-  expect(came).toEqual(left);
+  expect(accepted).toEqual(dialed);
   const taken = listen(`localhost:${listener.port}`, onSocket);
   await expect(taken).rejects.toMatchObject({ code: 'EADDRINUSE' });
   listener.close();

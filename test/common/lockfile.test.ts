@@ -15,17 +15,17 @@ beforeEach(async () => {
 afterEach(() => rm(dir, { recursive: true }));
 
 /** Returns the identity of a process that has exited. */
-async function deadMark(): Promise<ReturnType<typeof identifyProcess>> {
+async function deadProcess(): Promise<ReturnType<typeof identifyProcess>> {
   const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)']);
   await once(child, 'spawn');
-  const mark = identifyProcess(child.pid as number);
-  expect(isAlive(mark)).toBe(true);
+  const identity = identifyProcess(child.pid as number);
+  expect(isAlive(identity)).toBe(true);
   child.kill('SIGKILL');
   await once(child, 'exit');
-  return mark;
+  return identity;
 }
 
-async function mustTake() {
+async function mustAcquire() {
   const result = await acquireLock(path);
   if (result.kind !== 'held') throw new Error(`held by ${result.holder.pid}`);
   return result.lock;
@@ -33,16 +33,16 @@ async function mustTake() {
 
 describe('lock file', () => {
   it('is exclusive and non-reentrant until released', async () => {
-    const lock = await mustTake();
+    const lock = await mustAcquire();
     expect(await acquireLock(path)).toMatchObject({ kind: 'in-use', holder: { pid: process.pid } });
     await lock.release();
-    await (await mustTake()).release();
+    await (await mustAcquire()).release();
     expect(await readdir(dir)).toEqual([]);
   });
 
   it('is acquired by exactly one contender after its holder is killed', async () => {
     for (let round = 0; round < 5; round += 1) {
-      await writeFile(path, JSON.stringify({ ...(await deadMark()), nonce: 'x' }));
+      await writeFile(path, JSON.stringify({ ...(await deadProcess()), nonce: 'x' }));
       const results = await Promise.all(Array.from({ length: 20 }, () => acquireLock(path)));
       const held = results.filter((result) => result.kind === 'held');
       expect(held).toHaveLength(1);
@@ -52,35 +52,35 @@ describe('lock file', () => {
   });
 
   it('detects PID reuse', async () => {
-    const mark = identifyProcess(process.pid);
-    if (mark.startTicks === null) return;
-    expect(isAlive({ ...mark, startTicks: mark.startTicks - 1 })).toBe(false);
-    expect(isAlive({ ...mark, machineBoot: 'an earlier boot' })).toBe(false);
-    await writeFile(path, JSON.stringify({ ...mark, startTicks: mark.startTicks - 1 }));
-    await (await mustTake()).release();
+    const identity = identifyProcess(process.pid);
+    if (identity.startTicks === null) return;
+    expect(isAlive({ ...identity, startTicks: identity.startTicks - 1 })).toBe(false);
+    expect(isAlive({ ...identity, machineBoot: 'an earlier boot' })).toBe(false);
+    await writeFile(path, JSON.stringify({ ...identity, startTicks: identity.startTicks - 1 }));
+    await (await mustAcquire()).release();
   });
 
   it('reports unknown liveness for other containers and hosts', async () => {
-    const mark = identifyProcess(process.pid);
-    if (mark.startTicks === null) return;
-    expect(checkLiveness(mark)).toBe('alive');
-    expect(checkLiveness({ ...mark, host: 'renamed since' })).toBe('alive');
-    expect(checkLiveness({ ...mark, pidNamespace: 'pid:[1]' })).toBe('unseen');
-    expect(checkLiveness({ ...mark, machineBoot: 'another' })).toBe('gone');
-    const foreign = { ...mark, machineBoot: 'another', host: 'another' };
+    const identity = identifyProcess(process.pid);
+    if (identity.startTicks === null) return;
+    expect(checkLiveness(identity)).toBe('alive');
+    expect(checkLiveness({ ...identity, host: 'renamed since' })).toBe('alive');
+    expect(checkLiveness({ ...identity, pidNamespace: 'pid:[1]' })).toBe('unseen');
+    expect(checkLiveness({ ...identity, machineBoot: 'another' })).toBe('gone');
+    const foreign = { ...identity, machineBoot: 'another', host: 'another' };
     expect(checkLiveness(foreign)).toBe('unseen');
     await writeFile(path, JSON.stringify(foreign));
     const held = await acquireLock(path, (holder) => checkLiveness(holder) !== 'gone');
     expect(held).toEqual({ kind: 'in-use', holder: foreign });
-    await (await mustTake()).release();
+    await (await mustAcquire()).release();
   });
 
   it('recovers from crashes while breaking a stale lock', async () => {
-    const dead = JSON.stringify({ ...(await deadMark()), nonce: 'x' });
+    const dead = JSON.stringify({ ...(await deadProcess()), nonce: 'x' });
     await writeFile(path, dead);
     await writeFile(`${path}.break`, dead);
     await writeFile(`${path}.break.break`, dead);
-    const lock = await mustTake();
+    const lock = await mustAcquire();
     expect(JSON.parse(await readFile(path, 'utf8'))).toMatchObject({ pid: process.pid });
     await lock.release();
     expect(await readdir(dir)).toEqual([]);
@@ -88,11 +88,11 @@ describe('lock file', () => {
 
   it('treats an unparsable file as stale', async () => {
     await writeFile(path, '\0\0\0');
-    await (await mustTake()).release();
+    await (await mustAcquire()).release();
   });
 
   it('does not remove another holder’s lock on release', async () => {
-    const lock = await mustTake();
+    const lock = await mustAcquire();
     await writeFile(path, JSON.stringify({ ...identifyProcess(process.pid), nonce: 'other' }));
     await lock.release();
     expect(await readdir(dir)).toEqual(['LOCK']);

@@ -9,7 +9,7 @@ function setup(permits: number, maxWaiters: number) {
     semaphore.acquire({
       deadline: deadline as MonoMs | null,
       onAcquired: () => void state.log.push(name),
-      onRejected: (why) => void state.log.push(`${name} ${why}`),
+      onRejected: (reason) => void state.log.push(`${name} ${reason}`),
     });
   return { state, semaphore, add };
 }
@@ -60,24 +60,24 @@ describe('Semaphore', () => {
   });
 
   it('supports release from inside onAcquired with a long queue', () => {
-    let entered = 0;
-    let inside = 0;
-    let most = 0;
+    let acquired = 0;
+    let active = 0;
+    let maxActive = 0;
     const ends: (() => void)[] = [];
     const semaphore = new Semaphore(() => 0 as MonoMs, { permits: 3, maxWaiters: 1000 });
     const onAcquired = (): void => {
-      inside += 1;
-      most = Math.max(most, inside);
+      active += 1;
+      maxActive = Math.max(maxActive, active);
       const end = (): void => {
-        inside -= 1;
+        active -= 1;
         semaphore.release();
       };
-      if (++entered % 7 === 3) end();
+      if (++acquired % 7 === 3) end();
       else ends.push(end);
     };
     for (let i = 0; i < 900; i++)
       semaphore.acquire({ deadline: null, onAcquired, onRejected: () => undefined });
     for (let at = 0; at < ends.length; at++) ends[at]?.();
-    expect([entered, inside, most]).toEqual([900, 0, 3]);
+    expect([acquired, active, maxActive]).toEqual([900, 0, 3]);
   });
 });

@@ -31,7 +31,7 @@ describe('behind a freeze', () => {
     one.time += 1000;
     await freeze(one, 1);
     const { applied, ...before } = structuredClone(one.state.descriptor);
-    expect(before.pact).toEqual({ kind: 'frozen', attempt: 1, partner: 2, at: applied });
+    expect(before.mergeState).toEqual({ kind: 'frozen', attempt: 1, partner: 2, at: applied });
     expect(before.clusterTime).toBe(one.time);
     const { digest } = await one.apply({ kind: 'digest', timestamp: at(one.time) });
 
@@ -60,7 +60,7 @@ describe('behind a freeze', () => {
       request: { step: 'release', attempt },
     });
     await one.apply(release(1));
-    expect(one.state.descriptor.pact.kind).toBe('frozen');
+    expect(one.state.descriptor.mergeState.kind).toBe('frozen');
     one.time += 1000;
     await one.apply(release(2));
     expect(one.state.descriptor).toMatchObject({

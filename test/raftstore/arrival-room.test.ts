@@ -5,7 +5,7 @@ import { manualClock } from '../support/manual-clock.js';
 const MIB = 2 ** 20;
 
 /** @param readings - The spare bytes returned by successive disk space checks. */
-function roomFor(dataBytes: number, ...readings: number[]) {
+function createGuard(dataBytes: number, ...readings: number[]) {
   const clock = manualClock();
   const spareBytes = async () => readings.shift() ?? expect.fail('unexpected disk space check');
   return {
@@ -16,7 +16,7 @@ function roomFor(dataBytes: number, ...readings: number[]) {
 }
 
 it('rechecks disk space every few MiB, against the remaining size only', async () => {
-  const { guard, readings } = roomFor(8 * MIB, 8 * MIB, 4 * MIB);
+  const { guard, readings } = createGuard(8 * MIB, 8 * MIB, 4 * MIB);
   for (let i = 0; i < 8; i++) await guard.admit(MIB);
   expect(readings).toEqual([]);
 });
@@ -24,42 +24,45 @@ it('rechecks disk space every few MiB, against the remaining size only', async (
 it.each([
   ['too large', 9 * MIB, 8 * MIB],
   ['of unknown size, on a disk that is full', 0, -1],
-])('rejects, after a delay, a snapshot that is %s', async (...row) => {
-  const [, dataBytes, spare] = row;
-  const { guard, clock } = roomFor(dataBytes, spare);
-  let said = '';
-  const taken = guard.admit(1).catch((error: { code: string }) => {
-    said = error.code;
+])('rejects, after a delay, a snapshot that is %s', async (...testCase) => {
+  const [, dataBytes, spare] = testCase;
+  const { guard, clock } = createGuard(dataBytes, spare);
+  let errorCode = '';
+  const admitted = guard.admit(1).catch((error: { code: string }) => {
+    errorCode = error.code;
   });
   await new Promise(setImmediate);
   clock.advance(999);
   await new Promise(setImmediate);
-  expect(said).toBe('');
+  expect(errorCode).toBe('');
   clock.advance(1);
-  await taken;
-  expect(said).toBe('FULL');
+  await admitted;
+  expect(errorCode).toBe('FULL');
 });
 
 it.each([
   ['emptied', 0, true],
   ['much smaller', 4 * MIB, true],
   ['about as large', 6 * MIB, false],
-])('goes below the critical level only if the snapshot frees space: shard %s', async (...row) => {
-  const [, dataBytes, fits] = row;
-  const clock = manualClock();
-  const spareBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
-  const guard = new SnapshotSpaceGuard(
-    { clock, spareBytes },
-    { dataBytes, replacedBytes: 10 * MIB },
-  );
-  const taken = guard.admit(1).then(
-    () => true,
-    () => false,
-  );
-  await new Promise(setImmediate);
-  clock.advance(1000);
-  expect(await taken).toBe(fits);
-});
+])(
+  'goes below the critical level only if the snapshot frees space: shard %s',
+  async (...testCase) => {
+    const [, dataBytes, fits] = testCase;
+    const clock = manualClock();
+    const spareBytes = async (shrinks: boolean) => (shrinks ? 16 * MIB : -MIB);
+    const guard = new SnapshotSpaceGuard(
+      { clock, spareBytes },
+      { dataBytes, replacedBytes: 10 * MIB },
+    );
+    const admitted = guard.admit(1).then(
+      () => true,
+      () => false,
+    );
+    await new Promise(setImmediate);
+    clock.advance(1000);
+    expect(await admitted).toBe(fits);
+  },
+);
 
 it('uses the received size when it exceeds the announced size', async () => {
   const clock = manualClock();
@@ -69,9 +72,9 @@ it('uses the received size when it exceeds the announced size', async () => {
     { dataBytes: 0, replacedBytes: 10 * MIB },
   );
   for (let i = 0; i < 8; i++) await guard.admit(MIB);
-  const taken = guard.admit(MIB);
-  const refused = expect(taken).rejects.toMatchObject({ code: 'FULL' });
+  const admitted = guard.admit(MIB);
+  const rejected = expect(admitted).rejects.toMatchObject({ code: 'FULL' });
   await new Promise(setImmediate);
   clock.advance(1000);
-  await refused;
+  await rejected;
 });

@@ -118,13 +118,13 @@ describe('a node announces its leadership', () => {
 
   it('immediately, even just after its peers changed', () => {
     const { clock, heartbeats, sent, replicas } = setup(3);
-    clock.endTurns();
+    clock.runDeferred();
     heartbeats.setPeers([2, 3, 4].map(nodeId));
-    clock.endTurns();
+    clock.runDeferred();
     replicas.set(1, replica('leader', 7));
     heartbeats.onLeadershipChanged();
     const before = sent.length;
-    clock.endTurns();
+    clock.runDeferred();
     expect(sent.slice(before).map(({ leads }) => leads?.length)).toEqual([1, 1, 1]);
   });
 

@@ -27,27 +27,27 @@ function setup() {
 }
 
 it('a split child campaigns immediately and retries until there is a leader', () => {
-  const one = setup();
-  one.campaigns.start(GROUP, false);
-  one.campaigns.onTick();
-  expect(one.campaignCount()).toBe(2);
-  one.view.leader = 2;
-  one.campaigns.onTick();
-  one.view.leader = null;
-  one.campaigns.onTick();
-  expect(one.campaignCount()).toBe(2);
+  const fixture = setup();
+  fixture.campaigns.start(GROUP, false);
+  fixture.campaigns.onTick();
+  expect(fixture.campaignCount()).toBe(2);
+  fixture.view.leader = 2;
+  fixture.campaigns.onTick();
+  fixture.view.leader = null;
+  fixture.campaigns.onTick();
+  expect(fixture.campaignCount()).toBe(2);
 });
 
 it('a starting node campaigns only once all nodes are alive, for one election timeout', () => {
-  const one = setup();
-  one.campaigns.start(GROUP, true);
-  one.campaigns.onTick();
-  expect(one.campaignCount()).toBe(0);
-  one.heartbeats.allAlive = true;
-  one.campaigns.onTick();
-  expect(one.campaignCount()).toBe(1);
-  one.clock.advance(ELECTION_MS);
-  one.campaigns.onTick();
-  one.campaigns.onTick();
-  expect(one.campaignCount()).toBe(1);
+  const fixture = setup();
+  fixture.campaigns.start(GROUP, true);
+  fixture.campaigns.onTick();
+  expect(fixture.campaignCount()).toBe(0);
+  fixture.heartbeats.allAlive = true;
+  fixture.campaigns.onTick();
+  expect(fixture.campaignCount()).toBe(1);
+  fixture.clock.advance(ELECTION_MS);
+  fixture.campaigns.onTick();
+  fixture.campaigns.onTick();
+  expect(fixture.campaignCount()).toBe(1);
 });

@@ -39,11 +39,11 @@ describe('the cluster clock', () => {
     const clock = manualClock(5 * HOUR);
     const readers = new Set([4, 5, 6].map(nodeId));
     const cluster = new ClusterClock(clock, at(0));
-    const hear = (id: number, ms: number): void => cluster.onHeartbeat(nodeId(id), ms);
-    for (const id of [4, 5, 6]) hear(id, 9 * HOUR);
+    const receive = (id: number, ms: number): void => cluster.onHeartbeat(nodeId(id), ms);
+    for (const id of [4, 5, 6]) receive(id, 9 * HOUR);
     cluster.adjust(3, readers);
     expect(cluster.trusted).toBe(false);
-    hear(2, clock.wall());
+    receive(2, clock.wall());
     cluster.adjust(3, readers);
     expect(cluster.trusted).toBe(true);
     expect(cluster.now()).toBe(clock.wall());
@@ -62,13 +62,13 @@ describe('the cluster clock', () => {
   });
 
   it('is unaffected by one wrong clock out of three', () => {
-    for (const wrong of [-2 * HOUR, 2 * HOUR]) {
+    for (const skew of [-2 * HOUR, 2 * HOUR]) {
       const clock = manualClock(10 * HOUR);
       const cluster = new ClusterClock(clock, at(10 * HOUR));
       for (let i = 0; i < 100; i++) {
         clock.advance(100);
         cluster.onHeartbeat(nodeId(2), clock.wall());
-        cluster.onHeartbeat(nodeId(3), clock.wall() + wrong);
+        cluster.onHeartbeat(nodeId(3), clock.wall() + skew);
         cluster.adjust(3);
       }
       expect(Math.abs(cluster.now() - clock.wall())).toBeLessThanOrEqual(1);
@@ -78,49 +78,49 @@ describe('the cluster clock', () => {
   it('discards the wrong clock of a peer that went down', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
-    const right = () => 10 * HOUR + clock.monotonic();
+    const trueTime = () => 10 * HOUR + clock.monotonic();
     for (let i = 0; i < 50; i++) {
       clock.advance(100);
-      cluster.onHeartbeat(nodeId(2), right() + HOUR);
-      cluster.onHeartbeat(nodeId(3), right());
+      cluster.onHeartbeat(nodeId(2), trueTime() + HOUR);
+      cluster.onHeartbeat(nodeId(3), trueTime());
       cluster.adjust(3);
     }
     cluster.onPeerDown(nodeId(2));
     clock.setWall(clock.wall() + HOUR);
     for (let i = 0; i < 50; i++) {
       clock.advance(100);
-      cluster.onHeartbeat(nodeId(3), right());
+      cluster.onHeartbeat(nodeId(3), trueTime());
       cluster.adjust(3);
-      expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
+      expect(Math.abs(cluster.now() - trueTime())).toBeLessThanOrEqual(1);
     }
   });
 
   it('is unaffected when only the local wall clock jumps back', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
-    const right = () => 10 * HOUR + clock.monotonic();
+    const trueTime = () => 10 * HOUR + clock.monotonic();
     for (let i = 0; i < 50; i++) {
       if (i === 25) clock.setWall(clock.wall() - HOUR);
       clock.advance(100);
-      cluster.onHeartbeat(nodeId(2), right());
-      cluster.onHeartbeat(nodeId(3), right());
+      cluster.onHeartbeat(nodeId(2), trueTime());
+      cluster.onHeartbeat(nodeId(3), trueTime());
       cluster.adjust(3);
     }
-    expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
+    expect(Math.abs(cluster.now() - trueTime())).toBeLessThanOrEqual(1);
   });
 
   it('follows neither of two clocks that disagree', () => {
-    const wrong = [-2 * HOUR, 2 * HOUR];
-    for (const [own, other] of wrong.flatMap((by) => [[by, 0] as const, [0, by] as const])) {
+    const skew = [-2 * HOUR, 2 * HOUR];
+    for (const [own, other] of skew.flatMap((by) => [[by, 0] as const, [0, by] as const])) {
       const clock = manualClock(10 * HOUR);
       const cluster = new ClusterClock(clock, at(10 * HOUR));
-      const right = () => 10 * HOUR + clock.monotonic();
+      const trueTime = () => 10 * HOUR + clock.monotonic();
       for (let i = 0; i < 600; i++) {
         if (i === 50) clock.setWall(clock.wall() + own);
         clock.advance(100);
-        cluster.onHeartbeat(nodeId(2), right() + (i < 50 ? 0 : other));
+        cluster.onHeartbeat(nodeId(2), trueTime() + (i < 50 ? 0 : other));
         cluster.adjust(3);
-        expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
+        expect(Math.abs(cluster.now() - trueTime())).toBeLessThanOrEqual(1);
       }
     }
   });
@@ -128,20 +128,20 @@ describe('the cluster clock', () => {
   it('follows the applied time when it starts with two clocks that disagree', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR - 7_000));
-    const right = () => 10 * HOUR + clock.monotonic();
+    const trueTime = () => 10 * HOUR + clock.monotonic();
     for (let i = 0; i < 50; i++) {
       clock.advance(100);
-      cluster.onHeartbeat(nodeId(2), right() - 2 * HOUR);
+      cluster.onHeartbeat(nodeId(2), trueTime() - 2 * HOUR);
       cluster.adjust(3);
       // An entry from the leader carries the correct time.
-      if (i === 10) cluster.advanceTo(at(right()));
+      if (i === 10) cluster.advanceTo(at(trueTime()));
     }
-    expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
+    expect(Math.abs(cluster.now() - trueTime())).toBeLessThanOrEqual(1);
   });
 
   it('adopts a running peer’s cluster time at startup, regardless of wall clocks', () => {
-    for (const wrong of [-2 * HOUR, 2 * HOUR]) {
-      const clock = manualClock(10 * HOUR + wrong);
+    for (const skew of [-2 * HOUR, 2 * HOUR]) {
+      const clock = manualClock(10 * HOUR + skew);
       const cluster = new ClusterClock(clock, at(10 * HOUR - 4_000));
       cluster.onHeartbeat(nodeId(2), 10 * HOUR, 10 * HOUR + 20);
       cluster.adjust(3);
@@ -159,16 +159,16 @@ describe('the cluster clock', () => {
   it('ignores its own wrong clock while partitioned', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
-    const right = () => 10 * HOUR + clock.monotonic();
+    const trueTime = () => 10 * HOUR + clock.monotonic();
     for (let i = 0; i < 100; i++) {
       if (i === 50) clock.setWall(clock.wall() + HOUR);
       clock.advance(100);
       // The partition starts at the same moment as the clock jump.
-      if (i < 50) cluster.onHeartbeat(nodeId(2), right());
-      if (i < 50) cluster.onHeartbeat(nodeId(3), right());
+      if (i < 50) cluster.onHeartbeat(nodeId(2), trueTime());
+      if (i < 50) cluster.onHeartbeat(nodeId(3), trueTime());
       cluster.adjust(3);
     }
-    expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
+    expect(Math.abs(cluster.now() - trueTime())).toBeLessThanOrEqual(1);
   });
 
   it('slews by at most 10% of the elapsed time and never goes backward', () => {
@@ -194,12 +194,12 @@ describe('the cluster clock', () => {
   it('does not step when all clocks are briefly wrong', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
-    const right = () => 10 * HOUR + clock.monotonic();
+    const trueTime = () => 10 * HOUR + clock.monotonic();
     for (let second = 0; second < 120; second++) {
-      clock.setWall(right() + (second >= 10 && second < 40 ? HOUR : 0));
+      clock.setWall(trueTime() + (second >= 10 && second < 40 ? HOUR : 0));
       cluster.onHeartbeat(nodeId(2), clock.wall());
       cluster.adjust(2);
-      expect(Math.abs(cluster.now() - right())).toBeLessThanOrEqual(1);
+      expect(Math.abs(cluster.now() - trueTime())).toBeLessThanOrEqual(1);
       clock.advance(1_000);
     }
     expect(cluster.upperBound()).toBe(cluster.now());

@@ -29,7 +29,7 @@ function setup() {
     stopped: false,
     locations: { replicaOnNode: (node: NodeId) => (node === PEER ? id(2) : null) },
   };
-  const host = new PeerMonitor({
+  const monitor = new PeerMonitor({
     replicas: new Map([[GROUP, replica]]),
     scheduler: { wake: (group: number) => void woken.push(group) },
   } as unknown as PeerMonitorDeps);
@@ -37,23 +37,23 @@ function setup() {
   const handler = {
     onDropped: (peer: NodeId, group: typeof GROUP) => {
       dropped.push(group);
-      host.onDropped(peer, group);
+      monitor.onDropped(peer, group);
     },
   } as unknown as TransportHandler;
   const limits = { ...DEFAULT_TRANSPORT_LIMITS, appendQueueBytes: QUEUE_BYTES };
-  const none = (): void => undefined;
+  const noop = (): void => undefined;
   const queues = new PeerQueues(
     PEER,
     { limits, clock: manualClock(), handler },
-    { scheduleFlush: none, scheduleSweep: none, onOffer: none, onViolation: none },
+    { scheduleFlush: noop, scheduleSweep: noop, onOffer: noop, onViolation: noop },
   );
   const frames: AppendFrame[] = [];
   let open = false;
   queues.connect({
     isWritable: (name) => open && name === 'append',
-    control: none,
+    control: noop,
     appends: (frame) => void frames.push(frame),
-    calls: none,
+    calls: noop,
   });
   /** Queues the leader's messages for replica 2, as the RaftStore would. */
   const sendMessages = (): void => {
@@ -93,10 +93,10 @@ describe('an append dropped by a full send queue', () => {
     queues.onAppend({ messages: [], counted: false, acked: frames.length });
     sendMessages();
     const sent = frames.flatMap(({ messages }) => messages.map(({ message }) => message));
-    const reach = sent.map((message) =>
+    const lastIndexes = sent.map((message) =>
       message.kind === 'append' ? message.prevIndex + message.entries.length : 0,
     );
-    expect(Math.max(...reach)).toBe(lastIndex);
+    expect(Math.max(...lastIndexes)).toBe(lastIndex);
     expect(state()).toBe('replicate');
     expect(dropped).toEqual([GROUP]);
   });

@@ -20,50 +20,50 @@ function leaderWith(due: () => Promise<EntryPayload>) {
     view: () => ({ progress: [], lastIndex: 0 }),
     proposeInternal: (payload: EntryPayload) => queued.push(payload),
   };
-  const host = {
+  const deps = {
     replicas: new Map([[GROUP, replica]]),
     clusterClock: { now: () => 2 },
     quarantine: { onReplicaFatal: (_group: number, error: unknown) => fatal.push(error) },
   } as unknown as ExpirySchedulerDeps;
-  return { expiry: new ExpiryScheduler(host), fatal, queued };
+  return { expiry: new ExpiryScheduler(deps), fatal, queued };
 }
 
-const turn = () => new Promise((resolve) => setImmediate(resolve));
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('expiry', () => {
   it('retries a rejected scan and treats other errors as fatal', async () => {
-    const answers = [
+    const errors = [
       new RkvError('OVERLOADED', 'too many queued scans'),
       new RkvError('NOT_READY', 'the replica was replaced'),
       new Error('unforeseen'),
     ];
-    let asked = 0;
-    const { expiry, fatal } = leaderWith(() => Promise.reject(answers[asked++]));
-    for (const _ of answers) {
+    let scans = 0;
+    const { expiry, fatal } = leaderWith(() => Promise.reject(errors[scans++]));
+    for (const _ of errors) {
       expect(fatal).toEqual([]);
       expiry.onTick();
-      await turn();
+      await nextIteration();
     }
-    expect(asked).toBe(3);
-    expect(fatal).toEqual([answers[2]]);
+    expect(scans).toBe(3);
+    expect(fatal).toEqual([errors[2]]);
   });
 
   it('follows a full batch immediately, a limited number of times per tick', async () => {
-    const one = { database: 0, key: Buffer.from('k'), deadline: 1 as EpochMs };
+    const expiredKey = { database: 0, key: Buffer.from('k'), deadline: 1 as EpochMs };
     let count = 256;
     const { expiry, queued } = leaderWith(async () => ({
       kind: 'expire',
       timestamp: 2 as EpochMs,
-      expired: Array(count).fill(one),
+      expired: Array(count).fill(expiredKey),
     }));
-    const searchesAfter = async (what: () => void): Promise<number> => {
+    const scansAfter = async (action: () => void): Promise<number> => {
       const before = queued.length;
-      what();
-      await turn();
+      action();
+      await nextIteration();
       return queued.length - before;
     };
-    const tick = () => searchesAfter(() => expiry.onTick());
-    const applied = () => searchesAfter(() => expiry.onExpired(GROUP));
+    const tick = () => scansAfter(() => expiry.onTick());
+    const applied = () => scansAfter(() => expiry.onExpired(GROUP));
     expect([await tick(), await applied(), await applied(), await applied()]).toEqual([1, 1, 1, 0]);
     // A batch that is still unapplied skips one tick.
     expect([await tick(), await tick(), await tick()]).toEqual([1, 0, 1]);

@@ -8,7 +8,7 @@ import type { RaftStoreDeps } from '../../src/raftstore/types.js';
 const GROUP = groupId(1);
 const MACHINE = {} as StateMachine;
 
-function fencingOf(quarantined: boolean): Quarantine {
+function createQuarantine(quarantined: boolean): Quarantine {
   const replica = { quarantined, self: 1, quarantine: () => undefined };
   const host = { replicas: new Map([[GROUP, replica]]) } as unknown as RaftStore;
   const parts = {
@@ -21,9 +21,9 @@ function fencingOf(quarantined: boolean): Quarantine {
 describe('opening a received snapshot', () => {
   it('fails if corruption is reported while it opens', async () => {
     for (const quarantined of [true, false]) {
-      const fencing = fencingOf(quarantined);
-      const opening = fencing.openVerified(GROUP, async () => {
-        fencing.add(GROUP, 'corrupt record in the snapshot');
+      const quarantine = createQuarantine(quarantined);
+      const opening = quarantine.openVerified(GROUP, async () => {
+        quarantine.add(GROUP, 'corrupt record in the snapshot');
         return MACHINE;
       });
       await expect(opening).rejects.toMatchObject({ code: 'CORRUPT' });
@@ -31,16 +31,16 @@ describe('opening a received snapshot', () => {
   });
 
   it('ignores corruption reported earlier', async () => {
-    const fencing = fencingOf(true);
-    fencing.add(GROUP, 'corrupt record in the old data');
-    fencing.add(groupId(2), 'corrupt record in another group');
-    expect(await fencing.openVerified(GROUP, async () => MACHINE)).toBe(MACHINE);
+    const quarantine = createQuarantine(true);
+    quarantine.add(GROUP, 'corrupt record in the old data');
+    quarantine.add(groupId(2), 'corrupt record in another group');
+    expect(await quarantine.openVerified(GROUP, async () => MACHINE)).toBe(MACHINE);
   });
 });
 
 describe('appends while disk space is critical', () => {
   it('are dropped, and a possibly smaller snapshot is requested instead', () => {
-    const asked: number[] = [];
+    const requested: number[] = [];
     const replica = (bytes: number) => ({
       self: 3,
       machine: { state: { counts: () => ({ bytes }) } },
@@ -51,23 +51,27 @@ describe('appends while disk space is critical', () => {
     let now = 0;
     const parts = {
       clock: { monotonic: () => now as MonoMs },
-      peers: { requestSnapshot: (_to: number, group: number) => void asked.push(group) },
+      peers: { requestSnapshot: (_to: number, group: number) => void requested.push(group) },
     };
-    const fencing = new Quarantine(host as unknown as RaftStore, parts as unknown as RaftStoreDeps);
+    const quarantine = new Quarantine(
+      host as unknown as RaftStore,
+      parts as unknown as RaftStoreDeps,
+    );
     const tick = () => {
       now += 1_000;
-      fencing.onTick();
-      return asked.splice(0);
+      quarantine.onTick();
+      return requested.splice(0);
     };
     expect(tick()).toEqual([]);
     // Group 1 is empty, so a snapshot cannot free any space.
-    for (const group of [1, 2]) expect(fencing.admitMessage(groupId(group), 'append')).toBe(false);
-    expect(fencing.admitMessage(groupId(3), 'heartbeat')).toBe(true);
+    for (const group of [1, 2])
+      expect(quarantine.admitMessage(groupId(group), 'append')).toBe(false);
+    expect(quarantine.admitMessage(groupId(3), 'heartbeat')).toBe(true);
     expect(tick()).toEqual([2]);
     expect(tick()).toEqual([]);
-    fencing.admitMessage(groupId(3), 'append');
+    quarantine.admitMessage(groupId(3), 'append');
     health.acceptsAppends = true;
-    expect(fencing.admitMessage(groupId(2), 'append')).toBe(true);
+    expect(quarantine.admitMessage(groupId(2), 'append')).toBe(true);
     expect(tick()).toEqual([]);
   });
 });

@@ -27,14 +27,14 @@ describe('LeaderCache', () => {
 
   it('invalidates a node’s leadership until it is announced again', () => {
     const leaders = new LeaderCache();
-    const told: number[] = [];
-    leaders.onChange((changed) => told.push(changed));
+    const notified: number[] = [];
+    leaders.onChange((changed) => notified.push(changed));
     leaders.update(group, nodeId(1), term(5));
     leaders.invalidateNode(nodeId(1));
     expect(leaders.get(group)).toBeNull();
     leaders.update(group, nodeId(1), term(5));
     expect(leaders.get(group)).toBe(1);
     leaders.update(group, nodeId(1), term(5));
-    expect(told).toEqual([3, 3, 3]);
+    expect(notified).toEqual([3, 3, 3]);
   });
 });

@@ -26,7 +26,7 @@ function view(match: number, state: 'replicate' | 'probe' = 'replicate'): RaftSt
 }
 
 const at = (ms: number): MonoMs => ms as MonoMs;
-const everybody = () => true;
+const anyNode = () => true;
 
 describe('preferred leaders', () => {
   it('are assigned round-robin by shard', () => {
@@ -42,60 +42,53 @@ describe('preferred leaders', () => {
 
 describe('transfer to the preferred leader', () => {
   const next = (
-    leadership: LeaderTransferPolicy,
+    policy: LeaderTransferPolicy,
     raft: RaftStatus,
     ms: number,
-    takes = everybody,
-  ) => leadership.pickTransferee(descriptor(2), raft, nodeId(1), null, takes, at(ms));
+    acceptsLeadership = anyNode,
+  ) => policy.pickTransferee(descriptor(2), raft, nodeId(1), null, acceptsLeadership, at(ms));
 
   it('starts once it has stayed caught up', () => {
-    const leadership = new LeaderTransferPolicy();
-    expect(next(leadership, view(1000), 0)).toBeNull();
-    expect(next(leadership, view(1000), 1_000)).toBeNull();
-    expect(next(leadership, view(990), 2_000)).toBe(2);
+    const policy = new LeaderTransferPolicy();
+    expect(next(policy, view(1000), 0)).toBeNull();
+    expect(next(policy, view(1000), 1_000)).toBeNull();
+    expect(next(policy, view(990), 2_000)).toBe(2);
   });
 
   it('backs off after failures and resets the backoff later', () => {
-    const leadership = new LeaderTransferPolicy();
-    const tries: number[] = [];
-    const play = (from: number, to: number): void => {
+    const policy = new LeaderTransferPolicy();
+    const attempts: number[] = [];
+    const simulate = (from: number, to: number): void => {
       for (let ms = from; ms < to; ms += 500) {
-        if (next(leadership, view(1000), ms) !== null) tries.push(ms);
+        if (next(policy, view(1000), ms) !== null) attempts.push(ms);
       }
     };
-    play(0, 70_000);
-    const pauses = tries.slice(1).map((ms, i) => ms - (tries[i] ?? 0));
-    expect(tries.length).toBeLessThan(6);
+    simulate(0, 70_000);
+    const pauses = attempts.slice(1).map((ms, i) => ms - (attempts[i] ?? 0));
+    expect(attempts.length).toBeLessThan(6);
     for (const [i, pause] of pauses.entries()) expect(pause).toBeGreaterThan(pauses[i - 1] ?? 0);
-    tries.length = 0;
-    play(1_000_000, 1_003_000);
-    expect(tries).toHaveLength(1);
+    attempts.length = 0;
+    simulate(1_000_000, 1_003_000);
+    expect(attempts).toHaveLength(1);
   });
 
   it('restarts the wait if the target lags, is probing or is down', () => {
     for (const bad of [view(900), view(1000, 'probe')]) {
-      const leadership = new LeaderTransferPolicy();
-      next(leadership, view(1000), 0);
-      expect(next(leadership, bad, 1_000)).toBeNull();
-      expect(next(leadership, view(1000), 2_500)).toBeNull();
-      expect(next(leadership, view(1000), 4_500)).toBe(2);
+      const policy = new LeaderTransferPolicy();
+      next(policy, view(1000), 0);
+      expect(next(policy, bad, 1_000)).toBeNull();
+      expect(next(policy, view(1000), 2_500)).toBeNull();
+      expect(next(policy, view(1000), 4_500)).toBe(2);
     }
-    const leadership = new LeaderTransferPolicy();
-    next(leadership, view(1000), 0);
-    expect(next(leadership, view(1000), 5_000, () => false)).toBeNull();
+    const policy = new LeaderTransferPolicy();
+    next(policy, view(1000), 0);
+    expect(next(policy, view(1000), 5_000, () => false)).toBeNull();
   });
 
   it('does nothing on the preferred node', () => {
-    const leadership = new LeaderTransferPolicy();
+    const policy = new LeaderTransferPolicy();
     for (const ms of [0, 5_000, 10_000]) {
-      const to = leadership.pickTransferee(
-        descriptor(1),
-        view(1000),
-        nodeId(1),
-        null,
-        everybody,
-        at(ms),
-      );
+      const to = policy.pickTransferee(descriptor(1), view(1000), nodeId(1), null, anyNode, at(ms));
       expect(to).toBeNull();
     }
   });

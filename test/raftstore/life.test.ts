@@ -10,7 +10,7 @@ import { manualClock } from '../support/manual-clock.js';
 
 const GROUP = groupId(2);
 
-function lifeOf(former: number, buried: number, peers: Partial<PeerRpc> = {}) {
+function setup(lostReplica: number, tombstone: number, peers: Partial<PeerRpc> = {}) {
   const host = {
     node: nodeId(1),
     replicas: new Map<number, unknown>(),
@@ -19,8 +19,8 @@ function lifeOf(former: number, buried: number, peers: Partial<PeerRpc> = {}) {
   };
   const parts = {
     clock: manualClock(),
-    wal: { restored: { tombstones: new Map([[GROUP, buried]]) } },
-    lostReplicas: new Map([[GROUP, former]]),
+    wal: { restored: { tombstones: new Map([[GROUP, tombstone]]) } },
+    lostReplicas: new Map([[GROUP, lostReplica]]),
     logEvent: () => undefined,
     peers,
   };
@@ -35,8 +35,8 @@ function lifeOf(former: number, buried: number, peers: Partial<PeerRpc> = {}) {
 }
 
 /** Returns a function that tests whether a message of the given kind creates replica `to`. */
-function makerOf(former: number, buried: number) {
-  const { host, lifecycle } = lifeOf(former, buried);
+function creationProbe(lostReplica: number, tombstone: number) {
+  const { host, lifecycle } = setup(lostReplica, tombstone);
   return (kind: string, to: number): boolean => {
     const message = { kind, to, from: 1 };
     host.replicas.clear();
@@ -51,18 +51,21 @@ function makerOf(former: number, buried: number) {
 it.each([
   [3, 0],
   [1, 3],
-])('does not recreate old replicas: lost with a disk %i, tombstoned %i', (former, buried) => {
-  const makes = makerOf(former, buried);
-  for (const kind of ['vote', 'pre-vote', 'append', 'heartbeat']) {
-    expect([kind, makes(kind, 3), makes(kind, 4)]).toEqual([kind, false, true]);
-  }
-});
+])(
+  'does not recreate old replicas: lost with a disk %i, tombstoned %i',
+  (lostReplica, tombstone) => {
+    const creates = creationProbe(lostReplica, tombstone);
+    for (const kind of ['vote', 'pre-vote', 'append', 'heartbeat']) {
+      expect([kind, creates(kind, 3), creates(kind, 4)]).toEqual([kind, false, true]);
+    }
+  },
+);
 
 it('only leaderless replicas query their peers for the commit index', () => {
-  const asked: unknown[] = [];
-  const { host, lifecycle } = lifeOf(0, 0, {
+  const queries: unknown[] = [];
+  const { host, lifecycle } = setup(0, 0, {
     queryRemoved: () => undefined,
-    queryApplied: (to, groups) => void asked.push([to, groups]),
+    queryApplied: (to, groups) => void queries.push([to, groups]),
   });
   const follower = (group: number, leader: number | null) => ({
     group,
@@ -73,7 +76,7 @@ it('only leaderless replicas query their peers for the commit index', () => {
   host.replicas.set(2, follower(2, null)).set(3, follower(3, 3)).set(4, follower(4, null));
   host.replicas.set(5, { isLeader: true });
   lifecycle.onTick();
-  expect(asked).toEqual([
+  expect(queries).toEqual([
     [2, [2, 4]],
     [3, [2, 4]],
   ]);

@@ -11,15 +11,15 @@ it('a quiesced leader resumes replication to a reconnected learner without a new
   const state = { members: members([1, 2], { learners: [3] }) };
   const solo = new Solo(state, { quiesceTicks: 3 }).lead();
   const { term } = solo.raft.status();
-  const answer = (from: number): void => {
+  const acknowledge = (from: number): void => {
     const match = solo.raft.status().lastIndex;
     solo.step('append-reply', from, term, { result: { ok: true, match }, round: 0 }).drain();
   };
   const progress = () =>
     solo.raft.status().progress.find(({ replica }) => replica === id(3))?.state;
   solo.drain();
-  answer(2);
-  answer(3);
+  acknowledge(2);
+  acknowledge(3);
   for (let i = 0; i < 10; i++) solo.tick().drain();
   expect([solo.raft.status().quiesced, progress()]).toEqual([true, 'replicate']);
 
@@ -33,22 +33,22 @@ it('a quiesced leader resumes replication to a reconnected learner without a new
       nodeForReplica: (replica: number) => nodeId(replica),
     },
   };
-  const none = (): void => undefined;
-  const host = new PeerMonitor({
+  const noop = (): void => undefined;
+  const monitor = new PeerMonitor({
     replicas: new Map([[GROUP, replica]]),
-    scheduler: { wake: none },
-    leaders: { invalidateNode: none },
-    heartbeats: { onPeerUp: none, onPeerDown: none },
+    scheduler: { wake: noop },
+    leaders: { invalidateNode: noop },
+    heartbeats: { onPeerUp: noop, onPeerDown: noop },
   } as unknown as PeerMonitorDeps);
-  host.onPeerDown(LEARNER);
+  monitor.onPeerDown(LEARNER);
   solo.drain();
   expect(progress()).toBe('probe');
-  host.onPeerUp(LEARNER);
-  const asked = solo.messages().filter(({ to }) => to === id(3));
-  expect(asked.map(({ kind }) => kind)).toContain('heartbeat');
+  monitor.onPeerUp(LEARNER);
+  const sent = solo.messages().filter(({ to }) => to === id(3));
+  expect(sent.map(({ kind }) => kind)).toContain('heartbeat');
   solo.step('heartbeat-reply', 3, term, { round: 0 });
   const probes = solo.messages().filter(({ to }) => to === id(3));
   expect(probes.map(({ kind }) => kind)).toEqual(['append']);
-  answer(3);
+  acknowledge(3);
   expect(progress()).toBe('replicate');
 });

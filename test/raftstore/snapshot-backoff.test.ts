@@ -6,21 +6,21 @@ import { manualClock } from '../support/manual-clock.js';
 it('backs off exponentially on consecutive rejections until reset', () => {
   const clock = manualClock();
   const backoff = new SnapshotBackoff(clock);
-  let told = 0;
+  let reported = 0;
   /** Returns the number of seconds until the rejection is reported. */
-  const refuse = (): number => {
-    const before = told;
-    backoff.add('1:2', () => void told++);
+  const reject = (): number => {
+    const before = reported;
+    backoff.add('1:2', () => void reported++);
     for (let seconds = 0; ; seconds++) {
       backoff.onTick();
-      if (told > before) return seconds;
+      if (reported > before) return seconds;
       clock.advance(1000);
     }
   };
-  expect([1, 2, 3, 4, 5, 6, 7].map(refuse)).toEqual([0, 1, 2, 4, 8, 15, 15]);
+  expect([1, 2, 3, 4, 5, 6, 7].map(reject)).toEqual([0, 1, 2, 4, 8, 15, 15]);
   backoff.reset('1:2');
-  expect(refuse()).toBe(0);
-  expect(told).toBe(8);
+  expect(reject()).toBe(0);
+  expect(reported).toBe(8);
 });
 
 it('distinguishes a rejection from a broken stream', () => {

@@ -39,24 +39,24 @@ function receiver(spareBytes = HEADER.dataBytes) {
     stopped: false,
     offerSnapshot: (received: ReceivedSnapshot) => void offered.push(received),
   };
-  const parts = {
+  const deps = {
     diskSpace: { clock: systemClock, spareBytes: async () => spareBytes },
     store: { receive: () => incoming, encodeDescriptor: () => new Uint8Array(0) },
     replica: () => replica,
     logEvent: () => undefined,
   } as unknown as SnapshotManagerDeps;
-  const sink = new SnapshotManager(parts).receive(nodeId(1), HEADER);
+  const sink = new SnapshotManager(deps).receive(nodeId(1), HEADER);
   return { sink, events, offered, finish: () => finished(), fail: (error: Error) => fail(error) };
 }
 
-const settled = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve));
+const nextIteration = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve));
 
 describe('an incoming snapshot', () => {
   it('is deleted if the stream breaks early', async () => {
     const { sink, events } = receiver();
     await sink.chunk(new Uint8Array(1));
     sink.abort('gone');
-    await settled();
+    await nextIteration();
     expect(events).toEqual(['deleted']);
   });
 
@@ -73,7 +73,7 @@ describe('an incoming snapshot', () => {
     await expect(ended).rejects.toThrow('digest mismatch');
     expect(events).toEqual(['deleted']);
     sink.abort('digest mismatch');
-    await settled();
+    await nextIteration();
     expect(events).toEqual(['deleted']);
     expect(offered).toEqual([]);
   });
@@ -82,10 +82,10 @@ describe('an incoming snapshot', () => {
     const { sink, events, offered, finish } = receiver();
     const ended = sink.finish(TOTALS);
     finish();
-    await settled();
+    await nextIteration();
     expect(offered).toHaveLength(1);
     sink.abort('gone');
-    await settled();
+    await nextIteration();
     expect(events).toEqual([]);
     offered[0]?.onInstalled();
     await ended;
@@ -106,7 +106,7 @@ describe('an incoming snapshot', () => {
     const { sink, events, offered, finish } = receiver();
     const ended = sink.finish(TOTALS);
     finish();
-    await settled();
+    await nextIteration();
     offered[0]?.onRejected('older than the local state');
     await expect(ended).rejects.toThrow('older');
     expect(events).toEqual(['deleted']);
@@ -134,7 +134,7 @@ function sender(group = 1, role = 'voter') {
   }
   const descriptor = { applied: { index: logIndex(9), term: term(7) }, formatVersion: 1 };
   const snapshot = { descriptor, chunks: chunks(), close: async () => void events.push('closed') };
-  const parts = {
+  const deps = {
     store: { snapshot: async () => snapshot, encodeDescriptor: () => new Uint8Array(0) },
     wal: { hold: () => undefined },
     replica: () => replica,
@@ -148,7 +148,7 @@ function sender(group = 1, role = 'voter') {
       },
     },
   } as unknown as SnapshotManagerDeps;
-  new SnapshotManager(parts).send(groupId(group), to);
+  new SnapshotManager(deps).send(groupId(group), to);
   return { throttled, sent, headers, events, status };
 }
 
@@ -159,7 +159,7 @@ describe('an outgoing snapshot', () => {
     ['a new replica of the metadata group', 0, 'learner', []],
   ])('is rate-limited only for shard learners: %s', async (_, group, role, expected) => {
     const { throttled, sent, headers } = sender(group, role);
-    while (sent.length < 2) await settled();
+    while (sent.length < 2) await nextIteration();
     expect(throttled).toEqual(expected);
     expect(headers).toMatchObject([{ term: 7 }]);
   });
@@ -167,8 +167,8 @@ describe('an outgoing snapshot', () => {
   it('is abandoned if the term changes before streaming starts', async () => {
     const { headers, events, status } = sender();
     status.term = term(8);
-    while (!events.includes('closed')) await settled();
-    await settled();
+    while (!events.includes('closed')) await nextIteration();
+    await nextIteration();
     expect(headers).toEqual([]);
     expect(events).toEqual(['closed', 'failed to send snapshot']);
   });

@@ -19,7 +19,7 @@ import { descriptorWith } from '../support/descriptor.js';
 const CHILD = shardId(9);
 const PARENT = descriptorWith({
   range: { first: 0, last: 255 },
-  pieces: [{ range: { first: 0, last: 255 }, space: 3 as StoragePrefix }],
+  spans: [{ range: { first: 0, last: 255 }, storagePrefix: 3 as StoragePrefix }],
   members: [
     { replica: replicaId(1), node: nodeId(1), role: 'voter', outgoing: null, demoted: false },
   ],
@@ -51,9 +51,9 @@ it.each([true, false])(
       onFatal: expect.unreachable,
     } as unknown as RaftStoreDeps;
     // The factory quarantines a replica whose applied index is below its log floor.
-    const born = { quarantined: isAhead, awaitingInitialSnapshot: false } as Replica;
+    const child = { quarantined: isAhead, awaitingInitialSnapshot: false } as Replica;
     const splits = new SplitManager(host, parts, {
-      fromStateMachine: () => born,
+      fromStateMachine: () => child,
     } as unknown as ReplicaFactory);
 
     await splits.beforeApply(PARENT, ENTRY);
@@ -63,7 +63,7 @@ it.each([true, false])(
       descriptor: PARENT,
     } as unknown as Replica;
     splits.afterApply(parent, { child: plan.child, stateMachine: {} as StateMachine });
-    expect([replicas.get(CHILD), born.awaitingInitialSnapshot]).toEqual([born, isAhead]);
+    expect([replicas.get(CHILD), child.awaitingInitialSnapshot]).toEqual([child, isAhead]);
   },
 );
 
@@ -84,12 +84,12 @@ it('a child opens from its snapshot if the parent is removed during the split', 
       wake: () => undefined,
     },
   } as unknown as RaftStore;
-  const held = { floor: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
-  const turns: (() => void)[] = [];
+  const logState = { floor: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
+  const deferred: (() => void)[] = [];
   const parts = {
     store: { descriptors },
-    wal: { held: () => held },
-    clock: { defer: (run: () => void) => turns.push(run) },
+    wal: { held: () => logState },
+    clock: { defer: (run: () => void) => deferred.push(run) },
     onFatal: expect.unreachable,
   } as unknown as RaftStoreDeps;
   const child = { quarantined: false } as Replica;
@@ -102,6 +102,6 @@ it('a child opens from its snapshot if the parent is removed during the split', 
   await splits.beforeApply(PARENT, ENTRY);
   expect(replicas.size).toBe(0);
   // The parent was removed, so the split entry is never applied.
-  for (const run of turns) run();
+  for (const run of deferred) run();
   await vi.waitFor(() => expect(replicas.get(CHILD)).toBe(child));
 });

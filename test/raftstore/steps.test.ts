@@ -13,13 +13,13 @@ import {
 
 type Shard = Pick<Descriptor, 'members' | 'nextReplica' | 'autoLeave' | 'membersEpoch'>;
 
-const place = (node: number, role: Placement['role'] = 'voter'): Placement => ({
+const placement = (node: number, role: Placement['role'] = 'voter'): Placement => ({
   node: nodeId(node),
   role,
 });
 
 /** A shard with a voter on each node. Replica IDs equal node IDs. */
-const bornOn = (...nodes: readonly number[]): Shard => ({
+const shardOn = (...nodes: readonly number[]): Shard => ({
   members: nodes.map(
     (node): Member => ({
       replica: replicaId(node),
@@ -35,7 +35,7 @@ const bornOn = (...nodes: readonly number[]): Shard => ({
 });
 
 /** All replicas are caught up except those on `down` nodes. */
-function situation(descriptor: Shard, down: readonly number[] = []): GroupState {
+function groupState(descriptor: Shard, down: readonly number[] = []): GroupState {
   const isAlive = (node: NodeId): boolean => !down.includes(node);
   return {
     descriptor,
@@ -51,25 +51,25 @@ function situation(descriptor: Shard, down: readonly number[] = []): GroupState 
 }
 
 /** Applies a step, automatically leaving any joint configuration. */
-function take(shard: Shard, { change, placed }: MembershipStep): Shard {
+function applyStep(shard: Shard, { change, placed }: MembershipStep): Shard {
   const changed = nextConfState(toRaftMembers(shard as Descriptor), change);
   if (!changed.ok) throw new Error(`Raft rejected the change: ${changed.reason}`);
   const next = applyConfigToDescriptor(shard as Descriptor, { placed }, changed.members);
-  return next.autoLeave ? take(next, { change: { kind: 'leave' }, placed: [] }) : next;
+  return next.autoLeave ? applyStep(next, { change: { kind: 'leave' }, placed: [] }) : next;
 }
 
-const votersOf = ({ members }: Shard): number =>
+const countVoters = ({ members }: Shard): number =>
   members.filter(({ role }) => role === 'voter').length;
 
 describe('nextMembershipStep', () => {
   it('adds, swaps in one change, then removes', () => {
-    const wanted = [place(2), place(3), place(4)];
-    let shard = bornOn(1, 2, 3);
+    const desired = [placement(2), placement(3), placement(4)];
+    let shard = shardOn(1, 2, 3);
     const steps: unknown[] = [];
-    for (let step = nextMembershipStep(wanted, situation(shard)); step !== null; ) {
+    for (let step = nextMembershipStep(desired, groupState(shard)); step !== null; ) {
       steps.push(step.change.kind === 'change' && step.change.steps);
-      shard = take(shard, step);
-      step = nextMembershipStep(wanted, situation(shard));
+      shard = applyStep(shard, step);
+      step = nextMembershipStep(desired, groupState(shard));
     }
     expect(steps).toEqual([
       [{ op: 'add-learner', replica: 4 }],
@@ -89,49 +89,55 @@ describe('nextMembershipStep', () => {
     });
     fc.assert(
       fc.property(someNodes, someNodes, someNodes, (from, via, to) => {
-        let shard = bornOn(...from);
-        const least = Math.min(from.length, via.length, to.length);
+        let shard = shardOn(...from);
+        const minVoters = Math.min(from.length, via.length, to.length);
         // The desired placement changes partway through.
-        for (const [nodes, most] of [
+        for (const [nodes, maxSteps] of [
           [via, via.length % 3],
           [to, 10],
         ] as const) {
-          const wanted = nodes.map((node) => place(node));
-          for (let i = 0; i < most; i++) {
-            const step = nextMembershipStep(wanted, situation(shard));
+          const desired = nodes.map((node) => placement(node));
+          for (let i = 0; i < maxSteps; i++) {
+            const step = nextMembershipStep(desired, groupState(shard));
             if (step === null) break;
-            shard = take(shard, step);
-            expect(votersOf(shard)).toBeGreaterThanOrEqual(least);
+            shard = applyStep(shard, step);
+            expect(countVoters(shard)).toBeGreaterThanOrEqual(minVoters);
           }
         }
         const nodes = shard.members.map(({ node }) => node as number).sort((a, b) => a - b);
         expect(nodes).toEqual([...to].sort((a, b) => a - b));
-        expect(votersOf(shard)).toBe(to.length);
+        expect(countVoters(shard)).toBe(to.length);
       }),
     );
   });
 
   it('waits for a new replica that is down or not caught up', () => {
-    const wanted = [place(2), place(3), place(4)];
-    const shard = bornOn(1, 2, 3);
-    expect(nextMembershipStep(wanted, situation(shard, [4]))).toBeNull();
-    const added = take(shard, nextMembershipStep(wanted, situation(shard)) as MembershipStep);
-    expect(nextMembershipStep(wanted, situation(added, [4]))).toBeNull();
+    const desired = [placement(2), placement(3), placement(4)];
+    const shard = shardOn(1, 2, 3);
+    expect(nextMembershipStep(desired, groupState(shard, [4]))).toBeNull();
+    const added = applyStep(
+      shard,
+      nextMembershipStep(desired, groupState(shard)) as MembershipStep,
+    );
+    expect(nextMembershipStep(desired, groupState(added, [4]))).toBeNull();
   });
 
   it('replaces a dead voter but never drops a live one in favor of a dead one', () => {
-    let shard = bornOn(1, 2, 3);
-    const instead = [place(1), place(2), place(4)];
+    let shard = shardOn(1, 2, 3);
+    const replacement = [placement(1), placement(2), placement(4)];
     for (let i = 0; i < 3; i++) {
-      shard = take(shard, nextMembershipStep(instead, situation(shard, [3])) as MembershipStep);
+      shard = applyStep(
+        shard,
+        nextMembershipStep(replacement, groupState(shard, [3])) as MembershipStep,
+      );
     }
     expect(shard.members.map(({ node }) => node)).toEqual([1, 2, 4]);
-    const fewer = [place(1), place(3)];
-    expect(nextMembershipStep(fewer, situation(bornOn(1, 2, 3), [3]))).toBeNull();
+    const fewer = [placement(1), placement(3)];
+    expect(nextMembershipStep(fewer, groupState(shardOn(1, 2, 3), [3]))).toBeNull();
   });
 
   it('leaves a joint configuration without autoLeave, and requires at least one voter', () => {
-    const shard = bornOn(1, 2, 3);
+    const shard = shardOn(1, 2, 3);
     const joint = applyConfigToDescriptor(
       shard as Descriptor,
       { placed: [] },
@@ -143,8 +149,12 @@ describe('nextMembershipStep', () => {
         autoLeave: false,
       },
     );
-    expect(nextMembershipStep([place(1)], situation(joint))?.change).toEqual({ kind: 'leave' });
-    expect(nextMembershipStep([place(1)], situation({ ...joint, autoLeave: true }))).toBeNull();
-    expect(nextMembershipStep([place(1, 'learner')], situation(shard))).toBeNull();
+    expect(nextMembershipStep([placement(1)], groupState(joint))?.change).toEqual({
+      kind: 'leave',
+    });
+    expect(
+      nextMembershipStep([placement(1)], groupState({ ...joint, autoLeave: true })),
+    ).toBeNull();
+    expect(nextMembershipStep([placement(1, 'learner')], groupState(shard))).toBeNull();
   });
 });

@@ -26,10 +26,10 @@ function setup() {
     locations: { nodeForReplica: () => nodeId(2) },
     view: () => ({
       lastIndex: state.lastIndex,
-      progress: [...state.matches].map(([one, match]) => ({ replica: one, match })),
+      progress: [...state.matches].map(([id, match]) => ({ replica: id, match })),
     }),
   };
-  const parts = {
+  const deps = {
     wal: {
       hold(_: GroupId, index: LogIndex | null) {
         state.held = index;
@@ -38,7 +38,7 @@ function setup() {
     replica: () => replica,
     isAlive: () => state.alive,
   } as unknown as LogRetentionDeps;
-  return { state, retention: new LogRetention(parts) };
+  return { state, retention: new LogRetention(deps) };
 }
 
 describe('the log after a snapshot', () => {
@@ -71,13 +71,13 @@ describe('the log after a snapshot', () => {
     expect(state.held).toBeNull();
   });
 
-  it.each(['is down', 'is removed'])('is released when the receiver %s', (what) => {
+  it.each(['is down', 'is removed'])('is released when the receiver %s', (condition) => {
     const { state, retention } = setup();
     retention.begin(group, second, logIndex(500));
     retention.end(group, second, 'installed');
     retention.onTick();
     expect(state.held).toBe(500);
-    if (what === 'is down') state.alive = false;
+    if (condition === 'is down') state.alive = false;
     else state.matches.clear();
     retention.onTick();
     expect(state.held).toBeNull();

@@ -3,7 +3,7 @@ import { Ticker } from '../../src/raftstore/ticker.js';
 import { manualClock } from '../support/manual-clock.js';
 
 /** Creates a ticker whose timers can fire late, as after a process pause. */
-function stalling() {
+function stallableTicker() {
   const clock = manualClock();
   let stalledMs = 0;
   const late = { ...clock, monotonic: () => (clock.monotonic() + stalledMs) as never };
@@ -30,18 +30,18 @@ describe('the ticker', () => {
   });
 
   it('after a stall, yields to I/O and then delivers at most one election timeout of ticks', () => {
-    const { clock, counts, stall } = stalling();
+    const { clock, counts, stall } = stallableTicker();
     stall(10_000);
     clock.advance(50);
     expect(counts).toEqual([]);
-    clock.endTurns();
+    clock.runDeferred();
     expect(counts).toEqual([20]);
     clock.advance(50);
     expect(counts).toEqual([20, 1]);
   });
 
   it('reports overdue ticks and delivers them on catchUp', () => {
-    const { clock, counts, ticker, stall } = stalling();
+    const { clock, counts, ticker, stall } = stallableTicker();
     ticker.catchUp();
     expect([ticker.upToDate, ...counts]).toEqual([true]);
     stall(170);
@@ -54,22 +54,22 @@ describe('the ticker', () => {
 
   it('slows down while all groups are quiesced and resumes when one wakes', () => {
     const clock = manualClock();
-    let resting = false;
+    let quiesced = false;
     const counts: number[] = [];
     const ticker = new Ticker(
       clock,
       50,
       20,
       (count) => counts.push(count),
-      () => resting,
+      () => quiesced,
     );
     ticker.start();
     clock.advance(50);
-    resting = true;
+    quiesced = true;
     clock.advance(50 + 250);
     expect(counts).toEqual([1, 1, 5]);
     clock.advance(200);
-    resting = false;
+    quiesced = false;
     ticker.resumeFullRate();
     // The 200 ms before the wake-up produce no ticks.
     clock.advance(50);

@@ -51,7 +51,7 @@ it('quarantines and rebuilds a replica whose snapshot is corrupted during instal
   let corrupted = 0;
   const all = [...(lagging?.running?.raftStore?.replicas.values() ?? [])];
   const maxPrefix = Math.max(
-    ...all.flatMap(({ descriptor }) => descriptor.pieces.map((p) => p.space)),
+    ...all.flatMap(({ descriptor }) => descriptor.spans.map((p) => p.storagePrefix)),
   );
   const corrupt = (): void => {
     const key = lagging?.store.corruptRandom((candidate) => {

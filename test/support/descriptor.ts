@@ -20,7 +20,7 @@ export function descriptorWith(change: Partial<Descriptor> = {}): Descriptor {
     replica: replicaId(1),
     nextReplica: replicaId(2),
     range,
-    pieces: [{ range, space: 1 as StoragePrefix }],
+    spans: [{ range, storagePrefix: 1 as StoragePrefix }],
     rangeEpoch: epoch(1),
     membersEpoch: epoch(1),
     members: [
@@ -32,7 +32,7 @@ export function descriptorWith(change: Partial<Descriptor> = {}): Descriptor {
     clusterTime: epochMs(0),
     sessionHorizon: epochMs(0),
     state: 'live',
-    pact: NOT_MERGING,
+    mergeState: NOT_MERGING,
     ...change,
   };
 }

@@ -8,15 +8,15 @@ const PROGRAM = join(import.meta.dirname, 'hold-store.mjs');
 /** Resolves with a release function once the store is locked. Rejects with the child's stderr. */
 export async function holdStore(dir: string): Promise<() => Promise<void>> {
   const child = spawn(process.execPath, [PROGRAM, dir], { stdio: ['ignore', 'pipe', 'pipe'] });
-  let said = '';
+  let stderr = '';
   child.stderr.on('data', (bytes: Buffer) => {
-    said += String(bytes);
+    stderr += String(bytes);
   });
-  const ended = once(child, 'close');
-  const isHeld = await Promise.race([once(child.stdout, 'data'), ended.then(() => null)]);
-  if (isHeld === null) throw new Error(said);
+  const closed = once(child, 'close');
+  const isHeld = await Promise.race([once(child.stdout, 'data'), closed.then(() => null)]);
+  if (isHeld === null) throw new Error(stderr);
   return async () => {
     child.kill('SIGKILL');
-    await ended;
+    await closed;
   };
 }

@@ -10,18 +10,18 @@ export interface ManualClock extends Clock {
   /** Sets only the wall clock. */
   setWall(ms: number): void;
   /** Runs deferred callbacks, including any that they defer. */
-  endTurns(): void;
-  readonly waiting: number;
+  runDeferred(): void;
+  readonly pendingTimers: number;
 }
 
 /** @param defer - Pass `setImmediate` to run deferred callbacks without `runDeferred`. */
 export function manualClock(
   wallStart = 1_000_000,
-  endOfTurn: Clock['defer'] | null = null,
+  defer: Clock['defer'] | null = null,
 ): ManualClock {
   let now = 0;
   let wall = wallStart;
-  let turns: (() => void)[] = [];
+  let deferred: (() => void)[] = [];
   const timers = new Set<{ at: number; run: () => void }>();
   return {
     monotonic: () => now as MonoMs,
@@ -31,7 +31,7 @@ export function manualClock(
       timers.add(timer);
       return { cancel: () => void timers.delete(timer) };
     },
-    defer: endOfTurn ?? ((run) => void turns.push(run)),
+    defer: defer ?? ((run) => void deferred.push(run)),
     advance(ms) {
       const end = now + ms;
       for (;;) {
@@ -54,14 +54,14 @@ export function manualClock(
     setWall(ms) {
       wall = ms;
     },
-    endTurns() {
-      while (turns.length > 0) {
-        const run = turns;
-        turns = [];
-        for (const turn of run) turn();
+    runDeferred() {
+      while (deferred.length > 0) {
+        const run = deferred;
+        deferred = [];
+        for (const callback of run) callback();
       }
     },
-    get waiting() {
+    get pendingTimers() {
       return timers.size;
     },
   };

@@ -88,7 +88,7 @@ function initialDescriptor(plan: GroupPlan, node: NodeId, state: NodeState): Des
     replica: self.replica,
     nextReplica: replicaId(plan.members.length + 1),
     range: plan.range,
-    pieces: [{ range: plan.range, space: storagePrefix(state.allocatePrefix()) }],
+    spans: [{ range: plan.range, storagePrefix: storagePrefix(state.allocatePrefix()) }],
     rangeEpoch: plan.rangeEpoch ?? FIRST_EPOCH,
     membersEpoch: FIRST_EPOCH,
     members: plan.members,

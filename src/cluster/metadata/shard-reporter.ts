@@ -99,5 +99,5 @@ export const toShardReport = (descriptor: Descriptor): ShardReport => ({
     // derived from this report would add it back as an extra voter.
     role: role ?? 'learner',
   })),
-  mergeState: descriptor.pact,
+  mergeState: descriptor.mergeState,
 });

@@ -28,7 +28,7 @@ export const contains = ({ first, last }: BucketRange, bucket: number): boolean 
 /** A contiguous range of a replica's buckets and the storage prefix of their data on this node. */
 export interface Span {
   readonly range: BucketRange;
-  readonly space: StoragePrefix;
+  readonly storagePrefix: StoragePrefix;
 }
 
 export type MemberRole = 'voter' | 'learner';
@@ -69,7 +69,7 @@ export interface Descriptor {
   /** The next replica ID to allocate. */
   readonly nextReplica: ReplicaId;
   readonly range: BucketRange;
-  readonly pieces: readonly Span[];
+  readonly spans: readonly Span[];
   readonly rangeEpoch: Epoch;
   readonly membersEpoch: Epoch;
   readonly members: readonly Member[];
@@ -82,7 +82,7 @@ export interface Descriptor {
   /** Requests first attempted before this time are rejected as `expired`. */
   readonly sessionHorizon: EpochMs;
   readonly state: ReplicaState;
-  readonly pact: MergeState;
+  readonly mergeState: MergeState;
 }
 
 /** Placeholder for an uninitialized replica, until a snapshot or a split provides its state. */
@@ -92,7 +92,7 @@ export const emptyDescriptor = (shard: GroupId, replica: ReplicaId): Descriptor 
   replica,
   nextReplica: replicaId(1),
   range: { first: 0, last: -1 },
-  pieces: [],
+  spans: [],
   rangeEpoch: epoch(0),
   membersEpoch: epoch(0),
   members: [],
@@ -102,5 +102,5 @@ export const emptyDescriptor = (shard: GroupId, replica: ReplicaId): Descriptor 
   clusterTime: epochMs(0),
   sessionHorizon: epochMs(0),
   state: 'installing',
-  pact: NOT_MERGING,
+  mergeState: NOT_MERGING,
 });

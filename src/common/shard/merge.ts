@@ -45,7 +45,7 @@ export interface FrozenSource {
   readonly range: BucketRange;
   readonly rangeEpoch: number;
   readonly members: readonly { readonly replica: number; readonly node: number }[];
-  readonly pact: MergeState;
+  readonly mergeState: MergeState;
 }
 
 /** The target's descriptor fields after the merge. */
@@ -62,7 +62,7 @@ export interface AppliedMerge {
 }
 
 const canPrepareMerge = (shard: Descriptor, attempt: number): boolean =>
-  shard.pact.kind === 'none' && attempt > shard.pact.attempt && !isJoint(shard);
+  shard.mergeState.kind === 'none' && attempt > shard.mergeState.attempt && !isJoint(shard);
 
 export const areAdjacent = (a: BucketRange, b: BucketRange): boolean =>
   a.last + 1 === b.first || b.last + 1 === a.first;
@@ -110,41 +110,44 @@ export function planMergeStep(
 
 /** Also records attempts the shard has not seen, because their hold entry may still arrive. */
 function release(
-  { pact, rangeEpoch }: Descriptor,
+  { mergeState, rangeEpoch }: Descriptor,
   attempt: number,
 ): ReturnType<typeof planMergeStep> {
-  if (pact.kind === 'none') {
-    return attempt > pact.attempt ? { pact: { kind: 'none', attempt } } : null;
+  if (mergeState.kind === 'none') {
+    return attempt > mergeState.attempt ? { pact: { kind: 'none', attempt } } : null;
   }
-  if (pact.attempt !== attempt) return null;
+  if (mergeState.attempt !== attempt) return null;
   const released: MergeState = { kind: 'none', attempt };
-  return pact.kind === 'held'
+  return mergeState.kind === 'held'
     ? { pact: released }
     : { pact: released, rangeEpoch: epoch(rangeEpoch + 1) };
 }
 
 /** Builds the request the target's leader proposes after the metadata group commits the merge. */
 export function createCommitMergeRequest(source: FrozenSource): CommitMergeRequest {
-  const { id, range, rangeEpoch, members, pact } = source;
-  assert(pact.kind === 'frozen', 'the source must be frozen before the merge commits');
+  const { id, range, rangeEpoch, members, mergeState } = source;
+  assert(mergeState.kind === 'frozen', 'the source must be frozen before the merge commits');
   const placed = members.map(({ replica, node }) => {
     return { replica: replicaId(replica), node: nodeId(node) };
   });
   return {
-    attempt: pact.attempt,
+    attempt: mergeState.attempt,
     source: shardId(id),
     placed,
-    frozenAt: pact.at,
+    frozenAt: mergeState.at,
     range,
     rangeEpoch: epoch(rangeEpoch),
   };
 }
 
 /** Whether the request takes effect. Depends only on the target, so all its replicas agree. */
-export const canCommitMerge = ({ pact, range }: Descriptor, request: CommitMergeRequest): boolean =>
-  pact.kind === 'held' &&
-  pact.attempt === request.attempt &&
-  pact.partner === request.source &&
+export const canCommitMerge = (
+  { mergeState, range }: Descriptor,
+  request: CommitMergeRequest,
+): boolean =>
+  mergeState.kind === 'held' &&
+  mergeState.attempt === request.attempt &&
+  mergeState.partner === request.source &&
   areAdjacent(range, request.range);
 
 /**
@@ -158,18 +161,18 @@ export function planMerge(
   request: CommitMergeRequest,
 ): MergePlan | null {
   if (!canCommitMerge(target, request)) return null;
-  const { pact } = source;
+  const { mergeState } = source;
   assert(source.shard === request.source, 'the source shard must match the request');
   assert(
-    pact.kind === 'frozen' && pact.attempt === request.attempt,
+    mergeState.kind === 'frozen' && mergeState.attempt === request.attempt,
     'the source must be frozen for this merge attempt',
   );
-  assert(pact.at.index === request.frozenAt.index, 'the freeze index must match the request');
-  assert(pact.at.term === request.frozenAt.term, 'the freeze term must match the request');
+  assert(mergeState.at.index === request.frozenAt.index, 'the freeze index must match the request');
+  assert(mergeState.at.term === request.frozenAt.term, 'the freeze term must match the request');
   const [low, high] = target.range.first < source.range.first ? [target, source] : [source, target];
   return {
     range: { first: low.range.first, last: high.range.last },
-    pieces: coalesceSpans([...low.pieces, ...high.pieces]),
+    pieces: coalesceSpans([...low.spans, ...high.spans]),
     rangeEpoch: epoch(Math.max(target.rangeEpoch, source.rangeEpoch) + 1),
     revision: revision(Math.max(target.revision, source.revision)),
     clusterTime: epochMs(Math.max(target.clusterTime, source.clusterTime)),
@@ -185,7 +188,8 @@ function coalesceSpans(spans: readonly Span[]): readonly Span[] {
   const result: Span[] = [];
   for (const span of spans) {
     const last = result.at(-1);
-    const isContiguous = last?.space === span.space && last.range.last + 1 === span.range.first;
+    const isContiguous =
+      last?.storagePrefix === span.storagePrefix && last.range.last + 1 === span.range.first;
     if (!isContiguous) result.push(span);
     else result[result.length - 1] = { ...last, range: { ...last.range, last: span.range.last } };
   }
@@ -193,5 +197,5 @@ function coalesceSpans(spans: readonly Span[]): readonly Span[] {
 }
 
 /** Whether the shard has finished this merge attempt or seen a later one. */
-export const isAttemptFinished = (pact: MergeState, attempt: number): boolean =>
-  pact.attempt > attempt || (pact.kind === 'none' && pact.attempt === attempt);
+export const isAttemptFinished = (mergeState: MergeState, attempt: number): boolean =>
+  mergeState.attempt > attempt || (mergeState.kind === 'none' && mergeState.attempt === attempt);

@@ -30,7 +30,8 @@ export interface SplitPlan {
 export const isJoint = ({ members }: Pick<Descriptor, 'members'>): boolean =>
   members.some(({ role, outgoing }) => role === null || outgoing !== null);
 
-const isSplittable = (shard: Descriptor): boolean => shard.pact.kind === 'none' && !isJoint(shard);
+const isSplittable = (shard: Descriptor): boolean =>
+  shard.mergeState.kind === 'none' && !isJoint(shard);
 
 /** Builds the request for the leader to propose, or null if the shard cannot split at `at` now. */
 export function createSplitRequest(
@@ -49,7 +50,7 @@ export function createSplitRequest(
  * child's revision, log time and session horizon to the parent's values at that entry.
  */
 export function planSplit(parent: Descriptor, request: SplitRequest): SplitPlan | null {
-  const { range, pieces: spans, members } = parent;
+  const { range, spans, members } = parent;
   const { at, placed } = request;
   const epochsMatch =
     parent.rangeEpoch === request.rangeEpoch && parent.membersEpoch === request.membersEpoch;
@@ -68,7 +69,7 @@ export function planSplit(parent: Descriptor, request: SplitRequest): SplitPlan 
       replica,
       nextReplica: replicaId(Math.max(...replicas.values()) + 1),
       range: { first: at, last: range.last },
-      pieces: childSpans,
+      spans: childSpans,
       rangeEpoch,
       membersEpoch: FIRST_EPOCH,
       members: members.map((member): Member => {
@@ -84,10 +85,10 @@ export function planSplit(parent: Descriptor, request: SplitRequest): SplitPlan 
 function splitSpans(spans: readonly Span[], at: number): readonly [Span[], Span[]] {
   const before: Span[] = [];
   const after: Span[] = [];
-  for (const { range, space } of spans) {
+  for (const { range, storagePrefix } of spans) {
     const { first, last } = range;
-    if (first < at) before.push({ range: { first, last: Math.min(last, at - 1) }, space });
-    if (last >= at) after.push({ range: { first: Math.max(first, at), last }, space });
+    if (first < at) before.push({ range: { first, last: Math.min(last, at - 1) }, storagePrefix });
+    if (last >= at) after.push({ range: { first: Math.max(first, at), last }, storagePrefix });
   }
   return [before, after];
 }

@@ -10,8 +10,8 @@ import { MOVED } from './write.js';
 
 /** Whether the shard is frozen and this entry does not unfreeze it. */
 export function staysFrozen(shard: Descriptor, payload: EntryPayload | null): boolean {
-  const { pact, applied } = shard;
-  if (pact.kind !== 'frozen') return false;
+  const { mergeState, applied } = shard;
+  if (mergeState.kind !== 'frozen') return false;
   return payload?.kind !== 'mergeStep' || planMergeStep(shard, payload.request, applied) === null;
 }
 

@@ -32,7 +32,7 @@ export function proposeConfChange(
   placed: readonly ReplicaLocation[],
   cacheEntry: CacheConfigEntry,
 ): ProposalResult {
-  if (descriptor.pact.kind !== 'none') return { ok: false, reason: 'config-pending' };
+  if (descriptor.mergeState.kind !== 'none') return { ok: false, reason: 'config-pending' };
   if (!isValidChange(descriptor, change, placed)) return { ok: false, reason: 'config-invalid' };
   const payload: EntryPayload = { kind: 'config', change, placed };
   const bytes = encodeEntry(payload);
@@ -78,7 +78,7 @@ export function applyConfChange(
   payload: EntryPayload | null,
   index: LogIndex,
 ): Partial<Descriptor> {
-  if (descriptor.pact.kind !== 'none') return {};
+  if (descriptor.mergeState.kind !== 'none') return {};
   const config = payload?.kind === 'config' ? payload : null;
   const members = raft.applyConfChange(config?.change ?? { kind: 'leave' }, index);
   return applyConfigToDescriptor(descriptor, { placed: config?.placed ?? [] }, members);

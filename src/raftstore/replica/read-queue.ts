@@ -50,7 +50,7 @@ export interface ReadQueueDeps {
  * A frozen shard serves nothing, since the merge target may already have newer values of its keys.
  */
 export const isFrozen = (machine: StateMachine | null): boolean =>
-  machine?.state.descriptor.pact.kind === 'frozen';
+  machine?.state.descriptor.mergeState.kind === 'frozen';
 
 export class ReadQueue {
   readonly #limits: ReplicaLimits;

@@ -47,7 +47,7 @@ export class SpanGc {
    */
   async remove(spans: readonly Span[]): Promise<void> {
     await this.deps.flush();
-    for (const { space: storagePrefix, range } of spans) {
+    for (const { storagePrefix, range } of spans) {
       const from = bucketStart(storagePrefix, range.first);
       await this.removeBetween(from, bucketStart(storagePrefix, range.last + 1));
     }
@@ -80,9 +80,7 @@ export class SpanGc {
         for (;;) {
           const pairs = await iterator.next(SLICE_RECORDS);
           if (pairs.length === 0) return;
-          const prefixes = new Set<number>(
-            liveSpans().map(({ space: storagePrefix }) => storagePrefix),
-          );
+          const prefixes = new Set<number>(liveSpans().map(({ storagePrefix }) => storagePrefix));
           for (const [key] of pairs) {
             const found = decodeNodeKey(key);
             if (found !== null && !prefixes.has(found.number)) batch.del(key);
@@ -123,7 +121,7 @@ export class SpanGc {
       lt: bucketStart(storagePrefix, bucket + 1),
     };
     const coversBucket = (span: Span): boolean =>
-      span.space === storagePrefix && contains(span.range, bucket);
+      span.storagePrefix === storagePrefix && contains(span.range, bucket);
     let removed = 0;
     for (;;) {
       if (this.deps.stopped()) return removed;

@@ -29,7 +29,7 @@ const SPAN_BYTES = 8;
 const MEMBER_BYTES = 7 + 4 + 3;
 
 export function encodeDescriptor(descriptor: Descriptor): Buffer {
-  const { pieces: spans, members } = descriptor;
+  const { spans, members } = descriptor;
   const bytes = Buffer.alloc(
     FIXED_BYTES + 4 + spans.length * SPAN_BYTES + members.length * MEMBER_BYTES,
   );
@@ -46,7 +46,7 @@ export function encodeDescriptor(descriptor: Descriptor): Buffer {
   offset = bytes.writeUInt16BE(spans.length, offset);
   for (const span of spans) {
     putRange(bytes, offset, span.range);
-    putUint32(bytes, offset + 4, span.space);
+    putUint32(bytes, offset + 4, span.storagePrefix);
     offset += SPAN_BYTES;
   }
   offset = bytes.writeUInt16BE(members.length, offset);
@@ -72,7 +72,7 @@ const numericFields = (d: Descriptor): readonly number[] => [
   d.revision,
   d.clusterTime,
   d.sessionHorizon,
-  ...mergeStateFields(d.pact),
+  ...mergeStateFields(d.mergeState),
 ];
 
 /** Kind, attempt, partner, freeze index and freeze term. Absent fields are 0. */
@@ -126,7 +126,7 @@ export function decodeDescriptor(encoded: Uint8Array): Descriptor {
   for (; spans.length < spanCount; offset += SPAN_BYTES) {
     spans.push({
       range: rangeAt(bytes, offset),
-      space: getUint32(bytes, offset + 4) as StoragePrefix,
+      storagePrefix: getUint32(bytes, offset + 4) as StoragePrefix,
     });
   }
   const memberCount = bytes.readUInt16BE(offset);
@@ -171,7 +171,7 @@ function assemble(
     replica,
     nextReplica,
     range: rangeAt(bytes, 7),
-    pieces: spans,
+    spans,
     rangeEpoch,
     membersEpoch,
     members,
@@ -181,6 +181,6 @@ function assemble(
     clusterTime: time,
     sessionHorizon: horizon,
     state: decodeEnum(STATES, bytes[6], 'state'),
-    pact: decodeMergeState(numbers.slice(9)),
+    mergeState: decodeMergeState(numbers.slice(9)),
   } as Descriptor;
 }

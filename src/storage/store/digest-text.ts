@@ -12,7 +12,7 @@ import { mergeStateFields } from './descriptor-codec.js';
 export function formatDigest(descriptor: Descriptor, recordDigest: number): string {
   const { revision, clusterTime, rangeEpoch, membersEpoch, range } = descriptor;
   const numbers = [revision, clusterTime, rangeEpoch, membersEpoch, range.first, range.last];
-  numbers.push(...mergeStateFields(descriptor.pact));
+  numbers.push(...mergeStateFields(descriptor.mergeState));
   const encoded = Buffer.alloc(numbers.length * UINT56_BYTES);
   for (const [i, number] of numbers.entries()) putUint56(encoded, i * UINT56_BYTES, number);
   return recordDigest.toString(16).padStart(13, '0') + crc32(encoded).toString(16).padStart(8, '0');

@@ -182,7 +182,7 @@ const toLocalDescriptor = (
 ): Descriptor => ({
   ...sent,
   replica,
-  pieces: [{ range: sent.range, space: storagePrefix }],
+  spans: [{ range: sent.range, storagePrefix }],
 });
 
 function verifySummary(summary: Summary, reader: ChunkReader, verifier: RecordVerifier): void {

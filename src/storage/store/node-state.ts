@@ -234,7 +234,7 @@ class StoreBackedState implements OpenedNodeState {
       `a replica of shard ${group} already exists on this node`,
     );
     const taken = this.liveSpans();
-    const isTaken = descriptor.pieces.some((span) =>
+    const isTaken = descriptor.spans.some((span) =>
       taken.some((other) => spansOverlap(span, other)),
     );
     assert(!isTaken, 'a new replica must not overlap existing spans');
@@ -288,7 +288,7 @@ class StoreBackedState implements OpenedNodeState {
 
   async install(group: GroupId, descriptor: Descriptor): Promise<ShardState> {
     const previous = this.replicas.shards.get(group);
-    const { space: storagePrefix } = must(descriptor.pieces[0], 'the span of a received snapshot');
+    const { storagePrefix } = must(descriptor.spans[0], 'the span of a received snapshot');
     const counts =
       this.incoming.get(storagePrefix) ?? readIncomingCounts(this.context, group, storagePrefix);
     if (counts === null) {
@@ -319,7 +319,7 @@ class StoreBackedState implements OpenedNodeState {
       // Register the replica even if it is corrupt, so that the next snapshot can replace it.
       this.replicas.register(shard);
       this.incoming.delete(storagePrefix);
-      if (previous) this.runInBackground(() => this.spanGc.remove(previous.descriptor.pieces));
+      if (previous) this.runInBackground(() => this.spanGc.remove(previous.descriptor.spans));
     }
     return shard;
   }
@@ -332,7 +332,7 @@ class StoreBackedState implements OpenedNodeState {
       // Until the next flush, a split child may exist on disk only as part of this replica.
       await this.flush();
       await this.writer.write((batch) => deleteDropped(this.context, batch, shard));
-      await this.spanGc.remove(shard.descriptor.pieces);
+      await this.spanGc.remove(shard.descriptor.spans);
     });
   }
 

@@ -51,8 +51,8 @@ export async function* spanPages(
   span: Span,
 ): AsyncGenerator<readonly (readonly [Buffer, Buffer])[]> {
   const iterator = snapshot.iterate({
-    gte: bucketStart(span.space, span.range.first),
-    lt: bucketStart(span.space, span.range.last + 1),
+    gte: bucketStart(span.storagePrefix, span.range.first),
+    lt: bucketStart(span.storagePrefix, span.range.last + 1),
     readAheadBytes: READ_AHEAD_BYTES,
   });
   try {
@@ -109,7 +109,7 @@ async function* streamChunks(source: {
   readonly writer: ChunkWriter;
 }): AsyncGenerator<Uint8Array> {
   const { context, group, verifier, writer } = source;
-  const spans = [...source.descriptor.pieces].sort((a, b) => a.range.first - b.range.first);
+  const spans = [...source.descriptor.spans].sort((a, b) => a.range.first - b.range.first);
   for (const span of spans) {
     for await (const page of spanPages(source.snapshot, span)) {
       for (const [key, value] of page) {

@@ -4,17 +4,19 @@ import type { Span } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 
 export const fullSpan = (storagePrefix: StoragePrefix): Span => ({
-  space: storagePrefix,
+  storagePrefix,
   range: { first: 0, last: BUCKETS - 1 },
 });
 
 export const spansOverlap = (a: Span, b: Span): boolean =>
-  a.space === b.space && a.range.first <= b.range.last && b.range.first <= a.range.last;
+  a.storagePrefix === b.storagePrefix &&
+  a.range.first <= b.range.last &&
+  b.range.first <= a.range.last;
 
 /** Maps each bucket to its storage prefix, or to 0 if no span covers it. */
 export function prefixesByBucket(spans: readonly Span[]): Uint32Array {
   const prefixes = new Uint32Array(BUCKETS);
-  for (const { range, space: storagePrefix } of spans)
+  for (const { range, storagePrefix } of spans)
     prefixes.fill(storagePrefix, range.first, range.last + 1);
   return prefixes;
 }

@@ -82,7 +82,7 @@ export class Reclaimer {
     this.runNext();
     for (const shard of this.deps.shards()) {
       if (shard.counters.cleared.size > 0) continue;
-      const { rangeEpoch, pieces: spans } = shard.descriptor;
+      const { rangeEpoch, spans } = shard.descriptor;
       const bytes = estimateStoredBytes(shard.counters.total());
       const peaks = this.peaks.get(shard);
       // Data that moved to a split child was not deleted.
@@ -177,7 +177,7 @@ export class Reclaimer {
   }
 
   private async runCompaction({ spans, step }: Job): Promise<void> {
-    for (const { space: storagePrefix, range } of spans) {
+    for (const { storagePrefix, range } of spans) {
       for (let first = range.first; first <= range.last; first += step) {
         if (this.deps.stopped()) return;
         const end = Math.min(first + step, range.last + 1);

@@ -36,7 +36,7 @@ export class ReplicaRegistry {
   }
 
   get spans(): readonly Span[] {
-    return [...this.shards.values()].flatMap(({ descriptor }) => descriptor.pieces);
+    return [...this.shards.values()].flatMap(({ descriptor }) => descriptor.spans);
   }
 }
 

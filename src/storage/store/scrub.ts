@@ -115,7 +115,7 @@ async function scrubStep(
 
 /** Selects up to `STEP_BYTES` of consecutive buckets within one span, and at least one bucket. */
 function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number): Span | null {
-  const ahead = descriptor.pieces
+  const ahead = descriptor.spans
     .filter(({ range }) => range.last >= from)
     .sort((a, b) => a.range.first - b.range.first);
   const [span] = ahead;
@@ -133,7 +133,7 @@ function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number):
     if (bytes > STEP_BYTES) break;
     last++;
   }
-  return { space: span.space, range: { first, last } };
+  return { storagePrefix: span.storagePrefix, range: { first, last } };
 }
 
 /** Waits as long as the bytes read so far should have taken, or until it is stopped. */

@@ -7,7 +7,7 @@ import { bucketStart } from './keys.js';
 
 export function ownedBuckets(descriptor: Descriptor): number[] {
   const buckets: number[] = [];
-  for (const { range } of descriptor.pieces) {
+  for (const { range } of descriptor.spans) {
     for (let bucket = range.first; bucket <= range.last; bucket++) buckets.push(bucket);
   }
   return buckets.sort((a, b) => a - b);
@@ -27,7 +27,7 @@ export function iterateShard(
   snapshot: StoreSnapshot,
   options: IterateOptions,
 ): StoreIterator {
-  const prefixes = descriptor.pieces.map((span) => span.space);
+  const prefixes = descriptor.spans.map((span) => span.storagePrefix);
   return snapshot.iterate({
     gte: bucketStart(Math.min(...prefixes) as StoragePrefix, 0),
     lt: bucketStart(Math.max(...prefixes) as StoragePrefix, BUCKETS),

@@ -99,7 +99,7 @@ export class ShardStore implements ShardState {
     this.expiryIndex = new ExpiryIndex(this);
     this.elementOverlay = new ElementOverlay(this);
     this.prefetcher = new Prefetcher(this);
-    this.prefixes = prefixesByBucket(this.current.pieces);
+    this.prefixes = prefixesByBucket(this.current.spans);
   }
 
   get descriptor(): Descriptor {
@@ -110,8 +110,8 @@ export class ShardStore implements ShardState {
     this.assertAlive();
     this.elementOverlay.assertNoPartialUpdate();
     Object.assign(this.current, change);
-    if (change.pieces !== undefined) {
-      this.prefixes = prefixesByBucket(this.current.pieces);
+    if (change.spans !== undefined) {
+      this.prefixes = prefixesByBucket(this.current.spans);
       // Invalidate cached metadata: buckets may leave, change elsewhere, and come back.
       this.salt = this.context.metaCache.newSalt();
       this.readValidator.invalidate();
@@ -127,9 +127,9 @@ export class ShardStore implements ShardState {
     transferBuckets(this, childStore, child.range.first);
     // Cached metadata stays valid, because bucket and salt together still identify one owner.
     Object.assign(this.current, parent);
-    this.prefixes = prefixesByBucket(this.current.pieces);
+    this.prefixes = prefixesByBucket(this.current.spans);
     this.markChanged(0);
-    this.context.onSplit(childStore, child.pieces);
+    this.context.onSplit(childStore, child.spans);
     return childStore;
   }
 
@@ -147,7 +147,7 @@ export class ShardStore implements ShardState {
     // If both shards have kept the same salt since a split, their cached metadata is still valid.
     if (from.salt !== this.salt) this.salt = this.context.metaCache.newSalt();
     Object.assign(this.current, change);
-    this.prefixes = prefixesByBucket(this.current.pieces);
+    this.prefixes = prefixesByBucket(this.current.spans);
     this.markChanged(0);
     this.context.onSpansChanged(this);
     this.context.onCleared(this);

@@ -64,7 +64,7 @@ export class KeyFilter {
   }
 
   /** Declares that every key of this span in a store snapshot has been added. */
-  markScanned({ space: storagePrefix, range }: Span): void {
+  markScanned({ storagePrefix, range }: Span): void {
     if (storagePrefix >= this.firstNewPrefix) return;
     const buckets = this.scannedBuckets.get(storagePrefix) ?? new Uint8Array(BUCKETS);
     this.scannedBuckets.set(storagePrefix, buckets.fill(1, range.first, range.last + 1));

@@ -96,8 +96,8 @@ function liveBytesIn(
 ): number {
   let sum = 0;
   for (const shard of shards) {
-    for (const span of shard.descriptor.pieces) {
-      if (!spansOverlap(span, { space: storagePrefix, range: { first, last } })) continue;
+    for (const span of shard.descriptor.spans) {
+      if (!spansOverlap(span, { storagePrefix, range: { first, last } })) continue;
       const range = {
         first: Math.max(first, span.range.first),
         last: Math.min(last, span.range.last),

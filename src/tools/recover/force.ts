@@ -44,10 +44,10 @@ export function forceSingleMember({
   splits,
 }: Pick<SurvivingGroup, 'copy' | 'cuts'>): ForcedEntries {
   let { descriptor } = copy;
-  const { replica: self, nextReplica, pact, clusterTime: timestamp } = descriptor;
+  const { replica: self, nextReplica, mergeState, clusterTime: timestamp } = descriptor;
   const payloads: EntryPayload[] = [];
-  if (pact.kind !== 'none') {
-    const request = { step: 'release', attempt: pact.attempt } as const;
+  if (mergeState.kind !== 'none') {
+    const request = { step: 'release', attempt: mergeState.attempt } as const;
     payloads.push({ kind: 'mergeStep', timestamp, request });
     descriptor = { ...descriptor, ...planMergeStep(descriptor, request, descriptor.applied) };
   }

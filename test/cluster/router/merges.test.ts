@@ -11,7 +11,7 @@ const integer = (value: bigint): RouteResult => ({
 function merge({ state, clock }: ReturnType<typeof setup>): void {
   state.merged = true;
   state.change();
-  clock.endTurns();
+  clock.runDeferred();
 }
 
 describe('a merge during a shard-wide command', () => {
@@ -36,7 +36,7 @@ describe('a merge during a shard-wide command', () => {
     state.forwarded[0]?.done(integer(1n));
     merge(fixture);
     state.local[0]?.done({ kind: 'moved' });
-    clock.endTurns();
+    clock.runDeferred();
     expect(state.local[1]?.argText).toBe('FIRST 0 LAST 127');
     state.merged = false;
     state.splitAt = 64;

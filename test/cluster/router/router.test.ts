@@ -37,7 +37,7 @@ describe('one key', () => {
     expect(state.forwarded).toHaveLength(0);
     state.leaders.set(groupId(1), nodeId(3));
     state.change();
-    clock.endTurns();
+    clock.runDeferred();
     expect(state.forwarded[0]?.node).toBe(3);
     state.forwarded[0]?.done(ok);
     expect(responses).toHaveLength(1);
@@ -49,11 +49,11 @@ describe('one key', () => {
     state.leaders.set(groupId(2), nodeId(3));
     state.change();
     state.forwarded[0]?.done({ kind: 'not-leader' });
-    clock.endTurns();
+    clock.runDeferred();
     expect(state.forwarded[1]?.node).toBe(3);
     // Without a routing change, the retry is delayed.
     state.forwarded[1]?.done({ kind: 'not-leader' });
-    clock.endTurns();
+    clock.runDeferred();
     expect(state.forwarded).toHaveLength(2);
     clock.advance(30);
     state.forwarded[2]?.done(ok);

@@ -19,7 +19,7 @@ function split({ state, clock }: ReturnType<typeof setup>): void {
   state.splitAt = 64;
   state.leaders.set(groupId(3), nodeId(3));
   state.change();
-  clock.endTurns();
+  clock.runDeferred();
 }
 
 describe('a split during a command', () => {

@@ -50,7 +50,7 @@ describe('log sink', () => {
 });
 
 describe('logger', () => {
-  const linesOf = (format: 'json' | 'pretty', level: 'info' | 'silent' = 'info') => {
+  const captureLines = (format: 'json' | 'pretty', level: 'info' | 'silent' = 'info') => {
     const written: string[] = [];
     const sink = createLogSink(
       () => '',
@@ -66,7 +66,7 @@ describe('logger', () => {
   };
 
   it('writes one JSON object per line', () => {
-    const lines = linesOf('json');
+    const lines = captureLines('json');
     expect(lines).toHaveLength(1);
     const line = JSON.parse(lines[0] ?? '') as Record<string, unknown>;
     expect(line).toEqual({
@@ -81,10 +81,10 @@ describe('logger', () => {
   });
 
   it('writes human-readable lines in pretty format', () => {
-    expect(linesOf('pretty').join('')).toMatch(
+    expect(captureLines('pretty').join('')).toMatch(
       /^\d\d:\d\d:\d\d\.\d{3} WARN {2}peer lost {2}node=2 shard=4 peer=3 reason="timed out"\n$/,
     );
   });
 
-  it('can be silent', () => expect(linesOf('json', 'silent')).toEqual([]));
+  it('can be silent', () => expect(captureLines('json', 'silent')).toEqual([]));
 });

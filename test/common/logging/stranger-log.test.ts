@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { RateLimitedLog } from '../../../src/common/logging/rate-limited-log.js';
 import { manualClock } from '../../support/manual-clock.js';
 
-function watched() {
+function setup() {
   const lines: Readonly<Record<string, unknown>>[] = [];
   const clock = manualClock();
   const log = new RateLimitedLog(clock, {
@@ -12,7 +12,7 @@ function watched() {
 }
 
 it('logs a message once per host and minute, then the suppressed count', () => {
-  const { lines, clock, log } = watched();
+  const { lines, clock, log } = setup();
   for (let port = 1; port <= 9; port++) log.warn(`10.0.0.1:${port}`, { port }, 'refused');
   log.warn('10.0.0.2:1', { port: 1 }, 'refused');
   log.warn('10.0.0.1:1', { port: 1 }, 'too slow');
@@ -29,7 +29,7 @@ it('logs a message once per host and minute, then the suppressed count', () => {
 });
 
 it('bounds the tracked hosts and reports suppressed counts on flush', () => {
-  const { lines, log } = watched();
+  const { lines, log } = setup();
   for (let i = 0; i < 10_000; i++) log.warn(`10.0.${i >> 8}.${i & 255}:1`, {}, 'refused');
   expect(lines).toHaveLength(257);
   log.flush();

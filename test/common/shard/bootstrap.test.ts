@@ -27,8 +27,8 @@ describe('the groups of a new cluster', () => {
             expect(plan.range.first).toBe(next);
             next = plan.range.last + 1;
             expect(plan.range.last).toBeGreaterThanOrEqual(plan.range.first);
-            const homes = new Set(plan.members.map((member) => member.node));
-            expect(homes.size).toBe(effectiveReplicationFactor(count, 3));
+            const memberNodes = new Set(plan.members.map((member) => member.node));
+            expect(memberNodes.size).toBe(effectiveReplicationFactor(count, 3));
           }
           expect(next).toBe(BUCKETS);
         },

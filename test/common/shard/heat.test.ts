@@ -11,15 +11,15 @@ const get = (key: string, database = 0) => ({
 });
 
 /** Sends one request in `every` to the hot key and the rest to distinct keys. */
-function heated(every: number, hot = 'hot'): LoadSampler {
-  const heat = new LoadSampler(7);
-  for (let i = 0; i < 200_000; i++) heat.record(i % every === 0 ? get(hot, 2) : get(`k${i}`));
-  return heat;
+function sampledLoad(every: number, hot = 'hot'): LoadSampler {
+  const sampler = new LoadSampler(7);
+  for (let i = 0; i < 200_000; i++) sampler.record(i % every === 0 ? get(hot, 2) : get(`k${i}`));
+  return sampler;
 }
 
 describe('LoadSampler', () => {
   it('finds the hottest key and estimates its share', () => {
-    const [first, ...others] = heated(4).hottest(5);
+    const [first, ...others] = sampledLoad(4).hottest(5);
     expect(first).toMatchObject({ key: 'hot', database: 2 });
     expect(first?.part).toBeGreaterThan(0.18);
     expect(first?.part).toBeLessThan(0.32);
@@ -27,46 +27,48 @@ describe('LoadSampler', () => {
   });
 
   it('reports no hot keys for a uniform load or too few samples', () => {
-    const alike = new LoadSampler(1);
-    for (let i = 0; i < 200_000; i++) alike.record(get(`k${i % 5_000}`));
-    expect(alike.hottest(5)).toEqual([]);
-    const young = new LoadSampler(1);
-    for (let i = 0; i < 1_000; i++) young.record(get('hot'));
-    expect(young.hottest(5)).toEqual([]);
-    expect(young.bestSplitPoint(all)).toBeNull();
+    const uniform = new LoadSampler(1);
+    for (let i = 0; i < 200_000; i++) uniform.record(get(`k${i % 5_000}`));
+    expect(uniform.hottest(5)).toEqual([]);
+    const sparse = new LoadSampler(1);
+    for (let i = 0; i < 1_000; i++) sparse.record(get('hot'));
+    expect(sparse.hottest(5)).toEqual([]);
+    expect(sparse.bestSplitPoint(all)).toBeNull();
   });
 
   it('forgets keys that are no longer hot', () => {
-    const heat = heated(2, 'old');
-    for (let i = 0; i < 400_000; i++) heat.record(get(i % 2 === 0 ? 'new' : `k${i}`));
-    expect(heat.hottest(5).map(({ key }) => key)).toEqual(['new']);
+    const sampler = sampledLoad(2, 'old');
+    for (let i = 0; i < 400_000; i++) sampler.record(get(i % 2 === 0 ? 'new' : `k${i}`));
+    expect(sampler.hottest(5).map(({ key }) => key)).toEqual(['new']);
   });
 
   it('finds the split point that best balances the load', () => {
-    const even = heated(1_000_000).bestSplitPoint(all);
+    const even = sampledLoad(1_000_000).bestSplitPoint(all);
     expect(Math.abs((even?.at ?? 0) - BUCKETS / 2)).toBeLessThan(40);
     expect(even?.part).toBeGreaterThan(0.45);
     const bucket = keyBucket(Buffer.from('hot'));
-    const single = heated(1).bestSplitPoint(all);
+    const single = sampledLoad(1).bestSplitPoint(all);
     expect(single?.part).toBe(0);
-    const skewed = heated(2).bestSplitPoint({ first: bucket, last: BUCKETS - 1 });
+    const skewed = sampledLoad(2).bestSplitPoint({ first: bucket, last: BUCKETS - 1 });
     expect(skewed?.at).toBe(bucket + 1);
   });
 
   it('samples multi-key commands and ignores keyless ones', () => {
-    const heat = new LoadSampler(3);
+    const sampler = new LoadSampler(3);
     const mget = {
       code: commandCode('mget'),
       database: 0,
       args: ['a', 'b'].map((k) => Buffer.from(k)),
     };
-    for (let i = 0; i < 100_000; i++) heat.record(mget);
+    for (let i = 0; i < 100_000; i++) sampler.record(mget);
     expect(
-      heat
+      sampler
         .hottest(5)
         .map(({ key }) => key)
         .sort(),
     ).toEqual(['a', 'b']);
-    expect(() => heat.record({ code: commandCode('dbsize'), database: 0, args: [] })).not.toThrow();
+    expect(() =>
+      sampler.record({ code: commandCode('dbsize'), database: 0, args: [] }),
+    ).not.toThrow();
   });
 });

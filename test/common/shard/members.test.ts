@@ -10,7 +10,7 @@ const placed = (...numbers: number[]) =>
   numbers.map((n) => ({ replica: n as ReplicaId, node: (n * 10) as NodeId }));
 
 describe('members', () => {
-  const one = descriptorWith();
+  const initial = descriptorWith();
 
   it('enters and leaves a joint configuration', () => {
     const joint = {
@@ -20,7 +20,10 @@ describe('members', () => {
       learnersNext: ids(1),
       autoLeave: true,
     };
-    const middle = { ...one, ...applyConfigToDescriptor(one, { placed: placed(2, 3, 4) }, joint) };
+    const middle = {
+      ...initial,
+      ...applyConfigToDescriptor(initial, { placed: placed(2, 3, 4) }, joint),
+    };
     expect(middle.members).toEqual([
       { replica: 1, node: 1, role: null, outgoing: 'voter', demoted: true },
       { replica: 2, node: 20, role: 'voter', outgoing: null, demoted: false },
@@ -50,13 +53,13 @@ describe('members', () => {
 
   it('never reuses a replica ID or moves a replica to another node', () => {
     const only = { voters: ids(1), outgoing: [], learners: [], learnersNext: [], autoLeave: false };
-    expect(applyConfigToDescriptor(one, { placed: placed(9) }, only).nextReplica).toBe(10);
-    const later = { ...one, nextReplica: 50 as ReplicaId };
+    expect(applyConfigToDescriptor(initial, { placed: placed(9) }, only).nextReplica).toBe(10);
+    const later = { ...initial, nextReplica: 50 as ReplicaId };
     expect(applyConfigToDescriptor(later, { placed: placed(9) }, only).nextReplica).toBe(50);
     const moved = { placed: [{ replica: 1 as ReplicaId, node: 2 as NodeId }] };
-    expect(() => applyConfigToDescriptor(one, moved, only)).toThrow(AssertionError);
+    expect(() => applyConfigToDescriptor(initial, moved, only)).toThrow(AssertionError);
     const unknown = { ...only, voters: ids(1, 7) };
-    expect(() => applyConfigToDescriptor(one, { placed: [] }, unknown)).toThrow(AssertionError);
+    expect(() => applyConfigToDescriptor(initial, { placed: [] }, unknown)).toThrow(AssertionError);
   });
 
   it('round-trips any configuration', () => {
@@ -73,11 +76,11 @@ describe('members', () => {
     fc.assert(
       fc.property(members, (raft) => {
         const learners = raft.learners.filter((id) => !raft.voters.includes(id));
-        const proper = { ...raft, learners };
-        const empty = { ...one, members: [] };
+        const valid = { ...raft, learners };
+        const empty = { ...initial, members: [] };
         const all = { placed: placed(1, 2, 3, 4, 5, 6, 7, 8, 9) };
-        const next = { ...empty, ...applyConfigToDescriptor(empty, all, proper) };
-        expect(toRaftMembers(next)).toEqual(proper);
+        const next = { ...empty, ...applyConfigToDescriptor(empty, all, valid) };
+        expect(toRaftMembers(next)).toEqual(valid);
       }),
     );
   });

@@ -58,8 +58,8 @@ const source = descriptorWith({
   sessionHorizon: epochMs(50),
 });
 
-const changed = (shard: Descriptor, order: MergeStepRequest | null): Descriptor => {
-  const change = order === null ? null : planMergeStep(shard, order, AT);
+const applyStep = (shard: Descriptor, request: MergeStepRequest | null): Descriptor => {
+  const change = request === null ? null : planMergeStep(shard, request, AT);
   if (change === null) throw new Error('unexpected no-op');
   return { ...shard, ...change };
 };
@@ -70,8 +70,8 @@ const freeze = (shard: Descriptor, attempt: number) =>
 const release = (attempt: number): MergeStepRequest => ({ step: 'release', attempt });
 const none = (attempt: number): MergeState => ({ kind: 'none', attempt });
 
-const held = changed(target, hold(target, 3));
-const frozen = changed(source, freeze(source, 3));
+const held = applyStep(target, hold(target, 3));
+const frozen = applyStep(source, freeze(source, 3));
 
 describe('preparing a merge', () => {
   it('holds the target, freezes the source and increments the source’s epoch', () => {
@@ -85,16 +85,20 @@ describe('preparing a merge', () => {
     expect(freeze(frozen, 4)).toBeNull();
     const joint = { ...target, members: [{ ...member(1, 1), outgoing: 'voter' as const }] };
     expect(hold(joint, 3)).toBeNull();
-    const order = hold(target, 3) as MergeStepRequest;
-    expect(planMergeStep(joint, order, AT)).toBeNull();
-    expect(planMergeStep(held, order, AT)).toBeNull();
-    expect(planMergeStep({ ...target, rangeEpoch: epoch(5) }, order, AT)).toBeNull();
-    expect(planMergeStep({ ...target, membersEpoch: epoch(7) }, order, AT)).toBeNull();
+    const request = hold(target, 3) as MergeStepRequest;
+    expect(planMergeStep(joint, request, AT)).toBeNull();
+    expect(planMergeStep(held, request, AT)).toBeNull();
+    expect(planMergeStep({ ...target, rangeEpoch: epoch(5) }, request, AT)).toBeNull();
+    expect(planMergeStep({ ...target, membersEpoch: epoch(7) }, request, AT)).toBeNull();
   });
 
   it('is rolled back only by a release of the same attempt', () => {
-    expect(changed(held, release(3))).toEqual({ ...target, mergeState: none(3) });
-    expect(changed(frozen, release(3))).toEqual({ ...source, mergeState: none(3), rangeEpoch: 11 });
+    expect(applyStep(held, release(3))).toEqual({ ...target, mergeState: none(3) });
+    expect(applyStep(frozen, release(3))).toEqual({
+      ...source,
+      mergeState: none(3),
+      rangeEpoch: 11,
+    });
     for (const attempt of [2, 4]) {
       expect(planMergeStep(held, release(attempt), AT)).toBeNull();
       expect(planMergeStep(frozen, release(attempt), AT)).toBeNull();
@@ -104,30 +108,30 @@ describe('preparing a merge', () => {
   it('is a no-op after a release of the same or a later attempt', () => {
     const late = hold(target, 3) as MergeStepRequest;
     for (const attempt of [3, 7]) {
-      const barred = changed(target, release(attempt));
-      expect(barred.mergeState).toEqual(none(attempt));
-      expect(planMergeStep(barred, late, AT)).toBeNull();
-      expect(planMergeStep(barred, release(attempt), AT)).toBeNull();
-      expect(planMergeStep(barred, release(2), AT)).toBeNull();
-      expect(hold(barred, attempt + 1)).not.toBeNull();
+      const released = applyStep(target, release(attempt));
+      expect(released.mergeState).toEqual(none(attempt));
+      expect(planMergeStep(released, late, AT)).toBeNull();
+      expect(planMergeStep(released, release(attempt), AT)).toBeNull();
+      expect(planMergeStep(released, release(2), AT)).toBeNull();
+      expect(hold(released, attempt + 1)).not.toBeNull();
     }
   });
 
   it('blocks splits', () => {
-    const order = createSplitRequest(target, 96, shardId(9));
-    if (order === null) throw new Error('invalid split');
-    expect(planSplit(target, order)).not.toBeNull();
-    expect(planSplit(held, order)).toBeNull();
+    const request = createSplitRequest(target, 96, shardId(9));
+    if (request === null) throw new Error('invalid split');
+    expect(planSplit(target, request)).not.toBeNull();
+    expect(planSplit(held, request)).toBeNull();
     expect(createSplitRequest(held, 96, shardId(9))).toBeNull();
     expect(createSplitRequest(frozen, 150, shardId(9))).toBeNull();
   });
 });
 
 describe('committing a merge', () => {
-  const order = createCommitMergeRequest({ ...frozen, id: SOURCE });
+  const request = createCommitMergeRequest({ ...frozen, id: SOURCE });
 
   it('records the frozen source and its replicas in the request', () => {
-    expect(order).toEqual({
+    expect(request).toEqual({
       attempt: 3,
       source: SOURCE,
       placed: [
@@ -153,19 +157,19 @@ describe('committing a merge', () => {
       sessionHorizon: 100,
       mergeState: none(3),
     };
-    expect(planMerge(held, frozen, order)).toEqual(merged);
-    const other = planMerge({ ...held, range: { first: 192, last: 200 } }, frozen, order);
+    expect(planMerge(held, frozen, request)).toEqual(merged);
+    const other = planMerge({ ...held, range: { first: 192, last: 200 } }, frozen, request);
     expect(other?.range).toEqual({ first: 128, last: 200 });
   });
 
   it('applies only once, and only to the held target', () => {
-    const merged = { ...held, ...planMerge(held, frozen, order) };
-    expect(planMerge(merged, frozen, order)).toBeNull();
-    expect(planMerge(target, frozen, order)).toBeNull();
-    expect(planMerge(held, frozen, { ...order, attempt: 4 })).toBeNull();
-    expect(planMerge(held, frozen, { ...order, source: shardId(6) })).toBeNull();
-    expect(planMerge({ ...held, range: { first: 0, last: 9 } }, frozen, order)).toBeNull();
-    expect([held, target, merged].map((shard) => canCommitMerge(shard, order))).toEqual([
+    const merged = { ...held, ...planMerge(held, frozen, request) };
+    expect(planMerge(merged, frozen, request)).toBeNull();
+    expect(planMerge(target, frozen, request)).toBeNull();
+    expect(planMerge(held, frozen, { ...request, attempt: 4 })).toBeNull();
+    expect(planMerge(held, frozen, { ...request, source: shardId(6) })).toBeNull();
+    expect(planMerge({ ...held, range: { first: 0, last: 9 } }, frozen, request)).toBeNull();
+    expect([held, target, merged].map((shard) => canCommitMerge(shard, request))).toEqual([
       true,
       false,
       false,
@@ -176,7 +180,7 @@ describe('committing a merge', () => {
   it('asserts that the source matches the request', () => {
     const at = { index: AT.index, term: term(5) };
     const other = { ...frozen, mergeState: { ...frozen.mergeState, at } } as Descriptor;
-    expect(() => planMerge(held, other, order)).toThrow(/freeze term/);
-    expect(() => planMerge(held, source, order)).toThrow(/frozen/);
+    expect(() => planMerge(held, other, request)).toThrow(/freeze term/);
+    expect(() => planMerge(held, source, request)).toThrow(/frozen/);
   });
 });

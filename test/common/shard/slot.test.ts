@@ -24,13 +24,13 @@ describe('the slot of a key', () => {
 
   it('is determined by a prefix only if the prefix has a complete hash tag', () => {
     const byte = fc.constantFrom(...Buffer.from('{}a'));
-    const bytes = fc.array(byte, { maxLength: 6 }).map((some) => Buffer.from(some));
+    const bytes = fc.array(byte, { maxLength: 6 }).map((values) => Buffer.from(values));
     fc.assert(
-      fc.property(bytes, fc.array(bytes, { minLength: 20, maxLength: 20 }), (prefix, ends) => {
+      fc.property(bytes, fc.array(bytes, { minLength: 20, maxLength: 20 }), (prefix, suffixes) => {
         const known = prefixSlot(prefix);
         expect(known !== null).toBe(/^[^{]*\{[^}]+\}/.test(prefix.toString()));
         if (known === null) return;
-        for (const end of ends) expect(keySlot(Buffer.concat([prefix, end]))).toBe(known);
+        for (const suffix of suffixes) expect(keySlot(Buffer.concat([prefix, suffix]))).toBe(known);
       }),
     );
   });

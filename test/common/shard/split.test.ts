@@ -32,7 +32,7 @@ const PARENT: Descriptor = descriptorWith({
   members: [member(2, 1), member(5, 3), member(7, 4, { role: 'learner' })],
 });
 
-const order = (at: number): SplitRequest => {
+const request = (at: number): SplitRequest => {
   const found = createSplitRequest(PARENT, at, CHILD);
   if (found === null) throw new Error('invalid split');
   return found;
@@ -40,7 +40,7 @@ const order = (at: number): SplitRequest => {
 
 describe('a split', () => {
   it('divides the range and spans and increments both epochs', () => {
-    const split = planSplit(PARENT, order(80));
+    const split = planSplit(PARENT, request(80));
     expect(split?.parent).toEqual({
       range: { first: 64, last: 79 },
       spans: [{ range: { first: 64, last: 79 }, storagePrefix: 3 }],
@@ -59,7 +59,7 @@ describe('a split', () => {
   });
 
   it('colocates each child replica with a parent replica of the same role', () => {
-    const child = planSplit(PARENT, order(96))?.child;
+    const child = planSplit(PARENT, request(96))?.child;
     expect(child?.members).toEqual([member(1, 1), member(2, 3), member(3, 4, { role: 'learner' })]);
     expect(child?.replica).toBe(3);
     expect(child?.nextReplica).toBe(4);
@@ -70,13 +70,13 @@ describe('a split', () => {
   });
 
   it('is a no-op if an epoch has changed', () => {
-    expect(planSplit({ ...PARENT, rangeEpoch: epoch(5) }, order(96))).toBeNull();
-    expect(planSplit({ ...PARENT, membersEpoch: epoch(7) }, order(96))).toBeNull();
+    expect(planSplit({ ...PARENT, rangeEpoch: epoch(5) }, request(96))).toBeNull();
+    expect(planSplit({ ...PARENT, membersEpoch: epoch(7) }, request(96))).toBeNull();
   });
 
   it('is neither proposed nor applied in a joint configuration', () => {
     const joint = { ...PARENT, members: [member(2, 1, { outgoing: 'voter' }), member(5, 3)] };
     expect(createSplitRequest(joint, 96, CHILD)).toBeNull();
-    expect(planSplit(joint, order(96))).toBeNull();
+    expect(planSplit(joint, request(96))).toBeNull();
   });
 });

@@ -14,8 +14,8 @@ interface Setup {
   corrupt: number;
   saturated: boolean;
   now: number;
-  takes: number;
-  held: number;
+  applyCostMs: number;
+  blockedIndex: number;
 }
 
 const EMPTY: AppliedEntry = { outcomes: [], payload: null };
@@ -29,8 +29,8 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
     corrupt: 0,
     saturated: false,
     now: 0,
-    takes: 0,
-    held: 0,
+    applyCostMs: 0,
+    blockedIndex: 0,
     applier: undefined as never,
   };
   for (let i = 11; i <= 20; i++) {
@@ -53,7 +53,7 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
     apply(entry: CommittedEntry) {
       if (entry.index === state.corrupt) throw new Error(`corrupt ${entry.index}`);
       state.log.push(`apply ${entry.index}`);
-      state.now += state.takes;
+      state.now += state.applyCostMs;
       return EMPTY;
     },
   } as unknown as StateMachine;
@@ -67,7 +67,7 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
           state.fetched = resolve;
         });
       },
-      mustWait: (entry) => entry.index === state.held,
+      mustWait: (entry) => entry.index === state.blockedIndex,
       prepare: () => undefined,
       saturated: () => state.saturated,
       monotonic: () => state.now as MonoMs,
@@ -82,7 +82,7 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
   return Object.assign(state, { applier });
 }
 
-const settle = () => new Promise<void>((resolve) => setImmediate(resolve));
+const nextIteration = () => new Promise<void>((resolve) => setImmediate(resolve));
 const to = (index: number): LogIndex => logIndex(index);
 
 describe('Applier', () => {
@@ -97,13 +97,13 @@ describe('Applier', () => {
 
   it('stops before a blocked entry until it is unblocked', () => {
     const state = setup();
-    state.held = 12;
+    state.blockedIndex = 12;
     state.applier.onCommitted(to(13));
     state.applier.run();
     state.applier.run();
     expect(state.log).toEqual(['apply 11', 'run to 11']);
     expect(state.applier.blocked).toBe(true);
-    state.held = 0;
+    state.blockedIndex = 0;
     state.applier.run();
     expect(state.applier.applied).toBe(13);
     expect(state.applier.blocked).toBe(false);
@@ -116,17 +116,17 @@ describe('Applier', () => {
     state.applier.run();
     expect(state.log).toEqual(['apply 11', 'load 12', 'run to 11']);
     state.loading?.();
-    await settle();
+    await nextIteration();
     expect(state.applier.applied).toBe(13);
   });
 
   it('counts a prefetched entry against the time budget', async () => {
     const state = setup((index) => index === 11);
-    state.takes = 500;
+    state.applyCostMs = 500;
     state.applier.onCommitted(to(12));
     state.applier.run();
     state.loading?.();
-    await settle();
+    await nextIteration();
     expect(state.log).toEqual(['load 11', 'apply 11', 'run to 11', 'again']);
     state.applier.run();
     expect(state.applier.applied).toBe(12);
@@ -139,7 +139,7 @@ describe('Applier', () => {
     state.applier.pause();
     state.applier.restart(to(15));
     state.loading?.();
-    await settle();
+    await nextIteration();
     expect(state.log).toEqual(['load 11']);
     state.applier.onCommitted(to(16));
     state.applier.run();
@@ -159,7 +159,7 @@ describe('Applier', () => {
     const finishFetch = (): Promise<void> => {
       state.entries.set(12, entry);
       state.fetched?.();
-      return settle();
+      return nextIteration();
     };
     return { state, finishFetch };
   };
@@ -187,7 +187,7 @@ describe('Applier', () => {
     await finishFetch();
     expect(state.log).toEqual(['load 16']);
     state.loading?.();
-    await settle();
+    await nextIteration();
     expect(state.log).toEqual(['load 16', 'apply 16', 'run to 16']);
   });
 

@@ -20,13 +20,13 @@ import type {
 } from '../../../src/raftstore/replica/types.js';
 
 /** Creates a leader's request queues with the given clock and disk state. */
-function leader(trusted: boolean, spaceLow = false) {
+function leader(trusted: boolean, diskSpaceLow = false) {
   const host = {
     clusterNow: () => 0 as EpochMs,
     clusterLatest: () => 0 as EpochMs,
     clockTrusted: () => trusted,
     clusterVersion: () => 2,
-    spaceLow: () => spaceLow,
+    spaceLow: () => diskSpaceLow,
     logBusy: () => false,
   } as unknown as ReplicaHost;
   const state = { descriptor: { pact: NOT_MERGING } };
@@ -53,14 +53,14 @@ function leader(trusted: boolean, spaceLow = false) {
 }
 
 /** Returns the write's immediate result, or null if it was queued. */
-function answerTo(
-  callers: PendingRequests,
+function submitWrite(
+  requests: PendingRequests,
   name: string,
   args: readonly (string | Uint8Array)[],
   database = 0,
 ): ShardResult | null {
-  const given: ShardResult[] = [];
-  callers.write({
+  const results: ShardResult[] = [];
+  requests.write({
     write: {
       command: {
         code: commandCode(name),
@@ -76,60 +76,60 @@ function answerTo(
       rangeEpoch: epoch(1),
     },
     deadline: 1000 as MonoMs,
-    done: (answer) => void given.push(answer),
+    done: (result) => void results.push(result),
   });
-  return given[0] ?? null;
+  return results[0] ?? null;
 }
 
 describe('a write that reaches a leader', () => {
   it('is rejected if it has a relative TTL and the clock is not trusted', () => {
-    const callers = leader(false);
-    expect(answerTo(callers, 'set', ['k', 'v', 'PX', '9000'])).toEqual({ kind: 'not-leader' });
-    expect(answerTo(callers, 'set', ['k', 'v'])).toBeNull();
-    expect(answerTo(callers, 'set', ['k', 'v', 'PXAT', '1800000000000'])).toBeNull();
+    const requests = leader(false);
+    expect(submitWrite(requests, 'set', ['k', 'v', 'PX', '9000'])).toEqual({ kind: 'not-leader' });
+    expect(submitWrite(requests, 'set', ['k', 'v'])).toBeNull();
+    expect(submitWrite(requests, 'set', ['k', 'v', 'PXAT', '1800000000000'])).toBeNull();
   });
 
   it('may have a relative TTL once the clock is trusted', () => {
-    expect(answerTo(leader(true), 'set', ['k', 'v', 'PX', '9000'])).toBeNull();
+    expect(submitWrite(leader(true), 'set', ['k', 'v', 'PX', '9000'])).toBeNull();
   });
 
   it('is rejected on a nearly full disk if it adds data, unless it is a readiness probe', () => {
-    const callers = leader(true, true);
-    expect(answerTo(callers, 'set', ['k', 'v'])).toEqual({ kind: 'refused', code: 'FULL' });
-    expect(answerTo(callers, 'del', ['k'])).toBeNull();
-    expect(answerTo(callers, 'set', ['k', 'v'], PROBE_DATABASE)).toBeNull();
+    const requests = leader(true, true);
+    expect(submitWrite(requests, 'set', ['k', 'v'])).toEqual({ kind: 'refused', code: 'FULL' });
+    expect(submitWrite(requests, 'del', ['k'])).toBeNull();
+    expect(submitWrite(requests, 'set', ['k', 'v'], PROBE_DATABASE)).toBeNull();
   });
 
   it('is delayed behind a large in-flight batch until an equally large one has queued', () => {
-    const callers = leader(true);
+    const requests = leader(true);
     /** Queues more writes and returns how many are then proposed. */
-    const leaving = (more: number): number => {
-      for (let i = 0; i < more; i++) answerTo(callers, 'set', ['k', 'v']);
+    const proposedAfter = (newWrites: number): number => {
+      for (let i = 0; i < newWrites; i++) submitWrite(requests, 'set', ['k', 'v']);
       let writes = 0;
-      callers.submit((_index, _term, _bytes, payload) => {
+      requests.submit((_index, _term, _bytes, payload) => {
         if (payload.kind === 'commands') writes += payload.commands.length;
       });
       return writes;
     };
-    expect(leaving(10)).toBe(10);
-    expect(leaving(9)).toBe(0);
-    expect(leaving(1)).toBe(10);
+    expect(proposedAfter(10)).toBe(10);
+    expect(proposedAfter(9)).toBe(0);
+    expect(proposedAfter(1)).toBe(10);
     // Two entries are in flight, which is the limit.
-    expect(leaving(30)).toBe(0);
+    expect(proposedAfter(30)).toBe(0);
   });
 });
 
 describe('a metadata command', () => {
   it('fails as retryable if it times out before being proposed', () => {
-    const callers = leader(false);
-    const given: unknown[] = [];
-    const done = (answer: unknown) => void given.push(answer);
-    callers.proposeMeta({ command: Buffer.of(1), deadline: 1000 as MonoMs, done });
-    callers.submit(() => expect.fail('must not propose with an untrusted clock'));
-    callers.rejectTimedOut(999 as MonoMs);
-    expect(given).toEqual([]);
-    callers.rejectTimedOut(1000 as MonoMs);
-    expect(given).toEqual([{ kind: 'not-leader' }]);
-    expect(callers.hasWork).toBe(false);
+    const requests = leader(false);
+    const results: unknown[] = [];
+    const done = (result: unknown) => void results.push(result);
+    requests.proposeMeta({ command: Buffer.of(1), deadline: 1000 as MonoMs, done });
+    requests.submit(() => expect.fail('must not propose with an untrusted clock'));
+    requests.rejectTimedOut(999 as MonoMs);
+    expect(results).toEqual([]);
+    requests.rejectTimedOut(1000 as MonoMs);
+    expect(results).toEqual([{ kind: 'not-leader' }]);
+    expect(requests.hasWork).toBe(false);
   });
 });

@@ -40,10 +40,10 @@ describe('EntryCache', () => {
     const cache = new EntryCache(MAX_BYTES);
     const all = Array.from({ length: 6 }, (_, i) => entry(i + 1, 1, 30));
     const metas = all.map(({ bytes, ...rest }) => ({ ...rest, size: bytes.length }));
-    for (const one of all.slice(0, 3)) cache.put(one);
+    for (const item of all.slice(0, 3)) cache.put(item);
     cache.onDurable(metas.slice(0, 3));
     expect(cache.size).toBe(3);
-    for (const one of all.slice(3)) cache.put(one);
+    for (const item of all.slice(3)) cache.put(item);
     // Entry 5 is overwritten, and its replacement is not durable yet.
     cache.put(entry(5, 2, 30));
     cache.onDurable(metas.slice(3, 5));

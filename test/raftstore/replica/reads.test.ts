@@ -57,9 +57,9 @@ function setup() {
       command: { code: 1, database: 0, args: [] },
       mode,
       deadline: deadline as MonoMs,
-      done: (answer) => {
-        const code = answer.kind === 'refused' ? ` ${answer.code}` : '';
-        state.log.push(`${name}:${answer.kind}${code}`);
+      done: (result) => {
+        const code = result.kind === 'refused' ? ` ${result.code}` : '';
+        state.log.push(`${name}:${result.kind}${code}`);
       },
     });
   /** Like the replica: serves the read immediately if possible, otherwise queues it. */
@@ -68,7 +68,7 @@ function setup() {
       command: { code: 1, database: 0, args: [] },
       mode: { kind: 'stale', maxStalenessMs },
       deadline: 1000 as MonoMs,
-      done: (answer) => state.log.push(`${name}:${answer.kind}`),
+      done: (result) => state.log.push(`${name}:${result.kind}`),
     };
     return queue.tryStaleRead(pending) || queue.add(pending);
   };

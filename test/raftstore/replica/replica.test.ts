@@ -9,7 +9,7 @@ const ENTRY = Uint8Array.of(0, 0);
 
 describe('entries that a restarted replica reads back from its log', () => {
   it('are applied', async () => {
-    const follower = new Follower([ENTRY, ENTRY]).turn();
+    const follower = new Follower([ENTRY, ENTRY]).process();
     await follower.sync();
     expect(follower.replica.applied).toBe(2);
   });
@@ -19,7 +19,7 @@ describe('entries that a restarted replica reads back from its log', () => {
     follower.apply = ({ index }) => {
       if (index === 2) throw new Error('written by a newer version');
     };
-    await follower.turn().sync();
+    await follower.process().sync();
     expect(follower.fatal).toEqual(['Error: written by a newer version']);
   });
 });
@@ -32,7 +32,7 @@ describe('a follower whose store is slower than its log', () => {
     follower.saturated = true;
     for (let i = 1; i <= 9; i++) await follower.append(i, [new Uint8Array(4)], i).sync();
     follower.saturated = false;
-    await follower.turn().sync();
+    await follower.process().sync();
     expect(applied).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
     expect(follower.reads).toEqual([3]);
   });
@@ -47,16 +47,16 @@ describe('while a snapshot’s WAL record is being written', () => {
     range: { first: 0, last: 0 },
     rangeEpoch: epoch(1),
   };
-  const TAKEOVER = encodeEntry({ kind: 'commitMerge', timestamp: epochMs(0), request });
+  const COMMIT_MERGE = encodeEntry({ kind: 'commitMerge', timestamp: epochMs(0), request });
 
   it('apply stays paused even if a blocked merge becomes ready', async () => {
     const follower = new Follower();
-    follower.mustWait = true;
-    await follower.append(1, [ENTRY, TAKEOVER, ENTRY, ENTRY], 4).sync();
+    follower.mergeBlocked = true;
+    await follower.append(1, [ENTRY, COMMIT_MERGE, ENTRY, ENTRY], 4).sync();
     expect(follower.replica.applied).toBe(1);
     follower.offer(3);
-    follower.mustWait = false;
-    follower.turn();
+    follower.mergeBlocked = false;
+    follower.process();
     await follower.sync();
     expect([follower.snapshots, follower.fatal]).toEqual([['installed'], []]);
     expect(follower.replica.applied).toBe(4);
@@ -65,12 +65,12 @@ describe('while a snapshot’s WAL record is being written', () => {
   it('apply stays paused on a replica that fell behind during a disk stall', async () => {
     const follower = new Follower();
     follower.saturated = true;
-    follower.diskHangs = true;
+    follower.diskStalled = true;
     follower.replica.raft.setMayLead(false);
     await follower.append(1, [ENTRY, ENTRY, ENTRY, ENTRY], 4).sync();
     follower.offer(3);
     follower.saturated = false;
-    follower.turn();
+    follower.process();
     await follower.sync();
     expect([follower.snapshots, follower.fatal]).toEqual([['installed'], []]);
     expect(follower.replica.applied).toBe(4);
@@ -92,7 +92,7 @@ it('a snapshot is handled even if the next entry would hit a corrupt record', as
   };
   follower.offer(1);
   expect(follower.snapshots).toEqual(["refused: the snapshot is older than the replica's state"]);
-  expect(() => follower.turn()).toThrow('checksum mismatch');
+  expect(() => follower.process()).toThrow('checksum mismatch');
   follower.replica.quarantine();
   await follower.offer(500).sync();
   expect(follower.snapshots.slice(1)).toEqual(['installed']);

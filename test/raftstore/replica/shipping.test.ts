@@ -38,10 +38,14 @@ const append = (from: number, to: number): Message =>
 /**
  * Creates a sender with the given entry cache, WAL cache and disk contents, and records its calls.
  */
-function ship(held: { cached?: LogEntry[]; recent?: LogEntry[] | null; disk?: LogEntry[] | null }) {
+function setup(stored: {
+  cached?: LogEntry[];
+  recent?: LogEntry[] | null;
+  disk?: LogEntry[] | null;
+}) {
   const calls: string[] = [];
   const cache = new EntryCache(1000);
-  for (const one of held.cached ?? []) cache.put(one);
+  for (const cached of stored.cached ?? []) cache.put(cached);
   const sender = new MessageSender({
     group: 3 as never,
     raft: {
@@ -56,8 +60,8 @@ function ship(held: { cached?: LogEntry[]; recent?: LogEntry[] | null; disk?: Lo
       onFatal: (_group, error) => calls.push(`fatal ${error}`),
     } as Partial<ReplicaHost> as ReplicaHost,
     cache,
-    recentLog: () => held.recent ?? null,
-    readLog: async () => held.disk ?? null,
+    recentLog: () => stored.recent ?? null,
+    readLog: async () => stored.disk ?? null,
     nodeForReplica: () => 2 as NodeId,
     compact: () => calls.push('compact'),
     stopped: () => false,
@@ -65,54 +69,54 @@ function ship(held: { cached?: LogEntry[]; recent?: LogEntry[] | null; disk?: Lo
   return { sender, calls };
 }
 
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const nextIteration = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe('MessageSender', () => {
   it('sends unapplied entries synchronously from the entry cache', () => {
-    const { sender, calls } = ship({ cached: [entry(5), entry(6)] });
+    const { sender, calls } = setup({ cached: [entry(5), entry(6)] });
     sender.send(append(5, 6));
     expect(calls).toEqual(['send 5,6']);
   });
 
   it('sends applied entries synchronously from the WAL cache', () => {
-    const { sender, calls } = ship({ cached: [entry(6)], recent: [entry(5), entry(6)] });
+    const { sender, calls } = setup({ cached: [entry(6)], recent: [entry(5), entry(6)] });
     sender.send(append(5, 6));
     expect(calls).toEqual(['send 5,6']);
   });
 
   it('pauses replication while it reads older entries from disk', async () => {
-    const { sender, calls } = ship({ disk: [entry(5)] });
+    const { sender, calls } = setup({ disk: [entry(5)] });
     sender.send(append(5, 5));
     expect(calls).toEqual(['pause']);
-    await settled();
+    await nextIteration();
     expect(calls).toEqual(['pause', 'send 5', 'wake', 'resume', 'wake']);
   });
 
   it('reads the WAL only after the current run’s entries are written', async () => {
-    const held = { cached: [entry(6)], disk: [entry(5)] };
-    const { sender, calls } = ship(held);
+    const stored = { cached: [entry(6)], disk: [entry(5)] };
+    const { sender, calls } = setup(stored);
     sender.send(append(5, 6));
-    held.disk = [entry(5), entry(6)];
-    await settled();
+    stored.disk = [entry(5), entry(6)];
+    await nextIteration();
     expect(calls).toEqual(['pause', 'send 5,6', 'wake', 'resume', 'wake']);
   });
 
   it('queues appends, but not heartbeats, behind a disk read', async () => {
-    const { sender, calls } = ship({ cached: [entry(6)], disk: [entry(5)] });
+    const { sender, calls } = setup({ cached: [entry(6)], disk: [entry(5)] });
     sender.send(append(5, 5));
     sender.send(append(6, 6));
     sender.send({ kind: 'heartbeat', to: 2 as ReplicaId } as Message);
     expect(calls).toEqual(['pause', 'send ']);
-    await settled();
+    await nextIteration();
     const sent = calls.filter((call) => call.startsWith('send'));
     expect(sent).toEqual(['send ', 'send 5', 'send 6']);
     expect(calls.slice(-2)).toEqual(['resume', 'wake']);
   });
 
   it('notifies Raft when the entries were compacted', async () => {
-    const { sender, calls } = ship({ disk: null });
+    const { sender, calls } = setup({ disk: null });
     sender.send(append(5, 5));
-    await settled();
+    await nextIteration();
     expect(calls).toEqual(['pause', 'compact', 'unreachable', 'resume', 'wake']);
   });
 });

@@ -35,15 +35,16 @@ export function stableShards({
     });
     const newest = descriptors.sort((a, b) => b.rangeEpoch - a.rangeEpoch)[0];
     if (newest === undefined) continue;
-    const { range, pact, members } = newest;
+    const { range, mergeState, members } = newest;
     const split = placements.requestedSplit(groupId(group));
     // A later merge may have restored the range that was split off.
-    const isSplitDone = split === null || range.last < split.at || pact.attempt >= split.attempt;
+    const isSplitDone =
+      split === null || range.last < split.at || mergeState.attempt >= split.attempt;
     if (isSplitDone) {
       const hasStableMembers = members.every(
         ({ role, outgoing }) => role === 'voter' && outgoing === null,
       );
-      found.push({ group, range, hasStableMembers, attempt: pact.attempt });
+      found.push({ group, range, hasStableMembers, attempt: mergeState.attempt });
     }
   }
   return found;

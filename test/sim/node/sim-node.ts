@@ -116,8 +116,11 @@ export class SimNode {
     const states = this.states();
     if (states.some(hasFlushedRecords))
       return { problem: 'records of a flushed database remain', collections: 0 };
-    const spans = states.flatMap(({ descriptor }) => descriptor.pieces);
-    const found = auditRecords(this.store.records(), new Set(spans.map(({ space }) => space)));
+    const spans = states.flatMap(({ descriptor }) => descriptor.spans);
+    const found = auditRecords(
+      this.store.records(),
+      new Set(spans.map(({ storagePrefix }) => storagePrefix)),
+    );
     // Injected corruption in records that are never read is not repaired.
     return this.store.counts.corruptRecords > 0 ? { problem: null, collections: 0 } : found;
   }

@@ -135,7 +135,7 @@ describe('a former leader serves no stale lease read', () => {
       const isMerged = () => replicaOn(scenario, 2)?.descriptor.range.last === 255;
       await scenario.until("the target's leader has applied the merge", isMerged);
       // Node 1 has frozen the source but has not seen the merge commit.
-      expect(replicaOn(scenario, 1, OTHER)?.descriptor.pact.kind).toBe('frozen');
+      expect(replicaOn(scenario, 1, OTHER)?.descriptor.mergeState.kind).toBe('frozen');
       scenario.isolate(1);
       await expectNoStaleLeaseReads(scenario);
     });

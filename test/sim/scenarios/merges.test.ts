@@ -74,7 +74,7 @@ it(
       requestMerge(scenario.cluster, TARGET, SOURCE);
       const source = scenario.leader(SOURCE);
       const isFrozen = () =>
-        replicaOn(scenario, source?.id ?? 0, SOURCE)?.descriptor.pact.kind === 'frozen';
+        replicaOn(scenario, source?.id ?? 0, SOURCE)?.descriptor.mergeState.kind === 'frozen';
       await scenario.until('the source is frozen', isFrozen);
       const writing = scenario.send(command('set', key, 'new'), source ?? undefined);
       await scenario.until('it is written', () => writing.reply !== null, 50);
@@ -188,7 +188,7 @@ it.each([{ shortOfSpace: false }, { shortOfSpace: true }])(
   async ({ shortOfSpace }) => {
     const scenario = await openWithData();
     requestMerge(scenario.cluster, TARGET, SOURCE);
-    const isFrozen = () => replicaOn(scenario, 3, SOURCE)?.descriptor.pact.kind === 'frozen';
+    const isFrozen = () => replicaOn(scenario, 3, SOURCE)?.descriptor.mergeState.kind === 'frozen';
     await scenario.until('the source is frozen there', isFrozen);
     const raftStore = scenario.node(3).running?.raftStore;
     raftStore?.quarantine.add(SOURCE, 'corrupt record');
@@ -271,7 +271,7 @@ it(
       requestMerge(scenario.cluster, TARGET, SOURCE);
       const lagging = seed % 2 === 0 ? 3 : 2;
       const isFrozen = (id: number): boolean =>
-        replicaOn(scenario, id, SOURCE)?.descriptor.pact.kind === 'frozen';
+        replicaOn(scenario, id, SOURCE)?.descriptor.mergeState.kind === 'frozen';
       await scenario.until('the source is frozen there', () => isFrozen(lagging));
       const others = [1, 2, 3].filter((id) => id !== lagging);
       await scenario.until('it is decided', () => others.some((id) => isMerged(scenario, id)));
@@ -317,7 +317,8 @@ it(
       await scenario.until('it is split', () => scenario.leader(SOURCE) !== null);
       requestMerge(scenario.cluster, TARGET, SOURCE);
       const isMergedBack = (id: number): boolean =>
-        isMerged(scenario, id) && replicaOn(scenario, id, TARGET)?.descriptor.pact.attempt === 1;
+        isMerged(scenario, id) &&
+        replicaOn(scenario, id, TARGET)?.descriptor.mergeState.attempt === 1;
       await scenario.until('it is merged somewhere', () => [1, 2, 3].some(isMergedBack));
       for (const id of [1, 2, 3]) scenario.cutPower(id);
       await scenario.start(1, 2, 3);

@@ -62,8 +62,8 @@ describe('a replica dropped during a flush', () => {
 
   it('refuses a new replica in spaces that another one has', async () => {
     const { state, shard } = await openShard();
-    const { pieces } = shard.descriptor;
-    const child = descriptorOf(pieces[0]!.space, { shard: groupId(2) });
+    const { spans } = shard.descriptor;
+    const child = descriptorOf(spans[0]!.storagePrefix, { shard: groupId(2) });
     expect(() => state.create(child)).toThrow(/spaces of its own/);
     expect(() => state.create(descriptorOf(state.allocatePrefix()))).toThrow(/second replica/);
     await state.close();

@@ -221,19 +221,19 @@ describe('graves', () => {
     await state.flush();
     const { bucket } = placeOf('h');
     await del(shard, 'h');
-    const { pieces, range } = shard.descriptor;
-    const { space } = pieces[0] as (typeof pieces)[number];
+    const { spans, range } = shard.descriptor;
+    const { storagePrefix } = spans[0] as (typeof spans)[number];
     const halves = [
       { first: 0, last: bucket - 1 },
       { first: bucket + 1, last: 255 },
-    ].map((part) => ({ range: part, space }));
+    ].map((part) => ({ range: part, space: storagePrefix }));
     const flushed = state.flush();
     for (let i = 0; i < 5; i++) await Promise.resolve();
-    shard.update({ pieces: halves });
+    shard.update({ spans: halves });
     await flushed;
     await until(() => state.stats().pendingGcMarkers === 0);
     expect(await rowsOf(store, TABLE_CODES.c)).toBe(30);
-    shard.update({ pieces: [{ range, space }] });
+    shard.update({ spans: [{ range, storagePrefix }] });
     await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
     expect(await rowsOf(store, TABLE_CODES.c)).toBe(0);
     await state.close();

@@ -32,12 +32,15 @@ import { descriptorWith } from '../../support/descriptor.js';
 export const GROUP = groupId(1);
 
 /** Of a shard whose rows are all in this space. */
-export function descriptorOf(space: StoragePrefix, change: Partial<Descriptor> = {}): Descriptor {
+export function descriptorOf(
+  storagePrefix: StoragePrefix,
+  change: Partial<Descriptor> = {},
+): Descriptor {
   const range = change.range ?? { first: 0, last: 255 };
   return descriptorWith({
     nextReplica: replicaId(4),
     range,
-    pieces: [{ range, space }],
+    spans: [{ range, storagePrefix }],
     applied: { index: logIndex(10), term: term(5) },
     ...change,
   });

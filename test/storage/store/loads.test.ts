@@ -241,7 +241,7 @@ class World {
     if (target === undefined || source === undefined) return;
     this.node.shard(GROUP).merge(source.shard as GroupId, {
       range: { first: 0, last: 255 },
-      pieces: [...target.pieces, ...source.pieces],
+      spans: [...target.spans, ...source.spans],
       revision: revision(Math.max(target.revision, source.revision)),
     });
   }

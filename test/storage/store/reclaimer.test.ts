@@ -47,7 +47,7 @@ async function remove(shard: ShardState, from: number, to: number): Promise<void
 
 /** Every bucket once, in order, in slices. */
 function expectWhole(compacted: readonly StoreRange[], shard: ShardState): void {
-  const { space } = shard.descriptor.pieces[0] ?? expect.fail('a piece');
+  const { storagePrefix: space } = shard.descriptor.spans[0] ?? expect.fail('a piece');
   let next = 0;
   for (const { gte, lt } of compacted) {
     expect([prefixOfKey(Buffer.from(gte)), bucketOfKey(Buffer.from(gte))]).toEqual([space, next]);

@@ -181,8 +181,8 @@ export class ReshardedNode {
     const next = this.logs.get(group)?.[descriptor.applied.index - BORN_AT];
     if (next?.kind !== 'commitMerge' || !canCommitMerge(descriptor, next.request))
       return next !== undefined;
-    const { pact } = this.machine(next.request.source).state.descriptor;
-    return pact.kind === 'frozen' && pact.attempt === next.request.attempt;
+    const { mergeState } = this.machine(next.request.source).state.descriptor;
+    return mergeState.kind === 'frozen' && mergeState.attempt === next.request.attempt;
   }
 }
 

@@ -302,7 +302,7 @@ describe('snapshots', () => {
       return incoming.finish(snapshot.summary());
     };
     const rotten = await receive();
-    const space = rotten.pieces[0]?.space;
+    const space = rotten.spans[0]?.storagePrefix;
     const isDeadline = (key: Buffer): boolean =>
       prefixOfKey(key) === space && tableOfKey(key) === TABLE_CODES.x;
     await damage(to.store, isDeadline, (value) => Buffer.from(value.map((byte) => byte ^ 1)));

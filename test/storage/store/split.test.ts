@@ -238,8 +238,8 @@ describe('the split of a replica', () => {
       for (const key of NAMES) await pair.both(set(key));
       await pair.node.flush();
       await pair.cut(128);
-      const { space } = pair.parent.state.descriptor.pieces[0]!;
-      const rows = async () => (await rowsBySpace(pair.store)).get(space);
+      const { storagePrefix } = pair.parent.state.descriptor.spans[0]!;
+      const rows = async () => (await rowsBySpace(pair.store)).get(storagePrefix);
       const before = await rows();
       const stay = NAMES.filter((key) => placeOf(key).bucket < 128);
       await leavings[name]?.(pair);

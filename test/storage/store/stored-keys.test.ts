@@ -82,7 +82,7 @@ describe('the filter of stored keys', () => {
     const filter = new KeyFilter(1000, OWN);
     const keyIn = (bucket: number) => dataKey(OLD, bucket, 0, 'a');
     expect(filter.mayContain(keyIn(3))).toBe(true);
-    filter.markScanned({ space: OLD, range: { first: 2, last: 3 } });
+    filter.markScanned({ storagePrefix: OLD, range: { first: 2, last: 3 } });
     expect([1, 2, 3, 4].map((bucket) => filter.mayContain(keyIn(bucket)))).toEqual([
       true,
       false,

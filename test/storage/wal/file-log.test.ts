@@ -354,6 +354,6 @@ test('a closed log takes nothing, and closing twice is one close', async () => {
   log.write([append(1, [entry(2, 1, 'b')])], true, () => last.push('late'));
   for (let i = 0; i < 20; i++) await turnOfLoop();
   expect(last).toEqual(['told']);
-  expect(clock.waiting).toBe(0);
+  expect(clock.pendingTimers).toBe(0);
   expect(files.names()).toEqual([file(1)]);
 });

@@ -220,7 +220,7 @@ test.each([
     log.write([append(1, [entry(i, 1, 'x'.repeat(100))])], true, () => {});
   await until(() => lines.length > 0, clock);
   await ticking(clock, log.close());
-  expect([fatal, clock.waiting]).toEqual([[], 0]);
+  expect([fatal, clock.pendingTimers]).toEqual([[], 0]);
   const again = await openOn(files.clone(), OPTIONS);
   expect(again.log.restored.groups.get(G(1))?.entries.length).toBeGreaterThan(0);
 });

@@ -96,7 +96,7 @@ test('a change is told once, and the node comes back unaided', async () => {
   const look = async (free: number, level: DiskSpaceLevel) => {
     disk.free = free;
     clock.advance(1000);
-    await until(() => watch.level === level && clock.waiting === 1);
+    await until(() => watch.level === level && clock.pendingTimers === 1);
   };
   expect(watch.level).toBe('ok');
   await look(100 * MIB, 'low');
@@ -105,7 +105,7 @@ test('a change is told once, and the node comes back unaided', async () => {
   await look(500 * MIB, 'ok');
   expect(levels).toEqual(['low', 'critical', 'ok']);
   watch.stop();
-  expect(clock.waiting).toBe(0);
+  expect(clock.pendingTimers).toBe(0);
 });
 
 test('a start on a full disk knows it at once', async () => {

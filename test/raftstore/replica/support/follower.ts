@@ -33,19 +33,19 @@ export class Follower {
   readonly reads: number[] = [];
   /** Simulates a full overlay. */
   saturated = false;
-  diskHangs = false;
+  diskStalled = false;
   /** Simulates a merge source that has not applied its freeze yet. */
-  mustWait = false;
+  mergeBlocked = false;
   apply: (entry: CommittedEntry) => void = () => undefined;
   readonly #log = new Map<LogIndex, LogEntry>();
   readonly #writes: (() => void)[] = [];
 
   /** @param logged - Initial log entries, all committed and none applied. */
   constructor(logged: readonly Uint8Array[] = [], limits: Partial<ReplicaLimits> = {}) {
-    const entries = logged.map((bytes, i) => entryOf(i + 1, bytes));
+    const entries = logged.map((bytes, i) => makeEntry(i + 1, bytes));
     for (const entry of entries) this.#log.set(entry.index, entry);
     const start = restored(
-      { log: entries.map(metaOf), commit: entries.length, applied: 0, term: 1 },
+      { log: entries.map(toEntryMeta), commit: entries.length, applied: 0, term: 1 },
       members(VOTERS),
     );
     this.replica = new Replica({
@@ -66,20 +66,20 @@ export class Follower {
 
   /** Delivers an append from the leader, starting at index `first`. */
   append(first: number, payloads: readonly Uint8Array[], commit: number): this {
-    const entries = payloads.map((bytes, i) => metaOf(entryOf(first + i, bytes)));
+    const entries = payloads.map((bytes, i) => toEntryMeta(makeEntry(first + i, bytes)));
     const prevTerm = term(first === 1 ? 0 : 1);
     const body = { prevIndex: at(first - 1), prevTerm, entries, commit: at(commit), round: 0 };
     this.replica.step(message('append', 1, 2, 1, body), payloads);
-    return this.turn();
+    return this.process();
   }
 
   heartbeat(from: number, inTerm: number): this {
     this.replica.step(message('heartbeat', from, 2, inTerm, { commit: at(0), round: 0 }), []);
-    return this.turn();
+    return this.process();
   }
 
   /** Processes the replica once. Its WAL writes stay pending until `sync`. */
-  turn(): this {
+  process(): this {
     this.replica.process();
     return this;
   }
@@ -89,7 +89,7 @@ export class Follower {
     do {
       for (const durable of this.#writes.splice(0)) durable();
       await new Promise<void>((resolve) => setImmediate(resolve));
-      this.turn();
+      this.process();
     } while (this.#writes.length > 0);
     return this;
   }
@@ -97,7 +97,7 @@ export class Follower {
   /** Offers a snapshot at `index` from replica `from`. */
   offer(index: number, from = 1, inTerm = 1): this {
     const floor = { index: at(index), term: term(1) };
-    const told = (what: string) => () => void this.snapshots.push(what);
+    const recordOutcome = (outcome: string) => () => void this.snapshots.push(outcome);
     this.replica.offerSnapshot(
       {
         record: {
@@ -110,9 +110,9 @@ export class Follower {
           descriptor: new Uint8Array(0),
         },
         install: async () => this.#machineAt(floor.index),
-        onRejected: (reason) => told(`refused: ${reason}`)(),
-        onInstalled: told('installed'),
-        onFailed: (error) => told(`failed: ${error.message}`)(),
+        onRejected: (reason) => recordOutcome(`refused: ${reason}`)(),
+        onInstalled: recordOutcome('installed'),
+        onFailed: (error) => recordOutcome(`failed: ${error.message}`)(),
       },
       message('snapshot', from, 2, inTerm, {
         floor,
@@ -160,13 +160,13 @@ export class Follower {
       logBusy: () => false,
       logFloor: () => null,
       write: (records, _sync, onDurable) => {
-        for (const record of records) this.#note(record);
+        for (const record of records) this.#storeRecord(record);
         this.#writes.push(onDurable);
       },
       send: (_group, _node, sent) => void this.sent.push(sent),
       onSoftState: nothing,
-      mayLead: () => !this.diskHangs,
-      mustWait: () => this.mustWait,
+      mayLead: () => !this.diskStalled,
+      mustWait: () => this.mergeBlocked,
       onFatal: (_group, error) => {
         this.fatal.push(String(error));
         this.replica.stop();
@@ -175,14 +175,14 @@ export class Follower {
     return host as ReplicaHost;
   }
 
-  #note(record: LogRecord): void {
+  #storeRecord(record: LogRecord): void {
     if (record.kind !== 'append') return;
     for (const entry of record.entries) this.#log.set(entry.index, entry);
   }
 }
 
-const entryOf = (index: number, bytes: Uint8Array): LogEntry => {
+const makeEntry = (index: number, bytes: Uint8Array): LogEntry => {
   return { index: at(index), term: term(1), kind: 'normal', bytes };
 };
 
-const metaOf = ({ bytes, ...entry }: LogEntry) => ({ ...entry, size: bytes.length });
+const toEntryMeta = ({ bytes, ...entry }: LogEntry) => ({ ...entry, size: bytes.length });
