@@ -69,7 +69,7 @@ const MOVE_MUTANTS = [
     caughtBy: [
       { file: LIFE, test: 'do not bring back a replica that was removed' },
       {
-        file: 'test/raftstore/life.test.ts',
+        file: 'test/raftstore/replica-lifecycle.test.ts',
         test: 'replicas of an earlier disk are not made again',
       },
     ],
