@@ -42,6 +42,7 @@ export class NodeHealth {
   get diskStalled(): boolean {
     return this.#diskStalled;
   }
+
   get diskSpaceLow(): boolean {
     return this.#diskSpace !== 'ok';
   }

@@ -1,8 +1,6 @@
 import { expect, it } from 'vitest';
 import { groupId } from '../../src/common/ids.js';
-import { EagerCampaigns } from '../../src/raftstore/eager-campaigns.js';
-import type { RaftStore } from '../../src/raftstore/raft-store.js';
-import type { RaftStoreDeps } from '../../src/raftstore/types.js';
+import { EagerCampaigns, type EagerCampaignsDeps } from '../../src/raftstore/eager-campaigns.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const GROUP = groupId(1);
@@ -15,13 +13,13 @@ function setup() {
   let campaignCount = 0;
   const raft = { campaign: () => void campaignCount++ };
   const replicas = new Map([[GROUP, { raft, view: () => view }]]);
-  const host = { replicas, heartbeats, scheduler: { wake: () => undefined } };
-  const parts = { clock, limits: { electionMs: ELECTION_MS } };
+  const components = { replicas, heartbeats, scheduler: { wake: () => undefined } };
+  const deps = { clock, limits: { electionMs: ELECTION_MS } };
   return {
     clock,
     view,
     heartbeats,
-    campaigns: new EagerCampaigns(host as unknown as RaftStore, parts as unknown as RaftStoreDeps),
+    campaigns: new EagerCampaigns({ ...components, ...deps } as unknown as EagerCampaignsDeps),
     campaignCount: () => campaignCount,
   };
 }

@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import { type EpochMs, groupId } from '../../src/common/ids.js';
-import { ExpiryScheduler } from '../../src/raftstore/expiry.js';
-import type { RaftStore } from '../../src/raftstore/raft-store.js';
+import { ExpiryScheduler, type ExpirySchedulerDeps } from '../../src/raftstore/expiry.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 
 const GROUP = groupId(1);

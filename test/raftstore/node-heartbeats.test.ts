@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../src/common/ids.js';
-import { NodeHeartbeats } from '../../src/raftstore/node-heartbeats.js';
-import type { RaftStore } from '../../src/raftstore/raft-store.js';
-import type { RaftStoreDeps } from '../../src/raftstore/types.js';
+import { NodeHeartbeats, type NodeHeartbeatsDeps } from '../../src/raftstore/node-heartbeats.js';
 import type { NodeHeartbeat } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';
 
@@ -20,7 +18,7 @@ function setup(nodes: number) {
     onHeartbeat: () => undefined,
   };
   const health = { acceptsLeadership: true };
-  const host = {
+  const components = {
     node: nodeId(1),
     allQuiesced: () => false,
     replicas: new Map<number, unknown>(),
@@ -33,8 +31,11 @@ function setup(nodes: number) {
     heartbeat: (_: NodeId, heartbeat: NodeHeartbeat) => void sent.push(heartbeat),
     flush: () => undefined,
   };
-  const parts = { clock, limits, transport } as unknown as RaftStoreDeps;
-  const heartbeats = new NodeHeartbeats(host as unknown as RaftStore, parts);
+  const deps = { clock, limits, transport };
+  const heartbeats = new NodeHeartbeats({
+    ...components,
+    ...deps,
+  } as unknown as NodeHeartbeatsDeps);
   heartbeats.setPeers(Array.from({ length: nodes - 1 }, (_, i) => nodeId(i + 2)));
   heartbeats.start();
   const receiveFrom = (...from: number[]): void => {
@@ -58,7 +59,7 @@ function setup(nodes: number) {
     receiveFrom,
     advertisesEligible,
     sent,
-    replicas: host.replicas,
+    replicas: components.replicas,
   };
 }
 

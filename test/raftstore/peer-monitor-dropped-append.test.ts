@@ -1,7 +1,7 @@
 /** Recovery from a full send queue, with the real peer queues and Raft core but no sockets. */
 import { describe, expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
-import { RaftStore } from '../../src/raftstore/raft-store.js';
+import { PeerMonitor, type PeerMonitorDeps } from '../../src/raftstore/peer-monitor.js';
 import type { AppendFrame } from '../../src/rpc/codec/peer-codec.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
 import { PeerQueues } from '../../src/rpc/transport/peer-queues.js';

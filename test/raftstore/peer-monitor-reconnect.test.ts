@@ -1,7 +1,7 @@
 /** A restarted learner never campaigns, so only the leader can wake its quiesced group. */
 import { expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
-import { RaftStore } from '../../src/raftstore/raft-store.js';
+import { PeerMonitor, type PeerMonitorDeps } from '../../src/raftstore/peer-monitor.js';
 import { id, members, Solo } from '../raft/support/build.js';
 
 const GROUP = groupId(0);

@@ -1,21 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, type MonoMs } from '../../src/common/ids.js';
 import type { StateMachine } from '../../src/kv/types.js';
-import { Quarantine } from '../../src/raftstore/quarantine.js';
-import type { RaftStore } from '../../src/raftstore/raft-store.js';
-import type { RaftStoreDeps } from '../../src/raftstore/types.js';
+import { Quarantine, type QuarantineDeps } from '../../src/raftstore/quarantine.js';
 
 const GROUP = groupId(1);
 const MACHINE = {} as StateMachine;
 
 function createQuarantine(quarantined: boolean): Quarantine {
   const replica = { quarantined, self: 1, quarantine: () => undefined };
-  const host = { replicas: new Map([[GROUP, replica]]) } as unknown as RaftStore;
-  const parts = {
+  const components = { replicas: new Map([[GROUP, replica]]) };
+  const deps = {
     clock: { monotonic: () => 0 as MonoMs },
     logEvent: () => undefined,
-  } as unknown as RaftStoreDeps;
-  return new Quarantine(host, parts);
+  };
+  return new Quarantine({ ...components, ...deps } as unknown as QuarantineDeps);
 }
 
 describe('opening a received snapshot', () => {
@@ -47,16 +45,13 @@ describe('appends while disk space is critical', () => {
     });
     const replicas = new Map([1, 2, 3].map((group) => [groupId(group), replica(group - 1)]));
     const health = { acceptsAppends: false };
-    const host = { health, replicas, leaders: { get: () => 2 }, node: 1 };
+    const components = { health, replicas, leaders: { get: () => 2 }, node: 1 };
     let now = 0;
-    const parts = {
+    const deps = {
       clock: { monotonic: () => now as MonoMs },
       peers: { requestSnapshot: (_to: number, group: number) => void requested.push(group) },
     };
-    const quarantine = new Quarantine(
-      host as unknown as RaftStore,
-      parts as unknown as RaftStoreDeps,
-    );
+    const quarantine = new Quarantine({ ...components, ...deps } as unknown as QuarantineDeps);
     const tick = () => {
       now += 1_000;
       quarantine.onTick();

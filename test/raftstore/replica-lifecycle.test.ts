@@ -1,23 +1,24 @@
 import { expect, it } from 'vitest';
 import { groupId, nodeId, type ReplicaId } from '../../src/common/ids.js';
 import { EMPTY_DESIRED_STATE } from '../../src/raftstore/desired-state.js';
-import type { RaftStore } from '../../src/raftstore/raft-store.js';
-import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
-import { ReplicaLifecycle } from '../../src/raftstore/replica-lifecycle.js';
-import type { PeerRpc, RaftStoreDeps } from '../../src/raftstore/types.js';
+import {
+  ReplicaLifecycle,
+  type ReplicaLifecycleDeps,
+} from '../../src/raftstore/replica-lifecycle.js';
+import type { PeerRpc } from '../../src/raftstore/types.js';
 import type { PeerMessage } from '../../src/rpc/transport/transport.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const GROUP = groupId(2);
 
 function setup(lostReplica: number, tombstone: number, peers: Partial<PeerRpc> = {}) {
-  const host = {
+  const components = {
     node: nodeId(1),
     replicas: new Map<number, unknown>(),
     leaders: { get: (group: number) => (group === 3 ? nodeId(3) : null) },
     desired: () => EMPTY_DESIRED_STATE,
   };
-  const parts = {
+  const deps = {
     clock: manualClock(),
     wal: { restored: { tombstones: new Map([[GROUP, tombstone]]) } },
     lostReplicas: new Map([[GROUP, lostReplica]]),
@@ -25,21 +26,21 @@ function setup(lostReplica: number, tombstone: number, peers: Partial<PeerRpc> =
     peers,
   };
   const factory = { uninitialized: (_: number, self: ReplicaId) => ({ self }) };
-  const lifecycle = new ReplicaLifecycle(
-    host as unknown as RaftStore,
-    parts as unknown as RaftStoreDeps,
-    factory as unknown as ReplicaFactory,
-  );
+  const lifecycle = new ReplicaLifecycle({
+    ...components,
+    ...deps,
+    factory,
+  } as unknown as ReplicaLifecycleDeps);
   lifecycle.start();
-  return { host, lifecycle };
+  return { components, lifecycle };
 }
 
 /** Returns a function that tests whether a message of the given kind creates replica `to`. */
 function creationProbe(lostReplica: number, tombstone: number) {
-  const { host, lifecycle } = setup(lostReplica, tombstone);
+  const { components, lifecycle } = setup(lostReplica, tombstone);
   return (kind: string, to: number): boolean => {
     const message = { kind, to, from: 1 };
-    host.replicas.clear();
+    components.replicas.clear();
     return (
       lifecycle.getOrCreate(nodeId(1), { group: GROUP, message } as unknown as PeerMessage) !== null
     );
@@ -63,7 +64,7 @@ it.each([
 
 it('only leaderless replicas query their peers for the commit index', () => {
   const queries: unknown[] = [];
-  const { host, lifecycle } = setup(0, 0, {
+  const { components, lifecycle } = setup(0, 0, {
     queryRemoved: () => undefined,
     queryApplied: (to, groups) => void queries.push([to, groups]),
   });
@@ -73,8 +74,8 @@ it('only leaderless replicas query their peers for the commit index', () => {
     view: () => ({ leader }),
     locations: { nodes: [1, 2, 3].map(nodeId) },
   });
-  host.replicas.set(2, follower(2, null)).set(3, follower(3, 3)).set(4, follower(4, null));
-  host.replicas.set(5, { isLeader: true });
+  components.replicas.set(2, follower(2, null)).set(3, follower(3, 3)).set(4, follower(4, null));
+  components.replicas.set(5, { isLeader: true });
   lifecycle.onTick();
   expect(queries).toEqual([
     [2, [2, 4]],

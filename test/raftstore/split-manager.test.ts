@@ -9,11 +9,8 @@ import {
 } from '../../src/common/ids.js';
 import { createSplitRequest, planSplit } from '../../src/common/shard/split.js';
 import type { CommittedEntry, StateMachine } from '../../src/kv/types.js';
-import type { RaftStore } from '../../src/raftstore/raft-store.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
-import type { ReplicaFactory } from '../../src/raftstore/replica-factory.js';
-import { SplitManager } from '../../src/raftstore/split-manager.js';
-import type { RaftStoreDeps } from '../../src/raftstore/types.js';
+import { SplitManager, type SplitManagerDeps } from '../../src/raftstore/split-manager.js';
 import { descriptorWith } from '../support/descriptor.js';
 
 const CHILD = shardId(9);
@@ -33,7 +30,7 @@ it.each([true, false])(
   'the child awaits a snapshot if its log is ahead of its data: %s',
   async (isAhead) => {
     const replicas = new Map<number, Replica>();
-    const host = {
+    const components = {
       replicas,
       lifecycle: { canCreate: () => true },
       campaigns: { start: () => undefined },
@@ -41,20 +38,24 @@ it.each([true, false])(
         write: (_records: unknown, _sync: boolean, done: () => void) => done(),
         wake: () => undefined,
       },
-    } as unknown as RaftStore;
-    const parts = {
+    };
+    const deps = {
       store: { descriptors: new Map(), expect: () => undefined },
       wal: { held: () => null },
       clock: { defer: () => undefined },
       logEvent: () => undefined,
       wrapChildMachine: (_group: number, machine: StateMachine) => machine,
       onFatal: expect.unreachable,
-    } as unknown as RaftStoreDeps;
+    };
     // The factory quarantines a replica whose applied index is below its log floor.
     const child = { quarantined: isAhead, awaitingInitialSnapshot: false } as Replica;
-    const splits = new SplitManager(host, parts, {
-      fromStateMachine: () => child,
-    } as unknown as ReplicaFactory);
+    const splits = new SplitManager({
+      ...components,
+      ...deps,
+      factory: {
+        fromStateMachine: () => child,
+      },
+    } as unknown as SplitManagerDeps);
 
     await splits.beforeApply(PARENT, ENTRY);
     const parent = {
@@ -76,28 +77,32 @@ it('a child opens from its snapshot if the parent is removed during the split', 
     close: async () => void descriptors.set(CHILD, plan.child),
   } as unknown as Replica;
   const replicas = new Map<number, Replica>([[CHILD, empty]]);
-  const host = {
+  const components = {
     replicas,
     lifecycle: { canCreate: () => true },
     scheduler: {
       write: (_records: unknown, _sync: boolean, done: () => void) => done(),
       wake: () => undefined,
     },
-  } as unknown as RaftStore;
+  };
   const logState = { floor: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
   const deferred: (() => void)[] = [];
-  const parts = {
+  const deps = {
     store: { descriptors },
     wal: { held: () => logState },
     clock: { defer: (run: () => void) => deferred.push(run) },
     onFatal: expect.unreachable,
-  } as unknown as RaftStoreDeps;
+  };
   const child = { quarantined: false } as Replica;
   const factory = {
     fromStore: async () => child,
     fromWal: expect.unreachable,
-  } as unknown as ReplicaFactory;
-  const splits = new SplitManager(host, parts, factory);
+  };
+  const splits = new SplitManager({
+    ...components,
+    ...deps,
+    factory,
+  } as unknown as SplitManagerDeps);
 
   await splits.beforeApply(PARENT, ENTRY);
   expect(replicas.size).toBe(0);

@@ -9,7 +9,6 @@ import {
 import type { Message, Raft } from '../../../src/raft/types.js';
 import { EntryCache } from '../../../src/raftstore/replica/entry-cache.js';
 import { MessageSender } from '../../../src/raftstore/replica/message-sender.js';
-import type { ReplicaHost } from '../../../src/raftstore/replica/types.js';
 import type { LogEntry } from '../../../src/storage/wal/log.js';
 
 const entry = (index: number): LogEntry => ({
@@ -53,12 +52,13 @@ function setup(stored: {
       resumeAppends: () => calls.push('resume'),
       reportUnreachable: () => calls.push('unreachable'),
     } as unknown as Raft,
-    host: {
+    transport: {
       send: (_group, _node, _message, payloads) =>
         calls.push(`send ${payloads.map((bytes) => bytes[0]).join(',')}`),
-      wake: () => calls.push('wake'),
-      onFatal: (_group, error) => calls.push(`fatal ${error}`),
-    } as Partial<ReplicaHost> as ReplicaHost,
+      sendSnapshot: () => expect.unreachable(),
+    },
+    scheduler: { wake: () => calls.push('wake') },
+    observer: { onFatal: (_group, error) => calls.push(`fatal ${error}`) },
     cache,
     recentLog: () => stored.recent ?? null,
     readLog: async () => stored.disk ?? null,

@@ -14,29 +14,27 @@ import type { StateMachine } from '../../../src/kv/types.js';
 import type { Raft } from '../../../src/raft/types.js';
 import { PendingRequests } from '../../../src/raftstore/replica/pending-requests.js';
 import type {
-  ReplicaHost,
   ReplicaLimits,
+  ReplicaServices,
   ShardResult,
 } from '../../../src/raftstore/replica/types.js';
 
 /** Creates a leader's request queues with the given clock and disk state. */
 function leader(trusted: boolean, diskSpaceLow = false) {
-  const host = {
-    clusterNow: () => 0 as EpochMs,
-    clusterLatest: () => 0 as EpochMs,
-    clockTrusted: () => trusted,
+  const services = {
+    clusterClock: { now: () => 0, upperBound: () => 0, trusted },
     clusterVersion: () => 2,
-    spaceLow: () => diskSpaceLow,
-    logBusy: () => false,
-  } as unknown as ReplicaHost;
-  const state = { descriptor: { pact: NOT_MERGING } };
+    health: { diskSpaceLow },
+    wal: { busy: false },
+  } as unknown as ReplicaServices;
+  const state = { descriptor: { mergeState: NOT_MERGING } };
   const machine = { clusterTime: 0 as EpochMs, state } as unknown as StateMachine;
   let last = 10;
   const propose = () => ({ ok: true, index: logIndex(++last), term: term(1) });
   return new PendingRequests({
     group: groupId(1),
     raft: { propose } as unknown as Raft,
-    host,
+    ...services,
     limits: {
       maxWaitingRequests: 100,
       maxWaitingBytes: 10_000,

@@ -14,7 +14,11 @@ import type { CommittedEntry, StateMachine } from '../../../../src/kv/types.js';
 import { createRaft } from '../../../../src/raft/raw-node.js';
 import type { Message, MessageOf } from '../../../../src/raft/types.js';
 import { Replica } from '../../../../src/raftstore/replica/replica.js';
-import type { ReplicaHost, ReplicaLimits } from '../../../../src/raftstore/replica/types.js';
+import type {
+  ReplicaLimits,
+  ReplicaObserver,
+  ReplicaServices,
+} from '../../../../src/raftstore/replica/types.js';
 import type { LogEntry, LogRecord } from '../../../../src/storage/wal/log.js';
 import { at, CONFIG, id, members, message, restored, term } from '../../../raft/support/build.js';
 
@@ -53,7 +57,7 @@ export class Follower {
       self: id(2),
       raft: createRaft({ ...CONFIG, self: id(2) }, start, createPrng(1)),
       machine: this.#machineAt(at(0)),
-      host: this.#host(),
+      ...this.#services(),
       limits: { ...LIMITS, ...limits } as ReplicaLimits,
       readLog: async (from, to) => {
         this.reads.push(from);
@@ -145,34 +149,41 @@ export class Follower {
     return machine as unknown as StateMachine;
   }
 
-  #host(): ReplicaHost {
-    const nothing = (): void => undefined;
-    const host: Partial<ReplicaHost> = {
-      monotonic: () => 0 as MonoMs,
-      clusterNow: () => 0 as EpochMs,
-      clusterLatest: () => 0 as EpochMs,
-      atLeast: nothing,
-      clockTrusted: () => true,
-      clusterVersion: () => 1,
-      wake: nothing,
-      stir: nothing,
-      onTime: () => true,
-      logBusy: () => false,
-      logFloor: () => null,
-      write: (records, _sync, onDurable) => {
-        for (const record of records) this.#storeRecord(record);
-        this.#writes.push(onDurable);
-      },
-      send: (_group, _node, sent) => void this.sent.push(sent),
-      onSoftState: nothing,
-      mayLead: () => !this.diskStalled,
-      mustWait: () => this.mergeBlocked,
+  #services(): ReplicaServices {
+    const noop = (): void => undefined;
+    const now = () => 0 as EpochMs;
+    const mayLead = () => !this.diskStalled;
+    const observer: Partial<ReplicaObserver> = {
+      onSoftState: noop,
+      isMergeBlocked: () => this.mergeBlocked,
       onFatal: (_group, error) => {
         this.fatal.push(String(error));
         this.replica.stop();
       },
     };
-    return host as ReplicaHost;
+    return {
+      clock: { monotonic: () => 0 as MonoMs },
+      clusterClock: { now, upperBound: now, advanceTo: noop, trusted: true },
+      clusterVersion: () => 1,
+      ticker: { upToDate: true, resumeFullRate: noop },
+      scheduler: {
+        wake: noop,
+        write: (records, _sync, onDurable) => {
+          for (const record of records) this.#storeRecord(record);
+          this.#writes.push(onDurable);
+        },
+      },
+      readBatcher: { canStartRound: () => true, startRound: () => 0, endRound: noop },
+      wal: { busy: false, floor: () => null },
+      health: {
+        diskSpaceLow: false,
+        get mayLead() {
+          return mayLead();
+        },
+      },
+      transport: { send: (_group, _node, sent) => void this.sent.push(sent), sendSnapshot: noop },
+      observer: observer as ReplicaObserver,
+    };
   }
 
   #storeRecord(record: LogRecord): void {
