@@ -11,7 +11,7 @@ export const DISK_FAULTS: readonly Fault[] = [
       const { faults } = rng.pick(cluster.nodes).disk;
       faults.minLatencyMs = 5;
       faults.maxLatencyMs = rng.pick([20, 100, 400]);
-      return () => Object.assign(faults, { fastMs: 0.1, slowMs: 0.4 });
+      return () => Object.assign(faults, { minLatencyMs: 0.1, maxLatencyMs: 0.4 });
     },
   },
   {

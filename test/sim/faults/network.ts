@@ -193,13 +193,13 @@ export const NETWORK_FAULTS: readonly Fault[] = [
       let healed = false;
       for (const wire of wires) {
         cluster.timeline.after(rng.between(0, 1_500), null, 'clog', () => {
-          if (!healed) Object.assign(wire, { fastMs: 200, slowMs: 800 });
+          if (!healed) Object.assign(wire, { minLatencyMs: 200, maxLatencyMs: 800 });
         });
         cluster.timeline.after(rng.between(1_500, 4_000), null, 'unclog', () => {
           if (!healed)
             Object.assign(wire, {
-              fastMs: HEALTHY_WIRE.minLatencyMs,
-              slowMs: HEALTHY_WIRE.maxLatencyMs,
+              minLatencyMs: HEALTHY_WIRE.minLatencyMs,
+              maxLatencyMs: HEALTHY_WIRE.maxLatencyMs,
             });
         });
       }
@@ -207,8 +207,8 @@ export const NETWORK_FAULTS: readonly Fault[] = [
         healed = true;
         for (const wire of wires)
           Object.assign(wire, {
-            fastMs: HEALTHY_WIRE.minLatencyMs,
-            slowMs: HEALTHY_WIRE.maxLatencyMs,
+            minLatencyMs: HEALTHY_WIRE.minLatencyMs,
+            maxLatencyMs: HEALTHY_WIRE.maxLatencyMs,
           });
       };
     },

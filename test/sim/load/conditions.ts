@@ -43,7 +43,7 @@ const setIfRevision: OperationGenerator = (workload) => {
   };
   return read('get', buildCommand('get', [key]), {
     lines: [{ op: 'get', key, args: [], out: itemOut }],
-    learn: (reply) => {
+    onReply: (reply) => {
       const old = replyValue(reply) ?? null;
       const revision = reply.kind === 'item' ? reply.revision : 0;
       workload.setFollowUp(() => setNext(revision, old));
@@ -83,7 +83,7 @@ const dump: OperationGenerator = (workload) => {
   };
   const commands = [buildCommand('get', [from]), buildCommand('dump', [from])];
   return write('exec of get and dump', buildExec(commands), {
-    learn: (reply) => {
+    onReply: (reply) => {
       const [value, payload] = [replyValue(replyAt(reply, 0)), replyAt(reply, 1)];
       if (typeof value === 'string' && payload?.kind === 'bytes') {
         workload.setFollowUp(() => restore(value, payload.bytes));

@@ -42,7 +42,7 @@ const writeEvent = (key: string, value: string | null, ttlMs: number): ExpiryEve
 const hsetex: OperationGenerator = (workload) => {
   const [key, field, value, ttlMs] = randomFieldWrite(workload);
   const command = hashCommand('hsetex', key, 'ANY', 'PX', String(ttlMs), field, value);
-  return write('hsetex', command, { dues: [writeEvent(`${key}/${field}`, value, ttlMs)] });
+  return write('hsetex', command, { expiryEvents: [writeEvent(`${key}/${field}`, value, ttlMs)] });
 };
 
 const hexpire: OperationGenerator = (workload) => {
@@ -52,7 +52,7 @@ const hexpire: OperationGenerator = (workload) => {
     hashCommand('hexpire', key, 'ANY', 'PX', String(ttlMs), field),
   ];
   const expiryEvents = [writeEvent(`${key}/${field}`, value, ttlMs)];
-  return write('exec of hset and hexpire', buildExec(commands), { dues: expiryEvents });
+  return write('exec of hset and hexpire', buildExec(commands), { expiryEvents: expiryEvents });
 };
 
 function randomFieldWrite(
@@ -77,7 +77,7 @@ const hpersist: OperationGenerator = (workload) => {
   const expiryEvents = [
     { kind: 'change', key: `${key}/${field}`, ttlMs: NO_EXPIRY, applied } as const,
   ];
-  return write('hpersist', hashCommand('hpersist', key, field), { dues: expiryEvents });
+  return write('hpersist', hashCommand('hpersist', key, field), { expiryEvents: expiryEvents });
 };
 
 const hgetex: OperationGenerator = (workload) => {
@@ -89,7 +89,7 @@ const hgetex: OperationGenerator = (workload) => {
   ];
   workload.trackExpiry(`${key}/${field}`, ttlMs);
   return write('hgetex', hashCommand('hgetex', key, 'PX', String(ttlMs), field), {
-    dues: expiryEvents,
+    expiryEvents: expiryEvents,
   });
 };
 
@@ -102,7 +102,7 @@ const hset: OperationGenerator = (workload) => {
   ];
   const expiryEvents = [writeEvent(`${key}/${field}`, value, NO_EXPIRY)];
   return write('hset of a field that expires', hashCommand('hset', key, field, value), {
-    dues: expiryEvents,
+    expiryEvents: expiryEvents,
   });
 };
 
@@ -110,7 +110,7 @@ const hdel: OperationGenerator = (workload) => {
   const [key, field] = [randomHashKey(workload, 'x'), workload.pick(FIELDS)];
   const expiryEvents = [writeEvent(`${key}/${field}`, null, 0)];
   return write('hdel of a field that expires', hashCommand('hdel', key, field), {
-    dues: expiryEvents,
+    expiryEvents: expiryEvents,
   });
 };
 
@@ -118,7 +118,7 @@ const hget: OperationGenerator = (workload) => {
   const [key, field] = pickField(workload);
   const expiryEvents = [{ kind: 'read', key: `${key}/${field}`, seen: replyValue } as const];
   return read('hget of a field that expires', hashCommand('hget', key, field), {
-    dues: expiryEvents,
+    expiryEvents: expiryEvents,
   });
 };
 
@@ -131,7 +131,9 @@ const readAllFields = (key: string): Operation => {
       return found === null ? undefined : (found.get(field) ?? null);
     },
   }));
-  return read('hgetall of fields that expire', hashCommand('hgetall', key), { dues: expiryEvents });
+  return read('hgetall of fields that expire', hashCommand('hgetall', key), {
+    expiryEvents: expiryEvents,
+  });
 };
 
 // Per-key TTLs.
@@ -150,7 +152,7 @@ const expire: OperationGenerator = (workload) => {
     hashCommand('expire', key, 'PX', String(ttlMs)),
   ];
   return write('exec of hset and expire', buildExec(commands), {
-    dues: [writeEvent(key, value, ttlMs)],
+    expiryEvents: [writeEvent(key, value, ttlMs)],
   });
 };
 
@@ -175,8 +177,8 @@ function checkAtomic(reply: Reply): string | null {
 const readHash = (key: string): Operation => {
   const expiryEvents = [{ kind: 'read', key, seen: uniformValue } as const];
   return read('hgetall of a hash that expires', hashCommand('hgetall', key), {
-    dues: expiryEvents,
-    torn: checkAtomic,
+    expiryEvents: expiryEvents,
+    checkAtomic: checkAtomic,
   });
 };
 

@@ -22,13 +22,15 @@ const set: OperationGenerator = (workload) => {
   const [key, value] = [workload.key('t'), workload.paddedValue()];
   workload.trackExpiry(key, ttlMs);
   const command = buildCommand('set', [key, value, 'PX', String(ttlMs)]);
-  return write('set PX', command, { dues: [{ kind: 'write', key, value, ttlMs }] });
+  return write('set PX', command, { expiryEvents: [{ kind: 'write', key, value, ttlMs }] });
 };
 
 const get: OperationGenerator = (workload) => {
   const key = pickKey(workload);
   const expiryEvents = [{ kind: 'read', key, seen: replyValue } as const];
-  return read('get of a key that expires', buildCommand('get', [key]), { dues: expiryEvents });
+  return read('get of a key that expires', buildCommand('get', [key]), {
+    expiryEvents: expiryEvents,
+  });
 };
 
 const persist: OperationGenerator = (workload) => {
@@ -36,7 +38,7 @@ const persist: OperationGenerator = (workload) => {
   const expiryEvents: ExpiryEvent[] = [
     { kind: 'change', key, ttlMs: NO_EXPIRY, applied: (reply) => replyCount(reply) === 1 },
   ];
-  return write('persist', buildCommand('persist', [key]), { dues: expiryEvents });
+  return write('persist', buildCommand('persist', [key]), { expiryEvents: expiryEvents });
 };
 
 const expire: OperationGenerator = (workload) => {
@@ -47,7 +49,7 @@ const expire: OperationGenerator = (workload) => {
   const expiryEvents: ExpiryEvent[] = [
     { kind: 'change', key, ttlMs, applied: (reply) => replyCount(reply) === 1 },
   ];
-  return write('expire', command, { dues: expiryEvents });
+  return write('expire', command, { expiryEvents: expiryEvents });
 };
 
 const getex: OperationGenerator = (workload) => {
@@ -58,7 +60,7 @@ const getex: OperationGenerator = (workload) => {
     { kind: 'read', key, seen: replyValue },
     { kind: 'change', key, ttlMs, applied: ({ kind }) => kind === 'item' },
   ];
-  return write('getex', buildCommand('getex', [key, ...options]), { dues: expiryEvents });
+  return write('getex', buildCommand('getex', [key, ...options]), { expiryEvents: expiryEvents });
 };
 
 const MIX: Mix = [

@@ -91,7 +91,7 @@ const hset: OperationGenerator = (workload) => {
     op: 'set',
     key: `${key}/${field}`,
     args: [value],
-    words: impliedArgs,
+    impliedArgs: impliedArgs,
     out: (): HistoryOut => ({ applied: true }),
   }));
   return write('hset', hashCommand('hset', key, ...pairs.flat()), { lines });
@@ -233,9 +233,9 @@ const wholeLine = (key: string, op: string, args: readonly string[], out: Line['
 const setWhole: OperationGenerator = (workload) => {
   const [key, value] = [randomHashKey(workload, 'w'), workload.uniqueValue()];
   const impliedArgs = presence(WHOLE_FIELDS.length);
-  const lines = [{ ...wholeLine(key, 'set', [value], applied), words: impliedArgs }];
+  const lines = [{ ...wholeLine(key, 'set', [value], applied), impliedArgs: impliedArgs }];
   const command = hashCommand('hset', key, ...everyField(value));
-  return write('hset of all fields', command, { lines, torn: checkFieldCount });
+  return write('hset of all fields', command, { lines, checkAtomic: checkFieldCount });
 };
 
 const replaceWhole: OperationGenerator = (workload) => {
@@ -244,14 +244,16 @@ const replaceWhole: OperationGenerator = (workload) => {
   const impliedArgs = (reply: Reply): string[] => [
     replyCount(replyAt(reply, 0)) === 0 ? 'NX' : 'XX',
   ];
-  const lines = [{ ...wholeLine(key, 'set', [value], inExec(1, applied)), words: impliedArgs }];
+  const lines = [
+    { ...wholeLine(key, 'set', [value], inExec(1, applied)), impliedArgs: impliedArgs },
+  ];
   const checkAtomic = (reply: Reply): string | null => {
     const added = replyCount(replyAt(reply, 1));
     return added === null || added === WHOLE_FIELDS.length
       ? null
       : `${added} fields are new after DEL`;
   };
-  return write('exec of del and hset', buildExec(commands), { lines, torn: checkAtomic });
+  return write('exec of del and hset', buildExec(commands), { lines, checkAtomic: checkAtomic });
 };
 
 const overwriteWithString: OperationGenerator = (workload) => {
@@ -272,13 +274,13 @@ const hdelWhole: OperationGenerator = (workload) => {
   const lines = [wholeLine(key, 'del', [], out)];
   return write('hdel of all fields', hashCommand('hdel', key, ...WHOLE_FIELDS), {
     lines,
-    torn: checkFieldCount,
+    checkAtomic: checkFieldCount,
   });
 };
 
 const readWhole = (key: string): Operation => {
   const lines = [wholeLine(key, 'get', [], toValueOut(uniformValue))];
-  return read('hgetall', hashCommand('hgetall', key), { lines, torn: checkUniformHash });
+  return read('hgetall', hashCommand('hgetall', key), { lines, checkAtomic: checkUniformHash });
 };
 
 /** A single page covers all fields. */
@@ -288,14 +290,17 @@ const scanWhole: OperationGenerator = (workload) => {
     reply.kind === 'list' ? { kind: 'list', items: reply.items.slice(1) } : reply;
   const lines = [wholeLine(key, 'get', [], (reply) => toValueOut(uniformValue)(page(reply)))];
   const checkAtomic = (reply: Reply): string | null => checkUniformHash(page(reply));
-  return read('hscan', hashCommand('hscan', key, 'COUNT', '100'), { lines, torn: checkAtomic });
+  return read('hscan', hashCommand('hscan', key, 'COUNT', '100'), {
+    lines,
+    checkAtomic: checkAtomic,
+  });
 };
 
 const hlen: OperationGenerator = (workload) => {
   const key = randomHashKey(workload, 'w');
   const out = (reply: Reply): HistoryOut => ({ found: replyCount(reply) !== 0 });
   const lines = [wholeLine(key, 'exists', [], out)];
-  return read('hlen', hashCommand('hlen', key), { lines, torn: checkFieldCount });
+  return read('hlen', hashCommand('hlen', key), { lines, checkAtomic: checkFieldCount });
 };
 
 /** WATCH, HGETALL, MULTI, DEL, HSET, EXEC: a compare-and-set on the whole hash. */
@@ -315,7 +320,7 @@ const watchWhole: OperationGenerator = (workload) => {
       kind === 'null' ? 'exec: aborted by watch' : 'exec: committed with watch';
     return write('exec with watch', buildExec(commands, watched), {
       lines: [line],
-      learn: onReply,
+      onReply: onReply,
     });
   };
   const readWatched = (): Operation => ({
@@ -327,7 +332,7 @@ const watchWhole: OperationGenerator = (workload) => {
     },
   });
   return read('rev', hashCommand('rev', key), {
-    learn: (reply) => {
+    onReply: (reply) => {
       revision = replyCount(replyAt(reply, 0)) ?? 0;
       workload.setFollowUp(readWatched);
       return null;
@@ -348,7 +353,10 @@ const flush: OperationGenerator = () => {
     ...FIELDS.map((field) => wholeLine(`h${at}/${field}`, 'del', [], none)),
   ]);
   const expiryEvents = flushEvents(ODD);
-  return write('flush', buildCommand('flush', [], FLUSHED_DATABASE), { lines, dues: expiryEvents });
+  return write('flush', buildCommand('flush', [], FLUSHED_DATABASE), {
+    lines,
+    expiryEvents: expiryEvents,
+  });
 };
 
 const HASH_MIX: Mix = [

@@ -81,10 +81,10 @@ const operation = (
 ): Operation => {
   const {
     lines = [],
-    dues: expiryEvents = [],
+    expiryEvents: expiryEvents = [],
     lists = null,
-    torn: checkAtomic = null,
-    learn: onReply = null,
+    checkAtomic: checkAtomic = null,
+    onReply: onReply = null,
     staleMs = 0,
   } = checks;
   return { name, command, write, lines, expiryEvents, lists, checkAtomic, onReply, staleMs };

@@ -63,11 +63,11 @@ const copyAndDelete: OperationGenerator = (workload) => {
     buildCommand('del', [hashTag + from]),
   ];
   const lines = [line(hashTag, 'cas', [from, to], inExec(0, moved))];
-  const torn = (reply: Reply): string | null => {
+  const checkAtomic = (reply: Reply): string | null => {
     const [copied, deleted] = [replyCount(replyAt(reply, 0)), replyCount(replyAt(reply, 1))];
     return copied === deleted ? null : `copied ${copied}, then deleted ${deleted}`;
   };
-  return write('exec of copy and del', buildExec(commands), { lines, torn });
+  return write('exec of copy and del', buildExec(commands), { lines, checkAtomic });
 };
 
 const deleteAll = (hashTag: string) =>
@@ -93,14 +93,17 @@ const recreate: OperationGenerator = (workload) => {
 
 const remove: OperationGenerator = (workload) => {
   const hashTag = randomTag(workload);
-  const torn = (reply: Reply): string | null =>
+  const checkAtomic = (reply: Reply): string | null =>
     (replyCount(reply) ?? 0) > 1 ? `the hash existed at ${replyCount(reply)} keys` : null;
   const lines = [line(hashTag, 'del', [], moved)];
-  return write('del of a renamed hash', deleteAll(hashTag), { lines, torn });
+  return write('del of a renamed hash', deleteAll(hashTag), { lines, checkAtomic });
 };
 
 /** Extracts the hash's location, and any atomicity violation, from the reply. */
-function parseLocation(reply: Reply): { readonly at: string | null; readonly torn: string | null } {
+function parseLocation(reply: Reply): {
+  readonly at: string | null;
+  readonly problem: string | null;
+} {
   const found = KEYS.map((key, at) => [key, replyFields(replyAt(reply, at))] as const).filter(
     ([, fields]) => fields !== null && fields.size > 0,
   );
@@ -108,7 +111,7 @@ function parseLocation(reply: Reply): { readonly at: string | null; readonly tor
     ([, fields]) => fields?.size === FIELDS.length && new Set(fields.values()).size === 1,
   );
   const description = found.map(([key, fields]) => `${fields?.size} fields at ${key}`).join(', ');
-  return { at: found[0]?.[0] ?? null, torn: found.length > 1 || !isIntact ? description : null };
+  return { at: found[0]?.[0] ?? null, problem: found.length > 1 || !isIntact ? description : null };
 }
 
 const locate = (hashTag: string): Operation => {
@@ -117,7 +120,7 @@ const locate = (hashTag: string): Operation => {
     reply.kind === 'list' ? { value: parseLocation(reply).at } : null;
   return write('exec of hgetall', buildExec(commands), {
     lines: [line(hashTag, 'get', [], out)],
-    torn: (reply) => (reply.kind === 'list' ? parseLocation(reply).torn : null),
+    checkAtomic: (reply) => (reply.kind === 'list' ? parseLocation(reply).problem : null),
   });
 };
 

@@ -64,7 +64,7 @@ const permanentWrite = (
   command: Command,
 ): Operation =>
   write(label, command, {
-    learn: () => {
+    onReply: () => {
       for (const name of names) workload.permanentKeys.add(name);
       return null;
     },
@@ -76,7 +76,7 @@ function startScan(workload: Workload, scan: Scan): Operation {
   );
   const readPage = (cursor: string | null): Operation =>
     read(scan.name, scan.command(cursor), {
-      learn: (reply) => {
+      onReply: (reply) => {
         const page = scan.parsePage(reply);
         if (page === null) return null;
         for (const name of page.names) {
@@ -87,7 +87,7 @@ function startScan(workload: Workload, scan: Scan): Operation {
         workload.setFollowUp(() => readPage(page.next));
         return null;
       },
-      torn: (reply) =>
+      checkAtomic: (reply) =>
         scan.parsePage(reply)?.next === null && missing.size > 0
           ? `the scan missed ${[...missing].join(', ')}`
           : null,

@@ -112,7 +112,7 @@ const watchList: OperationGenerator = (workload) => {
     );
     return write('exec with watch', command, {
       lists: observeExec(listCommands, [{ kind: 'read', key, list: seen }]),
-      learn: ({ kind }) =>
+      onReply: ({ kind }) =>
         kind === 'null' ? 'exec: aborted by watch' : 'exec: committed with watch',
     });
   };
@@ -125,7 +125,7 @@ const watchList: OperationGenerator = (workload) => {
     },
   });
   return read('rev', buildCommand('rev', [key]), {
-    learn: (reply) => {
+    onReply: (reply) => {
       revision = replyCount(replyAt(reply, 0)) ?? 0;
       workload.setFollowUp(readWatched);
       return null;
@@ -170,7 +170,7 @@ const add: OperationGenerator = (workload) => {
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch(COUNTERS.map((_, at) => replyCount(replyAt(reply, at))?.toString()));
-  return write('exec of hincrby', buildExec(commands), { lines, torn: checkAtomic });
+  return write('exec of hincrby', buildExec(commands), { lines, checkAtomic: checkAtomic });
 };
 
 const remove: OperationGenerator = (workload) => {
@@ -181,7 +181,7 @@ const remove: OperationGenerator = (workload) => {
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch([0, 1].map((at) => replyCount(replyAt(reply, at))?.toString()));
-  return write('exec of del', buildExec(commands), { lines, torn: checkAtomic });
+  return write('exec of del', buildExec(commands), { lines, checkAtomic: checkAtomic });
 };
 
 const valueOut = (value: string | null | undefined): HistoryOut =>
@@ -201,7 +201,7 @@ const readBothHashes: OperationGenerator = (workload) => {
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch(COUNTERS.map((_, at) => replyValue(replyAt(reply, at))));
-  return write('exec of hget', buildExec(commands), { lines, torn: checkAtomic });
+  return write('exec of hget', buildExec(commands), { lines, checkAtomic: checkAtomic });
 };
 
 const readFirstHash = (hashTag: string): Operation => {
@@ -214,7 +214,10 @@ const readFirstHash = (hashTag: string): Operation => {
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch([fieldValue(reply, 'x'), fieldValue(reply, 'y')]);
-  return read('hgetall', buildCommand('hgetall', [`${hashTag}h`]), { lines, torn: checkAtomic });
+  return read('hgetall', buildCommand('hgetall', [`${hashTag}h`]), {
+    lines,
+    checkAtomic: checkAtomic,
+  });
 };
 
 const TRANSACTION_MIX: Mix = [

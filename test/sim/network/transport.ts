@@ -269,7 +269,7 @@ export class SimTransport implements GrpcTransport {
         throw new Error(`node ${node} violated the peer protocol: ${reason}`);
       },
     });
-    const created = { lanes, link: null, dialling: false, failures: 0 };
+    const created = { lanes, link: null, dialing: false, failures: 0 };
     this.#peers.set(node, created);
     return created;
   }

@@ -182,7 +182,7 @@ export class Scenario {
 
   /** Slows the disk enough to inject a fault during an operation. */
   slowDisk(id: number): void {
-    Object.assign(this.node(id).disk.faults, { fastMs: 20, slowMs: 30 });
+    Object.assign(this.node(id).disk.faults, { minLatencyMs: 20, maxLatencyMs: 30 });
   }
 
   /** The node's WAL segments, oldest first. */

@@ -52,7 +52,7 @@ export class Timeline {
 
   /** Schedules an event at an absolute simulated time. Past times are clamped to now. */
   at(at: number, owner: Owner | null, kind: string, run: () => void): SimEvent {
-    const event = { at: Math.max(at, this.now), order: this.#sequence++, owner, kind, run };
+    const event = { at: Math.max(at, this.now), sequence: this.#sequence++, owner, kind, run };
     this.#push(event);
     return event;
   }
