@@ -1,8 +1,8 @@
 /** Assembles the nodes, network and clients of one simulated cluster in a single process. */
 import { type GroupId, groupId, type NodeId, nodeId } from '../../src/common/ids.js';
+import { Client, type Outcome } from '../../workload/client.js';
 import { Coverage } from './coverage.js';
 import { Violation } from './invariants/invariant.js';
-import { Client, type Outcome } from './load/client.js';
 import { Network } from './network/network.js';
 import { Observer, type Watcher } from './node/observer.js';
 import { SimNode } from './node/sim-node.js';

@@ -3,6 +3,7 @@
  * too little activity also fails, since it proves nothing.
  */
 import type { BucketRange } from '../../src/common/shard/descriptor.js';
+import type { Outcome } from '../../workload/client.js';
 import { Cluster } from './cluster.js';
 import { trackClockLag } from './faults/clocks.js';
 import { replaceDisk } from './faults/lost-disk.js';
@@ -31,7 +32,6 @@ import {
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
 import { StateMachineSafety } from './invariants/state-machine-safety.js';
 import { Transactions } from './invariants/transactions.js';
-import type { Outcome } from './load/client.js';
 import { LogMirror } from './node/log-mirror.js';
 import { planForSeed } from './plan.js';
 

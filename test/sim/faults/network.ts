@@ -2,8 +2,8 @@
  * Network faults: full, partial and one-way partitions, latency, loss, duplication and reordering.
  */
 import type { NodeId } from '../../../src/common/ids.js';
+import { HOT_KEY, leadersForKey } from '../../../workload/leaders.js';
 import type { Cluster } from '../cluster.js';
-import { HOT_KEY, leadersForKey } from '../load/leaders.js';
 import { HEALTHY_WIRE, type Wire } from '../network/network.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Rng } from '../world/rng.js';

@@ -7,7 +7,7 @@ import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { StateMachine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { Log } from '../../../src/storage/wal/log.js';
-import type { Outcome } from '../load/client.js';
+import type { Outcome } from '../../../workload/client.js';
 import type { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';
 import { assertInvariant, type Invariant } from './invariant.js';

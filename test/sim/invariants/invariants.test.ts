@@ -12,7 +12,7 @@ import {
 } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
-import type { Outcome } from '../load/client.js';
+import type { Outcome } from '../../../workload/client.js';
 import { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';
 import { AcknowledgedIsDurable } from './acknowledged-is-durable.js';

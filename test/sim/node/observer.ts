@@ -6,12 +6,15 @@ import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
+import type { GrpcServerOptions } from '../../../src/server/grpc/types.js';
 import type { NodeObserver } from '../../../src/server/node/environment.js';
-import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
+import type { RunningNode } from '../../../src/server/node/types.js';
+import type { Log, LogRecord, RestoredLog } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
+import { SimTransport } from '../network/transport.js';
+import { Process } from '../world/process.js';
 import type { Timeline } from '../world/timeline.js';
 import { type GcStep, hasFlushedRecords } from './gc-tracker.js';
-import type { Running } from './sim-node.js';
 
 /** Observable node events. Each invariant implements the hooks it needs. */
 export interface Watcher {
@@ -236,4 +239,15 @@ function coverageKey(event: TraceEvent): readonly [category: string, kind: strin
     default:
       return ['raft', event.kind];
   }
+}
+
+/** A node's current process and its components. */
+export interface Running {
+  readonly process: Process;
+  transport: SimTransport | null;
+  raftStore: RaftStore | null;
+  /** WAL contents at startup. */
+  restored: RestoredLog | null;
+  grpc: GrpcServerOptions | null;
+  node: RunningNode | null;
 }

@@ -7,14 +7,11 @@ import { type ErrorCode, RkvError, toRkvError } from '../../../src/common/errors
 import { type GroupId, type NodeId, nodeId } from '../../../src/common/ids.js';
 import type { Logger } from '../../../src/common/logging/logger.js';
 import type { Options } from '../../../src/config/options.js';
-import type { RaftStore } from '../../../src/raftstore/raft-store.js';
-import type { GrpcServerOptions } from '../../../src/server/grpc/types.js';
 import type { Environment } from '../../../src/server/node/environment.js';
 import { startNode } from '../../../src/server/node/node.js';
 import type { JoinOptions, RunningNode } from '../../../src/server/node/types.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
-import type { RestoredLog } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import { SimDataDir } from '../disk/data-dir.js';
 import { Disk } from '../disk/disk.js';
@@ -27,7 +24,7 @@ import { type HardwareClock, Process } from '../world/process.js';
 import type { Rng } from '../world/rng.js';
 import type { Timeline } from '../world/timeline.js';
 import { GcTracker, hasFlushedRecords } from './gc-tracker.js';
-import type { Observer } from './observer.js';
+import type { Observer, Running } from './observer.js';
 
 export interface SimNodeDeps {
   readonly id: number;
@@ -41,17 +38,6 @@ export interface SimNodeDeps {
   readonly observer: Observer;
   /** Called when the node exits with an error that no injected fault explains. */
   readonly onBug: (node: SimNode, error: unknown) => void;
-}
-
-/** A node's current process and its components. */
-export interface Running {
-  readonly process: Process;
-  transport: SimTransport | null;
-  raftStore: RaftStore | null;
-  /** WAL contents at startup. */
-  restored: RestoredLog | null;
-  grpc: GrpcServerOptions | null;
-  node: RunningNode | null;
 }
 
 /** Join timeout of a node with a replaced disk. */

@@ -1,4 +1,6 @@
 /** The online invariant checkers used by scenarios. */
+
+import type { Outcome } from '../../../workload/client.js';
 import { AcknowledgedIsDurable } from '../invariants/acknowledged-is-durable.js';
 import { AtMostOnce } from '../invariants/at-most-once.js';
 import { ElectionSafety } from '../invariants/election-safety.js';
@@ -8,7 +10,6 @@ import { LogMatching } from '../invariants/log-matching.js';
 import { Monotonicity } from '../invariants/monotonicity.js';
 import { SlotsOwnedOnce } from '../invariants/slots-owned-once.js';
 import { StateMachineSafety } from '../invariants/state-machine-safety.js';
-import type { Outcome } from '../load/client.js';
 import { LogMirror } from '../node/log-mirror.js';
 import type { Watcher } from '../node/observer.js';
 

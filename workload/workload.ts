@@ -1,14 +1,14 @@
 /** One client's workload state: chooses its next operation and remembers what it has observed. */
-import type { BucketRange } from '../../../src/common/shard/descriptor.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { Focus } from '../plan.js';
-import type { Rng } from '../world/rng.js';
+import type { BucketRange } from '../src/common/shard/descriptor.js';
+import type { HistoryOut } from '../src/tools/verify/history.js';
+import type { Focus } from '../test/sim/plan.js';
+import type { Rng } from '../test/sim/world/rng.js';
 import { readAllPairs } from './conditions.js';
 import { readAllHashes } from './hashes.js';
-import { type Mix, mixForFocus, READ_ONLY_MIX } from './mixes.js';
+import { mixForFocus, READ_ONLY_MIX } from './mixes.js';
 import type { Operation } from './operation.js';
 import { locateAllRenamed } from './renames.js';
-import { get, KEYS, readAllStrings, writeToEveryShard } from './strings.js';
+import { get, readAllStrings, writeToEveryShard } from './strings.js';
 import { readAllTransactionKeys } from './transactions.js';
 
 export type OperationGenerator = (client: Workload) => Operation;
@@ -142,3 +142,8 @@ export class Workload {
     if (typeof out?.value === 'string') this.#seen.set(key, out.value);
   }
 }
+
+/** Operation generators with cumulative percentages, ending at 100. */
+export type Mix = readonly (readonly [number, OperationGenerator])[];
+
+export const KEYS = 12;

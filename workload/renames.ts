@@ -3,9 +3,8 @@
  * checker models its location as a register, so a move is a compare-and-set. Seeing the hash at two
  * keys, or only partially, is an atomicity violation.
  */
-import type { Reply } from '../../../src/common/reply.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { Mix } from './mixes.js';
+import type { Reply } from '../src/common/reply.js';
+import type { HistoryOut } from '../src/tools/verify/history.js';
 import {
   buildCommand,
   buildExec,
@@ -17,7 +16,7 @@ import {
   replyFields,
   write,
 } from './operation.js';
-import type { OperationGenerator, Workload } from './workload.js';
+import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 const TAGS = 3;
 const KEYS = ['p', 'q', 'r'];

@@ -2,10 +2,9 @@
  * Hashes with TTLs: per field for `x` hashes, and per key for `y` hashes, whose fields are always
  * written together. Odd-numbered hashes are in the database that gets flushed.
  */
-import type { Reply } from '../../../src/common/reply.js';
-import type { Command } from '../../../src/common/request.js';
+import type { Reply } from '../src/common/reply.js';
+import type { Command } from '../src/common/request.js';
 import { NO_EXPIRY } from './expiring-strings.js';
-import type { Mix } from './mixes.js';
 import {
   buildCommand,
   buildExec,
@@ -18,7 +17,7 @@ import {
   replyValue,
   write,
 } from './operation.js';
-import type { OperationGenerator, Workload } from './workload.js';
+import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 const HASHES = 4;
 const FIELDS = ['d0', 'd1', 'd2'];

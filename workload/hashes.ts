@@ -4,11 +4,10 @@
  * and counts as one key; mixed values or missing fields indicate a fractured read. Odd-numbered
  * hashes are in database 1, which is flushed occasionally.
  */
-import type { Reply } from '../../../src/common/reply.js';
-import type { Command } from '../../../src/common/request.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { Reply } from '../src/common/reply.js';
+import type { Command } from '../src/common/request.js';
+import type { HistoryOut } from '../src/tools/verify/history.js';
 import { flushEvents, readAllExpiringHashes } from './expiring-hashes.js';
-import type { Mix } from './mixes.js';
 import {
   buildCommand,
   buildExec,
@@ -26,7 +25,7 @@ import {
   write,
   writtenOut,
 } from './operation.js';
-import type { OperationGenerator, Workload } from './workload.js';
+import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 const HASHES = 4;
 /** String and counter fields of `h` hashes. */

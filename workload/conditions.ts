@@ -2,9 +2,8 @@
  * Register writes conditional on value, revision or existence. Some read first and use the result
  * in a second operation.
  */
-import type { Reply } from '../../../src/common/reply.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { Mix } from './mixes.js';
+import type { Reply } from '../src/common/reply.js';
+import type { HistoryOut } from '../src/tools/verify/history.js';
 import {
   buildCommand,
   buildExec,
@@ -18,7 +17,7 @@ import {
   writtenOut,
 } from './operation.js';
 import { buildMget } from './strings.js';
-import type { OperationGenerator, Workload } from './workload.js';
+import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 const setIfEqual: OperationGenerator = (workload) => {
   const key = workload.key('r');

@@ -3,10 +3,9 @@
  * present when a scan starts must appear on some page, despite splits, merges, moves and leader
  * changes between pages.
  */
-import { encodePosition } from '../../../src/common/commands/scan-cursor.js';
-import type { Reply } from '../../../src/common/reply.js';
-import type { Command } from '../../../src/common/request.js';
-import type { Mix } from './mixes.js';
+import { encodePosition } from '../src/common/commands/scan-cursor.js';
+import type { Reply } from '../src/common/reply.js';
+import type { Command } from '../src/common/request.js';
 import {
   buildCommand,
   type Operation,
@@ -16,7 +15,7 @@ import {
   toText,
   write,
 } from './operation.js';
-import type { OperationGenerator, Workload } from './workload.js';
+import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 const PERMANENT_KEYS = 24;
 const HASH = 'j';

@@ -2,11 +2,10 @@
  * Single-shard transactions: EXECs (some with WATCH) that append to and read lists such as `{g0}a`,
  * and counters in two hashes that always change together.
  */
-import type { Reply } from '../../../src/common/reply.js';
-import type { Command } from '../../../src/common/request.js';
-import type { HistoryOut } from '../../../src/tools/verify/history.js';
-import type { ListStep } from '../../../src/tools/verify/list-append.js';
-import type { Mix } from './mixes.js';
+import type { Reply } from '../src/common/reply.js';
+import type { Command } from '../src/common/request.js';
+import type { HistoryOut } from '../src/tools/verify/history.js';
+import type { ListStep } from '../src/tools/verify/list-append.js';
 import {
   buildCommand,
   buildExec,
@@ -24,7 +23,7 @@ import {
   replyValue,
   write,
 } from './operation.js';
-import type { OperationGenerator, Workload } from './workload.js';
+import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 const TAGS = 3;
 const LISTS = ['a', 'b', 'c'];

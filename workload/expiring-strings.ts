@@ -1,6 +1,5 @@
 /** `t` strings: sets, changes and removes TTLs, and reads close to the expiry time. */
 
-import type { Mix } from './mixes.js';
 import {
   buildCommand,
   type ExpiryEvent,
@@ -9,7 +8,7 @@ import {
   replyValue,
   write,
 } from './operation.js';
-import type { OperationGenerator, Workload } from './workload.js';
+import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 export const NO_EXPIRY = Number.POSITIVE_INFINITY;
 

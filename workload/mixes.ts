@@ -1,5 +1,5 @@
 /** The operation mix for each seed focus, and the final operations of a run. */
-import type { Focus } from '../plan.js';
+import type { Focus } from '../test/sim/plan.js';
 import { conditions } from './conditions.js';
 import { expiringHashes } from './expiring-hashes.js';
 import { expiringStrings } from './expiring-strings.js';
@@ -21,10 +21,7 @@ import {
   set,
 } from './strings.js';
 import { transactions } from './transactions.js';
-import type { OperationGenerator } from './workload.js';
-
-/** Operation generators with cumulative percentages, ending at 100. */
-export type Mix = readonly (readonly [number, OperationGenerator])[];
+import type { Mix } from './workload.js';
 
 export const READ_ONLY_MIX: Mix = [
   [96, readRegister],
