@@ -1,11 +1,13 @@
-/** Commit, apply and what is durable: order, hand-out and several Readys in flight. */
+/**
+ * Commit, apply and persistence ordering. Title prefixes name the corresponding etcd-io/raft tests.
+ */
 import { describe, expect, it } from 'vitest';
 import { describeMessage, describeReady } from '../../src/raft/describe.js';
 import { at, entries, fixed, id, members, Solo, term } from './support/build.js';
 import { Net } from './support/net.js';
 
 describe('commit', () => {
-  it('SingleNodeCommit: alone, but not before the own disk has it', () => {
+  it('SingleNodeCommit: commits only after the local write is durable', () => {
     const solo = new Solo({ members: members([1]) }, {}, fixed(0));
     solo.raft.campaign();
     solo.raft.propose([5]);
@@ -23,7 +25,7 @@ describe('commit', () => {
     expect(solo.drained().split('\n')).toContain('  committed 1..2');
   });
 
-  it('CannotCommitWithoutNewTermEntry, CommitWithoutNewTermEntry: the no-op takes the old ones along', () => {
+  it('CannotCommitWithoutNewTermEntry, CommitWithoutNewTermEntry: the no-op commits earlier entries', () => {
     const net = new Net([1, 2, 3, 4, 5]);
     net.campaign(1);
     net.cut(1, 3).cut(1, 4).cut(1, 5).propose(1).propose(1);
@@ -37,20 +39,20 @@ describe('commit', () => {
     expect(net.view(2).commit).toBe(4);
   });
 
-  it('is learned from elsewhere, for the entry that is named and all before it', () => {
+  it('learnCommit commits up to the given entry if the log contains it', () => {
     const solo = new Solo({ log: entries([1, 1, 1]), commit: 0, applied: 0 });
     solo.raft.learnCommit({ index: at(2), term: term(2) });
     expect(solo.raft.status().commit).toBe(0);
     solo.raft.learnCommit({ index: at(2), term: term(1) });
     expect(solo.raft.status().commit).toBe(2);
     expect(solo.drained()).toContain('  committed 1..2');
-    // It may have been overtaken, and the log may not reach so far.
+    // Entries that are already committed or beyond the log are ignored.
     solo.raft.learnCommit({ index: at(1), term: term(1) });
     solo.raft.learnCommit({ index: at(9), term: term(1) });
     expect(solo.raft.status().commit).toBe(2);
   });
 
-  it('CommitAfterRemoveNode: what waited for the removed one commits without it', () => {
+  it('CommitAfterRemoveNode: pending entries commit once the quorum shrinks', () => {
     const solo = new Solo({ members: members([1, 2]) }).lead();
     const ack = (match: number) =>
       solo.step('append-reply', 2, 1, { result: { ok: true, match: at(match) }, round: 0 });
@@ -71,7 +73,7 @@ describe('commit', () => {
     expect(solo.raft.status().commit).toBe(3);
   });
 
-  it('LogReplicationWithReorderedMessage: acknowledgements in any order count once', () => {
+  it('LogReplicationWithReorderedMessage: tolerates reordered acks', () => {
     const solo = new Solo().lead();
     solo.raft.propose([1, 1, 1]);
     solo.drain();
@@ -95,7 +97,7 @@ describe('commit', () => {
     expect(net.logs()[1]).toBe(net.logs()[0]);
   });
 
-  it('NodeCommitPaginationAfterRestart: from the applied index on, nothing skipped or doubled', () => {
+  it('NodeCommitPaginationAfterRestart: resumes applying right after the applied index', () => {
     const solo = new Solo({ log: [1, 1, 1, 1, 1], commit: 5, applied: 2 });
     expect(solo.raft.ready().committed).toEqual({ from: 3, to: 5 });
     expect(solo.raft.hasReady()).toBe(false);
@@ -103,7 +105,7 @@ describe('commit', () => {
     expect(ahead.raft.status()).toMatchObject({ commit: 3, applied: 3 });
   });
 
-  it('a group may begin at a floor record (10, term 5)', () => {
+  it('bootstraps a group from a non-zero index and term', () => {
     const net = new Net([1, 2, 3], {
       states: Object.fromEntries([1, 2, 3].map((n) => [n, { floor: [10, 5] as const, term: 5 }])),
     });
@@ -112,7 +114,7 @@ describe('commit', () => {
     expect(net.view(3).commit).toBe(12);
   });
 
-  it('a replica whose hard state is older than its floor begins in the term of the floor', () => {
+  it('adopts the last log term if the hard state is older', () => {
     const solo = new Solo({ floor: [10, 5], term: 3, vote: 2 });
     expect(solo.show()).toBe(
       'ready 1 sync\n  soft follower t5 leader=-\n  hard t5 vote=- commit=10',
@@ -130,7 +132,7 @@ describe('Readys in flight', () => {
       round: 0,
     });
 
-  it('async_storage_writes_append_aba_race: a late completion makes nothing durable that was overwritten', () => {
+  it('async_storage_writes_append_aba_race: a late completion does not mark overwritten entries durable', () => {
     const solo = new Solo({ term: 1 });
     append(solo, 1, [0, 0], [1, 1]);
     const first = solo.raft.ready();
@@ -149,14 +151,14 @@ describe('Readys in flight', () => {
       solo.raft.advance({ kind: 'durable', number });
       return solo.raft.ready().committed;
     });
-    // After the first write only 1/1 is safe: the second, under way, overwrites 2/1.
+    // After the first write only 1/1 is safe, because the in-flight second write overwrites 2/1.
     expect(applied).toEqual([{ from: 1, to: 1 }, null, { from: 2, to: 3 }]);
     expect(third.messagesAfterPersist.map(describeMessage)).toEqual([
       'append-reply 1>3 t3 match=3',
     ]);
   });
 
-  it('several Readys in flight: each acknowledgement waits for its own', () => {
+  it('holds each ack until its own Ready is durable', () => {
     const solo = new Solo({ term: 1 });
     append(solo, 1, [0, 0], [1]);
     expect(solo.show()).toBe(
@@ -180,7 +182,7 @@ describe('Readys in flight', () => {
     expect(solo.show()).toBe('ready 3\n  committed 1..1');
   });
 
-  it('a term shows itself only when it is durable: heartbeat answers wait for it, too', () => {
+  it('holds heartbeat replies until a new term is durable', () => {
     const solo = new Solo({ term: 1 });
     solo.step('heartbeat', 2, 2, { commit: at(0), round: 0 });
     const first = solo.raft.ready();
@@ -199,7 +201,7 @@ describe('Readys in flight', () => {
     expect(solo.show()).toBe('ready 3\n  now heartbeat-reply 1>2 t2');
   });
 
-  it('the commit index rides with entries, or goes alone after a quiet tick', () => {
+  it('persists the commit index with entries, or alone after an idle tick', () => {
     const solo = new Solo({ members: members([1]) }, {}, fixed(0));
     solo.raft.campaign();
     const hard = solo.drain().map(({ hardState, mustSync }) => [hardState?.commit, mustSync]);
@@ -209,7 +211,7 @@ describe('Readys in flight', () => {
     ]);
     solo.raft.propose([1]);
     expect(solo.drain()[0]?.hardState?.commit).toBe(1);
-    // The tick ends an interval in which entries were written; the next one was quiet.
+    // Entries were written before the first tick; only the second is idle.
     solo.tick();
     expect(solo.drain().map(({ hardState }) => hardState)).toEqual([]);
     solo.tick();
@@ -219,7 +221,7 @@ describe('Readys in flight', () => {
     expect(solo.drain()).toEqual([]);
   });
 
-  it('completions come in order, each once, and only for what was handed out', () => {
+  it('rejects repeated completions and completions of unissued work', () => {
     const solo = new Solo();
     expect(() => solo.raft.advance({ kind: 'durable', number: 1 })).toThrow('not issued');
     solo.lead();
@@ -231,7 +233,7 @@ describe('Readys in flight', () => {
     );
   });
 
-  it('one turn, one message: proposals and commits share what a Ready sends', () => {
+  it('batches proposals and the commit index into one append per follower', () => {
     const solo = new Solo().lead();
     solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
     solo.step('append-reply', 3, 1, { result: { ok: true, match: at(1) }, round: 0 });
@@ -243,7 +245,7 @@ describe('Readys in flight', () => {
     ]);
   });
 
-  it('mere news of the commit index is not answered', () => {
+  it('does not reply to an append that only advances the commit index', () => {
     const net = new Net([1, 2, 3]);
     net.campaign(1);
     net.sent = [];

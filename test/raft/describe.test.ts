@@ -1,4 +1,4 @@
-/** The one-liners are a contract: transcripts compare them literally. */
+/** Pins the output formats that the data-driven transcripts depend on. */
 import { describe, expect, it } from 'vitest';
 import {
   describeConfChange,
@@ -17,7 +17,7 @@ import { at, entries, id, members, message, Solo, term } from './support/build.j
 const NO = { commit: at(0), round: 0 };
 
 describe('describe', () => {
-  it('messages, one line each', () => {
+  it('formats every message kind', () => {
     const log = { lastIndex: at(4), lastTerm: term(2) };
     const all: Message[] = [
       message('pre-vote', 1, 2, 3, { ...log, hint: false }),
@@ -73,7 +73,7 @@ describe('describe', () => {
     ]);
   });
 
-  it('entries, members, changes, states', () => {
+  it('formats entries, configurations, changes and hard states', () => {
     expect(describeEntry({ index: at(5), term: term(2), kind: 'normal', size: 12 })).toBe('5/2:12');
     expect(
       describeConfState(
@@ -102,7 +102,7 @@ describe('describe', () => {
     expect(describeProposal({ ok: false, reason: 'overloaded' })).toBe('overloaded');
   });
 
-  it('a Ready, a view, trace events', () => {
+  it('formats Readys, status and trace events', () => {
     const solo = new Solo({ members: members([1]) });
     solo.raft.campaign();
     expect(describeReady(solo.raft.ready())).toBe(

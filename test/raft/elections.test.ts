@@ -1,5 +1,5 @@
 /**
- * Elections with everything the paper left to later: pre-vote, check-quorum, hints, stuck terms.
+ * Elections, pre-vote and check-quorum. Title prefixes name the corresponding etcd-io/raft tests.
  */
 import { describe, expect, it } from 'vitest';
 import { describeMessage } from '../../src/raft/describe.js';
@@ -10,19 +10,19 @@ const SAFE = { preVote: true, checkQuorum: true };
 const sent = (solo: Solo): string[] => solo.messages().map(describeMessage);
 
 describe('elections', () => {
-  it('LeaderElection, LeaderElectionPreVote: with a majority reachable, and not without', () => {
+  it('LeaderElection, LeaderElectionPreVote: requires a reachable majority', () => {
     for (const preVote of [false, true]) {
       const net = new Net([1, 2, 3, 4, 5], { config: { preVote } });
       net.isolate(2).isolate(3).campaign(1);
       expect(net.view(1).role).toBe('leader');
       net.heal().isolate(1).isolate(2).isolate(3).campaign(4);
       expect(net.view(4).role).toBe(preVote ? 'pre-candidate' : 'candidate');
-      // Without a pre-vote each try costs a term, with it none.
+      // A failed campaign increments the term only without pre-vote.
       expect(net.view(4).term).toBe(preVote ? 1 : 2);
     }
   });
 
-  it('LeaderCycle: each in turn, with a newer term each time', () => {
+  it('LeaderCycle: each replica can be elected in turn', () => {
     for (const preVote of [false, true]) {
       const net = new Net([1, 2, 3], { config: { preVote } });
       const terms = [1, 2, 3].map((n) => {
@@ -34,7 +34,7 @@ describe('elections', () => {
     }
   });
 
-  it('DuelingCandidates: the one whose log is behind falls back', () => {
+  it('DuelingCandidates: the candidate with the stale log reverts to follower', () => {
     const net = new Net([1, 2, 3]);
     net.cut(1, 3).campaign(1).campaign(3);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:candidate/1');
@@ -42,7 +42,7 @@ describe('elections', () => {
     expect(net.roles()).toBe('1:follower/2 2:follower/2 3:follower/2');
   });
 
-  it('DuelingPreCandidates: nobody loses a term', () => {
+  it('DuelingPreCandidates: the loser does not disrupt the leader', () => {
     const net = new Net([1, 2, 3], { config: { preVote: true } });
     net.cut(1, 3).campaign(1).campaign(3);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:follower/1');
@@ -50,7 +50,7 @@ describe('elections', () => {
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:follower/1');
   });
 
-  it('CandidateConcede: to the leader, and takes over its log', () => {
+  it('CandidateConcede: a candidate follows the elected leader and adopts its log', () => {
     const net = new Net([1, 2, 3]);
     net.isolate(1).campaign(1).campaign(3);
     net.heal().tick(3).propose(3);
@@ -58,7 +58,7 @@ describe('elections', () => {
     expect(new Set(net.logs())).toEqual(new Set(['11|2']));
   });
 
-  it('OldMessages: appends of a leader that is over change nothing', () => {
+  it('OldMessages: ignores appends from a stale term', () => {
     const net = new Net([1, 2, 3]);
     net.campaign(1).campaign(2).campaign(1);
     net.raft(1).step({
@@ -76,7 +76,7 @@ describe('elections', () => {
     expect(net.logs()).toEqual(['1233|4', '1233|4', '1233|4']);
   });
 
-  it('VoteFromAnyState: a newer term is voted for in every role', () => {
+  it('VoteFromAnyState: any role grants a vote in a newer term', () => {
     const roles = {
       follower: () => new Solo({ term: 1 }),
       candidate: () => {
@@ -102,7 +102,7 @@ describe('elections', () => {
     }
   });
 
-  it('LeaderElectionOverwriteNewerLogs: a longer minority log of an older term goes', () => {
+  it('LeaderElectionOverwriteNewerLogs: overwrites uncommitted entries on a minority', () => {
     const states = {
       1: { log: [1] },
       2: { log: [1] },
@@ -112,14 +112,14 @@ describe('elections', () => {
     };
     const net = new Net([1, 2, 3, 4, 5], { states });
     net.campaign(1);
-    // 3, 4 and 5 are in term 2 already and show it.
+    // 3, 4 and 5 reject the first campaign, because they are already in term 2.
     expect(net.view(1)).toMatchObject({ role: 'follower', term: 2 });
     net.campaign(1).tickAll();
     expect(net.view(1)).toMatchObject({ role: 'leader', term: 3 });
     expect(net.logs()).toEqual(Array(5).fill('13|2'));
   });
 
-  it('CandidateSelfVoteAfterLostElection: a vote of an earlier campaign elects nobody', () => {
+  it('CandidateSelfVoteAfterLostElection: ignores votes after the campaign has ended', () => {
     const solo = new Solo();
     solo.raft.campaign();
     solo.drain();
@@ -129,7 +129,7 @@ describe('elections', () => {
     expect(solo.traced.at(-1)).toBe('ignored vote-reply as follower: not campaigning');
   });
 
-  it('LeaderMsgAppSelfAckAfterTermChange: a late completion counts for nobody', () => {
+  it('LeaderMsgAppSelfAckAfterTermChange: a late write completion commits nothing', () => {
     const solo = new Solo().lead();
     solo.raft.propose([1]);
     const ready = solo.raft.ready();
@@ -147,7 +147,7 @@ describe('elections', () => {
 });
 
 describe('pre-vote and check-quorum', () => {
-  it('prevote: the whole exchange, term and vote only move for the real one', () => {
+  it('prevote: term and vote change only in the real election', () => {
     const solo = new Solo({ term: 3, log: [3] }, { preVote: true }, fixed(0)).tick(10);
     expect(solo.show()).toBe(
       [
@@ -190,7 +190,7 @@ describe('pre-vote and check-quorum', () => {
     expect(net.view(3).role).toBe('leader');
   });
 
-  it('FreeStuckCandidateWithCheckQuorum: a higher term is shown to the leader, which gives way', () => {
+  it('FreeStuckCandidateWithCheckQuorum: the leader steps down on seeing the higher term', () => {
     const net = new Net([1, 2, 3], { config: { checkQuorum: true } });
     net.campaign(1).tickAll(1).isolate(3).campaign(3).campaign(3);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:candidate/3');
@@ -201,7 +201,7 @@ describe('pre-vote and check-quorum', () => {
     expect(new Set([...net.nodes.keys()].map((n) => net.view(n).term)).size).toBe(1);
   });
 
-  it('DisruptiveFollowerPreVote: who was cut off comes back without unrest', () => {
+  it('DisruptiveFollowerPreVote: a partitioned follower rejoins without disruption', () => {
     const net = new Net([1, 2, 3], { config: SAFE });
     net.campaign(1).propose(1).isolate(3);
     net.tickAll(60);
@@ -218,7 +218,7 @@ describe('pre-vote and check-quorum', () => {
     expect(net.view(1).role).toBe('follower');
   });
 
-  it('NonPromotableVoterWithCheckQuorum: who is no voter yet never campaigns, but follows', () => {
+  it('NonPromotableVoterWithCheckQuorum: a non-voter follows but never campaigns', () => {
     const net = new Net([1, 2], {
       config: { checkQuorum: true },
       states: { 2: { members: members([1]) } },
@@ -231,7 +231,7 @@ describe('pre-vote and check-quorum', () => {
     expect(net.view(2).leader).toBe(1);
   });
 
-  it('NodeWithSmallerTermCanCompleteElection: terms meet, somebody is elected', () => {
+  it('NodeWithSmallerTermCanCompleteElection: terms converge and a leader is elected', () => {
     const net = new Net([1, 2, 3], {
       config: SAFE,
       states: {
@@ -248,14 +248,14 @@ describe('pre-vote and check-quorum', () => {
   it('PreVoteWithSplitVote: the next round decides', () => {
     const net = new Net([1, 2, 3], { config: SAFE });
     net.campaign(1).isolate(1).tickAll(60);
-    // Both had the same idea at the same time.
+    // Both campaign simultaneously.
     net.raft(2).campaign();
     net.raft(3).campaign();
     net.settle().tickAll(60);
     expect(net.leaders().filter((n) => n !== 1)).toHaveLength(1);
   });
 
-  it('PreVoteMigrationCanCompleteElection: also among replicas without pre-vote', () => {
+  it('PreVoteMigrationCanCompleteElection: works with mixed pre-vote settings', () => {
     const net = new Net([1, 2, 3], {
       configs: { 1: SAFE, 2: SAFE, 3: { checkQuorum: true } },
     });
@@ -264,7 +264,7 @@ describe('pre-vote and check-quorum', () => {
     expect(leader).toBeDefined();
   });
 
-  it('PreVoteMigrationWithFreeStuckPreCandidate: one with a higher term and an old log is freed', () => {
+  it('PreVoteMigrationWithFreeStuckPreCandidate: a replica with a higher term and a stale log rejoins', () => {
     const net = new Net([1, 2, 3], {
       configs: { 1: SAFE, 2: SAFE, 3: SAFE },
       states: {
@@ -280,7 +280,7 @@ describe('pre-vote and check-quorum', () => {
     expect(new Set(net.logs()).size).toBe(1);
   });
 
-  it('AddNodeCheckQuorum: a newcomer that has not answered yet deposes nobody', () => {
+  it('AddNodeCheckQuorum: a new voter does not immediately fail the quorum check', () => {
     const net = new Net([1], { config: { checkQuorum: true } });
     net.campaign(1).tick(1, 9);
     net.change(1, {
@@ -295,13 +295,13 @@ describe('pre-vote and check-quorum', () => {
   });
 });
 
-describe('lost connection as a hint', () => {
+describe('early pre-vote after a lost leader connection', () => {
   const settled = (): Net => {
     const net = new Net([1, 2, 3], { config: SAFE });
     return net.campaign(1).propose(1).tickAll(2);
   };
 
-  it('both followers lost it: a new leader in a fraction of an election timeout', () => {
+  it('fails over within a few ticks if both followers are disconnected', () => {
     const net = settled().isolate(1);
     net.raft(2).connectionLost();
     net.raft(3).connectionLost();
@@ -311,7 +311,7 @@ describe('lost connection as a hint', () => {
     expect(net.sent).toContainEqual(expect.stringMatching(/^pre-vote .* hint$/));
   });
 
-  it('one follower lost it: refused by who still hears the leader', () => {
+  it('is rejected by a follower that is still connected', () => {
     const net = settled().cut(1, 3);
     net.raft(3).connectionLost();
     for (let i = 0; i < 5; i++) net.tick(3).tick(1).tick(2);
@@ -321,7 +321,7 @@ describe('lost connection as a hint', () => {
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:follower/1');
   });
 
-  it('hearing the leader ends it', () => {
+  it('is canceled by a message from the leader', () => {
     const net = settled();
     net.raft(3).connectionLost();
     net.tick(1).tick(3, 5);
@@ -329,7 +329,7 @@ describe('lost connection as a hint', () => {
     expect(net.sent.filter((text) => text.endsWith('hint'))).toEqual([]);
   });
 
-  it('off while leases are on', () => {
+  it('is disabled when leases are enabled', () => {
     const net = new Net([1, 2, 3], { config: { ...SAFE, leaseTicks: 10 } });
     net.tickAll(10).campaign(1).tickAll(2).isolate(1);
     net.raft(2).connectionLost();

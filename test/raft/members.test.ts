@@ -1,4 +1,4 @@
-/** Membership (§4): when a change may be proposed, what it changes, and who leads afterwards. */
+/** Membership changes (§4). Title prefixes name the corresponding etcd-io/raft tests. */
 import { describe, expect, it } from 'vitest';
 import { describeConfState, describeMessage, describeProposal } from '../../src/raft/describe.js';
 import type { ConfChange, ConfChangeSingle } from '../../src/raft/types.js';
@@ -41,7 +41,7 @@ describe('proposing a change', () => {
     expect(solo.raft.status().lastIndex).toBe(2);
   });
 
-  it('what makes no sense is refused, and by followers everything', () => {
+  it('rejects invalid changes, and any change on a follower', () => {
     const net = led([1, 2, 3]);
     expect(describeProposal(net.change(1, change('v2')))).toBe('config-invalid');
     expect(describeProposal(net.change(1, { kind: 'leave' }))).toBe('config-invalid');
@@ -83,7 +83,7 @@ describe('proposing a change', () => {
     expect(solo.raft.status().role).toBe('candidate');
   });
 
-  it('a change that is void when applied changes nothing', () => {
+  it('ignores a committed change that is invalid when applied', () => {
     const solo = new Solo({ log: entries([1, 1], 1, 'config'), commit: 2, applied: 0 });
     solo.raft.ready();
     expect(describeConfState(solo.raft.applyConfChange(change('v3'), at(1)))).toBe('(1 2 3)');
@@ -91,8 +91,8 @@ describe('proposing a change', () => {
   });
 });
 
-describe('a replica that stands on a snapshot of what its log holds', () => {
-  it('has the members of there, and never those of before again', () => {
+describe('restoreConfState', () => {
+  it('replaces the configuration and rejects an older one', () => {
     const solo = new Solo({ log: entries([1, 1], 1, 'config'), commit: 2, applied: 0 });
     solo.raft.ready();
     solo.raft.restoreConfState(members([2, 3], { learners: [1] }), at(2));
@@ -105,8 +105,8 @@ describe('a replica that stands on a snapshot of what its log holds', () => {
   });
 });
 
-describe('a replica that joins', () => {
-  /** 1, 2 and 3 are a group; 4 was created with `voters` for members, and is added as a voter. */
+describe('a joining replica', () => {
+  /** Adds replica 4, initialized with `voters`, to the group {1 2 3}. */
   const joined = (voters: number[]): Net => {
     const net = new Net([1, 2, 3, 4], {
       config: SAFE,
@@ -119,7 +119,7 @@ describe('a replica that joins', () => {
   };
   const snapshots = (net: Net): string[] => net.sent.filter((text) => text.startsWith('snapshot'));
 
-  it('knowing nobody: a snapshot tells it the members, and it never leads a group of its own', () => {
+  it('learns the configuration from a snapshot and never forms its own group', () => {
     const net = joined([]);
     expect(snapshots(net)).toEqual(['snapshot 1>4 t1 2/1 (1 2 3 4)']);
     expect(shown(net, 4)).toBe('(1 2 3 4)');
@@ -129,14 +129,14 @@ describe('a replica that joins', () => {
     expect(new Set([1, 2, 3, 4].map((n) => net.view(n).commit)).size).toBe(1);
   });
 
-  it('knowing whom the group began with: the log tells it the rest', () => {
+  it('replays the log if it has the bootstrap configuration', () => {
     const net = joined([1, 2, 3]);
     expect(snapshots(net)).toEqual([]);
     expect(net.logs()[3]).toBe('11|2');
     expect(shown(net, 4)).toBe('(1 2 3 4)');
   });
 
-  it('knowing nobody, it refuses what begins the log, votes, and does not campaign', () => {
+  it('votes while uninitialized, but rejects appends and does not campaign', () => {
     const solo = new Solo({ members: members([]) });
     solo.step('append', 2, 1, {
       prevIndex: at(0),
@@ -154,7 +154,7 @@ describe('a replica that joins', () => {
     expect(solo.raft.status()).toMatchObject({ role: 'follower', term: 2, lastIndex: 0 });
   });
 
-  it('no change makes members of none: it says only what differs', () => {
+  it('ignores a change applied to an empty configuration', () => {
     const solo = new Solo({
       log: entries([1], 1, 'config'),
       commit: 1,
@@ -184,13 +184,13 @@ describe('learners', () => {
     expect(solo.raft.status()).toMatchObject({ role: 'follower', term: 0 });
   });
 
-  it('LearnerCanVote: asked, it votes; it may have been promoted without knowing', () => {
+  it('LearnerCanVote: grants votes, since it may have been promoted', () => {
     const solo = new Solo({ members: members([2], { learners: [1] }) });
     solo.step('vote', 2, 2, { lastIndex: at(11), lastTerm: term(11), forced: false });
     expect(solo.messages().map(describeMessage)).toEqual(['vote-reply 1>2 t2 granted']);
   });
 
-  it('LearnerLogReplication: gets everything, counts for nothing', () => {
+  it('LearnerLogReplication: receives entries but does not count toward the quorum', () => {
     const net = led([1, 2, 3], [1, 2], [3]);
     net.propose(1);
     expect(net.logs()[2]).toBe(net.logs()[0]);
@@ -209,7 +209,7 @@ describe('learners', () => {
 });
 
 describe('joint changes', () => {
-  it('confchange_v2_add_double_auto: in and out again without being asked', () => {
+  it('confchange_v2_add_double_auto: leaves the joint configuration automatically', () => {
     const net = led([1, 2, 3], [1]);
     net.change(1, change('v2 v3', true));
     net.tickAll(3);
@@ -242,9 +242,9 @@ describe('joint changes', () => {
     expect(net.view(1).commit).toBe(2);
   });
 
-  it('joint_autoleave: the next leader leaves when the one before died in between', () => {
+  it('joint_autoleave: a new leader completes the auto-leave', () => {
     const net = led([1, 2, 3, 4], [1, 2, 3]);
-    // The entry that leaves never gets out of replica 1.
+    // Drop every append that carries the leave entry.
     net.drops = (message) =>
       message.kind === 'append' &&
       message.entries.some(({ size, kind }) => kind === 'config' && size === 0);
@@ -260,7 +260,7 @@ describe('joint changes', () => {
     expect(shown(net, 1)).toBe('(1 2 4)');
   });
 
-  it('confchange_v2_replace_leader_stepdown: the removed leader hands over when the others know', () => {
+  it('confchange_v2_replace_leader_stepdown: the removed leader hands off leadership', () => {
     const net = led([1, 2, 3, 4], [1, 2, 3]);
     net.change(1, change('v4 r1', true));
     net.tickAll(4);
@@ -272,7 +272,7 @@ describe('joint changes', () => {
     expect(net.view(1).role).toBe('follower');
   });
 
-  it('a removed leader takes no proposals and stays until a majority of the others knows', () => {
+  it('a removed leader rejects proposals and stays until a majority knows of the removal', () => {
     const net = led([1, 2, 3]);
     net.drops = ({ kind }) => kind === 'heartbeat';
     net.change(1, change('r1'));
@@ -284,7 +284,7 @@ describe('joint changes', () => {
     expect(net.leaders()).toHaveLength(1);
   });
 
-  it('confchange_v1_remove_leader_stepdown: it leaves anyhow after an election timeout', () => {
+  it('confchange_v1_remove_leader_stepdown: steps down after an election timeout regardless', () => {
     const net = led([1, 2, 3]);
     net.drops = ({ kind }) => kind === 'heartbeat';
     net.change(1, change('r1'));
@@ -292,12 +292,12 @@ describe('joint changes', () => {
     expect(net.view(1).role).toBe('follower');
   });
 
-  it('who missed the end of a change learns of it: the vote it lacks is of one that lost it', () => {
+  it('learnCommit unblocks a replica that missed the commit of the leave entry', () => {
     const log = [...entries([1]), ...entries([1, 1], 2, 'config')];
     const net = new Net([1, 2], {
       config: SAFE,
       states: {
-        // Led until the change was over. One more entry came between, which 2 never saw.
+        // The former leader, now a learner. It has one more entry than 2, so it rejects its votes.
         1: {
           log: [...log, ...entries([1], 4)],
           commit: 3,
@@ -314,7 +314,7 @@ describe('joint changes', () => {
     expect(net.logs()[0]).toBe(net.logs()[1]);
   });
 
-  it('demoting in a joint change: a voter of the old half until it is left', () => {
+  it('a demoted voter keeps voting until the joint configuration is left', () => {
     const net = led([1, 2, 3, 4], [1, 2, 3]);
     net.change(1, change('v4 l3', false));
     net.tickAll(2);

@@ -1,6 +1,6 @@
 /**
- * The rules of the Raft paper, one by one; section numbers are the extended paper's (2014). Without
- * pre-vote and check-quorum, which come later and have their own tests.
+ * The rules of the extended Raft paper (2014), without pre-vote or check-quorum. Title prefixes
+ * name the tests in etcd's raft_paper_test.go.
  */
 import { describe, expect, it } from 'vitest';
 import { describeMessage } from '../../src/raft/describe.js';
@@ -29,7 +29,7 @@ describe('terms, §5.1', () => {
     }
   });
 
-  it('RejectStaleTermMessage: answered with the newer term, nothing taken over', () => {
+  it('RejectStaleTermMessage: replies with the current term and appends nothing', () => {
     const solo = new Solo({ term: 3 });
     solo.step('append', 2, 2, {
       prevIndex: at(0),
@@ -49,14 +49,14 @@ describe('elections, §5.2', () => {
     expect(new Solo({ term: 4 }).show()).toBe('(nothing)');
   });
 
-  it('LeaderBcastBeat: every heartbeat interval, to everybody', () => {
+  it('LeaderBcastBeat: sends heartbeats to all followers', () => {
     const solo = new Solo().lead();
     solo.drain();
     solo.tick();
     expect(sent(solo)).toEqual(['heartbeat 1>2 t1 commit=0', 'heartbeat 1>3 t1 commit=0']);
   });
 
-  it('FollowerStartElection: the whole Ready', () => {
+  it('FollowerStartElection: increments the term and requests votes', () => {
     const solo = new Solo({ term: 1 }, {}, fixed(0)).tick(10);
     expect(solo.show()).toBe(
       [
@@ -102,7 +102,7 @@ describe('elections, §5.2', () => {
     }
   });
 
-  it('FollowerVote: one vote per term, first come first served, not before it is durable', () => {
+  it('FollowerVote: grants one vote per term, after persisting it', () => {
     const cases: [vote: number | null, from: number, answer: string][] = [
       [null, 2, 'granted'],
       [null, 3, 'granted'],
@@ -150,7 +150,7 @@ describe('elections, §5.2', () => {
     }
   });
 
-  it('FollowersElectionTimeoutNonconflict, CandidatesElectionTimeoutNonconflict: mostly one is first', () => {
+  it('FollowersElectionTimeoutNonconflict, CandidatesElectionTimeoutNonconflict: timeouts rarely coincide', () => {
     let conflicts = 0;
     for (let seed = 0; seed < 200; seed++) {
       const net = new Net([1, 2, 3, 4, 5], { seed });
@@ -166,7 +166,7 @@ describe('elections, §5.2', () => {
 });
 
 describe('replication, §5.3', () => {
-  it('LeaderStartReplication: sent while it is being written, committed by nobody yet', () => {
+  it('LeaderStartReplication: sends entries in parallel with the local write', () => {
     const solo = new Solo().lead();
     solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
     solo.step('append-reply', 3, 1, { result: { ok: true, match: at(1) }, round: 0 });
@@ -183,7 +183,7 @@ describe('replication, §5.3', () => {
     );
   });
 
-  it('LeaderCommitEntry: the next messages say so', () => {
+  it('LeaderCommitEntry: broadcasts the new commit index', () => {
     const solo = new Solo().lead();
     solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
     const [ready] = solo.drain();
@@ -212,7 +212,7 @@ describe('replication, §5.3', () => {
     }
   });
 
-  it('LeaderCommitPrecedingEntries: what older terms left commits with the first of the own', () => {
+  it('LeaderCommitPrecedingEntries: commits entries of earlier terms with the no-op', () => {
     for (const log of [[], [2], [1, 2], [1]]) {
       const solo = new Solo({ term: 2, log }).lead();
       const match = at(log.length + 1);
@@ -222,7 +222,7 @@ describe('replication, §5.3', () => {
     }
   });
 
-  it('FollowerCommitEntry: told by the leader, applied only when durable here', () => {
+  it('FollowerCommitEntry: applies committed entries once they are locally durable', () => {
     const solo = new Solo({ term: 1 });
     solo.step('append', 2, 1, {
       prevIndex: at(0),
@@ -259,7 +259,7 @@ describe('replication, §5.3', () => {
     }
   });
 
-  it('FollowerAppendEntries: conflicting entries go, the rest stays', () => {
+  it('FollowerAppendEntries: truncates only conflicting entries', () => {
     const cases: [prev: number, prevTerm: number, terms: number[], log: string, wrote: string][] = [
       [2, 2, [3], '1 2 3', '3/3'],
       [1, 1, [3, 4], '1 3 4', '2/3 3/4'],
@@ -281,7 +281,7 @@ describe('replication, §5.3', () => {
     }
   });
 
-  it('LeaderSyncFollowerLog: every follower of figure 7 comes to agree', () => {
+  it('LeaderSyncFollowerLog: repairs every follower log of figure 7', () => {
     const leader = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6];
     const followers = [
       [1, 1, 1, 4, 4, 5, 5, 6, 6],
@@ -336,7 +336,7 @@ describe('safety, §5.4', () => {
     }
   });
 
-  it('LeaderOnlyCommitsLogFromCurrentTerm: older entries never by count alone (§5.4.2)', () => {
+  it('LeaderOnlyCommitsLogFromCurrentTerm: a quorum alone does not commit older entries (§5.4.2)', () => {
     const committed = [1, 2, 3].map((match) => {
       const solo = new Solo({ term: 2, log: [1, 2] }).lead();
       solo.step('append-reply', 2, 3, { result: { ok: true, match: at(match) }, round: 0 });

@@ -14,7 +14,7 @@ const led = (ids = [1, 2, 3], config = {}): Net => {
 };
 
 describe('read index', () => {
-  it('ReadOnlyOptionSafe: at the leader one round of heartbeats, shared by all that waited', () => {
+  it('ReadOnlyOptionSafe: queued reads share one heartbeat round', () => {
     const net = led();
     net.raft(1).readIndex(71, 'confirmed');
     net.raft(1).readIndex(72, 'confirmed');
@@ -28,7 +28,7 @@ describe('read index', () => {
     ]);
   });
 
-  it('a follower of three: its request is its own confirmation, one round trip', () => {
+  it('a follower read takes one round trip in a group of three', () => {
     const net = led();
     const start = net.nodes.get(2)!.reads.length;
     net.raft(2).readIndex(5, 'confirmed');
@@ -41,7 +41,7 @@ describe('read index', () => {
     ]);
   });
 
-  it('a request confirms only the reads it was sent for, never the leader’s own', () => {
+  it('a follower request does not confirm the reads of the leader', () => {
     const solo = new Solo({}, SAFE).lead();
     solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
     solo.drain();
@@ -56,7 +56,7 @@ describe('read index', () => {
     expect(solo.raft.ready().reads).toEqual([{ context: 1, outcome: 'ok', index: 1 }]);
   });
 
-  it('the asker takes the commit index over up to what it holds of this leader', () => {
+  it('a follower adopts the commit index only as far as its log matches', () => {
     const net = led();
     net.drops = ({ kind, to }) => kind === 'append' && to === 3;
     net.propose(1);
@@ -66,7 +66,7 @@ describe('read index', () => {
     net.settle();
     expect(reads(net, 3)).toEqual(['ctx=5 index=3']);
     expect(net.view(3).commit).toBe(2);
-    // Replica 2 holds entry 3; had it not heard of the commit, the answer would tell it.
+    // Replica 2 has entry 3 and learns of its commit from the reply.
     const late = led();
     late.drops = (message) =>
       message.to === 2 && message.kind === 'append' && message.entries.length === 0;
@@ -90,7 +90,7 @@ describe('read index', () => {
     ]);
   });
 
-  it('alone in the group: at once', () => {
+  it('a sole voter confirms reads immediately', () => {
     const solo = new Solo({ members: members([1]) });
     solo.raft.campaign();
     solo.drain();
@@ -98,7 +98,7 @@ describe('read index', () => {
     expect(solo.raft.ready().reads).toEqual([{ context: 3, outcome: 'ok', index: 1 }]);
   });
 
-  it('an answer to an earlier round confirms no later read', () => {
+  it('an ack for an earlier round does not confirm a later read', () => {
     const solo = new Solo({}, SAFE).lead();
     solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
     solo.drain();
@@ -112,7 +112,7 @@ describe('read index', () => {
     expect(solo.raft.ready().reads.map(({ context }) => context)).toEqual([2]);
   });
 
-  it('ReadOnlyWithLearner: a learner may ask, but proves nothing', () => {
+  it('ReadOnlyWithLearner: a learner can read but does not count toward the quorum', () => {
     const net = new Net([1, 2, 3, 4], {
       config: SAFE,
       members: members([1, 2, 3], { learners: [4] }),
@@ -129,7 +129,7 @@ describe('read index', () => {
     expect(reads(net, 4)).toEqual(['ctx=8 index=2']);
   });
 
-  it('ReadOnlyDuplicateRequest: the same request twice is answered, the read only once', () => {
+  it('ReadOnlyDuplicateRequest: a resent request completes the read once', () => {
     const net = led();
     let held: string[] = [];
     net.drops = ({ kind }) => kind === 'read-index';
@@ -138,7 +138,7 @@ describe('read index', () => {
     held = net.sent.filter((text) => text.startsWith('read-index'));
     expect(held).toHaveLength(1);
     net.drops = () => false;
-    // Lost messages are sent again every heartbeat interval, under their own number.
+    // Lost requests are resent with the same context every heartbeat interval.
     net.tick(2);
     expect(net.sent.filter((text) => text.startsWith('read-index ')).at(-1)).toBe(held[0]);
     expect(reads(net, 2)).toEqual(['ctx=5 index=2']);
@@ -146,7 +146,7 @@ describe('read index', () => {
     expect(reads(net, 2)).toEqual(['ctx=5 index=2']);
   });
 
-  it('NodeReadIndexToOldLeader: reads asked of a leader that is over are given back', () => {
+  it('NodeReadIndexToOldLeader: fails reads sent to a deposed leader', () => {
     const net = led();
     net.isolate(1);
     net.raft(1).readIndex(4, 'confirmed');
@@ -159,7 +159,7 @@ describe('read index', () => {
     expect(reads(net, 3)).toContain('ctx=6 lost');
   });
 
-  it('without a leader a read is given back at once', () => {
+  it('fails a read immediately when there is no leader', () => {
     const solo = new Solo({ term: 2 });
     solo.raft.readIndex(1, 'confirmed');
     expect(solo.show()).toBe('ready 1\n  read ctx=1 lost');
@@ -196,12 +196,12 @@ describe('lease reads', () => {
     expect(net.sent).toEqual([]);
   });
 
-  it('ends before any voter is free to elect another', () => {
+  it('the lease expires before another leader can be elected', () => {
     let runs = 0;
     for (let seed = 1; seed <= 50; seed++) {
       const net = new Net([1, 2, 3], { config: LEASE, seed });
       net.tickAll(10).campaign(1).propose(1).tickAll(2).isolate(1);
-      // Somebody else may have been first; then this seed tells nothing.
+      // Skip seeds in which another replica won the first election.
       if (!net.raft(1).hasValidLease()) continue;
       runs++;
       let held = 0;
@@ -220,7 +220,7 @@ describe('lease reads', () => {
     expect(runs).toBeGreaterThan(10);
   });
 
-  it('a replica that has just started votes for nobody for a lease time', () => {
+  it('a restarted replica rejects votes for the lease duration', () => {
     const vote = { lastIndex: at(0), lastTerm: 0 as never, forced: false };
     const solo = new Solo({ term: 1 }, LEASE);
     solo.step('vote', 2, 2, vote);
@@ -229,7 +229,7 @@ describe('lease reads', () => {
     expect(solo.messages().map(describeMessage)).toContain('vote-reply 1>2 t2 granted');
   });
 
-  it('is given up for a transfer, for the rest of the term', () => {
+  it('a transfer revokes the lease for the rest of the term', () => {
     const net = leased();
     net.drops = ({ kind }) => kind === 'timeout-now';
     net.raft(1).transferLeader(id(2));
@@ -240,7 +240,7 @@ describe('lease reads', () => {
     expect(net.raft(1).hasValidLease()).toBe(false);
   });
 
-  it('is given up by order, and taken again', () => {
+  it('setLeaseAllowed suspends and resumes the lease', () => {
     const net = leased();
     net.raft(1).setLeaseAllowed(false);
     expect(net.raft(1).hasValidLease()).toBe(false);
@@ -248,7 +248,7 @@ describe('lease reads', () => {
     expect(net.raft(1).hasValidLease()).toBe(true);
   });
 
-  it('with leases off a lease read is a confirmed one', () => {
+  it('falls back to ReadIndex when leases are disabled', () => {
     const net = led();
     net.raft(1).readIndex(3, 'lease');
     expect(net.raft(1).hasValidLease()).toBe(false);

@@ -1,4 +1,6 @@
-/** Snapshots by reference, flow control, bounds, rest. */
+/**
+ * Snapshots, flow control and quiescence. Title prefixes name the corresponding etcd-io/raft tests.
+ */
 import { describe, expect, it } from 'vitest';
 import type { RaftConfig } from '../../src/raft/config.js';
 import { describeMessage, describeProgress, describeProposal } from '../../src/raft/describe.js';
@@ -14,7 +16,7 @@ const ok = (solo: Solo, from: number, match: number): Solo =>
 const progress = (solo: Solo, n: number): string =>
   describeProgress(solo.raft.status().progress.find(({ replica }) => replica === n)!);
 
-/** A leader of term 2 whose log begins at 11, with replica 2 asking for what is gone. */
+/** A term-2 leader compacted to index 11, whose follower 2 needs earlier entries. */
 const behind = (): Solo => {
   const solo = new Solo({ floor: [11, 1], log: [1], term: 1, members: members([1, 2]) }).lead();
   solo.step('heartbeat-reply', 2, 2, { round: 0 });
@@ -27,13 +29,13 @@ const behind = (): Solo => {
 };
 
 describe('providing a snapshot', () => {
-  it('ProvideSnap: to who needs what the log no longer holds', () => {
+  it('ProvideSnap: sends a snapshot when the needed entries are compacted', () => {
     const solo = behind();
     expect(sent(solo)).toEqual(['snapshot 1>2 t2 11/1 (1 2)']);
     expect(progress(solo, 2)).toBe('2 voter snapshot match=0');
   });
 
-  it('of what is applied now, wherever the log begins', () => {
+  it('takes the snapshot at the applied index, not the compacted index', () => {
     const net = new Net([1, 2, 3]).campaign(1).isolate(3).propose(1).propose(1).propose(1);
     net.raft(1).compact(at(2));
     net.heal().tickAll(3);
@@ -41,7 +43,7 @@ describe('providing a snapshot', () => {
     expect(snapshots).toEqual(['snapshot 1>3 t1 4/1 (1 2 3)']);
   });
 
-  it('IgnoreProvidingSnap: not to who is silent', () => {
+  it('IgnoreProvidingSnap: skips inactive followers', () => {
     const net = new Net([1, 2, 3], { config: { checkQuorum: true } });
     net.campaign(1).isolate(3).propose(1).propose(1).tick(1, 10);
     net.raft(1).compact(at(3));
@@ -60,7 +62,7 @@ describe('providing a snapshot', () => {
     expect(sent(solo)).toEqual([]);
   });
 
-  it('SnapshotFailure: waits for a sign of life, then begins again', () => {
+  it('SnapshotFailure: retries after the follower next responds', () => {
     const solo = behind();
     solo.drain();
     solo.raft.reportSnapshot(id(2), 'failed');
@@ -69,14 +71,14 @@ describe('providing a snapshot', () => {
     expect(sent(solo)).toEqual(['snapshot 1>2 t2 11/1 (1 2)']);
   });
 
-  it('SnapshotSucceed: goes on above it', () => {
+  it('SnapshotSucceed: resumes appends after the snapshot index', () => {
     const solo = behind();
     solo.drain();
     solo.raft.reportSnapshot(id(2), 'installed');
     expect(sent(solo)).toEqual(['append 1>2 t2 prev=11/1 [12/1 13/2!] commit=11']);
   });
 
-  it('SnapshotAbort, snapshot_succeed_via_app_resp: an acknowledgement says the same', () => {
+  it('SnapshotAbort, snapshot_succeed_via_app_resp: an ack also completes the snapshot', () => {
     const solo = behind();
     solo.drain();
     ok(solo, 2, 11);
@@ -84,13 +86,13 @@ describe('providing a snapshot', () => {
     expect(sent(solo)).toEqual(['append 1>2 t2 prev=11/1 [12/1 13/2!] commit=11']);
   });
 
-  it('only the report was lost: the next heartbeat answers find out', () => {
+  it('recovers through heartbeats if the snapshot report is lost', () => {
     const net = new Net([1, 2, 3], { config: { checkQuorum: true } });
     net.campaign(1).propose(1).isolate(3).propose(1).tick(1);
     net.raft(1).compact(at(3));
     net.heal();
     net.drops = ({ kind, from }) => kind === 'append-reply' && from === 3;
-    // The refusal is lost as well until the leader asks again.
+    // The rejections are dropped at first too.
     net.tick(1, 2);
     net.drops = (message) =>
       message.from === 3 && message.kind === 'append-reply' && message.result.ok;
@@ -122,7 +124,7 @@ describe('receiving a snapshot', () => {
     return solo.show().split('\n');
   };
 
-  it('LearnerReceiveSnapshot: installed first, acknowledged when durable, then all goes on', () => {
+  it('LearnerReceiveSnapshot: acknowledges once durable, then applies later entries', () => {
     const solo = new Solo({
       term: 3,
       log: [1, 1],
@@ -149,14 +151,14 @@ describe('receiving a snapshot', () => {
     expect(solo.raft.status()).toMatchObject({ floor: { index: 11, term: 2 }, lastIndex: 12 });
   });
 
-  it('RestoreIgnoreSnapshot: refused when its content is here, with the truth for an answer', () => {
+  it('RestoreIgnoreSnapshot: ignores a stale snapshot and acknowledges the commit index', () => {
     const solo = new Solo({ term: 3, log: [1, 1, 1], commit: 2, applied: 1 });
     expect(offer(solo, 2, 1)).toContain('  after append-reply 1>2 t3 match=2');
     expect(solo.traced).toContain('snapshot refused 1 at 2');
     expect(solo.raft.status().floor.index).toBe(0);
   });
 
-  it('entries above it stay if the log holds its point', () => {
+  it('retains later entries if the log matches the snapshot', () => {
     const solo = new Solo({ term: 3, log: [1, 1, 2, 2], commit: 1 });
     expect(offer(solo, 3, 2)).toContain('  snapshot 3/2 (1 2 3) keeps above');
     expect(solo.raft.status()).toMatchObject({ lastIndex: 4, commit: 3 });
@@ -165,7 +167,7 @@ describe('receiving a snapshot', () => {
     expect(other.raft.status()).toMatchObject({ lastIndex: 3, commit: 3 });
   });
 
-  it('a fenced replica takes one that is not above its commit index, and applies on from there', () => {
+  it('a quarantined replica accepts a snapshot below its commit index', () => {
     const solo = new Solo({ term: 3, log: [1, 1, 1, 1], commit: 4, applied: 1 });
     solo.raft.setMayLead(false);
     solo.raft.ready();
@@ -174,7 +176,7 @@ describe('receiving a snapshot', () => {
     expect(solo.raft.ready().committed).toEqual({ from: 4, to: 4 });
   });
 
-  it('nobody campaigns while one is being installed', () => {
+  it('does not campaign while installing a snapshot', () => {
     const solo = new Solo({ term: 3 });
     offer(solo, 11, 2);
     solo.raft.campaign();
@@ -192,7 +194,7 @@ describe('flow control', () => {
     return solo;
   };
 
-  it('MsgAppFlowControlFull: the window by count', () => {
+  it('MsgAppFlowControlFull: limits in-flight messages', () => {
     const solo = leading({ maxInflightMessages: 3 });
     const messages = [1, 2, 3, 4, 5].map(() => {
       solo.raft.propose([1]);
@@ -201,7 +203,7 @@ describe('flow control', () => {
     expect(messages).toEqual([1, 1, 1, 0, 0]);
   });
 
-  it('MsgAppFlowControlMoveForward: acknowledgements move it, late ones do not', () => {
+  it('MsgAppFlowControlMoveForward: only new acks advance the window', () => {
     const solo = leading({ maxInflightMessages: 2 });
     for (let i = 0; i < 5; i++) {
       solo.raft.propose([1]);
@@ -213,7 +215,7 @@ describe('flow control', () => {
     expect(sent(solo)).toEqual([]);
   });
 
-  it('the window by bytes; appends of at most maxAppendBytes, at least one entry', () => {
+  it('limits in-flight bytes and bytes per append', () => {
     const solo = leading({ maxInflightBytes: 25, maxAppendBytes: 10 });
     solo.raft.propose([4, 4, 4, 30, 4]);
     expect(sent(solo)).toEqual([
@@ -225,7 +227,7 @@ describe('flow control', () => {
     expect(sent(solo)).toEqual(['append 1>2 t1 prev=5/1 [6/1:4] commit=5']);
   });
 
-  it('MsgAppFlowControlRecvHeartbeat: a full window that nobody answers is asked about', () => {
+  it('MsgAppFlowControlRecvHeartbeat: sends an empty append when a full window stalls', () => {
     const solo = leading({ maxInflightMessages: 1 });
     solo.raft.propose([1]);
     solo.drain();
@@ -235,7 +237,7 @@ describe('flow control', () => {
     expect(sent(solo)).toEqual(['append 1>2 t1 prev=2/1 [] commit=1']);
   });
 
-  it('probe_and_replicate, replicate_pause: a lost append is found out and sent again', () => {
+  it('probe_and_replicate, replicate_pause: resends a lost append', () => {
     const net = new Net([1, 2, 3]);
     net.campaign(1);
     net.drops = ({ kind, to }) => kind === 'append' && to === 3;
@@ -258,7 +260,7 @@ describe('flow control', () => {
     expect(net.view(3).lastIndex).toBe(3);
   });
 
-  it('paused appends: nothing with entries until the bytes are there', () => {
+  it('pauseAppends stops appends but not heartbeats', () => {
     const solo = leading({});
     solo.raft.pauseAppends(id(2));
     solo.raft.propose([1]);
@@ -269,7 +271,7 @@ describe('flow control', () => {
     expect(sent(solo)).toEqual(['append 1>2 t1 prev=1/1 [2/1:1] commit=1']);
   });
 
-  it('UncommittedEntryLimit, RawNodeBoundedLogGrowthWithPartition: then refused, until some commit', () => {
+  it('UncommittedEntryLimit, RawNodeBoundedLogGrowthWithPartition: rejects proposals over the limit', () => {
     const solo = leading({ maxUncommittedBytes: 100 });
     const propose = (size: number) => describeProposal(solo.raft.propose([size]));
     expect([propose(60), propose(40), propose(1), propose(0)]).toEqual([
@@ -284,7 +286,7 @@ describe('flow control', () => {
     expect(propose(1)).toBe('overloaded');
   });
 
-  it('lagging_commit: who acknowledges late learns the commit at once', () => {
+  it('lagging_commit: sends the commit index right after a late ack', () => {
     const solo = new Solo().lead();
     ok(solo, 2, 1).drain();
     ok(solo, 3, 1);
@@ -292,7 +294,7 @@ describe('flow control', () => {
   });
 });
 
-describe('rest', () => {
+describe('quiescence', () => {
   const CONFIG = { preVote: true, checkQuorum: true, quiesceTicks: 4 };
   const resting = (): Net => {
     const net = new Net([1, 2, 3], { config: CONFIG });
@@ -302,7 +304,7 @@ describe('rest', () => {
     return net;
   };
 
-  it('an idle group sends nothing and elects nobody', () => {
+  it('a quiesced group sends no messages and holds no elections', () => {
     const net = resting();
     net.tickAll(100);
     expect(net.sent).toEqual([]);
@@ -319,7 +321,7 @@ describe('rest', () => {
     expect(other.nodes.get(2)!.reads).toEqual([{ context: 4, outcome: 'ok', index: 2 }]);
   });
 
-  it('a lost node heartbeat wakes it: a dead leader is replaced', () => {
+  it('followers replace a dead leader after wake()', () => {
     const net = resting();
     net.isolate(1);
     net.raft(2).wake();
@@ -328,7 +330,7 @@ describe('rest', () => {
     expect(net.leaders().filter((n) => n !== 1)).toHaveLength(1);
   });
 
-  it('who does not agree stays awake, and wakes the leader', () => {
+  it('a follower that misses the quiesce message wakes the leader', () => {
     const net = new Net([1, 2, 3], { config: CONFIG });
     net.campaign(1).propose(1);
     net.drops = ({ kind, to }) => kind === 'quiesce' && to === 3;
@@ -341,7 +343,7 @@ describe('rest', () => {
     expect([1, 2, 3].map((n) => net.view(n).quiesced)).toEqual([true, true, true]);
   });
 
-  it('also when rest comes later than several checks of the quorum', () => {
+  it('quiesces even if the idle period spans several quorum checks', () => {
     const net = new Net([1, 2, 3], { config: { ...CONFIG, quiesceTicks: 35 } });
     net.campaign(1).propose(1).tickAll(34);
     expect(net.view(1).quiesced).toBe(false);
@@ -349,14 +351,14 @@ describe('rest', () => {
     expect([1, 2, 3].map((n) => net.view(n).quiesced)).toEqual([true, true, true]);
   });
 
-  it('not while somebody is silent, however long the group was idle', () => {
+  it('does not quiesce while a follower is unresponsive', () => {
     const net = new Net([1, 2, 3], { config: { ...CONFIG, quiesceTicks: 35 } });
     net.campaign(1).propose(1).isolate(3).tickAll(100);
     expect(net.view(1).quiesced).toBe(false);
     expect(net.view(1).role).toBe('leader');
   });
 
-  it('not while somebody is behind', () => {
+  it('does not quiesce while a follower lags', () => {
     const net = new Net([1, 2, 3], { config: CONFIG });
     net.campaign(1).isolate(3).propose(1).tick(1, 9);
     expect(net.view(1).quiesced).toBe(false);

@@ -1,4 +1,4 @@
-/** Many seeds of the swarm: each printed seed replays a failure. */
+/** Runs the Raft fuzzer over many seeds. A failure prints the seed that reproduces it. */
 import { describe, expect, it } from 'vitest';
 import { Swarm } from './support/swarm.js';
 import type { SwarmOptions } from './support/swarm-types.js';
@@ -27,7 +27,7 @@ function runAll(options: Omit<SwarmOptions, 'seed'>): Swarm['stats'] {
   return sum;
 }
 
-describe('swarm', () => {
+describe('fuzz', () => {
   it('three replicas on a good network make progress', () => {
     const stats = runAll({ replicas: 3, steps: 3000, drop: 0, double: 0, crash: 0 });
     expect(stats.commits).toBeGreaterThan(SEEDS * 50);
@@ -59,7 +59,7 @@ describe('swarm', () => {
     expect(stats.stalls).toBeLessThanOrEqual(SEEDS * 0.05);
   });
 
-  it('who joins knows nobody at first', () => {
+  it('joining replicas start uninitialized', () => {
     const stats = runAll({
       replicas: 5,
       voters: [1, 2, 3],
@@ -73,7 +73,7 @@ describe('swarm', () => {
     expect(stats.stalls).toBeLessThanOrEqual(SEEDS * 0.05);
   });
 
-  it('lease reads, clocks alike', () => {
+  it('lease reads with synchronized clocks', () => {
     const stats = runAll({
       replicas: 3,
       steps: 8000,
@@ -84,7 +84,7 @@ describe('swarm', () => {
     expect(stats.reads).toBeGreaterThan(SEEDS);
   });
 
-  it('resting groups wake', () => {
+  it('quiesced groups wake', () => {
     const stats = runAll({ replicas: 3, steps: 8000, crash: 1, config: { quiesceTicks: 4 } });
     expect(stats.commits).toBeGreaterThan(SEEDS);
   });
@@ -114,7 +114,7 @@ describe('swarm', () => {
     expect(stats.stalls).toBeLessThanOrEqual(SEEDS * 0.05);
   });
 
-  it('canary: a core that waits for no disk is caught', () => {
+  it('detects an injected bug that acknowledges writes before they are durable', () => {
     const caught = Array.from({ length: SEEDS }, (_, seed) => {
       try {
         new Swarm({ replicas: 3, steps: 8000, crash: 20, impatient: true, seed }).run();

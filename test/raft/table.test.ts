@@ -1,4 +1,4 @@
-/** Every role meets every kind of message, of every age: nothing is unheard of, nothing breaks. */
+/** Steps every message kind in every role, with stale, current and newer terms. */
 import { describe, expect, it } from 'vitest';
 import type { Message, MessageKind, RoleName } from '../../src/raft/types.js';
 import { at, entries, id, members, message, Solo, term } from './support/build.js';
@@ -61,7 +61,7 @@ const KINDS = [
   'quiesce',
 ] as const satisfies readonly MessageKind[];
 
-/** What `role` ignores of its own term, and why. */
+/** The current-term messages that `role` ignores, with reasons. */
 function ignored(role: RoleName): string[] {
   return KINDS.flatMap((kind) => {
     const solo = ROLES[role]();
@@ -74,7 +74,7 @@ function ignored(role: RoleName): string[] {
 }
 
 describe('role × message', () => {
-  it('what a follower ignores', () => {
+  it('messages ignored by a follower', () => {
     expect(ignored('follower')).toEqual([
       'pre-vote-reply as follower: not campaigning',
       'vote-reply as follower: not campaigning',
@@ -84,7 +84,7 @@ describe('role × message', () => {
     ]);
   });
 
-  it('what candidates ignore', () => {
+  it('messages ignored by candidates', () => {
     expect(ignored('pre-candidate')).toEqual([
       'vote-reply as pre-candidate: still in the pre-vote phase',
       'append-reply as pre-candidate: not the leader',
@@ -102,7 +102,7 @@ describe('role × message', () => {
     ]);
   });
 
-  it('what a leader ignores', () => {
+  it('messages ignored by a leader', () => {
     expect(ignored('leader')).toEqual([
       'pre-vote-reply as leader: already elected',
       'vote-reply as leader: already elected',
@@ -115,7 +115,7 @@ describe('role × message', () => {
     ]);
   });
 
-  it('a stale message moves no role and no term; a newer one always the term, but for pre-votes', () => {
+  it('a stale message changes nothing; a newer one advances the term unless it is a pre-vote', () => {
     for (const role of Object.keys(ROLES) as RoleName[]) {
       for (const kind of KINDS) {
         const stale = ROLES[role]();
@@ -124,14 +124,14 @@ describe('role × message', () => {
         expect([kind, stale.raft.status()]).toEqual([kind, before]);
         const newer = ROLES[role]();
         newer.raft.step(sample(kind, before.term + 3));
-        // Told to campaign in the newer term, it goes one further.
+        // timeout-now starts a campaign, which increments the term once more.
         const up = kind === 'pre-vote' ? 0 : kind === 'timeout-now' ? 4 : 3;
         expect([role, kind, newer.raft.status().term - before.term]).toEqual([role, kind, up]);
       }
     }
   });
 
-  it('messages for others, and from oneself, are not for us', () => {
+  it('ignores misaddressed messages and its own', () => {
     const solo = new Solo({ term: 5 });
     solo.raft.step({ ...sample('vote', 9), to: id(3) });
     solo.raft.step({ ...sample('vote', 9), from: id(1) });

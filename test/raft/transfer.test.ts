@@ -1,4 +1,4 @@
-/** Leadership transfer (§3.10): to whom, how long, and what waits meanwhile. */
+/** Leadership transfer (§3.10). Title prefixes name the corresponding etcd-io/raft tests. */
 import { describe, expect, it } from 'vitest';
 import { describeMessage, describeProposal } from '../../src/raft/describe.js';
 import type { ConfChange } from '../../src/raft/types.js';
@@ -17,7 +17,7 @@ const order = (net: Net, from: number, to: number): string => {
 };
 
 describe('transfer', () => {
-  it('LeaderTransferToUpToDateNode, LeaderTransferWithCheckQuorum: at once, and back', () => {
+  it('LeaderTransferToUpToDateNode, LeaderTransferWithCheckQuorum: transfers immediately', () => {
     const net = led();
     expect(order(net, 1, 2)).toBe('ok 2/1');
     expect(net.roles()).toBe('1:follower/2 2:leader/2 3:follower/2');
@@ -26,7 +26,7 @@ describe('transfer', () => {
     expect(net.leaders()).toEqual([1]);
   });
 
-  it('LeaderTransferToUpToDateNodeFromFollower: only a leader can', () => {
+  it('LeaderTransferToUpToDateNodeFromFollower: is rejected on a follower', () => {
     expect(order(led(), 2, 3)).toBe('not-leader');
   });
 
@@ -40,7 +40,7 @@ describe('transfer', () => {
     expect(net.view(3).commit).toBe(5);
   });
 
-  it('LeaderTransferAfterSnapshot: also when that takes a snapshot', () => {
+  it('LeaderTransferAfterSnapshot: catches the target up with a snapshot', () => {
     const net = led();
     net.isolate(3).propose(1).propose(1);
     net.raft(1).compact(at(4));
@@ -74,14 +74,14 @@ describe('transfer', () => {
     expect(net.view(1)).toMatchObject({ role: 'leader', term: 1, transferTo: null });
   });
 
-  it('LeaderTransferIgnoreProposal: proposals wait elsewhere until it is over', () => {
+  it('LeaderTransferIgnoreProposal: rejects proposals during the transfer', () => {
     const net = stuck();
     expect(describeProposal(net.raft(1).propose([1]))).toBe('transferring');
     net.tick(1, 10);
     expect(describeProposal(net.raft(1).propose([1]))).toBe('ok 3/1');
   });
 
-  it('LeaderTransferReceiveHigherTermVote: ends it', () => {
+  it('LeaderTransferReceiveHigherTermVote: a higher term aborts the transfer', () => {
     const net = stuck();
     net.raft(1).step({
       kind: 'vote',
@@ -114,13 +114,13 @@ describe('transfer', () => {
     }
   });
 
-  it('LeaderTransferBack: an order for itself ends it', () => {
+  it('LeaderTransferBack: a transfer to the leader cancels the pending one', () => {
     const net = stuck();
     order(net, 1, 1);
     expect(net.view(1).transferTo).toBeNull();
   });
 
-  it('LeaderTransferSecondTransferToAnotherNode: the second counts', () => {
+  it('LeaderTransferSecondTransferToAnotherNode: replaces the first transfer', () => {
     const net = stuck();
     order(net, 1, 2);
     expect(net.leaders()).toEqual([2]);
@@ -134,7 +134,7 @@ describe('transfer', () => {
     expect(net.view(1).transferTo).toBeNull();
   });
 
-  it('TransferNonMember: who is no voter does not campaign when told to', () => {
+  it('TransferNonMember: a non-voter ignores timeout-now', () => {
     const solo = new Solo({ members: members([2, 3, 4]) });
     solo.step('timeout-now', 2, 1, {});
     solo.step('vote-reply', 2, 1, { granted: true });
@@ -142,7 +142,7 @@ describe('transfer', () => {
     expect(solo.traced).toContain('cannot campaign: not a voter');
   });
 
-  it('the order needs no disk: it leaves while a frame hangs', () => {
+  it('sends timeout-now without waiting for the disk', () => {
     const solo = new Solo().lead();
     solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
     solo.drain();
@@ -150,7 +150,7 @@ describe('transfer', () => {
     expect(solo.raft.ready().messages.map(describeMessage)).toEqual(['timeout-now 1>2 t1']);
   });
 
-  it('the target’s votes are forced: recent contact and pre-vote do not count', () => {
+  it('the target skips pre-vote and sends forced votes', () => {
     const net = led();
     order(net, 1, 2);
     expect(net.sent.filter((text) => text.includes('vote 2>'))).toEqual([
@@ -160,8 +160,8 @@ describe('transfer', () => {
   });
 });
 
-describe('a replica that must not lead', () => {
-  it('hands over to the best of the others', () => {
+describe('a replica with leadership disabled', () => {
+  it('transfers leadership away and does not campaign', () => {
     const net = led();
     net.raft(1).setMayLead(false);
     net.settle();
@@ -171,7 +171,7 @@ describe('a replica that must not lead', () => {
     expect(net.view(1).role).toBe('follower');
   });
 
-  it('steps down when nobody takes over', () => {
+  it('steps down if the transfer fails or has no target', () => {
     const net = led();
     net.drops = ({ kind }) => kind === 'timeout-now';
     net.raft(1).setMayLead(false);
@@ -185,7 +185,7 @@ describe('a replica that must not lead', () => {
     );
   });
 
-  it('ends the rest of its group: somebody else takes over although a member is dead', () => {
+  it('wakes a quiesced group and transfers to a reachable follower', () => {
     const net = led([1, 2, 3], { config: { ...SAFE, quiesceTicks: 5 } }).tickAll(20);
     expect(net.view(1).quiesced).toBe(true);
     net.isolate(2).raft(1).reportUnreachable(id(2));
@@ -195,7 +195,7 @@ describe('a replica that must not lead', () => {
     expect(net.leaders()).toEqual([3]);
   });
 
-  it('does not rest on a successor that refuses', () => {
+  it('does not stay quiesced if the target declines', () => {
     const net = led([1, 2, 3], { config: { ...SAFE, quiesceTicks: 5 } }).tickAll(20);
     net.raft(2).setMayLead(false);
     expect(net.view(2).quiesced).toBe(true);
@@ -204,7 +204,7 @@ describe('a replica that must not lead', () => {
     expect(net.leaders()).toEqual([3]);
   });
 
-  it('does not take over when told to', () => {
+  it('ignores timeout-now', () => {
     const net = led();
     net.raft(2).setMayLead(false);
     order(net, 1, 2);

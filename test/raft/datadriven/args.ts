@@ -1,4 +1,4 @@
-/** What the words of a command mean: replica numbers, counts, logs, configuration steps. */
+/** Parsers for command arguments. */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { ConfChange, ConfChangeSingle, EntryId, EntryMeta } from '../../../src/raft/types.js';
 import type { Command } from './script.js';
@@ -14,13 +14,13 @@ export function number(text: string | undefined): number {
 
 export const index = (text: string | undefined): LogIndex => number(text) as LogIndex;
 
-/** `1,2,3`; `none` and nothing at all are nobody. */
+/** Parses `1,2,3`. `none` or a missing argument gives an empty list. */
 export function replicas(text: string | undefined): ReplicaId[] {
   if (text === undefined || text === 'none') return [];
   return text.split(',').map((part) => number(part) as ReplicaId);
 }
 
-/** The replicas of the first word, `all` being everybody who is up. */
+/** The replicas named by the first argument. `all`, the default, selects every running replica. */
 export function targets(world: World, command: Command): ReplicaId[] {
   const [word] = command.words;
   if (word === undefined || word === 'all') {
@@ -48,7 +48,7 @@ export function log(text: string | undefined, first: number): EntryMeta[] {
 
 const OPS = new Set<string>(['add-voter', 'add-learner', 'remove']);
 
-/** `add-voter:4 remove:1`, with `auto` if a joint configuration is to be left automatically. */
+/** Parses `add-voter:4 remove:1`, optionally followed by `auto` for auto-leave. */
 export function change(words: readonly string[]): ConfChange {
   if (words[0] === 'leave') return { kind: 'leave' };
   const autoLeave = words.includes('auto');
@@ -58,6 +58,6 @@ export function change(words: readonly string[]): ConfChange {
 
 function step(word: string): ConfChangeSingle {
   const [op = '', replica] = word.split(':');
-  if (!OPS.has(op)) throw new Error(`'${word}' is no step of a change`);
+  if (!OPS.has(op)) throw new Error(`invalid configuration change '${word}'`);
   return { op: op as ConfChangeSingle['op'], replica: number(replica) as ReplicaId };
 }

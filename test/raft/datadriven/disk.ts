@@ -1,7 +1,4 @@
-/**
- * What one replica of a story has on disk: hard state, log and state machine. Written as the host
- * must write it, a Ready at a time: snapshot, then entries, then hard state.
- */
+/** A replica's simulated durable storage: hard state, log and state machine. */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import { describeEntries, describeEntryId, describeHardState } from '../../../src/raft/describe.js';
 import type {
@@ -17,7 +14,7 @@ export class Disk {
   hardState: HardState;
   floor: EntryId;
   entries: EntryMeta[];
-  /** Configurations by the applied index from which on they hold, ascending. */
+  /** Configuration history, ordered by the index at which each was applied. */
   readonly #configs: { readonly index: number; readonly members: ConfState }[];
   applied: LogIndex;
 
@@ -29,7 +26,7 @@ export class Disk {
     this.#configs = [{ index: start.applied, members: start.members }];
   }
 
-  /** Everything but the name and the voters is lost. */
+  /** Erases everything except the configuration. */
   wipe(): void {
     const none = 0 as LogIndex;
     this.hardState = { term: 0 as Term, vote: null, commit: none };
@@ -68,7 +65,7 @@ export class Disk {
     return this.entries.find((entry) => entry.index === index)?.term ?? null;
   }
 
-  /** What a new process finds; the state machine may have lost what it applied after `applied`. */
+  /** The state recovered on restart, with the state machine rolled back to `applied`. */
   restored(applied: LogIndex): InitialState {
     while (this.#configs.length > 1 && this.#configs.at(-1)!.index > applied) this.#configs.pop();
     this.applied = applied;

@@ -1,6 +1,6 @@
 /**
- * Figure 3 of the paper over a whole story: whatever the transcript shows, two leaders in a term,
- * two entries committed at one index, or a promise taken back end it.
+ * Checks election safety, one vote per term and state machine safety (Raft paper, figure 3),
+ * independently of the expected output.
  */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { EntryMeta, Ready } from '../../../src/raft/types.js';
@@ -17,7 +17,7 @@ export class Judge {
     this.#leaders.set(softState.term, id);
   }
 
-  /** What is durable is a promise; what was lost before is not. */
+  /** Only a persisted vote is binding. */
   onDurable(id: ReplicaId, { hardState }: Ready): void {
     if (hardState?.vote != null) {
       const key = `${id} in ${hardState.term}`;

@@ -16,7 +16,7 @@ import type { InitialState, Raft, Ready, TraceEvent } from '../../../src/raft/ty
 import { Disk } from './disk.js';
 import type { World } from './world.js';
 
-/** Events a Ready does not show by itself. */
+/** Trace events to print because they are not visible in a Ready. */
 const SHOWN = new Set<TraceEvent['kind']>([
   'conflict',
   'transfer',
@@ -26,7 +26,7 @@ const SHOWN = new Set<TraceEvent['kind']>([
   'ignored',
 ]);
 
-/** Always the same draw, so that a story's timeouts are what it says. */
+/** A constant generator, so that election timeouts are predictable. */
 const fixed = (value: number): Prng => ({ below: (bound) => Math.min(value, bound - 1) });
 
 export interface ReplicaOptions {
@@ -36,12 +36,16 @@ export interface ReplicaOptions {
   readonly async: boolean;
 }
 
+/**
+ * A Raft replica with its storage. It completes each Ready immediately unless it is `async`, in
+ * which case the `persist` and `apply` commands do.
+ */
 export class Replica {
   readonly id: ReplicaId;
   readonly disk: Disk;
-  /** Handed out, not yet durable; oldest first. */
+  /** Readys that are not durable yet, oldest first. */
   readonly writing: Ready[] = [];
-  /** Handed out to apply, up to here. */
+  /** Last committed index returned in a Ready. */
   applying: LogIndex;
   async: boolean;
   #raft: Raft | null;
@@ -67,7 +71,7 @@ export class Replica {
     return this.#raft;
   }
 
-  /** The process ends: what was not durable, or not applied, is gone. */
+  /** Discards all volatile state and pending writes. */
   crash(): void {
     this.#raft = null;
     this.writing.length = 0;
@@ -84,7 +88,7 @@ export class Replica {
     this.#raft = this.#create(this.disk.restored(applied), random);
   }
 
-  /** Runs a door; a broken assertion ends the replica, as it does in the host. */
+  /** Calls into Raft. A failed assertion stops the replica, as in production. */
   run(door: (raft: Raft) => void): void {
     try {
       door(this.raft);
@@ -95,7 +99,7 @@ export class Replica {
     }
   }
 
-  /** Takes and shows the next Ready; in lockstep also completes it. False if there is none. */
+  /** Prints the next Ready and completes it unless `async`. Returns false if there is none. */
   processReady(): boolean {
     if (!this.raft.hasReady()) return false;
     const ready = this.raft.ready();
@@ -112,7 +116,7 @@ export class Replica {
     return true;
   }
 
-  /** The oldest Ready under way becomes durable. */
+  /** Persists the oldest pending Ready. */
   persist(): Ready | null {
     const ready = this.writing.shift();
     if (ready === undefined) return null;
@@ -123,7 +127,7 @@ export class Replica {
     return ready;
   }
 
-  /** Applies up to `to` what was handed out; says how many entries that were. */
+  /** Applies entries up to `to` and returns how many. */
   apply(to: LogIndex): number {
     const from = this.disk.applied;
     for (let index = (from + 1) as LogIndex; index <= to && this.up; index++) {

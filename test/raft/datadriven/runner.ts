@@ -1,7 +1,6 @@
 /**
- * Plays a story (test/raft/datadriven/**\/*.txt): runs its commands on a fresh world and says what each
- * block gave. A line that begins with `quietly` shows only how much was done. What cannot be done
- * is an output, too: `error: …`.
+ * Runs a transcript in a fresh environment. The `quietly` prefix replaces a command's output with a
+ * count of Readys. A failed command prints `error: …`.
  */
 import { type Block, type Command, parseCommand, type Story } from './script.js';
 import { DOORS } from './verbs/doors.js';
@@ -44,6 +43,6 @@ function quietly(world: World, { text }: Command): void {
 
 function run(world: World, command: Command): void {
   const verb = VERBS[command.verb];
-  if (verb === undefined) throw new Error(`there is no verb '${command.verb}'`);
+  if (verb === undefined) throw new Error(`unknown command '${command.verb}'`);
   verb(world, command);
 }

@@ -1,9 +1,9 @@
 /**
- * The text of a story: a why-paragraph of `#` lines, then blocks of commands, `----` and the output
- * they must give. `parseStory` takes it apart, `renderStory` puts it together with new outputs.
+ * The transcript format: a description in `#` lines, then blocks of commands, `----`, and their
+ * expected output.
  */
 
-/** One command line: `verb words… key=value… flag…`. */
+/** One command line: `name args… key=value…`. */
 export interface Command {
   readonly text: string;
   readonly verb: string;
@@ -31,7 +31,7 @@ export function parseStory(text: string): Story {
   const paragraphs = split(text);
   const [head, ...rest] = paragraphs;
   if (head === undefined || !head.lines.every((line) => line.startsWith('#'))) {
-    throw new Error('a story begins with a paragraph of # lines that says why');
+    throw new Error('a transcript must start with a description in # lines');
   }
   return { why: head.lines, blocks: rest.map(parseBlock) };
 }

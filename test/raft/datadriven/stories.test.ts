@@ -1,6 +1,6 @@
 /**
- * Every story of the Raft core, as a transcript. `REWRITE=1 npx vitest run test/raft/datadriven` renews the
- * outputs; the diff is reviewed like code.
+ * Data-driven interaction tests, modeled on those of etcd-io/raft. Regenerate the expected output
+ * with `REWRITE=1 npx vitest run test/raft/datadriven` and review the diff.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const stories = readdirSync(HERE, { recursive: true, encoding: 'utf8' })
   .filter((path) => path.endsWith('.txt'))
   .sort();
 
-describe('stories', () => {
+describe('interaction', () => {
   it.each(stories)('%s', (path) => {
     const file = join(HERE, path);
     const text = readFileSync(file, 'utf8');
@@ -27,6 +27,11 @@ describe('stories', () => {
       const said = comments.some((line) => line.includes('cannot'));
       return outputs[i]?.includes('error: ') && !said;
     });
-    expect(wrong.map(({ line }) => `line ${line} goes wrong without saying so`)).toEqual([]);
+    expect(
+      wrong.map(
+        ({ line }) =>
+          `line ${line}: unexpected error (an expected one needs "cannot" in its comment)`,
+      ),
+    ).toEqual([]);
   });
 });

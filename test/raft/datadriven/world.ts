@@ -1,4 +1,4 @@
-/** A story's world: replicas, the messages under way between them, and what there is to say. */
+/** The environment of a data-driven test: replicas, in-flight messages and buffered output. */
 import type { ReplicaId } from '../../../src/common/ids.js';
 import { describeMessage } from '../../../src/raft/describe.js';
 import type { ConfChange, EntryMeta, Message } from '../../../src/raft/types.js';
@@ -7,7 +7,7 @@ import type { Replica } from './replica.js';
 
 export class World {
   readonly replicas = new Map<ReplicaId, Replica>();
-  /** Sent, neither delivered nor lost; oldest first. */
+  /** Oldest first. */
   underWay: Message[] = [];
   readonly judge = new Judge();
   /** Readys taken so far. */
@@ -26,7 +26,7 @@ export class World {
     this.#said.push(line);
   }
 
-  /** All that was said since the last call. */
+  /** Returns and clears the buffered output. */
   hear(): string[] {
     const said = this.#said;
     this.#said = [];
@@ -40,7 +40,7 @@ export class World {
     }
   }
 
-  /** Takes the messages out that `wanted` says true for, in their order. */
+  /** Removes and returns the matching in-flight messages, in order. */
   take(wanted: (message: Message) => boolean): Message[] {
     const taken: Message[] = [];
     const left: Message[] = [];
@@ -57,14 +57,14 @@ export class World {
     this.sayMessage('lost', message);
   }
 
-  /** Hands a message over; to a replica that is down or not there it is lost. */
+  /** Delivers a message, or drops it if the recipient is not running. */
   deliver(message: Message): void {
     const target = this.replicas.get(message.to);
     if (target === undefined || !target.up) this.lose(message);
     else target.run((raft) => raft.step(message));
   }
 
-  /** From now on nothing passes from `from` to `to`. */
+  /** Blocks messages from `from` to `to`. */
   cut(from: ReplicaId, to: ReplicaId): void {
     this.#cut.add(`${from}>${to}`);
   }
@@ -77,11 +77,12 @@ export class World {
     this.#changes.set(`${index}/${term}`, change);
   }
 
-  /** What a config entry says: one of size 0 is the `leave` that a leader appends by itself. */
+  /** The change in a config entry. An empty entry is an auto-leave. */
   changeAt({ index, term, size }: EntryMeta): ConfChange {
     if (size === 0) return { kind: 'leave' };
     const change = this.#changes.get(`${index}/${term}`);
-    if (change === undefined) throw new Error(`nobody proposed a change at ${index}/${term}`);
+    if (change === undefined)
+      throw new Error(`no configuration change was proposed at ${index}/${term}`);
     return change;
   }
 }

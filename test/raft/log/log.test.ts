@@ -1,4 +1,4 @@
-/** The log against a plain array, and the completions that come too late. */
+/** RaftLog, including a model-based test against a plain array. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogIndex } from '../../../src/common/ids.js';
@@ -33,7 +33,7 @@ const op: fc.Arbitrary<Op> = fc.oneof(
   fc.constantFrom<Op>({ op: 'apply' }, { op: 'write' }, { op: 'durable' }),
 );
 
-/** The same log the simple way: every entry in an array, the disk as the writes left it. */
+/** Reference model: the in-memory log and the disk as plain arrays. */
 class Model {
   all: EntryMeta[] = [];
   disk: EntryMeta[] = [];
@@ -48,7 +48,7 @@ class Model {
     this.disk = [...this.disk.filter(({ index }) => index < first.index), ...list];
   }
 
-  /** As far as disk and memory agree. */
+  /** The last index at which disk and memory match. */
   get durable(): number {
     let last = 0;
     for (let i = 0; i < this.all.length; i++) {
@@ -108,7 +108,7 @@ function run(log: RaftLog, model: Model, step: Op, number: number): void {
 }
 
 describe('log', () => {
-  it('does what a plain array does', () => {
+  it('matches the reference model', () => {
     fc.assert(
       fc.property(fc.array(op, { maxLength: 60 }), (steps) => {
         const log = fresh([]);
@@ -117,7 +117,7 @@ describe('log', () => {
           run(log, model, step, i + 1);
           log.checkInvariants();
           expect(log.last).toBe(model.all.length);
-          // Never more than the disk holds, whatever completes when.
+          // The durable index never exceeds what is on disk.
           expect(log.durable).toBeLessThanOrEqual(model.durable);
           if (model.writing.length === 0 && !log.hasUnstableEntries) {
             expect(log.durable).toBe(model.durable);
@@ -144,11 +144,11 @@ describe('log', () => {
       log.stableTo(number);
       return log.durable;
     });
-    // The first write held 2/1 as the log does now, but the disk is about to lose it again.
+    // The first write included 2/1, but the second is about to overwrite it.
     expect(durable).toEqual([1, 1, 3]);
   });
 
-  it('lastAtMost skips whole terms', () => {
+  it('findConflictByTerm skips whole terms', () => {
     const log = fresh([1, 1, 3, 3, 5, 5]);
     expect(log.findConflictByTerm(at(6), term(5))).toBe(6);
     expect(log.findConflictByTerm(at(6), term(4))).toBe(4);
@@ -157,13 +157,13 @@ describe('log', () => {
     expect(log.findConflictByTerm(at(6), term(0))).toBe(0);
   });
 
-  it('a floor record at birth: everything begins above it', () => {
+  it('starts its cursors at a non-zero floor', () => {
     const log = fresh([5, 6], [10, 5]);
     expect([log.floor.index, log.applied, log.committed, log.last]).toEqual([10, 10, 10, 12]);
     expect([log.termAt(at(9)), log.termAt(at(10)), log.termAt(at(12))]).toEqual([null, 5, 6]);
   });
 
-  it('a snapshot keeps the entries above it only if the log holds its point', () => {
+  it('retains entries after a snapshot only if its index and term match', () => {
     const held = fresh([1, 1, 1, 2], [0, 0], 1);
     held.restore({ floor: { index: at(3), term: term(1) }, members: members([1]) });
     expect([held.last, held.committed, held.floor.index]).toEqual([4, 3, 3]);
@@ -173,7 +173,7 @@ describe('log', () => {
     expect(other.nextCommitted).toBeNull();
   });
 
-  it('tells the host which of the entries it was given stay above a snapshot', () => {
+  it('reports whether stored entries after a snapshot must be retained', () => {
     const restore = (log: RaftLog, index: number, t: number): void =>
       log.restore({ floor: { index: at(index), term: term(t) }, members: members([1]) });
     const held = fresh([1, 1, 1, 2]);
@@ -181,11 +181,11 @@ describe('log', () => {
     expect(held.takeSnapshot(1)?.keepsAbove).toBe(true);
     const cleared = fresh([1, 1, 1, 2]);
     restore(cleared, 2, 3);
-    // What the host still has at 4 is of a log that is no more, though this one goes on, too.
+    // The stored entry 4 is stale, even though the new log also reaches index 4.
     cleared.truncateAndAppend(entries([3, 3], 3));
     expect(cleared.takeSnapshot(1)?.keepsAbove).toBe(false);
     expect(cleared.takeUnstableEntries(1)).toEqual(entries([3, 3], 3));
-    // Two of them before the host has its turn: the first one emptied the log.
+    // Two snapshots before the next Ready; the first one cleared the log.
     const twice = fresh([1, 1, 1, 2]);
     restore(twice, 1, 3);
     twice.truncateAndAppend(entries([3], 2));
@@ -193,7 +193,7 @@ describe('log', () => {
     expect(twice.takeSnapshot(1)?.keepsAbove).toBe(false);
   });
 
-  it('nothing is handed to apply while a snapshot is being installed', () => {
+  it('returns no committed entries while a snapshot is being installed', () => {
     const log = fresh([1, 1, 1, 1], [0, 0], 0);
     log.restore({ floor: { index: at(2), term: term(1) }, members: members([1]) });
     log.commitTo(at(4));
@@ -206,7 +206,7 @@ describe('log', () => {
     expect(log.takeCommitted()).toBeNull();
   });
 
-  it('knows how far bytes reach at any index', () => {
+  it('applies size limits at indexes beyond 32 bits', () => {
     for (const base of [0, 2 ** 31 - 50, 2 ** 31, 2 ** 40]) {
       const sums = new EntrySizes(base as LogIndex);
       for (let i = 0; i < 100; i++) sums.append(10);
@@ -218,7 +218,7 @@ describe('log', () => {
     }
   });
 
-  it('what cannot be is fatal', () => {
+  it('throws on invariant violations', () => {
     const log = fresh([1, 1], [0, 0], 2);
     expect(() => log.truncateAndAppend(entries([2], 2))).toThrow(
       'cannot overwrite a committed entry',

@@ -1,4 +1,4 @@
-/** The algebra of configurations: safe after every change, and void where it makes no sense. */
+/** Configuration changes preserve the invariants, and invalid ones are rejected. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ReplicaId } from '../../../src/common/ids.js';
@@ -31,7 +31,7 @@ const parse = (text: string, autoLeave = false): ConfChange => ({
   })),
 });
 
-describe('membership algebra', () => {
+describe('nextConfState', () => {
   it('joint_safety, simple_safety: any chain of changes keeps the invariants', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 20 }), (chain) => {
@@ -43,7 +43,7 @@ describe('membership algebra', () => {
           now = result.members;
           checkConfInvariants(now);
           if (isJoint(before) || isJoint(now)) continue;
-          // Two neighbouring simple configurations share a majority.
+          // Consecutive simple configurations must have overlapping majorities.
           const differing =
             before.voters.filter((v) => !now.voters.includes(v)).length +
             now.voters.filter((v) => !before.voters.includes(v)).length;
@@ -53,7 +53,7 @@ describe('membership algebra', () => {
     );
   });
 
-  it('joint_idempotency, simple_idempotency: a change done again is void', () => {
+  it('joint_idempotency, simple_idempotency: a repeated change is rejected as a no-op', () => {
     fc.assert(
       fc.property(steps, fc.boolean(), (list, autoLeave) => {
         const start = members([1, 2, 3], { learners: [4] });
@@ -68,7 +68,7 @@ describe('membership algebra', () => {
     );
   });
 
-  it('a joint change ends where the simple ones would', () => {
+  it('a joint change gives the same result as its steps applied singly', () => {
     fc.assert(
       fc.property(steps, (list) => {
         const start = members([1, 2, 3], { learners: [4] });
@@ -109,7 +109,7 @@ describe('membership algebra', () => {
     expect(changed(joint.members, { kind: 'leave' })).toBe('(1 2 4) learners=(3)');
   });
 
-  it('zero: what makes no sense is refused', () => {
+  it('zero: rejects invalid changes', () => {
     expect(changed(members([1]), parse('r1'))).toBe('cannot remove all voters');
     expect(changed(members([1]), parse('v1'))).toBe('nothing would change');
     expect(changed(members([1]), parse('r2'))).toBe('nothing would change');

@@ -1,4 +1,4 @@
-/** Progress: the window, and the moves between its states. */
+/** The inflight window and progress state transitions. */
 import { describe, expect, it } from 'vitest';
 import { Inflights } from '../../../src/raft/tracker/inflights.js';
 import {
@@ -20,7 +20,7 @@ const show = ({ state, match }: Progress): string =>
     : `${state.kind} next=${state.next} match=${match}`;
 
 describe('inflight', () => {
-  it('is full by count, and free again when acknowledged', () => {
+  it('fills up by message count and is freed by acks', () => {
     const window = new Inflights({ maxMessages: 2, maxBytes: 1000 });
     window.add(at(3), 10);
     window.add(at(7), 10);
@@ -32,7 +32,7 @@ describe('inflight', () => {
     expect([window.count, window.bytes]).toEqual([0, 0]);
   });
 
-  it('is full by bytes; one large message may pass alone', () => {
+  it('fills up by bytes but admits one oversized message', () => {
     const window = new Inflights({ maxMessages: 9, maxBytes: 100 });
     window.add(at(1), 500);
     expect(window.full).toBe(true);
@@ -40,7 +40,7 @@ describe('inflight', () => {
     expect(window.full).toBe(false);
   });
 
-  it('messages run upwards', () => {
+  it('requires increasing indexes', () => {
     const window = new Inflights({ maxMessages: 9, maxBytes: 100 });
     window.add(at(4), 1);
     expect(() => window.add(at(4), 1)).toThrow('inflight indexes must increase');
@@ -48,7 +48,7 @@ describe('inflight', () => {
 });
 
 describe('progress', () => {
-  it('ProgressFlowControl: a probe sends one, a replicate up to its window, a snapshot none', () => {
+  it('ProgressFlowControl: limits appends according to the state', () => {
     const p = newProgress(id(2), at(5));
     expect(canSendAppend(p)).toBe(true);
     if (p.state.kind === 'probe') p.state.probeSent = true;
@@ -61,7 +61,7 @@ describe('progress', () => {
     expect(canSendAppend(p)).toBe(false);
   });
 
-  it('a match ends probing and never falls', () => {
+  it('an ack ends probing, and match never decreases', () => {
     const p = newProgress(id(2), at(5));
     expect(maybeUpdate(p, at(3), LIMITS)).toBe(true);
     expect(show(p)).toBe('replicate next=4 match=3');
@@ -69,7 +69,7 @@ describe('progress', () => {
     expect(show(p)).toBe('replicate next=4 match=3');
   });
 
-  it('a refusal sends a replicate back to probing above its match; late ones change nothing', () => {
+  it('a rejection restarts probing above match, unless it is stale', () => {
     const p = newProgress(id(2), at(9));
     maybeUpdate(p, at(4), LIMITS);
     if (p.state.kind === 'replicate') p.state.next = at(9);
@@ -79,7 +79,7 @@ describe('progress', () => {
     expect(maybeDecrTo(p, at(8), at(6))).toBe(false);
   });
 
-  it('a refused probe goes to the hint, never below the match', () => {
+  it('a rejected probe moves next to the hint, but not below match', () => {
     const p = newProgress(id(2), at(9));
     expect(maybeDecrTo(p, at(9), at(6))).toBe(true);
     expect(show(p)).toBe('probe next=7 match=0');

@@ -1,4 +1,4 @@
-/** Majority and joint counting against a model that looks at every subset. */
+/** Compares quorum calculations with a brute-force model. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ReplicaId } from '../../../src/common/ids.js';
@@ -10,7 +10,7 @@ const half = fc.uniqueArray(fc.integer({ min: 1, max: 7 }), { maxLength: 7 });
 const reached = fc.dictionary(fc.constantFrom('1', '2', '3', '4', '5', '6', '7'), fc.nat(9));
 const votes = fc.dictionary(fc.constantFrom('1', '2', '3', '4', '5', '6', '7'), fc.boolean());
 
-/** The largest value that so many have reached that they are more than half: by trying all. */
+/** The highest value acknowledged by a majority, found by enumerating all subsets. */
 function modelReached(set: number[], value: (n: number) => number): number {
   if (set.length === 0) return Number.POSITIVE_INFINITY;
   let best = 0;
@@ -31,7 +31,7 @@ function modelVote(set: number[], vote: (n: number) => boolean | undefined): str
 const ids = (set: number[]) => set as ReplicaId[];
 
 describe('quorum', () => {
-  it('majority_commit: as the model', () => {
+  it('majority_commit: matches the model', () => {
     fc.assert(
       fc.property(voters, reached, (set, map) => {
         const value = (n: number) => map[String(n)] ?? 0;
@@ -40,7 +40,7 @@ describe('quorum', () => {
     );
   });
 
-  it('majority_vote: as the model', () => {
+  it('majority_vote: matches the model', () => {
     fc.assert(
       fc.property(half, votes, (set, map) => {
         const vote = (n: number) => map[String(n)];
@@ -60,7 +60,7 @@ describe('quorum', () => {
     );
   });
 
-  it('joint_vote: won by both, lost by one', () => {
+  it('joint_vote: requires both majorities', () => {
     fc.assert(
       fc.property(voters, half, votes, (incoming, outgoing, map) => {
         const vote = (n: number) => map[String(n)];

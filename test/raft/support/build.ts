@@ -1,4 +1,4 @@
-/** Short ways to build what the core eats, and one core alone whose Readys the test completes. */
+/** Builders for Raft inputs, and a single-replica harness. */
 
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import { createPrng, type Prng } from '../../../src/common/prng.js';
@@ -102,7 +102,7 @@ export function message<K extends MessageKind>(
   return { kind, from: id(from), to: id(to), term: term(t), ...body } as unknown as Message;
 }
 
-/** One core, alone: the test is network, disk and state machine. */
+/** A single replica, for which the test acts as network, disk and state machine. */
 export class Solo {
   readonly raft: Raft;
   readonly traced: string[] = [];
@@ -131,12 +131,12 @@ export class Solo {
   }
   #self = 1;
 
-  /** The next Ready as text; nothing of it is completed. */
+  /** Takes the next Ready and formats it without completing it. */
   show(): string {
     return this.raft.hasReady() ? describeReady(this.raft.ready()) : '(nothing)';
   }
 
-  /** Takes and completes everything there is; the Readys taken. */
+  /** Completes all pending Readys and returns them. */
   drain(): Ready[] {
     const readys: Ready[] = [];
     for (let i = 0; this.raft.hasReady() && i < 100; i++) {
@@ -154,12 +154,12 @@ export class Solo {
     return this.drain().map(describeReady).join('\n');
   }
 
-  /** All messages of the Readys there are. */
+  /** Completes all pending Readys and returns their messages. */
   messages(): Message[] {
     return this.drain().flatMap((ready) => [...ready.messages, ...ready.messagesAfterPersist]);
   }
 
-  /** Wins an election of `voters` with the votes of 2 and 3; all Readys are completed. */
+  /** Wins an election with the votes of 2 and 3, completing all Readys. */
   lead(): this {
     this.raft.campaign();
     this.drain();

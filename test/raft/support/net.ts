@@ -1,6 +1,6 @@
 /**
- * A few cores on a perfect network and disk, in lockstep: `settle` completes every Ready at once
- * and delivers in order until nothing is left. Links can be cut, kinds of messages dropped.
+ * A Raft group with synchronous storage and in-order delivery. Tests can partition links and drop
+ * messages.
  */
 
 import type { LogIndex, ReplicaId } from '../../../src/common/ids.js';
@@ -28,7 +28,7 @@ export interface NetNode {
 
 export interface NetOptions {
   readonly config?: Partial<RaftConfig>;
-  /** By replica: what it starts from. */
+  /** Initial state by replica ID. */
   readonly states?: Readonly<Record<number, State>>;
   readonly configs?: Readonly<Record<number, Partial<RaftConfig>>>;
   readonly members?: ConfState;
@@ -37,9 +37,9 @@ export interface NetOptions {
 
 export class Net {
   readonly nodes = new Map<number, NetNode>();
-  /** Every message sent since the last `heal` or `forget`, as text. */
+  /** Every message sent since the last `heal`, formatted. */
   sent: string[] = [];
-  /** Messages for which this says true are lost. */
+  /** Returns true for messages to drop. */
   drops: (message: Message) => boolean = () => false;
   readonly #changes = new Map<string, ConfChange>();
   readonly #cut = new Set<string>();
@@ -68,7 +68,7 @@ export class Net {
     return this.raft(n).status();
   }
 
-  /** Everything is delivered and completed until nothing is left. */
+  /** Processes Readys and delivers messages until none remain. */
   settle(): this {
     for (let i = 0; i < 1000; i++) {
       const batch: Message[] = [];
@@ -82,7 +82,7 @@ export class Net {
       if (!busy) return this;
       for (const message of batch) this.#deliver(message);
     }
-    throw new Error('the replicas never come to rest');
+    throw new Error('the replicas did not stabilize');
   }
 
   tick(n: number, count = 1): this {
@@ -93,7 +93,6 @@ export class Net {
     return this;
   }
 
-  /** Ticks everybody, in turn. */
   tickAll(count = 1): this {
     for (let i = 0; i < count; i++) for (const n of this.nodes.keys()) this.tick(n);
     return this;

@@ -4,11 +4,11 @@ import type { ConfState, Raft } from '../../../src/raft/types.js';
 import type { Replica } from './swarm-types.js';
 
 /**
- * The price of configurations that hold from their application on: a leader that left crashed
- * before any of those who stay knew it, and its longer log still refuses them its vote
- * (scenario 33): a stall at most, never divergence.
+ * Detects a known liveness limit of applying configurations at apply time: a removed leader crashed
+ * before the others learned of its removal, and its longer log makes it reject their votes. Safety
+ * is not affected.
  */
-export function isKnownStall(replicas: readonly Replica[]): boolean {
+function isKnownStall(replicas: readonly Replica[]): boolean {
   if (newestLeader(replicas) !== null) return false;
   const views = replicas.map(({ id, raft }) => ({ id, view: raft!.status() }));
   const isVoter = (id: ReplicaId, { voters, outgoing }: ConfState): boolean =>
@@ -25,14 +25,14 @@ export function isKnownStall(replicas: readonly Replica[]): boolean {
   );
 }
 
-export function newestLeader(replicas: readonly Replica[]): Raft | null {
+function newestLeader(replicas: readonly Replica[]): Raft | null {
   const leaders = replicas.filter(({ raft }) => raft!.status().role === 'leader');
   leaders.sort((a, b) => b.raft!.status().term - a.raft!.status().term);
   return leaders[0]?.raft ?? null;
 }
 
-/** Whether all members have applied `index`, and no change waits for its end. */
-export function hasReached(replicas: readonly Replica[], leader: Raft, index: LogIndex): boolean {
+/** Whether all members have applied `index` and no auto-leave is pending. */
+function hasReached(replicas: readonly Replica[], leader: Raft, index: LogIndex): boolean {
   const { members } = leader.status();
   if (members.outgoing.length > 0 && members.autoLeave) return false;
   return [...members.voters, ...members.learners].every((id) => replicas[id - 1]!.applied >= index);

@@ -1,6 +1,6 @@
 /**
- * Judges a swarm: everything that must hold, checked where it happens (figure 3 of the paper, and
- * what clients may rely on). A broken property throws.
+ * Checks the Raft safety properties (paper, figure 3) and read linearizability during fuzzing.
+ * Throws on a violation.
  */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { Raft, Ready } from '../../../src/raft/types.js';
@@ -11,9 +11,9 @@ export class Judge {
   readonly #stats: Stats;
   readonly #leaders = new Map<Term, ReplicaId>();
   readonly #votes = new Map<string, ReplicaId>();
-  /** Term of every index that any replica was told is committed. */
+  /** Term of each entry applied by any replica. */
   readonly #committed = new Map<LogIndex, Term>();
-  /** The highest index whose success a client may have been told. */
+  /** The highest index that may have been acknowledged to a client. */
   #acknowledged = NONE;
   readonly #reads = new Map<number, LogIndex>();
   #nextRead = 1;
@@ -23,7 +23,7 @@ export class Judge {
     this.#stats = stats;
   }
 
-  /** A read arrives: it must see what was acknowledged before. */
+  /** Registers a read, which must observe all writes acknowledged so far. */
   newRead(): number {
     const context = this.#nextRead++;
     this.#reads.set(context, this.#acknowledged);
@@ -37,7 +37,7 @@ export class Judge {
     this.#stats.commits++;
   }
 
-  /** A leader answers its callers when it has applied what it proposed. */
+  /** A leader acknowledges a write to the client when it applies its own proposal. */
   onAnswers(raft: Raft, index: LogIndex, proposedIn: Term): void {
     const { role, term } = raft.status();
     const answers = role === 'leader' && term === proposedIn;
@@ -65,7 +65,7 @@ export class Judge {
     }
   }
 
-  /** Leader completeness: who is elected holds everything that was committed before. */
+  /** Leader completeness: a new leader has every committed entry. */
   #checkComplete(replica: Replica, ready: Ready): void {
     const log = new Map(replica.log.map((entry) => [entry.index, entry.term]));
     for (const entry of ready.entries) log.set(entry.index, entry.term);
@@ -75,7 +75,7 @@ export class Judge {
     }
   }
 
-  /** What a leader calls committed is on the disks of a majority. */
+  /** A committed entry must be durable on a quorum. */
   onLeaderCommit(replica: Replica, index: LogIndex, term: Term): void {
     const holds = (id: ReplicaId): boolean => {
       const { disk } = this.#replicas[id - 1]!;
@@ -89,13 +89,13 @@ export class Judge {
     }
   }
 
-  /** A Ready reached the disk of this replica. */
+  /** Persists a Ready to the replica's disk. */
   write(replica: Replica, ready: Ready): void {
     const { disk } = replica;
     if (ready.snapshot !== null) {
       const { floor, members, keepsAbove } = ready.snapshot;
       const held = disk.entries.find(({ index }) => index === floor.index)?.term === floor.term;
-      check(held || !keepsAbove, 'entries stay only above a snapshot whose point was held');
+      check(held || !keepsAbove, 'keepsAbove requires a log that matches the snapshot');
       disk.entries = keepsAbove ? disk.entries.filter(({ index }) => index > floor.index) : [];
       disk.floor = floor;
       disk.applied = floor.index;

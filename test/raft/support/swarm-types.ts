@@ -1,4 +1,4 @@
-/** What a swarm is made of: its options, its replicas and their disks. */
+/** Options and simulated replica state of the Raft fuzzer. */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { RaftConfig } from '../../../src/raft/config.js';
 import type {
@@ -16,19 +16,19 @@ export interface SwarmOptions {
   readonly replicas: number;
   readonly steps: number;
   readonly voters?: readonly number[];
-  /** Who is no founder knows nobody at first; else whom the group began with. */
+  /** Joining replicas start with an empty configuration instead of the bootstrap one. */
   readonly strangers?: boolean;
   readonly config?: Partial<RaftConfig>;
-  /** Chances in a thousand. */
+  /** Fault probabilities, per thousand. */
   readonly drop?: number;
   readonly double?: number;
   readonly crash?: number;
   readonly changes?: boolean;
   readonly transfers?: boolean;
   readonly compaction?: boolean;
-  /** Clocks run alike (needed for leases): every replica ticks once before any ticks again. */
+  /** Keeps clocks in step, as leases require: every replica ticks once before any ticks again. */
   readonly lockstep?: boolean;
-  /** A planted bug: nothing waits for the disk. */
+  /** Injects a bug: Readys are reported durable before they are written. */
   readonly impatient?: boolean;
 }
 
@@ -51,7 +51,7 @@ export interface Replica {
   applied: LogIndex;
   members: ConfState;
   paused: ReplicaId[];
-  /** Offered to this boot; if it crashes, the sender hears that its stream broke. */
+  /** Snapshots received since the last restart. A crash reports them to the sender as failed. */
   offered: Message[];
 }
 
@@ -59,7 +59,7 @@ export const NONE = 0 as LogIndex;
 export const key = (index: number, term: number): string => `${index}/${term}`;
 
 export function check(condition: boolean, what: string): asserts condition {
-  if (!condition) throw new Error(`broken: ${what}`);
+  if (!condition) throw new Error(`invariant violated: ${what}`);
 }
 
 export interface Stats {

@@ -1,7 +1,6 @@
 /**
- * A swarm of cores on simulated disks and a bad network, driven by one seed: messages are dropped,
- * doubled and reordered, Readys become durable late, replicas crash and come back with what was
- * durable. Every step checks the properties of Raft's figure 3; a broken one throws.
+ * Seeded fuzzer for one Raft group. It drops, duplicates and reorders messages, delays writes and
+ * crashes replicas, checking safety at every step.
  */
 
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
@@ -56,7 +55,7 @@ export class Swarm {
     for (const replica of this.replicas) this.#start(replica);
   }
 
-  /** Chaos, then calm: at the end somebody leads, and what is proposed reaches everybody. */
+  /** Injects faults, then heals and checks that a proposal reaches every member. */
   run(): void {
     for (let i = 0; i < this.options.steps; i++) this.#chaos();
     this.#heal();
@@ -225,7 +224,7 @@ export class Swarm {
     raft.readIndex(context, this.random.below(2) === 0 ? 'lease' : 'confirmed');
   }
 
-  /** The state machine becomes durable up to what is applied, and the log below may go. */
+  /** Flushes the state machine and compacts the log to a random applied index. */
   #flush(replica: Replica, raft: Raft): void {
     const { disk } = replica;
     if (raft.status().applied < replica.applied || disk.floor.index > replica.applied) return;
@@ -243,13 +242,13 @@ export class Swarm {
 
   #crash(replica: Replica): void {
     this.stats.crashes++;
-    // Some of what was being written made it to the disk, in order.
+    // A random prefix of the pending writes reaches the disk.
     for (let left = this.random.below(replica.writing.length + 1); left > 0; left--) {
       this.#judge.write(replica, replica.writing.shift()!);
     }
     replica.raft = null;
     replica.writing = [];
-    // Messages name the boot they are meant for: what is under way is lost with this one.
+    // Messages in flight to the crashed process are lost.
     const lost = this.#network.filter(({ to }) => to === replica.id);
     this.#network = this.#network.filter(({ to }) => to !== replica.id);
     for (const message of [...lost, ...replica.offered]) this.#lose(message);
@@ -278,7 +277,7 @@ export class Swarm {
     }
   }
 
-  /** A host always learns that a snapshot stream of its own broke. */
+  /** The sender is always told when a snapshot transfer fails. */
   #lose(message: Message): void {
     if (message.kind !== 'snapshot') return;
     this.replicas[message.from - 1]!.raft?.reportSnapshot(message.to, 'failed');
@@ -370,7 +369,7 @@ export class Swarm {
       return;
     }
     const views = this.replicas.map(({ raft }) => JSON.stringify(raft!.status())).join('\n');
-    throw new Error(`broken: no progress after healing\n${views}`);
+    throw new Error(`no progress after healing\n${views}`);
   }
 
   #settle(): void {
@@ -386,6 +385,6 @@ export class Swarm {
       }
       if (!busy) return;
     }
-    throw new Error('broken: the replicas never come to rest');
+    throw new Error('the replicas did not stabilize');
   }
 }

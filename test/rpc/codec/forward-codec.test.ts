@@ -54,8 +54,8 @@ const relayed = forward.map(
   (one): ForwardRequest => (one.kind === 'write' ? { ...one, relay: true } : one),
 );
 
-describe('forwards between nodes', () => {
-  it('come back as they were', () => {
+describe('forward codec', () => {
+  it('round-trips requests', () => {
     fc.assert(
       fc.property(
         fc.oneof(forward, relayed),
@@ -70,7 +70,7 @@ describe('forwards between nodes', () => {
     );
   });
 
-  it('answers too', () => {
+  it('round-trips responses', () => {
     const answers: RouteResult[] = [
       { kind: 'reply', reply: { kind: 'bytes', bytes: Buffer.from('v') } },
       { kind: 'refused', code: 'OVERLOADED' },
@@ -84,7 +84,7 @@ describe('forwards between nodes', () => {
       expect(decodeForwardResponse(encodeForwardResponse(answer))).toEqual(answer);
   });
 
-  it('pages with their types, which a node of an older build does not hear of', () => {
+  it('encodes the types of page items as an optional suffix', () => {
     const item = { value: Buffer.from(''), revision: revision(3), expiresAt: null };
     const keys = [
       { ...item, key: Buffer.from('a') },
@@ -97,18 +97,18 @@ describe('forwards between nodes', () => {
     expect(decodeForwardResponse(body)).toEqual(answer);
 
     const untyped = { ...page, items: keys.map(({ key }) => ({ ...item, key })) };
-    // As older builds read it: behind the kind of the answer a reply, and no look at what follows.
+    // The reply itself carries no types.
     expect(readReply(new ByteReader(body.subarray(1)))).toEqual(untyped);
-    // As they write it.
+    // A page of strings has no suffix.
     const old = Buffer.concat([body.subarray(0, 1), encodeReply(untyped).subarray(1)]);
     expect(decodeForwardResponse(old)).toEqual({ kind: 'reply', reply: untyped });
     expect(encodeForwardResponse({ kind: 'reply', reply: untyped })).toEqual(old);
-    // A number that no item of the page has.
+    // An item index beyond the page.
     const wrong = Buffer.concat([old, Buffer.from([1, 3, 4]), Buffer.from('hash')]);
     expect(() => decodeForwardResponse(wrong)).toThrow(RkvError);
   });
 
-  it('bytes that no node wrote are refused by an error, never by a crash', () => {
+  it('throws only decoding errors on random input', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
         try {

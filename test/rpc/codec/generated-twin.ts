@@ -1,6 +1,6 @@
 /**
- * Raft messages as properties of the generated classes: the twin that the codec written by hand is
- * held against, byte for byte in meaning.
+ * Converts Raft messages for the generated encoder, which is the reference for the hand-written
+ * codec.
  */
 import { assert, must, unreachable } from '../../../src/common/assert.js';
 

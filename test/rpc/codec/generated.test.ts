@@ -7,11 +7,11 @@ import { rkv } from '../../../src/rpc/codec/generated/peer.js';
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 
-test('the committed codecs are those of the .proto files', { timeout: 120_000 }, () => {
+test('the generated code is up to date with the .proto files', { timeout: 120_000 }, () => {
   execFileSync(process.execPath, [join(ROOT, 'scripts', 'gen-proto.mjs'), '--check']);
 });
 
-test('64-bit fields are plain numbers, and above 2^53 no safe ones', () => {
+test('decodes 64-bit fields as numbers, which are unsafe integers above 2^53', () => {
   const most = rkv.raft.Quiesce.encode({ commit: Number.MAX_SAFE_INTEGER }).finish();
   expect(rkv.raft.Quiesce.decode(most).commit).toBe(Number.MAX_SAFE_INTEGER);
   // Field 1, varint of ten bytes: 2^64 - 1.
@@ -21,7 +21,7 @@ test('64-bit fields are plain numbers, and above 2^53 no safe ones', () => {
   expect(Number.isSafeInteger(commit)).toBe(false);
 });
 
-test('other users of protobufjs in the process keep their Long, and may do without', () => {
+test('neither changes nor depends on the global Long setting of protobufjs', () => {
   const { util } = protobuf;
   const { Long } = util;
   const most = Uint8Array.from([...Array(9).fill(0xff), 0x01]);

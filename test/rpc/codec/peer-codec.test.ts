@@ -57,7 +57,7 @@ describe('round trips', () => {
     );
   });
 
-  test('control envelopes with beat and offers', () => {
+  test('control envelopes with a node heartbeat and offers', () => {
     const frames = fc.record({
       messages: fc.array(anyMessage, { maxLength: 3 }),
       heartbeat: fc.option(BEAT),
@@ -71,7 +71,7 @@ describe('round trips', () => {
     );
   });
 
-  test('calls and answers', () => {
+  test('requests and responses', () => {
     const body = fc.uint8Array({ maxLength: 30 }).map((bytes) => Buffer.from(bytes));
     const frames = fc.record({
       requests: fc.array(fc.record({ id: fc.maxSafeNat(), method: fc.nat(), body })),
@@ -85,7 +85,7 @@ describe('round trips', () => {
     );
   });
 
-  test('hello and welcome, in the same place of every envelope', () => {
+  test('hello, and welcome in every envelope type', () => {
     expect(decodeHello(encodeHello(HELLO))).toEqual(HELLO);
     const old = { kind: 'refused', reason: 'old-boot', refuser: HELLO } as const;
     expect(decodeControl(encodeWelcome(old))).toEqual({ kind: 'welcome', welcome: old });
@@ -112,7 +112,7 @@ describe('round trips', () => {
   });
 });
 
-describe('what is refused', () => {
+describe('validation', () => {
   const over = 2 ** 53;
   const base = { group: 1, from: 1, to: 2, term: 1 };
   const wires: readonly rkv.raft.RaftMessage.$Properties[] = [
@@ -136,7 +136,7 @@ describe('what is refused', () => {
     expect(() => decodeAppends(bytes)).toThrow(WireError);
   });
 
-  test('a hello with another magic, no versions, no boot id or a node out of range', () => {
+  test('rejects a hello with an invalid magic, version range, boot ID or node ID', () => {
     const wire = rkv.peer.Hello.decode(encodeHello(HELLO));
     const altered = (change: rkv.peer.Hello.$Properties): Uint8Array =>
       rkv.peer.Hello.encode({ ...wire, ...change }).finish();
@@ -146,13 +146,13 @@ describe('what is refused', () => {
     }
   });
 
-  test('a beat whose time is no number', () => {
+  test('rejects a node heartbeat with a NaN timestamp', () => {
     const beat = { node: 1, wallMs: Number.NaN, clusterMs: 0 };
     const bytes = rkv.peer.ControlEnvelope.encode({ heartbeat: beat }).finish();
     expect(() => decodeControl(bytes)).toThrow(WireError);
   });
 
-  test('a beat says when its node may not be given leadership', () => {
+  test('preserves the leadership eligibility flag', () => {
     const beat = { node: nodeId(2), wallMs: 1, clusterMs: 2, leads: null };
     for (const sent of [beat, { ...beat, ineligible: true as const }]) {
       const frame = { messages: [], heartbeat: sent, offers: [] };
@@ -160,7 +160,7 @@ describe('what is refused', () => {
     }
   });
 
-  test('random bytes never do anything but decode or throw a WireError', () => {
+  test('throws only WireError on random input', () => {
     const noise = fc.uint8Array({ maxLength: 200 });
     fc.assert(
       fc.property(noise, (bytes) => {
@@ -177,7 +177,7 @@ describe('what is refused', () => {
   });
 
   test('a declared length beyond the message allocates nothing', () => {
-    // AppendEnvelope.piece (field 5) of 2^31 - 1 declared bytes, two there.
+    // AppendEnvelope.fragment (field 5) declares 2^31 - 1 bytes but has 2.
     const bytes = Buffer.from([0x2a, 0xff, 0xff, 0xff, 0xff, 0x07, 1, 2]);
     const before = process.memoryUsage().arrayBuffers;
     expect(() => decodeAppends(bytes)).toThrow(WireError);
@@ -185,7 +185,7 @@ describe('what is refused', () => {
   });
 });
 
-test('payloads are copies: changing the message afterwards changes nothing', () => {
+test('copies payloads out of the received buffer', () => {
   const append = fc
     .sample(anyMessage, { numRuns: 200, seed: 2 })
     .find(({ payloads }) => payloads.some((bytes) => bytes.length > 4));
@@ -196,7 +196,7 @@ test('payloads are copies: changing the message afterwards changes nothing', () 
   expect(received.kind === 'frame' && plain(received.frame.messages[0])).toEqual(plain(append));
 });
 
-test('a message for group 0 keeps its zeros', () => {
+test('preserves zero-valued fields', () => {
   const message = { ...BASE_REPLY, result: { ok: true, match: 0 as never } } as const;
   const zeros = { group: groupId(0), message, payloads: [] };
   const bytes = encodeAppends({ messages: [zeros], counted: false, acked: 0 });

@@ -31,8 +31,8 @@ function readBack(bytes: Uint8Array): GroupMessage {
   return readMessage(new ProtoReader(framed.finish()));
 }
 
-describe('the codec written by hand and the generated one', () => {
-  test('say the same: what one writes, the other reads', () => {
+describe('hand-written Raft codec', () => {
+  test('interoperates with the generated codec', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         const generated = RaftMessage.encode(propertiesOf(message)).finish();
@@ -46,7 +46,7 @@ describe('the codec written by hand and the generated one', () => {
     );
   });
 
-  test('agree when unknown fields stand among the known, and when fields come backwards', () => {
+  test('accepts unknown fields and any field order', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         const mine = written(message);
@@ -70,7 +70,7 @@ describe('the codec written by hand and the generated one', () => {
     );
   });
 
-  test('a message cut anywhere is refused, or says less, but nothing else is thrown', () => {
+  test('throws only WireError on truncated input', () => {
     fc.assert(
       fc.property(anyMessage, fc.nat(), (message, seed) => {
         const bytes = encodeAppends({ messages: [message], counted: true, acked: 3 });

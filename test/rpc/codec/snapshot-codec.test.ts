@@ -69,7 +69,7 @@ const anyDown: fc.Arbitrary<SnapshotDown> = fc.oneof(
   fc.record({ kind: kindOf('abort'), reason: text }),
 );
 
-test('messages of a snapshot stream come back as they were', () => {
+test('round-trips snapshot stream messages', () => {
   fc.assert(
     fc.property(anyUp, (message) => {
       expect(decodeSnapshotUp(encodeSnapshotUp(message))).toEqual(message);

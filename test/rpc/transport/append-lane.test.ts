@@ -7,8 +7,8 @@ const KIB = 1024;
 const laneOf = (over = {}): AppendQueue =>
   new AppendQueue({ ...DEFAULT_TRANSPORT_LIMITS, ...over });
 
-describe('the window', () => {
-  test('two envelopes go at once, then appends gather until an answer comes', () => {
+describe('flow control', () => {
+  test('sends two envelopes immediately, then batches until an ack', () => {
     const lane = laneOf();
     for (const prev of [0, 1]) {
       lane.push(append(1, prev, [10]));
@@ -23,7 +23,7 @@ describe('the window', () => {
     expect(lane.next(false)).toBeNull();
   });
 
-  test('256 KiB gathered go although two are unanswered, up to the window of bytes', () => {
+  test('sends full batches beyond the envelope window, up to the byte window', () => {
     const lane = laneOf({ appendWindowBytes: 1024 * KIB });
     let prev = 0;
     const offer = (size: number) => {
@@ -45,7 +45,7 @@ describe('the window', () => {
     expect(lane.next(false)).not.toBeNull();
   });
 
-  test('an envelope holds a piece at most, or one larger append', () => {
+  test('limits an envelope to one fragment or one oversized append', () => {
     const lane = laneOf();
     for (let prev = 0; prev < 5; prev++) lane.push(append(1, prev, [400 * KIB]));
     lane.push(append(1, 5, [3000 * KIB]));
@@ -69,7 +69,7 @@ describe('the window', () => {
 });
 
 describe('acknowledgements', () => {
-  test('ride on any envelope; alone only when asked', () => {
+  test('are piggybacked unless explicitly flushed', () => {
     const lane = laneOf();
     lane.recordReceived();
     expect(lane.ackPending).toBe(true);
@@ -82,7 +82,7 @@ describe('acknowledgements', () => {
     expect(lane.next(false)).toMatchObject({ acked: 2 });
   });
 
-  test('of what was never sent are found out', () => {
+  test('are rejected if they exceed what was sent', () => {
     const lane = laneOf();
     lane.push(append(1, 0, [1]));
     lane.next(false);
@@ -92,7 +92,7 @@ describe('acknowledgements', () => {
 });
 
 describe('a full queue', () => {
-  test('drops the newest append and names its group; one append always has room', () => {
+  test('drops new appends and reports their group, but always admits one', () => {
     const lane = laneOf({ appendQueueBytes: 8 * 1024 * KIB, appendWindowEnvelopes: 1 });
     lane.push(append(1, 0, [1]));
     lane.next(false);
@@ -106,14 +106,14 @@ describe('a full queue', () => {
     expect(lane.push(append(3, 2, [10]))).toBe(true);
   });
 
-  test('never takes an append that no envelope can carry', () => {
+  test('drops an append larger than the maximum envelope', () => {
     const lane = laneOf();
     expect(lane.push(append(1, 0, [30 * 1024 * KIB]))).toBe(false);
     expect(lane.takeDropped()).toEqual(new Set([1]));
   });
 });
 
-test('a reset forgets queue, window and debts', () => {
+test('reset clears the queue, the window and pending acks', () => {
   const lane = laneOf();
   for (const prev of [0, 1, 2]) {
     lane.push(append(1, prev, [10]));

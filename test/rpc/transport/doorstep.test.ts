@@ -1,4 +1,4 @@
-/** Strangers at the peers' port: bounded, and never in the way of a peer. */
+/** Unauthenticated connections to the peer port are bounded and cannot lock out peers. */
 import net, { type Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import {
@@ -25,7 +25,7 @@ function fakeSocket(remoteAddress: string, remotePort: number, closed: string[])
   return socket;
 }
 
-test('who floods pushes out himself, oldest first, and peers are not counted', () => {
+test('evicts the oldest connections of the flooding host and ignores accepted peers', () => {
   const closed: string[] = [];
   const doorstep = new PendingHandshakes();
   const arrive = (host: string, port: number) => doorstep.add(fakeSocket(host, port, closed));
@@ -39,7 +39,7 @@ test('who floods pushes out himself, oldest first, and peers are not counted', (
   expect(closed).toEqual([2, 3, 4, 5].map((port) => `10.0.0.9:${port}`));
 });
 
-test('peers meet, and stay, however many others hold a connection', async () => {
+test('peers connect and stay connected during a connection flood', async () => {
   const [a, b, c] = [
     await openNode({ id: 1 }),
     await openNode({ id: 2 }),

@@ -30,7 +30,7 @@ const node = async (spec: NodeSpec): Promise<TestNode> => {
 };
 
 describe('messages', () => {
-  test('appends arrive in order, cut into pieces where they are large', async () => {
+  test('appends arrive in order, fragmented if large', async () => {
     const [a, b] = await pair();
     let prev = 0;
     for (let i = 0; i < 40; i++) {
@@ -53,7 +53,7 @@ describe('messages', () => {
     }
   });
 
-  test('of one turn share one envelope', async () => {
+  test('share one envelope per flush', async () => {
     const [a, b] = await pair();
     for (const group of [1, 2, 3]) a.transport.send(b.id, heartbeat(group, 5));
     for (const group of [1, 2, 3]) a.transport.send(b.id, append(group, 0, [10]));
@@ -71,7 +71,7 @@ describe('messages', () => {
 });
 
 describe('calls', () => {
-  test('come back with their answers, also the largest', async () => {
+  test('return responses of up to 16 MiB', async () => {
     const [a, b] = await pair();
     b.handler.onCall = (from, method, body, answer) => {
       setImmediate(() => answer(Buffer.concat([Buffer.from([from, method]), body])));
@@ -83,7 +83,7 @@ describe('calls', () => {
     }
   });
 
-  test('end as unknown when the peer dies, as not sent when it is not there', async () => {
+  test('fail as unknown if the peer dies, and as not-sent if it is down', async () => {
     const [a, b] = await pair();
     let asked = 0;
     b.handler.onCall = () => {
@@ -100,7 +100,7 @@ describe('calls', () => {
     await expect(nobody).rejects.toBeInstanceOf(CallError);
   });
 
-  test('end as unknown at their deadline', async () => {
+  test('fail as unknown on timeout', async () => {
     const [a, b] = await pair();
     b.handler.onCall = () => undefined;
     const call = a.transport.call(b.id, 1, Buffer.from('x'), 30);
@@ -109,7 +109,7 @@ describe('calls', () => {
 });
 
 describe('connections', () => {
-  test('a restarted peer is met again, with its new boot; nothing for the old one reaches it', async () => {
+  test('reconnects to a restarted peer and drops messages for the old process', async () => {
     const [a, b] = await pair();
     const { address } = b.transport;
     await b.transport.close();
@@ -130,7 +130,7 @@ describe('connections', () => {
     ]);
   });
 
-  test('a peer that dials is dialled back where its hello says', async () => {
+  test('dials back the address advertised in a hello', async () => {
     const a = await node({ id: 1 });
     const b = await node({ id: 2 });
     b.transport.setPeers(new Map([[a.id, a.transport.address]]));
@@ -138,11 +138,11 @@ describe('connections', () => {
     expect(a.handler.events).toEqual([{ kind: 'up', peer: b.id, boot: 'boot-2-1' }]);
   });
 
-  test('at once, also while an old address of it swallows what is sent there', async () => {
+  test('dials back immediately even if the configured address is a black hole', async () => {
     const old = createServer((socket) => void socket.on('error', () => undefined));
     await new Promise<void>((resolve) => void old.listen(0, '127.0.0.1', resolve));
     const { port } = old.address() as AddressInfo;
-    // Nobody waits for the old one to answer.
+    // The test would hang if the dialer waited for this timeout.
     const limits = { handshakeTimeoutMs: 600_000 };
     const a = await node({ id: 1, limits });
     const b = await node({ id: 2, limits });

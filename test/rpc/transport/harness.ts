@@ -1,4 +1,4 @@
-/** Nodes over loopback for tests: a handler that writes down what it is told, and ways to wait. */
+/** Test helpers: loopback gRPC nodes, a recording handler and message builders. */
 import { systemClock } from '../../../src/common/clock.js';
 import {
   groupId,
@@ -35,7 +35,7 @@ export type Event =
 
 export interface Recorder extends TransportHandler {
   readonly events: Event[];
-  /** Messages in the order they came, whatever envelopes they came in. */
+  /** All received messages, in order. */
   messages(): PeerMessage[];
   onCall: TransportHandler['onCall'];
   onSnapshot: (from: NodeId, header: SnapshotHeader) => SnapshotSink;
@@ -58,11 +58,11 @@ export function recorder(): Recorder {
   };
 }
 
-/** Looks again at every turn until `holds`; fails with `what` after `ms`. */
+/** Polls until `condition` is true, or throws after `ms`. */
 export async function until(holds: () => boolean, what: string, ms = 20_000): Promise<void> {
   const end = performance.now() + ms;
   while (!holds()) {
-    if (performance.now() > end) throw new Error(`never came: ${what}`);
+    if (performance.now() > end) throw new Error(`timed out waiting for ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
 }
@@ -98,7 +98,7 @@ export interface NodeSpec {
   readonly over?: Partial<GrpcTransportOptions>;
 }
 
-/** Quick limits: tests wait for conditions, but a backoff of a second is a second. */
+/** A short backoff keeps reconnect tests fast. */
 const TEST_LIMITS: Partial<TransportLimits> = { backoffMinMs: 5, backoffMaxMs: 50 };
 
 export async function openNode(spec: NodeSpec): Promise<TestNode> {
@@ -134,7 +134,7 @@ export const bothUp = (a: TestNode, b: TestNode): Promise<void> =>
     `a connection of ${a.id} and ${b.id}`,
   );
 
-/** Two nodes that know each other and are connected. */
+/** Opens two nodes and waits until they are connected. */
 export async function openPair(
   first: Partial<NodeSpec> = {},
   second: Partial<NodeSpec> = {},
@@ -198,6 +198,6 @@ export const appendReply = (group: number, match: number): PeerMessage => ({
   payloads: [],
 });
 
-/** The `prevIndex` of each append that came, in order. */
+/** The `prevIndex` of each append, in order. */
 export const previousOf = (messages: readonly PeerMessage[]): number[] =>
   messages.flatMap(({ message }) => (message.kind === 'append' ? [message.prevIndex] : []));

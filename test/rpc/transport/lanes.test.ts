@@ -17,8 +17,8 @@ import { heartbeat } from './harness.js';
 
 const LIMITS = DEFAULT_TRANSPORT_LIMITS;
 
-describe('control lane', () => {
-  test('is bounded, and a waiting heartbeat makes room for its successor', () => {
+describe('ControlQueue', () => {
+  test('is bounded but still replaces a queued heartbeat', () => {
     const lane = new ControlQueue(2);
     expect(lane.push(heartbeat(1, 1))).toBe(true);
     expect(lane.push(heartbeat(2, 1))).toBe(true);
@@ -30,7 +30,7 @@ describe('control lane', () => {
     expect(lane.next()?.messages).toEqual([heartbeat(1, 10)]);
   });
 
-  test('keeps what a waiting beat says of leaders until a newer one says it anew', () => {
+  test('preserves the unsent leadership list when coalescing node heartbeats', () => {
     const lane = new ControlQueue(2);
     const lead = { group: groupId(1), term: term(2), replica: replicaId(3) };
     const beat = { node: nodeId(1), clusterMs: 0 };
@@ -43,7 +43,7 @@ describe('control lane', () => {
   });
 });
 
-describe('call lane', () => {
+describe('CallQueue', () => {
   const ask = (lane: CallQueue, body: Uint8Array = NO_BODY, deadline = 100): string[] => {
     const said: string[] = [];
     lane.request(1, body, monoMs(deadline), (error: CallError | null, answer) => {
@@ -52,7 +52,7 @@ describe('call lane', () => {
     return said;
   };
 
-  test('an answer settles its request once; a stranger is ignored', () => {
+  test('completes a request once and ignores unknown IDs', () => {
     const lane = new CallQueue(LIMITS);
     const said = ask(lane);
     const id = lane.next()?.requests[0]?.id ?? 0;
@@ -63,7 +63,7 @@ describe('call lane', () => {
     expect(lane.pendingCount).toBe(0);
   });
 
-  test('what had not left is not sent, what had left is unknown', () => {
+  test('fails queued requests as not-sent and sent requests as unknown', () => {
     const lane = new CallQueue(LIMITS);
     const left = ask(lane);
     lane.next();
@@ -73,7 +73,7 @@ describe('call lane', () => {
     expect(lane.next()).toBeNull();
   });
 
-  test('a request given up while it waits does not leave', () => {
+  test('does not send a request that timed out in the queue', () => {
     const lane = new CallQueue(LIMITS);
     const said = ask(lane, NO_BODY, 10);
     lane.sweep(9 as MonoMs);
@@ -83,7 +83,7 @@ describe('call lane', () => {
     expect(lane.next()?.requests).toEqual([]);
   });
 
-  test('an answer without room is given in short, or not at all', () => {
+  test('replaces a response that does not fit with its fallback, or drops it', () => {
     const lane = new CallQueue({ ...LIMITS, callQueueBytes: 24 * 1024 * 1024 });
     const short = Buffer.from('no room');
     const large = Buffer.alloc(20 * 1024 * 1024);
@@ -99,7 +99,7 @@ describe('call lane', () => {
     ]);
   });
 
-  test('bounds: number, queued bytes, size of one', () => {
+  test('limits request count, queued bytes and request size', () => {
     const lane = new CallQueue({ ...LIMITS, maxCalls: 2, callQueueBytes: 24 * 1024 * 1024 });
     expect(ask(lane, Buffer.alloc(24 * 1024 * 1024))).toEqual(['not-sent']);
     expect(ask(lane, Buffer.alloc(20 * 1024 * 1024))).toEqual([]);
@@ -108,7 +108,7 @@ describe('call lane', () => {
     expect(ask(lane)).toEqual(['not-sent']);
   });
 
-  test('an envelope holds a piece at most, or one larger body', () => {
+  test('limits an envelope to one fragment or one oversized body', () => {
     const lane = new CallQueue({ ...LIMITS, fragmentBytes: 1000 });
     for (const size of [600, 300, 200, 5000, 10]) ask(lane, Buffer.alloc(size));
     const counts: number[] = [];
@@ -120,7 +120,7 @@ describe('call lane', () => {
 });
 
 describe('pieces', () => {
-  test('put together what was cut', () => {
+  test('are reassembled', () => {
     const whole = Buffer.from(Array.from({ length: 1000 }, (_, i) => i % 256));
     const pieces = splitIntoFragments(whole, 300);
     expect(pieces.map(({ length }) => length)).toEqual([300, 300, 300, 100]);
@@ -143,7 +143,7 @@ describe('pieces', () => {
 });
 
 describe('backoff', () => {
-  test('doubles with jitter up to its bound, and begins anew after a reset', () => {
+  test('doubles with jitter up to the maximum, and restarts after reset', () => {
     const backoff = createBackoff(50, 1000, createPrng(1));
     const steps = [50, 100, 200, 400, 800, 1000, 1000];
     for (const step of steps) {
@@ -195,7 +195,7 @@ describe('handshake', () => {
     expect(validateHello(judge, { ...hello, ...change }, met)).toBe(reason);
   });
 
-  test('asks the rules of identity last', () => {
+  test('calls checkPeer only after the cluster ID check', () => {
     const asked = { ...judge, checkPeer: () => 'wrong-disk' as const };
     expect(validateHello(asked, hello, null)).toBe('wrong-disk');
     expect(validateHello(asked, { ...hello, clusterId: 'other' }, null)).toBe('wrong-cluster');
@@ -208,7 +208,7 @@ describe('handshake', () => {
 });
 
 describe('limits', () => {
-  test('hold among each other', () => {
+  test('the defaults are consistent', () => {
     expect(checkTransportLimits(LIMITS)).toBe(LIMITS);
   });
 

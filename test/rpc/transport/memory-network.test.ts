@@ -1,4 +1,4 @@
-/** The hooks that the memory network has beyond the port. */
+/** Fault injection in the in-memory transport. */
 import { beforeEach, expect, test } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import { nodeId } from '../../../src/common/ids.js';
@@ -30,7 +30,7 @@ beforeEach(async () => {
   await until(() => b.connected(one), 'the connection');
 });
 
-test('a cut tells both at once and loses what was on its way; healing connects again', async () => {
+test('a partition disconnects both sides and drops in-flight messages until healed', async () => {
   a.send(two, append(1, 0, [1]));
   a.flush();
   network.cut(one, two);
@@ -44,7 +44,7 @@ test('a cut tells both at once and loses what was on its way; healing connects a
   expect(previousOf(atB.messages())).toEqual([5]);
 });
 
-test('held deliveries wait for the hand of the test, in any order it likes', () => {
+test('paused deliveries can be stepped in any order', () => {
   network.paused = true;
   for (const group of [1, 2, 3]) {
     a.send(two, heartbeat(group, 0));
@@ -58,7 +58,7 @@ test('held deliveries wait for the hand of the test, in any order it likes', () 
   expect(network.deliverOne()).toBe(false);
 });
 
-test('a rule loses messages in silence', async () => {
+test('the drop filter discards messages without disconnecting', async () => {
   network.dropFilter = (from, to, { group }) => from === one && to === two && group === 2;
   for (const group of [1, 2, 3]) a.send(two, heartbeat(group, 0));
   a.flush();

@@ -1,4 +1,4 @@
-/** What networks and strangers do to a node: refusals, stalls, cuts, garbage. */
+/** The gRPC transport under refused handshakes, network faults and malformed input. */
 import http2 from 'node:http2';
 import net from 'node:net';
 import fc from 'fast-check';
@@ -35,7 +35,7 @@ const node = async (spec: NodeSpec): Promise<TestNode> => {
   endings.push(() => made.transport.close());
   return made;
 };
-/** Node 1 is reached through a stretch only, so what it sends to node 2 goes through that. */
+/** Puts node 1 behind a proxy, which then carries its traffic to node 2. */
 async function behindStretch(limits: NodeSpec['limits'] = {}) {
   let target = '';
   const proxy = await openStretch(() => target);
@@ -69,7 +69,7 @@ describe('refusals', () => {
   test.each([
     ['wrong-cluster', { clusterId: 'another' }],
     ['no-common-version', { versions: { min: 2, max: 3 } }],
-  ])('%s: neither side talks to the other, and says why once', async (reason, change) => {
+  ])('%s: both sides refuse and log the reason once', async (reason, change) => {
     const a = await node({ id: 1, limits: { refusedBackoffMs: 5 } });
     const b = await node({ id: 2, limits: { refusedBackoffMs: 5 }, over: identity(change) });
     a.transport.setPeers(new Map([[b.id, b.transport.address]]));
@@ -82,9 +82,9 @@ describe('refusals', () => {
     expect(a.transport.connected(b.id)).toBe(false);
   });
 
-  test('a stranger without a hello is told of once, however often it connects', async () => {
+  test('logs repeated invalid hellos from one host only once', async () => {
     const a = await node({ id: 1 });
-    // Each wrong in another way, or at another place.
+    // Each is malformed in a different way.
     for (const noise of [[0xff, 0xff, 0xff], [0x0a, 0x7f], [0x0a, 1, 0x41, 0x0a, 0x7f], []]) {
       const client = createPeerClient(a.transport.address, DEFAULT_TRANSPORT_LIMITS);
       const stream = openStream(client, 'append', Buffer.from(noise));
@@ -96,7 +96,7 @@ describe('refusals', () => {
     expect(reasonsOf(a)).toHaveLength(1);
   });
 
-  test('the rules of the integrator, with the whole hello', async () => {
+  test('passes the hello to checkPeer and honors its refusal', async () => {
     const asked: unknown[] = [];
     const a = await node({
       id: 1,
@@ -114,7 +114,7 @@ describe('refusals', () => {
     expect(asked[0]).toEqual({ node: 2, disk: 'disk-2', at: b.transport.address });
   });
 
-  test('an old copy of a directory, beside and after the living node', async () => {
+  test('refuses a stale copy of a data directory without affecting the live node', async () => {
     const [a, b] = await openPair({}, { boot: 5 });
     endings.push(
       () => a.transport.close(),
@@ -128,7 +128,7 @@ describe('refusals', () => {
     expect(copy.handler.events).toEqual([]);
   });
 
-  test('an address that belongs to another node', async () => {
+  test('refuses a hello addressed to another node', async () => {
     const a = await node({ id: 1 });
     const c = await node({ id: 3 });
     a.transport.setPeers(new Map([[nodeId(2), c.transport.address]]));
@@ -137,7 +137,7 @@ describe('refusals', () => {
     expect(c.handler.events).toEqual([]);
   });
 
-  test('a port that is taken', async () => {
+  test('fails to open on a taken port or an invalid address', async () => {
     const a = await node({ id: 1 });
     const second = openNode({ id: 2, listen: a.transport.address });
     await expect(second).rejects.toMatchObject({ code: 'PORT_TAKEN' });
@@ -147,7 +147,7 @@ describe('refusals', () => {
 });
 
 describe('bad networks', () => {
-  test('a stalled connection: queues are bounded, the newest appends are dropped and named', async () => {
+  test('bounds queues on a stalled connection and reports dropped appends', async () => {
     const limits = { appendQueueBytes: 8 * MIB, keepaliveMs: 20_000, handshakeTimeoutMs: 20_000 };
     const { a, b, proxy } = await behindStretch(limits);
     proxy.stall();
@@ -172,13 +172,13 @@ describe('bad networks', () => {
     await until(() => b.handler.messages().some(({ group }) => group === 2), 'an append after it');
     const previous = previousOf(b.handler.messages().filter(({ group }) => group === 1));
     expect(previous).toEqual([...previous].sort((x, y) => x - y));
-    // Window, queue, what gRPC and the sockets hold: far from the 60 MB that were sent.
+    // The window, queue and socket buffers together hold far less than the 60 MB sent.
     expect(previous.length * 100_000).toBeLessThan(40 * MIB);
     const heartbeats = b.handler.messages().filter(({ message }) => message.kind === 'heartbeat');
     expect(heartbeats.length).toBeLessThan(600);
   });
 
-  test('a black hole is noticed by keepalive, and left behind when it heals', async () => {
+  test('detects a black hole by keepalive and reconnects after it heals', async () => {
     const { a, b, proxy } = await behindStretch({ keepaliveMs: 50, keepaliveTimeoutMs: 50 });
     proxy.stall();
     await until(() => !b.transport.connected(a.id), 'the loss at the dialling side');
@@ -190,7 +190,7 @@ describe('bad networks', () => {
     await until(() => b.handler.messages().length === 1, 'an append');
   });
 
-  test('cut again and again under load, it comes back and keeps the order', async () => {
+  test('preserves order across repeated disconnects under load', async () => {
     const { a, b, proxy } = await behindStretch();
     let prev = 0;
     for (let round = 0; round < 5; round++) {
@@ -217,7 +217,7 @@ describe('bad networks', () => {
     }
   });
 
-  test('five nodes that start at once all meet', async () => {
+  test('five nodes started together form a full mesh', async () => {
     const nodes = await Promise.all([1, 2, 3, 4, 5].map((id) => node({ id })));
     const peers = new Map(nodes.map(({ id, transport }) => [id, transport.address]));
     for (const { transport } of nodes) transport.setPeers(peers);
@@ -229,7 +229,7 @@ describe('bad networks', () => {
   });
 });
 
-describe('strangers', () => {
+describe('unauthenticated peers', () => {
   const hello = (to: TestNode, over: Partial<HelloFrame> = {}): HelloFrame => ({
     versions: { min: 1, max: 1 },
     clusterId: 'cluster',
@@ -245,7 +245,7 @@ describe('strangers', () => {
     ...over,
   });
 
-  test('who dials with garbage is turned away, the node goes on', async () => {
+  test('survives malformed inbound connections', async () => {
     const [a, b] = await openPair();
     endings.push(
       () => a.transport.close(),
@@ -262,13 +262,13 @@ describe('strangers', () => {
             const stream = openStream(client, 'append', Buffer.from(bytes));
             stream.on('error', () => undefined);
             stream.on('status', () => resolve());
-            // Refused, or (a hello cut behind what matters) welcomed.
+            // Refused, or accepted if only optional fields were truncated.
             stream.on('data', () => stream.cancel());
           }),
       ),
     );
     client.close();
-    // Not even HTTP/2, and HTTP/2 with a message of 4 GiB declared.
+    // Non-HTTP/2 bytes, then a gRPC message that declares 4 GiB.
     const raw = net.connect(Number(a.transport.address.split(':')[1]), '127.0.0.1');
     raw.on('error', () => undefined);
     raw.end(Buffer.from(noise.flatMap((bytes) => [...bytes])));
@@ -292,7 +292,7 @@ describe('strangers', () => {
     expect(Buffer.from(answer).toString()).toBe('still there?');
   });
 
-  test('who answers with garbage after a good welcome is hung up on, with a reason', async () => {
+  test('disconnects from a peer that sends malformed data', async () => {
     const a = await node({ id: 1, limits: { handshakeTimeoutMs: 500 } });
     const server = createPeerServer(DEFAULT_TRANSPORT_LIMITS);
     endings.push(async () => server.forceShutdown());
@@ -305,7 +305,8 @@ describe('strangers', () => {
     };
     const serve = (call: { write(bytes: Buffer): void; end(): void }): void => {
       opened += 1;
-      // Garbage instead of the welcome, then behind it, then pieces that never end.
+      // Rotate between garbage before the welcome, endless fragments, and garbage after the
+      // welcome.
       const bytes = Buffer.from(noise[opened % noise.length] ?? []);
       const piece = Buffer.concat([Buffer.from([0x2a, 0x80, 0x80, 0x40]), Buffer.alloc(MIB)]);
       if (opened % 3 !== 0) call.write(welcome());
@@ -316,7 +317,7 @@ describe('strangers', () => {
     const { port, close } = await bindPeerServer(server, '127.0.0.1:0');
     endings.push(async () => close());
     a.transport.setPeers(new Map([[nodeId(9), `127.0.0.1:${port}`]]));
-    // The other half, so that the connection comes up and messages are read at all.
+    // Dial the reverse direction too; messages are read only once both are up.
     const client = createPeerClient(a.transport.address, DEFAULT_TRANSPORT_LIMITS);
     endings.push(async () => client.close());
     const dialBack = setInterval(() => {

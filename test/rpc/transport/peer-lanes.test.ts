@@ -1,4 +1,3 @@
-/** When what leaves for a peer, also when the way is blocked just then. */
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/common/ids.js';
 import type { AppendFrame } from '../../../src/rpc/codec/peer-codec.js';
@@ -7,7 +6,7 @@ import { PeerQueues } from '../../../src/rpc/transport/peer-queues.js';
 import { manualClock } from '../../support/manual-clock.js';
 import { append, recorder } from './harness.js';
 
-test('an acknowledgement that met a blocked stream leaves when it is open again', () => {
+test('sends a delayed ack once a blocked stream drains', () => {
   const clock = manualClock();
   const limits = DEFAULT_TRANSPORT_LIMITS;
   const none = (): void => undefined;

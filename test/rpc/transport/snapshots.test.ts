@@ -1,4 +1,4 @@
-/** Snapshot streams over gRPC: rate, checksums, order, and what ends them. */
+/** Snapshot transfer over gRPC: rate limiting, checksums, ordering and failures. */
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { afterEach, describe, expect, test } from 'vitest';
 import { crc32 } from '../../../src/common/checksum.js';
@@ -45,7 +45,7 @@ interface Sink extends SnapshotSink {
 function sinkOf(): Sink {
   const sink: Sink = {
     sizes: [],
-    said: '',
+    outcome: '',
     async chunk(bytes) {
       sink.sizes.push(bytes.length);
     },
@@ -70,7 +70,7 @@ const summaryOf = (chunks: number) => () => ({
 });
 
 describe('between two nodes', () => {
-  test('keeps to its rate, shared by all that are sent', async () => {
+  test('shares the rate limit across concurrent snapshots', async () => {
     const rate = 4 * 1024 * 1024;
     const [a, b] = await openPair({ limits: { snapshotBytesPerSecond: rate } });
     endings.push(
@@ -87,7 +87,7 @@ describe('between two nodes', () => {
     const sizes = Array(8).fill(100_000);
     const send = () => a.transport.sendSnapshot(b.id, HEADER, chunksOf(...sizes), summaryOf(8));
     await Promise.all([send(), send()]);
-    // The first goes at once, fifteen wait for their share.
+    // The first chunk is sent immediately; the other 15 are throttled.
     const least = ((15 * 100_000) / rate) * 1000;
     expect(performance.now() - begin).toBeGreaterThan(least * 0.95);
     expect(sinks.map(({ sizes: got, said }) => [got.length, said])).toEqual([
@@ -96,7 +96,7 @@ describe('between two nodes', () => {
     ]);
   });
 
-  test('chunks larger than a piece come whole', async () => {
+  test('reassembles chunks larger than a fragment', async () => {
     const [a, b] = await openPair();
     endings.push(
       () => a.transport.close(),
@@ -109,7 +109,7 @@ describe('between two nodes', () => {
     expect(sink.sizes).toEqual(sizes);
   });
 
-  test('says once what came of it, and nothing when all went well', async () => {
+  test('logs each failure once and nothing on success', async () => {
     const [a, b] = await openPair();
     const said = () =>
       b.log.lines.flatMap(({ text, fields }) =>
@@ -119,7 +119,7 @@ describe('between two nodes', () => {
     const sink = sinkOf();
     b.handler.onSnapshot = () => sink;
     await send();
-    // Refused while the first chunk is on its way.
+    // Refused while the first chunk is in flight.
     b.handler.onSnapshot = () => {
       throw new Error('no room');
     };
@@ -134,7 +134,7 @@ describe('between two nodes', () => {
     expect(sink.said).toBe('installed');
   });
 
-  test('a receiver that stalls is given up, its source is closed', async () => {
+  test('times out a stalled receiver and closes the source', async () => {
     const [a, b] = await openPair({ limits: { snapshotStallMs: 50 } });
     endings.push(
       () => a.transport.close(),
@@ -158,7 +158,7 @@ describe('between two nodes', () => {
     await until(() => sink.said !== '', 'the abort');
   });
 
-  test('an offer that nobody fetches in time was not sent', async () => {
+  test('fails as not-sent if the offer is not fetched in time', async () => {
     const [a, b] = await openPair(
       { limits: { handshakeTimeoutMs: 60 } },
       { limits: { maxSnapshotFetches: 0 } },
@@ -172,7 +172,7 @@ describe('between two nodes', () => {
   });
 });
 
-describe('a sender that is not honest', () => {
+describe('a sender that violates the protocol', () => {
   const HELLO: HelloFrame = {
     versions: { min: 1, max: 1 },
     clusterId: 'cluster',
@@ -196,7 +196,7 @@ describe('a sender that is not honest', () => {
     totals: { chunks: 1, records: 0, digest: 0, removals: Buffer.alloc(0) },
   };
 
-  /** What the sink is told when a server says this after the hello. */
+  /** Fetches from a fake sender that replies with `script`, and returns the sink. */
   async function fetched(script: readonly (SnapshotDown | Buffer)[]): Promise<Sink> {
     const server = createPeerServer(DEFAULT_TRANSPORT_LIMITS);
     endings.push(() => server.forceShutdown());
@@ -219,7 +219,7 @@ describe('a sender that is not honest', () => {
     const { port, close } = await bindPeerServer(server, '127.0.0.1:0');
     endings.push(close);
     const sink = sinkOf();
-    // Not done before the next message is there, which may not be there yet.
+    // Never resolves, so any following message arrives before the ack.
     sink.chunk = () => new Promise<void>(() => undefined);
     const handler = recorder();
     handler.onSnapshot = () => sink;
@@ -246,9 +246,13 @@ describe('a sender that is not honest', () => {
     ['damage', [welcome, header, { ...chunk, crc: 1 }], 'chunk checksum mismatch'],
     ['garbage', [welcome, header, Buffer.from([0xff, 0xff, 0xff])], 'malformed'],
     ['two headers', [welcome, header, header], 'header out of order'],
-    ['a hurry', [welcome, header, chunk, chunk], 'before the last chunk was acknowledged'],
     [
-      'another count',
+      'a chunk sent before the ack',
+      [welcome, header, chunk, chunk],
+      'before the last chunk was acknowledged',
+    ],
+    [
+      'a wrong chunk count',
       [
         welcome,
         header,
@@ -269,13 +273,13 @@ describe('a sender that is not honest', () => {
       'another process',
       [{ kind: 'welcome', welcome: { kind: 'accepted', hello: { ...HELLO, bootId: 'x' } } }],
     ],
-  ] as const)('%s: no sink is asked for', async (_, script) => {
+  ] as const)('%s: does not create a sink', async (_, script) => {
     const sink = await fetched(script as readonly SnapshotDown[]);
-    expect(sink).toMatchObject({ sizes: [], said: '' });
+    expect(sink).toMatchObject({ sizes: [], outcome: '' });
   });
 });
 
-test('the rate limiter gives nobody what was saved while idle', async () => {
+test('the rate limiter accumulates no credit while idle', async () => {
   let now = 0;
   const waits: number[] = [];
   const limiter = createRateLimiter(1000, {

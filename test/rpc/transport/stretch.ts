@@ -1,13 +1,12 @@
-/** A stretch of network before a node that a test can stall or cut. */
+/** A TCP proxy that tests can stall or disconnect. */
 import net from 'node:net';
 
 export interface Stretch {
-  /** Where to dial to come out at the target. */
   readonly address: string;
-  /** Nothing goes through any more, and nobody is told. */
+  /** Stops forwarding without closing any connection. */
   stall(): void;
   resume(): void;
-  /** Breaks what goes through now; new connections pass. */
+  /** Closes all current connections. New ones still work. */
   cut(): void;
   close(): Promise<void>;
 }

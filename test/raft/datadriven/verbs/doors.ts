@@ -1,4 +1,4 @@
-/** The doors of one replica, by their names: what a caller or the host tells the core. */
+/** Commands that call a method of the `Raft` interface. */
 import type { ReplicaId } from '../../../../src/common/ids.js';
 import { describeProposal } from '../../../../src/raft/describe.js';
 import type { ProposalResult, Raft } from '../../../../src/raft/types.js';
@@ -7,14 +7,14 @@ import type { Command } from '../script.js';
 import type { World } from '../world.js';
 import type { Verb, Verbs } from './verb.js';
 
-/** A verb that uses one door of each replica named. */
+/** Builds a handler that calls Raft on each target replica. */
 const door =
   (use: (raft: Raft, command: Command) => void): Verb =>
   (world, command) => {
     for (const id of targets(world, command)) world.replica(id).run((raft) => use(raft, command));
   };
 
-/** A door that answers. */
+/** Like `callRaft`, but prints the proposal result. */
 const asking =
   (ask: (raft: Raft, command: Command, world: World) => ProposalResult): Verb =>
   (world, command) => {
@@ -29,7 +29,7 @@ const second = ({ words }: Command): ReplicaId => number(words[1]) as ReplicaId;
 
 /** `on` or `off`. */
 function onOff({ words }: Command): boolean {
-  if (words[1] !== 'on' && words[1] !== 'off') throw new Error('say on or off');
+  if (words[1] !== 'on' && words[1] !== 'off') throw new Error('expected on or off');
   return words[1] === 'on';
 }
 
@@ -40,15 +40,15 @@ export const DOORS: Verbs = {
   /** `propose 1 5 5`: two entries of five bytes. */
   propose: asking((raft, { words }) => raft.propose(words.slice(1).map(number))),
 
-  /** `propose-config 1 add-voter:4 remove:1 auto`, `propose-config 1 leave`. */
-  'propose-config': asking((raft, { words }, world) => {
+  /** `propose-conf-change 1 add-voter:4 remove:1 auto`, `propose-conf-change 1 leave`. */
+  'propose-conf-change': asking((raft, { words }, world) => {
     const wanted = change(words.slice(1));
     const proposal = raft.proposeConfChange(wanted, 9);
     if (proposal.ok) world.noteChange(proposal, wanted);
     return proposal;
   }),
 
-  /** `transfer 1 3`: replica 1 is to hand over to 3. */
+  /** `transfer 1 3`: transfers leadership from 1 to 3. */
   transfer: asking((raft, command) => raft.transferLeader(second(command))),
 
   /** `read-index 1 7 [lease]`: the read with context 7. */
@@ -72,14 +72,15 @@ export const DOORS: Verbs = {
   'pause-appends': door((raft, command) => raft.pauseAppends(second(command))),
   'resume-appends': door((raft, command) => raft.resumeAppends(second(command))),
 
-  /** `report-snapshot 1 3 installed`: what the host of 1 learned of the stream to 3. */
+  /** `report-snapshot 1 3 installed`: tells 1 the outcome of its snapshot to 3. */
   'report-snapshot': door((raft, command) => {
     const outcome = command.words[2];
-    if (outcome !== 'installed' && outcome !== 'failed') throw new Error('installed or failed?');
+    if (outcome !== 'installed' && outcome !== 'failed')
+      throw new Error('expected installed or failed');
     raft.reportSnapshot(second(command), outcome);
   }),
 
-  /** `compact 1 5`: the log of 1 is released up to 5. */
+  /** `compact 1 5`: compacts the log of 1 up to index 5. */
   compact(world, command) {
     const to = index(command.words[1]);
     for (const id of targets(world, command)) {

@@ -1,6 +1,6 @@
 /**
- * `forge append 1>2 t4 prev=11/1 [12/2! 13/4] commit=12`: a message in the words of the transcript
- * that the replicas of this story would not send by themselves, though others may. Goes under way.
+ * `inject append 1>2 t4 prev=11/1 [12/2! 13/4] commit=12` queues a hand-written message, in the
+ * output syntax. Use it for valid messages that are hard to provoke.
  */
 import type { LogIndex, ReplicaId, Term } from '../../../../src/common/ids.js';
 import type { EntryMeta, Message } from '../../../../src/raft/types.js';
@@ -10,7 +10,7 @@ import type { Verbs } from './verb.js';
 
 function entry(text: string): EntryMeta {
   const parts = /^(\d+)\/(\d+)([!*]?)(?::(\d+))?$/.exec(text);
-  if (parts === null) throw new Error(`'${text}' is no entry`);
+  if (parts === null) throw new Error(`invalid entry '${text}'`);
   const [, at, term, mark, size] = parts;
   return {
     index: index(at),
@@ -23,7 +23,7 @@ function entry(text: string): EntryMeta {
 function parse({ words, options }: Command): Message {
   const [kind, way = '', term = '', ...list] = words;
   const [from, to] = way.split('>').map((part) => number(part) as ReplicaId);
-  if (from === undefined || to === undefined) throw new Error(`'${way}' is no way`);
+  if (from === undefined || to === undefined) throw new Error(`expected from>to, got '${way}'`);
   const addressed = { from, to, term: number(term.replace('t', '')) as Term };
   if (kind === 'read-index-reply') {
     const context = number(options.get('ctx'));
@@ -33,13 +33,13 @@ function parse({ words, options }: Command): Message {
   const round = number(options.get('round') ?? '0');
   if (kind === 'heartbeat') return { ...addressed, kind, commit, round };
   if (kind === 'quiesce') return { ...addressed, kind, commit };
-  if (kind !== 'append') throw new Error(`'${kind}' cannot be forged`);
+  if (kind !== 'append') throw new Error(`cannot inject a '${kind}' message`);
   const prev = floor(options.get('prev'));
   const texts = list.join(' ').replace(/[[\]]/g, '').split(' ');
   const entries = texts.filter((text) => text !== '').map(entry);
   const first = entries[0];
   if (first !== undefined && first.index !== ((prev.index + 1) as LogIndex)) {
-    throw new Error('entries follow prev');
+    throw new Error('entries must follow prev');
   }
   return {
     ...addressed,
@@ -53,7 +53,7 @@ function parse({ words, options }: Command): Message {
 }
 
 export const FORGE: Verbs = {
-  forge(world, command) {
+  inject(world, command) {
     world.underWay.push(parse(command));
   },
 };

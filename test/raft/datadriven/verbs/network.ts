@@ -1,6 +1,6 @@
 /**
- * The network: `deliver` with filters (`from= to= kind=`), `lose`, `repeat`, `cut`, `heal`, and
- * `stabilize`, which does and delivers everything until nothing is left.
+ * Network commands. `deliver`, `drop`, `duplicate` and `delay` accept the filters `from=`, `to=`,
+ * `kind=` and `count=`.
  */
 import type { ReplicaId } from '../../../../src/common/ids.js';
 import type { Message } from '../../../../src/raft/types.js';
@@ -9,10 +9,13 @@ import type { Command } from '../script.js';
 import type { World } from '../world.js';
 import type { Verbs } from './verb.js';
 
-/** How often everybody may have had work before something must be wrong. */
+/** Guards against livelock. */
 const MAX_TURNS = 200;
 
-/** Does and delivers everything among `ids`; what others sent or are to get stays under way. */
+/**
+ * Processes Readys and delivers messages among `ids` until none remain. Other messages stay in
+ * flight.
+ */
 export function settle(world: World, ids: readonly ReplicaId[]): void {
   const inside = new Set(ids);
   const outside = [...world.replicas.values()].filter(({ id, up }) => up && !inside.has(id));
@@ -24,7 +27,7 @@ export function settle(world: World, ids: readonly ReplicaId[]): void {
     for (const message of batch) world.deliver(message);
     if (!busy && batch.length === 0) return;
   }
-  throw new Error('the replicas never come to rest');
+  throw new Error('the replicas did not stabilize');
 }
 
 function work(world: World, id: ReplicaId): boolean {
@@ -37,7 +40,7 @@ function work(world: World, id: ReplicaId): boolean {
   return finish(world, id) || busy;
 }
 
-/** What an async host still has to complete. */
+/** Completes the pending writes and applies of an async replica. */
 function finish(world: World, id: ReplicaId): boolean {
   const replica = world.replica(id);
   let busy = false;
@@ -47,9 +50,9 @@ function finish(world: World, id: ReplicaId): boolean {
 
 function filter({ options, words }: Command): (message: Message) => boolean {
   for (const key of options.keys()) {
-    if (!['from', 'to', 'kind', 'count'].includes(key)) throw new Error(`'${key}' is no filter`);
+    if (!['from', 'to', 'kind', 'count'].includes(key)) throw new Error(`unknown filter '${key}'`);
   }
-  if (words.length > 0) throw new Error(`'${words[0]}' is no filter`);
+  if (words.length > 0) throw new Error(`unknown filter '${words[0]}'`);
   const from = replicas(options.get('from'));
   const to = replicas(options.get('to'));
   const kinds = options.get('kind')?.split(',');
@@ -61,10 +64,10 @@ function filter({ options, words }: Command): (message: Message) => boolean {
     left-- > 0;
 }
 
-/** The messages a command means; there must be some. */
+/** Removes the messages that match the command's filters. Throws if there are none. */
 function meant(world: World, command: Command): Message[] {
   const messages = world.take(filter(command));
-  if (messages.length === 0) throw new Error('no such message is under way');
+  if (messages.length === 0) throw new Error('no matching message in flight');
   return messages;
 }
 
@@ -76,12 +79,12 @@ export const NETWORK: Verbs = {
     }
   },
 
-  lose(world, command) {
+  drop(world, command) {
     for (const message of meant(world, command)) world.lose(message);
   },
 
-  /** Delivers, and leaves the same messages under way once more, behind all others. */
-  repeat(world, command) {
+  /** Delivers the messages and also requeues them. */
+  duplicate(world, command) {
     const messages = meant(world, command);
     world.underWay.push(...messages);
     for (const message of messages) {
@@ -90,7 +93,7 @@ export const NETWORK: Verbs = {
     }
   },
 
-  /** The messages meant go behind all others. */
+  /** Moves the messages to the back of the queue. */
   delay(world, command) {
     const messages = meant(world, command);
     world.underWay.push(...messages);
@@ -98,8 +101,8 @@ export const NETWORK: Verbs = {
 
   stabilize: (world, command) => settle(world, targets(world, command)),
 
-  /** `cut 3`: nobody reaches 3, nor does 3 reach anybody; `cut 1,3`: only this pair. */
-  cut(world, command) {
+  /** `partition 3` isolates 3; `partition 1,3` disconnects only that pair. */
+  partition(world, command) {
     const [one, other] = replicas(command.words[0]) as [ReplicaId, ReplicaId?];
     for (const peer of other === undefined ? world.replicas.keys() : [other]) {
       if (peer === one) continue;
@@ -110,7 +113,7 @@ export const NETWORK: Verbs = {
 
   heal: (world) => world.heal(),
 
-  'under-way'(world) {
-    for (const message of world.underWay) world.sayMessage('under way', message);
+  'in-flight'(world) {
+    for (const message of world.underWay) world.sayMessage('in flight', message);
   },
 };

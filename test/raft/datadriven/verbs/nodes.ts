@@ -1,7 +1,7 @@
 /**
- * Who is there: `add-nodes 1,2,3 voters=1,2,3 [learners=4] [floor=1/1] [term= vote= commit=
- * applied= log=1!,1,2] [limits…] [pre-vote] [check-quorum] [late-commit-news] [async]`, `crash 1`,
- * `restart 1 [applied=N]`, `wipe 1`, `remove-node 1`.
+ * Replica lifecycle commands: `add-nodes 1,2,3 voters=1,2,3 [learners=4] [floor=1/1] [term= vote=
+ * commit= applied= log=1!,1,2] [limits…] [pre-vote] [check-quorum] [lazy-commit] [async]`, `crash
+ * 1`, `restart 1 [applied=N]`, `wipe 1`, `remove-node 1`.
  */
 import type { ReplicaId, Term } from '../../../../src/common/ids.js';
 import type { RaftConfig } from '../../../../src/raft/config.js';
@@ -13,7 +13,7 @@ import type { Command } from '../script.js';
 import type { World } from '../world.js';
 import type { Verbs } from './verb.js';
 
-/** Names of limits in a story, each with its default. */
+/** Maps option names to config fields and their defaults. */
 const LIMITS = {
   election: ['electionTicks', 10],
   heartbeat: ['heartbeatTicks', 1],
@@ -30,7 +30,7 @@ const NUMBERS = new Set([
   ...Object.keys(LIMITS),
   ...['voters', 'learners', 'floor', 'term', 'vote', 'commit', 'applied', 'log', 'random'],
 ]);
-const FLAGS = new Set(['pre-vote', 'check-quorum', 'late-commit-news', 'async']);
+const FLAGS = new Set(['pre-vote', 'check-quorum', 'lazy-commit', 'async']);
 
 function configOf({ words, options }: Command, self: ReplicaId): RaftConfig {
   const limits = Object.entries(LIMITS).map(([name, [field, standard]]) => {
@@ -42,7 +42,7 @@ function configOf({ words, options }: Command, self: ReplicaId): RaftConfig {
     self,
     preVote: words.includes('pre-vote'),
     checkQuorum: words.includes('check-quorum'),
-    commitBroadcast: words.includes('late-commit-news') ? 'heartbeat' : 'immediate',
+    commitBroadcast: words.includes('lazy-commit') ? 'heartbeat' : 'immediate',
   };
 }
 
@@ -73,9 +73,9 @@ function addNodes(world: World, command: Command): void {
   const strange =
     [...options.keys()].find((name) => !NUMBERS.has(name)) ??
     words.slice(1).find((name) => !FLAGS.has(name));
-  if (strange !== undefined) throw new Error(`'${strange}' is no option of add-nodes`);
+  if (strange !== undefined) throw new Error(`unknown add-nodes option '${strange}'`);
   for (const self of replicas(words[0])) {
-    if (world.replicas.has(self)) throw new Error(`replica ${self} is there already`);
+    if (world.replicas.has(self)) throw new Error(`replica ${self} already exists`);
     const replica = new Replica(world, {
       config: configOf(command, self),
       start: startOf(command),
@@ -97,7 +97,7 @@ export const NODES: Verbs = {
     }
   },
 
-  /** A replica that is down is taken away, so that another may be added under its number. */
+  /** Deletes a stopped replica, so that its ID can be added again. */
   'remove-node'(world, command) {
     for (const id of replicas(command.words[0])) {
       if (world.replica(id).up) throw new Error(`replica ${id} is up`);
@@ -105,12 +105,12 @@ export const NODES: Verbs = {
     }
   },
 
-  /** The disk of a replica that is down is lost with all there was on it. */
+  /** Erases the disk of a stopped replica. */
   wipe(world, command) {
     for (const id of replicas(command.words[0])) world.replica(id).wipe();
   },
 
-  /** What was meant for the old process never reaches the new one. */
+  /** Messages in flight to the old process are dropped. */
   restart(world, command) {
     const { options } = command;
     for (const id of replicas(command.words[0])) {

@@ -1,4 +1,4 @@
-/** A verb of the stories' language: what it does to the world; what it has to say it tells it. */
+/** A handler executes one transcript command and prints its output to the environment. */
 import type { Command } from '../script.js';
 import type { World } from '../world.js';
 

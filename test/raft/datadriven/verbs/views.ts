@@ -1,4 +1,4 @@
-/** What there is to see: a replica's state, and at the end of a story everything. */
+/** Commands that print state. */
 import { describeReady } from '../../../../src/raft/describe.js';
 import { targets } from '../args.js';
 import type { Command } from '../script.js';
@@ -12,15 +12,15 @@ function state(world: World, command: Command): void {
 }
 
 export const VIEWS: Verbs = {
-  /** `state 1`: the view, the progress of all members if it leads, and the disk. */
+  /** `state 1`: prints the status, follower progress and disk contents. */
   state,
 
-  /** `status`: one line a replica. */
+  /** `status`: prints one line per replica. */
   status(world, command) {
     for (const id of targets(world, command)) world.say(world.replica(id).describe()[0]!);
   },
 
-  /** The last command of every story: each replica's whole Ready and state, and the network. */
+  /** Ends every transcript: prints all state, pending Readys and in-flight messages. */
   end(world) {
     for (const replica of world.replicas.values()) {
       for (const line of replica.describe()) world.say(line);
@@ -28,7 +28,7 @@ export const VIEWS: Verbs = {
       const ready = due ? describeReady(replica.raft.ready()) : 'no ready';
       for (const line of ready.split('\n')) world.say(`  ${line}`);
     }
-    if (world.underWay.length === 0) world.say('nothing under way');
-    for (const message of world.underWay) world.sayMessage('under way', message);
+    if (world.underWay.length === 0) world.say('nothing in flight');
+    for (const message of world.underWay) world.sayMessage('in flight', message);
   },
 };

@@ -1,5 +1,6 @@
 /**
- * Our hand-written codec against protobufjs reading the .proto files, and against any bytes at all.
+ * Checks the client codecs against protobufjs reflection over the .proto files, and fuzzes the
+ * decoders.
  */
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
@@ -116,7 +117,7 @@ const error = fc
   });
 const answer: fc.Arbitrary<ReplyOrError> = fc.oneof(reply, error);
 
-/** All of a frame, `slice` requests at a time. */
+/** Decodes a whole frame, `slice` requests at a time. */
 function decodeClientFrame(bytes: Uint8Array, slice = 3) {
   const reader = new ClientFrameReader(bytes);
   const requests: WireRequest[] = [];
@@ -143,7 +144,7 @@ const described = (one: ReplyOrError) =>
   one instanceof RkvError ? [one.code, one.message, one.details] : one;
 
 describe('client frames', () => {
-  it('come back as they went', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(session, fc.array(request, { maxLength: 8 }), (name, requests) => {
         const frame = decodeClientFrame(encodeClientFrame(name, requests));
@@ -152,7 +153,7 @@ describe('client frames', () => {
     );
   });
 
-  it('are what kv.proto says', () => {
+  it('match kv.proto', () => {
     fc.assert(
       fc.property(session, fc.array(request, { maxLength: 4 }), (name, requests) => {
         const encoded = encodeClientFrame(name, requests);
@@ -164,7 +165,7 @@ describe('client frames', () => {
     );
   });
 
-  it('take fields in any order and skip what they do not know', () => {
+  it('accept any field order and skip unknown fields', () => {
     // Unknown field 15 (varint), requests before session.
     const Request = type('Request');
     const one = Request.encode(Request.create({ id: 7, command: 1, args: [Buffer.from('k')] }));
@@ -183,7 +184,7 @@ describe('client frames', () => {
     });
   });
 
-  it('are read no further than asked, and not far behind so many bytes', () => {
+  it('are decoded in slices bounded by count and bytes', () => {
     const one = { ...fc.sample(request, 1)[0]!, command: { code: 1, database: 0, args: [] } };
     const small = new ClientFrameReader(encodeClientFrame('', new Array(10).fill(one)));
     expect(small.next(4).requests).toHaveLength(4);
@@ -194,7 +195,7 @@ describe('client frames', () => {
     expect(large.next(10).requests).toHaveLength(3);
   });
 
-  it('any bytes decode or are refused, never anything else', () => {
+  it('throw only WireError on random input', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
         try {
@@ -207,7 +208,7 @@ describe('client frames', () => {
     );
   });
 
-  it('cut short at any byte they are refused or hold fewer requests', () => {
+  it('never yield a partial request when truncated', () => {
     const whole = encodeClientFrame('s'.repeat(16), [
       {
         id: 1,
@@ -228,7 +229,7 @@ describe('client frames', () => {
     }
   });
 
-  it('allocate nothing from a length that is only claimed', () => {
+  it('reject invalid declared lengths', () => {
     const huge = Buffer.from([(2 << 3) | 2, 0xff, 0xff, 0xff, 0xff, 0x0f]);
     expect(() => decodeClientFrame(huge)).toThrow(WireError);
     const overlong = Buffer.concat([Buffer.from([(2 << 3) | 2]), Buffer.alloc(11, 0xff)]);
@@ -239,7 +240,7 @@ describe('client frames', () => {
 });
 
 describe('server frames', () => {
-  it('come back as they went, and are what kv.proto says', () => {
+  it('round-trip and match kv.proto', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(safe, answer), { maxLength: 6 }), (answers) => {
         const frame = encodeResponses(
@@ -281,7 +282,7 @@ describe('server frames', () => {
     expect(theirs).toMatchObject({ topology: { clusterId: 'c', nodes: [{ id: 1 }, { id: 2 }] } });
   });
 
-  it('any bytes are read or refused; lists nested without end are refused', () => {
+  it('throw only WireError on random input, and reject deep nesting', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
         try {
@@ -298,7 +299,7 @@ describe('server frames', () => {
     expect(() => readAnswers(frame)).toThrow(WireError);
   });
 
-  it('an error code of a newer build is a bug of this one, told with its name', () => {
+  it('map an unknown error code to INTERNAL', () => {
     const Frame = type('ServerFrame');
     const made = Frame.create({
       responses: [{ id: 1, error: { code: 'BRAND_NEW', message: 'm' } }],
@@ -309,7 +310,7 @@ describe('server frames', () => {
 });
 
 describe('admin messages', () => {
-  it('come back as they went, and are what admin.proto says', () => {
+  it('round-trip and match admin.proto', () => {
     const calls = ADMIN_METHODS;
     const transfer = { shard: 4, toNode: 2, timeoutMs: 5000 };
     expect(

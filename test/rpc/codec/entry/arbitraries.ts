@@ -1,4 +1,4 @@
-/** Random payloads and replies inside the ranges that the gates let through. */
+/** Generators of valid entry payloads and replies. */
 import fc from 'fast-check';
 import type {
   Bucket,
@@ -211,7 +211,7 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
     ),
   );
 
-/** Typed arrays of any class as plain arrays, so that views and copies compare equal. */
+/** Converts typed arrays to plain arrays, so that views and copies compare equal. */
 export function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return { bytes: Array.from(value) };
   if (Array.isArray(value)) return value.map(plain);

@@ -10,7 +10,7 @@ import { ENTRY_VERSION, type EntryPayload } from '../../../../src/rpc/codec/entr
 import { UnknownEntryError } from '../../../../src/rpc/codec/entry/unknown.js';
 import { payload, plain, reply } from './arbitraries.js';
 
-/** Bad bytes may be refused in one of two ways, and in no other. */
+/** Fails if `run` throws anything other than `UnknownEntryError` or `CORRUPT`. */
 function refused(run: () => unknown): void {
   try {
     run();
@@ -37,7 +37,7 @@ const oneSet = (sequence: number): EntryPayload => ({
 });
 
 describe('entry codec', () => {
-  it('gives back what was encoded', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(payload, (one) => {
         expect(plain(decodeEntry(encodeEntry(one)))).toEqual(plain(one));
@@ -46,7 +46,7 @@ describe('entry codec', () => {
     );
   });
 
-  it('refuses every cut of an entry, and anything behind it', () => {
+  it('rejects truncated input and trailing bytes', () => {
     fc.assert(
       fc.property(payload, (one) => {
         const bytes = encodeEntry(one);
@@ -60,7 +60,7 @@ describe('entry codec', () => {
     );
   });
 
-  it('never fails in another way on random bytes', () => {
+  it('throws only decoding errors on random input', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.integer({ min: 0, max: 9 }), (tail, kind) =>
         refused(() => decodeEntry(Buffer.concat([Buffer.of(ENTRY_VERSION, kind), tail]))),
@@ -84,7 +84,7 @@ describe('entry codec', () => {
     expect(() => decodeEntry(unknown)).toThrow(UnknownEntryError);
   });
 
-  it('takes a config entry of no bytes for the end of a joint configuration', () => {
+  it('decodes an empty config entry as leaving the joint configuration', () => {
     expect(decodeConfig(Buffer.alloc(0))).toEqual({
       kind: 'config',
       change: { kind: 'leave' },
@@ -95,7 +95,7 @@ describe('entry codec', () => {
     );
   });
 
-  it('shares the bytes of a session among the commands of an entry', () => {
+  it('writes each session ID once per entry', () => {
     const bytes = encodeEntry(oneSet(7));
     expect(bytes.length).toBeLessThan(64 * (10 + 100 + 16));
     const decoded = decodeEntry(bytes) as Extract<EntryPayload, { kind: 'commands' }>;
@@ -103,7 +103,7 @@ describe('entry codec', () => {
     expect(plain(decoded)).toEqual(plain(oneSet(7)));
   });
 
-  it('is not spoiled by an encoding that failed half-way', () => {
+  it('recovers after a failed encode', () => {
     expect(() => encodeEntry(oneSet(-1))).toThrow(RangeError);
     expect(plain(decodeEntry(encodeEntry(oneSet(3))))).toEqual(plain(oneSet(3)));
   });
@@ -116,7 +116,7 @@ describe('entry codec', () => {
 });
 
 describe('reply codec', () => {
-  it('gives back what was encoded', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(reply, (one) => {
         expect(plain(decodeReply(encodeReply(one)))).toEqual(plain(one));
@@ -125,7 +125,7 @@ describe('reply codec', () => {
     );
   });
 
-  it('refuses nesting without end, unknown tags and newer versions', () => {
+  it('rejects deep nesting, unknown tags and newer versions', () => {
     let deep: Reply = { kind: 'null' };
     for (let i = 0; i < 20; i++) deep = { kind: 'list', items: [deep] };
     const bytes = encodeReply(deep);

@@ -1,6 +1,6 @@
 /**
- * What every adapter of the Transport port must do. An adapter's test file calls this with a world:
- * a way to open nodes that can reach each other, and to start a node again after its end.
+ * Conformance suite for `Transport` implementations. Each supplies a fixture that opens connected
+ * nodes.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
@@ -27,9 +27,9 @@ import {
 } from '../harness.js';
 
 export interface World {
-  /** Opens node `id`, or opens it again after it was closed: `boot` counts. */
+  /** Opens or reopens node `id`. `boot` is its boot count. */
   open(id: number, boot: number, handler: Recorder): Promise<Transport>;
-  /** What to give setPeers so that all open nodes know each other. */
+  /** Addresses of all open nodes, for `setPeers`. */
   addresses(): ReadonlyMap<NodeId, string>;
   end(): Promise<void>;
 }
@@ -54,7 +54,7 @@ interface Sink extends SnapshotSink {
   ended: string | null;
 }
 
-/** A sink that says no to the chunk `refused`. */
+/** A recording sink that rejects the chunk equal to `refused`. */
 function sinkOf(header: SnapshotHeader, refused?: string): Sink {
   const sink: Sink = {
     header,
@@ -102,7 +102,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
     });
     afterEach(() => world.end());
 
-    it('tells both sides that the other is up before anything comes from it', async () => {
+    it('reports onPeerUp on both sides before delivering messages', async () => {
       a.send(two, heartbeat(1, 1));
       a.flush();
       await until(() => atB.messages().length === 1, 'the heartbeat');
@@ -110,7 +110,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(atB.events[0]).toEqual({ kind: 'up', peer: one, boot: 'boot-1-1' });
     });
 
-    it('carries messages whole, in order, in one envelope a turn and stream', async () => {
+    it('delivers messages intact, in one envelope per flush and stream', async () => {
       const sent = [append(1, 0, [3, 0, 50]), append(2, 7, []), appendReply(3, 9)];
       for (const message of sent) a.send(two, message);
       a.flush();
@@ -134,7 +134,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(asked).toBe(false);
     });
 
-    it('keeps the order of many appends under its window', async () => {
+    it('preserves append order under flow control', async () => {
       for (let i = 0; i < 300; i++) {
         a.send(two, append(1, i, [2000]));
         if (i % 3 === 0) a.flush();
@@ -144,7 +144,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(previousOf(atB.messages())).toEqual(Array.from({ length: 300 }, (_, i) => i));
     });
 
-    it('gives received payloads memory of their own', async () => {
+    it('copies received payloads', async () => {
       const message = append(1, 0, [64]);
       a.send(two, message);
       a.flush();
@@ -153,7 +153,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(atB.messages()[0]?.payloads[0]).toEqual(Buffer.alloc(64, 0));
     });
 
-    it('carries beats; what a replaced one said of leaders is not lost', async () => {
+    it('coalesces node heartbeats without losing the leadership list', async () => {
       const leads = [{ group: groupId(3), term: term(5), replica: replicaId(8) }];
       a.heartbeat(two, { node: one, wallMs: 10, clusterMs: 11, leads });
       a.heartbeat(two, { node: one, wallMs: 20, clusterMs: 21, leads: null });
@@ -164,7 +164,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       ]);
     });
 
-    it('replaces a heartbeat that still waits, but not that of another replica', async () => {
+    it('coalesces queued Raft heartbeats only for the same replica', async () => {
       a.send(two, heartbeat(1, 1));
       a.send(two, heartbeat(1, 2));
       a.send(two, heartbeat(1, 3, 9));
@@ -174,7 +174,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(commits).toEqual([2, 3]);
     });
 
-    it('answers calls in any order', async () => {
+    it('matches out-of-order responses to their requests', async () => {
       const answers: (() => void)[] = [];
       atB.onCall = (from, method, body, answer) => {
         answers.push(() => answer(Buffer.concat([Buffer.from([from, method]), body])));
@@ -186,7 +186,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(texts).toEqual(['\x01\x00x', '\x01\x01y', '\x01\x02z']);
     });
 
-    it('ends calls as unknown at their deadline and when the peer goes', async () => {
+    it('fails calls with an unknown outcome on timeout or disconnect', async () => {
       let asked = 0;
       atB.onCall = () => {
         asked += 1;
@@ -203,7 +203,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       await expect(never).rejects.toMatchObject({ outcome: 'not-sent' });
     });
 
-    it('meets a restarted peer again; what was meant for the old one is gone', async () => {
+    it('reconnects to a restarted peer and drops messages for the old process', async () => {
       await b.close();
       await until(() => !a.connected(two), 'the loss');
       a.send(two, append(1, 0, [1]));
@@ -223,14 +223,14 @@ export function transportConformance(name: string, createWorld: () => World): vo
       ]);
     });
 
-    it('ends the connection to a peer that is taken off the list', async () => {
+    it('disconnects a peer removed by setPeers', async () => {
       a.setPeers(new Map());
       expect(a.connected(two)).toBe(false);
       expect(atA.events.at(-1)).toEqual({ kind: 'down', peer: two });
       await until(() => atB.events.some(({ kind }) => kind === 'down'), 'the loss over there');
     });
 
-    it('streams a snapshot, each chunk after the one before', async () => {
+    it('streams snapshot chunks in order', async () => {
       const sinks: Sink[] = [];
       atB.onSnapshot = (_from, header) => {
         const sink = sinkOf(header);
@@ -247,7 +247,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(JSON.stringify(sinks[0]?.header)).toBe(JSON.stringify(HEADER));
     });
 
-    it('ends a snapshot that the receiver refuses, at its head or on the way', async () => {
+    it('fails a snapshot whose header or chunk is refused', async () => {
       const summary = () => ({ chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) });
       const send = () => a.sendSnapshot(two, HEADER, chunksOf('a', 'b'), summary);
       await expect(send()).rejects.toMatchObject({
@@ -265,7 +265,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(sinks[0]).toMatchObject({ chunks: ['a'], ended: null });
     });
 
-    it('aborts the sink when the source fails or the sender goes', async () => {
+    it('aborts the sink when the source fails or the sender closes', async () => {
       const sinks: Sink[] = [];
       atB.onSnapshot = (_from, header) => {
         const sink = sinkOf(header);
@@ -297,13 +297,13 @@ export function transportConformance(name: string, createWorld: () => World): vo
       expect(sinks[1]?.ended).toMatch(/^aborted: /);
     });
 
-    it('does not send a snapshot to a peer that is not there', async () => {
+    it('does not send a snapshot to an unknown peer', async () => {
       const summary = () => ({ chunks: 0, records: 0, digest: 0, removals: Buffer.alloc(0) });
       const sent = a.sendSnapshot(nodeId(9), HEADER, chunksOf(), summary);
       await expect(sent).rejects.toMatchObject({ outcome: 'not-sent' });
     });
 
-    it('says nothing after its end', async () => {
+    it('emits no events after close', async () => {
       await a.close();
       await until(() => atB.events.some(({ kind }) => kind === 'down'), 'the loss');
       a.send(two, heartbeat(1, 1));
