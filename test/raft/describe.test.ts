@@ -12,9 +12,9 @@ import {
   describeTrace,
 } from '../../src/raft/describe.js';
 import type { Message } from '../../src/raft/types.js';
-import { at, entries, id, members, message, Solo, term } from './support/build.js';
+import { at, entries, id, members, message, TestReplica, term } from './support/build.js';
 
-const NO = { commit: at(0), round: 0 };
+const ZERO_FIELDS = { commit: at(0), round: 0 };
 
 describe('describe', () => {
   it('formats every message kind', () => {
@@ -26,7 +26,12 @@ describe('describe', () => {
       message('vote', 1, 2, 3, { ...log, forced: false }),
       message('vote', 1, 2, 3, { ...log, forced: true }),
       message('vote-reply', 2, 1, 3, { granted: false }),
-      message('append', 1, 2, 3, { prevIndex: at(4), prevTerm: term(2), entries: [], ...NO }),
+      message('append', 1, 2, 3, {
+        prevIndex: at(4),
+        prevTerm: term(2),
+        entries: [],
+        ...ZERO_FIELDS,
+      }),
       message('append', 1, 2, 3, {
         prevIndex: at(4),
         prevTerm: term(2),
@@ -103,16 +108,16 @@ describe('describe', () => {
   });
 
   it('formats Readys, status and trace events', () => {
-    const solo = new Solo({ members: members([1]) });
-    solo.raft.campaign();
-    expect(describeReady(solo.raft.ready())).toBe(
+    const node = new TestReplica({ members: members([1]) });
+    node.raft.campaign();
+    expect(describeReady(node.raft.ready())).toBe(
       'ready 1 sync\n  soft leader t1 leader=1\n  hard t1 vote=1 commit=0\n  entries [1/1!]',
     );
-    solo.raft.advance({ kind: 'durable', number: 1 });
-    expect(describeStatus(solo.raft.status())).toBe(
+    node.raft.advance({ kind: 'durable', number: 1 });
+    expect(describeStatus(node.raft.status())).toBe(
       'leader t1 leader=1 log=0/0..1 commit=1 applied=0 (1)',
     );
-    expect(solo.traced).toEqual(['role candidate t1 at 0', 'role leader t1 at 0', 'commit 1/1']);
+    expect(node.traced).toEqual(['role candidate t1 at 0', 'role leader t1 at 0', 'commit 1/1']);
     expect(
       describeTrace({ kind: 'conflict', index: at(4), oldTerm: term(2), newTerm: term(3) }),
     ).toBe('conflict at 4: t2 replaced by t3');

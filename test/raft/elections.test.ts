@@ -3,39 +3,39 @@
  */
 import { describe, expect, it } from 'vitest';
 import { describeMessage } from '../../src/raft/describe.js';
-import { at, entries, fixed, id, members, Solo, term } from './support/build.js';
-import { Net } from './support/net.js';
+import { at, entries, fixed, id, members, TestReplica, term } from './support/build.js';
+import { Network } from './support/net.js';
 
-const SAFE = { preVote: true, checkQuorum: true };
-const sent = (solo: Solo): string[] => solo.messages().map(describeMessage);
+const PRE_VOTE_CHECK_QUORUM = { preVote: true, checkQuorum: true };
+const sent = (node: TestReplica): string[] => node.messages().map(describeMessage);
 
 describe('elections', () => {
   it('LeaderElection, LeaderElectionPreVote: requires a reachable majority', () => {
     for (const preVote of [false, true]) {
-      const net = new Net([1, 2, 3, 4, 5], { config: { preVote } });
+      const net = new Network([1, 2, 3, 4, 5], { config: { preVote } });
       net.isolate(2).isolate(3).campaign(1);
-      expect(net.view(1).role).toBe('leader');
+      expect(net.status(1).role).toBe('leader');
       net.heal().isolate(1).isolate(2).isolate(3).campaign(4);
-      expect(net.view(4).role).toBe(preVote ? 'pre-candidate' : 'candidate');
+      expect(net.status(4).role).toBe(preVote ? 'pre-candidate' : 'candidate');
       // A failed campaign increments the term only without pre-vote.
-      expect(net.view(4).term).toBe(preVote ? 1 : 2);
+      expect(net.status(4).term).toBe(preVote ? 1 : 2);
     }
   });
 
   it('LeaderCycle: each replica can be elected in turn', () => {
     for (const preVote of [false, true]) {
-      const net = new Net([1, 2, 3], { config: { preVote } });
+      const net = new Network([1, 2, 3], { config: { preVote } });
       const terms = [1, 2, 3].map((n) => {
         net.campaign(n);
         expect(net.leaders()).toEqual([n]);
-        return net.view(n).term;
+        return net.status(n).term;
       });
       expect(terms).toEqual([1, 2, 3]);
     }
   });
 
   it('DuelingCandidates: the candidate with the stale log reverts to follower', () => {
-    const net = new Net([1, 2, 3]);
+    const net = new Network([1, 2, 3]);
     net.cut(1, 3).campaign(1).campaign(3);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:candidate/1');
     net.heal().campaign(3);
@@ -43,7 +43,7 @@ describe('elections', () => {
   });
 
   it('DuelingPreCandidates: the loser does not disrupt the leader', () => {
-    const net = new Net([1, 2, 3], { config: { preVote: true } });
+    const net = new Network([1, 2, 3], { config: { preVote: true } });
     net.cut(1, 3).campaign(1).campaign(3);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:follower/1');
     net.heal().campaign(3);
@@ -51,15 +51,15 @@ describe('elections', () => {
   });
 
   it('CandidateConcede: a candidate follows the elected leader and adopts its log', () => {
-    const net = new Net([1, 2, 3]);
+    const net = new Network([1, 2, 3]);
     net.isolate(1).campaign(1).campaign(3);
     net.heal().tick(3).propose(3);
-    expect(net.view(1).role).toBe('follower');
+    expect(net.status(1).role).toBe('follower');
     expect(new Set(net.logs())).toEqual(new Set(['11|2']));
   });
 
   it('OldMessages: ignores appends from a stale term', () => {
-    const net = new Net([1, 2, 3]);
+    const net = new Network([1, 2, 3]);
     net.campaign(1).campaign(2).campaign(1);
     net.raft(1).step({
       kind: 'append',
@@ -72,33 +72,33 @@ describe('elections', () => {
       commit: at(0),
       round: 0,
     });
-    net.settle().propose(1);
+    net.stabilize().propose(1);
     expect(net.logs()).toEqual(['1233|4', '1233|4', '1233|4']);
   });
 
   it('VoteFromAnyState: any role grants a vote in a newer term', () => {
     const roles = {
-      follower: () => new Solo({ term: 1 }),
+      follower: () => new TestReplica({ term: 1 }),
       candidate: () => {
-        const solo = new Solo();
-        solo.raft.campaign();
-        return solo;
+        const node = new TestReplica();
+        node.raft.campaign();
+        return node;
       },
       'pre-candidate': () => {
-        const solo = new Solo({ term: 1 }, { preVote: true });
-        solo.raft.campaign();
-        return solo;
+        const node = new TestReplica({ term: 1 }, { preVote: true });
+        node.raft.campaign();
+        return node;
       },
-      leader: () => new Solo().lead(),
+      leader: () => new TestReplica().becomeLeader(),
     };
     for (const [role, build] of Object.entries(roles)) {
-      const solo = build();
-      expect(solo.raft.status().role).toBe(role);
-      solo.drain();
+      const node = build();
+      expect(node.raft.status().role).toBe(role);
+      node.drain();
       const body = { lastIndex: at(42), lastTerm: term(9), forced: false };
-      solo.step('vote', 2, 9, body);
-      expect(sent(solo)).toEqual(['vote-reply 1>2 t9 granted']);
-      expect(solo.raft.status()).toMatchObject({ role: 'follower', term: 9 });
+      node.step('vote', 2, 9, body);
+      expect(sent(node)).toEqual(['vote-reply 1>2 t9 granted']);
+      expect(node.raft.status()).toMatchObject({ role: 'follower', term: 9 });
     }
   });
 
@@ -110,46 +110,46 @@ describe('elections', () => {
       4: { term: 2, vote: 3 },
       5: { term: 2, vote: 3 },
     };
-    const net = new Net([1, 2, 3, 4, 5], { states });
+    const net = new Network([1, 2, 3, 4, 5], { states });
     net.campaign(1);
     // 3, 4 and 5 reject the first campaign, because they are already in term 2.
-    expect(net.view(1)).toMatchObject({ role: 'follower', term: 2 });
+    expect(net.status(1)).toMatchObject({ role: 'follower', term: 2 });
     net.campaign(1).tickAll();
-    expect(net.view(1)).toMatchObject({ role: 'leader', term: 3 });
+    expect(net.status(1)).toMatchObject({ role: 'leader', term: 3 });
     expect(net.logs()).toEqual(Array(5).fill('13|2'));
   });
 
   it('CandidateSelfVoteAfterLostElection: ignores votes after the campaign has ended', () => {
-    const solo = new Solo();
-    solo.raft.campaign();
-    solo.drain();
-    solo.step('heartbeat', 2, 1, { commit: at(0), round: 0 });
-    solo.step('vote-reply', 3, 1, { granted: true });
-    expect(solo.raft.status().role).toBe('follower');
-    expect(solo.traced.at(-1)).toBe('ignored vote-reply as follower: not campaigning');
+    const node = new TestReplica();
+    node.raft.campaign();
+    node.drain();
+    node.step('heartbeat', 2, 1, { commit: at(0), round: 0 });
+    node.step('vote-reply', 3, 1, { granted: true });
+    expect(node.raft.status().role).toBe('follower');
+    expect(node.traced.at(-1)).toBe('ignored vote-reply as follower: not campaigning');
   });
 
   it('LeaderMsgAppSelfAckAfterTermChange: a late write completion commits nothing', () => {
-    const solo = new Solo().lead();
-    solo.raft.propose([1]);
-    const ready = solo.raft.ready();
-    solo.step('append', 2, 2, {
+    const node = new TestReplica().becomeLeader();
+    node.raft.propose([1]);
+    const ready = node.raft.ready();
+    node.step('append', 2, 2, {
       prevIndex: at(1),
       prevTerm: term(1),
       entries: entries([2], 2),
       commit: at(0),
       round: 0,
     });
-    solo.raft.advance({ kind: 'durable', number: ready.number });
-    expect(solo.raft.status()).toMatchObject({ role: 'follower', commit: 0, lastIndex: 2 });
-    expect(solo.drained()).toContain('after append-reply 1>2 t2 match=2');
+    node.raft.advance({ kind: 'durable', number: ready.number });
+    expect(node.raft.status()).toMatchObject({ role: 'follower', commit: 0, lastIndex: 2 });
+    expect(node.drainToText()).toContain('after append-reply 1>2 t2 match=2');
   });
 });
 
 describe('pre-vote and check-quorum', () => {
   it('prevote: term and vote change only in the real election', () => {
-    const solo = new Solo({ term: 3, log: [3] }, { preVote: true }, fixed(0)).tick(10);
-    expect(solo.show()).toBe(
+    const node = new TestReplica({ term: 3, log: [3] }, { preVote: true }, fixed(0)).tick(10);
+    expect(node.describeNextReady()).toBe(
       [
         'ready 1',
         '  soft pre-candidate t3 leader=-',
@@ -157,8 +157,8 @@ describe('pre-vote and check-quorum', () => {
         '  now pre-vote 1>3 t4 last=1/3',
       ].join('\n'),
     );
-    solo.step('pre-vote-reply', 2, 4, { granted: true });
-    expect(solo.show()).toBe(
+    node.step('pre-vote-reply', 2, 4, { granted: true });
+    expect(node.describeNextReady()).toBe(
       [
         'ready 2 sync',
         '  soft candidate t4 leader=-',
@@ -170,39 +170,39 @@ describe('pre-vote and check-quorum', () => {
   });
 
   it('LeaderStepdownWhenQuorumActive, LeaderStepdownWhenQuorumLost', () => {
-    const active = new Solo({}, { checkQuorum: true }).lead();
+    const active = new TestReplica({}, { checkQuorum: true }).becomeLeader();
     for (let i = 0; i < 30; i++) {
       active.step('heartbeat-reply', 2, 1, { round: 0 }).tick();
     }
     expect(active.raft.status().role).toBe('leader');
-    const lost = new Solo({}, { checkQuorum: true }).lead().tick(20);
+    const lost = new TestReplica({}, { checkQuorum: true }).becomeLeader().tick(20);
     expect(lost.raft.status()).toMatchObject({ role: 'follower', term: 1, leader: null });
     expect(lost.traced).toContain('steps down: quorum is not active');
   });
 
   it('LeaderSupersedingWithCheckQuorum: only when the others have lost the leader', () => {
-    const net = new Net([1, 2, 3], { config: { checkQuorum: true } });
+    const net = new Network([1, 2, 3], { config: { checkQuorum: true } });
     net.campaign(1).tickAll(2).campaign(3);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:candidate/2');
     net.heal().isolate(1);
     for (let i = 0; i < 10; i++) net.raft(2).tick();
     net.campaign(3);
-    expect(net.view(3).role).toBe('leader');
+    expect(net.status(3).role).toBe('leader');
   });
 
   it('FreeStuckCandidateWithCheckQuorum: the leader steps down on seeing the higher term', () => {
-    const net = new Net([1, 2, 3], { config: { checkQuorum: true } });
+    const net = new Network([1, 2, 3], { config: { checkQuorum: true } });
     net.campaign(1).tickAll(1).isolate(3).campaign(3).campaign(3);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:candidate/3');
     net.heal().tick(1);
-    expect(net.view(1)).toMatchObject({ role: 'follower', term: 3 });
+    expect(net.status(1)).toMatchObject({ role: 'follower', term: 3 });
     net.tickAll(40);
     expect(net.leaders()).toHaveLength(1);
-    expect(new Set([...net.nodes.keys()].map((n) => net.view(n).term)).size).toBe(1);
+    expect(new Set([...net.nodes.keys()].map((n) => net.status(n).term)).size).toBe(1);
   });
 
   it('DisruptiveFollowerPreVote: a partitioned follower rejoins without disruption', () => {
-    const net = new Net([1, 2, 3], { config: SAFE });
+    const net = new Network([1, 2, 3], { config: PRE_VOTE_CHECK_QUORUM });
     net.campaign(1).propose(1).isolate(3);
     net.tickAll(60);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:pre-candidate/1');
@@ -211,29 +211,29 @@ describe('pre-vote and check-quorum', () => {
   });
 
   it('DisruptiveFollower: without pre-vote it costs an election', () => {
-    const net = new Net([1, 2, 3], { config: { checkQuorum: true } });
+    const net = new Network([1, 2, 3], { config: { checkQuorum: true } });
     net.campaign(1).propose(1).isolate(3).tick(3, 25);
-    expect(net.view(3).role).toBe('candidate');
+    expect(net.status(3).role).toBe('candidate');
     net.heal().tick(1);
-    expect(net.view(1).role).toBe('follower');
+    expect(net.status(1).role).toBe('follower');
   });
 
   it('NonPromotableVoterWithCheckQuorum: a non-voter follows but never campaigns', () => {
-    const net = new Net([1, 2], {
+    const net = new Network([1, 2], {
       config: { checkQuorum: true },
       states: { 2: { members: members([1]) } },
       members: members([1, 2]),
     });
     net.tick(2, 50);
-    expect(net.view(2)).toMatchObject({ role: 'follower', term: 0 });
+    expect(net.status(2)).toMatchObject({ role: 'follower', term: 0 });
     net.campaign(1);
-    expect(net.view(1).role).toBe('leader');
-    expect(net.view(2).leader).toBe(1);
+    expect(net.status(1).role).toBe('leader');
+    expect(net.status(2).leader).toBe(1);
   });
 
   it('NodeWithSmallerTermCanCompleteElection: terms converge and a leader is elected', () => {
-    const net = new Net([1, 2, 3], {
-      config: SAFE,
+    const net = new Network([1, 2, 3], {
+      config: PRE_VOTE_CHECK_QUORUM,
       states: {
         1: { term: 2, log: [1, 1] },
         2: { term: 2, log: [1, 1] },
@@ -242,22 +242,22 @@ describe('pre-vote and check-quorum', () => {
     });
     net.tickAll(80);
     expect(net.leaders()).toHaveLength(1);
-    expect(net.view(1).term).toBeGreaterThan(5);
+    expect(net.status(1).term).toBeGreaterThan(5);
   });
 
   it('PreVoteWithSplitVote: the next round decides', () => {
-    const net = new Net([1, 2, 3], { config: SAFE });
+    const net = new Network([1, 2, 3], { config: PRE_VOTE_CHECK_QUORUM });
     net.campaign(1).isolate(1).tickAll(60);
     // Both campaign simultaneously.
     net.raft(2).campaign();
     net.raft(3).campaign();
-    net.settle().tickAll(60);
+    net.stabilize().tickAll(60);
     expect(net.leaders().filter((n) => n !== 1)).toHaveLength(1);
   });
 
   it('PreVoteMigrationCanCompleteElection: works with mixed pre-vote settings', () => {
-    const net = new Net([1, 2, 3], {
-      configs: { 1: SAFE, 2: SAFE, 3: { checkQuorum: true } },
+    const net = new Network([1, 2, 3], {
+      configs: { 1: PRE_VOTE_CHECK_QUORUM, 2: PRE_VOTE_CHECK_QUORUM, 3: { checkQuorum: true } },
     });
     net.campaign(1).isolate(1).tickAll(80);
     const [leader] = net.leaders().filter((n) => n !== 1);
@@ -265,8 +265,8 @@ describe('pre-vote and check-quorum', () => {
   });
 
   it('PreVoteMigrationWithFreeStuckPreCandidate: a replica with a higher term and a stale log rejoins', () => {
-    const net = new Net([1, 2, 3], {
-      configs: { 1: SAFE, 2: SAFE, 3: SAFE },
+    const net = new Network([1, 2, 3], {
+      configs: { 1: PRE_VOTE_CHECK_QUORUM, 2: PRE_VOTE_CHECK_QUORUM, 3: PRE_VOTE_CHECK_QUORUM },
       states: {
         1: { term: 2, log: [1, 2] },
         2: { term: 2, log: [1, 2] },
@@ -274,14 +274,14 @@ describe('pre-vote and check-quorum', () => {
       },
     });
     net.isolate(3).campaign(1);
-    expect(net.view(1)).toMatchObject({ role: 'leader', term: 3 });
+    expect(net.status(1)).toMatchObject({ role: 'leader', term: 3 });
     net.heal().tickAll(60);
     expect(net.leaders()).toHaveLength(1);
     expect(new Set(net.logs()).size).toBe(1);
   });
 
   it('AddNodeCheckQuorum: a new voter does not immediately fail the quorum check', () => {
-    const net = new Net([1], { config: { checkQuorum: true } });
+    const net = new Network([1], { config: { checkQuorum: true } });
     net.campaign(1).tick(1, 9);
     net.change(1, {
       kind: 'change',
@@ -289,20 +289,20 @@ describe('pre-vote and check-quorum', () => {
       autoLeave: false,
     });
     net.tick(1, 2);
-    expect(net.view(1).role).toBe('leader');
+    expect(net.status(1).role).toBe('leader');
     net.tick(1, 20);
-    expect(net.view(1).role).toBe('follower');
+    expect(net.status(1).role).toBe('follower');
   });
 });
 
 describe('early pre-vote after a lost leader connection', () => {
-  const settled = (): Net => {
-    const net = new Net([1, 2, 3], { config: SAFE });
+  const stableGroup = (): Network => {
+    const net = new Network([1, 2, 3], { config: PRE_VOTE_CHECK_QUORUM });
     return net.campaign(1).propose(1).tickAll(2);
   };
 
   it('fails over within a few ticks if both followers are disconnected', () => {
-    const net = settled().isolate(1);
+    const net = stableGroup().isolate(1);
     net.raft(2).connectionLost();
     net.raft(3).connectionLost();
     let ticks = 0;
@@ -312,25 +312,25 @@ describe('early pre-vote after a lost leader connection', () => {
   });
 
   it('is rejected by a follower that is still connected', () => {
-    const net = settled().cut(1, 3);
+    const net = stableGroup().cut(1, 3);
     net.raft(3).connectionLost();
     for (let i = 0; i < 5; i++) net.tick(3).tick(1).tick(2);
-    expect(net.view(1)).toMatchObject({ role: 'leader', term: 1 });
-    expect(net.view(3).term).toBe(1);
+    expect(net.status(1)).toMatchObject({ role: 'leader', term: 1 });
+    expect(net.status(3).term).toBe(1);
     net.heal().tickAll(2);
     expect(net.roles()).toBe('1:leader/1 2:follower/1 3:follower/1');
   });
 
   it('is canceled by a message from the leader', () => {
-    const net = settled();
+    const net = stableGroup();
     net.raft(3).connectionLost();
     net.tick(1).tick(3, 5);
-    expect(net.view(3).role).toBe('follower');
+    expect(net.status(3).role).toBe('follower');
     expect(net.sent.filter((text) => text.endsWith('hint'))).toEqual([]);
   });
 
   it('is disabled when leases are enabled', () => {
-    const net = new Net([1, 2, 3], { config: { ...SAFE, leaseTicks: 10 } });
+    const net = new Network([1, 2, 3], { config: { ...PRE_VOTE_CHECK_QUORUM, leaseTicks: 10 } });
     net.tickAll(10).campaign(1).tickAll(2).isolate(1);
     net.raft(2).connectionLost();
     net.raft(3).connectionLost();

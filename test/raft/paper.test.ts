@@ -4,61 +4,65 @@
  */
 import { describe, expect, it } from 'vitest';
 import { describeMessage } from '../../src/raft/describe.js';
-import { at, entries, fixed, members, Solo, term } from './support/build.js';
-import { Net } from './support/net.js';
+import { at, entries, fixed, members, TestReplica, term } from './support/build.js';
+import { Network } from './support/net.js';
 
-const sent = (solo: Solo): string[] => solo.messages().map(describeMessage);
-const state = (solo: Solo): string => {
-  const { role, term: t, leader } = solo.raft.status();
+const sent = (node: TestReplica): string[] => node.messages().map(describeMessage);
+const state = (node: TestReplica): string => {
+  const { role, term: t, leader } = node.raft.status();
   return `${role}/${t} leader=${leader ?? '-'}`;
 };
 
-const candidate = (): Solo => {
-  const solo = new Solo({ term: 1 });
-  solo.raft.campaign();
-  solo.drain();
-  return solo;
+const candidate = (): TestReplica => {
+  const node = new TestReplica({ term: 1 });
+  node.raft.campaign();
+  node.drain();
+  return node;
 };
 
 describe('terms, §5.1', () => {
   it('FollowerUpdateTermFromMessage, CandidateUpdateTermFromMessage, LeaderUpdateTermFromMessage', () => {
-    for (const solo of [new Solo({ term: 1 }), candidate(), new Solo({ term: 1 }).lead()]) {
+    for (const node of [
+      new TestReplica({ term: 1 }),
+      candidate(),
+      new TestReplica({ term: 1 }).becomeLeader(),
+    ]) {
       const body = { prevIndex: at(0), prevTerm: term(0), entries: [], commit: at(0), round: 0 };
-      solo.step('append', 2, 9, body);
-      expect(state(solo)).toBe('follower/9 leader=2');
+      node.step('append', 2, 9, body);
+      expect(state(node)).toBe('follower/9 leader=2');
     }
   });
 
   it('RejectStaleTermMessage: replies with the current term and appends nothing', () => {
-    const solo = new Solo({ term: 3 });
-    solo.step('append', 2, 2, {
+    const node = new TestReplica({ term: 3 });
+    node.step('append', 2, 2, {
       prevIndex: at(0),
       prevTerm: term(0),
       entries: entries([2]),
       commit: at(1),
       round: 0,
     });
-    expect(solo.drained()).toBe('ready 1\n  now heartbeat-reply 1>2 t3');
-    expect(solo.raft.status().lastIndex).toBe(0);
+    expect(node.drainToText()).toBe('ready 1\n  now heartbeat-reply 1>2 t3');
+    expect(node.raft.status().lastIndex).toBe(0);
   });
 });
 
 describe('elections, §5.2', () => {
   it('StartAsFollower', () => {
-    expect(state(new Solo({ term: 4 }))).toBe('follower/4 leader=-');
-    expect(new Solo({ term: 4 }).show()).toBe('(nothing)');
+    expect(state(new TestReplica({ term: 4 }))).toBe('follower/4 leader=-');
+    expect(new TestReplica({ term: 4 }).describeNextReady()).toBe('(nothing)');
   });
 
   it('LeaderBcastBeat: sends heartbeats to all followers', () => {
-    const solo = new Solo().lead();
-    solo.drain();
-    solo.tick();
-    expect(sent(solo)).toEqual(['heartbeat 1>2 t1 commit=0', 'heartbeat 1>3 t1 commit=0']);
+    const node = new TestReplica().becomeLeader();
+    node.drain();
+    node.tick();
+    expect(sent(node)).toEqual(['heartbeat 1>2 t1 commit=0', 'heartbeat 1>3 t1 commit=0']);
   });
 
   it('FollowerStartElection: increments the term and requests votes', () => {
-    const solo = new Solo({ term: 1 }, {}, fixed(0)).tick(10);
-    expect(solo.show()).toBe(
+    const node = new TestReplica({ term: 1 }, {}, fixed(0)).tick(10);
+    expect(node.describeNextReady()).toBe(
       [
         'ready 1 sync',
         '  soft candidate t2 leader=-',
@@ -70,11 +74,11 @@ describe('elections, §5.2', () => {
   });
 
   it('CandidateStartNewElection: with a higher term', () => {
-    const solo = new Solo({ term: 1 }, {}, fixed(0)).tick(10);
-    solo.drain();
-    solo.tick(10);
-    expect(state(solo)).toBe('candidate/3 leader=-');
-    expect(sent(solo)).toEqual(['vote 1>2 t3 last=0/0', 'vote 1>3 t3 last=0/0']);
+    const node = new TestReplica({ term: 1 }, {}, fixed(0)).tick(10);
+    node.drain();
+    node.tick(10);
+    expect(state(node)).toBe('candidate/3 leader=-');
+    expect(sent(node)).toEqual(['vote 1>2 t3 last=0/0', 'vote 1>3 t3 last=0/0']);
   });
 
   it('LeaderElectionInOneRoundRPC: a majority of votes, and no fewer', () => {
@@ -91,12 +95,12 @@ describe('elections, §5.2', () => {
     ];
     for (const [size, votes, role] of cases) {
       const all = Array.from({ length: size }, (_, i) => i + 1);
-      const solo = new Solo({ members: members(all) });
-      solo.raft.campaign();
+      const node = new TestReplica({ members: members(all) });
+      node.raft.campaign();
       for (const [from, granted] of Object.entries(votes)) {
-        solo.step('vote-reply', Number(from), 1, { granted });
+        node.step('vote-reply', Number(from), 1, { granted });
       }
-      expect(`${size} ${JSON.stringify(votes)}: ${state(solo).split('/')[0]}`).toBe(
+      expect(`${size} ${JSON.stringify(votes)}: ${state(node).split('/')[0]}`).toBe(
         `${size} ${JSON.stringify(votes)}: ${role}`,
       );
     }
@@ -111,40 +115,40 @@ describe('elections, §5.2', () => {
       [2, 3, 'refused'],
       [3, 2, 'refused'],
     ];
-    for (const [vote, from, answer] of cases) {
-      const solo = new Solo({ term: 1, vote });
-      solo.step('vote', from, 1, { lastIndex: at(0), lastTerm: term(0), forced: false });
-      const ready = solo.raft.ready();
+    for (const [vote, from, expectedReply] of cases) {
+      const node = new TestReplica({ term: 1, vote });
+      node.step('vote', from, 1, { lastIndex: at(0), lastTerm: term(0), forced: false });
+      const ready = node.raft.ready();
       expect(ready.messages).toEqual([]);
       expect(ready.messagesAfterPersist.map(describeMessage)).toEqual([
-        `vote-reply 1>${from} t1 ${answer}`,
+        `vote-reply 1>${from} t1 ${expectedReply}`,
       ]);
-      expect(ready.mustSync).toBe(answer === 'granted' && vote === null);
+      expect(ready.mustSync).toBe(expectedReply === 'granted' && vote === null);
     }
   });
 
   it('CandidateFallback: a leader of the same or a newer term ends the campaign', () => {
     for (const t of [2, 3]) {
-      const solo = candidate();
-      solo.step('heartbeat', 2, t, { commit: at(0), round: 0 });
-      expect(state(solo)).toBe(`follower/${t} leader=2`);
+      const node = candidate();
+      node.step('heartbeat', 2, t, { commit: at(0), round: 0 });
+      expect(state(node)).toBe(`follower/${t} leader=2`);
     }
   });
 
   it('FollowerElectionTimeoutRandomized, CandidateElectionTimeoutRandomized: all of [10, 20)', () => {
     for (const candidates of [false, true]) {
       const seen = new Set<number>();
-      const solo = new Solo({ members: members([1, 2, 3]) });
+      const node = new TestReplica({ members: members([1, 2, 3]) });
       for (let i = 0; i < 400; i++) {
         if (!candidates) {
-          const t = solo.raft.status().term + 1;
-          solo.step('heartbeat', 2, t, { commit: at(0), round: 0 });
+          const t = node.raft.status().term + 1;
+          node.step('heartbeat', 2, t, { commit: at(0), round: 0 });
         }
-        const before = solo.raft.status().term;
+        const before = node.raft.status().term;
         let ticks = 0;
-        for (; solo.raft.status().term === before; ticks++) solo.tick();
+        for (; node.raft.status().term === before; ticks++) node.tick();
         if (i > 0) seen.add(ticks);
-        solo.drain();
+        node.drain();
       }
       expect([...seen].sort((a, b) => a - b)).toEqual([10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
     }
@@ -153,11 +157,11 @@ describe('elections, §5.2', () => {
   it('FollowersElectionTimeoutNonconflict, CandidatesElectionTimeoutNonconflict: timeouts rarely coincide', () => {
     let conflicts = 0;
     for (let seed = 0; seed < 200; seed++) {
-      const net = new Net([1, 2, 3, 4, 5], { seed });
+      const net = new Network([1, 2, 3, 4, 5], { seed });
       let started = 0;
       for (let i = 0; i < 20 && started === 0; i++) {
         for (const n of net.nodes.keys()) net.raft(n).tick();
-        started = [...net.nodes.keys()].filter((n) => net.view(n).role === 'candidate').length;
+        started = [...net.nodes.keys()].filter((n) => net.status(n).role === 'candidate').length;
       }
       if (started > 1) conflicts++;
     }
@@ -167,12 +171,12 @@ describe('elections, §5.2', () => {
 
 describe('replication, §5.3', () => {
   it('LeaderStartReplication: sends entries in parallel with the local write', () => {
-    const solo = new Solo().lead();
-    solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
-    solo.step('append-reply', 3, 1, { result: { ok: true, match: at(1) }, round: 0 });
-    solo.drain();
-    expect(solo.raft.propose([7])).toEqual({ ok: true, index: 2, term: 1 });
-    expect(solo.show()).toBe(
+    const node = new TestReplica().becomeLeader();
+    node.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
+    node.step('append-reply', 3, 1, { result: { ok: true, match: at(1) }, round: 0 });
+    node.drain();
+    expect(node.raft.propose([7])).toEqual({ ok: true, index: 2, term: 1 });
+    expect(node.describeNextReady()).toBe(
       [
         'ready 4 sync',
         '  hard t1 vote=1 commit=1',
@@ -184,9 +188,9 @@ describe('replication, §5.3', () => {
   });
 
   it('LeaderCommitEntry: broadcasts the new commit index', () => {
-    const solo = new Solo().lead();
-    solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
-    const [ready] = solo.drain();
+    const node = new TestReplica().becomeLeader();
+    node.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
+    const [ready] = node.drain();
     expect(ready?.committed).toEqual({ from: 1, to: 1 });
     expect(ready?.messages.map(describeMessage)).toEqual(['append 1>2 t1 prev=1/1 [] commit=1']);
   });
@@ -203,38 +207,38 @@ describe('replication, §5.3', () => {
     ];
     for (const [size, acks, committed] of cases) {
       const all = Array.from({ length: size }, (_, i) => i + 1);
-      const solo = new Solo({ members: members(all) }).lead();
+      const node = new TestReplica({ members: members(all) }).becomeLeader();
       for (const from of acks) {
-        solo.step('append-reply', from, 1, { result: { ok: true, match: at(1) }, round: 0 });
+        node.step('append-reply', from, 1, { result: { ok: true, match: at(1) }, round: 0 });
       }
-      solo.drain();
-      expect([size, acks, solo.raft.status().commit]).toEqual([size, acks, committed ? 1 : 0]);
+      node.drain();
+      expect([size, acks, node.raft.status().commit]).toEqual([size, acks, committed ? 1 : 0]);
     }
   });
 
   it('LeaderCommitPrecedingEntries: commits entries of earlier terms with the no-op', () => {
     for (const log of [[], [2], [1, 2], [1]]) {
-      const solo = new Solo({ term: 2, log }).lead();
+      const node = new TestReplica({ term: 2, log }).becomeLeader();
       const match = at(log.length + 1);
-      solo.step('append-reply', 2, 3, { result: { ok: true, match }, round: 0 });
-      const [ready] = solo.drain();
+      node.step('append-reply', 2, 3, { result: { ok: true, match }, round: 0 });
+      const [ready] = node.drain();
       expect(ready?.committed).toEqual({ from: 1, to: log.length + 1 });
     }
   });
 
   it('FollowerCommitEntry: applies committed entries once they are locally durable', () => {
-    const solo = new Solo({ term: 1 });
-    solo.step('append', 2, 1, {
+    const node = new TestReplica({ term: 1 });
+    node.step('append', 2, 1, {
       prevIndex: at(0),
       prevTerm: term(0),
       entries: entries([1, 1]),
       commit: at(1),
       round: 0,
     });
-    const first = solo.raft.ready();
-    expect([first.committed, solo.raft.status().commit]).toEqual([null, 1]);
-    solo.raft.advance({ kind: 'durable', number: first.number });
-    expect(solo.raft.ready().committed).toEqual({ from: 1, to: 1 });
+    const first = node.raft.ready();
+    expect([first.committed, node.raft.status().commit]).toEqual([null, 1]);
+    node.raft.advance({ kind: 'durable', number: first.number });
+    expect(node.raft.ready().committed).toEqual({ from: 1, to: 1 });
   });
 
   it('FollowerCheckMsgApp: refused where the logs differ, with a hint', () => {
@@ -247,14 +251,14 @@ describe('replication, §5.3', () => {
       [2, 3, 'rejected=2 hint=2/2'],
       [3, 3, 'rejected=3 hint=2/2'],
     ];
-    for (const [prevIndex, prevTerm, answer] of cases) {
-      const solo = new Solo({ term: 2, log, commit: 1 });
+    for (const [prevIndex, prevTerm, expectedReply] of cases) {
+      const node = new TestReplica({ term: 2, log, commit: 1 });
       const body = { prevIndex: at(prevIndex), prevTerm: term(prevTerm), entries: [] };
-      solo.step('append', 2, 3, { ...body, commit: at(0), round: 0 });
-      expect([prevIndex, prevTerm, sent(solo)]).toEqual([
+      node.step('append', 2, 3, { ...body, commit: at(0), round: 0 });
+      expect([prevIndex, prevTerm, sent(node)]).toEqual([
         prevIndex,
         prevTerm,
-        [`append-reply 1>2 t3 ${answer}`],
+        [`append-reply 1>2 t3 ${expectedReply}`],
       ]);
     }
   });
@@ -267,17 +271,17 @@ describe('replication, §5.3', () => {
       [0, 0, [3], '3', '1/3'],
     ];
     for (const [prevIndex, prevTerm, terms, log, wrote] of cases) {
-      const solo = new Solo({ term: 2, log: [1, 2] });
-      solo.step('append', 2, 4, {
+      const node = new TestReplica({ term: 2, log: [1, 2] });
+      node.step('append', 2, 4, {
         prevIndex: at(prevIndex),
         prevTerm: term(prevTerm),
         entries: entries(terms, prevIndex + 1),
         commit: at(0),
         round: 0,
       });
-      const [ready] = solo.drain();
+      const [ready] = node.drain();
       expect(ready?.entries.map((entry) => `${entry.index}/${entry.term}`).join(' ')).toBe(wrote);
-      expect(solo.raft.status().lastIndex).toBe(log.split(' ').length);
+      expect(node.raft.status().lastIndex).toBe(log.split(' ').length);
     }
   });
 
@@ -293,7 +297,7 @@ describe('replication, §5.3', () => {
     ];
     for (const log of followers) {
       const states = { 1: { term: 8, log: leader }, 2: { term: 8, log }, 3: { term: 8 } };
-      const net = new Net([1, 2, 3], { states });
+      const net = new Network([1, 2, 3], { states });
       // Replica 3 votes in place of a follower whose log is longer than the leader's.
       net.campaign(1).tickAll(3).propose(1).tickAll(3);
       expect(net.logs()[1]).toBe(net.logs()[0]);
@@ -304,10 +308,10 @@ describe('replication, §5.3', () => {
 describe('safety, §5.4', () => {
   it('VoteRequest: carries the last entry', () => {
     for (const log of [[1], [1, 2]]) {
-      const solo = new Solo({ log }, {}, fixed(0)).tick(10);
+      const node = new TestReplica({ log }, {}, fixed(0)).tick(10);
       const t = log.at(-1)! + 1;
       const last = `${log.length}/${log.at(-1)}`;
-      expect(sent(solo)).toEqual([`vote 1>2 t${t} last=${last}`, `vote 1>3 t${t} last=${last}`]);
+      expect(sent(node)).toEqual([`vote 1>2 t${t} last=${last}`, `vote 1>3 t${t} last=${last}`]);
     }
   });
 
@@ -324,10 +328,10 @@ describe('safety, §5.4', () => {
       [[2, 2], 1, 1, false],
     ];
     for (const [log, lastTerm, lastIndex, granted] of cases) {
-      const solo = new Solo({ log });
+      const node = new TestReplica({ log });
       const body = { lastIndex: at(lastIndex), lastTerm: term(lastTerm), forced: false };
-      solo.step('vote', 2, 3, body);
-      expect([log, lastTerm, lastIndex, sent(solo)]).toEqual([
+      node.step('vote', 2, 3, body);
+      expect([log, lastTerm, lastIndex, sent(node)]).toEqual([
         log,
         lastTerm,
         lastIndex,
@@ -338,9 +342,9 @@ describe('safety, §5.4', () => {
 
   it('LeaderOnlyCommitsLogFromCurrentTerm: a quorum alone does not commit older entries (§5.4.2)', () => {
     const committed = [1, 2, 3].map((match) => {
-      const solo = new Solo({ term: 2, log: [1, 2] }).lead();
-      solo.step('append-reply', 2, 3, { result: { ok: true, match: at(match) }, round: 0 });
-      return solo.raft.status().commit;
+      const node = new TestReplica({ term: 2, log: [1, 2] }).becomeLeader();
+      node.step('append-reply', 2, 3, { result: { ok: true, match: at(match) }, round: 0 });
+      return node.raft.status().commit;
     });
     expect(committed).toEqual([0, 0, 3]);
   });

@@ -1,13 +1,13 @@
 /** Linearizable reads (§6.4): rounds, forwarding, leases. */
 import { describe, expect, it } from 'vitest';
 import { describeMessage, describeRead } from '../../src/raft/describe.js';
-import { at, id, members, Solo } from './support/build.js';
-import { Net } from './support/net.js';
+import { at, id, members, TestReplica } from './support/build.js';
+import { Network } from './support/net.js';
 
-const SAFE = { preVote: true, checkQuorum: true };
-const reads = (net: Net, n: number): string[] => net.nodes.get(n)!.reads.map(describeRead);
-const led = (ids = [1, 2, 3], config = {}): Net => {
-  const net = new Net(ids, { config: { ...SAFE, ...config } });
+const PRE_VOTE_CHECK_QUORUM = { preVote: true, checkQuorum: true };
+const reads = (net: Network, n: number): string[] => net.nodes.get(n)!.reads.map(describeRead);
+const electedGroup = (ids = [1, 2, 3], config = {}): Network => {
+  const net = new Network(ids, { config: { ...PRE_VOTE_CHECK_QUORUM, ...config } });
   net.campaign(1).propose(1).tickAll();
   net.sent = [];
   return net;
@@ -15,10 +15,10 @@ const led = (ids = [1, 2, 3], config = {}): Net => {
 
 describe('read index', () => {
   it('ReadOnlyOptionSafe: queued reads share one heartbeat round', () => {
-    const net = led();
+    const net = electedGroup();
     net.raft(1).readIndex(71, 'confirmed');
     net.raft(1).readIndex(72, 'confirmed');
-    net.settle();
+    net.stabilize();
     expect(reads(net, 1)).toEqual(['ctx=71 index=2', 'ctx=72 index=2']);
     expect(net.sent).toEqual([
       'heartbeat 1>2 t1 commit=2 round=1',
@@ -29,11 +29,11 @@ describe('read index', () => {
   });
 
   it('a follower read takes one round trip in a group of three', () => {
-    const net = led();
+    const net = electedGroup();
     const start = net.nodes.get(2)!.reads.length;
     net.raft(2).readIndex(5, 'confirmed');
     net.raft(2).readIndex(6, 'confirmed');
-    net.settle();
+    net.stabilize();
     expect(reads(net, 2).slice(start)).toEqual(['ctx=5 index=2', 'ctx=6 index=2']);
     expect(net.sent.map((text) => text.replace(/ctx=\d+/, 'ctx=N'))).toEqual([
       'read-index 2>1 t1 ctx=N',
@@ -42,102 +42,105 @@ describe('read index', () => {
   });
 
   it('a follower request does not confirm the reads of the leader', () => {
-    const solo = new Solo({}, SAFE).lead();
-    solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
-    solo.drain();
+    const node = new TestReplica({}, PRE_VOTE_CHECK_QUORUM).becomeLeader();
+    node.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
+    node.drain();
     // The request was sent before the leader's own read arrived.
-    solo.step('read-index', 3, 1, { context: 9 });
-    solo.raft.readIndex(1, 'confirmed');
-    const ready = solo.raft.ready();
+    node.step('read-index', 3, 1, { context: 9 });
+    node.raft.readIndex(1, 'confirmed');
+    const ready = node.raft.ready();
     expect(ready.reads).toEqual([]);
     expect(ready.messages.map(describeMessage)).toContain('read-index-reply 1>3 t1 ctx=9 index=1');
     expect(ready.messages.map(describeMessage)).toContain('heartbeat 1>2 t1 commit=1 round=1');
-    solo.step('heartbeat-reply', 3, 1, { round: 1 });
-    expect(solo.raft.ready().reads).toEqual([{ context: 1, outcome: 'ok', index: 1 }]);
+    node.step('heartbeat-reply', 3, 1, { round: 1 });
+    expect(node.raft.ready().reads).toEqual([{ context: 1, outcome: 'ok', index: 1 }]);
   });
 
   it('a follower adopts the commit index only as far as its log matches', () => {
-    const net = led();
-    net.drops = ({ kind, to }) => kind === 'append' && to === 3;
+    const net = electedGroup();
+    net.shouldDrop = ({ kind, to }) => kind === 'append' && to === 3;
     net.propose(1);
-    net.drops = () => false;
-    expect(net.view(3).commit).toBe(2);
+    net.shouldDrop = () => false;
+    expect(net.status(3).commit).toBe(2);
     net.raft(3).readIndex(5, 'confirmed');
-    net.settle();
+    net.stabilize();
     expect(reads(net, 3)).toEqual(['ctx=5 index=3']);
-    expect(net.view(3).commit).toBe(2);
+    expect(net.status(3).commit).toBe(2);
     // Replica 2 has entry 3 and learns of its commit from the reply.
-    const late = led();
-    late.drops = (message) =>
+    const late = electedGroup();
+    late.shouldDrop = (message) =>
       message.to === 2 && message.kind === 'append' && message.entries.length === 0;
     late.propose(1);
-    late.drops = () => false;
-    expect(late.view(2).commit).toBe(2);
+    late.shouldDrop = () => false;
+    expect(late.status(2).commit).toBe(2);
     late.raft(2).readIndex(6, 'confirmed');
-    late.settle();
-    expect(late.view(2).commit).toBe(3);
+    late.stabilize();
+    expect(late.status(2).commit).toBe(3);
   });
 
   it('ReadOnlyForNewLeader: waits for the no-op of the term', () => {
-    const solo = new Solo({ term: 1, log: [1, 1], commit: 1 }, SAFE).lead();
-    solo.raft.readIndex(3, 'confirmed');
-    expect(solo.drain().flatMap((ready) => ready.reads)).toEqual([]);
-    solo.step('append-reply', 2, 2, { result: { ok: true, match: at(3) }, round: 0 });
-    solo.drain();
-    solo.step('heartbeat-reply', 2, 2, { round: 1 });
-    expect(solo.drain().flatMap((ready) => ready.reads)).toEqual([
+    const node = new TestReplica(
+      { term: 1, log: [1, 1], commit: 1 },
+      PRE_VOTE_CHECK_QUORUM,
+    ).becomeLeader();
+    node.raft.readIndex(3, 'confirmed');
+    expect(node.drain().flatMap((ready) => ready.reads)).toEqual([]);
+    node.step('append-reply', 2, 2, { result: { ok: true, match: at(3) }, round: 0 });
+    node.drain();
+    node.step('heartbeat-reply', 2, 2, { round: 1 });
+    expect(node.drain().flatMap((ready) => ready.reads)).toEqual([
       { context: 3, outcome: 'ok', index: 3 },
     ]);
   });
 
   it('a sole voter confirms reads immediately', () => {
-    const solo = new Solo({ members: members([1]) });
-    solo.raft.campaign();
-    solo.drain();
-    solo.raft.readIndex(3, 'confirmed');
-    expect(solo.raft.ready().reads).toEqual([{ context: 3, outcome: 'ok', index: 1 }]);
+    const node = new TestReplica({ members: members([1]) });
+    node.raft.campaign();
+    node.drain();
+    node.raft.readIndex(3, 'confirmed');
+    expect(node.raft.ready().reads).toEqual([{ context: 3, outcome: 'ok', index: 1 }]);
   });
 
   it('an ack for an earlier round does not confirm a later read', () => {
-    const solo = new Solo({}, SAFE).lead();
-    solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
-    solo.drain();
-    solo.raft.readIndex(1, 'confirmed');
-    solo.drain();
-    solo.raft.readIndex(2, 'confirmed');
-    solo.drain();
-    solo.step('heartbeat-reply', 2, 1, { round: 1 });
-    expect(solo.raft.ready().reads.map(({ context }) => context)).toEqual([1]);
-    solo.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 2 });
-    expect(solo.raft.ready().reads.map(({ context }) => context)).toEqual([2]);
+    const node = new TestReplica({}, PRE_VOTE_CHECK_QUORUM).becomeLeader();
+    node.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 0 });
+    node.drain();
+    node.raft.readIndex(1, 'confirmed');
+    node.drain();
+    node.raft.readIndex(2, 'confirmed');
+    node.drain();
+    node.step('heartbeat-reply', 2, 1, { round: 1 });
+    expect(node.raft.ready().reads.map(({ context }) => context)).toEqual([1]);
+    node.step('append-reply', 2, 1, { result: { ok: true, match: at(1) }, round: 2 });
+    expect(node.raft.ready().reads.map(({ context }) => context)).toEqual([2]);
   });
 
   it('ReadOnlyWithLearner: a learner can read but does not count toward the quorum', () => {
-    const net = new Net([1, 2, 3, 4], {
-      config: SAFE,
+    const net = new Network([1, 2, 3, 4], {
+      config: PRE_VOTE_CHECK_QUORUM,
       members: members([1, 2, 3], { learners: [4] }),
     });
     net.campaign(1).propose(1).tickAll();
     net.sent = [];
     net.raft(4).readIndex(8, 'confirmed');
-    net.settle();
+    net.stabilize();
     expect(reads(net, 4)).toEqual(['ctx=8 index=2']);
     expect(net.sent.filter((text) => text.startsWith('heartbeat '))).toHaveLength(3);
     net.isolate(2).isolate(3);
     net.raft(4).readIndex(9, 'confirmed');
-    net.settle();
+    net.stabilize();
     expect(reads(net, 4)).toEqual(['ctx=8 index=2']);
   });
 
   it('ReadOnlyDuplicateRequest: a resent request completes the read once', () => {
-    const net = led();
+    const net = electedGroup();
     let held: string[] = [];
-    net.drops = ({ kind }) => kind === 'read-index';
+    net.shouldDrop = ({ kind }) => kind === 'read-index';
     net.raft(2).readIndex(5, 'confirmed');
-    net.settle();
+    net.stabilize();
     held = net.sent.filter((text) => text.startsWith('read-index'));
     expect(held).toHaveLength(1);
-    net.drops = () => false;
+    net.shouldDrop = () => false;
     // Lost requests are resent with the same context every heartbeat interval.
     net.tick(2);
     expect(net.sent.filter((text) => text.startsWith('read-index ')).at(-1)).toBe(held[0]);
@@ -147,31 +150,31 @@ describe('read index', () => {
   });
 
   it('NodeReadIndexToOldLeader: fails reads sent to a deposed leader', () => {
-    const net = led();
+    const net = electedGroup();
     net.isolate(1);
     net.raft(1).readIndex(4, 'confirmed');
-    net.settle();
+    net.stabilize();
     expect(reads(net, 1)).toEqual([]);
     net.tick(1, 25);
     expect(reads(net, 1)).toEqual(['ctx=4 lost']);
     net.raft(3).readIndex(6, 'confirmed');
-    net.settle().tickAll(60);
+    net.stabilize().tickAll(60);
     expect(reads(net, 3)).toContain('ctx=6 lost');
   });
 
   it('fails a read immediately when there is no leader', () => {
-    const solo = new Solo({ term: 2 });
-    solo.raft.readIndex(1, 'confirmed');
-    expect(solo.show()).toBe('ready 1\n  read ctx=1 lost');
+    const node = new TestReplica({ term: 2 });
+    node.raft.readIndex(1, 'confirmed');
+    expect(node.describeNextReady()).toBe('ready 1\n  read ctx=1 lost');
   });
 
   it('a read in a joint configuration needs both halves', () => {
     const joint = members([1, 4, 5], { outgoing: [1, 2, 3] });
-    const net = new Net([1, 2, 3, 4, 5], { config: SAFE, members: joint });
+    const net = new Network([1, 2, 3, 4, 5], { config: PRE_VOTE_CHECK_QUORUM, members: joint });
     net.campaign(1).propose(1).tickAll();
     net.isolate(4).isolate(5);
     net.raft(1).readIndex(3, 'confirmed');
-    net.settle();
+    net.stabilize();
     expect(reads(net, 1)).toEqual([]);
     net.heal().tickAll(2);
     expect(reads(net, 1)).toEqual(['ctx=3 index=2']);
@@ -179,9 +182,9 @@ describe('read index', () => {
 });
 
 describe('lease reads', () => {
-  const LEASE = { ...SAFE, leaseTicks: 10 };
-  const leased = (): Net => {
-    const net = new Net([1, 2, 3], { config: LEASE });
+  const LEASE = { ...PRE_VOTE_CHECK_QUORUM, leaseTicks: 10 };
+  const leased = (): Network => {
+    const net = new Network([1, 2, 3], { config: LEASE });
     net.tickAll(10).campaign(1).propose(1).tickAll(2);
     net.sent = [];
     return net;
@@ -191,7 +194,7 @@ describe('lease reads', () => {
     const net = leased();
     expect(net.raft(1).hasValidLease()).toBe(true);
     net.raft(1).readIndex(3, 'lease');
-    net.settle();
+    net.stabilize();
     expect(reads(net, 1)).toEqual(['ctx=3 index=2']);
     expect(net.sent).toEqual([]);
   });
@@ -199,7 +202,7 @@ describe('lease reads', () => {
   it('the lease expires before another leader can be elected', () => {
     let runs = 0;
     for (let seed = 1; seed <= 50; seed++) {
-      const net = new Net([1, 2, 3], { config: LEASE, seed });
+      const net = new Network([1, 2, 3], { config: LEASE, seed });
       net.tickAll(10).campaign(1).propose(1).tickAll(2).isolate(1);
       // Skip seeds in which another replica won the first election.
       if (!net.raft(1).hasValidLease()) continue;
@@ -207,7 +210,7 @@ describe('lease reads', () => {
       let held = 0;
       for (
         let i = 0;
-        i < 60 && net.view(2).role !== 'leader' && net.view(3).role !== 'leader';
+        i < 60 && net.status(2).role !== 'leader' && net.status(3).role !== 'leader';
         i++
       ) {
         if (net.raft(1).hasValidLease()) held++;
@@ -222,21 +225,21 @@ describe('lease reads', () => {
 
   it('a restarted replica rejects votes for the lease duration', () => {
     const vote = { lastIndex: at(0), lastTerm: 0 as never, forced: false };
-    const solo = new Solo({ term: 1 }, LEASE);
-    solo.step('vote', 2, 2, vote);
-    expect(solo.raft.status().term).toBe(1);
-    solo.tick(10).step('vote', 2, 2, vote);
-    expect(solo.messages().map(describeMessage)).toContain('vote-reply 1>2 t2 granted');
+    const node = new TestReplica({ term: 1 }, LEASE);
+    node.step('vote', 2, 2, vote);
+    expect(node.raft.status().term).toBe(1);
+    node.tick(10).step('vote', 2, 2, vote);
+    expect(node.messages().map(describeMessage)).toContain('vote-reply 1>2 t2 granted');
   });
 
   it('a transfer revokes the lease for the rest of the term', () => {
     const net = leased();
-    net.drops = ({ kind }) => kind === 'timeout-now';
+    net.shouldDrop = ({ kind }) => kind === 'timeout-now';
     net.raft(1).transferLeader(id(2));
-    net.settle();
+    net.stabilize();
     expect(net.raft(1).hasValidLease()).toBe(false);
     net.tickAll(15);
-    expect(net.view(1)).toMatchObject({ role: 'leader', transferTo: null });
+    expect(net.status(1)).toMatchObject({ role: 'leader', transferTo: null });
     expect(net.raft(1).hasValidLease()).toBe(false);
   });
 
@@ -249,10 +252,10 @@ describe('lease reads', () => {
   });
 
   it('falls back to ReadIndex when leases are disabled', () => {
-    const net = led();
+    const net = electedGroup();
     net.raft(1).readIndex(3, 'lease');
     expect(net.raft(1).hasValidLease()).toBe(false);
-    net.settle();
+    net.stabilize();
     expect(reads(net, 1)).toEqual(['ctx=3 index=2']);
     expect(net.sent).toHaveLength(4);
   });

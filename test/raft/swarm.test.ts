@@ -1,11 +1,11 @@
 /** Runs the Raft fuzzer over many seeds. A failure prints the seed that reproduces it. */
 import { describe, expect, it } from 'vitest';
-import { Swarm } from './support/swarm.js';
-import type { SwarmOptions } from './support/swarm-types.js';
+import { Fuzzer } from './support/swarm.js';
+import type { FuzzerOptions } from './support/swarm-types.js';
 
 const SEEDS = Number(process.env.RAFT_SEEDS ?? 40);
 
-function runAll(options: Omit<SwarmOptions, 'seed'>): Swarm['stats'] {
+function runAll(options: Omit<FuzzerOptions, 'seed'>): Fuzzer['stats'] {
   const sum = {
     commits: 0,
     elections: 0,
@@ -16,20 +16,20 @@ function runAll(options: Omit<SwarmOptions, 'seed'>): Swarm['stats'] {
     stalls: 0,
   };
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const swarm = new Swarm({ ...options, seed });
+    const fuzzer = new Fuzzer({ ...options, seed });
     try {
-      swarm.run();
+      fuzzer.run();
     } catch (error) {
       throw new Error(`seed ${seed}: ${(error as Error).message}`, { cause: error });
     }
-    for (const name of Object.keys(sum) as (keyof typeof sum)[]) sum[name] += swarm.stats[name];
+    for (const name of Object.keys(sum) as (keyof typeof sum)[]) sum[name] += fuzzer.stats[name];
   }
   return sum;
 }
 
 describe('fuzz', () => {
   it('three replicas on a good network make progress', () => {
-    const stats = runAll({ replicas: 3, steps: 3000, drop: 0, double: 0, crash: 0 });
+    const stats = runAll({ replicas: 3, steps: 3000, drop: 0, duplicate: 0, crash: 0 });
     expect(stats.commits).toBeGreaterThan(SEEDS * 50);
     expect(stats.reads).toBeGreaterThan(SEEDS);
   });
@@ -63,7 +63,7 @@ describe('fuzz', () => {
     const stats = runAll({
       replicas: 5,
       voters: [1, 2, 3],
-      strangers: true,
+      joinUninitialized: true,
       steps: 12_000,
       transfers: true,
       changes: true,
@@ -117,7 +117,7 @@ describe('fuzz', () => {
   it('detects an injected bug that acknowledges writes before they are durable', () => {
     const caught = Array.from({ length: SEEDS }, (_, seed) => {
       try {
-        new Swarm({ replicas: 3, steps: 8000, crash: 20, impatient: true, seed }).run();
+        new Fuzzer({ replicas: 3, steps: 8000, crash: 20, skipDurabilityWait: true, seed }).run();
         return '';
       } catch (error) {
         return (error as Error).message;

@@ -1,21 +1,21 @@
 /** Steps every message kind in every role, with stale, current and newer terms. */
 import { describe, expect, it } from 'vitest';
 import type { Message, MessageKind, RoleName } from '../../src/raft/types.js';
-import { at, entries, id, members, message, Solo, term } from './support/build.js';
+import { at, entries, id, members, message, TestReplica, term } from './support/build.js';
 
-const ROLES: Record<RoleName, () => Solo> = {
-  follower: () => new Solo({ term: 5, log: [5] }),
+const ROLES: Record<RoleName, () => TestReplica> = {
+  follower: () => new TestReplica({ term: 5, log: [5] }),
   'pre-candidate': () => {
-    const solo = new Solo({ term: 5, log: [5] }, { preVote: true });
-    solo.raft.campaign();
-    return solo;
+    const node = new TestReplica({ term: 5, log: [5] }, { preVote: true });
+    node.raft.campaign();
+    return node;
   },
   candidate: () => {
-    const solo = new Solo({ term: 4, log: [4] });
-    solo.raft.campaign();
-    return solo;
+    const node = new TestReplica({ term: 4, log: [4] });
+    node.raft.campaign();
+    return node;
   },
-  leader: () => new Solo({ term: 4, log: [4] }).lead(),
+  leader: () => new TestReplica({ term: 4, log: [4] }).becomeLeader(),
 };
 
 function sample(kind: MessageKind, t: number): Message {
@@ -64,12 +64,12 @@ const KINDS = [
 /** The current-term messages that `role` ignores, with reasons. */
 function ignored(role: RoleName): string[] {
   return KINDS.flatMap((kind) => {
-    const solo = ROLES[role]();
-    const { term: t } = solo.raft.status();
-    solo.drain();
-    solo.traced.length = 0;
-    solo.raft.step(sample(kind, t));
-    return solo.traced.filter((text) => text.startsWith('ignored')).map((text) => text.slice(8));
+    const node = ROLES[role]();
+    const { term: t } = node.raft.status();
+    node.drain();
+    node.traced.length = 0;
+    node.raft.step(sample(kind, t));
+    return node.traced.filter((text) => text.startsWith('ignored')).map((text) => text.slice(8));
   });
 }
 
@@ -125,18 +125,22 @@ describe('role × message', () => {
         const newer = ROLES[role]();
         newer.raft.step(sample(kind, before.term + 3));
         // timeout-now starts a campaign, which increments the term once more.
-        const up = kind === 'pre-vote' ? 0 : kind === 'timeout-now' ? 4 : 3;
-        expect([role, kind, newer.raft.status().term - before.term]).toEqual([role, kind, up]);
+        const termIncrease = kind === 'pre-vote' ? 0 : kind === 'timeout-now' ? 4 : 3;
+        expect([role, kind, newer.raft.status().term - before.term]).toEqual([
+          role,
+          kind,
+          termIncrease,
+        ]);
       }
     }
   });
 
   it('ignores misaddressed messages and its own', () => {
-    const solo = new Solo({ term: 5 });
-    solo.raft.step({ ...sample('vote', 9), to: id(3) });
-    solo.raft.step({ ...sample('vote', 9), from: id(1) });
-    expect(solo.raft.status().term).toBe(5);
-    expect(solo.traced).toEqual([
+    const node = new TestReplica({ term: 5 });
+    node.raft.step({ ...sample('vote', 9), to: id(3) });
+    node.raft.step({ ...sample('vote', 9), from: id(1) });
+    expect(node.raft.status().term).toBe(5);
+    expect(node.traced).toEqual([
       'ignored vote as follower: addressed to another replica',
       'ignored vote as follower: sent by this replica',
     ]);

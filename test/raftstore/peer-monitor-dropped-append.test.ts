@@ -6,7 +6,7 @@ import type { AppendFrame } from '../../src/rpc/codec/peer-codec.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../src/rpc/transport/limits.js';
 import { PeerQueues } from '../../src/rpc/transport/peer-queues.js';
 import type { TransportHandler } from '../../src/rpc/transport/transport.js';
-import { at, id, Solo } from '../raft/support/build.js';
+import { at, id, TestReplica } from '../raft/support/build.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const GROUP = groupId(1);
@@ -16,7 +16,7 @@ const QUEUE_BYTES = 4 * ENTRY_BYTES;
 
 /** Creates a leader whose send queue to replica 2 holds four entries. */
 function setup() {
-  const solo = new Solo().lead();
+  const solo = new TestReplica().becomeLeader();
   solo.drain();
   solo.step('append-reply', 2, solo.raft.status().term, {
     result: { ok: true, match: solo.raft.status().lastIndex },

@@ -2,14 +2,14 @@
 import { expect, it } from 'vitest';
 import { groupId, type NodeId, nodeId } from '../../src/common/ids.js';
 import { PeerMonitor, type PeerMonitorDeps } from '../../src/raftstore/peer-monitor.js';
-import { id, members, Solo } from '../raft/support/build.js';
+import { id, members, TestReplica } from '../raft/support/build.js';
 
 const GROUP = groupId(0);
 const LEARNER = nodeId(3);
 
 it('a quiesced leader resumes replication to a reconnected learner without a new entry', () => {
   const state = { members: members([1, 2], { learners: [3] }) };
-  const solo = new Solo(state, { quiesceTicks: 3 }).lead();
+  const solo = new TestReplica(state, { quiesceTicks: 3 }).becomeLeader();
   const { term } = solo.raft.status();
   const acknowledge = (from: number): void => {
     const match = solo.raft.status().lastIndex;

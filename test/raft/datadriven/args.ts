@@ -2,7 +2,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { ConfChange, ConfChangeSingle, EntryId, EntryMeta } from '../../../src/raft/types.js';
 import type { Command } from './script.js';
-import type { World } from './world.js';
+import type { InteractionEnv } from './world.js';
 
 export function number(text: string | undefined): number {
   const value = Number(text);
@@ -21,12 +21,12 @@ export function replicas(text: string | undefined): ReplicaId[] {
 }
 
 /** The replicas named by the first argument. `all`, the default, selects every running replica. */
-export function targets(world: World, command: Command): ReplicaId[] {
-  const [word] = command.words;
-  if (word === undefined || word === 'all') {
-    return [...world.replicas.values()].filter(({ up }) => up).map(({ id }) => id);
+export function targets(env: InteractionEnv, command: Command): ReplicaId[] {
+  const [arg] = command.args;
+  if (arg === undefined || arg === 'all') {
+    return [...env.replicas.values()].filter(({ up }) => up).map(({ id }) => id);
   }
-  return replicas(word);
+  return replicas(arg);
 }
 
 /** `10/2`: index and term. */
@@ -49,15 +49,15 @@ export function log(text: string | undefined, first: number): EntryMeta[] {
 const OPS = new Set<string>(['add-voter', 'add-learner', 'remove']);
 
 /** Parses `add-voter:4 remove:1`, optionally followed by `auto` for auto-leave. */
-export function change(words: readonly string[]): ConfChange {
-  if (words[0] === 'leave') return { kind: 'leave' };
-  const autoLeave = words.includes('auto');
-  const steps = words.filter((word) => word !== 'auto').map(step);
+export function change(args: readonly string[]): ConfChange {
+  if (args[0] === 'leave') return { kind: 'leave' };
+  const autoLeave = args.includes('auto');
+  const steps = args.filter((arg) => arg !== 'auto').map(step);
   return { kind: 'change', steps, autoLeave };
 }
 
-function step(word: string): ConfChangeSingle {
-  const [op = '', replica] = word.split(':');
-  if (!OPS.has(op)) throw new Error(`invalid configuration change '${word}'`);
+function step(arg: string): ConfChangeSingle {
+  const [op = '', replica] = arg.split(':');
+  if (!OPS.has(op)) throw new Error(`invalid configuration change '${arg}'`);
   return { op: op as ConfChangeSingle['op'], replica: number(replica) as ReplicaId };
 }

@@ -66,7 +66,7 @@ export class Disk {
   }
 
   /** The state recovered on restart, with the state machine rolled back to `applied`. */
-  restored(applied: LogIndex): InitialState {
+  recover(applied: LogIndex): InitialState {
     while (this.#configs.length > 1 && this.#configs.at(-1)!.index > applied) this.#configs.pop();
     this.applied = applied;
     const { hardState, floor, entries } = this;

@@ -5,7 +5,7 @@
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { EntryMeta, Ready } from '../../../src/raft/types.js';
 
-export class Judge {
+export class SafetyChecker {
   readonly #leaders = new Map<Term, ReplicaId>();
   readonly #applied = new Map<LogIndex, Term>();
   readonly #votes = new Map<string, ReplicaId>();

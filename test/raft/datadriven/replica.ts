@@ -14,10 +14,10 @@ import {
 import { createRaft } from '../../../src/raft/raw-node.js';
 import type { InitialState, Raft, Ready, TraceEvent } from '../../../src/raft/types.js';
 import { Disk } from './disk.js';
-import type { World } from './world.js';
+import type { InteractionEnv } from './world.js';
 
 /** Trace events to print because they are not visible in a Ready. */
-const SHOWN = new Set<TraceEvent['kind']>([
+const PRINTED_EVENTS = new Set<TraceEvent['kind']>([
   'conflict',
   'transfer',
   'quiesce',
@@ -50,15 +50,15 @@ export class Replica {
   async: boolean;
   #raft: Raft | null;
   readonly #config: RaftConfig;
-  readonly #world: World;
+  readonly #env: InteractionEnv;
 
-  constructor(world: World, { config, start, random, async }: ReplicaOptions) {
+  constructor(env: InteractionEnv, { config, start, random, async }: ReplicaOptions) {
     this.id = config.self;
     this.disk = new Disk(start);
     this.applying = start.applied;
     this.async = async;
     this.#config = config;
-    this.#world = world;
+    this.#env = env;
     this.#raft = this.#create(start, random);
   }
 
@@ -85,16 +85,16 @@ export class Replica {
   restart(applied: LogIndex, random: number): void {
     if (this.up) throw new Error(`replica ${this.id} is up`);
     this.applying = applied;
-    this.#raft = this.#create(this.disk.restored(applied), random);
+    this.#raft = this.#create(this.disk.recover(applied), random);
   }
 
   /** Calls into Raft. A failed assertion stops the replica, as in production. */
-  run(door: (raft: Raft) => void): void {
+  run(action: (raft: Raft) => void): void {
     try {
-      door(this.raft);
+      action(this.raft);
     } catch (error) {
       if ((error as Error).name !== 'AssertionError') throw error;
-      this.#world.say(`${this.id} stops: ${(error as Error).message}`);
+      this.#env.print(`${this.id} stops: ${(error as Error).message}`);
       this.crash();
     }
   }
@@ -103,10 +103,10 @@ export class Replica {
   processReady(): boolean {
     if (!this.raft.hasReady()) return false;
     const ready = this.raft.ready();
-    this.#world.say(`${this.id} ${describeReady(ready)}`);
-    this.#world.readys++;
-    this.#world.judge.onReady(this.id, ready);
-    this.#world.send(ready.messages);
+    this.#env.print(`${this.id} ${describeReady(ready)}`);
+    this.#env.readyCount++;
+    this.#env.checker.onReady(this.id, ready);
+    this.#env.send(ready.messages);
     this.writing.push(ready);
     if (ready.committed !== null) this.applying = ready.committed.to;
     if (!this.async) {
@@ -121,8 +121,8 @@ export class Replica {
     const ready = this.writing.shift();
     if (ready === undefined) return null;
     this.disk.write(ready);
-    this.#world.judge.onDurable(this.id, ready);
-    this.#world.send(ready.messagesAfterPersist);
+    this.#env.checker.onDurable(this.id, ready);
+    this.#env.send(ready.messagesAfterPersist);
     this.run((raft) => raft.advance({ kind: 'durable', number: ready.number }));
     return ready;
   }
@@ -140,9 +140,9 @@ export class Replica {
     const entry = this.disk.entries.find((candidate) => candidate.index === index);
     if (entry === undefined)
       throw new Error(`${this.id} applies ${index}, which is not on its disk`);
-    this.#world.judge.onApplied(this.id, entry);
+    this.#env.checker.onApplied(this.id, entry);
     if (entry.kind === 'config') {
-      const change = this.#world.changeAt(entry);
+      const change = this.#env.changeAt(entry);
       this.run((raft) => this.disk.onApplied(index, raft.applyConfChange(change, index)));
     } else {
       this.disk.applied = index;
@@ -163,8 +163,9 @@ export class Replica {
 
   #create(start: InitialState, random: number): Raft {
     return createRaft(this.#config, start, fixed(random), (event) => {
-      if (event.kind === 'config') this.#world.say(`${this.id} ~ ${describeTrace(event)}`);
-      else if (SHOWN.has(event.kind)) this.#world.say(`${this.id} ~ ${describeTrace(event)}`);
+      if (event.kind === 'config') this.#env.print(`${this.id} ~ ${describeTrace(event)}`);
+      else if (PRINTED_EVENTS.has(event.kind))
+        this.#env.print(`${this.id} ~ ${describeTrace(event)}`);
     });
   }
 }

@@ -2,47 +2,54 @@
  * Runs a transcript in a fresh environment. The `quietly` prefix replaces a command's output with a
  * count of Readys. A failed command prints `error: …`.
  */
-import { type Block, type Command, parseCommand, type Story } from './script.js';
-import { DOORS } from './verbs/doors.js';
-import { FORGE } from './verbs/forge.js';
-import { NETWORK } from './verbs/network.js';
-import { NODES } from './verbs/nodes.js';
-import type { Verbs } from './verbs/verb.js';
-import { VIEWS } from './verbs/views.js';
-import { WORK } from './verbs/work.js';
-import { World } from './world.js';
+import { type Block, type Command, parseCommand, type Transcript } from './script.js';
+import { RAFT_HANDLERS } from './verbs/doors.js';
+import { INJECT_HANDLERS } from './verbs/forge.js';
+import { NETWORK_HANDLERS } from './verbs/network.js';
+import { NODE_HANDLERS } from './verbs/nodes.js';
+import type { Handlers } from './verbs/verb.js';
+import { INSPECT_HANDLERS } from './verbs/views.js';
+import { READY_HANDLERS } from './verbs/work.js';
+import { InteractionEnv } from './world.js';
 
-const VERBS: Verbs = { ...NODES, ...DOORS, ...WORK, ...NETWORK, ...FORGE, ...VIEWS };
+const HANDLERS: Handlers = {
+  ...NODE_HANDLERS,
+  ...RAFT_HANDLERS,
+  ...READY_HANDLERS,
+  ...NETWORK_HANDLERS,
+  ...INJECT_HANDLERS,
+  ...INSPECT_HANDLERS,
+};
 
 /** The output of each block. */
-export function playStory(story: Story): string[] {
-  const world = new World();
-  return story.blocks.map((block) => playBlock(world, block));
+export function runTranscript(transcript: Transcript): string[] {
+  const env = new InteractionEnv();
+  return transcript.blocks.map((block) => runBlock(env, block));
 }
 
-function playBlock(world: World, { commands }: Block): string {
+function runBlock(env: InteractionEnv, { commands }: Block): string {
   for (const command of commands) {
     try {
-      if (command.verb === 'quietly') quietly(world, command);
-      else run(world, command);
+      if (command.name === 'quietly') quietly(env, command);
+      else run(env, command);
     } catch (error) {
-      world.say(`error: ${(error as Error).message}`);
+      env.print(`error: ${(error as Error).message}`);
     }
   }
-  return world.hear().join('\n') || 'ok';
+  return env.takeOutput().join('\n') || 'ok';
 }
 
-function quietly(world: World, { text }: Command): void {
-  const shown = world.hear();
-  const before = world.readys;
-  run(world, parseCommand(text.replace(/^quietly\s+/, '')));
-  world.hear();
-  for (const line of shown) world.say(line);
-  world.say(`(${world.readys - before} Readys)`);
+function quietly(env: InteractionEnv, { text }: Command): void {
+  const shown = env.takeOutput();
+  const before = env.readyCount;
+  run(env, parseCommand(text.replace(/^quietly\s+/, '')));
+  env.takeOutput();
+  for (const line of shown) env.print(line);
+  env.print(`(${env.readyCount - before} Readys)`);
 }
 
-function run(world: World, command: Command): void {
-  const verb = VERBS[command.verb];
-  if (verb === undefined) throw new Error(`unknown command '${command.verb}'`);
-  verb(world, command);
+function run(env: InteractionEnv, command: Command): void {
+  const handler = HANDLERS[command.name];
+  if (handler === undefined) throw new Error(`unknown command '${command.name}'`);
+  handler(env, command);
 }

@@ -6,8 +6,8 @@
 /** One command line: `name args… key=value…`. */
 export interface Command {
   readonly text: string;
-  readonly verb: string;
-  readonly words: readonly string[];
+  readonly name: string;
+  readonly args: readonly string[];
   readonly options: ReadonlyMap<string, string>;
 }
 
@@ -20,27 +20,27 @@ export interface Block {
   readonly expected: string;
 }
 
-export interface Story {
-  readonly why: readonly string[];
+export interface Transcript {
+  readonly description: readonly string[];
   readonly blocks: readonly Block[];
 }
 
-const BAR = '----';
+const SEPARATOR = '----';
 
-export function parseStory(text: string): Story {
+export function parseTranscript(text: string): Transcript {
   const paragraphs = split(text);
   const [head, ...rest] = paragraphs;
   if (head === undefined || !head.lines.every((line) => line.startsWith('#'))) {
     throw new Error('a transcript must start with a description in # lines');
   }
-  return { why: head.lines, blocks: rest.map(parseBlock) };
+  return { description: head.lines, blocks: rest.map(parseBlock) };
 }
 
-export function renderStory(story: Story, outputs: readonly string[]): string {
-  const blocks = story.blocks.map(({ comments, commands }, i) =>
-    [...comments, ...commands.map(({ text }) => text), BAR, outputs[i]].join('\n'),
+export function renderTranscript(transcript: Transcript, outputs: readonly string[]): string {
+  const blocks = transcript.blocks.map(({ comments, commands }, i) =>
+    [...comments, ...commands.map(({ text }) => text), SEPARATOR, outputs[i]].join('\n'),
   );
-  return `${[story.why.join('\n'), ...blocks].join('\n\n')}\n`;
+  return `${[transcript.description.join('\n'), ...blocks].join('\n\n')}\n`;
 }
 
 interface Paragraph {
@@ -66,22 +66,27 @@ function split(text: string): Paragraph[] {
 }
 
 function parseBlock({ line, lines }: Paragraph): Block {
-  const bar = lines.indexOf(BAR);
-  const head = bar < 0 ? lines : lines.slice(0, bar);
+  const separator = lines.indexOf(SEPARATOR);
+  const head = separator < 0 ? lines : lines.slice(0, separator);
   const comments = head.filter((text) => text.startsWith('#'));
   const commands = head.filter((text) => !text.startsWith('#')).map(parseCommand);
   if (commands.length === 0) throw new Error(`line ${line}: a block without a command`);
-  return { line, comments, commands, expected: bar < 0 ? '' : lines.slice(bar + 1).join('\n') };
+  return {
+    line,
+    comments,
+    commands,
+    expected: separator < 0 ? '' : lines.slice(separator + 1).join('\n'),
+  };
 }
 
 export function parseCommand(text: string): Command {
-  const [verb = '', ...parts] = text.trim().split(/\s+/);
-  const words: string[] = [];
+  const [name = '', ...parts] = text.trim().split(/\s+/);
+  const args: string[] = [];
   const options = new Map<string, string>();
   for (const part of parts) {
     const at = part.indexOf('=');
-    if (at < 0) words.push(part);
+    if (at < 0) args.push(part);
     else options.set(part.slice(0, at), part.slice(at + 1));
   }
-  return { text, verb, words, options };
+  return { text, name, args, options };
 }

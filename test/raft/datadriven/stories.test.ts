@@ -5,30 +5,30 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { playStory } from './runner.js';
-import { parseStory, renderStory } from './script.js';
+import { runTranscript } from './runner.js';
+import { parseTranscript, renderTranscript } from './script.js';
 
 const HERE = import.meta.dirname;
-const stories = readdirSync(HERE, { recursive: true, encoding: 'utf8' })
+const transcripts = readdirSync(HERE, { recursive: true, encoding: 'utf8' })
   .filter((path) => path.endsWith('.txt'))
   .sort();
 
 describe('interaction', () => {
-  it.each(stories)('%s', (path) => {
+  it.each(transcripts)('%s', (path) => {
     const file = join(HERE, path);
     const text = readFileSync(file, 'utf8');
-    const story = parseStory(text);
-    const outputs = playStory(story);
-    const played = renderStory(story, outputs);
-    if (process.env.REWRITE === '1') writeFileSync(file, played);
-    else expect(played).toBe(text);
-    expect(story.blocks.at(-1)?.commands.map(({ verb }) => verb)).toEqual(['end']);
-    const wrong = story.blocks.filter(({ comments }, i) => {
-      const said = comments.some((line) => line.includes('cannot'));
-      return outputs[i]?.includes('error: ') && !said;
+    const transcript = parseTranscript(text);
+    const outputs = runTranscript(transcript);
+    const actual = renderTranscript(transcript, outputs);
+    if (process.env.REWRITE === '1') writeFileSync(file, actual);
+    else expect(actual).toBe(text);
+    expect(transcript.blocks.at(-1)?.commands.map(({ name }) => name)).toEqual(['end']);
+    const unexpectedErrors = transcript.blocks.filter(({ comments }, i) => {
+      const errorExpected = comments.some((line) => line.includes('cannot'));
+      return outputs[i]?.includes('error: ') && !errorExpected;
     });
     expect(
-      wrong.map(
+      unexpectedErrors.map(
         ({ line }) =>
           `line ${line}: unexpected error (an expected one needs "cannot" in its comment)`,
       ),

@@ -2,19 +2,19 @@
 import type { ReplicaId } from '../../../src/common/ids.js';
 import { describeMessage } from '../../../src/raft/describe.js';
 import type { ConfChange, EntryMeta, Message } from '../../../src/raft/types.js';
-import { Judge } from './judge.js';
+import { SafetyChecker } from './judge.js';
 import type { Replica } from './replica.js';
 
-export class World {
+export class InteractionEnv {
   readonly replicas = new Map<ReplicaId, Replica>();
   /** Oldest first. */
-  underWay: Message[] = [];
-  readonly judge = new Judge();
+  inFlight: Message[] = [];
+  readonly checker = new SafetyChecker();
   /** Readys taken so far. */
-  readys = 0;
-  readonly #cut = new Set<string>();
+  readyCount = 0;
+  readonly #block = new Set<string>();
   readonly #changes = new Map<string, ConfChange>();
-  #said: string[] = [];
+  #output: string[] = [];
 
   replica(id: ReplicaId): Replica {
     const replica = this.replicas.get(id);
@@ -22,58 +22,58 @@ export class World {
     return replica;
   }
 
-  say(line: string): void {
-    this.#said.push(line);
+  print(line: string): void {
+    this.#output.push(line);
   }
 
   /** Returns and clears the buffered output. */
-  hear(): string[] {
-    const said = this.#said;
-    this.#said = [];
-    return said;
+  takeOutput(): string[] {
+    const output = this.#output;
+    this.#output = [];
+    return output;
   }
 
   send(messages: readonly Message[]): void {
     for (const message of messages) {
-      if (this.#cut.has(`${message.from}>${message.to}`)) this.lose(message);
-      else this.underWay.push(message);
+      if (this.#block.has(`${message.from}>${message.to}`)) this.drop(message);
+      else this.inFlight.push(message);
     }
   }
 
   /** Removes and returns the matching in-flight messages, in order. */
-  take(wanted: (message: Message) => boolean): Message[] {
+  take(matches: (message: Message) => boolean): Message[] {
     const taken: Message[] = [];
     const left: Message[] = [];
-    for (const message of this.underWay) (wanted(message) ? taken : left).push(message);
-    this.underWay = left;
+    for (const message of this.inFlight) (matches(message) ? taken : left).push(message);
+    this.inFlight = left;
     return taken;
   }
 
-  sayMessage(what: string, message: Message): void {
-    this.say(`${what} ${describeMessage(message)}`);
+  printMessage(prefix: string, message: Message): void {
+    this.print(`${prefix} ${describeMessage(message)}`);
   }
 
-  lose(message: Message): void {
-    this.sayMessage('lost', message);
+  drop(message: Message): void {
+    this.printMessage('lost', message);
   }
 
   /** Delivers a message, or drops it if the recipient is not running. */
   deliver(message: Message): void {
     const target = this.replicas.get(message.to);
-    if (target === undefined || !target.up) this.lose(message);
+    if (target === undefined || !target.up) this.drop(message);
     else target.run((raft) => raft.step(message));
   }
 
   /** Blocks messages from `from` to `to`. */
-  cut(from: ReplicaId, to: ReplicaId): void {
-    this.#cut.add(`${from}>${to}`);
+  block(from: ReplicaId, to: ReplicaId): void {
+    this.#block.add(`${from}>${to}`);
   }
 
   heal(): void {
-    this.#cut.clear();
+    this.#block.clear();
   }
 
-  noteChange({ index, term }: { index: number; term: number }, change: ConfChange): void {
+  recordChange({ index, term }: { index: number; term: number }, change: ConfChange): void {
     this.#changes.set(`${index}/${term}`, change);
   }
 

@@ -5,11 +5,11 @@ import type { LogIndex } from '../../../src/common/ids.js';
 import { RaftLog } from '../../../src/raft/log/log.js';
 import { EntrySizes } from '../../../src/raft/log/sizes.js';
 import type { EntryMeta } from '../../../src/raft/types.js';
-import { at, entries, members, restored, term } from '../support/build.js';
+import { at, entries, initialState, members, term } from '../support/build.js';
 
-const fresh = (terms: number[], floor: [number, number] = [0, 0], commit?: number): RaftLog =>
+const createLog = (terms: number[], floor: [number, number] = [0, 0], commit?: number): RaftLog =>
   new RaftLog(
-    restored(
+    initialState(
       { log: terms, floor, ...(commit === undefined ? {} : { commit, applied: floor[0] }) },
       members([1]),
     ),
@@ -111,7 +111,7 @@ describe('log', () => {
   it('matches the reference model', () => {
     fc.assert(
       fc.property(fc.array(op, { maxLength: 60 }), (steps) => {
-        const log = fresh([]);
+        const log = createLog([]);
         const model = new Model();
         steps.forEach((step, i) => {
           run(log, model, step, i + 1);
@@ -132,7 +132,7 @@ describe('log', () => {
   });
 
   it('append ABA: a late completion of overwritten entries changes nothing', () => {
-    const log = fresh([]);
+    const log = createLog([]);
     log.truncateAndAppend(entries([1, 1, 1]));
     log.takeUnstableEntries(1);
     // Term 2 overwrites 2 and 3; a leader of term 3 brings back what term 1 had at 2.
@@ -149,7 +149,7 @@ describe('log', () => {
   });
 
   it('findConflictByTerm skips whole terms', () => {
-    const log = fresh([1, 1, 3, 3, 5, 5]);
+    const log = createLog([1, 1, 3, 3, 5, 5]);
     expect(log.findConflictByTerm(at(6), term(5))).toBe(6);
     expect(log.findConflictByTerm(at(6), term(4))).toBe(4);
     expect(log.findConflictByTerm(at(3), term(3))).toBe(3);
@@ -158,16 +158,16 @@ describe('log', () => {
   });
 
   it('starts its cursors at a non-zero floor', () => {
-    const log = fresh([5, 6], [10, 5]);
+    const log = createLog([5, 6], [10, 5]);
     expect([log.floor.index, log.applied, log.committed, log.last]).toEqual([10, 10, 10, 12]);
     expect([log.termAt(at(9)), log.termAt(at(10)), log.termAt(at(12))]).toEqual([null, 5, 6]);
   });
 
   it('retains entries after a snapshot only if its index and term match', () => {
-    const held = fresh([1, 1, 1, 2], [0, 0], 1);
-    held.restore({ floor: { index: at(3), term: term(1) }, members: members([1]) });
-    expect([held.last, held.committed, held.floor.index]).toEqual([4, 3, 3]);
-    const other = fresh([1, 1, 1, 2], [0, 0], 1);
+    const matching = createLog([1, 1, 1, 2], [0, 0], 1);
+    matching.restore({ floor: { index: at(3), term: term(1) }, members: members([1]) });
+    expect([matching.last, matching.committed, matching.floor.index]).toEqual([4, 3, 3]);
+    const other = createLog([1, 1, 1, 2], [0, 0], 1);
     other.restore({ floor: { index: at(3), term: term(2) }, members: members([1]) });
     expect([other.last, other.committed, other.lastTerm]).toEqual([3, 3, 2]);
     expect(other.nextCommitted).toBeNull();
@@ -176,17 +176,17 @@ describe('log', () => {
   it('reports whether stored entries after a snapshot must be retained', () => {
     const restore = (log: RaftLog, index: number, t: number): void =>
       log.restore({ floor: { index: at(index), term: term(t) }, members: members([1]) });
-    const held = fresh([1, 1, 1, 2]);
-    restore(held, 3, 1);
-    expect(held.takeSnapshot(1)?.keepsAbove).toBe(true);
-    const cleared = fresh([1, 1, 1, 2]);
+    const matching = createLog([1, 1, 1, 2]);
+    restore(matching, 3, 1);
+    expect(matching.takeSnapshot(1)?.keepsAbove).toBe(true);
+    const cleared = createLog([1, 1, 1, 2]);
     restore(cleared, 2, 3);
     // The stored entry 4 is stale, even though the new log also reaches index 4.
     cleared.truncateAndAppend(entries([3, 3], 3));
     expect(cleared.takeSnapshot(1)?.keepsAbove).toBe(false);
     expect(cleared.takeUnstableEntries(1)).toEqual(entries([3, 3], 3));
     // Two snapshots before the next Ready; the first one cleared the log.
-    const twice = fresh([1, 1, 1, 2]);
+    const twice = createLog([1, 1, 1, 2]);
     restore(twice, 1, 3);
     twice.truncateAndAppend(entries([3], 2));
     restore(twice, 2, 3);
@@ -194,7 +194,7 @@ describe('log', () => {
   });
 
   it('returns no committed entries while a snapshot is being installed', () => {
-    const log = fresh([1, 1, 1, 1], [0, 0], 0);
+    const log = createLog([1, 1, 1, 1], [0, 0], 0);
     log.restore({ floor: { index: at(2), term: term(1) }, members: members([1]) });
     log.commitTo(at(4));
     expect(log.nextCommitted).toBeNull();
@@ -219,13 +219,13 @@ describe('log', () => {
   });
 
   it('throws on invariant violations', () => {
-    const log = fresh([1, 1], [0, 0], 2);
+    const log = createLog([1, 1], [0, 0], 2);
     expect(() => log.truncateAndAppend(entries([2], 2))).toThrow(
       'cannot overwrite a committed entry',
     );
     expect(() => log.commitTo(at(3))).toThrow('commit index is beyond the last index');
     expect(() => log.appliedTo(at(1))).toThrow('applied index is beyond');
     expect(() => log.compact(at(2))).toThrow('cannot compact beyond the applied index');
-    expect(() => fresh([1], [0, 0], 2)).toThrow('committed ≤ last');
+    expect(() => createLog([1], [0, 0], 2)).toThrow('committed ≤ last');
   });
 });

@@ -35,18 +35,18 @@ describe('nextConfState', () => {
   it('joint_safety, simple_safety: any chain of changes keeps the invariants', () => {
     fc.assert(
       fc.property(fc.array(change, { maxLength: 20 }), (chain) => {
-        let now = members([1, 2, 3]);
+        let current = members([1, 2, 3]);
         for (const next of chain) {
-          const result = nextConfState(now, next);
+          const result = nextConfState(current, next);
           if (!result.ok) continue;
-          const before = now;
-          now = result.members;
-          checkConfInvariants(now);
-          if (isJoint(before) || isJoint(now)) continue;
+          const before = current;
+          current = result.members;
+          checkConfInvariants(current);
+          if (isJoint(before) || isJoint(current)) continue;
           // Consecutive simple configurations must have overlapping majorities.
           const differing =
-            before.voters.filter((v) => !now.voters.includes(v)).length +
-            now.voters.filter((v) => !before.voters.includes(v)).length;
+            before.voters.filter((v) => !current.voters.includes(v)).length +
+            current.voters.filter((v) => !before.voters.includes(v)).length;
           expect(differing).toBeLessThanOrEqual(1);
         }
       }),
@@ -79,10 +79,10 @@ describe('nextConfState', () => {
           : joint;
         let oneByOne = start;
         const order = { 'add-voter': 0, 'add-learner': 1, remove: 2 };
-        for (const one of [...list].sort((a, b) => order[a.op] - order[b.op])) {
+        for (const single of [...list].sort((a, b) => order[a.op] - order[b.op])) {
           const result = nextConfState(oneByOne, {
             kind: 'change',
-            steps: [one],
+            steps: [single],
             autoLeave: false,
           });
           if (result.ok) oneByOne = result.members;

@@ -67,7 +67,7 @@ export interface State {
   readonly members?: ConfState;
 }
 
-export function restored(state: State, fallback: ConfState): InitialState {
+export function initialState(state: State, fallback: ConfState): InitialState {
   const [index, floorTerm] = state.floor ?? [0, 0];
   const log = state.log ?? [];
   const list = log.every((item) => typeof item === 'number')
@@ -103,14 +103,14 @@ export function message<K extends MessageKind>(
 }
 
 /** A single replica, for which the test acts as network, disk and state machine. */
-export class Solo {
+export class TestReplica {
   readonly raft: Raft;
   readonly traced: string[] = [];
 
   constructor(state: State = {}, config: Partial<RaftConfig> = {}, random?: Prng) {
     this.raft = createRaft(
       { ...CONFIG, ...config },
-      restored(state, members([1, 2, 3])),
+      initialState(state, members([1, 2, 3])),
       random ?? createPrng(1),
       (event) => this.traced.push(describeTrace(event)),
     );
@@ -132,7 +132,7 @@ export class Solo {
   #self = 1;
 
   /** Takes the next Ready and formats it without completing it. */
-  show(): string {
+  describeNextReady(): string {
     return this.raft.hasReady() ? describeReady(this.raft.ready()) : '(nothing)';
   }
 
@@ -150,7 +150,7 @@ export class Solo {
     return readys;
   }
 
-  drained(): string {
+  drainToText(): string {
     return this.drain().map(describeReady).join('\n');
   }
 
@@ -160,7 +160,7 @@ export class Solo {
   }
 
   /** Wins an election with the votes of 2 and 3, completing all Readys. */
-  lead(): this {
+  becomeLeader(): this {
     this.raft.campaign();
     this.drain();
     for (const kind of ['pre-vote-reply', 'vote-reply'] as const) {

@@ -16,9 +16,9 @@ import type {
   Raft,
   ReadState,
 } from '../../../src/raft/types.js';
-import { CONFIG, id, members, restored, type State } from './build.js';
+import { CONFIG, id, initialState, members, type State } from './build.js';
 
-export interface NetNode {
+export interface NetworkNode {
   readonly raft: Raft;
   log: EntryMeta[];
   applied: number;
@@ -26,7 +26,7 @@ export interface NetNode {
   readonly traced: string[];
 }
 
-export interface NetOptions {
+export interface NetworkOptions {
   readonly config?: Partial<RaftConfig>;
   /** Initial state by replica ID. */
   readonly states?: Readonly<Record<number, State>>;
@@ -35,19 +35,19 @@ export interface NetOptions {
   readonly seed?: number;
 }
 
-export class Net {
-  readonly nodes = new Map<number, NetNode>();
+export class Network {
+  readonly nodes = new Map<number, NetworkNode>();
   /** Every message sent since the last `heal`, formatted. */
   sent: string[] = [];
   /** Returns true for messages to drop. */
-  drops: (message: Message) => boolean = () => false;
+  shouldDrop: (message: Message) => boolean = () => false;
   readonly #changes = new Map<string, ConfChange>();
   readonly #cut = new Set<string>();
 
-  constructor(ids: readonly number[], options: NetOptions = {}) {
+  constructor(ids: readonly number[], options: NetworkOptions = {}) {
     const all = options.members ?? members([...ids]);
     for (const n of ids) {
-      const start = restored(options.states?.[n] ?? {}, all);
+      const start = initialState(options.states?.[n] ?? {}, all);
       const traced: string[] = [];
       const raft = createRaft(
         { ...CONFIG, ...options.config, ...options.configs?.[n], self: id(n) },
@@ -64,12 +64,12 @@ export class Net {
     return this.nodes.get(n)!.raft;
   }
 
-  view(n: number): ReturnType<Raft['status']> {
+  status(n: number): ReturnType<Raft['status']> {
     return this.raft(n).status();
   }
 
   /** Processes Readys and delivers messages until none remain. */
-  settle(): this {
+  stabilize(): this {
     for (let i = 0; i < 1000; i++) {
       const batch: Message[] = [];
       let busy = false;
@@ -88,7 +88,7 @@ export class Net {
   tick(n: number, count = 1): this {
     for (let i = 0; i < count; i++) {
       this.raft(n).tick();
-      this.settle();
+      this.stabilize();
     }
     return this;
   }
@@ -100,18 +100,18 @@ export class Net {
 
   campaign(n: number): this {
     this.raft(n).campaign();
-    return this.settle();
+    return this.stabilize();
   }
 
   propose(n: number, sizes: number[] = [1]): this {
     this.raft(n).propose(sizes);
-    return this.settle();
+    return this.stabilize();
   }
 
   change(n: number, change: ConfChange): ReturnType<Raft['proposeConfChange']> {
     const proposal = this.raft(n).proposeConfChange(change, 9);
     if (proposal.ok) this.#changes.set(`${proposal.index}/${proposal.term}`, change);
-    this.settle();
+    this.stabilize();
     return proposal;
   }
 
@@ -127,19 +127,19 @@ export class Net {
 
   heal(): this {
     this.#cut.clear();
-    this.drops = () => false;
+    this.shouldDrop = () => false;
     this.sent = [];
     return this;
   }
 
   leaders(): number[] {
-    return [...this.nodes.keys()].filter((n) => this.view(n).role === 'leader');
+    return [...this.nodes.keys()].filter((n) => this.status(n).role === 'leader');
   }
 
   /** `2:leader/3` for each replica: role and term. */
   roles(): string {
     return [...this.nodes.keys()]
-      .map((n) => `${n}:${this.view(n).role}/${this.view(n).term}`)
+      .map((n) => `${n}:${this.status(n).role}/${this.status(n).term}`)
       .join(' ');
   }
 
@@ -150,7 +150,7 @@ export class Net {
     );
   }
 
-  #complete(node: NetNode): Message[] {
+  #complete(node: NetworkNode): Message[] {
     const ready = node.raft.ready();
     if (ready.snapshot !== null) {
       const { floor, keepsAbove } = ready.snapshot;
@@ -172,7 +172,7 @@ export class Net {
     return [...ready.messages, ...ready.messagesAfterPersist];
   }
 
-  #apply(node: NetNode, index: LogIndex): void {
+  #apply(node: NetworkNode, index: LogIndex): void {
     const entry = node.log.find((candidate) => candidate.index === index)!;
     if (entry.kind === 'config') {
       const change = this.#changes.get(`${index}/${entry.term}`);
@@ -185,7 +185,7 @@ export class Net {
   #deliver(message: Message): void {
     this.sent.push(describeMessage(message));
     const { from, to } = message;
-    if (this.#cut.has(`${from}>${to}`) || this.drops(message)) return;
+    if (this.#cut.has(`${from}>${to}`) || this.shouldDrop(message)) return;
     this.nodes.get(to as ReplicaId)?.raft.step(message);
   }
 }

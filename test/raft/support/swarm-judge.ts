@@ -6,7 +6,7 @@ import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { Raft, Ready } from '../../../src/raft/types.js';
 import { check, key, NONE, type Replica, type Stats } from './swarm-types.js';
 
-export class Judge {
+export class SafetyChecker {
   readonly #replicas: readonly Replica[];
   readonly #stats: Stats;
   readonly #leaders = new Map<Term, ReplicaId>();
@@ -38,10 +38,10 @@ export class Judge {
   }
 
   /** A leader acknowledges a write to the client when it applies its own proposal. */
-  onAnswers(raft: Raft, index: LogIndex, proposedIn: Term): void {
+  onClientAck(raft: Raft, index: LogIndex, proposedIn: Term): void {
     const { role, term } = raft.status();
-    const answers = role === 'leader' && term === proposedIn;
-    if (answers && index > this.#acknowledged) this.#acknowledged = index;
+    const acknowledges = role === 'leader' && term === proposedIn;
+    if (acknowledges && index > this.#acknowledged) this.#acknowledged = index;
   }
 
   onReady(replica: Replica, ready: Ready, leads: boolean): void {

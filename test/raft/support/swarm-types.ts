@@ -11,17 +11,17 @@ import type {
   Ready,
 } from '../../../src/raft/types.js';
 
-export interface SwarmOptions {
+export interface FuzzerOptions {
   readonly seed: number;
   readonly replicas: number;
   readonly steps: number;
   readonly voters?: readonly number[];
   /** Joining replicas start with an empty configuration instead of the bootstrap one. */
-  readonly strangers?: boolean;
+  readonly joinUninitialized?: boolean;
   readonly config?: Partial<RaftConfig>;
   /** Fault probabilities, per thousand. */
   readonly drop?: number;
-  readonly double?: number;
+  readonly duplicate?: number;
   readonly crash?: number;
   readonly changes?: boolean;
   readonly transfers?: boolean;
@@ -29,7 +29,7 @@ export interface SwarmOptions {
   /** Keeps clocks in step, as leases require: every replica ticks once before any ticks again. */
   readonly lockstep?: boolean;
   /** Injects a bug: Readys are reported durable before they are written. */
-  readonly impatient?: boolean;
+  readonly skipDurabilityWait?: boolean;
 }
 
 export interface Disk {
@@ -58,8 +58,8 @@ export interface Replica {
 export const NONE = 0 as LogIndex;
 export const key = (index: number, term: number): string => `${index}/${term}`;
 
-export function check(condition: boolean, what: string): asserts condition {
-  if (!condition) throw new Error(`invariant violated: ${what}`);
+export function check(condition: boolean, invariant: string): asserts condition {
+  if (!condition) throw new Error(`invariant violated: ${invariant}`);
 }
 
 export interface Stats {
@@ -72,11 +72,11 @@ export interface Stats {
   stalls: number;
 }
 
-export function firstMembers(options: SwarmOptions, id: ReplicaId): ConfState {
+export function initialMembers(options: FuzzerOptions, id: ReplicaId): ConfState {
   const all = Array.from({ length: options.replicas }, (_, i) => i + 1);
-  const founders = (options.voters ?? all) as ReplicaId[];
+  const bootstrapVoters = (options.voters ?? all) as ReplicaId[];
   return {
-    voters: options.strangers && !founders.includes(id) ? [] : founders,
+    voters: options.joinUninitialized && !bootstrapVoters.includes(id) ? [] : bootstrapVoters,
     outgoing: [],
     learners: [],
     learnersNext: [],

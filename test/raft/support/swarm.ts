@@ -15,21 +15,21 @@ import type {
   Ready,
 } from '../../../src/raft/types.js';
 import { hasReached, isKnownStall, newestLeader } from './swarm-heal.js';
-import { Judge } from './swarm-judge.js';
+import { SafetyChecker } from './swarm-judge.js';
 import {
   check,
-  firstMembers,
+  type FuzzerOptions,
+  initialMembers,
   key,
   newReplica,
   type Replica,
   type Stats,
-  type SwarmOptions,
 } from './swarm-types.js';
 
-export class Swarm {
+export class Fuzzer {
   readonly random: Prng;
   readonly replicas: Replica[];
-  readonly options: SwarmOptions;
+  readonly options: FuzzerOptions;
   readonly stats: Stats = {
     commits: 0,
     elections: 0,
@@ -40,18 +40,18 @@ export class Swarm {
     stalls: 0,
   };
   #network: Message[] = [];
-  readonly #judge: Judge;
+  readonly #checker: SafetyChecker;
   #changes = new Map<string, ConfChange>();
   #cut = new Set<string>();
-  #calm = false;
+  #faultsDisabled = false;
   #ticked = new Set<ReplicaId>();
 
-  constructor(options: SwarmOptions) {
+  constructor(options: FuzzerOptions) {
     this.options = options;
     this.random = createPrng(options.seed);
     const ids = Array.from({ length: options.replicas }, (_, i) => (i + 1) as ReplicaId);
-    this.replicas = ids.map((id) => newReplica(id, firstMembers(options, id)));
-    this.#judge = new Judge(this.replicas, this.stats);
+    this.replicas = ids.map((id) => newReplica(id, initialMembers(options, id)));
+    this.#checker = new SafetyChecker(this.replicas, this.stats);
     for (const replica of this.replicas) this.#start(replica);
   }
 
@@ -90,15 +90,15 @@ export class Swarm {
       createPrng(this.random.below(2 ** 31)),
       (event) => {
         if (event.kind === 'commit' && replica.raft?.status().role === 'leader') {
-          this.#judge.onLeaderCommit(replica, event.index, event.term);
+          this.#checker.onLeaderCommit(replica, event.index, event.term);
         }
       },
     );
     replica.raft = raft;
   }
 
-  #chance(perThousand: number): boolean {
-    return !this.#calm && this.random.below(1000) < perThousand;
+  #roll(perThousand: number): boolean {
+    return !this.#faultsDisabled && this.random.below(1000) < perThousand;
   }
 
   #pick<T>(list: readonly T[]): T {
@@ -107,9 +107,9 @@ export class Swarm {
 
   #chaos(): void {
     const { options } = this;
-    if (this.#chance(3)) {
+    if (this.#roll(3)) {
       this.#cut.clear();
-      if (this.#chance(700)) {
+      if (this.#roll(700)) {
         for (let i = this.random.below(4); i >= 0; i--) {
           this.#cut.add(`${this.#pick(this.replicas).id}>${this.#pick(this.replicas).id}`);
         }
@@ -117,10 +117,10 @@ export class Swarm {
     }
     const replica = this.#pick(this.replicas);
     if (replica.raft === null) {
-      if (this.#chance(100)) this.#start(replica);
+      if (this.#roll(100)) this.#start(replica);
       return;
     }
-    if (this.#chance(options.crash ?? 3)) {
+    if (this.#roll(options.crash ?? 3)) {
       this.#crash(replica);
       return;
     }
@@ -137,7 +137,7 @@ export class Swarm {
         this.#deliver();
         return;
       case 3:
-        this.#take(replica, raft);
+        this.#takeReady(replica, raft);
         return;
       case 4:
       case 5:
@@ -145,14 +145,14 @@ export class Swarm {
         return;
       case 6: {
         const sizes = Array.from({ length: 1 + this.random.below(3) }, () => this.random.below(40));
-        if (this.#chance(400)) raft.propose(sizes);
+        if (this.#roll(400)) raft.propose(sizes);
         return;
       }
       case 7:
         this.#read(raft);
         return;
       default:
-        this.#unusual(replica, raft);
+        this.#rareAction(replica, raft);
     }
   }
 
@@ -166,30 +166,30 @@ export class Swarm {
     raft.tick();
   }
 
-  #unusual(replica: Replica, raft: Raft): void {
+  #rareAction(replica: Replica, raft: Raft): void {
     const other = this.#pick(this.replicas).id;
     switch (this.random.below(10)) {
       case 0:
-        if (this.options.transfers && this.#chance(100)) raft.transferLeader(other);
+        if (this.options.transfers && this.#roll(100)) raft.transferLeader(other);
         return;
       case 1:
-        if (this.options.changes && this.#chance(300)) this.#change(raft);
+        if (this.options.changes && this.#roll(300)) this.#change(raft);
         return;
       case 2:
-        if (this.#chance(200)) raft.connectionLost();
-        else if (this.#chance(100)) raft.wake();
+        if (this.#roll(200)) raft.connectionLost();
+        else if (this.#roll(100)) raft.wake();
         return;
       case 3:
-        if (this.#chance(100)) raft.setLeaderConnected(this.random.below(2) === 0);
+        if (this.#roll(100)) raft.setLeaderConnected(this.random.below(2) === 0);
         return;
       case 4:
-        if (this.#chance(50)) raft.setMayLead(this.random.below(3) > 0);
+        if (this.#roll(50)) raft.setMayLead(this.random.below(3) > 0);
         return;
       case 5:
         raft.reportUnreachable(other);
         return;
       case 6:
-        if (this.#chance(200)) {
+        if (this.#roll(200)) {
           raft.pauseAppends(other);
           replica.paused.push(other);
         }
@@ -199,7 +199,7 @@ export class Swarm {
         replica.paused = [];
         return;
       default:
-        if (this.options.compaction && this.#chance(300)) this.#flush(replica, raft);
+        if (this.options.compaction && this.#roll(300)) this.#flush(replica, raft);
     }
   }
 
@@ -219,8 +219,8 @@ export class Swarm {
   }
 
   #read(raft: Raft): void {
-    if (!this.#chance(300)) return;
-    const context = this.#judge.newRead();
+    if (!this.#roll(300)) return;
+    const context = this.#checker.newRead();
     raft.readIndex(context, this.random.below(2) === 0 ? 'lease' : 'confirmed');
   }
 
@@ -244,27 +244,27 @@ export class Swarm {
     this.stats.crashes++;
     // A random prefix of the pending writes reaches the disk.
     for (let left = this.random.below(replica.writing.length + 1); left > 0; left--) {
-      this.#judge.write(replica, replica.writing.shift()!);
+      this.#checker.write(replica, replica.writing.shift()!);
     }
     replica.raft = null;
     replica.writing = [];
     // Messages in flight to the crashed process are lost.
     const lost = this.#network.filter(({ to }) => to === replica.id);
     this.#network = this.#network.filter(({ to }) => to !== replica.id);
-    for (const message of [...lost, ...replica.offered]) this.#lose(message);
-    if (this.#chance(500)) this.#start(replica);
+    for (const message of [...lost, ...replica.offered]) this.#drop(message);
+    if (this.#roll(500)) this.#start(replica);
   }
 
   #deliver(): void {
     if (this.#network.length === 0) return;
-    const at = this.#calm ? 0 : this.random.below(Math.min(this.#network.length, 30));
-    const message = this.#chance(this.options.double ?? 50)
+    const at = this.#faultsDisabled ? 0 : this.random.below(Math.min(this.#network.length, 30));
+    const message = this.#roll(this.options.duplicate ?? 50)
       ? this.#network[at]!
       : this.#network.splice(at, 1)[0]!;
     const replica = this.replicas[message.to - 1]!;
     const cut = this.#cut.has(`${message.from}>${message.to}`);
-    if (replica.raft === null || cut || this.#chance(this.options.drop ?? 50)) {
-      this.#lose(message);
+    if (replica.raft === null || cut || this.#roll(this.options.drop ?? 50)) {
+      this.#drop(message);
       return;
     }
     if (message.kind === 'snapshot') replica.offered.push(message);
@@ -278,16 +278,16 @@ export class Swarm {
   }
 
   /** The sender is always told when a snapshot transfer fails. */
-  #lose(message: Message): void {
+  #drop(message: Message): void {
     if (message.kind !== 'snapshot') return;
     this.replicas[message.from - 1]!.raft?.reportSnapshot(message.to, 'failed');
   }
 
-  #take(replica: Replica, raft: Raft): void {
+  #takeReady(replica: Replica, raft: Raft): void {
     if (!raft.hasReady()) return;
     const before = raft.status();
     const ready = raft.ready();
-    this.#judge.onReady(replica, ready, before.role === 'leader');
+    this.#checker.onReady(replica, ready, before.role === 'leader');
     if (ready.snapshot !== null) {
       const { floor, members, keepsAbove } = ready.snapshot;
       replica.log = keepsAbove ? replica.log.filter(({ index }) => index > floor.index) : [];
@@ -301,7 +301,7 @@ export class Swarm {
     }
     replica.writing.push(ready);
     for (const message of ready.messages) this.#network.push(message);
-    if (this.options.impatient) {
+    if (this.options.skipDurabilityWait) {
       for (const message of ready.messagesAfterPersist) this.#network.push(message);
       raft.advance({ kind: 'durable', number: ready.number });
     }
@@ -311,8 +311,8 @@ export class Swarm {
   #complete(replica: Replica, raft: Raft): void {
     const ready = replica.writing.shift();
     if (ready === undefined) return;
-    this.#judge.write(replica, ready);
-    if (this.options.impatient) return;
+    this.#checker.write(replica, ready);
+    if (this.options.skipDurabilityWait) return;
     for (const message of ready.messagesAfterPersist) this.#network.push(message);
     raft.advance({ kind: 'durable', number: ready.number });
   }
@@ -327,7 +327,7 @@ export class Swarm {
     for (let index = from; index <= to; index++) {
       const entry = replica.log.find((entry) => entry.index === index);
       check(entry !== undefined, 'what is committed is in the log');
-      this.#judge.onApplied(index, entry.term);
+      this.#checker.onApplied(index, entry.term);
       replica.applied = index;
       if (entry.kind === 'config') {
         const change: ConfChange =
@@ -338,11 +338,11 @@ export class Swarm {
       raft.advance({ kind: 'applied', index });
     }
     const last = replica.log.find((entry) => entry.index === to)!;
-    this.#judge.onAnswers(raft, to, last.term);
+    this.#checker.onClientAck(raft, to, last.term);
   }
 
   #heal(): void {
-    this.#calm = true;
+    this.#faultsDisabled = true;
     this.#cut.clear();
     for (const replica of this.replicas) {
       if (replica.raft === null) this.#start(replica);
@@ -354,7 +354,7 @@ export class Swarm {
     let proposed: { index: LogIndex; term: Term } | null = null;
     for (let round = 0; round < 400; round++) {
       for (const replica of this.replicas) replica.raft!.tick();
-      this.#settle();
+      this.#stabilize();
       const leader = newestLeader(this.replicas);
       if (leader === null) continue;
       if (proposed === null || proposed.term !== leader.status().term) {
@@ -372,14 +372,14 @@ export class Swarm {
     throw new Error(`no progress after healing\n${views}`);
   }
 
-  #settle(): void {
+  #stabilize(): void {
     for (let i = 0; i < 10_000; i++) {
       let busy = this.#network.length > 0;
       while (this.#network.length > 0) this.#deliver();
       for (const replica of this.replicas) {
         if (replica.raft!.hasReady()) {
           busy = true;
-          this.#take(replica, replica.raft!);
+          this.#takeReady(replica, replica.raft!);
         }
         while (replica.writing.length > 0) this.#complete(replica, replica.raft!);
       }

@@ -21,28 +21,28 @@ const anyMembers: fc.Arbitrary<ConfState> = fc.record({
   autoLeave: fc.boolean(),
 });
 
-const kindOf = <K extends string>(kind: K) => fc.constant(kind);
+const literal = <K extends string>(kind: K) => fc.constant(kind);
 
 export const anyPlain: fc.Arbitrary<Message> = fc.oneof(
   fc.record({
     ...head,
-    kind: kindOf('pre-vote'),
+    kind: literal('pre-vote'),
     lastIndex: anyIndex,
     lastTerm: anyTerm,
     hint: fc.boolean(),
   }),
-  fc.record({ ...head, kind: kindOf('pre-vote-reply'), granted: fc.boolean() }),
+  fc.record({ ...head, kind: literal('pre-vote-reply'), granted: fc.boolean() }),
   fc.record({
     ...head,
-    kind: kindOf('vote'),
+    kind: literal('vote'),
     lastIndex: anyIndex,
     lastTerm: anyTerm,
     forced: fc.boolean(),
   }),
-  fc.record({ ...head, kind: kindOf('vote-reply'), granted: fc.boolean() }),
+  fc.record({ ...head, kind: literal('vote-reply'), granted: fc.boolean() }),
   fc.record({
     ...head,
-    kind: kindOf('append-reply'),
+    kind: literal('append-reply'),
     result: fc.oneof(
       fc.record({ ok: fc.constant(true as const), match: anyIndex }),
       fc.record({
@@ -54,18 +54,18 @@ export const anyPlain: fc.Arbitrary<Message> = fc.oneof(
     ),
     round: anyCount,
   }),
-  fc.record({ ...head, kind: kindOf('heartbeat'), commit: anyIndex, round: anyCount }),
-  fc.record({ ...head, kind: kindOf('heartbeat-reply'), round: anyCount }),
-  fc.record({ ...head, kind: kindOf('read-index'), context: anyCount }),
-  fc.record({ ...head, kind: kindOf('read-index-reply'), context: anyCount, index: anyIndex }),
+  fc.record({ ...head, kind: literal('heartbeat'), commit: anyIndex, round: anyCount }),
+  fc.record({ ...head, kind: literal('heartbeat-reply'), round: anyCount }),
+  fc.record({ ...head, kind: literal('read-index'), context: anyCount }),
+  fc.record({ ...head, kind: literal('read-index-reply'), context: anyCount, index: anyIndex }),
   fc.record({
     ...head,
-    kind: kindOf('snapshot'),
+    kind: literal('snapshot'),
     floor: fc.record({ index: anyIndex, term: anyTerm }),
     members: anyMembers,
   }),
-  fc.record({ ...head, kind: kindOf('timeout-now') }),
-  fc.record({ ...head, kind: kindOf('quiesce'), commit: anyIndex }),
+  fc.record({ ...head, kind: literal('timeout-now') }),
+  fc.record({ ...head, kind: literal('quiesce'), commit: anyIndex }),
 );
 
 const anyEntries = fc.array(

@@ -51,7 +51,7 @@ const forward: fc.Arbitrary<ForwardRequest> = fc.oneof(
 );
 
 const relayed = forward.map(
-  (one): ForwardRequest => (one.kind === 'write' ? { ...one, relay: true } : one),
+  (request): ForwardRequest => (request.kind === 'write' ? { ...request, relay: true } : request),
 );
 
 describe('forward codec', () => {
@@ -71,7 +71,7 @@ describe('forward codec', () => {
   });
 
   it('round-trips responses', () => {
-    const answers: RouteResult[] = [
+    const responses: RouteResult[] = [
       { kind: 'reply', reply: { kind: 'bytes', bytes: Buffer.from('v') } },
       { kind: 'refused', code: 'OVERLOADED' },
       { kind: 'not-leader' },
@@ -80,8 +80,8 @@ describe('forward codec', () => {
       { kind: 'late' },
       { kind: 'unreachable' },
     ];
-    for (const answer of answers)
-      expect(decodeForwardResponse(encodeForwardResponse(answer))).toEqual(answer);
+    for (const response of responses)
+      expect(decodeForwardResponse(encodeForwardResponse(response))).toEqual(response);
   });
 
   it('encodes the types of page items as an optional suffix', () => {
@@ -92,19 +92,19 @@ describe('forward codec', () => {
       { ...item, key: Buffer.from('c'), type: 'list' },
     ];
     const page = { kind: 'page' as const, items: keys, next: Buffer.from('c') };
-    const answer: RouteResult = { kind: 'reply', reply: page };
-    const body = encodeForwardResponse(answer);
-    expect(decodeForwardResponse(body)).toEqual(answer);
+    const response: RouteResult = { kind: 'reply', reply: page };
+    const body = encodeForwardResponse(response);
+    expect(decodeForwardResponse(body)).toEqual(response);
 
     const untyped = { ...page, items: keys.map(({ key }) => ({ ...item, key })) };
     // The reply itself carries no types.
     expect(readReply(new ByteReader(body.subarray(1)))).toEqual(untyped);
     // A page of strings has no suffix.
-    const old = Buffer.concat([body.subarray(0, 1), encodeReply(untyped).subarray(1)]);
-    expect(decodeForwardResponse(old)).toEqual({ kind: 'reply', reply: untyped });
-    expect(encodeForwardResponse({ kind: 'reply', reply: untyped })).toEqual(old);
+    const withoutSuffix = Buffer.concat([body.subarray(0, 1), encodeReply(untyped).subarray(1)]);
+    expect(decodeForwardResponse(withoutSuffix)).toEqual({ kind: 'reply', reply: untyped });
+    expect(encodeForwardResponse({ kind: 'reply', reply: untyped })).toEqual(withoutSuffix);
     // An item index beyond the page.
-    const wrong = Buffer.concat([old, Buffer.from([1, 3, 4]), Buffer.from('hash')]);
+    const wrong = Buffer.concat([withoutSuffix, Buffer.from([1, 3, 4]), Buffer.from('hash')]);
     expect(() => decodeForwardResponse(wrong)).toThrow(RkvError);
   });
 

@@ -51,40 +51,40 @@ function encodeSnapshot({ floor, members }: MessageOf<'snapshot'>): rkv.raft.Sna
   return { floorIndex: floor.index, floorTerm: floor.term, members: encodeMembers(members) };
 }
 
-export function propertiesOf({ group, message, payloads }: GroupMessage): WireMessage {
+export function toGeneratedMessage({ group, message, payloads }: GroupMessage): WireMessage {
   const { from, to, term } = message;
-  const head = { group, from, to, term };
+  const header = { group, from, to, term };
   switch (message.kind) {
     case 'append':
-      return { ...head, append: encodeAppend(message, payloads) };
+      return { ...header, append: encodeAppend(message, payloads) };
     case 'append-reply':
-      return { ...head, appendReply: encodeAppendReply(message) };
+      return { ...header, appendReply: encodeAppendReply(message) };
     case 'heartbeat':
-      return { ...head, heartbeat: { commit: message.commit, round: message.round } };
+      return { ...header, heartbeat: { commit: message.commit, round: message.round } };
     case 'heartbeat-reply':
-      return { ...head, heartbeatReply: { round: message.round } };
+      return { ...header, heartbeatReply: { round: message.round } };
     case 'read-index':
-      return { ...head, readIndex: { context: message.context } };
+      return { ...header, readIndex: { context: message.context } };
     case 'read-index-reply':
-      return { ...head, readIndexReply: { context: message.context, index: message.index } };
+      return { ...header, readIndexReply: { context: message.context, index: message.index } };
     case 'pre-vote': {
       const { lastIndex, lastTerm, hint } = message;
-      return { ...head, preVote: { lastIndex, lastTerm, hint } };
+      return { ...header, preVote: { lastIndex, lastTerm, hint } };
     }
     case 'pre-vote-reply':
-      return { ...head, preVoteReply: { granted: message.granted } };
+      return { ...header, preVoteReply: { granted: message.granted } };
     case 'vote': {
       const { lastIndex, lastTerm, forced } = message;
-      return { ...head, vote: { lastIndex, lastTerm, forced } };
+      return { ...header, vote: { lastIndex, lastTerm, forced } };
     }
     case 'vote-reply':
-      return { ...head, voteReply: { granted: message.granted } };
+      return { ...header, voteReply: { granted: message.granted } };
     case 'snapshot':
-      return { ...head, snapshot: encodeSnapshot(message) };
+      return { ...header, snapshot: encodeSnapshot(message) };
     case 'timeout-now':
-      return { ...head, timeoutNow: {} };
+      return { ...header, timeoutNow: {} };
     case 'quiesce':
-      return { ...head, quiesce: { commit: message.commit } };
+      return { ...header, quiesce: { commit: message.commit } };
     default:
       return unreachable(message);
   }

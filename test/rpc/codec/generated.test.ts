@@ -12,8 +12,8 @@ test('the generated code is up to date with the .proto files', { timeout: 120_00
 });
 
 test('decodes 64-bit fields as numbers, which are unsafe integers above 2^53', () => {
-  const most = rkv.raft.Quiesce.encode({ commit: Number.MAX_SAFE_INTEGER }).finish();
-  expect(rkv.raft.Quiesce.decode(most).commit).toBe(Number.MAX_SAFE_INTEGER);
+  const maxValue = rkv.raft.Quiesce.encode({ commit: Number.MAX_SAFE_INTEGER }).finish();
+  expect(rkv.raft.Quiesce.decode(maxValue).commit).toBe(Number.MAX_SAFE_INTEGER);
   // Field 1, varint of ten bytes: 2^64 - 1.
   const over = Uint8Array.from([0x08, ...Array(9).fill(0xff), 0x01]);
   const { commit } = rkv.raft.Quiesce.decode(over);
@@ -24,8 +24,8 @@ test('decodes 64-bit fields as numbers, which are unsafe integers above 2^53', (
 test('neither changes nor depends on the global Long setting of protobufjs', () => {
   const { util } = protobuf;
   const { Long } = util;
-  const most = Uint8Array.from([...Array(9).fill(0xff), 0x01]);
-  expect(String(protobuf.Reader.create(most).uint64())).toBe(String(2n ** 64n - 1n));
+  const maxValue = Uint8Array.from([...Array(9).fill(0xff), 0x01]);
+  expect(String(protobuf.Reader.create(maxValue).uint64())).toBe(String(2n ** 64n - 1n));
   const bytes = rkv.raft.Quiesce.encode({ commit: 2 ** 40 + 1 }).finish();
   try {
     for (const theirs of [undefined, Long]) {

@@ -161,9 +161,9 @@ describe('validation', () => {
   });
 
   test('throws only WireError on random input', () => {
-    const noise = fc.uint8Array({ maxLength: 200 });
+    const garbage = fc.uint8Array({ maxLength: 200 });
     fc.assert(
-      fc.property(noise, (bytes) => {
+      fc.property(garbage, (bytes) => {
         for (const decode of [decodeControl, decodeAppends, decodeCalls, decodeHello]) {
           try {
             decode(bytes);

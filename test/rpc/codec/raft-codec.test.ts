@@ -12,7 +12,7 @@ import {
 } from '../../../src/rpc/codec/raft-encode.js';
 import { WireError } from '../../../src/rpc/codec/wire.js';
 import { anyMessage } from './arbitraries.js';
-import { propertiesOf } from './generated-twin.js';
+import { toGeneratedMessage } from './generated-twin.js';
 
 const { RaftMessage } = rkv.raft;
 
@@ -35,12 +35,12 @@ describe('hand-written Raft codec', () => {
   test('interoperates with the generated codec', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
-        const generated = RaftMessage.encode(propertiesOf(message)).finish();
-        const mine = written(message);
-        const again = RaftMessage.encode(RaftMessage.decode(mine)).finish();
-        expect(plain(readBack(again))).toEqual(plain(message));
+        const generated = RaftMessage.encode(toGeneratedMessage(message)).finish();
+        const handWritten = written(message);
+        const reencoded = RaftMessage.encode(RaftMessage.decode(handWritten)).finish();
+        expect(plain(readBack(reencoded))).toEqual(plain(message));
         expect(plain(readBack(generated))).toEqual(plain(message));
-        expect(plain(readBack(mine))).toEqual(plain(message));
+        expect(plain(readBack(handWritten))).toEqual(plain(message));
       }),
       { numRuns: 1000 },
     );
@@ -49,9 +49,11 @@ describe('hand-written Raft codec', () => {
   test('accepts unknown fields and any field order', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
-        const mine = written(message);
+        const handWritten = written(message);
         const unknown = Buffer.from([0xf8, 0x01, 0x05, 0xf2, 0x01, 0x02, 0x01, 0x02]);
-        expect(plain(readBack(Buffer.concat([unknown, mine, unknown])))).toEqual(plain(message));
+        expect(plain(readBack(Buffer.concat([unknown, handWritten, unknown])))).toEqual(
+          plain(message),
+        );
         const head = RaftMessage.encode({
           group: message.group,
           from: message.message.from,
@@ -59,7 +61,7 @@ describe('hand-written Raft codec', () => {
           term: message.message.term,
         }).finish();
         const body = RaftMessage.encode({
-          ...propertiesOf(message),
+          ...toGeneratedMessage(message),
           group: null,
           from: null,
           to: null,
@@ -74,9 +76,9 @@ describe('hand-written Raft codec', () => {
     fc.assert(
       fc.property(anyMessage, fc.nat(), (message, seed) => {
         const bytes = encodeAppends({ messages: [message], counted: true, acked: 3 });
-        const cut = bytes.subarray(0, seed % bytes.length);
+        const truncated = bytes.subarray(0, seed % bytes.length);
         try {
-          decodeAppends(cut);
+          decodeAppends(truncated);
         } catch (error) {
           expect(error).toBeInstanceOf(WireError);
         }

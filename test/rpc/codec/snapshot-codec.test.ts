@@ -27,28 +27,28 @@ const HELLO: HelloFrame = {
   metadataAt: 0,
   earlierBoots: [],
 };
-const kindOf = <K extends string>(kind: K) => fc.constant(kind);
+const literal = <K extends string>(kind: K) => fc.constant(kind);
 const text = fc.string({ minLength: 1, maxLength: 20 });
-const bytes = fc.uint8Array({ maxLength: 40 }).map((one) => Buffer.from(one));
+const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array));
 const uint32 = fc.integer({ min: 0, max: 0xffff_ffff });
 const safe = fc.maxSafeNat();
 
 const anyUp: fc.Arbitrary<SnapshotUp> = fc.oneof(
-  fc.record({ kind: kindOf('hello'), hello: fc.constant(HELLO), offer: safe }),
-  fc.record({ kind: kindOf('acked'), chunks: fc.integer({ min: 1 }) }),
-  fc.record({ kind: kindOf('installed') }),
-  fc.record({ kind: kindOf('refused'), reason: text }),
+  fc.record({ kind: literal('hello'), hello: fc.constant(HELLO), offer: safe }),
+  fc.record({ kind: literal('acked'), chunks: fc.integer({ min: 1 }) }),
+  fc.record({ kind: literal('installed') }),
+  fc.record({ kind: literal('refused'), reason: text }),
 );
 const anyDown: fc.Arbitrary<SnapshotDown> = fc.oneof(
   fc.record({
-    kind: kindOf('welcome'),
+    kind: literal('welcome'),
     welcome: fc.oneof(
       fc.constant({ kind: 'accepted' as const, hello: HELLO }),
-      fc.record({ kind: kindOf('refused'), reason: text }),
+      fc.record({ kind: literal('refused'), reason: text }),
     ),
   }),
   fc.record({
-    kind: kindOf('header'),
+    kind: literal('header'),
     header: fc.record({
       group: anyGroup,
       from: anyReplica,
@@ -61,12 +61,12 @@ const anyDown: fc.Arbitrary<SnapshotDown> = fc.oneof(
       dataBytes: safe,
     }),
   }),
-  fc.record({ kind: kindOf('chunk'), piece: bytes, last: fc.boolean(), crc: uint32 }),
+  fc.record({ kind: literal('chunk'), piece: bytes, last: fc.boolean(), crc: uint32 }),
   fc.record({
-    kind: kindOf('finish'),
+    kind: literal('finish'),
     totals: fc.record({ chunks: safe, records: safe, digest: safe, removals: bytes }),
   }),
-  fc.record({ kind: kindOf('abort'), reason: text }),
+  fc.record({ kind: literal('abort'), reason: text }),
 );
 
 test('round-trips snapshot stream messages', () => {
@@ -84,10 +84,10 @@ test('round-trips snapshot stream messages', () => {
 
 test('random bytes, empty messages and numbers beyond 2^53 are refused', () => {
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 100 }), (noise) => {
+    fc.property(fc.uint8Array({ maxLength: 100 }), (garbage) => {
       for (const decode of [decodeSnapshotUp, decodeSnapshotDown]) {
         try {
-          decode(noise);
+          decode(garbage);
         } catch (error) {
           expect(error).toBeInstanceOf(WireError);
         }

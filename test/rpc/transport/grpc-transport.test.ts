@@ -4,14 +4,14 @@ import { nodeId } from '../../../src/common/ids.js';
 import { CallError } from '../../../src/rpc/transport/errors.js';
 import {
   append,
-  bothUp,
   heartbeat,
   type NodeSpec,
   openNode,
   openPair,
-  previousOf,
+  prevIndexes,
   type TestNode,
   until,
+  waitUntilConnected,
 } from './harness.js';
 
 const open: TestNode[] = [];
@@ -24,9 +24,9 @@ const pair = async (a: Partial<NodeSpec> = {}, b: Partial<NodeSpec> = {}) => {
   return nodes;
 };
 const node = async (spec: NodeSpec): Promise<TestNode> => {
-  const made = await openNode(spec);
-  open.push(made);
-  return made;
+  const created = await openNode(spec);
+  open.push(created);
+  return created;
 };
 
 describe('messages', () => {
@@ -42,7 +42,7 @@ describe('messages', () => {
     }
     a.transport.flush();
     await until(() => b.handler.messages().length === 40, 'forty appends');
-    const previous = previousOf(b.handler.messages());
+    const previous = prevIndexes(b.handler.messages());
     expect(previous).toEqual([...previous].sort((x, y) => x - y));
     for (const { message, payloads } of b.handler.messages()) {
       if (message.kind !== 'append') throw new Error('only appends were sent');
@@ -85,19 +85,19 @@ describe('calls', () => {
 
   test('fail as unknown if the peer dies, and as not-sent if it is down', async () => {
     const [a, b] = await pair();
-    let asked = 0;
+    let requested = 0;
     b.handler.onCall = () => {
-      asked += 1;
+      requested += 1;
     };
     const call = a.transport.call(b.id, 1, Buffer.from('x'), 60_000);
     const ended = expect(call).rejects.toMatchObject({ name: 'CallError', outcome: 'unknown' });
-    await until(() => asked === 1, 'the request');
+    await until(() => requested === 1, 'the request');
     await b.transport.close();
     await ended;
     const later = a.transport.call(b.id, 1, Buffer.from('x'), 60_000);
     await expect(later).rejects.toMatchObject({ outcome: 'not-sent' });
-    const nobody = a.transport.call(nodeId(9), 1, Buffer.from('x'), 60_000);
-    await expect(nobody).rejects.toBeInstanceOf(CallError);
+    const toUnknownPeer = a.transport.call(nodeId(9), 1, Buffer.from('x'), 60_000);
+    await expect(toUnknownPeer).rejects.toBeInstanceOf(CallError);
   });
 
   test('fail as unknown on timeout', async () => {
@@ -117,11 +117,11 @@ describe('connections', () => {
     a.transport.send(b.id, append(1, 0, [10]));
     const again = await node({ id: 2, boot: 2, listen: address });
     again.transport.setPeers(new Map([[a.id, a.transport.address]]));
-    await bothUp(a, again);
+    await waitUntilConnected(a, again);
     a.transport.send(b.id, append(1, 7, [10]));
     a.transport.flush();
     await until(() => again.handler.messages().length > 0, 'the append');
-    expect(previousOf(again.handler.messages())).toEqual([7]);
+    expect(prevIndexes(again.handler.messages())).toEqual([7]);
     const seen = a.handler.events.filter(({ kind }) => kind === 'up' || kind === 'down');
     expect(seen).toEqual([
       { kind: 'up', peer: b.id, boot: 'boot-2-1' },
@@ -134,7 +134,7 @@ describe('connections', () => {
     const a = await node({ id: 1 });
     const b = await node({ id: 2 });
     b.transport.setPeers(new Map([[a.id, a.transport.address]]));
-    await bothUp(a, b);
+    await waitUntilConnected(a, b);
     expect(a.handler.events).toEqual([{ kind: 'up', peer: b.id, boot: 'boot-2-1' }]);
   });
 
@@ -146,12 +146,12 @@ describe('connections', () => {
     const limits = { handshakeTimeoutMs: 600_000 };
     const a = await node({ id: 1, limits });
     const b = await node({ id: 2, limits });
-    const met = new Promise<Socket>((resolve) => void old.once('connection', resolve));
+    const accepted = new Promise<Socket>((resolve) => void old.once('connection', resolve));
     a.transport.setPeers(new Map([[b.id, `127.0.0.1:${port}`]]));
-    const swallowed = await met;
+    const blackHoled = await accepted;
     b.transport.setPeers(new Map([[a.id, a.transport.address]]));
-    await bothUp(a, b);
-    swallowed.destroy();
+    await waitUntilConnected(a, b);
+    blackHoled.destroy();
     await new Promise((resolve) => void old.close(resolve));
   });
 });

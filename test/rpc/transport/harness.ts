@@ -59,10 +59,14 @@ export function recorder(): Recorder {
 }
 
 /** Polls until `condition` is true, or throws after `ms`. */
-export async function until(holds: () => boolean, what: string, ms = 20_000): Promise<void> {
+export async function until(
+  condition: () => boolean,
+  description: string,
+  ms = 20_000,
+): Promise<void> {
   const end = performance.now() + ms;
-  while (!holds()) {
-    if (performance.now() > end) throw new Error(`timed out waiting for ${what}`);
+  while (!condition()) {
+    if (performance.now() > end) throw new Error(`timed out waiting for ${description}`);
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
 }
@@ -128,7 +132,7 @@ export async function openNode(spec: NodeSpec): Promise<TestNode> {
   return { id: nodeId(id), handler, transport, log };
 }
 
-export const bothUp = (a: TestNode, b: TestNode): Promise<void> =>
+export const waitUntilConnected = (a: TestNode, b: TestNode): Promise<void> =>
   until(
     () => a.transport.connected(b.id) && b.transport.connected(a.id),
     `a connection of ${a.id} and ${b.id}`,
@@ -141,12 +145,12 @@ export async function openPair(
 ): Promise<[TestNode, TestNode]> {
   const a = await openNode({ id: 1, ...first });
   const b = await openNode({ id: 2, ...second });
-  introduce(a, b);
-  await bothUp(a, b);
+  configurePeers(a, b);
+  await waitUntilConnected(a, b);
   return [a, b];
 }
 
-export function introduce(...nodes: readonly TestNode[]): void {
+export function configurePeers(...nodes: readonly TestNode[]): void {
   const peers = new Map(nodes.map(({ id, transport }) => [id, transport.address]));
   for (const { transport } of nodes) transport.setPeers(peers);
 }
@@ -199,5 +203,5 @@ export const appendReply = (group: number, match: number): PeerMessage => ({
 });
 
 /** The `prevIndex` of each append, in order. */
-export const previousOf = (messages: readonly PeerMessage[]): number[] =>
+export const prevIndexes = (messages: readonly PeerMessage[]): number[] =>
   messages.flatMap(({ message }) => (message.kind === 'append' ? [message.prevIndex] : []));

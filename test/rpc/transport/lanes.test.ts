@@ -19,79 +19,79 @@ const LIMITS = DEFAULT_TRANSPORT_LIMITS;
 
 describe('ControlQueue', () => {
   test('is bounded but still replaces a queued heartbeat', () => {
-    const lane = new ControlQueue(2);
-    expect(lane.push(heartbeat(1, 1))).toBe(true);
-    expect(lane.push(heartbeat(2, 1))).toBe(true);
-    expect(lane.push(heartbeat(3, 1))).toBe(false);
-    expect(lane.push(heartbeat(1, 9))).toBe(true);
-    expect(lane.next()?.messages).toEqual([heartbeat(1, 9), heartbeat(2, 1)]);
-    expect(lane.next()).toBeNull();
-    expect(lane.push(heartbeat(1, 10))).toBe(true);
-    expect(lane.next()?.messages).toEqual([heartbeat(1, 10)]);
+    const queue = new ControlQueue(2);
+    expect(queue.push(heartbeat(1, 1))).toBe(true);
+    expect(queue.push(heartbeat(2, 1))).toBe(true);
+    expect(queue.push(heartbeat(3, 1))).toBe(false);
+    expect(queue.push(heartbeat(1, 9))).toBe(true);
+    expect(queue.next()?.messages).toEqual([heartbeat(1, 9), heartbeat(2, 1)]);
+    expect(queue.next()).toBeNull();
+    expect(queue.push(heartbeat(1, 10))).toBe(true);
+    expect(queue.next()?.messages).toEqual([heartbeat(1, 10)]);
   });
 
   test('preserves the unsent leadership list when coalescing node heartbeats', () => {
-    const lane = new ControlQueue(2);
+    const queue = new ControlQueue(2);
     const lead = { group: groupId(1), term: term(2), replica: replicaId(3) };
     const beat = { node: nodeId(1), clusterMs: 0 };
-    lane.heartbeat({ ...beat, wallMs: 1, leads: [lead] });
-    lane.heartbeat({ ...beat, wallMs: 2, leads: null });
-    lane.heartbeat({ ...beat, wallMs: 3, leads: null });
-    expect(lane.next()?.heartbeat).toEqual({ ...beat, wallMs: 3, leads: [lead] });
-    lane.heartbeat({ ...beat, wallMs: 4, leads: null });
-    expect(lane.next()?.heartbeat?.leads).toBeNull();
+    queue.heartbeat({ ...beat, wallMs: 1, leads: [lead] });
+    queue.heartbeat({ ...beat, wallMs: 2, leads: null });
+    queue.heartbeat({ ...beat, wallMs: 3, leads: null });
+    expect(queue.next()?.heartbeat).toEqual({ ...beat, wallMs: 3, leads: [lead] });
+    queue.heartbeat({ ...beat, wallMs: 4, leads: null });
+    expect(queue.next()?.heartbeat?.leads).toBeNull();
   });
 });
 
 describe('CallQueue', () => {
-  const ask = (lane: CallQueue, body: Uint8Array = NO_BODY, deadline = 100): string[] => {
-    const said: string[] = [];
-    lane.request(1, body, monoMs(deadline), (error: CallError | null, answer) => {
-      said.push(error === null ? Buffer.from(answer).toString() : error.outcome);
+  const enqueue = (queue: CallQueue, body: Uint8Array = NO_BODY, deadline = 100): string[] => {
+    const outcomes: string[] = [];
+    queue.request(1, body, monoMs(deadline), (error: CallError | null, response) => {
+      outcomes.push(error === null ? Buffer.from(response).toString() : error.outcome);
     });
-    return said;
+    return outcomes;
   };
 
   test('completes a request once and ignores unknown IDs', () => {
-    const lane = new CallQueue(LIMITS);
-    const said = ask(lane);
-    const id = lane.next()?.requests[0]?.id ?? 0;
-    lane.onResponse(id + 1, Buffer.from('no'));
-    lane.onResponse(id, Buffer.from('yes'));
-    lane.onResponse(id, Buffer.from('again'));
-    expect(said).toEqual(['yes']);
-    expect(lane.pendingCount).toBe(0);
+    const queue = new CallQueue(LIMITS);
+    const outcomes = enqueue(queue);
+    const id = queue.next()?.requests[0]?.id ?? 0;
+    queue.onResponse(id + 1, Buffer.from('no'));
+    queue.onResponse(id, Buffer.from('yes'));
+    queue.onResponse(id, Buffer.from('again'));
+    expect(outcomes).toEqual(['yes']);
+    expect(queue.pendingCount).toBe(0);
   });
 
   test('fails queued requests as not-sent and sent requests as unknown', () => {
-    const lane = new CallQueue(LIMITS);
-    const left = ask(lane);
-    lane.next();
-    const queued = ask(lane);
-    lane.failAll('gone');
-    expect([left, queued]).toEqual([['unknown'], ['not-sent']]);
-    expect(lane.next()).toBeNull();
+    const queue = new CallQueue(LIMITS);
+    const sent = enqueue(queue);
+    queue.next();
+    const queued = enqueue(queue);
+    queue.failAll('gone');
+    expect([sent, queued]).toEqual([['unknown'], ['not-sent']]);
+    expect(queue.next()).toBeNull();
   });
 
   test('does not send a request that timed out in the queue', () => {
-    const lane = new CallQueue(LIMITS);
-    const said = ask(lane, NO_BODY, 10);
-    lane.sweep(9 as MonoMs);
-    expect(said).toEqual([]);
-    lane.sweep(10 as MonoMs);
-    expect(said).toEqual(['not-sent']);
-    expect(lane.next()?.requests).toEqual([]);
+    const queue = new CallQueue(LIMITS);
+    const outcomes = enqueue(queue, NO_BODY, 10);
+    queue.sweep(9 as MonoMs);
+    expect(outcomes).toEqual([]);
+    queue.sweep(10 as MonoMs);
+    expect(outcomes).toEqual(['not-sent']);
+    expect(queue.next()?.requests).toEqual([]);
   });
 
   test('replaces a response that does not fit with its fallback, or drops it', () => {
-    const lane = new CallQueue({ ...LIMITS, callQueueBytes: 24 * 1024 * 1024 });
+    const queue = new CallQueue({ ...LIMITS, callQueueBytes: 24 * 1024 * 1024 });
     const short = Buffer.from('no room');
     const large = Buffer.alloc(20 * 1024 * 1024);
-    lane.respond(1, large, short);
-    lane.respond(2, large, short);
-    lane.respond(3, large);
-    lane.respond(4, Buffer.alloc(24 * 1024 * 1024), short);
-    const sent = [lane.next(), lane.next()].flatMap((frame) => frame?.responses ?? []);
+    queue.respond(1, large, short);
+    queue.respond(2, large, short);
+    queue.respond(3, large);
+    queue.respond(4, Buffer.alloc(24 * 1024 * 1024), short);
+    const sent = [queue.next(), queue.next()].flatMap((frame) => frame?.responses ?? []);
     expect(sent.map(({ id, body }) => [id, body.length])).toEqual([
       [1, large.length],
       [2, short.length],
@@ -100,19 +100,19 @@ describe('CallQueue', () => {
   });
 
   test('limits request count, queued bytes and request size', () => {
-    const lane = new CallQueue({ ...LIMITS, maxCalls: 2, callQueueBytes: 24 * 1024 * 1024 });
-    expect(ask(lane, Buffer.alloc(24 * 1024 * 1024))).toEqual(['not-sent']);
-    expect(ask(lane, Buffer.alloc(20 * 1024 * 1024))).toEqual([]);
-    expect(ask(lane, Buffer.alloc(20 * 1024 * 1024))).toEqual(['not-sent']);
-    expect(ask(lane)).toEqual([]);
-    expect(ask(lane)).toEqual(['not-sent']);
+    const queue = new CallQueue({ ...LIMITS, maxCalls: 2, callQueueBytes: 24 * 1024 * 1024 });
+    expect(enqueue(queue, Buffer.alloc(24 * 1024 * 1024))).toEqual(['not-sent']);
+    expect(enqueue(queue, Buffer.alloc(20 * 1024 * 1024))).toEqual([]);
+    expect(enqueue(queue, Buffer.alloc(20 * 1024 * 1024))).toEqual(['not-sent']);
+    expect(enqueue(queue)).toEqual([]);
+    expect(enqueue(queue)).toEqual(['not-sent']);
   });
 
   test('limits an envelope to one fragment or one oversized body', () => {
-    const lane = new CallQueue({ ...LIMITS, fragmentBytes: 1000 });
-    for (const size of [600, 300, 200, 5000, 10]) ask(lane, Buffer.alloc(size));
+    const queue = new CallQueue({ ...LIMITS, fragmentBytes: 1000 });
+    for (const size of [600, 300, 200, 5000, 10]) enqueue(queue, Buffer.alloc(size));
     const counts: number[] = [];
-    for (let frame = lane.next(); frame !== null; frame = lane.next()) {
+    for (let frame = queue.next(); frame !== null; frame = queue.next()) {
       counts.push(frame.requests.length);
     }
     expect(counts).toEqual([2, 1, 1, 1]);
@@ -171,16 +171,16 @@ describe('handshake', () => {
     earlierBoots: [],
   };
   const identity = { ...hello, diskId: 'mine', bootId: 'mine', versions: { min: 2, max: 3 } };
-  const judge = { self: nodeId(1), identity, checkPeer: () => null };
+  const context = { self: nodeId(1), identity, checkPeer: () => null };
 
   test('welcomes a member of the cluster', () => {
-    expect(validateHello(judge, hello, null)).toBeNull();
-    for (const met of [
+    expect(validateHello(context, hello, null)).toBeNull();
+    for (const lastSeen of [
       { bootId: 'b', bootCount: 5, diskId: 'd' },
       { bootId: 'earlier', bootCount: 4, diskId: 'd' },
       { bootId: 'earlier', bootCount: 9, diskId: 'another' },
     ]) {
-      expect(validateHello(judge, hello, met)).toBeNull();
+      expect(validateHello(context, hello, lastSeen)).toBeNull();
     }
   });
 
@@ -191,14 +191,14 @@ describe('handshake', () => {
     ['no-common-version', { versions: { min: 4, max: 5 } }, null],
     ['old-boot', {}, { bootId: 'other', bootCount: 5, diskId: 'd' }],
     ['old-boot', {}, { bootId: 'other', bootCount: 6, diskId: 'd' }],
-  ] as const)('refuses: %s %o', (reason, change, met) => {
-    expect(validateHello(judge, { ...hello, ...change }, met)).toBe(reason);
+  ] as const)('refuses: %s %o', (reason, change, lastSeen) => {
+    expect(validateHello(context, { ...hello, ...change }, lastSeen)).toBe(reason);
   });
 
   test('calls checkPeer only after the cluster ID check', () => {
-    const asked = { ...judge, checkPeer: () => 'wrong-disk' as const };
-    expect(validateHello(asked, hello, null)).toBe('wrong-disk');
-    expect(validateHello(asked, { ...hello, clusterId: 'other' }, null)).toBe('wrong-cluster');
+    const rejecting = { ...context, checkPeer: () => 'wrong-disk' as const };
+    expect(validateHello(rejecting, hello, null)).toBe('wrong-disk');
+    expect(validateHello(rejecting, { ...hello, clusterId: 'other' }, null)).toBe('wrong-cluster');
   });
 
   test('the highest common version is used', () => {

@@ -4,14 +4,14 @@ import { systemClock } from '../../../src/common/clock.js';
 import { nodeId } from '../../../src/common/ids.js';
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/limits.js';
 import { MemoryNetwork, type MemoryTransport } from '../../../src/rpc/transport/memory-network.js';
-import { append, heartbeat, previousOf, type Recorder, recorder, until } from './harness.js';
+import { append, heartbeat, prevIndexes, type Recorder, recorder, until } from './harness.js';
 
 const [one, two] = [nodeId(1), nodeId(2)];
 let network: MemoryNetwork;
 let a: MemoryTransport;
 let b: MemoryTransport;
-let atA: Recorder;
-let atB: Recorder;
+let handlerA: Recorder;
+let handlerB: Recorder;
 
 const open = (id: number, handler: Recorder): MemoryTransport =>
   network.open({
@@ -24,8 +24,8 @@ const open = (id: number, handler: Recorder): MemoryTransport =>
 
 beforeEach(async () => {
   network = new MemoryNetwork();
-  [atA, atB] = [recorder(), recorder()];
-  [a, b] = [open(1, atA), open(2, atB)];
+  [handlerA, handlerB] = [recorder(), recorder()];
+  [a, b] = [open(1, handlerA), open(2, handlerB)];
   a.setPeers(new Map([[two, '']]));
   await until(() => b.connected(one), 'the connection');
 });
@@ -35,13 +35,13 @@ test('a partition disconnects both sides and drops in-flight messages until heal
   a.flush();
   network.cut(one, two);
   expect([a.connected(two), b.connected(one)]).toEqual([false, false]);
-  expect(atB.events.at(-1)).toEqual({ kind: 'down', peer: one });
+  expect(handlerB.events.at(-1)).toEqual({ kind: 'down', peer: one });
   network.heal(one, two);
   await until(() => a.connected(two), 'the second connection');
   a.send(two, append(1, 5, [1]));
   a.flush();
-  await until(() => atB.messages().length > 0, 'an append');
-  expect(previousOf(atB.messages())).toEqual([5]);
+  await until(() => handlerB.messages().length > 0, 'an append');
+  expect(prevIndexes(handlerB.messages())).toEqual([5]);
 });
 
 test('paused deliveries can be stepped in any order', () => {
@@ -51,10 +51,10 @@ test('paused deliveries can be stepped in any order', () => {
     a.flush();
   }
   expect(network.pendingDeliveries).toBe(3);
-  expect(atB.messages()).toEqual([]);
+  expect(handlerB.messages()).toEqual([]);
   network.deliverOne(1);
   network.deliverAll();
-  expect(atB.messages().map(({ group }) => group)).toEqual([2, 1, 3]);
+  expect(handlerB.messages().map(({ group }) => group)).toEqual([2, 1, 3]);
   expect(network.deliverOne()).toBe(false);
 });
 
@@ -62,8 +62,8 @@ test('the drop filter discards messages without disconnecting', async () => {
   network.dropFilter = (from, to, { group }) => from === one && to === two && group === 2;
   for (const group of [1, 2, 3]) a.send(two, heartbeat(group, 0));
   a.flush();
-  await until(() => atB.messages().length === 2, 'two heartbeats');
-  expect(atB.messages().map(({ group }) => group)).toEqual([1, 3]);
+  await until(() => handlerB.messages().length === 2, 'two heartbeats');
+  expect(handlerB.messages().map(({ group }) => group)).toEqual([1, 3]);
   expect(a.connected(two)).toBe(true);
 });
 

@@ -15,36 +15,36 @@ import {
 import { DEFAULT_TRANSPORT_LIMITS } from '../../../src/rpc/transport/limits.js';
 import {
   append,
-  bothUp,
   heartbeat,
   type NodeSpec,
   openNode,
   openPair,
-  previousOf,
+  prevIndexes,
   type TestNode,
   until,
+  waitUntilConnected,
 } from './harness.js';
-import { openStretch } from './stretch.js';
+import { openTcpProxy } from './stretch.js';
 
-const endings: (() => Promise<void>)[] = [];
+const cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {
-  for (const end of endings.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 const node = async (spec: NodeSpec): Promise<TestNode> => {
-  const made = await openNode(spec);
-  endings.push(() => made.transport.close());
-  return made;
+  const created = await openNode(spec);
+  cleanups.push(() => created.transport.close());
+  return created;
 };
 /** Puts node 1 behind a proxy, which then carries its traffic to node 2. */
-async function behindStretch(limits: NodeSpec['limits'] = {}) {
+async function behindTcpProxy(limits: NodeSpec['limits'] = {}) {
   let target = '';
-  const proxy = await openStretch(() => target);
-  endings.push(() => proxy.close());
+  const proxy = await openTcpProxy(() => target);
+  cleanups.push(() => proxy.close());
   const a = await node({ id: 1, limits, over: { advertise: proxy.address } });
   target = a.transport.address;
   const b = await node({ id: 2, limits });
   b.transport.setPeers(new Map([[a.id, proxy.address]]));
-  await bothUp(a, b);
+  await waitUntilConnected(a, b);
   return { a, b, proxy };
 }
 
@@ -63,7 +63,7 @@ describe('refusals', () => {
       ...over,
     },
   });
-  const reasonsOf = ({ log }: TestNode): unknown[] =>
+  const loggedReasons = ({ log }: TestNode): unknown[] =>
     log.lines.filter(({ level }) => level === 'warn').map(({ fields }) => fields.reason);
 
   test.each([
@@ -74,10 +74,10 @@ describe('refusals', () => {
     const b = await node({ id: 2, limits: { refusedBackoffMs: 5 }, over: identity(change) });
     a.transport.setPeers(new Map([[b.id, b.transport.address]]));
     b.transport.setPeers(new Map([[a.id, a.transport.address]]));
-    await until(() => reasonsOf(a).length === 2 && reasonsOf(b).length === 2, 'refusals');
+    await until(() => loggedReasons(a).length === 2 && loggedReasons(b).length === 2, 'refusals');
     // Several attempts later nothing more has been logged.
     await new Promise((resolve) => setTimeout(resolve, 60));
-    expect([reasonsOf(a), reasonsOf(b)]).toEqual(Array(2).fill([reason, reason]));
+    expect([loggedReasons(a), loggedReasons(b)]).toEqual(Array(2).fill([reason, reason]));
     expect([a.handler.events, b.handler.events]).toEqual([[], []]);
     expect(a.transport.connected(b.id)).toBe(false);
   });
@@ -85,45 +85,45 @@ describe('refusals', () => {
   test('logs repeated invalid hellos from one host only once', async () => {
     const a = await node({ id: 1 });
     // Each is malformed in a different way.
-    for (const noise of [[0xff, 0xff, 0xff], [0x0a, 0x7f], [0x0a, 1, 0x41, 0x0a, 0x7f], []]) {
+    for (const garbage of [[0xff, 0xff, 0xff], [0x0a, 0x7f], [0x0a, 1, 0x41, 0x0a, 0x7f], []]) {
       const client = createPeerClient(a.transport.address, DEFAULT_TRANSPORT_LIMITS);
-      const stream = openStream(client, 'append', Buffer.from(noise));
+      const stream = openStream(client, 'append', Buffer.from(garbage));
       stream.on('data', () => undefined);
       stream.on('error', () => undefined);
       await new Promise((resolve) => stream.on('status', resolve));
       client.close();
     }
-    expect(reasonsOf(a)).toHaveLength(1);
+    expect(loggedReasons(a)).toHaveLength(1);
   });
 
   test('passes the hello to checkPeer and honors its refusal', async () => {
-    const asked: unknown[] = [];
+    const requested: unknown[] = [];
     const a = await node({
       id: 1,
       over: {
         checkPeer: (hello) => {
-          asked.push({ node: hello.node, disk: hello.diskId, at: hello.advertise });
+          requested.push({ node: hello.node, disk: hello.diskId, at: hello.advertise });
           return 'wrong-disk';
         },
       },
     });
     const b = await node({ id: 2 });
     b.transport.setPeers(new Map([[a.id, a.transport.address]]));
-    await until(() => reasonsOf(b).length === 1, 'the refusal');
-    expect(reasonsOf(b)).toEqual(['wrong-disk']);
-    expect(asked[0]).toEqual({ node: 2, disk: 'disk-2', at: b.transport.address });
+    await until(() => loggedReasons(b).length === 1, 'the refusal');
+    expect(loggedReasons(b)).toEqual(['wrong-disk']);
+    expect(requested[0]).toEqual({ node: 2, disk: 'disk-2', at: b.transport.address });
   });
 
   test('refuses a stale copy of a data directory without affecting the live node', async () => {
     const [a, b] = await openPair({}, { boot: 5 });
-    endings.push(
+    cleanups.push(
       () => a.transport.close(),
       () => b.transport.close(),
     );
     const copy = await node({ id: 2, boot: 4 });
     copy.transport.setPeers(new Map([[a.id, a.transport.address]]));
-    await until(() => reasonsOf(copy).length === 1, 'the refusal');
-    expect(reasonsOf(copy)).toEqual(['old-boot']);
+    await until(() => loggedReasons(copy).length === 1, 'the refusal');
+    expect(loggedReasons(copy)).toEqual(['old-boot']);
     expect(a.transport.connected(b.id)).toBe(true);
     expect(copy.handler.events).toEqual([]);
   });
@@ -132,8 +132,8 @@ describe('refusals', () => {
     const a = await node({ id: 1 });
     const c = await node({ id: 3 });
     a.transport.setPeers(new Map([[nodeId(2), c.transport.address]]));
-    await until(() => reasonsOf(a).length === 1, 'the refusal');
-    expect(reasonsOf(a)).toEqual(['wrong-node']);
+    await until(() => loggedReasons(a).length === 1, 'the refusal');
+    expect(loggedReasons(a)).toEqual(['wrong-node']);
     expect(c.handler.events).toEqual([]);
   });
 
@@ -149,7 +149,7 @@ describe('refusals', () => {
 describe('bad networks', () => {
   test('bounds queues on a stalled connection and reports dropped appends', async () => {
     const limits = { appendQueueBytes: 8 * MIB, keepaliveMs: 20_000, handshakeTimeoutMs: 20_000 };
-    const { a, b, proxy } = await behindStretch(limits);
+    const { a, b, proxy } = await behindTcpProxy(limits);
     proxy.stall();
     for (let i = 0; i < 600; i++) {
       a.transport.send(b.id, append(1, i, [100_000]));
@@ -170,7 +170,7 @@ describe('bad networks', () => {
     a.transport.send(b.id, append(2, 0, [1]));
     a.transport.flush();
     await until(() => b.handler.messages().some(({ group }) => group === 2), 'an append after it');
-    const previous = previousOf(b.handler.messages().filter(({ group }) => group === 1));
+    const previous = prevIndexes(b.handler.messages().filter(({ group }) => group === 1));
     expect(previous).toEqual([...previous].sort((x, y) => x - y));
     // The window, queue and socket buffers together hold far less than the 60 MB sent.
     expect(previous.length * 100_000).toBeLessThan(40 * MIB);
@@ -179,19 +179,19 @@ describe('bad networks', () => {
   });
 
   test('detects a black hole by keepalive and reconnects after it heals', async () => {
-    const { a, b, proxy } = await behindStretch({ keepaliveMs: 50, keepaliveTimeoutMs: 50 });
+    const { a, b, proxy } = await behindTcpProxy({ keepaliveMs: 50, keepaliveTimeoutMs: 50 });
     proxy.stall();
     await until(() => !b.transport.connected(a.id), 'the loss at the dialling side');
     await until(() => !a.transport.connected(b.id), 'the loss at the other side');
     proxy.resume();
-    await bothUp(a, b);
+    await waitUntilConnected(a, b);
     a.transport.send(b.id, append(1, 3, [1]));
     a.transport.flush();
     await until(() => b.handler.messages().length === 1, 'an append');
   });
 
   test('preserves order across repeated disconnects under load', async () => {
-    const { a, b, proxy } = await behindStretch();
+    const { a, b, proxy } = await behindTcpProxy();
     let prev = 0;
     for (let round = 0; round < 5; round++) {
       for (let i = 0; i < 50; i++) {
@@ -202,12 +202,12 @@ describe('bad networks', () => {
       const before = ups(a) + ups(b);
       proxy.cut();
       await until(() => ups(a) + ups(b) >= before + 2, 'both up again');
-      await bothUp(a, b);
+      await waitUntilConnected(a, b);
     }
     a.transport.send(b.id, append(1, prev, [1]));
     a.transport.flush();
-    await until(() => previousOf(b.handler.messages()).at(-1) === prev, 'the last append');
-    const previous = previousOf(b.handler.messages());
+    await until(() => prevIndexes(b.handler.messages()).at(-1) === prev, 'the last append');
+    const previous = prevIndexes(b.handler.messages());
     expect(previous).toEqual([...previous].sort((x, y) => x - y));
     for (const at of [a, b]) {
       const kinds = at.handler.events.flatMap(({ kind }) =>
@@ -221,7 +221,7 @@ describe('bad networks', () => {
     const nodes = await Promise.all([1, 2, 3, 4, 5].map((id) => node({ id })));
     const peers = new Map(nodes.map(({ id, transport }) => [id, transport.address]));
     for (const { transport } of nodes) transport.setPeers(peers);
-    for (const a of nodes) for (const b of nodes) if (a !== b) await bothUp(a, b);
+    for (const a of nodes) for (const b of nodes) if (a !== b) await waitUntilConnected(a, b);
     for (const { handler } of nodes) {
       const others = handler.events.map((event) => event.kind === 'up' && event.peer);
       expect(new Set(others).size).toBe(4);
@@ -247,16 +247,16 @@ describe('unauthenticated peers', () => {
 
   test('survives malformed inbound connections', async () => {
     const [a, b] = await openPair();
-    endings.push(
+    cleanups.push(
       () => a.transport.close(),
       () => b.transport.close(),
     );
     const client = createPeerClient(a.transport.address, DEFAULT_TRANSPORT_LIMITS);
-    const noise = fc.sample(fc.uint8Array({ maxLength: 300 }), 50);
+    const garbage = fc.sample(fc.uint8Array({ maxLength: 300 }), 50);
     const good = encodeHello(hello(a));
     const cuts = Array.from({ length: good.length }, (_, i) => good.subarray(0, i));
     await Promise.all(
-      [...noise, ...cuts].map(
+      [...garbage, ...cuts].map(
         (bytes) =>
           new Promise<void>((resolve) => {
             const stream = openStream(client, 'append', Buffer.from(bytes));
@@ -271,7 +271,7 @@ describe('unauthenticated peers', () => {
     // Non-HTTP/2 bytes, then a gRPC message that declares 4 GiB.
     const raw = net.connect(Number(a.transport.address.split(':')[1]), '127.0.0.1');
     raw.on('error', () => undefined);
-    raw.end(Buffer.from(noise.flatMap((bytes) => [...bytes])));
+    raw.end(Buffer.from(garbage.flatMap((bytes) => [...bytes])));
     const session = http2.connect(`http://${a.transport.address}`);
     const request = session.request({
       ':method': 'POST',
@@ -288,15 +288,15 @@ describe('unauthenticated peers', () => {
     expect(await status).toBe('8');
     session.destroy();
     expect(a.transport.connected(b.id)).toBe(true);
-    const answer = await b.transport.call(a.id, 1, Buffer.from('still there?'), 5000);
-    expect(Buffer.from(answer).toString()).toBe('still there?');
+    const response = await b.transport.call(a.id, 1, Buffer.from('still there?'), 5000);
+    expect(Buffer.from(response).toString()).toBe('still there?');
   });
 
   test('disconnects from a peer that sends malformed data', async () => {
     const a = await node({ id: 1, limits: { handshakeTimeoutMs: 500 } });
     const server = createPeerServer(DEFAULT_TRANSPORT_LIMITS);
-    endings.push(async () => server.forceShutdown());
-    const noise = fc.sample(fc.uint8Array({ minLength: 1, maxLength: 200 }), 20);
+    cleanups.push(async () => server.forceShutdown());
+    const garbage = fc.sample(fc.uint8Array({ minLength: 1, maxLength: 200 }), 20);
     let opened = 0;
     let dialAttempt = 0;
     const welcome = (): Buffer => {
@@ -307,7 +307,7 @@ describe('unauthenticated peers', () => {
       opened += 1;
       // Rotate between garbage before the welcome, endless fragments, and garbage after the
       // welcome.
-      const bytes = Buffer.from(noise[opened % noise.length] ?? []);
+      const bytes = Buffer.from(garbage[opened % garbage.length] ?? []);
       const piece = Buffer.concat([Buffer.from([0x2a, 0x80, 0x80, 0x40]), Buffer.alloc(MIB)]);
       if (opened % 3 !== 0) call.write(welcome());
       if (opened % 3 === 1) for (let i = 0; i < 30; i++) call.write(piece);
@@ -315,11 +315,11 @@ describe('unauthenticated peers', () => {
     };
     addPeerService(server, { control: serve, append: serve, call: serve, snapshot: () => {} });
     const { port, close } = await bindPeerServer(server, '127.0.0.1:0');
-    endings.push(async () => close());
+    cleanups.push(async () => close());
     a.transport.setPeers(new Map([[nodeId(9), `127.0.0.1:${port}`]]));
     // Dial the reverse direction too; messages are read only once both are up.
     const client = createPeerClient(a.transport.address, DEFAULT_TRANSPORT_LIMITS);
-    endings.push(async () => client.close());
+    cleanups.push(async () => client.close());
     const dialBack = setInterval(() => {
       dialAttempt += 1;
       for (const name of ['control', 'append', 'call'] as const) {
@@ -328,7 +328,7 @@ describe('unauthenticated peers', () => {
         stream.resume();
       }
     }, 50);
-    endings.push(async () => clearInterval(dialBack));
+    cleanups.push(async () => clearInterval(dialBack));
     await until(() => opened > 60, 'twenty attempts', 20_000);
     expect(a.handler.messages()).toEqual([]);
     expect(a.transport.connected(nodeId(9))).toBe(false);

@@ -10,23 +10,23 @@ test('sends a delayed ack once a blocked stream drains', () => {
   const clock = manualClock();
   const limits = DEFAULT_TRANSPORT_LIMITS;
   const none = (): void => undefined;
-  const lanes = new PeerQueues(
+  const queues = new PeerQueues(
     nodeId(2),
     { limits, clock, handler: recorder() },
     { scheduleFlush: none, scheduleSweep: none, onOffer: none, onViolation: none },
   );
   const sent: AppendFrame[] = [];
   let open = false;
-  lanes.connect({
+  queues.connect({
     isWritable: () => open,
     control: none,
     appends: (frame) => void sent.push(frame),
     calls: none,
   });
-  lanes.onAppend({ messages: [append(1, 0, [10])], counted: true, acked: 0 });
+  queues.onAppend({ messages: [append(1, 0, [10])], counted: true, acked: 0 });
   clock.advance(limits.ackDelayMs);
   expect(sent).toEqual([]);
   open = true;
-  lanes.onDrain('append');
+  queues.onDrain('append');
   expect(sent).toEqual([{ messages: [], counted: false, acked: 1 }]);
 });

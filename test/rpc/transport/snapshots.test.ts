@@ -21,9 +21,9 @@ import { SnapshotFetch } from '../../../src/rpc/transport/snapshot-fetch.js';
 import type { SnapshotHeader, SnapshotSink } from '../../../src/rpc/transport/transport.js';
 import { logRecorder, openPair, recorder, until } from './harness.js';
 
-const endings: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
-  for (const end of endings.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 
 const HEADER: SnapshotHeader = {
@@ -40,9 +40,9 @@ const HEADER: SnapshotHeader = {
 
 interface Sink extends SnapshotSink {
   readonly sizes: number[];
-  said: string;
+  outcome: string;
 }
-function sinkOf(): Sink {
+function createSink(): Sink {
   const sink: Sink = {
     sizes: [],
     outcome: '',
@@ -50,19 +50,19 @@ function sinkOf(): Sink {
       sink.sizes.push(bytes.length);
     },
     async finish() {
-      sink.said = 'installed';
+      sink.outcome = 'installed';
     },
     abort(reason) {
-      sink.said = reason;
+      sink.outcome = reason;
     },
   };
   return sink;
 }
 
-async function* chunksOf(...sizes: readonly number[]): AsyncGenerator<Uint8Array> {
+async function* createChunks(...sizes: readonly number[]): AsyncGenerator<Uint8Array> {
   for (const size of sizes) yield Buffer.alloc(size, size % 251);
 }
-const summaryOf = (chunks: number) => () => ({
+const createSummary = (chunks: number) => () => ({
   chunks,
   records: 0,
   digest: 0,
@@ -73,24 +73,25 @@ describe('between two nodes', () => {
   test('shares the rate limit across concurrent snapshots', async () => {
     const rate = 4 * 1024 * 1024;
     const [a, b] = await openPair({ limits: { snapshotBytesPerSecond: rate } });
-    endings.push(
+    cleanups.push(
       () => a.transport.close(),
       () => b.transport.close(),
     );
     const sinks: Sink[] = [];
     b.handler.onSnapshot = () => {
-      const sink = sinkOf();
+      const sink = createSink();
       sinks.push(sink);
       return sink;
     };
     const begin = performance.now();
     const sizes = Array(8).fill(100_000);
-    const send = () => a.transport.sendSnapshot(b.id, HEADER, chunksOf(...sizes), summaryOf(8));
+    const send = () =>
+      a.transport.sendSnapshot(b.id, HEADER, createChunks(...sizes), createSummary(8));
     await Promise.all([send(), send()]);
     // The first chunk is sent immediately; the other 15 are throttled.
-    const least = ((15 * 100_000) / rate) * 1000;
-    expect(performance.now() - begin).toBeGreaterThan(least * 0.95);
-    expect(sinks.map(({ sizes: got, said }) => [got.length, said])).toEqual([
+    const minMs = ((15 * 100_000) / rate) * 1000;
+    expect(performance.now() - begin).toBeGreaterThan(minMs * 0.95);
+    expect(sinks.map(({ sizes: got, outcome }) => [got.length, outcome])).toEqual([
       [8, 'installed'],
       [8, 'installed'],
     ]);
@@ -98,25 +99,26 @@ describe('between two nodes', () => {
 
   test('reassembles chunks larger than a fragment', async () => {
     const [a, b] = await openPair();
-    endings.push(
+    cleanups.push(
       () => a.transport.close(),
       () => b.transport.close(),
     );
-    const sink = sinkOf();
+    const sink = createSink();
     b.handler.onSnapshot = () => sink;
     const sizes = [3_000_000, 1, 0, 9_000_000];
-    await a.transport.sendSnapshot(b.id, HEADER, chunksOf(...sizes), summaryOf(4));
+    await a.transport.sendSnapshot(b.id, HEADER, createChunks(...sizes), createSummary(4));
     expect(sink.sizes).toEqual(sizes);
   });
 
   test('logs each failure once and nothing on success', async () => {
     const [a, b] = await openPair();
-    const said = () =>
+    const outcome = () =>
       b.log.lines.flatMap(({ text, fields }) =>
         text.startsWith('snapshot') ? [`${text}: ${fields.reason}`] : [],
       );
-    const send = () => a.transport.sendSnapshot(b.id, HEADER, chunksOf(3_000_000), summaryOf(1));
-    const sink = sinkOf();
+    const send = () =>
+      a.transport.sendSnapshot(b.id, HEADER, createChunks(3_000_000), createSummary(1));
+    const sink = createSink();
     b.handler.onSnapshot = () => sink;
     await send();
     // Refused while the first chunk is in flight.
@@ -130,17 +132,17 @@ describe('between two nodes', () => {
     });
     await expect(send()).rejects.toMatchObject({ outcome: 'refused', message: 'wrong sum' });
     await Promise.all([a.transport.close(), b.transport.close()]);
-    expect(said()).toEqual(['snapshot refused: no room', 'snapshot refused: wrong sum']);
-    expect(sink.said).toBe('installed');
+    expect(outcome()).toEqual(['snapshot refused: no room', 'snapshot refused: wrong sum']);
+    expect(sink.outcome).toBe('installed');
   });
 
   test('times out a stalled receiver and closes the source', async () => {
     const [a, b] = await openPair({ limits: { snapshotStallMs: 50 } });
-    endings.push(
+    cleanups.push(
       () => a.transport.close(),
       () => b.transport.close(),
     );
-    const sink = sinkOf();
+    const sink = createSink();
     sink.chunk = () => new Promise<void>(() => undefined);
     let closed = false;
     b.handler.onSnapshot = () => sink;
@@ -152,10 +154,10 @@ describe('between two nodes', () => {
         closed = true;
       }
     }
-    const sent = a.transport.sendSnapshot(b.id, HEADER, source(), summaryOf(2));
+    const sent = a.transport.sendSnapshot(b.id, HEADER, source(), createSummary(2));
     await expect(sent).rejects.toMatchObject({ outcome: 'lost' });
     expect(closed).toBe(true);
-    await until(() => sink.said !== '', 'the abort');
+    await until(() => sink.outcome !== '', 'the abort');
   });
 
   test('fails as not-sent if the offer is not fetched in time', async () => {
@@ -163,11 +165,11 @@ describe('between two nodes', () => {
       { limits: { handshakeTimeoutMs: 60 } },
       { limits: { maxSnapshotFetches: 0 } },
     );
-    endings.push(
+    cleanups.push(
       () => a.transport.close(),
       () => b.transport.close(),
     );
-    const sent = a.transport.sendSnapshot(b.id, HEADER, chunksOf(1), summaryOf(1));
+    const sent = a.transport.sendSnapshot(b.id, HEADER, createChunks(1), createSummary(1));
     await expect(sent).rejects.toMatchObject({ name: 'SnapshotError', outcome: 'not-sent' });
   });
 });
@@ -199,7 +201,7 @@ describe('a sender that violates the protocol', () => {
   /** Fetches from a fake sender that replies with `script`, and returns the sink. */
   async function fetched(script: readonly (SnapshotDown | Buffer)[]): Promise<Sink> {
     const server = createPeerServer(DEFAULT_TRANSPORT_LIMITS);
-    endings.push(() => server.forceShutdown());
+    cleanups.push(() => server.forceShutdown());
     const none = () => undefined;
     addPeerService(server, {
       control: none,
@@ -217,8 +219,8 @@ describe('a sender that violates the protocol', () => {
       },
     });
     const { port, close } = await bindPeerServer(server, '127.0.0.1:0');
-    endings.push(close);
-    const sink = sinkOf();
+    cleanups.push(close);
+    const sink = createSink();
     // Never resolves, so any following message arrives before the ack.
     sink.chunk = () => new Promise<void>(() => undefined);
     const handler = recorder();
@@ -261,9 +263,9 @@ describe('a sender that violates the protocol', () => {
       'received 0',
     ],
     ['half a chunk', [welcome, header, part, finish], 'in the middle of a chunk'],
-  ] as const)('%s aborts the sink', async (_, script, said) => {
+  ] as const)('%s aborts the sink', async (_, script, outcome) => {
     const sink = await fetched(script);
-    expect(sink.said).toContain(said);
+    expect(sink.outcome).toContain(outcome);
   });
 
   test.each([

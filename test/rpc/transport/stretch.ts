@@ -1,7 +1,7 @@
 /** A TCP proxy that tests can stall or disconnect. */
 import net from 'node:net';
 
-export interface Stretch {
+export interface TcpProxy {
   readonly address: string;
   /** Stops forwarding without closing any connection. */
   stall(): void;
@@ -11,14 +11,14 @@ export interface Stretch {
   close(): Promise<void>;
 }
 
-export async function openStretch(target: () => string): Promise<Stretch> {
+export async function openTcpProxy(target: () => string): Promise<TcpProxy> {
   const sockets = new Set<net.Socket>();
   let stalled = false;
-  const server = net.createServer((near) => {
-    const far = net.connect(Number(target().split(':')[1]), '127.0.0.1');
+  const server = net.createServer((client) => {
+    const upstream = net.connect(Number(target().split(':')[1]), '127.0.0.1');
     for (const [from, to] of [
-      [near, far],
-      [far, near],
+      [client, upstream],
+      [upstream, client],
     ] as const) {
       sockets.add(from);
       from.pipe(to);
@@ -31,9 +31,9 @@ export async function openStretch(target: () => string): Promise<Stretch> {
     }
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port: own } = server.address() as net.AddressInfo;
+  const { port: proxyPort } = server.address() as net.AddressInfo;
   return {
-    address: `127.0.0.1:${own}`,
+    address: `127.0.0.1:${proxyPort}`,
     stall() {
       stalled = true;
       for (const socket of sockets) socket.pause();

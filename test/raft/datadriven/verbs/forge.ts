@@ -6,24 +6,24 @@ import type { LogIndex, ReplicaId, Term } from '../../../../src/common/ids.js';
 import type { EntryMeta, Message } from '../../../../src/raft/types.js';
 import { floor, index, number } from '../args.js';
 import type { Command } from '../script.js';
-import type { Verbs } from './verb.js';
+import type { Handlers } from './verb.js';
 
 function entry(text: string): EntryMeta {
   const parts = /^(\d+)\/(\d+)([!*]?)(?::(\d+))?$/.exec(text);
   if (parts === null) throw new Error(`invalid entry '${text}'`);
-  const [, at, term, mark, size] = parts;
+  const [, at, term, suffix, size] = parts;
   return {
     index: index(at),
     term: number(term) as Term,
-    kind: mark === '!' ? 'noop' : mark === '*' ? 'config' : 'normal',
+    kind: suffix === '!' ? 'noop' : suffix === '*' ? 'config' : 'normal',
     size: number(size ?? '0'),
   };
 }
 
-function parse({ words, options }: Command): Message {
-  const [kind, way = '', term = '', ...list] = words;
-  const [from, to] = way.split('>').map((part) => number(part) as ReplicaId);
-  if (from === undefined || to === undefined) throw new Error(`expected from>to, got '${way}'`);
+function parse({ args, options }: Command): Message {
+  const [kind, route = '', term = '', ...list] = args;
+  const [from, to] = route.split('>').map((part) => number(part) as ReplicaId);
+  if (from === undefined || to === undefined) throw new Error(`expected from>to, got '${route}'`);
   const addressed = { from, to, term: number(term.replace('t', '')) as Term };
   if (kind === 'read-index-reply') {
     const context = number(options.get('ctx'));
@@ -52,8 +52,8 @@ function parse({ words, options }: Command): Message {
   };
 }
 
-export const FORGE: Verbs = {
-  inject(world, command) {
-    world.underWay.push(parse(command));
+export const INJECT_HANDLERS: Handlers = {
+  inject(env, command) {
+    env.inFlight.push(parse(command));
   },
 };

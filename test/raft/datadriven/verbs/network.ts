@@ -6,53 +6,53 @@ import type { ReplicaId } from '../../../../src/common/ids.js';
 import type { Message } from '../../../../src/raft/types.js';
 import { number, replicas, targets } from '../args.js';
 import type { Command } from '../script.js';
-import type { World } from '../world.js';
-import type { Verbs } from './verb.js';
+import type { InteractionEnv } from '../world.js';
+import type { Handlers } from './verb.js';
 
 /** Guards against livelock. */
-const MAX_TURNS = 200;
+const MAX_ITERATIONS = 200;
 
 /**
  * Processes Readys and delivers messages among `ids` until none remain. Other messages stay in
  * flight.
  */
-export function settle(world: World, ids: readonly ReplicaId[]): void {
+export function stabilize(env: InteractionEnv, ids: readonly ReplicaId[]): void {
   const inside = new Set(ids);
-  const outside = [...world.replicas.values()].filter(({ id, up }) => up && !inside.has(id));
+  const outside = [...env.replicas.values()].filter(({ id, up }) => up && !inside.has(id));
   const senders = new Set(outside.map(({ id }) => id));
-  for (let turn = 0; turn < MAX_TURNS; turn++) {
+  for (let iteration = 0; iteration < MAX_ITERATIONS; iteration++) {
     let busy = false;
-    for (const id of ids) busy = work(world, id) || busy;
-    const batch = world.take(({ from, to }) => inside.has(to) && !senders.has(from));
-    for (const message of batch) world.deliver(message);
+    for (const id of ids) busy = processAll(env, id) || busy;
+    const batch = env.take(({ from, to }) => inside.has(to) && !senders.has(from));
+    for (const message of batch) env.deliver(message);
     if (!busy && batch.length === 0) return;
   }
   throw new Error('the replicas did not stabilize');
 }
 
-function work(world: World, id: ReplicaId): boolean {
-  const replica = world.replica(id);
+function processAll(env: InteractionEnv, id: ReplicaId): boolean {
+  const replica = env.replica(id);
   let busy = false;
   while (replica.up && replica.processReady()) {
     busy = true;
-    finish(world, id);
+    finish(env, id);
   }
-  return finish(world, id) || busy;
+  return finish(env, id) || busy;
 }
 
 /** Completes the pending writes and applies of an async replica. */
-function finish(world: World, id: ReplicaId): boolean {
-  const replica = world.replica(id);
+function finish(env: InteractionEnv, id: ReplicaId): boolean {
+  const replica = env.replica(id);
   let busy = false;
   while (replica.up && replica.persist() !== null) busy = true;
   return replica.up && replica.apply(replica.applying) > 0 ? true : busy;
 }
 
-function filter({ options, words }: Command): (message: Message) => boolean {
+function filter({ options, args }: Command): (message: Message) => boolean {
   for (const key of options.keys()) {
     if (!['from', 'to', 'kind', 'count'].includes(key)) throw new Error(`unknown filter '${key}'`);
   }
-  if (words.length > 0) throw new Error(`unknown filter '${words[0]}'`);
+  if (args.length > 0) throw new Error(`unknown filter '${args[0]}'`);
   const from = replicas(options.get('from'));
   const to = replicas(options.get('to'));
   const kinds = options.get('kind')?.split(',');
@@ -65,55 +65,55 @@ function filter({ options, words }: Command): (message: Message) => boolean {
 }
 
 /** Removes the messages that match the command's filters. Throws if there are none. */
-function meant(world: World, command: Command): Message[] {
-  const messages = world.take(filter(command));
+function takeMatching(env: InteractionEnv, command: Command): Message[] {
+  const messages = env.take(filter(command));
   if (messages.length === 0) throw new Error('no matching message in flight');
   return messages;
 }
 
-export const NETWORK: Verbs = {
-  deliver(world, command) {
-    for (const message of meant(world, command)) {
-      world.sayMessage('to', message);
-      world.deliver(message);
+export const NETWORK_HANDLERS: Handlers = {
+  deliver(env, command) {
+    for (const message of takeMatching(env, command)) {
+      env.printMessage('to', message);
+      env.deliver(message);
     }
   },
 
-  drop(world, command) {
-    for (const message of meant(world, command)) world.lose(message);
+  drop(env, command) {
+    for (const message of takeMatching(env, command)) env.drop(message);
   },
 
   /** Delivers the messages and also requeues them. */
-  duplicate(world, command) {
-    const messages = meant(world, command);
-    world.underWay.push(...messages);
+  duplicate(env, command) {
+    const messages = takeMatching(env, command);
+    env.inFlight.push(...messages);
     for (const message of messages) {
-      world.sayMessage('to', message);
-      world.deliver(message);
+      env.printMessage('to', message);
+      env.deliver(message);
     }
   },
 
   /** Moves the messages to the back of the queue. */
-  delay(world, command) {
-    const messages = meant(world, command);
-    world.underWay.push(...messages);
+  delay(env, command) {
+    const messages = takeMatching(env, command);
+    env.inFlight.push(...messages);
   },
 
-  stabilize: (world, command) => settle(world, targets(world, command)),
+  stabilize: (env, command) => stabilize(env, targets(env, command)),
 
   /** `partition 3` isolates 3; `partition 1,3` disconnects only that pair. */
-  partition(world, command) {
-    const [one, other] = replicas(command.words[0]) as [ReplicaId, ReplicaId?];
-    for (const peer of other === undefined ? world.replicas.keys() : [other]) {
-      if (peer === one) continue;
-      world.cut(one, peer);
-      world.cut(peer, one);
+  partition(env, command) {
+    const [target, other] = replicas(command.args[0]) as [ReplicaId, ReplicaId?];
+    for (const peer of other === undefined ? env.replicas.keys() : [other]) {
+      if (peer === target) continue;
+      env.block(target, peer);
+      env.block(peer, target);
     }
   },
 
-  heal: (world) => world.heal(),
+  heal: (env) => env.heal(),
 
-  'in-flight'(world) {
-    for (const message of world.underWay) world.sayMessage('in flight', message);
+  'in-flight'(env) {
+    for (const message of env.inFlight) env.printMessage('in flight', message);
   },
 };

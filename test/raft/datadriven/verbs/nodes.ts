@@ -10,8 +10,8 @@ import { floor, index, log, number, replicas, targets } from '../args.js';
 import { members } from '../disk.js';
 import { Replica } from '../replica.js';
 import type { Command } from '../script.js';
-import type { World } from '../world.js';
-import type { Verbs } from './verb.js';
+import type { InteractionEnv } from '../world.js';
+import type { Handlers } from './verb.js';
 
 /** Maps option names to config fields and their defaults. */
 const LIMITS = {
@@ -26,27 +26,27 @@ const LIMITS = {
   'promote-lag': ['promoteLag', 5],
 } as const;
 
-const NUMBERS = new Set([
+const VALUE_OPTIONS = new Set([
   ...Object.keys(LIMITS),
   ...['voters', 'learners', 'floor', 'term', 'vote', 'commit', 'applied', 'log', 'random'],
 ]);
 const FLAGS = new Set(['pre-vote', 'check-quorum', 'lazy-commit', 'async']);
 
-function configOf({ words, options }: Command, self: ReplicaId): RaftConfig {
-  const limits = Object.entries(LIMITS).map(([name, [field, standard]]) => {
+function parseConfig({ args, options }: Command, self: ReplicaId): RaftConfig {
+  const limits = Object.entries(LIMITS).map(([name, [field, defaultValue]]) => {
     const given = options.get(name);
-    return [field, given === undefined ? standard : number(given)];
+    return [field, given === undefined ? defaultValue : number(given)];
   });
   return {
     ...(Object.fromEntries(limits) as Omit<RaftConfig, 'self' | 'preVote' | 'checkQuorum'>),
     self,
-    preVote: words.includes('pre-vote'),
-    checkQuorum: words.includes('check-quorum'),
-    commitBroadcast: words.includes('lazy-commit') ? 'heartbeat' : 'immediate',
+    preVote: args.includes('pre-vote'),
+    checkQuorum: args.includes('check-quorum'),
+    commitBroadcast: args.includes('lazy-commit') ? 'heartbeat' : 'immediate',
   };
 }
 
-function startOf({ options }: Command): InitialState {
+function parseInitialState({ options }: Command): InitialState {
   const base = floor(options.get('floor'));
   const entries = log(options.get('log'), base.index + 1);
   const commit = options.has('commit') ? index(options.get('commit')) : base.index;
@@ -68,58 +68,58 @@ function startOf({ options }: Command): InitialState {
   };
 }
 
-function addNodes(world: World, command: Command): void {
-  const { words, options } = command;
-  const strange =
-    [...options.keys()].find((name) => !NUMBERS.has(name)) ??
-    words.slice(1).find((name) => !FLAGS.has(name));
-  if (strange !== undefined) throw new Error(`unknown add-nodes option '${strange}'`);
-  for (const self of replicas(words[0])) {
-    if (world.replicas.has(self)) throw new Error(`replica ${self} already exists`);
-    const replica = new Replica(world, {
-      config: configOf(command, self),
-      start: startOf(command),
+function addNodes(env: InteractionEnv, command: Command): void {
+  const { args, options } = command;
+  const unknownOption =
+    [...options.keys()].find((name) => !VALUE_OPTIONS.has(name)) ??
+    args.slice(1).find((name) => !FLAGS.has(name));
+  if (unknownOption !== undefined) throw new Error(`unknown add-nodes option '${unknownOption}'`);
+  for (const self of replicas(args[0])) {
+    if (env.replicas.has(self)) throw new Error(`replica ${self} already exists`);
+    const replica = new Replica(env, {
+      config: parseConfig(command, self),
+      start: parseInitialState(command),
       random: number(options.get('random') ?? '0'),
-      async: words.includes('async'),
+      async: args.includes('async'),
     });
-    world.replicas.set(self, replica);
-    world.say(replica.describe()[0]!);
+    env.replicas.set(self, replica);
+    env.print(replica.describe()[0]!);
   }
 }
 
-export const NODES: Verbs = {
+export const NODE_HANDLERS: Handlers = {
   'add-nodes': addNodes,
 
-  crash(world, command) {
-    for (const id of targets(world, command)) {
-      world.replica(id).crash();
-      world.say(`${id} down`);
+  crash(env, command) {
+    for (const id of targets(env, command)) {
+      env.replica(id).crash();
+      env.print(`${id} down`);
     }
   },
 
   /** Deletes a stopped replica, so that its ID can be added again. */
-  'remove-node'(world, command) {
-    for (const id of replicas(command.words[0])) {
-      if (world.replica(id).up) throw new Error(`replica ${id} is up`);
-      world.replicas.delete(id);
+  'remove-node'(env, command) {
+    for (const id of replicas(command.args[0])) {
+      if (env.replica(id).up) throw new Error(`replica ${id} is up`);
+      env.replicas.delete(id);
     }
   },
 
   /** Erases the disk of a stopped replica. */
-  wipe(world, command) {
-    for (const id of replicas(command.words[0])) world.replica(id).wipe();
+  wipe(env, command) {
+    for (const id of replicas(command.args[0])) env.replica(id).wipe();
   },
 
   /** Messages in flight to the old process are dropped. */
-  restart(world, command) {
+  restart(env, command) {
     const { options } = command;
-    for (const id of replicas(command.words[0])) {
-      const replica = world.replica(id);
-      for (const message of world.underWay) if (message.to === id) world.lose(message);
-      world.underWay = world.underWay.filter(({ to }) => to !== id);
+    for (const id of replicas(command.args[0])) {
+      const replica = env.replica(id);
+      for (const message of env.inFlight) if (message.to === id) env.drop(message);
+      env.inFlight = env.inFlight.filter(({ to }) => to !== id);
       const applied = options.has('applied') ? index(options.get('applied')) : replica.disk.applied;
       replica.restart(applied, number(options.get('random') ?? '0'));
-      world.say(replica.describe()[0]!);
+      env.print(replica.describe()[0]!);
     }
   },
 };

@@ -1,59 +1,59 @@
 /** Commands that tick replicas and process their Readys. */
 import { index, number, targets } from '../args.js';
 import type { Command } from '../script.js';
-import type { World } from '../world.js';
-import { settle } from './network.js';
-import type { Verbs } from './verb.js';
+import type { InteractionEnv } from '../world.js';
+import { stabilize } from './network.js';
+import type { Handlers } from './verb.js';
 
-function tick(world: World, command: Command, after: () => void): void {
-  const count = number(command.words[1] ?? '1');
+function tick(env: InteractionEnv, command: Command, after: () => void): void {
+  const count = number(command.args[1] ?? '1');
   for (let i = 0; i < count; i++) {
-    for (const id of targets(world, command)) world.replica(id).run((raft) => raft.tick());
+    for (const id of targets(env, command)) env.replica(id).run((raft) => raft.tick());
     after();
   }
 }
 
-export const WORK: Verbs = {
+export const READY_HANDLERS: Handlers = {
   /** `tick 1,2 10`: ticks 10 times without processing Readys. */
-  tick: (world, command) => tick(world, command, () => {}),
+  tick: (env, command) => tick(env, command, () => {}),
 
   /** `tick-and-stabilize all 10`: ticks 10 times, stabilizing after each tick. */
-  'tick-and-stabilize': (world, command) =>
-    tick(world, command, () => settle(world, targets(world, { ...command, words: ['all'] }))),
+  'tick-and-stabilize': (env, command) =>
+    tick(env, command, () => stabilize(env, targets(env, { ...command, args: ['all'] }))),
 
   /** `process-ready 1`: takes one Ready, and completes it unless the replica is async. */
-  'process-ready'(world, command) {
-    for (const id of targets(world, command)) {
-      if (!world.replica(id).processReady()) world.say(`${id} nothing`);
+  'process-ready'(env, command) {
+    for (const id of targets(env, command)) {
+      if (!env.replica(id).processReady()) env.print(`${id} nothing`);
     }
   },
 
   /** `persist 1 [2]`: persists the 2 oldest pending Readys (default: all). */
-  persist(world, command) {
-    for (const id of targets(world, command)) {
-      const replica = world.replica(id);
-      let left = command.words[1] === undefined ? replica.writing.length : number(command.words[1]);
+  persist(env, command) {
+    for (const id of targets(env, command)) {
+      const replica = env.replica(id);
+      let left = command.args[1] === undefined ? replica.writing.length : number(command.args[1]);
       for (; left > 0; left--) {
         const ready = replica.persist();
         if (ready === null) throw new Error(`replica ${id} has no pending write`);
-        world.say(`${id} durable ${ready.number}`);
-        for (const message of ready.messagesAfterPersist) world.sayMessage('  sends', message);
+        env.print(`${id} durable ${ready.number}`);
+        for (const message of ready.messagesAfterPersist) env.printMessage('  sends', message);
       }
     }
   },
 
   /** `apply 1 [5]`: applies committed entries up to index 5 (default: all). */
-  apply(world, command) {
-    for (const id of targets(world, command)) {
-      const replica = world.replica(id);
-      const to = command.words[1] === undefined ? replica.applying : index(command.words[1]);
+  apply(env, command) {
+    for (const id of targets(env, command)) {
+      const replica = env.replica(id);
+      const to = command.args[1] === undefined ? replica.applying : index(command.args[1]);
       const count = replica.apply(to);
-      world.say(`${id} applied ${count === 0 ? 'nothing' : `up to ${replica.disk.applied}`}`);
+      env.print(`${id} applied ${count === 0 ? 'nothing' : `up to ${replica.disk.applied}`}`);
     }
   },
 
   /** `async 1 on`: from now on, replica 1 needs explicit `persist` and `apply` commands. */
-  async(world, command) {
-    for (const id of targets(world, command)) world.replica(id).async = command.words[1] === 'on';
+  async(env, command) {
+    for (const id of targets(env, command)) env.replica(id).async = command.args[1] === 'on';
   },
 };

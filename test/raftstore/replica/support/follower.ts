@@ -20,7 +20,15 @@ import type {
   ReplicaServices,
 } from '../../../../src/raftstore/replica/types.js';
 import type { LogEntry, LogRecord } from '../../../../src/storage/wal/log.js';
-import { at, CONFIG, id, members, message, restored, term } from '../../../raft/support/build.js';
+import {
+  at,
+  CONFIG,
+  id,
+  initialState,
+  members,
+  message,
+  term,
+} from '../../../raft/support/build.js';
 
 const GROUP = groupId(1);
 const VOTERS = [1, 2, 3];
@@ -48,7 +56,7 @@ export class Follower {
   constructor(logged: readonly Uint8Array[] = [], limits: Partial<ReplicaLimits> = {}) {
     const entries = logged.map((bytes, i) => makeEntry(i + 1, bytes));
     for (const entry of entries) this.#log.set(entry.index, entry);
-    const start = restored(
+    const start = initialState(
       { log: entries.map(toEntryMeta), commit: entries.length, applied: 0, term: 1 },
       members(VOTERS),
     );

@@ -29,7 +29,7 @@ const root = new protobuf.Root();
 root.loadSync(['proto/kv.proto', 'proto/admin.proto'], { keepCase: false });
 const type = (name: string) => root.lookupType(`rkv.v1.${name}`);
 
-const bytes = (max: number) => fc.uint8Array({ maxLength: max }).map((one) => Buffer.from(one));
+const bytes = (max: number) => fc.uint8Array({ maxLength: max }).map((value) => Buffer.from(value));
 const safe = fc.maxSafeNat();
 const uint32 = fc.integer({ min: 0, max: 0xffff_ffff });
 const readMode: fc.Arbitrary<ReadMode> = fc.oneof(
@@ -42,27 +42,27 @@ const request: fc.Arbitrary<WireRequest> = fc
     code: uint32,
     database: uint32,
     args: fc.array(bytes(300), { maxLength: 5 }),
-    stamp: fc.option(
+    requestId: fc.option(
       fc.record({ sequence: fc.integer({ min: 1 }), ackWatermark: safe, first: safe }),
     ),
     timeoutMs: uint32,
     read: readMode,
   })
-  .map(({ id, code, database, args, stamp, timeoutMs, read }) => ({
+  .map(({ id, code, database, args, requestId, timeoutMs, read }) => ({
     id,
     command: { code, database, args },
-    sequence: stamp?.sequence ?? 0,
-    ackWatermark: stamp?.ackWatermark ?? 0,
-    firstAttempt: (stamp?.first ?? 0) as EpochMs,
+    sequence: requestId?.sequence ?? 0,
+    ackWatermark: requestId?.ackWatermark ?? 0,
+    firstAttempt: (requestId?.first ?? 0) as EpochMs,
     timeoutMs,
     read,
   }));
 const session = fc
   .uint8Array({ minLength: 16, maxLength: 16 })
-  .map((one) => Buffer.from(one).toString('latin1'));
+  .map((value) => Buffer.from(value).toString('latin1'));
 
-const revision = safe.map((one) => one as Revision);
-const expiresAt = fc.option(safe).map((one) => one as EpochMs | null);
+const revision = safe.map((value) => value as Revision);
+const expiresAt = fc.option(safe).map((value) => value as EpochMs | null);
 const pageItem: fc.Arbitrary<PageItem> = fc.record(
   {
     key: bytes(40),
@@ -82,7 +82,7 @@ const flat: fc.Arbitrary<Reply> = fc.oneof(
   fc
     .bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
     .map((value): Reply => ({ kind: 'integer', value })),
-  bytes(300).map((one): Reply => ({ kind: 'bytes', bytes: one })),
+  bytes(300).map((value): Reply => ({ kind: 'bytes', bytes: value })),
   fc.record({ kind: fc.constant('item' as const), value: bytes(300), revision, expiresAt }),
   fc.record({
     kind: fc.constant('written' as const),
@@ -115,7 +115,7 @@ const error = fc
       ...(leader === null ? {} : { leader }),
     });
   });
-const answer: fc.Arbitrary<ReplyOrError> = fc.oneof(reply, error);
+const result: fc.Arbitrary<ReplyOrError> = fc.oneof(reply, error);
 
 /** Decodes a whole frame, `slice` requests at a time. */
 function decodeClientFrame(bytes: Uint8Array, slice = 3) {
@@ -130,18 +130,18 @@ function decodeClientFrame(bytes: Uint8Array, slice = 3) {
   return { session, requests };
 }
 
-function readAnswers(frame: Uint8Array): [number, ReplyOrError][] {
+function readResults(frame: Uint8Array): [number, ReplyOrError][] {
   const found: [number, ReplyOrError][] = [];
   readServerFrame(frame, {
-    onResponse: (id, one) => void found.push([id, one]),
+    onResponse: (id, value) => void found.push([id, value]),
     onTopology: () => undefined,
     onClusterTime: () => undefined,
   });
   return found;
 }
 
-const described = (one: ReplyOrError) =>
-  one instanceof RkvError ? [one.code, one.message, one.details] : one;
+const described = (value: ReplyOrError) =>
+  value instanceof RkvError ? [value.code, value.message, value.details] : value;
 
 describe('client frames', () => {
   it('round-trip', () => {
@@ -168,11 +168,11 @@ describe('client frames', () => {
   it('accept any field order and skip unknown fields', () => {
     // Unknown field 15 (varint), requests before session.
     const Request = type('Request');
-    const one = Request.encode(Request.create({ id: 7, command: 1, args: [Buffer.from('k')] }));
-    const own = one.finish();
+    const value = Request.encode(Request.create({ id: 7, command: 1, args: [Buffer.from('k')] }));
+    const encoded = value.finish();
     const frame = Buffer.concat([
-      Buffer.from([15 << 3, 1, (2 << 3) | 2, own.length]),
-      own,
+      Buffer.from([15 << 3, 1, (2 << 3) | 2, encoded.length]),
+      encoded,
       Buffer.from([(1 << 3) | 2, 16]),
       Buffer.alloc(16, 's'),
     ]);
@@ -185,21 +185,21 @@ describe('client frames', () => {
   });
 
   it('are decoded in slices bounded by count and bytes', () => {
-    const one = { ...fc.sample(request, 1)[0]!, command: { code: 1, database: 0, args: [] } };
-    const small = new ClientFrameReader(encodeClientFrame('', new Array(10).fill(one)));
+    const value = { ...fc.sample(request, 1)[0]!, command: { code: 1, database: 0, args: [] } };
+    const small = new ClientFrameReader(encodeClientFrame('', new Array(10).fill(value)));
     expect(small.next(4).requests).toHaveLength(4);
     expect(small.next(40).requests).toHaveLength(6);
     expect(small.atEnd).toBe(true);
-    const wide = { ...one, command: { ...one.command, args: [Buffer.alloc(100_000)] } };
+    const wide = { ...value, command: { ...value.command, args: [Buffer.alloc(100_000)] } };
     const large = new ClientFrameReader(encodeClientFrame('', new Array(10).fill(wide)));
     expect(large.next(10).requests).toHaveLength(3);
   });
 
   it('throw only WireError on random input', () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
+      fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         try {
-          decodeClientFrame(noise);
+          decodeClientFrame(garbage);
         } catch (thrown) {
           expect(thrown).toBeInstanceOf(WireError);
         }
@@ -242,15 +242,15 @@ describe('client frames', () => {
 describe('server frames', () => {
   it('round-trip and match kv.proto', () => {
     fc.assert(
-      fc.property(fc.array(fc.tuple(safe, answer), { maxLength: 6 }), (answers) => {
+      fc.property(fc.array(fc.tuple(safe, result), { maxLength: 6 }), (results) => {
         const frame = encodeResponses(
-          answers.map(([id, one]) => ({ id, result: one, size: sizeOfResult(one) })),
+          results.map(([id, value]) => ({ id, result: value, size: sizeOfResult(value) })),
         );
-        const found = readAnswers(frame).map(([id, one]) => [id, described(one)]);
-        expect(found).toEqual(answers.map(([id, one]) => [id, described(one)]));
+        const found = readResults(frame).map(([id, value]) => [id, described(value)]);
+        expect(found).toEqual(results.map(([id, value]) => [id, described(value)]));
         const Frame = type('ServerFrame');
         const theirs = Buffer.from(Frame.encode(Frame.decode(frame)).finish());
-        expect(readAnswers(theirs).map(([id, one]) => [id, described(one)])).toEqual(found);
+        expect(readResults(theirs).map(([id, value]) => [id, described(value)])).toEqual(found);
       }),
     );
   });
@@ -272,7 +272,7 @@ describe('server frames', () => {
     const found: unknown[] = [];
     readServerFrame(frame, {
       onResponse: () => undefined,
-      onTopology: (one) => void found.push(one),
+      onTopology: (value) => void found.push(value),
       onClusterTime: (now) => void found.push(now),
     });
     expect(found).toEqual([topology, 1_700_000_000_000]);
@@ -284,9 +284,9 @@ describe('server frames', () => {
 
   it('throw only WireError on random input, and reject deep nesting', () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
+      fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         try {
-          readAnswers(noise);
+          readResults(garbage);
         } catch (thrown) {
           expect(thrown).toBeInstanceOf(WireError);
         }
@@ -296,15 +296,15 @@ describe('server frames', () => {
     let nested: Reply = { kind: 'null' };
     for (let i = 0; i < 6; i++) nested = { kind: 'list', items: [nested] };
     const frame = encodeResponses([{ id: 1, result: nested, size: sizeOfResult(nested) }]);
-    expect(() => readAnswers(frame)).toThrow(WireError);
+    expect(() => readResults(frame)).toThrow(WireError);
   });
 
   it('map an unknown error code to INTERNAL', () => {
     const Frame = type('ServerFrame');
-    const made = Frame.create({
+    const message = Frame.create({
       responses: [{ id: 1, error: { code: 'BRAND_NEW', message: 'm' } }],
     });
-    const [[, found]] = readAnswers(Frame.encode(made).finish()) as [[number, RkvError]];
+    const [[, found]] = readResults(Frame.encode(message).finish()) as [[number, RkvError]];
     expect([found.code, found.message]).toEqual(['INTERNAL', 'BRAND_NEW: m']);
   });
 });
@@ -336,9 +336,9 @@ describe('admin messages', () => {
     const read = { database: 3, key: Buffer.from('k') };
     expect(calls.localRead.request.decode(calls.localRead.request.encode(read))).toEqual(read);
     const watch = { job: 12, timeoutMs: 250 };
-    const asked = calls.watchJob.request.encode(watch);
-    expect(calls.watchJob.request.decode(asked)).toEqual(watch);
-    expect(type('JobRequest').decode(asked).toJSON()).toEqual(watch);
+    const encodedWatch = calls.watchJob.request.encode(watch);
+    expect(calls.watchJob.request.decode(encodedWatch)).toEqual(watch);
+    expect(type('JobRequest').decode(encodedWatch).toJSON()).toEqual(watch);
     expect(() => calls.status.request.decode(Buffer.from([8]))).toThrow(WireError);
   });
 });

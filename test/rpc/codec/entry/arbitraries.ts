@@ -23,45 +23,45 @@ import type { MergeStepRequest } from '../../../../src/common/shard/merge.js';
 import type { ConfChange } from '../../../../src/raft/types.js';
 import type { Effect, EntryPayload } from '../../../../src/rpc/codec/entry/types.js';
 
-const whole = <T extends number>(min = 0) =>
+const safeInteger = <T extends number>(min = 0) =>
   fc.integer({ min, max: Number.MAX_SAFE_INTEGER }) as unknown as fc.Arbitrary<T>;
 export const bytes = (maxLength = 40) => fc.uint8Array({ maxLength });
 const database = fc.integer({ min: 0, max: 255 });
-const time = whole<EpochMs>();
-const maybe = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: null });
+const time = safeInteger<EpochMs>();
+const maybe = <T>(inner: fc.Arbitrary<T>) => fc.option(inner, { nil: null });
 
-export const sessionName: fc.Arbitrary<string> = fc
+export const sessionId: fc.Arbitrary<string> = fc
   .uint8Array({ minLength: 16, maxLength: 16 })
   .map((name) => Buffer.from(name).toString('latin1'));
 
-const stamp = (names: readonly string[]): fc.Arbitrary<RequestId> =>
+const requestId = (sessionIds: readonly string[]): fc.Arbitrary<RequestId> =>
   fc.record({
-    session: fc.constantFrom(...names),
-    sequence: whole(),
-    ackWatermark: whole(),
+    session: fc.constantFrom(...sessionIds),
+    sequence: safeInteger(),
+    ackWatermark: safeInteger(),
     firstAttempt: time,
   });
 
-const write = (names: readonly string[]): fc.Arbitrary<ShardWrite> =>
+const write = (sessionIds: readonly string[]): fc.Arbitrary<ShardWrite> =>
   fc.record({
     command: fc.record({
       code: fc.integer({ min: 0, max: 300 }),
       database,
       args: fc.array(bytes(), { maxLength: 4 }),
     }),
-    requestId: stamp(names),
-    rangeEpoch: whole<Epoch>(),
+    requestId: requestId(sessionIds),
+    rangeEpoch: safeInteger<Epoch>(),
   });
 
 const item: fc.Arbitrary<Item> = fc.record({
   value: bytes(),
-  revision: whole<Revision>(),
+  revision: safeInteger<Revision>(),
   expiresAt: maybe(time),
 });
 const pageItem: fc.Arbitrary<PageItem> = fc.record({
   key: bytes(),
   value: bytes(),
-  revision: whole<Revision>(),
+  revision: safeInteger<Revision>(),
   expiresAt: maybe(time),
 });
 
@@ -74,11 +74,11 @@ const leaf: fc.Arbitrary<Reply> = fc.oneof(
   })),
   fc.integer().map((value) => ({ kind: 'integer' as const, value: BigInt(value) })),
   bytes().map((value) => ({ kind: 'bytes' as const, bytes: value })),
-  item.map((one) => ({ kind: 'item' as const, ...one })),
+  item.map((inner) => ({ kind: 'item' as const, ...inner })),
   fc.record({
     kind: fc.constant('written' as const),
     applied: fc.boolean(),
-    revision: whole<Revision>(),
+    revision: safeInteger<Revision>(),
     previous: maybe(bytes()),
   }),
   fc.record({
@@ -94,7 +94,7 @@ export const reply: fc.Arbitrary<Reply> = fc.oneof(
   fc.array(leaf, { maxLength: 5 }).map((items) => ({ kind: 'list' as const, items })),
 );
 
-const replica = whole<ReplicaId>(1);
+const replica = safeInteger<ReplicaId>(1);
 const change: fc.Arbitrary<ConfChange> = fc.oneof(
   fc.constant<ConfChange>({ kind: 'leave' }),
   fc.record({
@@ -122,25 +122,25 @@ const placed = fc.record({
 const bucket = fc.integer({ min: 0, max: 255 }) as unknown as fc.Arbitrary<Bucket>;
 const shard = fc.integer({ min: 1, max: 0xffff_ffff }) as unknown as fc.Arbitrary<ShardId>;
 
-const pactOrder: fc.Arbitrary<MergeStepRequest> = fc.oneof(
-  fc.record({ step: fc.constant('release'), attempt: whole<number>() }),
+const mergeStep: fc.Arbitrary<MergeStepRequest> = fc.oneof(
+  fc.record({ step: fc.constant('release'), attempt: safeInteger<number>() }),
   fc.record({
     step: fc.constantFrom('hold', 'freeze'),
-    attempt: whole<number>(),
+    attempt: safeInteger<number>(),
     partner: shard,
-    rangeEpoch: whole<Epoch>(),
-    membersEpoch: whole<Epoch>(),
+    rangeEpoch: safeInteger<Epoch>(),
+    membersEpoch: safeInteger<Epoch>(),
   }),
 );
 
 export const payload: fc.Arbitrary<EntryPayload> = fc
-  .array(sessionName, { minLength: 1, maxLength: 3 })
-  .chain((names) =>
+  .array(sessionId, { minLength: 1, maxLength: 3 })
+  .chain((sessionIds) =>
     fc.oneof<fc.Arbitrary<EntryPayload>[]>(
       fc.record({
         kind: fc.constant('commands'),
         timestamp: time,
-        commands: fc.array(write(names), { maxLength: 6 }),
+        commands: fc.array(write(sessionIds), { maxLength: 6 }),
       }),
       fc.record({ kind: fc.constantFrom('time', 'digest'), timestamp: time }),
       fc.record({
@@ -150,8 +150,8 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
           fc.record({
             database,
             key: bytes(),
-            generation: whole<number>(),
-            expiryRevision: whole<Revision>(),
+            generation: safeInteger<number>(),
+            expiryRevision: safeInteger<Revision>(),
             next: maybe(time),
             fields: fc.array(fc.record({ field: bytes(), expiresAt: time }), { maxLength: 4 }),
           }),
@@ -166,9 +166,9 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
       fc.record({
         kind: fc.constant('effects'),
         timestamp: time,
-        proposerTerm: whole<Term>(),
-        requestId: stamp(names),
-        reads: fc.array(fc.record({ database, key: bytes(), revision: whole<Revision>() }), {
+        proposerTerm: safeInteger<Term>(),
+        requestId: requestId(sessionIds),
+        reads: fc.array(fc.record({ database, key: bytes(), revision: safeInteger<Revision>() }), {
           maxLength: 3,
         }),
         effects: fc.array(effect, { maxLength: 3 }),
@@ -186,21 +186,21 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
           at: bucket,
           child: shard,
           placed: fc.array(placed, { maxLength: 3 }),
-          rangeEpoch: whole<Epoch>(),
-          membersEpoch: whole<Epoch>(),
+          rangeEpoch: safeInteger<Epoch>(),
+          membersEpoch: safeInteger<Epoch>(),
         }),
       }),
-      fc.record({ kind: fc.constant('mergeStep'), timestamp: time, request: pactOrder }),
+      fc.record({ kind: fc.constant('mergeStep'), timestamp: time, request: mergeStep }),
       fc.record({
         kind: fc.constant('commitMerge'),
         timestamp: time,
         request: fc.record({
-          attempt: whole<number>(),
+          attempt: safeInteger<number>(),
           source: shard,
           placed: fc.array(placed, { maxLength: 3 }),
-          frozenAt: fc.record({ index: whole<LogIndex>(), term: whole<Term>() }),
+          frozenAt: fc.record({ index: safeInteger<LogIndex>(), term: safeInteger<Term>() }),
           range: fc.record({ first: bucket, last: bucket }),
-          rangeEpoch: whole<Epoch>(),
+          rangeEpoch: safeInteger<Epoch>(),
         }),
       }),
       fc.record({
@@ -216,7 +216,7 @@ export function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return { bytes: Array.from(value) };
   if (Array.isArray(value)) return value.map(plain);
   if (typeof value === 'object' && value !== null) {
-    return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, plain(one)]));
+    return Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, plain(inner)]));
   }
   return value;
 }

@@ -11,7 +11,7 @@ import { UnknownEntryError } from '../../../../src/rpc/codec/entry/unknown.js';
 import { payload, plain, reply } from './arbitraries.js';
 
 /** Fails if `run` throws anything other than `UnknownEntryError` or `CORRUPT`. */
-function refused(run: () => unknown): void {
+function allowDecodeErrors(run: () => unknown): void {
   try {
     run();
   } catch (error) {
@@ -21,7 +21,7 @@ function refused(run: () => unknown): void {
   }
 }
 
-const oneSet = (sequence: number): EntryPayload => ({
+const setBatch = (sequence: number): EntryPayload => ({
   kind: 'commands',
   timestamp: 1_700_000_000_000 as EpochMs,
   commands: Array.from({ length: 64 }, () => ({
@@ -39,8 +39,8 @@ const oneSet = (sequence: number): EntryPayload => ({
 describe('entry codec', () => {
   it('round-trips', () => {
     fc.assert(
-      fc.property(payload, (one) => {
-        expect(plain(decodeEntry(encodeEntry(one)))).toEqual(plain(one));
+      fc.property(payload, (value) => {
+        expect(plain(decodeEntry(encodeEntry(value)))).toEqual(plain(value));
       }),
       { numRuns: 500 },
     );
@@ -48,11 +48,11 @@ describe('entry codec', () => {
 
   it('rejects truncated input and trailing bytes', () => {
     fc.assert(
-      fc.property(payload, (one) => {
-        const bytes = encodeEntry(one);
+      fc.property(payload, (value) => {
+        const bytes = encodeEntry(value);
         for (let length = 0; length < bytes.length; length++) {
           expect(() => decodeEntry(bytes.subarray(0, length))).toThrow();
-          refused(() => decodeEntry(bytes.subarray(0, length)));
+          allowDecodeErrors(() => decodeEntry(bytes.subarray(0, length)));
         }
         expect(() => decodeEntry(Buffer.concat([bytes, Buffer.of(0)]))).toThrow(RkvError);
       }),
@@ -63,15 +63,15 @@ describe('entry codec', () => {
   it('throws only decoding errors on random input', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.integer({ min: 0, max: 9 }), (tail, kind) =>
-        refused(() => decodeEntry(Buffer.concat([Buffer.of(ENTRY_VERSION, kind), tail]))),
+        allowDecodeErrors(() => decodeEntry(Buffer.concat([Buffer.of(ENTRY_VERSION, kind), tail]))),
       ),
       { numRuns: 2000 },
     );
   });
 
   it('allocates nothing from a declared length', () => {
-    const lies = Buffer.from([ENTRY_VERSION, 7, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]);
-    expect(() => decodeEntry(lies)).toThrow(/list length exceeds/);
+    const oversizedList = Buffer.from([ENTRY_VERSION, 7, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]);
+    expect(() => decodeEntry(oversizedList)).toThrow(/list length exceeds/);
   });
 
   it('stops at a newer version and at an unknown kind', () => {
@@ -96,20 +96,20 @@ describe('entry codec', () => {
   });
 
   it('writes each session ID once per entry', () => {
-    const bytes = encodeEntry(oneSet(7));
+    const bytes = encodeEntry(setBatch(7));
     expect(bytes.length).toBeLessThan(64 * (10 + 100 + 16));
     const decoded = decodeEntry(bytes) as Extract<EntryPayload, { kind: 'commands' }>;
     expect(decoded.commands).toHaveLength(64);
-    expect(plain(decoded)).toEqual(plain(oneSet(7)));
+    expect(plain(decoded)).toEqual(plain(setBatch(7)));
   });
 
   it('recovers after a failed encode', () => {
-    expect(() => encodeEntry(oneSet(-1))).toThrow(RangeError);
-    expect(plain(decodeEntry(encodeEntry(oneSet(3))))).toEqual(plain(oneSet(3)));
+    expect(() => encodeEntry(setBatch(-1))).toThrow(RangeError);
+    expect(plain(decodeEntry(encodeEntry(setBatch(3))))).toEqual(plain(setBatch(3)));
   });
 
   it('decodes byte strings as views into the entry', () => {
-    const bytes = encodeEntry(oneSet(1));
+    const bytes = encodeEntry(setBatch(1));
     const decoded = decodeEntry(bytes) as Extract<EntryPayload, { kind: 'commands' }>;
     expect(decoded.commands[0]?.command.args[1]?.buffer).toBe(bytes.buffer);
   });
@@ -118,8 +118,8 @@ describe('entry codec', () => {
 describe('reply codec', () => {
   it('round-trips', () => {
     fc.assert(
-      fc.property(reply, (one) => {
-        expect(plain(decodeReply(encodeReply(one)))).toEqual(plain(one));
+      fc.property(reply, (value) => {
+        expect(plain(decodeReply(encodeReply(value)))).toEqual(plain(value));
       }),
       { numRuns: 500 },
     );

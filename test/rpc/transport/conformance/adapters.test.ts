@@ -5,9 +5,9 @@ import { DEFAULT_TRANSPORT_LIMITS } from '../../../../src/rpc/transport/limits.j
 import { MemoryNetwork } from '../../../../src/rpc/transport/memory-network.js';
 import type { Transport } from '../../../../src/rpc/transport/transport.js';
 import { openNode } from '../harness.js';
-import { transportConformance, type World } from './transport.js';
+import { type Fixture, transportConformance } from './transport.js';
 
-function memoryWorld(): World {
+function memoryFixture(): Fixture {
   const network = new MemoryNetwork();
   const open = new Map<NodeId, Transport>();
   return {
@@ -27,7 +27,7 @@ function memoryWorld(): World {
   };
 }
 
-function grpcWorld(): World {
+function grpcFixture(): Fixture {
   const open = new Map<NodeId, GrpcTransport>();
   return {
     async open(id, boot, handler) {
@@ -40,5 +40,5 @@ function grpcWorld(): World {
   };
 }
 
-transportConformance('memory', memoryWorld);
-transportConformance('gRPC', grpcWorld);
+transportConformance('memory', memoryFixture);
+transportConformance('gRPC', grpcFixture);

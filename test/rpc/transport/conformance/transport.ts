@@ -20,13 +20,13 @@ import {
   append,
   appendReply,
   heartbeat,
-  previousOf,
+  prevIndexes,
   type Recorder,
   recorder,
   until,
 } from '../harness.js';
 
-export interface World {
+export interface Fixture {
   /** Opens or reopens node `id`. `boot` is its boot count. */
   open(id: number, boot: number, handler: Recorder): Promise<Transport>;
   /** Addresses of all open nodes, for `setPeers`. */
@@ -55,7 +55,7 @@ interface Sink extends SnapshotSink {
 }
 
 /** A recording sink that rejects the chunk equal to `refused`. */
-function sinkOf(header: SnapshotHeader, refused?: string): Sink {
+function createSink(header: SnapshotHeader, refused?: string): Sink {
   const sink: Sink = {
     header,
     chunks: [],
@@ -75,63 +75,63 @@ function sinkOf(header: SnapshotHeader, refused?: string): Sink {
   return sink;
 }
 
-async function* chunksOf(...texts: readonly string[]): AsyncGenerator<Uint8Array> {
+async function* createChunks(...texts: readonly string[]): AsyncGenerator<Uint8Array> {
   for (const text of texts) {
     if (text === 'throw') throw new Error('the source failed');
     yield Buffer.from(text);
   }
 }
 
-export function transportConformance(name: string, createWorld: () => World): void {
+export function transportConformance(name: string, createFixture: () => Fixture): void {
   describe(`transport: ${name}`, () => {
-    let world: World;
+    let fixture: Fixture;
     let a: Transport;
     let b: Transport;
-    let atA: Recorder;
-    let atB: Recorder;
+    let handlerA: Recorder;
+    let handlerB: Recorder;
 
     beforeEach(async () => {
-      world = createWorld();
-      atA = recorder();
-      atB = recorder();
-      a = await world.open(1, 1, atA);
-      b = await world.open(2, 1, atB);
-      a.setPeers(world.addresses());
-      b.setPeers(world.addresses());
+      fixture = createFixture();
+      handlerA = recorder();
+      handlerB = recorder();
+      a = await fixture.open(1, 1, handlerA);
+      b = await fixture.open(2, 1, handlerB);
+      a.setPeers(fixture.addresses());
+      b.setPeers(fixture.addresses());
       await until(() => a.connected(two) && b.connected(one), 'the connection');
     });
-    afterEach(() => world.end());
+    afterEach(() => fixture.end());
 
     it('reports onPeerUp on both sides before delivering messages', async () => {
       a.send(two, heartbeat(1, 1));
       a.flush();
-      await until(() => atB.messages().length === 1, 'the heartbeat');
-      expect(atA.events).toEqual([{ kind: 'up', peer: two, boot: 'boot-2-1' }]);
-      expect(atB.events[0]).toEqual({ kind: 'up', peer: one, boot: 'boot-1-1' });
+      await until(() => handlerB.messages().length === 1, 'the heartbeat');
+      expect(handlerA.events).toEqual([{ kind: 'up', peer: two, boot: 'boot-2-1' }]);
+      expect(handlerB.events[0]).toEqual({ kind: 'up', peer: one, boot: 'boot-1-1' });
     });
 
     it('delivers messages intact, in one envelope per flush and stream', async () => {
       const sent = [append(1, 0, [3, 0, 50]), append(2, 7, []), appendReply(3, 9)];
       for (const message of sent) a.send(two, message);
       a.flush();
-      await until(() => atB.messages().length === 3, 'three messages');
-      const plain = JSON.parse(JSON.stringify(atB.messages())) as typeof sent;
+      await until(() => handlerB.messages().length === 3, 'three messages');
+      const plain = JSON.parse(JSON.stringify(handlerB.messages())) as typeof sent;
       expect(plain.sort((x, y) => x.group - y.group)).toEqual(JSON.parse(JSON.stringify(sent)));
-      expect(atB.events.filter(({ kind }) => kind === 'messages')).toHaveLength(1);
+      expect(handlerB.events.filter(({ kind }) => kind === 'messages')).toHaveLength(1);
     });
 
     it('sends nothing before the flush', async () => {
       a.send(two, heartbeat(1, 1));
-      let asked = false;
-      atB.onCall = (_from, _method, _body, answer) => {
-        asked = atB.messages().length === 0;
-        answer(Buffer.alloc(0));
+      let requested = false;
+      handlerB.onCall = (_from, _method, _body, respond) => {
+        requested = handlerB.messages().length === 0;
+        respond(Buffer.alloc(0));
       };
       b.send(one, heartbeat(5, 1));
       b.flush();
-      await until(() => atA.messages().length === 1, 'the heartbeat the other way');
-      expect(atB.messages()).toEqual([]);
-      expect(asked).toBe(false);
+      await until(() => handlerA.messages().length === 1, 'the heartbeat the other way');
+      expect(handlerB.messages()).toEqual([]);
+      expect(requested).toBe(false);
     });
 
     it('preserves append order under flow control', async () => {
@@ -140,17 +140,17 @@ export function transportConformance(name: string, createWorld: () => World): vo
         if (i % 3 === 0) a.flush();
       }
       a.flush();
-      await until(() => atB.messages().length === 300, 'all appends');
-      expect(previousOf(atB.messages())).toEqual(Array.from({ length: 300 }, (_, i) => i));
+      await until(() => handlerB.messages().length === 300, 'all appends');
+      expect(prevIndexes(handlerB.messages())).toEqual(Array.from({ length: 300 }, (_, i) => i));
     });
 
     it('copies received payloads', async () => {
       const message = append(1, 0, [64]);
       a.send(two, message);
       a.flush();
-      await until(() => atB.messages().length === 1, 'the append');
+      await until(() => handlerB.messages().length === 1, 'the append');
       message.payloads[0]?.fill(0xff);
-      expect(atB.messages()[0]?.payloads[0]).toEqual(Buffer.alloc(64, 0));
+      expect(handlerB.messages()[0]?.payloads[0]).toEqual(Buffer.alloc(64, 0));
     });
 
     it('coalesces node heartbeats without losing the leadership list', async () => {
@@ -158,8 +158,8 @@ export function transportConformance(name: string, createWorld: () => World): vo
       a.heartbeat(two, { node: one, wallMs: 10, clusterMs: 11, leads });
       a.heartbeat(two, { node: one, wallMs: 20, clusterMs: 21, leads: null });
       a.flush();
-      await until(() => atB.events.some(({ kind }) => kind === 'beat'), 'the beat');
-      expect(atB.events.filter(({ kind }) => kind === 'beat')).toEqual([
+      await until(() => handlerB.events.some(({ kind }) => kind === 'beat'), 'the beat');
+      expect(handlerB.events.filter(({ kind }) => kind === 'beat')).toEqual([
         { kind: 'beat', from: one, beat: { node: one, wallMs: 20, clusterMs: 21, leads } },
       ]);
     });
@@ -169,36 +169,38 @@ export function transportConformance(name: string, createWorld: () => World): vo
       a.send(two, heartbeat(1, 2));
       a.send(two, heartbeat(1, 3, 9));
       a.flush();
-      await until(() => atB.messages().length > 0, 'heartbeats');
-      const commits = atB.messages().map(({ message }) => 'commit' in message && message.commit);
+      await until(() => handlerB.messages().length > 0, 'heartbeats');
+      const commits = handlerB
+        .messages()
+        .map(({ message }) => 'commit' in message && message.commit);
       expect(commits).toEqual([2, 3]);
     });
 
     it('matches out-of-order responses to their requests', async () => {
-      const answers: (() => void)[] = [];
-      atB.onCall = (from, method, body, answer) => {
-        answers.push(() => answer(Buffer.concat([Buffer.from([from, method]), body])));
+      const responders: (() => void)[] = [];
+      handlerB.onCall = (from, method, body, respond) => {
+        responders.push(() => respond(Buffer.concat([Buffer.from([from, method]), body])));
       };
       const calls = ['x', 'y', 'z'].map((text, i) => a.call(two, i, Buffer.from(text), 5000));
-      await until(() => answers.length === 3, 'three requests');
-      for (const answer of answers.reverse()) answer();
+      await until(() => responders.length === 3, 'three requests');
+      for (const respond of responders.reverse()) respond();
       const texts = (await Promise.all(calls)).map((bytes) => Buffer.from(bytes).toString());
       expect(texts).toEqual(['\x01\x00x', '\x01\x01y', '\x01\x02z']);
     });
 
     it('fails calls with an unknown outcome on timeout or disconnect', async () => {
-      let asked = 0;
-      atB.onCall = () => {
-        asked += 1;
+      let requested = 0;
+      handlerB.onCall = () => {
+        requested += 1;
       };
       const late = a.call(two, 1, Buffer.from('x'), 30);
       await expect(late).rejects.toMatchObject({ name: 'CallError', outcome: 'unknown' });
       const lost = a.call(two, 1, Buffer.from('y'), 60_000);
       const ended = expect(lost).rejects.toMatchObject({ outcome: 'unknown' });
-      await until(() => asked === 2, 'the second request');
+      await until(() => requested === 2, 'the second request');
       await b.close();
       await ended;
-      await until(() => atA.events.some(({ kind }) => kind === 'down'), 'the loss');
+      await until(() => handlerA.events.some(({ kind }) => kind === 'down'), 'the loss');
       const never = a.call(two, 1, Buffer.from('z'), 60_000);
       await expect(never).rejects.toMatchObject({ outcome: 'not-sent' });
     });
@@ -208,15 +210,15 @@ export function transportConformance(name: string, createWorld: () => World): vo
       await until(() => !a.connected(two), 'the loss');
       a.send(two, append(1, 0, [1]));
       const again = recorder();
-      const b2 = await world.open(2, 2, again);
-      b2.setPeers(world.addresses());
-      a.setPeers(world.addresses());
+      const b2 = await fixture.open(2, 2, again);
+      b2.setPeers(fixture.addresses());
+      a.setPeers(fixture.addresses());
       await until(() => a.connected(two) && b2.connected(one), 'the second connection');
       a.send(two, append(1, 5, [1]));
       a.flush();
       await until(() => again.messages().length > 0, 'the append');
-      expect(previousOf(again.messages())).toEqual([5]);
-      expect(atA.events).toEqual([
+      expect(prevIndexes(again.messages())).toEqual([5]);
+      expect(handlerA.events).toEqual([
         { kind: 'up', peer: two, boot: 'boot-2-1' },
         { kind: 'down', peer: two },
         { kind: 'up', peer: two, boot: 'boot-2-2' },
@@ -226,19 +228,19 @@ export function transportConformance(name: string, createWorld: () => World): vo
     it('disconnects a peer removed by setPeers', async () => {
       a.setPeers(new Map());
       expect(a.connected(two)).toBe(false);
-      expect(atA.events.at(-1)).toEqual({ kind: 'down', peer: two });
-      await until(() => atB.events.some(({ kind }) => kind === 'down'), 'the loss over there');
+      expect(handlerA.events.at(-1)).toEqual({ kind: 'down', peer: two });
+      await until(() => handlerB.events.some(({ kind }) => kind === 'down'), 'the loss over there');
     });
 
     it('streams snapshot chunks in order', async () => {
       const sinks: Sink[] = [];
-      atB.onSnapshot = (_from, header) => {
-        const sink = sinkOf(header);
+      handlerB.onSnapshot = (_from, header) => {
+        const sink = createSink(header);
         sinks.push(sink);
         return sink;
       };
       const summary = () => ({ chunks: 3, records: 30, digest: 300, removals: Buffer.of(7) });
-      await a.sendSnapshot(two, HEADER, chunksOf('a', '', 'c'), summary);
+      await a.sendSnapshot(two, HEADER, createChunks('a', '', 'c'), summary);
       expect(sinks).toHaveLength(1);
       expect(sinks[0]).toMatchObject({
         chunks: ['a', '', 'c'],
@@ -249,15 +251,15 @@ export function transportConformance(name: string, createWorld: () => World): vo
 
     it('fails a snapshot whose header or chunk is refused', async () => {
       const summary = () => ({ chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) });
-      const send = () => a.sendSnapshot(two, HEADER, chunksOf('a', 'b'), summary);
+      const send = () => a.sendSnapshot(two, HEADER, createChunks('a', 'b'), summary);
       await expect(send()).rejects.toMatchObject({
         name: 'SnapshotError',
         outcome: 'refused',
         message: 'no snapshot is expected',
       });
       const sinks: Sink[] = [];
-      atB.onSnapshot = (_from, header) => {
-        const sink = sinkOf(header, 'b');
+      handlerB.onSnapshot = (_from, header) => {
+        const sink = createSink(header, 'b');
         sinks.push(sink);
         return sink;
       };
@@ -267,20 +269,20 @@ export function transportConformance(name: string, createWorld: () => World): vo
 
     it('aborts the sink when the source fails or the sender closes', async () => {
       const sinks: Sink[] = [];
-      atB.onSnapshot = (_from, header) => {
-        const sink = sinkOf(header);
+      handlerB.onSnapshot = (_from, header) => {
+        const sink = createSink(header);
         sinks.push(sink);
         return sink;
       };
       const summary = () => ({ chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) });
-      const failing = a.sendSnapshot(two, HEADER, chunksOf('a', 'throw'), summary);
+      const failing = a.sendSnapshot(two, HEADER, createChunks('a', 'throw'), summary);
       await expect(failing).rejects.toThrow('the source failed');
       await until(() => sinks[0]?.ended != null, 'the abort');
       expect(sinks[0]).toMatchObject({ chunks: ['a'], ended: 'aborted: the source failed' });
 
-      let goOn = (): void => undefined;
+      let resume = (): void => undefined;
       const more = new Promise<void>((resolve) => {
-        goOn = resolve;
+        resume = resolve;
       });
       async function* slow(): AsyncGenerator<Uint8Array> {
         yield Buffer.from('a');
@@ -291,7 +293,7 @@ export function transportConformance(name: string, createWorld: () => World): vo
       const ended = expect(cut).rejects.toMatchObject({ outcome: 'lost' });
       await until(() => sinks[1]?.chunks.length === 1, 'the first chunk');
       await a.close();
-      goOn();
+      resume();
       await ended;
       await until(() => sinks[1]?.ended != null, 'the second abort');
       expect(sinks[1]?.ended).toMatch(/^aborted: /);
@@ -299,17 +301,17 @@ export function transportConformance(name: string, createWorld: () => World): vo
 
     it('does not send a snapshot to an unknown peer', async () => {
       const summary = () => ({ chunks: 0, records: 0, digest: 0, removals: Buffer.alloc(0) });
-      const sent = a.sendSnapshot(nodeId(9), HEADER, chunksOf(), summary);
+      const sent = a.sendSnapshot(nodeId(9), HEADER, createChunks(), summary);
       await expect(sent).rejects.toMatchObject({ outcome: 'not-sent' });
     });
 
     it('emits no events after close', async () => {
       await a.close();
-      await until(() => atB.events.some(({ kind }) => kind === 'down'), 'the loss');
+      await until(() => handlerB.events.some(({ kind }) => kind === 'down'), 'the loss');
       a.send(two, heartbeat(1, 1));
       a.flush();
       expect(a.connected(two)).toBe(false);
-      expect(atA.events.map(({ kind }) => kind)).toEqual(['up', 'down']);
+      expect(handlerA.events.map(({ kind }) => kind)).toEqual(['up', 'down']);
       await a.close();
     });
   });
