@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { runCrew } from '../sim/crew.mjs';
 import { buildCopy } from './build.mjs';
 
-const STORIES = 'test/raft/datadriven/stories.test.ts';
+const STORIES = 'test/raft/datadriven/interaction.test.ts';
 const PROCESSES = 'test/integration/';
 /** Errors of code that cannot run at all: such a mutant proves nothing. */
 const NO_BEHAVIOUR =

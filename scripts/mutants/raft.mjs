@@ -13,7 +13,7 @@ export const RAFT_MUTANTS = [
     caughtBy: [
       { file: 'test/sim/scenarios/leaders.test.ts', test: 'stays one when a node comes back' },
       { story: 'elections/prevote.txt' },
-      { file: 'test/raft/elections.test.ts', test: 'DisruptiveFollowerPreVote' },
+      { file: 'test/raft/election.test.ts', test: 'DisruptiveFollowerPreVote' },
     ],
   },
   {
@@ -28,7 +28,7 @@ export const RAFT_MUTANTS = [
     caughtBy: [
       { file: 'test/sim/scenarios/leaders.test.ts', test: 'knows soon that it leads nobody' },
       { story: 'elections/checkquorum.txt' },
-      { file: 'test/raft/elections.test.ts', test: 'LeaderStepdownWhenQuorumLost' },
+      { file: 'test/raft/election.test.ts', test: 'LeaderStepdownWhenQuorumLost' },
     ],
   },
   {
@@ -59,7 +59,7 @@ export const RAFT_MUTANTS = [
     caughtBy: [
       { file: 'test/sim/scenarios/leaders.test.ts', test: 'that was stopped while others' },
       { story: 'reads/read_index_rounds.txt' },
-      { file: 'test/raft/reads.test.ts', test: 'ReadOnlyOptionSafe' },
+      { file: 'test/raft/read-index.test.ts', test: 'ReadOnlyOptionSafe' },
     ],
   },
   {

@@ -86,7 +86,7 @@ const MOVE_MUTANTS = [
     ],
     caughtBy: [
       { file: LIFE, test: 'mean nothing to the replica that has taken the place' },
-      { file: 'test/raft/table.test.ts', test: 'messages for others, and from oneself' },
+      { file: 'test/raft/dispatch.test.ts', test: 'messages for others, and from oneself' },
     ],
   },
 ];

@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { describeMessage, describeReady } from '../../src/raft/describe.js';
 import { at, entries, fixed, id, members, TestReplica, term } from './support/build.js';
-import { Network } from './support/net.js';
+import { Network } from './support/network.js';
 
 describe('commit', () => {
   it('SingleNodeCommit: commits only after the local write is durable', () => {

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { describeMessage } from '../../src/raft/describe.js';
 import { at, entries, fixed, members, TestReplica, term } from './support/build.js';
-import { Network } from './support/net.js';
+import { Network } from './support/network.js';
 
 const sent = (node: TestReplica): string[] => node.messages().map(describeMessage);
 const state = (node: TestReplica): string => {

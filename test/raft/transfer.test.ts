@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { describeMessage, describeProposal } from '../../src/raft/describe.js';
 import type { ConfChange } from '../../src/raft/types.js';
 import { at, id, members, TestReplica, term } from './support/build.js';
-import { Network } from './support/net.js';
+import { Network } from './support/network.js';
 
 const PRE_VOTE_CHECK_QUORUM = { preVote: true, checkQuorum: true };
 const electedGroup = (ids = [1, 2, 3], options = {}): Network => {

@@ -1,8 +1,8 @@
 /** Parsers for command arguments. */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { ConfChange, ConfChangeSingle, EntryId, EntryMeta } from '../../../src/raft/types.js';
-import type { Command } from './script.js';
-import type { InteractionEnv } from './world.js';
+import type { InteractionEnv } from './interaction-env.js';
+import type { Command } from './transcript.js';
 
 export function number(text: string | undefined): number {
   const value = Number(text);

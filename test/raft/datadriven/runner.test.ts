@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import type { EntryMeta, Ready } from '../../../src/raft/types.js';
 import { at, entries, id, term } from '../support/build.js';
-import { SafetyChecker } from './judge.js';
 import { runTranscript } from './runner.js';
-import { parseTranscript, renderTranscript } from './script.js';
+import { SafetyChecker } from './safety-checker.js';
+import { parseTranscript, renderTranscript } from './transcript.js';
 
 const HEADER = '# why\n\n';
 const run = (text: string): string[] => runTranscript(parseTranscript(HEADER + text));

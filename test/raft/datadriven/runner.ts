@@ -2,15 +2,16 @@
  * Runs a transcript in a fresh environment. The `quietly` prefix replaces a command's output with a
  * count of Readys. A failed command prints `error: …`.
  */
-import { type Block, type Command, parseCommand, type Transcript } from './script.js';
-import { RAFT_HANDLERS } from './verbs/doors.js';
-import { INJECT_HANDLERS } from './verbs/forge.js';
-import { NETWORK_HANDLERS } from './verbs/network.js';
-import { NODE_HANDLERS } from './verbs/nodes.js';
-import type { Handlers } from './verbs/verb.js';
-import { INSPECT_HANDLERS } from './verbs/views.js';
-import { READY_HANDLERS } from './verbs/work.js';
-import { InteractionEnv } from './world.js';
+
+import type { Handlers } from './handlers/handler.js';
+import { INJECT_HANDLERS } from './handlers/inject.js';
+import { INSPECT_HANDLERS } from './handlers/inspect.js';
+import { NETWORK_HANDLERS } from './handlers/network.js';
+import { NODE_HANDLERS } from './handlers/nodes.js';
+import { RAFT_HANDLERS } from './handlers/raft-api.js';
+import { READY_HANDLERS } from './handlers/ready.js';
+import { InteractionEnv } from './interaction-env.js';
+import { type Block, type Command, parseCommand, type Transcript } from './transcript.js';
 
 const HANDLERS: Handlers = {
   ...NODE_HANDLERS,

@@ -12,7 +12,7 @@ import {
 } from '../../../src/rpc/codec/raft-encode.js';
 import { WireError } from '../../../src/rpc/codec/wire.js';
 import { anyMessage } from './arbitraries.js';
-import { toGeneratedMessage } from './generated-twin.js';
+import { toGeneratedMessage } from './reference-encoder.js';
 
 const { RaftMessage } = rkv.raft;
 

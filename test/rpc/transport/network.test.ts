@@ -24,7 +24,7 @@ import {
   until,
   waitUntilConnected,
 } from './harness.js';
-import { openTcpProxy } from './stretch.js';
+import { openTcpProxy } from './tcp-proxy.js';
 
 const cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {

@@ -5,9 +5,9 @@
 import type { ReplicaId } from '../../../../src/common/ids.js';
 import type { Message } from '../../../../src/raft/types.js';
 import { number, replicas, targets } from '../args.js';
-import type { Command } from '../script.js';
-import type { InteractionEnv } from '../world.js';
-import type { Handlers } from './verb.js';
+import type { InteractionEnv } from '../interaction-env.js';
+import type { Command } from '../transcript.js';
+import type { Handlers } from './handler.js';
 
 /** Guards against livelock. */
 const MAX_ITERATIONS = 200;

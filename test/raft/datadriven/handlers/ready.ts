@@ -1,9 +1,9 @@
 /** Commands that tick replicas and process their Readys. */
 import { index, number, targets } from '../args.js';
-import type { Command } from '../script.js';
-import type { InteractionEnv } from '../world.js';
+import type { InteractionEnv } from '../interaction-env.js';
+import type { Command } from '../transcript.js';
+import type { Handlers } from './handler.js';
 import { stabilize } from './network.js';
-import type { Handlers } from './verb.js';
 
 function tick(env: InteractionEnv, command: Command, after: () => void): void {
   const count = number(command.args[1] ?? '1');

@@ -3,9 +3,9 @@ import type { ReplicaId } from '../../../../src/common/ids.js';
 import { describeProposal } from '../../../../src/raft/describe.js';
 import type { ProposalResult, Raft } from '../../../../src/raft/types.js';
 import { change, index, number, targets } from '../args.js';
-import type { Command } from '../script.js';
-import type { InteractionEnv } from '../world.js';
-import type { Handler, Handlers } from './verb.js';
+import type { InteractionEnv } from '../interaction-env.js';
+import type { Command } from '../transcript.js';
+import type { Handler, Handlers } from './handler.js';
 
 /** Builds a handler that calls Raft on each target replica. */
 const callRaft =

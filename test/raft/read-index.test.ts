@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { describeMessage, describeRead } from '../../src/raft/describe.js';
 import { at, id, members, TestReplica } from './support/build.js';
-import { Network } from './support/net.js';
+import { Network } from './support/network.js';
 
 const PRE_VOTE_CHECK_QUORUM = { preVote: true, checkQuorum: true };
 const reads = (net: Network, n: number): string[] => net.nodes.get(n)!.reads.map(describeRead);

@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { describeMessage } from '../../src/raft/describe.js';
 import { at, entries, fixed, id, members, TestReplica, term } from './support/build.js';
-import { Network } from './support/net.js';
+import { Network } from './support/network.js';
 
 const PRE_VOTE_CHECK_QUORUM = { preVote: true, checkQuorum: true };
 const sent = (node: TestReplica): string[] => node.messages().map(describeMessage);

@@ -4,7 +4,7 @@
  */
 import type { LogIndex, ReplicaId, Term } from '../../../src/common/ids.js';
 import type { Raft, Ready } from '../../../src/raft/types.js';
-import { check, key, NONE, type Replica, type Stats } from './swarm-types.js';
+import { check, key, NONE, type Replica, type Stats } from './fuzzer-types.js';
 
 export class SafetyChecker {
   readonly #replicas: readonly Replica[];

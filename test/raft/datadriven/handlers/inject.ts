@@ -5,8 +5,8 @@
 import type { LogIndex, ReplicaId, Term } from '../../../../src/common/ids.js';
 import type { EntryMeta, Message } from '../../../../src/raft/types.js';
 import { floor, index, number } from '../args.js';
-import type { Command } from '../script.js';
-import type { Handlers } from './verb.js';
+import type { Command } from '../transcript.js';
+import type { Handlers } from './handler.js';
 
 function entry(text: string): EntryMeta {
   const parts = /^(\d+)\/(\d+)([!*]?)(?::(\d+))?$/.exec(text);

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runTranscript } from './runner.js';
-import { parseTranscript, renderTranscript } from './script.js';
+import { parseTranscript, renderTranscript } from './transcript.js';
 
 const HERE = import.meta.dirname;
 const transcripts = readdirSync(HERE, { recursive: true, encoding: 'utf8' })

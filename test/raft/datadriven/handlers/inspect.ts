@@ -1,9 +1,9 @@
 /** Commands that print state. */
 import { describeReady } from '../../../../src/raft/describe.js';
 import { targets } from '../args.js';
-import type { Command } from '../script.js';
-import type { InteractionEnv } from '../world.js';
-import type { Handlers } from './verb.js';
+import type { InteractionEnv } from '../interaction-env.js';
+import type { Command } from '../transcript.js';
+import type { Handlers } from './handler.js';
 
 function state(env: InteractionEnv, command: Command): void {
   for (const id of targets(env, command)) {

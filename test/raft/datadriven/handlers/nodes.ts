@@ -8,10 +8,10 @@ import type { RaftConfig } from '../../../../src/raft/config.js';
 import type { InitialState } from '../../../../src/raft/types.js';
 import { floor, index, log, number, replicas, targets } from '../args.js';
 import { members } from '../disk.js';
-import { Replica } from '../replica.js';
-import type { Command } from '../script.js';
-import type { InteractionEnv } from '../world.js';
-import type { Handlers } from './verb.js';
+import type { InteractionEnv } from '../interaction-env.js';
+import { Replica } from '../interaction-env.js';
+import type { Command } from '../transcript.js';
+import type { Handlers } from './handler.js';
 
 /** Maps option names to config fields and their defaults. */
 const LIMITS = {

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { RaftConfig } from '../../src/raft/config.js';
 import { describeMessage, describeProgress, describeProposal } from '../../src/raft/describe.js';
 import { at, entries, id, members, TestReplica, term } from './support/build.js';
-import { Network } from './support/net.js';
+import { Network } from './support/network.js';
 
 const sent = (node: TestReplica): string[] => node.messages().map(describeMessage);
 const ok = (node: TestReplica, from: number, match: number): TestReplica =>

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { describeConfState, describeMessage, describeProposal } from '../../src/raft/describe.js';
 import type { ConfChange, ConfChangeSingle } from '../../src/raft/types.js';
 import { at, entries, fixed, id, members, TestReplica, term } from './support/build.js';
-import { Network } from './support/net.js';
+import { Network } from './support/network.js';
 
 const PRE_VOTE_CHECK_QUORUM = { preVote: true, checkQuorum: true };
 const OPS = { v: 'add-voter', l: 'add-learner', r: 'remove' } as const;

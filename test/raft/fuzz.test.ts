@@ -1,7 +1,7 @@
 /** Runs the Raft fuzzer over many seeds. A failure prints the seed that reproduces it. */
 import { describe, expect, it } from 'vitest';
-import { Fuzzer } from './support/swarm.js';
-import type { FuzzerOptions } from './support/swarm-types.js';
+import { Fuzzer } from './support/fuzzer.js';
+import type { FuzzerOptions } from './support/fuzzer-types.js';
 
 const SEEDS = Number(process.env.RAFT_SEEDS ?? 40);
 
