@@ -7,7 +7,7 @@ import {
   decodeAppends,
   decodeControl,
   decodeHello,
-  encodeAppendPiece,
+  encodeAppendFragment,
   encodeAppends,
   encodeControl,
   encodeHello,
@@ -32,7 +32,7 @@ const HELLO: HelloFrame = {
 };
 const NODE = fc.integer({ min: 1, max: 65_535 }).map(nodeId);
 const TIME = fc.double({ noNaN: true, noDefaultInfinity: true });
-const BEAT = fc.record({
+const NODE_HEARTBEAT = fc.record({
   node: NODE,
   wallMs: TIME,
   clusterMs: TIME,
@@ -60,7 +60,7 @@ describe('round trips', () => {
   test('control envelopes with a node heartbeat and offers', () => {
     const frames = fc.record({
       messages: fc.array(anyMessage, { maxLength: 3 }),
-      heartbeat: fc.option(BEAT),
+      heartbeat: fc.option(NODE_HEARTBEAT),
       offers: fc.array(fc.maxSafeNat(), { maxLength: 3 }),
     });
     fc.assert(
@@ -103,11 +103,11 @@ describe('round trips', () => {
     }
   });
 
-  test('pieces', () => {
-    const piece = Buffer.from('abc');
-    expect(decodeAppends(encodeAppendPiece({ piece, last: true }))).toEqual({
-      kind: 'piece',
-      piece: { piece, last: true },
+  test('fragments', () => {
+    const fragment = Buffer.from('abc');
+    expect(decodeAppends(encodeAppendFragment({ fragment, last: true }))).toEqual({
+      kind: 'fragment',
+      fragment: { fragment, last: true },
     });
   });
 });
@@ -147,14 +147,14 @@ describe('validation', () => {
   });
 
   test('rejects a node heartbeat with a NaN timestamp', () => {
-    const beat = { node: 1, wallMs: Number.NaN, clusterMs: 0 };
-    const bytes = rkv.peer.ControlEnvelope.encode({ heartbeat: beat }).finish();
+    const nodeHeartbeat = { node: 1, wallMs: Number.NaN, clusterMs: 0 };
+    const bytes = rkv.peer.ControlEnvelope.encode({ heartbeat: nodeHeartbeat }).finish();
     expect(() => decodeControl(bytes)).toThrow(WireError);
   });
 
   test('preserves the leadership eligibility flag', () => {
-    const beat = { node: nodeId(2), wallMs: 1, clusterMs: 2, leads: null };
-    for (const sent of [beat, { ...beat, ineligible: true as const }]) {
+    const nodeHeartbeat = { node: nodeId(2), wallMs: 1, clusterMs: 2, leads: null };
+    for (const sent of [nodeHeartbeat, { ...nodeHeartbeat, ineligible: true as const }]) {
       const frame = { messages: [], heartbeat: sent, offers: [] };
       expect(decodeControl(encodeControl(frame))).toEqual({ kind: 'frame', frame });
     }

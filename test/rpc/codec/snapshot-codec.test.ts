@@ -61,7 +61,7 @@ const anyDown: fc.Arbitrary<SnapshotDown> = fc.oneof(
       dataBytes: safe,
     }),
   }),
-  fc.record({ kind: literal('chunk'), piece: bytes, last: fc.boolean(), crc: uint32 }),
+  fc.record({ kind: literal('chunk'), fragment: bytes, last: fc.boolean(), crc: uint32 }),
   fc.record({
     kind: literal('finish'),
     totals: fc.record({ chunks: safe, records: safe, digest: safe, removals: bytes }),

@@ -33,12 +33,12 @@ describe('ControlQueue', () => {
   test('preserves the unsent leadership list when coalescing node heartbeats', () => {
     const queue = new ControlQueue(2);
     const lead = { group: groupId(1), term: term(2), replica: replicaId(3) };
-    const beat = { node: nodeId(1), clusterMs: 0 };
-    queue.heartbeat({ ...beat, wallMs: 1, leads: [lead] });
-    queue.heartbeat({ ...beat, wallMs: 2, leads: null });
-    queue.heartbeat({ ...beat, wallMs: 3, leads: null });
-    expect(queue.next()?.heartbeat).toEqual({ ...beat, wallMs: 3, leads: [lead] });
-    queue.heartbeat({ ...beat, wallMs: 4, leads: null });
+    const nodeHeartbeat = { node: nodeId(1), clusterMs: 0 };
+    queue.heartbeat({ ...nodeHeartbeat, wallMs: 1, leads: [lead] });
+    queue.heartbeat({ ...nodeHeartbeat, wallMs: 2, leads: null });
+    queue.heartbeat({ ...nodeHeartbeat, wallMs: 3, leads: null });
+    expect(queue.next()?.heartbeat).toEqual({ ...nodeHeartbeat, wallMs: 3, leads: [lead] });
+    queue.heartbeat({ ...nodeHeartbeat, wallMs: 4, leads: null });
     expect(queue.next()?.heartbeat?.leads).toBeNull();
   });
 });
@@ -119,14 +119,14 @@ describe('CallQueue', () => {
   });
 });
 
-describe('pieces', () => {
+describe('fragments', () => {
   test('are reassembled', () => {
     const whole = Buffer.from(Array.from({ length: 1000 }, (_, i) => i % 256));
-    const pieces = splitIntoFragments(whole, 300);
-    expect(pieces.map(({ length }) => length)).toEqual([300, 300, 300, 100]);
+    const fragments = splitIntoFragments(whole, 300);
+    expect(fragments.map(({ length }) => length)).toEqual([300, 300, 300, 100]);
     const assembler = createAssembler(1000);
-    for (const [i, piece] of pieces.entries()) {
-      const got = assembler.add(piece, i === 3);
+    for (const [i, fragment] of fragments.entries()) {
+      const got = assembler.add(fragment, i === 3);
       expect(got === null || got.equals(whole)).toBe(true);
       expect(assembler.busy).toBe(i !== 3);
     }

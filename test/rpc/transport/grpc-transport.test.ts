@@ -34,7 +34,7 @@ describe('messages', () => {
     const [a, b] = await pair();
     let prev = 0;
     for (let i = 0; i < 40; i++) {
-      // Entries from a few bytes to 5 MiB: several in one envelope, and one in several pieces.
+      // Entries from a few bytes to 5 MiB: several in one envelope, and one in several fragments.
       const sizes = i % 10 === 9 ? [5 * 1024 * 1024] : [10, 1000, i * 7000];
       a.transport.send(b.id, append(1, prev, sizes));
       prev += sizes.length;
@@ -63,9 +63,9 @@ describe('messages', () => {
     const envelopes = b.handler.events.filter(({ kind }) => kind === 'messages');
     expect(envelopes.map((e) => e.kind === 'messages' && e.messages.length)).toEqual([3, 3]);
     expect(b.handler.events).toContainEqual({
-      kind: 'beat',
+      kind: 'nodeHeartbeat',
       from: a.id,
-      beat: { node: a.id, wallMs: 1.5, clusterMs: 2.5, leads: [] },
+      nodeHeartbeat: { node: a.id, wallMs: 1.5, clusterMs: 2.5, leads: [] },
     });
   });
 });
@@ -113,7 +113,7 @@ describe('connections', () => {
     const [a, b] = await pair();
     const { address } = b.transport;
     await b.transport.close();
-    await until(() => !a.transport.connected(b.id), 'the loss');
+    await until(() => !a.transport.connected(b.id), 'the disconnect');
     a.transport.send(b.id, append(1, 0, [10]));
     const again = await node({ id: 2, boot: 2, listen: address });
     again.transport.setPeers(new Map([[a.id, a.transport.address]]));

@@ -29,7 +29,7 @@ import type { GrpcTransportOptions, TransportLogger } from '../../../src/rpc/tra
 export type Event =
   | { readonly kind: 'up'; readonly peer: NodeId; readonly boot: string }
   | { readonly kind: 'down'; readonly peer: NodeId }
-  | { readonly kind: 'beat'; readonly from: NodeId; readonly beat: NodeHeartbeat }
+  | { readonly kind: 'nodeHeartbeat'; readonly from: NodeId; readonly nodeHeartbeat: NodeHeartbeat }
   | { readonly kind: 'dropped'; readonly peer: NodeId; readonly group: number }
   | { readonly kind: 'messages'; readonly from: NodeId; readonly messages: readonly PeerMessage[] };
 
@@ -47,7 +47,8 @@ export function recorder(): Recorder {
     events,
     messages: () => events.flatMap((event) => (event.kind === 'messages' ? event.messages : [])),
     onMessages: (from, messages) => void events.push({ kind: 'messages', from, messages }),
-    onHeartbeat: (from, beat) => void events.push({ kind: 'beat', from, beat }),
+    onHeartbeat: (from, nodeHeartbeat) =>
+      void events.push({ kind: 'nodeHeartbeat', from, nodeHeartbeat }),
     onPeerUp: (peer, { bootId: boot }) => void events.push({ kind: 'up', peer, boot }),
     onPeerDown: (peer) => void events.push({ kind: 'down', peer }),
     onDropped: (peer, group) => void events.push({ kind: 'dropped', peer, group }),

@@ -181,8 +181,8 @@ describe('bad networks', () => {
   test('detects a black hole by keepalive and reconnects after it heals', async () => {
     const { a, b, proxy } = await behindTcpProxy({ keepaliveMs: 50, keepaliveTimeoutMs: 50 });
     proxy.stall();
-    await until(() => !b.transport.connected(a.id), 'the loss at the dialling side');
-    await until(() => !a.transport.connected(b.id), 'the loss at the other side');
+    await until(() => !b.transport.connected(a.id), 'the disconnect at the dialing side');
+    await until(() => !a.transport.connected(b.id), 'the disconnect at the other side');
     proxy.resume();
     await waitUntilConnected(a, b);
     a.transport.send(b.id, append(1, 3, [1]));
@@ -308,9 +308,9 @@ describe('unauthenticated peers', () => {
       // Rotate between garbage before the welcome, endless fragments, and garbage after the
       // welcome.
       const bytes = Buffer.from(garbage[opened % garbage.length] ?? []);
-      const piece = Buffer.concat([Buffer.from([0x2a, 0x80, 0x80, 0x40]), Buffer.alloc(MIB)]);
+      const fragment = Buffer.concat([Buffer.from([0x2a, 0x80, 0x80, 0x40]), Buffer.alloc(MIB)]);
       if (opened % 3 !== 0) call.write(welcome());
-      if (opened % 3 === 1) for (let i = 0; i < 30; i++) call.write(piece);
+      if (opened % 3 === 1) for (let i = 0; i < 30; i++) call.write(fragment);
       else call.write(bytes);
     };
     addPeerService(server, { control: serve, append: serve, call: serve, snapshot: () => {} });

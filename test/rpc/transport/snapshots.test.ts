@@ -191,7 +191,7 @@ describe('a sender that violates the protocol', () => {
   const welcome: SnapshotDown = { kind: 'welcome', welcome: { kind: 'accepted', hello: HELLO } };
   const header: SnapshotDown = { kind: 'header', header: HEADER };
   const text = Buffer.from('chunk');
-  const chunk: SnapshotDown = { kind: 'chunk', piece: text, last: true, crc: crc32(text) };
+  const chunk: SnapshotDown = { kind: 'chunk', fragment: text, last: true, crc: crc32(text) };
   const part: SnapshotDown = { ...chunk, last: false };
   const finish: SnapshotDown = {
     kind: 'finish',

@@ -158,9 +158,16 @@ export function transportConformance(name: string, createFixture: () => Fixture)
       a.heartbeat(two, { node: one, wallMs: 10, clusterMs: 11, leads });
       a.heartbeat(two, { node: one, wallMs: 20, clusterMs: 21, leads: null });
       a.flush();
-      await until(() => handlerB.events.some(({ kind }) => kind === 'beat'), 'the beat');
-      expect(handlerB.events.filter(({ kind }) => kind === 'beat')).toEqual([
-        { kind: 'beat', from: one, beat: { node: one, wallMs: 20, clusterMs: 21, leads } },
+      await until(
+        () => handlerB.events.some(({ kind }) => kind === 'nodeHeartbeat'),
+        'the node heartbeat',
+      );
+      expect(handlerB.events.filter(({ kind }) => kind === 'nodeHeartbeat')).toEqual([
+        {
+          kind: 'nodeHeartbeat',
+          from: one,
+          nodeHeartbeat: { node: one, wallMs: 20, clusterMs: 21, leads },
+        },
       ]);
     });
 
@@ -200,14 +207,14 @@ export function transportConformance(name: string, createFixture: () => Fixture)
       await until(() => requested === 2, 'the second request');
       await b.close();
       await ended;
-      await until(() => handlerA.events.some(({ kind }) => kind === 'down'), 'the loss');
+      await until(() => handlerA.events.some(({ kind }) => kind === 'down'), 'the disconnect');
       const never = a.call(two, 1, Buffer.from('z'), 60_000);
       await expect(never).rejects.toMatchObject({ outcome: 'not-sent' });
     });
 
     it('reconnects to a restarted peer and drops messages for the old process', async () => {
       await b.close();
-      await until(() => !a.connected(two), 'the loss');
+      await until(() => !a.connected(two), 'the disconnect');
       a.send(two, append(1, 0, [1]));
       const again = recorder();
       const b2 = await fixture.open(2, 2, again);
@@ -229,7 +236,10 @@ export function transportConformance(name: string, createFixture: () => Fixture)
       a.setPeers(new Map());
       expect(a.connected(two)).toBe(false);
       expect(handlerA.events.at(-1)).toEqual({ kind: 'down', peer: two });
-      await until(() => handlerB.events.some(({ kind }) => kind === 'down'), 'the loss over there');
+      await until(
+        () => handlerB.events.some(({ kind }) => kind === 'down'),
+        'the disconnect over there',
+      );
     });
 
     it('streams snapshot chunks in order', async () => {
@@ -307,7 +317,7 @@ export function transportConformance(name: string, createFixture: () => Fixture)
 
     it('emits no events after close', async () => {
       await a.close();
-      await until(() => handlerB.events.some(({ kind }) => kind === 'down'), 'the loss');
+      await until(() => handlerB.events.some(({ kind }) => kind === 'down'), 'the disconnect');
       a.send(two, heartbeat(1, 1));
       a.flush();
       expect(a.connected(two)).toBe(false);
