@@ -30,7 +30,7 @@ export async function findExpiredFields(
   let bytes = ENTRY_BYTES;
   for (const keyRef of keyRefs) {
     if (remaining <= 0 || bytes <= 0) break;
-    await state.load([{ ...keyRef, need: 'head' }]);
+    await state.load([{ ...keyRef, need: 'value' }]);
     const keyMeta = state.keyRecord(keyRef);
     const found = keyMeta
       ? await scanExpiryIndex(state, keyRef, keyMeta, now, remaining, bytes)

@@ -169,7 +169,7 @@ export class Reader {
 
   /** A single-key read does not need to keep its record in the cache. */
   #peek(prefetch: PrefetchRequest, isSingleKey: boolean): KeyMeta | null | undefined {
-    if (prefetch.need === 'header') return this.#state.meta(prefetch);
+    if (prefetch.need === 'meta') return this.#state.meta(prefetch);
     const bypassCache = isSingleKey && prefetch.elements === undefined;
     const keyMeta = bypassCache
       ? this.#state.readKeyRecord(prefetch)

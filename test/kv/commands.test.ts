@@ -9,9 +9,9 @@ import { type Arg, bytes, command, type Driver } from './driver.js';
 
 const { open, coverage } = noting();
 
-/** Puts a key of a type that only later commands make. */
+/** Stores a key of an unknown type. */
 function plantOther(driver: Driver, key: string): void {
-  const place = prefetchKey(0, bytes(key), 'head');
+  const place = prefetchKey(0, bytes(key), 'value');
   expect(driver.state.load([place])).toBeUndefined();
   driver.state.putKey(place, {
     type: 77,
@@ -25,7 +25,7 @@ function plantOther(driver: Driver, key: string): void {
   driver.state.advancePinEpoch();
 }
 
-describe.each([false, true])('commands, rows read slowly: %s', (slow) => {
+describe.each([false, true])('core commands (async loads: %s)', (slow) => {
   it('get, set and its conditions', async () => {
     const one = await open(slow);
     expect(await one.read('get', 'k')).toBe('null');
@@ -132,7 +132,7 @@ describe.each([false, true])('commands, rows read slowly: %s', (slow) => {
 });
 
 describe('commands', () => {
-  it('leaves keys of other types alone where a string is wanted', async () => {
+  it('rejects string commands on keys of other types', async () => {
     const one = await open();
     plantOther(one, 'h');
     expect(await one.read('get', 'h')).toBe('WRONG_TYPE');
@@ -149,12 +149,12 @@ describe('commands', () => {
     expect(await one.write('expire', 'h', 'PXAT', one.time + 5)).toBe('1');
     expect(await one.read('ttl', 'h')).toBe('5');
     expect(await one.write('persist', 'h')).toBe('1');
-    expect(one.state.keyRecord(prefetchKey(0, bytes('h'), 'head'))).toBeUndefined();
+    expect(one.state.keyRecord(prefetchKey(0, bytes('h'), 'value'))).toBeUndefined();
     expect(await one.read('exists', 'h')).toBe('1');
     expect(await one.write('del', 'h')).toBe('1');
   });
 
-  it('keeps integers inside 64 bits, and the value when they would leave', async () => {
+  it('reports 64-bit overflow and leaves the value unchanged', async () => {
     const edge = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
     await fc.assert(
       fc.asyncProperty(edge, edge, async (start, by) => {
@@ -174,7 +174,7 @@ describe('commands', () => {
     expect(await one.write('incr', 'n', '9223372036854775807')).toBe('-1');
   });
 
-  it('takes any bytes as key and value', async () => {
+  it('accepts binary keys and values', async () => {
     const one = await open();
     const all = Uint8Array.from({ length: 256 }, (_, i) => i);
     const keys = [all, ...Array.from(all, (byte) => Uint8Array.of(byte)), bytes('__proto__'), ''];
@@ -187,7 +187,7 @@ describe('commands', () => {
     expect(await one.read('get', 'all')).toContain(Buffer.from(all).toString('latin1'));
   });
 
-  it('keeps databases apart', async () => {
+  it('isolates databases', async () => {
     const one = await open();
     await one.write('set', 'k', 'zero');
     await one.send({ ...command('set', 'k', 'seven'), database: 7 });
@@ -199,7 +199,7 @@ describe('commands', () => {
     expect(await one.read('scan', '', '')).toBe('k=zero > end');
   });
 
-  it('never goes back in revisions, also when a key is made again', async () => {
+  it('keeps revisions increasing when a key is recreated', async () => {
     const one = await open();
     await one.write('set', 'k', 'a');
     await one.write('del', 'k');
@@ -207,7 +207,7 @@ describe('commands', () => {
     expect(one.state.descriptor.revision).toBe(3);
   });
 
-  it('answers SYNTAX to what no door lets in, and changes nothing', async () => {
+  it('replies SYNTAX to invalid commands without changing anything', async () => {
     const one = await open();
     expect(await one.write('set', 'k')).toBe('SYNTAX');
     expect(await one.write('set', 'k', 'v', 'PX', 5)).toBe('SYNTAX');
@@ -221,7 +221,7 @@ describe('commands', () => {
 });
 
 describe('coverage', () => {
-  /** Later families have tests of their own in test/machine/commands, with a coverage each. */
+  /** Commands with higher codes are covered by the other files in this directory. */
   const FIRST_FAMILY = 15;
 
   coverage(COMMAND_TABLE.filter((row) => row.code <= FIRST_FAMILY));

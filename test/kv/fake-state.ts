@@ -1,7 +1,6 @@
 /**
- * A ShardState small enough to be believed: rows in Maps, a store of sealed rows behind them, and a
- * digest computed over everything each time. `reopen` gives what a restart would find after the
- * last flush. With `cold` it forgets rows that nobody pinned, so that a missing prefetch shows.
+ * A minimal Map-based `ShardState`. `reopen` returns the state as of the last flush. In `cold`
+ * mode, unpinned records are invisible, which exposes missing prefetches.
  */
 import { assert } from '../../src/common/assert.js';
 import { asBuffer, type ByteKey, fromByteKey } from '../../src/common/bytes.js';
@@ -70,13 +69,13 @@ export class FakeState implements ShardState {
   readonly #pinned = new Map<string, PrefetchRequest['need']>();
   #collect: () => void = () => {};
   #durable: Durable;
-  /** Rows other than heads that were ever put. */
+  /** Number of `putRecord` calls. */
   rowPuts = 0;
-  /** Of the last split. */
+  /** The child of the last split. */
   heir: FakeState | null = null;
-  /** Loads answer with a promise. */
+  /** Makes `load` asynchronous. */
   slow = false;
-  /** The next scan stops after looking at so many keys. */
+  /** Truncates the next scan after this many keys. */
   scanStops: number | null = null;
 
   constructor(descriptor: Descriptor, cold = false, from?: Durable) {
@@ -106,7 +105,7 @@ export class FakeState implements ShardState {
     };
   }
 
-  /** What a restart finds: the last flush. */
+  /** Simulates a restart from the last flush. */
   reopen(change: Partial<Descriptor> = {}): FakeState {
     const { descriptor } = this.#durable;
     const state = new FakeState({ ...descriptor, ...change }, this.#cold, this.#durable);
@@ -153,7 +152,7 @@ export class FakeState implements ShardState {
   }
 
   keyRecord(place: KeyRef): KeyRecord | null | undefined {
-    if (this.#cold && this.#pinned.get(name(place)) !== 'head') return undefined;
+    if (this.#cold && this.#pinned.get(name(place)) !== 'value') return undefined;
     return this.#heads.get(name(place))?.head ?? null;
   }
 
@@ -166,7 +165,7 @@ export class FakeState implements ShardState {
   load(wants: readonly PrefetchRequest[]): Promise<void> | undefined {
     const pin = (): void => {
       for (const want of wants) {
-        if (this.#pinned.get(name(want)) !== 'head') this.#pinned.set(name(want), want.need);
+        if (this.#pinned.get(name(want)) !== 'value') this.#pinned.set(name(want), want.need);
         const generation = this.#heads.get(name(want))?.head.generation ?? 0;
         for (const element of want.elements ?? []) this.#elements.pin(want, generation, element);
       }
@@ -199,7 +198,7 @@ export class FakeState implements ShardState {
     const known = this.#elements.rowsOf(place, generation).get(element) ?? null;
     const same =
       known === null || payload === null ? known === payload : asBuffer(known).equals(payload);
-    assert(same, 'what is said of an element is so');
+    assert(same, 'a cached element must match the stored one');
   }
 
   putElement(place: KeyRef, generation: number, element: ByteKey, payload: Uint8Array): void {
@@ -259,7 +258,7 @@ export class FakeState implements ShardState {
     for (const [name, { place }] of [...this.#heads]) {
       const isWanted = database === null ? place.database !== 255 : place.database === database;
       if (!isWanted || !isIn(place.bucket, buckets)) continue;
-      this.#pinned.set(name, 'head');
+      this.#pinned.set(name, 'value');
       this.deleteKey(place, revision);
     }
   }
@@ -272,7 +271,7 @@ export class FakeState implements ShardState {
     this.#removed.set(`${place.bucket}/${place.database}`, revision);
     assert(this.meta(place) !== undefined, 'the old header is in memory');
     this.#elements.bury(place, this.#heads.get(name(place))?.head.generation ?? 0);
-    assert(this.#heads.delete(name(place)), 'only what is there is deleted');
+    assert(this.#heads.delete(name(place)), 'the deleted key must exist');
   }
 
   putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array): void {
@@ -352,7 +351,7 @@ export class FakeState implements ShardState {
     return sum.toString(16);
   }
 
-  /** Session rows with their bytes, as text, for comparing replicas. */
+  /** Session records as text, for comparing replicas. */
   sessionRows(): readonly string[] {
     return [...this.#rows.values()]
       .filter((row) => row.table === 's')

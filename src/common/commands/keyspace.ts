@@ -50,7 +50,7 @@ export const KEYSPACE_SPECS: readonly CommandSpec[] = [
     options: [{ word: 'ALL', help: 'every database' }, ...BUCKET_OPTIONS],
     routing: 'shards',
     merge: 'sum',
-    reads: 'header',
+    reads: 'meta',
     grows: false,
     help: 'Deletes all keys of a database at once, cleaned up behind (integer: how many).',
   },

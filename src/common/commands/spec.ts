@@ -65,7 +65,7 @@ export interface CommandSpec {
    * of a collection; a read goes through them page by page instead. `range` and `counts` are of
    * reads that look at no single key.
    */
-  readonly reads: 'header' | 'value' | 'elements' | 'range' | 'counts';
+  readonly reads: 'meta' | 'value' | 'elements' | 'range' | 'counts';
   /** Of the first key it takes all: a collection with its elements. */
   readonly copies?: true;
   /** And the first key is gone then. */

@@ -13,7 +13,7 @@ export const TRANSACTION_SPECS: readonly CommandSpec[] = [
     nests: true,
     routing: 'atomic',
     merge: 'only',
-    reads: 'header',
+    reads: 'meta',
     grows: true,
     help: 'Runs commands on keys of one shard as one (list), or none if a key changed (null).',
   },

@@ -57,11 +57,11 @@ export const prefetchKey = (
 });
 
 function requiredData(spec: CommandSpec, options: Options): PrefetchRequest['need'] {
-  if (spec.reads === 'value' || spec.reads === 'elements') return 'head';
-  if (options.size === 0) return 'header';
+  if (spec.reads === 'value' || spec.reads === 'elements') return 'value';
+  if (options.size === 0) return 'meta';
   return spec.options?.some((option) => option.reads === 'value' && options.has(option.word))
-    ? 'head'
-    : 'header';
+    ? 'value'
+    : 'meta';
 }
 
 /**
@@ -129,7 +129,7 @@ function prepareTransaction(spec: CommandSpec, command: Command): Call | null {
   const transaction = decodeExec(command.args);
   if (transaction === null) return null;
   const { watched } = transaction;
-  const prefetches = watched.map((item) => prefetchKey(item.database, item.key, 'header'));
+  const prefetches = watched.map((item) => prefetchKey(item.database, item.key, 'meta'));
   const inner: Call[] = [];
   for (const item of transaction.commands) {
     const call = prepareCall(item);

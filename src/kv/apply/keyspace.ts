@@ -148,7 +148,7 @@ export class Keyspace {
   reserveReads(prefetches: readonly PrefetchRequest[]): boolean {
     const before = this.budget.readBytes;
     for (const prefetch of prefetches) {
-      if (prefetch.need !== 'head') continue;
+      if (prefetch.need !== 'value') continue;
       const size = this.#state.meta(prefetch)?.size ?? 0;
       if (size >= MIN_COUNTED_READ_BYTES)
         this.budget.countValueRead(`${prefetch.database}:${prefetch.key}`, size);

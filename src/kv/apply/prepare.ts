@@ -111,19 +111,19 @@ export function prepareEntry(entry: CommittedEntry): PreparedEntry {
       };
     }
     case 'expire': {
-      const keyRefs = payload.expired.map((due) => prefetchKey(due.database, due.key, 'header'));
+      const keyRefs = payload.expired.map((due) => prefetchKey(due.database, due.key, 'meta'));
       return { payload, calls: EMPTY, keyRefs, wholeCollections: EMPTY };
     }
     case 'expireFields': {
       const keyRefs = payload.hashes.map(({ database, key, fields }) => ({
-        ...prefetchKey(database, key, 'head'),
+        ...prefetchKey(database, key, 'value'),
         elements: fields.map(({ field }) => memberName(field)),
       }));
       return { payload, calls: EMPTY, keyRefs, wholeCollections: EMPTY };
     }
     case 'effects': {
       const named = [...payload.reads, ...payload.effects];
-      const keyRefs = named.map((item) => prefetchKey(item.database, item.key, 'header'));
+      const keyRefs = named.map((item) => prefetchKey(item.database, item.key, 'meta'));
       return { payload, calls: EMPTY, keyRefs, wholeCollections: EMPTY };
     }
     default:

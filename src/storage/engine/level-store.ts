@@ -78,7 +78,7 @@ export async function openLevelStore(
   return wrapLevelDatabase(withIteratorSnapshots(db), createReadSlots(config.readSlots), {
     size: ({ gte, lt }) => db.approximateSize(gte, lt),
     compact: ({ gte, lt }) => compactions.run(() => db.compactRange(gte, lt)),
-    settle: createMemtableFlusher({
+    makeDurable: createMemtableFlusher({
       dir,
       compactEmptyRange: () => db.compactRange(MAX_KEY, MAX_KEY),
       checkWritable: () => db.del(MAX_KEY, { sync: true }),

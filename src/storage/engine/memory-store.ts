@@ -15,5 +15,5 @@ export async function openMemoryStore(): Promise<OrderedStore> {
   await db.open();
   const noop = async (): Promise<void> => undefined;
   const slots = createReadSlots(Number.MAX_SAFE_INTEGER);
-  return wrapLevelDatabase(db, slots, { settle: noop, size: async () => 0, compact: noop });
+  return wrapLevelDatabase(db, slots, { makeDurable: noop, size: async () => 0, compact: noop });
 }

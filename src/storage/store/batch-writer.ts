@@ -183,7 +183,7 @@ export function decodeBatchNumbers(
   }
   const last = retained.at(-1);
   if (last === undefined) return { numbers: { retained, next: 1 }, damage: null };
-  const numbers = { kept: retained, next: last.number + 1 };
+  const numbers = { retained, next: last.number + 1 };
   const missing = firstMissing(retained, oldest, last.number);
   return { numbers, damage: missing === null ? null : `batch ${missing} of the store is missing` };
 }

@@ -5,12 +5,11 @@
  */
 import type { GroupId } from '../../common/ids.js';
 import type { Descriptor, Span } from '../../common/shard/descriptor.js';
-import type { StoreContext } from './context.js';
 import { BucketCounters } from './counts.js';
-import { ShardStore } from './shard-rows.js';
+import { ShardStore, type ShardStoreContext } from './shard-rows.js';
 
-export interface SplitChildrenDeps {
-  readonly context: () => StoreContext;
+interface SplitChildrenDeps {
+  readonly context: () => ShardStoreContext;
   readonly hasReplica: (group: GroupId) => boolean;
   readonly register: (shard: ShardStore) => void;
   readonly remove: (spans: readonly Span[]) => Promise<void>;
@@ -24,7 +23,7 @@ export interface SplitChildrenDeps {
  * descriptor never becomes durable before its log. If the child already has state here or has been
  * removed, the split only shrinks the parent.
  */
-export class SplitChildren {
+class SplitChildren {
   private readonly deps: SplitChildrenDeps;
   private readonly expected = new Set<GroupId>();
 

@@ -5,11 +5,11 @@
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import type { StoragePrefix } from '../../common/ids.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
+import type { ShardAccess } from './context.js';
 import { reportCorruption } from './context.js';
 import { countIndex } from './counts.js';
 import { DATA_KEY_HEADER_BYTES, dataKey, TABLE_CODES, tableStart } from './keys.js';
 import { decodeKeyMeta, keyRecordValue } from './row-codec.js';
-import type { ShardStore } from './shard-rows.js';
 import type { KeyMeta, ScanRange } from './types.js';
 
 export interface StoredKey {
@@ -26,7 +26,7 @@ const MAX_BUFFERED_VALUE_BYTES = 64 * 1024;
 
 export class BucketCursor {
   readonly bucket: number;
-  private readonly shard: ShardStore;
+  private readonly shard: ShardAccess;
   private readonly range: ScanRange;
   /** Captured at construction, because the bucket may leave the shard during the scan. */
   readonly storagePrefix: StoragePrefix;
@@ -40,7 +40,7 @@ export class BucketCursor {
   /** Keys up to this revision were removed by FLUSHDB. Captured at construction. */
   private readonly clearedUpTo: number;
 
-  constructor(shard: ShardStore, bucket: number, range: ScanRange) {
+  constructor(shard: ShardAccess, bucket: number, range: ScanRange) {
     this.shard = shard;
     this.bucket = bucket;
     this.range = range;

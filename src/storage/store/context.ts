@@ -2,14 +2,15 @@
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, StoragePrefix } from '../../common/ids.js';
-import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
+import type { BucketCounters } from './counts.js';
+import type { ReadValidator } from './freshness.js';
 import type { KeyMetaCache } from './header-table.js';
 import type { ReadBudget } from './read-budget.js';
+import type { CachedKey } from './rows.js';
 import type { ScanLimiter } from './scan-slots.js';
-import type { ShardStore } from './shard-rows.js';
 import type { KeyFilter } from './stored-keys.js';
-import type { NodeStateHooks } from './types.js';
+import type { KeyRef, NodeStateHooks, ShardState } from './types.js';
 
 /** Node-wide accounting for the overlay: changes that are applied but not yet flushed. */
 export interface Overlay {
@@ -32,22 +33,29 @@ export interface StoreContext {
   readonly budget: ReadBudget;
   readonly scans: ScanLimiter;
   readonly overlay: Overlay;
-  /** Notifies the flusher of a change. */
-  readonly onDirty: () => void;
-  /** Called when the set of buckets owned by a shard changes. */
-  readonly onSpansChanged: (shard: ShardStore) => void;
-  /**
-   * Creates the store of a split child. Returns null if it already exists or must not be created.
-   */
-  readonly createSplitChild: (child: Descriptor, salt: number) => ShardStore | null;
-  /** Called after a split has transferred `spans`. `child` is null if they have no local owner. */
-  readonly onSplit: (child: ShardStore | null, spans: readonly Span[]) => void;
-  /** Unregisters a merge source and returns its store. */
-  readonly detachReplica: (group: GroupId) => ShardStore | undefined;
-  /** Returns the shard that currently owns a bucket under a storage prefix. */
-  readonly findOwner: (storagePrefix: StoragePrefix, bucket: number) => ShardStore | undefined;
-  /** Schedules GC of the keys removed by FLUSHDB. */
-  readonly onCleared: (shard: ShardStore) => void;
+}
+
+/** The internal view of a `ShardStore` that its components work with. */
+export interface ShardAccess extends Pick<ShardState, 'descriptor' | 'load'> {
+  readonly context: StoreContext;
+  readonly counters: BucketCounters;
+  readonly readValidator: ReadValidator;
+  readonly dirtyKeys: readonly CachedKey[];
+  readonly flushingKeys: readonly CachedKey[];
+  readonly detached: boolean;
+  /** The bucket's storage prefix, or 0 if the shard does not own the bucket. */
+  prefixForBucket(bucket: number): StoragePrefix;
+  /** Finds a key in memory, promoting it from the key metadata cache if necessary. */
+  lookup(ref: KeyRef): CachedKey | undefined;
+  /** Like `lookup`, but ignores the key metadata cache. */
+  peek(ref: KeyRef): CachedKey | undefined;
+  /** Adds a clean key to the key map. */
+  cache(cachedKey: CachedKey): void;
+  /** Moves a clean key from the key map to the key metadata cache. */
+  evict(cachedKey: CachedKey): void;
+  deleteCleared(cachedKey: CachedKey): void;
+  /** Includes the shard in the next flush, and adds `bytes` to the overlay size. */
+  markChanged(bytes: number): void;
 }
 
 /** Reports corruption, which quarantines the replica, and returns the error to throw. */

@@ -51,7 +51,6 @@ export class BucketCounters {
    */
   readonly cleared = new Map<number, number>();
   changed = false;
-  knowsExpires = true;
 
   getOrCreate(bucket: number, database: number): BucketCounter {
     const index = countIndex(bucket, database);
@@ -114,10 +113,10 @@ export class BucketCounters {
   /** Loads the output of `encodeRemovals`. Returns false if it is malformed. */
   addRemovals(bytes: Uint8Array): boolean {
     if (bytes.length % REMOVAL_BYTES !== 0) return false;
-    for (let getOrCreate = 0; getOrCreate < bytes.length; getOrCreate += REMOVAL_BYTES) {
-      const bucket = ((bytes[getOrCreate] as number) << 8) | (bytes[getOrCreate + 1] as number);
+    for (let offset = 0; offset < bytes.length; offset += REMOVAL_BYTES) {
+      const bucket = ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number);
       if (bucket >= BUCKETS) return false;
-      this.markRemoved(bucket, bytes[getOrCreate + 2] as number, getUint56(bytes, getOrCreate + 3));
+      this.markRemoved(bucket, bytes[offset + 2] as number, getUint56(bytes, offset + 3));
     }
     return true;
   }
@@ -169,19 +168,16 @@ export class BucketCounters {
   }
 
   /** Moves the counters of `firstBucket` and above to `to`, or discards them if `to` is null. */
-  transferTo(to: BucketCounters | null, getOrCreate: number): void {
-    if (to !== null) {
-      to.knowsExpires &&= this.knowsExpires;
-      to.changed = true;
-    }
+  transferTo(to: BucketCounters | null, firstBucket: number): void {
+    if (to !== null) to.changed = true;
     this.changed = true;
     for (const [index, count] of this.entries) {
-      if (bucketOfCount(index) < getOrCreate) continue;
+      if (bucketOfCount(index) < firstBucket) continue;
       this.entries.delete(index);
       to?.entries.set(index, count);
     }
     for (const [index, upTo] of this.cleared) {
-      if (bucketOfCount(index) < getOrCreate) continue;
+      if (bucketOfCount(index) < firstBucket) continue;
       this.cleared.delete(index);
       to?.cleared.set(index, upTo);
     }
@@ -211,7 +207,7 @@ export class BucketCounters {
     let sum = 0;
     for (const [index, { expires }] of this.entries)
       if ((index & 0xff) === database) sum += expires;
-    return this.knowsExpires ? sum : 0;
+    return sum;
   }
 
   digest(): number {
@@ -231,9 +227,7 @@ export class BucketCounters {
       if (buckets !== undefined && !contains(buckets, bucket)) continue;
       const expected = this.entries.get(index) ?? EMPTY_COUNTER;
       const actual = found.entries.get(index) ?? EMPTY_COUNTER;
-      const sameKeys =
-        expected.keys === actual.keys &&
-        (expected.expires === actual.expires || !this.knowsExpires);
+      const sameKeys = expected.keys === actual.keys && expected.expires === actual.expires;
       if (!sameKeys || expected.bytes !== actual.bytes || expected.digest !== actual.digest) {
         return (
           `bucket ${bucket} database ${index & 0xff}: expected ${describe(expected)}, found ` +
@@ -249,41 +243,34 @@ export class BucketCounters {
       if (keys === 0 && bytes === 0 && digest === 0 && lastRemoval === 0)
         this.entries.delete(index);
     }
-    const expiringKeyCount = this.expiringEntries();
-    const entries = this.entries.size + this.cleared.size + expiringKeyCount.length;
+    const expiring = [...this.entries].filter(([, { expires }]) => expires > 0);
+    const entries = this.entries.size + this.cleared.size + expiring.length;
     const bytes = Buffer.alloc(entries * ENTRY_BYTES);
-    let getOrCreate = 0;
-    for (const [index, expires] of expiringKeyCount) {
-      bytes.writeUInt16BE(bucketOfCount(index) | EXPIRES_BIT, getOrCreate);
-      bytes[getOrCreate + 2] = index & 0xff;
-      putUint56(bytes, getOrCreate + 3, expires);
-      getOrCreate += ENTRY_BYTES;
+    let offset = 0;
+    for (const [index, { expires }] of expiring) {
+      bytes.writeUInt16BE(bucketOfCount(index) | EXPIRES_BIT, offset);
+      bytes[offset + 2] = index & 0xff;
+      putUint56(bytes, offset + 3, expires);
+      offset += ENTRY_BYTES;
     }
     for (const [index, upTo] of this.cleared) {
-      bytes.writeUInt16BE((index >>> 8) | CLEARED_BIT, getOrCreate);
-      bytes[getOrCreate + 2] = index & 0xff;
-      putUint56(bytes, getOrCreate + 3, upTo);
-      getOrCreate += ENTRY_BYTES;
+      bytes.writeUInt16BE((index >>> 8) | CLEARED_BIT, offset);
+      bytes[offset + 2] = index & 0xff;
+      putUint56(bytes, offset + 3, upTo);
+      offset += ENTRY_BYTES;
     }
     for (const [index, count] of this.entries) {
       const flag = count.lastRemoval > 0 ? REMOVED_BIT : 0;
-      bytes.writeUInt16BE(bucketOfCount(index) | flag, getOrCreate);
-      bytes[getOrCreate + 2] = index & 0xff;
-      putUint56(bytes, getOrCreate + 3, count.keys);
-      putUint56(bytes, getOrCreate + 10, count.bytes);
-      putUint56(bytes, getOrCreate + 17, count.digest);
-      putUint56(bytes, getOrCreate + 24, count.lastRemoval);
-      getOrCreate += ENTRY_BYTES;
+      bytes.writeUInt16BE(bucketOfCount(index) | flag, offset);
+      bytes[offset + 2] = index & 0xff;
+      putUint56(bytes, offset + 3, count.keys);
+      putUint56(bytes, offset + 10, count.bytes);
+      putUint56(bytes, offset + 17, count.digest);
+      putUint56(bytes, offset + 24, count.lastRemoval);
+      offset += ENTRY_BYTES;
     }
     this.changed = false;
     return bytes;
-  }
-
-  private expiringEntries(): (readonly [index: number, expires: number])[] {
-    if (!this.knowsExpires) return [];
-    const first = this.entries.get(0)?.expires ?? 0;
-    const others = [...this.entries].filter(([index, { expires }]) => index > 0 && expires > 0);
-    return [[0, first], ...others.map(([index, { expires }]) => [index, expires] as const)];
   }
 }
 
@@ -301,7 +288,6 @@ const describe = (count: BucketCounter): string =>
 export function decodeCounts(bytes: Uint8Array): BucketCounters | null {
   if (bytes.length % ENTRY_BYTES !== 0) return null;
   const counts = new BucketCounters();
-  counts.knowsExpires = bytes.length === 0;
   for (let offset = 0; offset < bytes.length; offset += ENTRY_BYTES) {
     const bucket = ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number);
     const database = bytes[offset + 2] as number;
@@ -310,7 +296,6 @@ export function decodeCounts(bytes: Uint8Array): BucketCounters | null {
       continue;
     }
     if ((bucket & EXPIRES_BIT) !== 0) {
-      counts.knowsExpires = true;
       const expires = getUint56(bytes, offset + 3);
       if (expires > 0) counts.getOrCreate(bucket & ~EXPIRES_BIT, database).expires = expires;
       continue;

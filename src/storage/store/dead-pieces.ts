@@ -103,9 +103,9 @@ export class SpanGc {
       const found = await this.firstNonEmptyBucket(cursor, to);
       if (this.deps.stopped()) return;
       if (found === null) break;
-      const bytes = await this.removeBucket(found.space, found.bucket, excluded);
-      removed.set(found.space, (removed.get(found.space) ?? 0) + bytes);
-      cursor = bucketStart(found.space, found.bucket + 1);
+      const bytes = await this.removeBucket(found.storagePrefix, found.bucket, excluded);
+      removed.set(found.storagePrefix, (removed.get(found.storagePrefix) ?? 0) + bytes);
+      cursor = bucketStart(found.storagePrefix, found.bucket + 1);
     }
     for (const [storagePrefix, bytes] of removed) this.deps.onRemoved(storagePrefix, bytes);
   }
@@ -158,7 +158,7 @@ export class SpanGc {
       const [pair] = await iterator.next(1);
       if (pair === undefined) return null;
       const key = asBuffer(pair[0]);
-      return { space: prefixOfKey(key) as StoragePrefix, bucket: bucketOfKey(key) };
+      return { storagePrefix: prefixOfKey(key) as StoragePrefix, bucket: bucketOfKey(key) };
     } finally {
       await iterator.close();
     }

@@ -5,16 +5,11 @@
 import { asBuffer } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
+import type { ShardAccess } from './context.js';
 import { reportCorruption } from './context.js';
 import { decodeExpiryKey, expiryKey, TABLE_CODES, tableStart } from './keys.js';
 import { decodeRecord, earliestExpiry } from './row-codec.js';
-import type { ShardStore } from './shard-rows.js';
-import type { KeyRef } from './types.js';
-
-export interface DueKey {
-  readonly ref: KeyRef;
-  readonly expiresAt: EpochMs;
-}
+import type { ExpiredKey, KeyRef } from './types.js';
 
 const PAGE_SIZE = 64;
 const ZERO = Buffer.alloc(1);
@@ -23,17 +18,17 @@ const ZERO = Buffer.alloc(1);
  * Reads one bucket's stored expiry index in time order, skipping records superseded by the overlay.
  * Many cursors share one iterator.
  */
-export class ExpiryCursor {
-  private readonly shard: ShardStore;
+class ExpiryCursor {
+  private readonly shard: ShardAccess;
   private readonly iterator: StoreIterator;
   private readonly bucket: number;
-  private records: DueKey[] = [];
+  private records: ExpiredKey[] = [];
   private index = 0;
   private next: Buffer;
   private ended = false;
 
   /** Starts at expiry time `from`, to skip the tombstones of keys that expired earlier. */
-  constructor(shard: ShardStore, iterator: StoreIterator, bucket: number, from: number) {
+  constructor(shard: ShardAccess, iterator: StoreIterator, bucket: number, from: number) {
     this.shard = shard;
     this.iterator = iterator;
     this.bucket = bucket;
@@ -41,7 +36,7 @@ export class ExpiryCursor {
   }
 
   /** The current record, or undefined at the end. */
-  get current(): DueKey | undefined {
+  get current(): ExpiredKey | undefined {
     return this.records[this.index];
   }
 
@@ -80,7 +75,7 @@ export class ExpiryCursor {
   }
 
   /** Dirty keys are found through the overlay. A clean cached key must still have this expiry. */
-  private isLive({ ref, expiresAt }: DueKey): boolean {
+  private isLive({ ref, expiresAt }: ExpiredKey): boolean {
     const record = this.shard.peek(ref);
     return (
       record === undefined ||
@@ -90,12 +85,12 @@ export class ExpiryCursor {
 }
 
 /** @throws {RkvError} `CORRUPT` on a checksum mismatch. */
-export function decodeExpiryRecord(
-  { context, descriptor }: ShardStore,
+function decodeExpiryRecord(
+  { context, descriptor }: ShardAccess,
   bucket: number,
   storeKey: Buffer,
   stored: Uint8Array,
-): DueKey {
+): ExpiredKey {
   if (decodeRecord(storeKey, stored) === null) {
     throw reportCorruption(
       context,

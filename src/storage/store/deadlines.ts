@@ -5,15 +5,15 @@
  */
 import type { EpochMs } from '../../common/ids.js';
 import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
-import { type DueKey, decodeExpiryRecord, ExpiryCursor } from './deadline-stream.js';
+import type { ShardAccess } from './context.js';
+import { decodeExpiryRecord, ExpiryCursor } from './deadline-stream.js';
 import { Heap } from './heap.js';
 import { TABLE_CODES, tableStart } from './keys.js';
 import { earliestExpiry } from './row-codec.js';
 import type { CachedKey } from './rows.js';
 import { PrefixReader } from './run-reader.js';
 import { iterateShard, ownedBuckets } from './shard-iterator.js';
-import type { ShardStore } from './shard-rows.js';
-import type { KeyRef } from './types.js';
+import type { ExpiredKey, KeyRef } from './types.js';
 
 /** Size of each bucket's first page when `count` keys are needed from `buckets` buckets. */
 const firstPageSize = (count: number, buckets: number): number =>
@@ -21,7 +21,7 @@ const firstPageSize = (count: number, buckets: number): number =>
   Math.min(Math.max(4, Math.ceil((4 * count) / buckets)), 64);
 
 export class ExpiryIndex {
-  private readonly shard: ShardStore;
+  private readonly shard: ShardAccess;
   /** Lower bound on the expiry times in each bucket; Infinity if no key expires. */
   private readonly bounds = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
   /**
@@ -31,7 +31,7 @@ export class ExpiryIndex {
   private readonly dirty = new Set<CachedKey>();
   private searching: Promise<unknown> = Promise.resolve();
 
-  constructor(shard: ShardStore) {
+  constructor(shard: ShardAccess) {
     this.shard = shard;
   }
 
@@ -89,13 +89,13 @@ export class ExpiryIndex {
   }
 
   /** Searches are serialized because each one updates the bounds. */
-  findExpired(until: EpochMs, count: number): Promise<readonly DueKey[]> {
+  findExpired(until: EpochMs, count: number): Promise<readonly ExpiredKey[]> {
     const search = this.searching.then(() => this.search(until, count));
     this.searching = search.catch(() => undefined);
     return search;
   }
 
-  private async search(until: EpochMs, count: number): Promise<readonly DueKey[]> {
+  private async search(until: EpochMs, count: number): Promise<readonly ExpiredKey[]> {
     const buckets = ownedBuckets(this.shard.descriptor).filter(
       (bucket) => (this.bounds[bucket] as number) <= until,
     );
@@ -120,8 +120,8 @@ export class ExpiryIndex {
     return deduplicate(found).slice(0, count);
   }
 
-  private findInOverlay(until: EpochMs, earliest: Float64Array): DueKey[] {
-    const found: DueKey[] = [];
+  private findInOverlay(until: EpochMs, earliest: Float64Array): ExpiredKey[] {
+    const found: ExpiredKey[] = [];
     for (const record of this.dirty) {
       const expiresAt = earliestExpiry(record.meta);
       if (expiresAt === null) continue;
@@ -139,7 +139,7 @@ export class ExpiryIndex {
     buckets: readonly number[],
     until: EpochMs,
     count: number,
-    found: DueKey[],
+    found: ExpiredKey[],
     earliest: Float64Array,
   ): Promise<void> {
     const streams: ExpiryCursor[] = [];
@@ -175,10 +175,10 @@ export class ExpiryIndex {
 }
 
 const isEarlier = (a: ExpiryCursor, b: ExpiryCursor): boolean =>
-  (a.current as DueKey).expiresAt < (b.current as DueKey).expiresAt;
+  (a.current as ExpiredKey).expiresAt < (b.current as ExpiredKey).expiresAt;
 
 /** A key flushed during the search may be found in both the overlay and the store. */
-function deduplicate(found: readonly DueKey[]): DueKey[] {
+function deduplicate(found: readonly ExpiredKey[]): ExpiredKey[] {
   const seen = new Set<string>();
   return found.filter(({ ref }) => {
     const name = `${ref.database}:${ref.key}`;

@@ -9,7 +9,7 @@ import { mergeStateFields } from './descriptor-codec.js';
  * record CRCs, then 8 for the CRC of the replicated descriptor fields. Session records are excluded
  * because their lifetime in memory differs between replicas.
  */
-export function formatDigest(descriptor: Descriptor, recordDigest: number): string {
+function formatDigest(descriptor: Descriptor, recordDigest: number): string {
   const { revision, clusterTime, rangeEpoch, membersEpoch, range } = descriptor;
   const numbers = [revision, clusterTime, rangeEpoch, membersEpoch, range.first, range.last];
   numbers.push(...mergeStateFields(descriptor.mergeState));

@@ -8,7 +8,6 @@ import { elementCrc, elementKey } from './element-codec.js';
 import { readElements } from './element-pages.js';
 import { type CachedCollection, CachedElement } from './element-rows.js';
 import type { ValueBudget } from './loader.js';
-import type { ShardStore } from './shard-rows.js';
 import { AdaptiveSlicer, totalLength } from './slices.js';
 import type { PrefetchRequest } from './types.js';
 import { fitsInMemory } from './whole.js';
@@ -31,13 +30,17 @@ interface CacheMisses {
   }[];
 }
 
-export const needsElements = (request: PrefetchRequest): boolean =>
+const needsElements = (request: PrefetchRequest): boolean =>
   request.elements !== undefined || request.allElements === true;
 
-export class ElementLoader {
-  private readonly shard: ShardStore;
+/**
+ * Second phase of a prefetch: loads elements once the key metadata has supplied their generation.
+ * When it completes, every requested element can be read from memory.
+ */
+class ElementLoader {
+  private readonly shard: PrefetchShard;
 
-  constructor(shard: ShardStore) {
+  constructor(shard: PrefetchShard) {
     this.shard = shard;
   }
 

@@ -7,6 +7,7 @@ import { asBuffer, type ByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/ids.js';
 import type { StoreIterator } from '../engine/ordered-store.js';
+import type { ShardAccess } from './context.js';
 import { reportCorruption } from './context.js';
 import {
   decodeElement,
@@ -17,7 +18,6 @@ import {
 } from './element-codec.js';
 import type { CachedCollection, CachedElement } from './element-rows.js';
 import { Heap } from './heap.js';
-import type { ShardStore } from './shard-rows.js';
 import type { ElementPage, ElementRange, KeyRef } from './types.js';
 
 const PAGE_SIZE = 512;
@@ -30,19 +30,19 @@ interface Item {
 
 /** Returns null if the key no longer has this generation. */
 export async function readElementsIfCurrent(
-  shard: ShardStore,
+  shard: ShardAccess,
   ref: KeyRef,
   generation: number,
   range: ElementRange,
 ): Promise<ElementPage | null> {
   // The key may have been evicted while the read was queued.
-  if (shard.peek(ref) === undefined) await shard.load([{ ...ref, need: 'header' }]);
+  if (shard.peek(ref) === undefined) await shard.load([{ ...ref, need: 'meta' }]);
   const isCurrent = shard.peek(ref)?.meta?.generation === generation;
   return isCurrent ? readElements(shard, ref, generation, range) : null;
 }
 
 export async function readElements(
-  shard: ShardStore,
+  shard: ShardAccess,
   ref: KeyRef,
   generation: number,
   range: ElementRange,
@@ -99,7 +99,7 @@ function overlayElements(collection: CachedCollection | null, { from, to }: Elem
 }
 
 async function fill(
-  shard: ShardStore,
+  shard: ShardAccess,
   page: ElementPageBuilder,
   iterator: StoreIterator,
   nameOffset: number,

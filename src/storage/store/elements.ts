@@ -11,6 +11,7 @@ import { asBuffer, type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
 import { digestMinus, digestPlus } from '../../common/integers.js';
 import type { StoreBatch } from '../engine/ordered-store.js';
 import type { CollectionStats } from './collection-stats.js';
+import type { ShardAccess } from './context.js';
 import { reportCorruption } from './context.js';
 import {
   decodeElement,
@@ -23,15 +24,21 @@ import {
 } from './element-codec.js';
 import { CachedCollection, CachedElement } from './element-rows.js';
 import type { GcMarker } from './graves.js';
+import type { Pins } from './pins.js';
+import type { AuxOverlay } from './plain-rows.js';
 import { crcOfStored } from './row-codec.js';
 import type { CachedKey } from './rows.js';
-import type { ShardStore } from './shard-rows.js';
 import type { Cached, ElementPage, KeyRef, NewKeyRecord } from './types.js';
 
 const ELEMENT_OVERHEAD_BYTES = 200;
 
+interface ElementShard extends ShardAccess {
+  readonly pins: Pins;
+  readonly aux: AuxOverlay;
+}
+
 export class ElementOverlay {
-  private readonly shard: ShardStore;
+  private readonly shard: ElementShard;
   private dirty: CachedElement[] = [];
   /** GC markers created since the last flush began. */
   private gcMarkers: GcMarker[] = [];
@@ -42,7 +49,7 @@ export class ElementOverlay {
   /** Number of blocking reads of elements that were not prefetched. */
   syncReads = 0;
 
-  constructor(shard: ShardStore) {
+  constructor(shard: ElementShard) {
     this.shard = shard;
   }
 

@@ -165,7 +165,7 @@ export class Flusher {
       const { shard } = sealed;
       // Write the shard even if it has been detached since sealing: a split or merge may have given
       // its records to another shard. Obsolete data is deleted by a later batch.
-      const job = { shard, flush, batch, spaces: sealed.prefixes };
+      const job = { shard, flush, batch, prefixes: sealed.prefixes };
       await this.forEachYielding(sealed.keys, job, writeKey);
       await this.forEachYielding(sealed.aux, job, writeAux);
       await this.forEachYielding(sealed.elements, job, writeCachedElement);
@@ -178,7 +178,7 @@ export class Flusher {
 
   private async release(sealedShards: readonly SealedShard[], flush: number): Promise<void> {
     for (const { shard, prefixes, keys, aux, elements } of sealedShards) {
-      const job = { shard, flush, spaces: prefixes };
+      const job = { shard, flush, prefixes };
       await this.forEachYielding(keys, job, releaseKey);
       await this.forEachYielding(aux, job, releaseAux);
       await this.forEachYielding(elements, job, releaseElement);

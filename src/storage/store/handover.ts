@@ -14,11 +14,7 @@ import type { ShardStore } from './shard-rows.js';
  * Nothing moves on disk. A running flush keeps writing the records it sealed, with the storage
  * prefixes it captured, and looks up their new owner when it releases them.
  */
-export function transferBuckets(
-  from: ShardStore,
-  to: ShardStore | null,
-  firstBucket: number,
-): void {
+function transferBuckets(from: ShardStore, to: ShardStore | null, firstBucket: number): void {
   from.pins.dropFromBucket(firstBucket);
   to?.readValidator.inheritFrom(from.readValidator);
   for (const cachedKey of from.keys.removeFromBucket(firstBucket)) {

@@ -6,12 +6,14 @@
 import { asBuffer } from '../../common/bytes.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
+import type { ShardAccess } from './context.js';
 import { reportCorruption } from './context.js';
 import { ElementLoader, needsElements } from './element-loader.js';
+import type { ElementOverlay } from './elements.js';
 import { dataKey } from './keys.js';
+import type { Pins } from './pins.js';
 import { decodeKeyMeta, keyRecordValue, toKeyRecord } from './row-codec.js';
 import { CachedKey } from './rows.js';
-import type { ShardStore } from './shard-rows.js';
 import { AdaptiveSlicer, totalLength } from './slices.js';
 import type { KeyMeta, KeyRecord, KeyRef, PrefetchRequest } from './types.js';
 
@@ -21,22 +23,28 @@ const MAX_SYNC_ABSENT_KEYS = 1000;
 const MAX_SYNC_REQUESTS = 4000;
 
 /** Bytes of values that a prefetch may still load. Beyond that it loads only key metadata. */
-export interface ValueBudget {
+interface ValueBudget {
   remaining: number;
 }
 
+interface PrefetchShard extends ShardAccess {
+  readonly pins: Pins;
+  readonly elementOverlay: ElementOverlay;
+  readonly prefetcher: Prefetcher;
+}
+
 export class Prefetcher {
-  private readonly shard: ShardStore;
+  private readonly shard: PrefetchShard;
   private readonly elements: ElementLoader;
 
-  constructor(shard: ShardStore) {
+  constructor(shard: PrefetchShard) {
     this.shard = shard;
     this.elements = new ElementLoader(shard);
   }
 
   /** Loads the keys first, because element keys depend on the collection generation. */
   load(requests: readonly PrefetchRequest[], bytes = Infinity): Promise<void> | undefined {
-    const valueBudget = { left: bytes };
+    const valueBudget = { remaining: bytes };
     const loadingKeys = this.loadKeys(requests, valueBudget);
     if (!requests.some(needsElements)) return loadingKeys;
     return loadingKeys === undefined
@@ -82,7 +90,7 @@ export class Prefetcher {
     const cachedKey = this.shard.lookup(request);
     if (cachedKey === undefined) return false;
     const size = cachedKey.meta?.size ?? 0;
-    if (request.need === 'head' && !cachedKey.hasValue() && size <= valueBudget.remaining)
+    if (request.need === 'value' && !cachedKey.hasValue() && size <= valueBudget.remaining)
       return false;
     this.shard.pins.pin(cachedKey);
     return true;
@@ -257,7 +265,7 @@ export class Prefetcher {
     }
     this.shard.pins.pin(cachedKey);
     const size = cachedKey.meta?.size ?? 0;
-    if (request.need === 'header' || isCleared || size > valueBudget.remaining)
+    if (request.need === 'meta' || isCleared || size > valueBudget.remaining)
       cachedKey.value = null;
     else valueBudget.remaining -= size;
   }

@@ -20,7 +20,7 @@ import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { BatchWriter, type PrefixCounter } from './batch-writer.js';
 import { SplitChildren } from './births.js';
-import { type Overlay, reportCorruption, type StoreContext } from './context.js';
+import { type Overlay, reportCorruption } from './context.js';
 import { BucketCounters } from './counts.js';
 import { SpanGc } from './dead-pieces.js';
 import { decodeDescriptor, encodeDescriptor } from './descriptor-codec.js';
@@ -38,7 +38,7 @@ import { Reclaimer } from './reclaimer.js';
 import { deleteDropped, deleteReplica, ReplicaRegistry } from './replicas.js';
 import { ScanLimiter } from './scan-slots.js';
 import { type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
-import { ShardStore } from './shard-rows.js';
+import { ShardStore, type ShardStoreContext } from './shard-rows.js';
 import type { IncomingSnapshot, OutgoingSnapshot } from './snapshot-types.js';
 import { memoryStats, type StoreStats } from './stats.js';
 import { createKeyCaches } from './stored-keys.js';
@@ -102,7 +102,7 @@ class StoreBackedState implements OpenedNodeState {
   readonly damage: string | null;
   readonly corrupt = new Map<GroupId, string>();
   private readonly readers: ReaderTracker;
-  private readonly context: StoreContext;
+  private readonly context: ShardStoreContext;
   private readonly writer: BatchWriter;
   private readonly flusher: Flusher;
   private readonly spanGc: SpanGc;
@@ -132,7 +132,7 @@ class StoreBackedState implements OpenedNodeState {
     this.damage = opened.damage;
     this.prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
-    const caches = createKeyCaches(options, opened);
+    const caches = createKeyCaches(options, opened.nextPrefix);
     this.writer = new BatchWriter({
       store,
       keyFilter: caches.keyFilter,
@@ -166,10 +166,10 @@ class StoreBackedState implements OpenedNodeState {
       findOwner: (storagePrefix, bucket) => this.replicas.findOwner(storagePrefix, bucket),
     };
     const runInBackground = (work: () => Promise<void>) => this.runInBackground(work);
-    const backgroundTasks = {
+    const gcDeps = {
       stopped: () => this.closed,
-      inBackground: runInBackground,
-      sliceRows: options.gcSliceRecords,
+      runInBackground,
+      sliceRecords: options.gcSliceRecords,
     };
     this.collectionGc = new CollectionGc({
       store,
@@ -177,9 +177,9 @@ class StoreBackedState implements OpenedNodeState {
       isOwned: (storagePrefix, bucket) =>
         this.replicas.findOwner(storagePrefix, bucket) !== undefined,
       onIdle: () => this.reclaimer.maybeCompact(),
-      ...backgroundTasks,
+      ...gcDeps,
     });
-    this.clearedKeyGc = new ClearedKeyGc({ flush: () => this.flush(), ...backgroundTasks });
+    this.clearedKeyGc = new ClearedKeyGc({ flush: () => this.flush(), ...gcDeps });
     this.splitChildren = new SplitChildren({
       context: () => this.context,
       hasReplica: (group) => this.replicas.shards.has(group),

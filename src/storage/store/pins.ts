@@ -5,9 +5,10 @@
  * the end of the following epoch. A pending load also holds every pin made since it began, so its
  * first slice is still cached when the last one arrives.
  */
+
+import type { ShardAccess } from './context.js';
 import type { CachedElement } from './element-rows.js';
 import type { CachedKey } from './rows.js';
-import type { ShardStore } from './shard-rows.js';
 
 /** The records pinned during one epoch. */
 interface EpochPins {
@@ -24,7 +25,7 @@ const RECORDS_PER_STEP = 2000;
 const MAX_RELEASE_STEPS = 32;
 
 export class Pins {
-  private readonly shard: ShardStore;
+  private readonly shard: ShardAccess;
   private epoch = 2;
   /** Pins from this epoch or later are still in force. */
   private minPinnedEpoch = 1;
@@ -38,7 +39,7 @@ export class Pins {
   /** Pending loads, each with the epoch in which it began. */
   private readonly loads = new Set<{ readonly epoch: number }>();
 
-  constructor(shard: ShardStore) {
+  constructor(shard: ShardAccess) {
     this.shard = shard;
   }
 
@@ -60,12 +61,12 @@ export class Pins {
 
   /** Runs `load`, holding all pins made from now on until it finishes. */
   async holdDuring(load: () => Promise<void>): Promise<void> {
-    const backlog = { run: this.epoch };
-    this.loads.add(backlog);
+    const pending = { epoch: this.epoch };
+    this.loads.add(pending);
     try {
       await load();
     } finally {
-      this.loads.delete(backlog);
+      this.loads.delete(pending);
     }
   }
 

@@ -8,6 +8,7 @@ import { RkvError } from '../../common/errors.js';
 import { contains } from '../../common/shard/descriptor.js';
 import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
 import { BucketCursor, type StoredKey } from './bucket-heads.js';
+import type { ShardAccess } from './context.js';
 import { reportCorruption } from './context.js';
 import { Heap } from './heap.js';
 import { commonIndexedPrefix } from './key-parts.js';
@@ -15,7 +16,6 @@ import { dataKey } from './keys.js';
 import { dataKeyLength, decodeKeyMeta, keyRecordValue } from './row-codec.js';
 import type { CachedKey } from './rows.js';
 import { iterateShard, ownedBuckets } from './shard-iterator.js';
-import type { ShardStore } from './shard-rows.js';
 import type { KeyMeta, ScanPage, ScanRange } from './types.js';
 
 const MIN_PAGE = 2;
@@ -30,11 +30,11 @@ interface OverlayKey {
 
 type Item = ScanPage['items'][number];
 
-export function scanShard(shard: ShardStore, range: ScanRange): Promise<ScanPage> {
+export function scanShard(shard: ShardAccess, range: ScanRange): Promise<ScanPage> {
   return shard.context.scans.run(range.deadline ?? null, () => readPage(shard, range));
 }
 
-async function readPage(shard: ShardStore, range: ScanRange): Promise<ScanPage> {
+async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage> {
   const { buckets } = range;
   // Buckets may have left the shard while the request was queued.
   const isOwned = (bucket: number): boolean => shard.prefixForBucket(bucket) !== 0;
@@ -55,7 +55,7 @@ const replicaReplacedError = (): RkvError =>
   new RkvError('NOT_READY', 'the replica was replaced during a scan; retry the request');
 
 /** Captures the current state of the dirty keys in the range. */
-function overlayKeys(shard: ShardStore, range: ScanRange): OverlayKey[] {
+function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
   const from = asBuffer(range.from).toString('latin1');
   const to = range.to === null ? null : asBuffer(range.to).toString('latin1');
   const found: OverlayKey[] = [];
@@ -75,7 +75,7 @@ function overlayKeys(shard: ShardStore, range: ScanRange): OverlayKey[] {
 }
 
 class ScanPageBuilder {
-  private readonly shard: ShardStore;
+  private readonly shard: ShardAccess;
   private readonly range: ScanRange;
   private readonly overlay: Heap<OverlayKey>;
   private readonly stored: Heap<BucketCursor>;
@@ -86,7 +86,7 @@ class ScanPageBuilder {
   private buckets = 1;
 
   constructor(
-    shard: ShardStore,
+    shard: ShardAccess,
     range: ScanRange,
     overlay: OverlayKey[],
     snapshot: StoreSnapshot,

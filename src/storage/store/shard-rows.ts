@@ -51,8 +51,28 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 const KEY_OVERHEAD_BYTES = 200;
 const DESCRIPTOR_BYTES = 512;
 
+/** Adds the callbacks through which a shard reaches the node-wide components. */
+export interface ShardStoreContext extends StoreContext {
+  /** Notifies the flusher of a change. */
+  readonly onDirty: () => void;
+  /** Called when the set of buckets owned by a shard changes. */
+  readonly onSpansChanged: (shard: ShardStore) => void;
+  /**
+   * Creates the store of a split child. Returns null if it already exists or must not be created.
+   */
+  readonly createSplitChild: (child: Descriptor, salt: number) => ShardStore | null;
+  /** Called after a split has transferred `spans`. `child` is null if they have no local owner. */
+  readonly onSplit: (child: ShardStore | null, spans: readonly Span[]) => void;
+  /** Unregisters a merge source and returns its store. */
+  readonly detachReplica: (group: GroupId) => ShardStore | undefined;
+  /** Returns the shard that currently owns a bucket under a storage prefix. */
+  readonly findOwner: (storagePrefix: StoragePrefix, bucket: number) => ShardStore | undefined;
+  /** Schedules GC of the keys removed by FLUSHDB. */
+  readonly onCleared: (shard: ShardStore) => void;
+}
+
 export class ShardStore implements ShardState {
-  readonly context: StoreContext;
+  readonly context: ShardStoreContext;
   readonly counters: BucketCounters;
   readonly aux: AuxOverlay;
   readonly expiryIndex: ExpiryIndex;
@@ -84,7 +104,7 @@ export class ShardStore implements ShardState {
 
   /** @param salt - A split child passes its parent's salt to inherit the cached key metadata. */
   constructor(
-    context: StoreContext,
+    context: ShardStoreContext,
     descriptor: Descriptor,
     counts: BucketCounters,
     unwritten: boolean,
@@ -154,8 +174,8 @@ export class ShardStore implements ShardState {
   }
 
   meta(ref: KeyRef): KeyMeta | null | undefined {
-    const lookup = this.lookup(ref);
-    return lookup === undefined ? undefined : lookup.meta;
+    const cachedKey = this.lookup(ref);
+    return cachedKey === undefined ? undefined : cachedKey.meta;
   }
 
   keyRecord(ref: KeyRef): KeyRecord | null | undefined {
@@ -163,8 +183,8 @@ export class ShardStore implements ShardState {
   }
 
   readKeyRecord(ref: KeyRef): KeyRecord | null | undefined {
-    const lookup = this.peek(ref);
-    return lookup === undefined ? this.prefetcher.read(ref, this.salt) : lookup.keyRecord();
+    const cachedKey = this.peek(ref);
+    return cachedKey === undefined ? this.prefetcher.read(ref, this.salt) : cachedKey.keyRecord();
   }
 
   load(requests: readonly PrefetchRequest[], maxValueBytes?: number): Promise<void> | undefined {
@@ -172,8 +192,8 @@ export class ShardStore implements ShardState {
   }
 
   readValue(ref: KeyRef): KeyRecord | null | undefined {
-    const lookup = this.peek(ref);
-    return lookup === undefined ? undefined : this.prefetcher.readValue(lookup);
+    const cachedKey = this.peek(ref);
+    return cachedKey === undefined ? undefined : this.prefetcher.readValue(cachedKey);
   }
 
   advancePinEpoch(after?: 'read'): void {
@@ -182,46 +202,41 @@ export class ShardStore implements ShardState {
 
   putKey(ref: KeyRef, input: NewKeyRecord): KeyMeta {
     assertValidKeyRecord(input);
-    const lookup = this.getForUpdate(ref);
-    const stats = this.elementOverlay.prepareStats(lookup, input);
-    const { meta, record: current } = encodeKeyRecord(
-      this.prefixForBucket(ref.bucket),
-      ref,
-      input,
-      stats,
-    );
-    const before = this.beginKeyChange(lookup);
-    this.elementOverlay.switchGeneration(lookup, meta.generation);
-    const { bucket, database, key } = lookup;
+    const cachedKey = this.getForUpdate(ref);
+    const stats = this.elementOverlay.prepareStats(cachedKey, input);
+    const { meta, record } = encodeKeyRecord(this.prefixForBucket(ref.bucket), ref, input, stats);
+    const before = this.beginKeyChange(cachedKey);
+    this.elementOverlay.switchGeneration(cachedKey, meta.generation);
+    const { bucket, database, key } = cachedKey;
     const bytes = key.length + totalBytes(meta);
     this.counters.add(bucket, database, bytes, totalDigest(meta), meta.expiresAt !== null);
-    lookup.meta = meta;
-    lookup.record = current;
-    lookup.value = null;
-    this.expiryIndex.onPut(lookup, earliestExpiry(meta));
-    this.markChanged(current.length - before);
+    cachedKey.meta = meta;
+    cachedKey.record = record;
+    cachedKey.value = null;
+    this.expiryIndex.onPut(cachedKey, earliestExpiry(meta));
+    this.markChanged(record.length - before);
     return meta;
   }
 
   deleteKey(ref: KeyRef, revision: Revision): void {
-    const lookup = this.getForUpdate(ref);
-    if (lookup.meta === null) return;
-    const before = this.beginKeyChange(lookup);
-    this.counters.markRemoved(lookup.bucket, lookup.database, revision);
-    this.elementOverlay.switchGeneration(lookup, 0);
-    lookup.meta = null;
-    lookup.record = null;
-    lookup.value = null;
-    this.expiryIndex.onPut(lookup, null);
+    const cachedKey = this.getForUpdate(ref);
+    if (cachedKey.meta === null) return;
+    const before = this.beginKeyChange(cachedKey);
+    this.counters.markRemoved(cachedKey.bucket, cachedKey.database, revision);
+    this.elementOverlay.switchGeneration(cachedKey, 0);
+    cachedKey.meta = null;
+    cachedKey.record = null;
+    cachedKey.value = null;
+    this.expiryIndex.onPut(cachedKey, null);
     this.markChanged(-before);
   }
 
   clearDatabase(database: number | null, revision: Revision, buckets = this.current.range): void {
     this.assertAlive();
     // Delete cached keys individually, so that memory is never staler than the store.
-    for (const lookup of this.keys.inDatabase(database)) {
-      if (lookup.meta !== null && contains(buckets, lookup.bucket))
-        this.deleteKey(lookup, revision);
+    for (const cachedKey of this.keys.inDatabase(database)) {
+      if (cachedKey.meta !== null && contains(buckets, cachedKey.bucket))
+        this.deleteKey(cachedKey, revision);
     }
     this.counters.clearDatabase(database, revision, buckets);
     this.salt = this.context.metaCache.newSalt();
@@ -230,14 +245,14 @@ export class ShardStore implements ShardState {
   }
 
   /** Deletes a stored key that FLUSHDB removed. The counters already exclude it. */
-  deleteCleared(lookup: CachedKey): void {
-    if (lookup.beginChange(this.context.overlay.nextFlush)) this.dirtyKeys.push(lookup);
-    this.elementOverlay.switchGeneration(lookup, 0);
-    lookup.meta = null;
-    lookup.record = null;
-    lookup.value = null;
-    this.expiryIndex.onPut(lookup, null);
-    this.markChanged(KEY_OVERHEAD_BYTES + lookup.key.length);
+  deleteCleared(cachedKey: CachedKey): void {
+    if (cachedKey.beginChange(this.context.overlay.nextFlush)) this.dirtyKeys.push(cachedKey);
+    this.elementOverlay.switchGeneration(cachedKey, 0);
+    cachedKey.meta = null;
+    cachedKey.record = null;
+    cachedKey.value = null;
+    this.expiryIndex.onPut(cachedKey, null);
+    this.markChanged(KEY_OVERHEAD_BYTES + cachedKey.key.length);
   }
 
   element(ref: KeyRef, generation: number, name: ByteKey, part?: 'start') {
@@ -340,15 +355,15 @@ export class ShardStore implements ShardState {
     return this.keys.get(ref);
   }
 
-  cache(lookup: CachedKey): void {
-    this.keys.set(lookup);
+  cache(cachedKey: CachedKey): void {
+    this.keys.set(cachedKey);
   }
 
-  evict(lookup: CachedKey): void {
-    if (!this.keys.delete(lookup)) return;
-    assert(lookup.dirtyInFlush === 0, 'a dirty key must not be evicted');
-    if (this.detached || lookup.meta?.stats) return;
-    this.context.metaCache.put(this.salt, lookup, lookup.meta);
+  evict(cachedKey: CachedKey): void {
+    if (!this.keys.delete(cachedKey)) return;
+    assert(cachedKey.dirtyInFlush === 0, 'a dirty key must not be evicted');
+    if (this.detached || cachedKey.meta?.stats) return;
+    this.context.metaCache.put(this.salt, cachedKey, cachedKey.meta);
   }
 
   prefixForBucket(bucket: number): StoragePrefix {
@@ -356,16 +371,16 @@ export class ShardStore implements ShardState {
   }
 
   /** Marks a key clean after a flush, unless it has changed again. */
-  releaseKey(lookup: CachedKey, flush: number): void {
-    if (lookup.dirtyInFlush !== flush) return;
-    lookup.dirtyInFlush = 0;
-    this.expiryIndex.onClean(lookup);
-    if (!this.pins.isPinned(lookup)) {
-      this.evict(lookup);
+  releaseKey(cachedKey: CachedKey, flush: number): void {
+    if (cachedKey.dirtyInFlush !== flush) return;
+    cachedKey.dirtyInFlush = 0;
+    this.expiryIndex.onClean(cachedKey);
+    if (!this.pins.isPinned(cachedKey)) {
+      this.evict(cachedKey);
       return;
     }
-    lookup.readValue();
-    lookup.record = null;
+    cachedKey.readValue();
+    cachedKey.record = null;
   }
 
   markChanged(bytes: number): void {
@@ -391,26 +406,26 @@ export class ShardStore implements ShardState {
     if (this.prefixForBucket(ref.bucket) === 0) return undefined;
     const meta = this.context.metaCache.take(this.salt, ref);
     if (meta === undefined) return undefined;
-    const lookup = new CachedKey(ref);
-    lookup.initFromStore(meta);
-    this.cache(lookup);
-    this.pins.pin(lookup);
-    return lookup;
+    const cachedKey = new CachedKey(ref);
+    cachedKey.initFromStore(meta);
+    this.cache(cachedKey);
+    this.pins.pin(cachedKey);
+    return cachedKey;
   }
 
   /**
    * Subtracts the old state from the counters. Returns the overlay bytes freed (negative if added).
    */
-  private beginKeyChange(lookup: CachedKey): number {
-    const old = lookup.meta;
+  private beginKeyChange(cachedKey: CachedKey): number {
+    const old = cachedKey.meta;
     if (old !== null) {
-      const { bucket, database, key } = lookup;
+      const { bucket, database, key } = cachedKey;
       const bytes = key.length + totalBytes(old);
       this.counters.remove(bucket, database, bytes, totalDigest(old), old.expiresAt !== null);
     }
-    const before = lookup.record?.length ?? 0;
-    if (!lookup.beginChange(this.context.overlay.nextFlush)) return before;
-    this.dirtyKeys.push(lookup);
-    return -(KEY_OVERHEAD_BYTES + lookup.key.length);
+    const before = cachedKey.record?.length ?? 0;
+    if (!cachedKey.beginChange(this.context.overlay.nextFlush)) return before;
+    this.dirtyKeys.push(cachedKey);
+    return -(KEY_OVERHEAD_BYTES + cachedKey.key.length);
   }
 }

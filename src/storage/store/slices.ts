@@ -6,7 +6,7 @@ const FIRST_SLICE_RECORDS = 16;
 const SLICE_BYTES = 16 * 1024 * 1024;
 
 /** Splits a background load into slices, adapting their length to the record sizes seen so far. */
-export class AdaptiveSlicer {
+class AdaptiveSlicer {
   private count = FIRST_SLICE_RECORDS;
 
   /** @param readSlice - Reads one slice and returns its size in bytes. */
@@ -23,5 +23,5 @@ export class AdaptiveSlicer {
   }
 }
 
-export const totalLength = (values: readonly (Uint8Array | undefined)[]): number =>
+const totalLength = (values: readonly (Uint8Array | undefined)[]): number =>
   values.reduce((sum, stored) => sum + (stored?.length ?? 0), 0);

@@ -21,8 +21,6 @@ import {
   TABLE_CODES,
   tableOfKey,
 } from './keys.js';
-import type { NodeStateOptions } from './node-state.js';
-import type { OpenedStore } from './open.js';
 
 /**
  * The filter gets an eighth of the cache budget: it needs 16 bits per key, the metadata cache 448.
@@ -99,8 +97,8 @@ export class KeyFilter {
 
 /** Divides one memory budget between the key metadata cache and the key filter. */
 export function createKeyCaches(
-  { headerCacheBytes, hashSeed }: NodeStateOptions,
-  { nextPrefix }: OpenedStore,
+  { headerCacheBytes, hashSeed }: { readonly headerCacheBytes?: number; readonly hashSeed: number },
+  nextPrefix: number,
 ): { readonly metaCache: KeyMetaCache; readonly keyFilter: KeyFilter } {
   const bytes = headerCacheBytes ?? DEFAULT_BYTES;
   const filterBytes = Math.floor(bytes / FILTER_BUDGET_DIVISOR);

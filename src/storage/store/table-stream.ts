@@ -3,12 +3,12 @@
  * and the store are captured when iteration begins.
  */
 import type { ByteKey } from '../../common/bytes.js';
+import type { ShardAccess } from './context.js';
 import { reportCorruption } from './context.js';
 import { TABLE_CODES, TABLE_PREFIX_BYTES, tableStart } from './keys.js';
 import { decodeRecord } from './row-codec.js';
 import { PrefixReader } from './run-reader.js';
 import { iterateShard, ownedBuckets } from './shard-iterator.js';
-import type { ShardStore } from './shard-rows.js';
 import type { Table } from './types.js';
 
 export interface TableRecord {
@@ -20,7 +20,7 @@ export interface TableRecord {
 const PAGE_SIZE = 500;
 const READ_AHEAD_BYTES = 256 * 1024;
 
-export async function* streamTable(shard: ShardStore, table: Table): AsyncGenerator<TableRecord> {
+export async function* streamTable(shard: ShardAccess, table: Table): AsyncGenerator<TableRecord> {
   const buckets = ownedBuckets(shard.descriptor);
   const overlay = new Map(buckets.map((bucket) => [bucket, shard.aux.dirtyStates(table, bucket)]));
   const snapshot = shard.context.store.snapshot();
@@ -44,7 +44,7 @@ export async function* streamTable(shard: ShardStore, table: Table): AsyncGenera
 
 /** Reads and verifies one bucket's stored records, ignoring the overlay. */
 export async function storedRecords(
-  shard: ShardStore,
+  shard: ShardAccess,
   reader: PrefixReader,
   table: Table,
   bucket: number,

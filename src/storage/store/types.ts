@@ -67,7 +67,7 @@ export interface KeyRef {
 
 /** A key to load. `meta` is enough to overwrite or delete it; `value` also loads its value. */
 export interface PrefetchRequest extends KeyRef {
-  readonly need: 'header' | 'head';
+  readonly need: 'meta' | 'value';
   /** Names of elements to load, if the key is a collection. */
   readonly elements?: readonly ByteKey[];
   /** Load all elements, provided that the collection passes `fitsInMemory`. */

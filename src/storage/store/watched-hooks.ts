@@ -9,7 +9,7 @@ import type { NodeStateHooks } from './types.js';
  * Wraps the hooks so that `onFatal` fires at most once, and so that corruption found before the
  * replicas start is remembered in `corrupt`.
  */
-export function wrapHooks(hooks: NodeStateHooks, corrupt: Map<GroupId, string>): NodeStateHooks {
+function wrapHooks(hooks: NodeStateHooks, corrupt: Map<GroupId, string>): NodeStateHooks {
   let fatalReported = false;
   return {
     onFlushed: (groups) => hooks.onFlushed(groups),

@@ -11,5 +11,5 @@ const ELEMENT_OVERHEAD_BYTES = 64;
 export const fitsInMemory = ({
   records,
   bytes,
-}: Pick<CollectionStats, 'rows' | 'bytes'>): boolean =>
+}: Pick<CollectionStats, 'records' | 'bytes'>): boolean =>
   bytes + ELEMENT_OVERHEAD_BYTES * records <= MAX_MATERIALIZED_BYTES;

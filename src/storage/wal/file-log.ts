@@ -166,7 +166,7 @@ export class FileLog implements Log {
       dir,
       clock,
       logger,
-      onStarved: onDiskFull,
+      onDiskFull,
       segmentBytes,
       identity: options,
     };

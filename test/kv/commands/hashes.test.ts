@@ -1,4 +1,4 @@
-/** What each command on hashes answers and leaves behind, as Redis documents it. */
+/** Replies and effects of the hash commands, as documented by Redis. */
 import { describe, expect, it, vi } from 'vitest';
 import { HASH_SPECS } from '../../../src/common/commands/hashes.js';
 import { revision } from '../../../src/common/ids.js';
@@ -7,8 +7,8 @@ import { noting } from './noting.js';
 
 const { open, coverage } = noting();
 
-describe('fields of hashes', () => {
-  it('are set, counted, read and deleted; the last one takes the key with it', async () => {
+describe('hash fields', () => {
+  it('can be set, counted, read and deleted; deleting the last one removes the key', async () => {
     for (const slow of [false, true]) {
       const driver = await open(slow);
       expect(await driver.write('hset', 'h', 'a', '1', 'b', '2', 'a', '3')).toBe('2');
@@ -35,7 +35,7 @@ describe('fields of hashes', () => {
     }
   });
 
-  it('are numbers where they spell some', async () => {
+  it('can be incremented if they are numeric', async () => {
     const driver = await open();
     expect(await driver.write('hincrby', 'h', 'n', 5)).toBe('5');
     expect(await driver.write('hincrby', 'h', 'n', -8)).toBe('-3');
@@ -49,7 +49,7 @@ describe('fields of hashes', () => {
     expect(await driver.read('hget', 'h', 'f')).toBe('1.6');
   });
 
-  it('keep the type of the key: every command on another type is refused', async () => {
+  it('reject commands for the wrong type', async () => {
     const driver = await open();
     await driver.write('set', 'string', 'x');
     const fits: Record<string, (string | number)[]> = {
@@ -83,10 +83,10 @@ describe('fields of hashes', () => {
   });
 });
 
-describe('reads of many fields', () => {
+describe('multi-field reads', () => {
   const sorted = (text: string): string[] => text.slice(1, -1).split(', ').sort();
 
-  it('give all of them', async () => {
+  it('return all fields', async () => {
     const driver = await open(true);
     await driver.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
     const all = await driver.read('hgetall', 'h');
@@ -97,7 +97,7 @@ describe('reads of many fields', () => {
     expect(await driver.read('hgetall', 'no')).toBe('[]');
   });
 
-  it('go through a hash by cursors, each field once', async () => {
+  it('return each field once during HSCAN', async () => {
     const driver = await open();
     const names = Array.from({ length: 300 }, (_, i) => `field${i}`);
     await driver.write('hset', 'h', ...names.flatMap((name) => [name, 'v']));
@@ -118,7 +118,7 @@ describe('reads of many fields', () => {
     expect(first.split(', ').length).toBe(1 + 2 * 10);
   });
 
-  it('draw fields by the seed alone', async () => {
+  it('sample fields deterministically from the seed', async () => {
     const driver = await open();
     await driver.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
     expect(await driver.read('hrandfield', 'no', 5)).toBe('null');
@@ -137,7 +137,7 @@ describe('reads of many fields', () => {
 });
 
 describe('a whole hash', () => {
-  it('is renamed and copied with its fields and their deadlines', async () => {
+  it('is renamed and copied with its fields and their expiries', async () => {
     const driver = await open();
     const now = driver.time;
     await driver.write('hset', 'h', 'a', '1', 'b', '2');
@@ -156,7 +156,7 @@ describe('a whole hash', () => {
     expect(await driver.read('hlen', 'third')).toBe('1');
   });
 
-  it('too large for that stays where it is', async () => {
+  it('is left unchanged if it is too large to copy', async () => {
     const driver = await open();
     const big = 'x'.repeat(5_000_000);
     await driver.write('hset', 'h', 'a', big, 'b', big);
@@ -166,7 +166,7 @@ describe('a whole hash', () => {
     expect(await driver.read('exists', 'other')).toBe('0');
   });
 
-  it('keeps fields whose values no answer has room for', async () => {
+  it('keeps fields whose values do not fit in the reply', async () => {
     const driver = await open();
     const big = Buffer.alloc(6_000_000);
     await driver.write('hset', 'h', 'a', big, 'b', big, 'c', big);
@@ -177,14 +177,14 @@ describe('a whole hash', () => {
     expect(await driver.read('hlen', 'h')).toBe('1');
   });
 
-  it('is not read at all when its head says that no answer has room for it', async () => {
+  it('is not read if its metadata shows that it exceeds the reply limit', async () => {
     const driver = await open();
     const big = Buffer.alloc(6_000_000);
     await driver.write('hset', 'bytes', 'a', big, 'b', big, 'c', big);
     await driver.write('hset', 'fields', 'a', '1');
     const { state } = driver;
     const head = state.keyRecord.bind(state);
-    vi.spyOn(state, 'head').mockImplementation((place) => {
+    vi.spyOn(state, 'value').mockImplementation((place) => {
       const found = head(place);
       if (!found || place.key !== 'fields') return found;
       return { ...found, value: encodeHashMeta({ count: 250_001, expiryRevision: revision(0) }) };
@@ -198,15 +198,15 @@ describe('a whole hash', () => {
     expect(reads).not.toHaveBeenCalled();
   });
 
-  it('is no value for a scan', async () => {
+  it('has an empty value in a scan', async () => {
     const driver = await open();
     await driver.write('hset', 'h', 'a', '1');
     expect(await driver.read('scan', '', '')).toBe('h= > end');
   });
 });
 
-describe('deadlines of fields', () => {
-  it('are set under conditions, told, and taken away', async () => {
+describe('field expiries', () => {
+  it('can be set conditionally, read and removed', async () => {
     const driver = await open();
     const now = driver.time;
     await driver.write('hset', 'h', 'a', '1', 'b', '2');
@@ -223,13 +223,13 @@ describe('deadlines of fields', () => {
     expect(await expire('GT', now + 500, 'a')).toBe('[0]');
     expect(await expire('LT', now + 500, 'a')).toBe('[1]');
     expect(await driver.write('hexpire', 'no', 'ANY', 'PXAT', 1, 'a')).toBe('[-2]');
-    // Relative times never come here.
+    // The leader must resolve relative times before proposing.
     expect(await driver.write('hexpire', 'h', 'ANY', 'PX', 1, 'a')).toBe('SYNTAX');
     expect(await expire('ANY', now, 'a', 'b')).toBe('[2, 2]');
     expect(await driver.read('exists', 'h')).toBe('0');
   });
 
-  it('make a field absent, for reads and writes, and an entry takes it away', async () => {
+  it('hide a field from reads and writes until an expiry entry deletes it', async () => {
     const driver = await open();
     const now = driver.time;
     await driver.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
@@ -237,7 +237,7 @@ describe('deadlines of fields', () => {
     await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 300, 'b');
     expect(driver.state.nextExpiry()).toBe(now + 100);
     driver.time = now + 100;
-    // The log does not know of the time yet.
+    // Log time has not reached the expiry yet.
     const unsettled = async (name: string, ...args: string[]) =>
       (
         await driver.machine.read(
@@ -276,7 +276,7 @@ describe('deadlines of fields', () => {
     expect(driver.state.nextExpiry()).toBeNull();
   });
 
-  it('are not taken for due when they were set again meanwhile, and the bound stays', async () => {
+  it('ignore a stale expiry entry and keep the next-expiry bound', async () => {
     const driver = await open();
     const now = driver.time;
     await driver.write('hset', 'h', 'a', '1');
@@ -296,7 +296,7 @@ describe('deadlines of fields', () => {
     expect(await driver.read('exists', 'h')).toBe('0');
   });
 
-  it('go with a hash whose own deadline has passed, too, and hold up nobody', async () => {
+  it('do not block other expiries when the hash itself has expired', async () => {
     const driver = await open();
     const now = driver.time;
     await driver.write('hset', 'h', 'a', '1');
@@ -310,7 +310,7 @@ describe('deadlines of fields', () => {
     expect(driver.state.nextExpiry()).toBeNull();
   });
 
-  it('come with HSETEX and HGETEX, go with HSET, and stay with HINCRBY', async () => {
+  it('are set by HSETEX and HGETEX, cleared by HSET, and kept by HINCRBY', async () => {
     const driver = await open();
     const now = driver.time;
     const at = now + 1000;
@@ -332,7 +332,7 @@ describe('deadlines of fields', () => {
     expect(await driver.read('exists', 'h')).toBe('0');
   });
 
-  it('leave the deadline of the key alone', async () => {
+  it('do not affect the expiry of the key', async () => {
     const driver = await open();
     await driver.write('hset', 'h', 'a', '1');
     await driver.write('expire', 'h', 'PXAT', driver.time + 50);

@@ -18,7 +18,7 @@ export async function change(
 ): Promise<void> {
   const place = placeOf(key);
   const names = Object.keys(changes);
-  await shard.load([{ ...place, need: 'header', elements: names }]);
+  await shard.load([{ ...place, need: 'meta', elements: names }]);
   const next = (shard.descriptor.revision + 1) as Revision;
   const old = shard.meta(place) ?? null;
   const same = old !== null && old.generation !== 0;
@@ -57,7 +57,7 @@ export async function read(
   names?: readonly string[],
 ): Promise<Record<string, string> | null> {
   const place = placeOf(key);
-  await shard.load([{ ...place, need: 'header', elements: names ?? [] }]);
+  await shard.load([{ ...place, need: 'meta', elements: names ?? [] }]);
   const header = shard.meta(place) ?? null;
   if (header === null || header.generation === 0) return null;
   const found: Record<string, string> = Object.create(null);

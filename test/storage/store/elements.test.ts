@@ -178,7 +178,7 @@ describe('a collection', () => {
     await change(shard, 'h', { a: '1', bc: '23' }, 77);
     await state.flush();
     const place = placeOf('h');
-    await shard.load([{ ...place, need: 'head' }]);
+    await shard.load([{ ...place, need: 'value' }]);
     const head = shard.keyRecord(place);
     expect(head?.stats).toMatchObject({ rows: 2, bytes: 6, wake: 77 });
     const { type, flags, revision, created, generation, value } = head as NonNullable<typeof head>;
@@ -200,7 +200,7 @@ describe('a collection', () => {
     await state.flush();
     for (let i = 0; i < 3; i++) shard.advancePinEpoch();
     const place = placeOf('h');
-    await shard.load([{ ...place, need: 'header', allElements: true }]);
+    await shard.load([{ ...place, need: 'meta', allElements: true }]);
     const generation = shard.meta(place)?.generation as number;
     const texts = () =>
       shard.allElements(place, generation)?.map(({ name, value }) => `${name}=${value}`);
@@ -209,14 +209,14 @@ describe('a collection', () => {
     expect(texts()).toEqual(['a=1', 'c=3', 'd=4']);
     await state.flush();
     for (let i = 0; i < 3; i++) shard.advancePinEpoch();
-    await shard.load([{ ...place, need: 'header' }]);
+    await shard.load([{ ...place, need: 'meta' }]);
     expect(shard.allElements(place, generation)).toBeNull();
     const big = 'x'.repeat(5_000_000);
     await change(shard, 'big', { a: big, b: big });
     await state.flush();
     for (let i = 0; i < 3; i++) shard.advancePinEpoch();
     const at = placeOf('big');
-    await shard.load([{ ...at, need: 'header', allElements: true }]);
+    await shard.load([{ ...at, need: 'meta', allElements: true }]);
     expect(shard.allElements(at, shard.meta(at)?.generation as number)).toBeNull();
     await state.close();
   });

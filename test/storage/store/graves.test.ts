@@ -266,7 +266,7 @@ describe('a stored element', () => {
         (shard: Parameters<typeof read>[0]) => read(shard, 'h', ['a']),
         (shard: Parameters<typeof read>[0]) => read(shard, 'h'),
         (shard: Parameters<typeof read>[0]) =>
-          shard.load([{ ...placeOf('h'), need: 'header', allElements: true }]) ??
+          shard.load([{ ...placeOf('h'), need: 'meta', allElements: true }]) ??
           Promise.resolve(null),
       ];
       for (const one of reads) {

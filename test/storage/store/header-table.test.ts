@@ -98,7 +98,7 @@ async function expectHeader(
   key: string,
   expected: { readonly size: number; readonly deadline: number | null } | null,
 ): Promise<void> {
-  await shard.load([{ ...placeOf(key), need: 'header' }]);
+  await shard.load([{ ...placeOf(key), need: 'meta' }]);
   const header = shard.meta(placeOf(key));
   if (expected === null) expect(header).toBeNull();
   else expect(header).toMatchObject(expected);
@@ -173,7 +173,7 @@ describe('rows through the table', () => {
     const { state } = await openState({ store, headerCacheBytes: 73 * SET_BYTES });
     const shard = state.shard(GROUP);
     for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'v');
-    await shard.load([{ ...placeOf('absent'), need: 'header' }]);
+    await shard.load([{ ...placeOf('absent'), need: 'meta' }]);
     expect(reads).toBe(101);
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await state.flush();

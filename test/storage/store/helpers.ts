@@ -116,7 +116,7 @@ export async function put(
   database = 0,
 ): Promise<void> {
   const place = placeOf(key, database);
-  await shard.load([{ ...place, need: 'header' }]);
+  await shard.load([{ ...place, need: 'meta' }]);
   const next = shard.descriptor.revision + 1;
   shard.putKey(place, newHead(value, next, deadline));
   shard.update({
@@ -131,7 +131,7 @@ export async function del(
   next: number = shard.descriptor.revision + 1,
 ): Promise<void> {
   const place = placeOf(key);
-  await shard.load([{ ...place, need: 'header' }]);
+  await shard.load([{ ...place, need: 'meta' }]);
   shard.deleteKey(place, revision(next));
   shard.update({
     revision: revision(next),
@@ -141,7 +141,7 @@ export async function del(
 
 export async function get(shard: ShardState, key: string, database = 0): Promise<string | null> {
   const place = placeOf(key, database);
-  await shard.load([{ ...place, need: 'head' }]);
+  await shard.load([{ ...place, need: 'value' }]);
   const head = shard.keyRecord(place) as KeyRecord | null;
   shard.advancePinEpoch();
   return head === null ? null : Buffer.from(head.value).toString('latin1');

@@ -35,7 +35,7 @@ describe('a load', () => {
       for (const name of names) await put(shard, name, Buffer.alloc(SIZE, name));
       await state.flush();
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-      await shard.load(wantsOf(names, 'head'), 5 * SIZE);
+      await shard.load(wantsOf(names, 'value'), 5 * SIZE);
       const places = names.map((name) => placeOf(name));
       expect(places.filter((place) => shard.keyRecord(place) !== undefined)).toHaveLength(5);
       for (const place of places) {
@@ -55,7 +55,7 @@ describe('a load', () => {
       await state.flush();
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       const place = placeOf('h');
-      const want: PrefetchRequest = { ...place, need: 'head', elements: names };
+      const want: PrefetchRequest = { ...place, need: 'value', elements: names };
       await shard.load([want], 5 * SIZE + 100);
       const generation = shard.meta(place)?.generation as number;
       const there = () => names.filter((name) => shard.element(place, generation, name));
@@ -81,7 +81,7 @@ describe('a load', () => {
     const { state, shard } = await openShard({ clock: { ...systemClock, defer } });
     const wants = wantsOf(
       Array.from({ length: 10_000 }, (_, i) => `k${i}`),
-      'head',
+      'value',
     );
     await shard.load(wants);
     turns = 0;
@@ -105,7 +105,7 @@ describe('a load', () => {
       await state.flush();
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       slices.length = 0;
-      await shard.load(wantsOf(keys, 'header'));
+      await shard.load(wantsOf(keys, 'meta'));
       expect(slices).toEqual(expected);
       await state.close();
     }
@@ -119,7 +119,7 @@ describe('a load', () => {
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     slices.length = 0;
     const keys = ['old', ...Array.from({ length: 3000 }, (_, i) => `new${i}`)];
-    await shard.load(wantsOf(keys, 'head'));
+    await shard.load(wantsOf(keys, 'value'));
     expect(slices.reduce((sum, rows) => sum + rows, 0)).toBeLessThan(10);
     expect(keys.every((key) => shard.keyRecord(placeOf(key)) !== undefined)).toBe(true);
     await state.close();

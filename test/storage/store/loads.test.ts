@@ -159,7 +159,7 @@ class World {
     const shard = this.ownerOf(key);
     const isHash = HASHES.includes(key);
     this.hurries = true;
-    await shard.load([{ ...place, need: 'header', elements: isHash ? (names ?? []) : [] }]);
+    await shard.load([{ ...place, need: 'meta', elements: isHash ? (names ?? []) : [] }]);
     this.hurries = false;
     // No promise from here on: whoever looks sees both, or neither.
     const next = (shard.descriptor.revision + 1) as Revision;
@@ -195,7 +195,7 @@ class World {
 
   private async load(shard: ShardState, of: string): Promise<void> {
     const wants = KEYS.filter((key) => this.ownerOf(key) === shard).map((key): PrefetchRequest => {
-      const want = { ...placeOf(key), need: 'head' as const };
+      const want = { ...placeOf(key), need: 'value' as const };
       if (of === 'heads' || STRINGS.includes(key)) return want;
       if (of === 'whole') return { ...want, allElements: true };
       return { ...want, elements: of === 'fields' ? FIELDS : [...ABSENT, ...FIELDS] };
@@ -286,13 +286,13 @@ describe('a load that waits for the store', () => {
       await state.flush();
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       const place = placeOf('c');
-      await shard.load([{ ...place, need: 'header' }]);
+      await shard.load([{ ...place, need: 'meta' }]);
       held = new Promise((resolve) => {
         answer = resolve;
       });
-      const waiting = shard.load([{ ...place, need: 'header', ...wanted }]);
+      const waiting = shard.load([{ ...place, need: 'meta', ...wanted }]);
       // All of it is known now: that g is absent needs no row in memory, nor any pin.
-      await shard.load([{ ...place, need: 'header', allElements: true }]);
+      await shard.load([{ ...place, need: 'meta', allElements: true }]);
       await change(shard, 'c', { g: 'new' });
       await state.flush();
       answer();
@@ -319,7 +319,7 @@ describe('freshness', () => {
 
 describe('a long load', () => {
   const NAMES = Array.from({ length: 3_000 }, (_, i) => `n${i}`);
-  const want = (key: string): PrefetchRequest => ({ ...placeOf(key), need: 'head' });
+  const want = (key: string): PrefetchRequest => ({ ...placeOf(key), need: 'value' });
   const wants = {
     keys: NAMES.map(want),
     fields: [{ ...want('hash'), elements: NAMES }],

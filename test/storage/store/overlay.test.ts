@@ -66,7 +66,7 @@ describe('rows of a replica', () => {
     await state.flush();
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await put(shard, 'dirty', 'v');
-    await shard.load([{ ...placeOf('pinned'), need: 'header' }]);
+    await shard.load([{ ...placeOf('pinned'), need: 'meta' }]);
     for (let i = 50; i < 100; i++) await get(shard, `k${i}`);
     expect(state.stats().recordsInMemory).toBeLessThan(20);
     expect(state.stats().metaCacheEntries).toBeLessThanOrEqual(4000 / SLOT_BYTES);

@@ -9,7 +9,7 @@ it('lets the rows of one large run go over many turns', async () => {
   const { state, shard } = await openShard({ clock, headerCacheBytes: 0 });
   const wants = Array.from({ length: 900 }, (_, i) => ({
     ...placeOf(`k${i}`),
-    need: 'head' as const,
+    need: 'value' as const,
   }));
   for (let part = 0; part < 100; part++) {
     await shard.load(wants.map((want) => ({ ...want, database: part })));

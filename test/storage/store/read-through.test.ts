@@ -75,7 +75,7 @@ describe('a read through memory', () => {
   it('is left to a load when the budget of the turn is spent', async () => {
     const { state, shard } = await cold({ syncReadBudgetMs: 0 });
     expect(read(shard, 'a')).toBeUndefined();
-    await shard.load([{ ...placeOf('a'), need: 'head' }]);
+    await shard.load([{ ...placeOf('a'), need: 'value' }]);
     expect(read(shard, 'a')).toBe('one');
     await state.close();
   });

@@ -18,7 +18,7 @@ async function check(make: (shard: Shard) => Promise<void>, key: string): Promis
   for (const [name, value] of await rows.next(1000)) bytes += name.length + value.length;
   await rows.close();
   const place = placeOf(key);
-  await shard.load([{ ...place, need: 'header' }]);
+  await shard.load([{ ...place, need: 'meta' }]);
   expect(storedBytes(place, shard.meta(place) as KeyMeta)).toBe(bytes);
   await state.close();
 }
