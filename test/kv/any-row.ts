@@ -1,4 +1,4 @@
-/** Random arguments for any row of the catalogue, by its grammar, so that no row is left out. */
+/** Generates arguments from the command specs, so that property tests cover every command. */
 import fc from 'fast-check';
 import type { CommandSpec, OptionSpec, Positional } from '../../src/common/commands/spec.js';
 import { COMMAND_TABLE } from '../../src/common/commands/table.js';
@@ -56,7 +56,7 @@ function argsOf(row: CommandSpec, words: Words): fc.Arbitrary<readonly Arg[]> {
     .map(([positionals, ...rest]) => [...positionals, ...rest.flat()]);
 }
 
-/** Of every row but transactions: mostly such as a door would let in, some that it would not. */
+/** Any command except `exec`. Most are valid, but some would fail validation. */
 export function anyCommand(words: Words, access: CommandSpec['access']): fc.Arbitrary<Command> {
   const rows = COMMAND_TABLE.filter((row) => row.access === access && row.nests !== true);
   return fc.oneof(

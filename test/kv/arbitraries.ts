@@ -1,4 +1,4 @@
-/** Random entries over few keys, sessions and times, so that they meet each other. */
+/** Random log entries over a few keys, sessions and times, so that collisions are common. */
 import fc from 'fast-check';
 import { encodeExec } from '../../src/common/commands/exec.js';
 import type { Epoch, EpochMs, Revision, Term } from '../../src/common/ids.js';
@@ -16,7 +16,7 @@ import { type Arg, bytes, command, session } from './driver.js';
 export const KEYS = ['a', 'b', 'c', '{a}1', '{a}2', '__proto__', '\x00\xff'];
 const key = fc.constantFrom(...KEYS);
 const value = fc.constantFrom('', '1', '41', 'x', 'y', '9223372036854775807');
-/** Times in a few places around each other, some of them beyond the session window. */
+/** Two clusters of timestamps, far enough apart to cross the session window. */
 const time = fc.oneof(
   fc.integer({ min: 0, max: 3_000 }),
   fc.integer({ min: 590_000, max: 1_300_000 }),
@@ -82,7 +82,7 @@ const onHashes: fc.Arbitrary<Command> = fc.oneof(
   ),
 );
 
-/** What RESTORE takes, some of its fields due before it comes. */
+/** A RESTORE payload, possibly with already expired fields. */
 function dumpedHash(): fc.Arbitrary<Buffer> {
   const one = fc.tuple(field, value, fc.option(time));
   return fc
@@ -98,7 +98,7 @@ function dumpedHash(): fc.Arbitrary<Buffer> {
     );
 }
 
-/** Inside a transaction whole hashes are read. */
+/** Transactions exercise full-hash reads during apply. */
 function transaction(one: fc.Arbitrary<Command>): fc.Arbitrary<Command> {
   return fc
     .array(one, { minLength: 1, maxLength: 4 })
@@ -106,7 +106,7 @@ function transaction(one: fc.Arbitrary<Command>): fc.Arbitrary<Command> {
 }
 
 const anyWrite = anyCommand({ key, value, time }, 'write');
-/** Of several shards, or of ranges: a transaction with one of these is refused, always alike. */
+/** Includes range and keyspace-wide reads, which a transaction must reject deterministically. */
 const anyRead = anyCommand({ key, value, time }, 'read');
 
 const stamp: fc.Arbitrary<RequestId> = fc.record({

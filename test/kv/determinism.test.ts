@@ -1,6 +1,6 @@
 /**
- * The promise everything else stands on: the same entries give the same replies and the same state
- * on every replica, however often one of them flushes, crashes, replays or reads slowly.
+ * The same entries must produce the same replies and state on every replica, regardless of flushes,
+ * crashes, replays and asynchronous loads.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -18,7 +18,7 @@ import { payload } from './arbitraries.js';
 import { Driver } from './driver.js';
 import { FakeState } from './fake-state.js';
 
-/** What happens on the second replica before an entry. */
+/** Injected on the second replica before each entry. */
 const event = fc.constantFrom('nothing', 'nothing', 'flush', 'crash', 'flush and crash');
 
 const LIMITS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
@@ -33,7 +33,7 @@ const entriesOf = (payloads: readonly EntryPayload[]): CommittedEntry[] =>
   }));
 
 describe('determinism', () => {
-  it('same entries, same replies, same state, over any crashes', async () => {
+  it('produces the same replies and state across crashes', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.tuple(payload, event), { minLength: 1, maxLength: 40 }),

@@ -1,4 +1,6 @@
-/** Drives a machine as a replica would, one entry after the other, and speaks in texts. */
+/**
+ * Drives a state machine one entry at a time, as a replica would, and formats replies as strings.
+ */
 
 import { commandCode } from '../../src/common/commands/table.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
@@ -30,7 +32,7 @@ export const command = (name: string, ...args: Arg[]): Command => ({
 
 export const at = (time: number): EpochMs => time as EpochMs;
 
-/** A reply in one line. */
+/** Formats a reply as one line. */
 export function show(reply: Reply | null): string {
   const text = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
   switch (reply?.kind) {
@@ -63,7 +65,7 @@ export function show(reply: Reply | null): string {
 export const outcome = (one: Outcome | undefined): string =>
   one === undefined ? 'nothing' : one.kind === 'reply' ? show(one.reply) : one.kind;
 
-/** 16 bytes from a short name. */
+/** Pads a name to a 16-byte session ID. */
 export const session = (name: string): string => name.padEnd(16, '.');
 
 export class Driver {
@@ -94,7 +96,7 @@ export class Driver {
     return new Driver(state, machine, options.time ?? 1_000_000);
   }
 
-  /** Flushes and starts again from what was flushed. */
+  /** Flushes, then reopens the flushed state. */
   async restart(machine: Partial<StateMachineOptions> = {}): Promise<Driver> {
     this.state.flush();
     return Driver.open({ state: this.state.reopen(), time: this.time, machine });

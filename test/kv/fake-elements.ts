@@ -1,4 +1,7 @@
-/** Elements of collections for the fake state: Maps by key and generation, facts counted anew. */
+/**
+ * Collection elements for `FakeState`, stored by key and generation. Stats are recomputed on
+ * demand.
+ */
 import { assert } from '../../src/common/assert.js';
 import type { ByteKey } from '../../src/common/bytes.js';
 import { crc32 } from '../../src/common/checksum.js';
@@ -13,7 +16,7 @@ const nameOf = ({ bucket, database, key }: KeyRef, generation: number): string =
 
 export class FakeElements {
   readonly #all: Generations;
-  /** Brought into memory by `load`, when the state is cold. */
+  /** Elements pinned by `load`. Only relevant for a cold state. */
   readonly #pinned = new Set<string>();
   syncReads = 0;
 
@@ -48,7 +51,7 @@ export class FakeElements {
     this.#all.delete(nameOf(place, generation));
   }
 
-  /** Elements in memory stay there under their new name. */
+  /** Pinned elements stay pinned under the new key. */
   move(from: KeyRef, to: KeyRef, generation: number): void {
     this.#all.set(nameOf(to, generation), this.rowsOf(from, generation));
     this.#all.delete(nameOf(from, generation));

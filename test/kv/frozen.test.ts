@@ -1,4 +1,4 @@
-/** A frozen shard: whatever its log brings behind the freeze, it stays what it was. */
+/** A shard frozen for a merge ignores later entries. */
 import { describe, expect, it } from 'vitest';
 import type { EpochMs, Revision, ShardId, Term } from '../../src/common/ids.js';
 import { createPrepareMergeRequest, type MergeStepRequest } from '../../src/common/shard/merge.js';
@@ -24,8 +24,8 @@ const effects = (one: Driver): EntryPayload => ({
   reply: { kind: 'applied' },
 });
 
-describe('behind a freeze', () => {
-  it('nothing changes but the applied index', async () => {
+describe('a frozen shard', () => {
+  it('advances only its applied index', async () => {
     const one = await Driver.open();
     await one.write('set', 'k', 'v', 'px', 5000);
     one.time += 1000;
@@ -49,7 +49,7 @@ describe('behind a freeze', () => {
     expect(last.index).toBe(applied.index + 6);
   });
 
-  it('a release of another attempt does nothing either; its own lets everything go on', async () => {
+  it('is unfrozen only by a release of the same merge attempt', async () => {
     const one = await Driver.open();
     await freeze(one, 2);
     const lost = one.stamp();
@@ -68,7 +68,7 @@ describe('behind a freeze', () => {
       rangeEpoch: 3,
       clusterTime: one.time,
     });
-    // What was answered `moved` left no record: it may run now.
+    // A `moved` outcome leaves no deduplication record, so the retry runs.
     expect(await one.send(command('set', 'k', 'v'), lost)).toBe('written r1');
     expect(one.state.descriptor.revision).toBe(1 as Revision);
     expect(one.machine.sessions.counts).toMatchObject({ sessions: 1, records: 1 });

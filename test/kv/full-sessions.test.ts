@@ -1,4 +1,4 @@
-/** What a shard remembers for retries when one second brings more than its table holds. */
+/** Deduplication when one second of requests exceeds the session table's limits. */
 import { describe, expect, it } from 'vitest';
 import { encodeExec } from '../../src/common/commands/exec.js';
 import type { RequestId } from '../../src/common/request.js';
@@ -13,14 +13,14 @@ const stamp = (sequence: number, ackWatermark: number, firstAttempt = 1_000_000)
 });
 const incr = command('incr', 'n', 1);
 
-describe('a session table that one second fills', () => {
+describe('a session table filled within one second', () => {
   const fill = async (one: Driver, count: number): Promise<string[]> => {
     const answers: string[] = [];
     for (let i = 1; i <= count; i++) answers.push(await one.send(incr, stamp(i, 1, one.time)));
     return answers;
   };
 
-  it('runs over its bound, and refuses nobody', async () => {
+  it('exceeds its limit rather than rejecting requests', async () => {
     const sessions = { maxRecords: 10, maxBytes: 1 << 20, maxSessions: 100 };
     const one = await Driver.open({ machine: { sessions }, time: 1_000_300 });
     expect(await fill(one, 50)).not.toContain('expired');
@@ -28,7 +28,7 @@ describe('a session table that one second fills', () => {
     const other = { ...stamp(1, 1, one.time), session: session('other') };
     expect(await one.send(command('set', 'k', 'v'), other)).toBe('written r51');
     expect(await one.send(incr, stamp(7, 1, 1_000_300))).toBe('7');
-    // The second before cluster time is the last that may go, and then it does.
+    // The overfull second is evicted once it is older than the previous second.
     one.time = 1_002_000;
     await one.write('set', 'k', 'w');
     expect(one.machine.sessions.counts.records).toBe(1);
@@ -36,12 +36,12 @@ describe('a session table that one second fills', () => {
     expect(await one.send(incr, stamp(7, 1, 1_000_300))).toBe('expired');
   });
 
-  it('comes to the same horizon on a replica that has started anew', async () => {
+  it('reaches the same horizon on a restarted replica', async () => {
     const sessions = { maxRecords: 10, maxBytes: 1 << 20, maxSessions: 100 };
     const one = await Driver.open({ machine: { sessions } });
     await one.send(incr, stamp(1, 1));
     one.time += 5_000;
-    // Nothing is left of the second in which the first one came, but the list of seconds has it.
+    // The first request's slot is now empty, but remains in the expiry schedule.
     await one.send(incr, stamp(2, 2, one.time));
     const again = await one.restart({ sessions });
     for (const replica of [one, again]) {
@@ -51,7 +51,7 @@ describe('a session table that one second fills', () => {
     expect(again.machine.sessions.horizon).toBe(1_004_000);
   });
 
-  it('keeps no more replies, but that it has run', async () => {
+  it('records requests as applied without retaining their replies', async () => {
     const sessions = { maxRecords: 100, maxBytes: 3_000, maxSessions: 100 };
     const one = await Driver.open({ machine: { sessions } });
     const value = 'v'.repeat(500);
@@ -65,7 +65,7 @@ describe('a session table that one second fills', () => {
     expect(one.state.descriptor.revision).toBe(21);
   });
 
-  it('lets even that second go before it takes all memory: refused, never run twice', async () => {
+  it('evicts the current second at the hard limit and rejects its retries', async () => {
     const sessions = { maxRecords: 5, maxBytes: 2_000, maxSessions: 100 };
     const one = await Driver.open({ machine: { sessions } });
     const answers = await fill(one, 100);
@@ -78,7 +78,7 @@ describe('a session table that one second fills', () => {
   });
 });
 
-it('buckets of one request share the copy of its reply', async () => {
+it('shares one retained reply among the buckets of a request', async () => {
   const one = await Driver.open();
   await one.write('mset', 'a', 'x'.repeat(100), 'b', 'y');
   const commands = [command('get', 'a'), command('get', 'b')];

@@ -1,7 +1,4 @@
-/**
- * What a command costs does not depend on the size of its hash: look-ups in the store and rows
- * written are counted, no time is measured.
- */
+/** A hash command's cost must not depend on the hash's size. Counts store operations, not time. */
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import type { Command } from '../../src/common/request.js';
@@ -17,7 +14,7 @@ import { command, outcome, session, show } from './driver.js';
 interface Cost {
   lookups: number;
   iterators: number;
-  /** Of the flush alone, not of what is cleaned up behind it. */
+  /** Counts the flush only, not background GC. */
   puts: number;
   dels: number;
   batches: number;
@@ -25,7 +22,7 @@ interface Cost {
 
 const NOTHING: Cost = { lookups: 0, iterators: 0, puts: 0, dels: 0, batches: 0 };
 
-/** A store that counts; rows of the node itself are left out. */
+/** Wraps a store to count operations, excluding node-level records. */
 function counted(store: OrderedStore): { store: OrderedStore; cost: Cost } {
   const cost: Cost = { ...NOTHING };
   const counting: OrderedStore = {
@@ -65,7 +62,7 @@ function counted(store: OrderedStore): { store: OrderedStore; cost: Cost } {
   return { store: counting, cost };
 }
 
-/** What each command came to on a hash of so many fields that is in the store alone. */
+/** Measures each command on an uncached hash with `size` fields. */
 async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
   const { store, cost } = counted(await openMemoryStore());
   const { state } = await openState({ store });
@@ -95,7 +92,7 @@ async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
   for (let i = 0; i < 4; i++) shard.advancePinEpoch();
   const found: Record<string, Partial<Cost>> = {};
   const measure = async (name: string, run: () => Promise<string>, answer: string) => {
-    // Sessions flush rows of their own, in every case the same.
+    // The counts include session records, which are the same for every size.
     Object.assign(cost, NOTHING);
     expect(await run(), name).toBe(answer);
     await state.flush();

@@ -1,7 +1,6 @@
 /**
- * Hashes on two real stores against a Map of Maps: the second store flushes, crashes, and is
- * replaced by a snapshot of itself at any moment; both answer alike, have one digest, and hold what
- * the model holds.
+ * Compares hashes on two real stores with a Map model. The second store randomly flushes, crashes
+ * and reinstalls its own snapshot.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -56,13 +55,20 @@ const one: fc.Arbitrary<Command> = fc.oneof(
   },
 );
 
-type Event = 'nothing' | 'flush' | 'settle' | 'crash' | 'snapshot';
-const event = fc.constantFrom<Event>('nothing', 'nothing', 'flush', 'settle', 'crash', 'snapshot');
+type Event = 'nothing' | 'flush' | 'await-flush' | 'crash' | 'snapshot';
+const event = fc.constantFrom<Event>(
+  'nothing',
+  'nothing',
+  'flush',
+  'await-flush',
+  'crash',
+  'snapshot',
+);
 
-/** What the second command asks for lies under the first key. */
-const FIELD_OF_A_RENAMED: [Command[], Event, number][] = [
-  [[command('hset', 'a', 'f', '1')], 'nothing', 1],
-  [[command('rename', 'a', '{a}'), command('hset', '{a}', 'f', '1')], 'settle', 2],
+/** The HSET's field must be prefetched under the key's old name. */
+const FIELD_OF_A_RENAMED: [Command[], Event][] = [
+  [[command('hset', 'a', 'f', '1')], 'nothing'],
+  [[command('rename', 'a', '{a}'), command('hset', '{a}', 'f', '1')], 'await-flush'],
 ];
 
 type Model = Map<string, Map<string, string>>;
@@ -88,7 +94,7 @@ function applyTo(model: Model, { code, args }: Command): void {
   else model.set(at, hash);
 }
 
-/** A machine over a store, that dies and comes back. */
+/** A state machine and store that can crash and restart. */
 class Node {
   readonly store: OrderedStore;
   state: OpenedNodeState;
@@ -126,7 +132,7 @@ class Node {
     return result.kind === 'reply' ? show(result.reply) : result.kind;
   }
 
-  /** The process dies as it is; what was flushed is there again. */
+  /** Crashes without flushing, then replays the log. */
   async crash(entries: readonly CommittedEntry[]): Promise<void> {
     await this.kill();
     const { store, kill } = mortal(this.store);
@@ -139,7 +145,6 @@ class Node {
     }
   }
 
-  /** Its own snapshot takes its place. */
   async replace(): Promise<void> {
     const { state } = this;
     const snapshot = await state.snapshot(GROUP);
@@ -182,7 +187,7 @@ describe('hashes on two stores', () => {
   });
   afterEach(() => rm(folder, { recursive: true }));
 
-  it('answer alike, have one digest, and hold what the model holds', async () => {
+  it('agree on replies and digests, and match the model', async () => {
     let runs = 0;
     await fc.assert(
       fc.asyncProperty(
@@ -201,7 +206,7 @@ describe('hashes on two stores', () => {
           let sequence = 0;
           for (const [commands, what] of story) {
             if (what === 'flush') void second.state.flush();
-            if (what === 'settle') await second.state.flush();
+            if (what === 'await-flush') await second.state.flush();
             if (what === 'crash') await second.crash(entries);
             if (what === 'snapshot') await second.replace();
             const writes = commands.map((each) => {

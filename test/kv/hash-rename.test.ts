@@ -1,7 +1,4 @@
-/**
- * A hash that gets another name in its bucket takes its fields along as they lie, whatever its size
- * and whatever then becomes of both names.
- */
+/** Renaming a hash within its bucket reuses its element records, regardless of its size. */
 import { expect, it } from 'vitest';
 import { encodeExec } from '../../src/common/commands/exec.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
@@ -19,7 +16,7 @@ import { command, outcome, session, show } from './driver.js';
 
 const exec = (...commands: Command[]): Command => encodeExec({ watched: [], commands }, 0);
 const inDatabase = (database: number, one: Command): Command => ({ ...one, database });
-/** Three of them are more than a copy may have. */
+/** Three of these exceed the copy limit. */
 const BIG = 'x'.repeat(3_000_000);
 
 class Node {
@@ -57,7 +54,7 @@ class Node {
     this.#machine = await createStateMachine({ state: state.shard(GROUP) });
   }
 
-  /** What was not flushed is gone. */
+  /** Discards unflushed state. */
   async crash(): Promise<void> {
     await this.#kill();
     await this.#open();
@@ -90,7 +87,7 @@ class Node {
     return this.ask(command(name, ...args));
   }
 
-  /** Everything that nobody has any more is deleted; so many elements are left. */
+  /** Waits for GC to finish and returns the number of remaining element records. */
   async clean(): Promise<number> {
     await this.state.flush();
     const store = await this.store;
@@ -100,7 +97,7 @@ class Node {
   }
 }
 
-it('has no limit, where a copy has one', async () => {
+it('is not subject to the copy size limit', async () => {
   const node = await Node.open();
   for (const field of ['f', 'g', 'h']) await node.write('hset', '{k}', field, BIG);
   expect(await node.write('copy', '{k}', '{k}new')).toBe('TOO_LARGE');
@@ -114,7 +111,7 @@ it('has no limit, where a copy has one', async () => {
   expect(await node.clean()).toBe(3);
 });
 
-it('loses no field to the cleaning behind either name, whenever the process dies', async () => {
+it('loses no fields to GC of either key, with or without crashes', async () => {
   for (const crashes of [false, true]) {
     const node = await Node.open();
     const pause = async (): Promise<void> => {
@@ -126,7 +123,7 @@ it('loses no field to the cleaning behind either name, whenever the process dies
     await pause();
     expect(await node.write('rename', '{k}next', '{k}live')).toBe('1');
     await pause();
-    // The old name begins anew, and ends.
+    // Recreate and delete the old key.
     await node.write('hset', '{k}next', 'f', 'other');
     await pause();
     await node.write('del', '{k}next');
@@ -134,7 +131,7 @@ it('loses no field to the cleaning behind either name, whenever the process dies
     await pause();
     expect(await node.write('hset', '{k}live', 'f', '3', 'h', '4')).toBe('1');
     expect(await node.read('hmget', '{k}live', 'f', 'g', 'h', 'old')).toBe('[3, 2, 4, null]');
-    // There and back again.
+    // Rename it back.
     await node.write('rename', '{k}live', '{k}next');
     await pause();
     expect(await node.read('hlen', '{k}next')).toBe('3');
@@ -145,7 +142,7 @@ it('loses no field to the cleaning behind either name, whenever the process dies
   }
 });
 
-it('goes with the database it is in, and not with the one it was in', async () => {
+it('is flushed with its new database, not its old one', async () => {
   const node = await Node.open();
   await node.write('hset', 'stays', 'f', '1');
   await node.write('hset', 'goes', 'f', '1');
@@ -165,7 +162,7 @@ it('goes with the database it is in, and not with the one it was in', async () =
   await until(() => left(0));
 });
 
-it('keeps the deadlines of its fields', async () => {
+it('preserves field expiries', async () => {
   const node = await Node.open();
   await node.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
   await node.write('hexpire', 'h', 'ANY', 'PXAT', node.time + 100, 'a');
@@ -175,7 +172,7 @@ it('keeps the deadlines of its fields', async () => {
   await node.state.flush();
   await node.crash();
   node.time = (node.time + 100) as EpochMs;
-  // Found under the old name, and void by now.
+  // This entry refers to the old key, so it has no effect.
   await node.apply(late as EntryPayload);
   expect(await node.read('hlen', '{h}new')).toBe('3');
   await node.apply((await node.machine.nextExpiryEntry(node.time, 10)) as EntryPayload);
@@ -185,7 +182,7 @@ it('keeps the deadlines of its fields', async () => {
   expect(await rowsOf(await node.store, TABLE_CODES.x)).toBe(1);
 });
 
-it('is a change of both names to whoever watches them', async () => {
+it('changes the watch revision of both keys', async () => {
   const node = await Node.open();
   await node.write('hset', 'h', 'f', '1');
   const seen = new Set<string>();

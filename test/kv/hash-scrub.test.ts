@@ -1,4 +1,4 @@
-/** Deadlines of fields while flushes are under way: what is stored is always what was counted. */
+/** Stored hash fields must match their stats when expiry runs concurrently with flushes. */
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import { createPrng } from '../../src/common/prng.js';
@@ -13,7 +13,7 @@ import { command, session } from './driver.js';
 
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-/** Writes take some turns, as a disk's do. */
+/** Delays writes by a few event-loop iterations, like a disk. */
 function slow(store: OrderedStore, turns: () => number): OrderedStore {
   return {
     ...store,
@@ -36,7 +36,7 @@ function slow(store: OrderedStore, turns: () => number): OrderedStore {
   };
 }
 
-it('fields with deadlines, flushes at any moment: scrub and counts agree', async () => {
+it('passes the scrub with expiring fields and random flushes', async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const random = createPrng(seed);
     const store = slow(await openMemoryStore(), () => random.below(4));

@@ -28,7 +28,7 @@ describe('apply', () => {
     });
   });
 
-  it('takes the no-op of a term, configs, digests and Raft’s own leave', async () => {
+  it('applies no-op, config, digest and leave-joint entries', async () => {
     const one = await Driver.open();
     const noop = { index: one.next, term: one.term, kind: 'noop' as const, bytes: bytes('') };
     expect(await one.applyEntry(noop)).toEqual({ outcomes: [], payload: null });
@@ -57,21 +57,21 @@ describe('apply', () => {
     await expect(one.applyEntry(entry)).rejects.toThrow(AssertionError);
   });
 
-  it('asserts that rows were brought into memory', async () => {
+  it('asserts that records were prefetched', async () => {
     const one = await Driver.open();
     expect(() => one.machine.apply(oneWrite(one))).toThrow(AssertionError);
     const warm = await Driver.open({ cold: false });
     expect(warm.machine.apply(oneWrite(warm)).outcomes).toHaveLength(1);
   });
 
-  it('takes a payload that its leader still has, bytes unseen', async () => {
+  it('uses a pre-decoded payload without reading the bytes', async () => {
     const one = await Driver.open();
     const payload = { kind: 'time' as const, stamp: at(one.time) };
     const entry = { ...one.entry(payload), bytes: bytes('not looked at'), payload };
     expect((await one.applyEntry(entry)).payload).toBe(payload);
   });
 
-  it('stops at what a newer build wrote, and at bytes nobody wrote', async () => {
+  it('throws on entries from a newer build and on corrupt entries', async () => {
     const one = await Driver.open();
     const entry = oneWrite(one);
     const newer = Buffer.from(entry.bytes);
@@ -89,7 +89,7 @@ describe('apply', () => {
       ],
     });
     expect(() => one.machine.prefetch(unknown)).toThrow(UnknownEntryError);
-    expect(() => one.machine.prefetch({ ...entry, bytes: bytes('\x01\x01') })).toThrow(RkvError);
+    expect(() => one.machine.prefetch({ ...entry, bytes: bytes('\x02\x01') })).toThrow(RkvError);
     expect(one.state.descriptor.applied.index).toBe(0);
   });
 
@@ -106,7 +106,7 @@ describe('apply', () => {
   });
 });
 
-describe('the meta group', () => {
+describe('metadata entries', () => {
   const runner: MetadataApplier = {
     apply(one, { time, index, state }) {
       state.putRecord('m', 0, 'last', one, false);
@@ -114,7 +114,7 @@ describe('the meta group', () => {
     },
   };
 
-  it('hands commands to its runner with cluster time and index', async () => {
+  it('are passed to the applier with the log time and index', async () => {
     const one = await Driver.open({ machine: { meta: runner } });
     const applied = await one.apply({
       kind: 'meta',
@@ -130,7 +130,7 @@ describe('the meta group', () => {
     expect(rows).toEqual(['last']);
   });
 
-  it('is no business of a shard', async () => {
+  it('are rejected by a data shard', async () => {
     const one = await Driver.open();
     await expect(
       one.apply({ kind: 'meta', timestamp: 7 as EpochMs, commands: [bytes('a')] }),

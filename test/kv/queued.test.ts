@@ -1,6 +1,6 @@
 /**
- * Commands queued on one hash: each is a change with a revision of its own, but the head is put
- * once. Nobody may see that: replies, revisions and rows are those of the same commands one by one.
+ * A transaction writes a hash's key metadata once. Replies, revisions and records must still match
+ * running the commands individually.
  */
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
@@ -17,7 +17,7 @@ const NOW = 1_000_000 as EpochMs;
 
 const exec = (commands: readonly Command[]): Command => encodeExec({ watched: [], commands }, 0);
 
-/** A machine over an empty store; each command is an entry, and what it changed is flushed. */
+/** Opens an empty state machine that applies and flushes one entry per command. */
 async function open() {
   const { state } = await openState();
   const { applied } = descriptorWith();
@@ -39,7 +39,7 @@ async function open() {
   return { state, shard, send };
 }
 
-it('puts the head of their hash once, however many they are', async () => {
+it('writes the key metadata once for consecutive commands on a hash', async () => {
   const { state, shard, send } = await open();
   const putHead = vi.spyOn(shard, 'putHead');
   const queued = Array.from({ length: 300 }, (_, i) => command('hset', 'h', `f${i}`, 'v'));
@@ -70,7 +70,7 @@ const one: fc.Arbitrary<Command> = fc.oneof(
   key.map((k) => command('set', k, 'text')),
 );
 
-it('comes to the same as one by one', async () => {
+it('is equivalent to running the commands individually', async () => {
   const lists = fc.array(fc.array(one, { minLength: 1, maxLength: 12 }), { maxLength: 4 });
   await fc.assert(
     fc.asyncProperty(lists, async (transactions) => {
@@ -78,7 +78,7 @@ it('comes to the same as one by one', async () => {
       const together = await open();
       for (const commands of transactions) {
         const answers: string[] = [];
-        // Each alone in its transaction, where reads are entries, too.
+        // Wrap each command in a transaction, so that reads also go through the log.
         for (const each of commands) answers.push((await alone.send(exec([each]))).slice(1, -1));
         expect(await together.send(exec(commands))).toBe(`[${answers.join(', ')}]`);
         expect(together.shard.digest()).toBe(alone.shard.digest());

@@ -1,4 +1,4 @@
-/** Many reads of one turn, of rows that only the store has. */
+/** Concurrent reads of uncached records. */
 import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
@@ -11,7 +11,7 @@ const NOW = 1_000_000 as EpochMs;
 const KEYS = 300;
 
 async function machineWith(name: string, ...args: string[]) {
-  // No look-up is synchronous, so all loads end together.
+  // Disable synchronous reads, so that all loads complete together.
   const { state } = await openState({ syncReadBudgetMs: 0 });
   const { applied } = descriptorWith();
   const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
@@ -40,7 +40,7 @@ it.each([
   ['values', 'set', ['v'], 'get'],
   ['hashes', 'hset', ['f', 'v', 'g', 'w'], 'hgetall'],
 ])(
-  '%s are all answered, whoever has done with its rows meanwhile',
+  'concurrent reads of %s succeed while other reads unpin their records',
   async (_, write, args, read) => {
     const { state, machine } = await machineWith(write, ...args);
     const answers = await readAll(machine, read);

@@ -56,7 +56,7 @@ describe('scan', () => {
     expect(prefixEnd(bytes(''))).toBeNull();
   });
 
-  it('names the type of what is no string, with values and without', async () => {
+  it('reports the type of non-string keys, with and without values', async () => {
     const { state: node } = await openState();
     const descriptor = descriptorOf(node.allocatePrefix());
     const state = node.create({ ...descriptor, applied: descriptorWith().applied });

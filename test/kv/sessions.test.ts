@@ -17,7 +17,7 @@ const stamp = (sequence: number, ackWatermark: number, firstAttempt = 1_000_000)
 const incr = command('incr', 'n', 1);
 
 describe('sessions', () => {
-  it('answer a copy with the reply of the first, as often as it comes', async () => {
+  it('return the original reply for every duplicate', async () => {
     const one = await Driver.open();
     expect(await one.send(incr, stamp(1, 1))).toBe('1');
     expect(await one.send(incr, stamp(2, 1))).toBe('2');
@@ -28,14 +28,14 @@ describe('sessions', () => {
     expect(await one.read('get', 'n')).toBe('2 r2 forever');
   });
 
-  it('do not take a smaller sequence for an old one', async () => {
+  it('accept out-of-order sequence numbers', async () => {
     const one = await Driver.open();
     expect(await one.send(incr, stamp(9, 1))).toBe('1');
     expect(await one.send(incr, stamp(3, 1))).toBe('2');
     expect(await one.send(incr, stamp(9, 1))).toBe('1');
   });
 
-  it('refuse what lies below the mark, and drop its records', async () => {
+  it('reject requests below the watermark and drop their records', async () => {
     const one = await Driver.open();
     for (let i = 1; i <= 5; i++) await one.send(incr, stamp(i, 1));
     expect(one.machine.sessions.counts.records).toBe(5);
@@ -47,7 +47,7 @@ describe('sessions', () => {
     expect(await one.send(incr, stamp(4, 2))).toBe('settled');
   });
 
-  it('drop across a leap of the mark that no loop could walk', async () => {
+  it('handle a huge watermark jump without iterating over it', async () => {
     const one = await Driver.open();
     for (let i = 1; i <= 3; i++) await one.send(incr, stamp(i, 1));
     one.state.flush();
@@ -56,14 +56,14 @@ describe('sessions', () => {
     expect(one.machine.sessions.counts.records).toBe(1);
   });
 
-  it('do not mix up senders', async () => {
+  it('are isolated from each other', async () => {
     const one = await Driver.open();
     expect(await one.send(incr, stamp(1, 1))).toBe('1');
     expect(await one.send(incr, { ...stamp(1, 1), session: session('t') })).toBe('2');
     expect(await one.send(incr, { ...stamp(1, 1), session: '__proto__0000000' })).toBe('3');
   });
 
-  it('survive restarts, whatever was flushed', async () => {
+  it('survive restarts', async () => {
     let one = await Driver.open();
     await one.send(incr, stamp(1, 1));
     one = await one.restart();
@@ -77,7 +77,7 @@ describe('sessions', () => {
     expect(one.machine.sessions.counts).toMatchObject({ sessions: 1, records: 1 });
   });
 
-  it('cost no row when settled before a flush', async () => {
+  it('do not store records that are acknowledged before a flush', async () => {
     const one = await Driver.open();
     for (let i = 1; i <= 500; i++) await one.send(incr, stamp(i, i));
     one.state.flush();
@@ -89,7 +89,7 @@ describe('sessions', () => {
     expect(one.state.sessionRows()).toHaveLength(2);
   });
 
-  it('remember failures too: a copy must not succeed later', async () => {
+  it('record failures, so that a duplicate cannot succeed later', async () => {
     const one = await Driver.open();
     await one.write('set', 'n', 'word');
     expect(await one.send(incr, stamp(1, 1))).toBe('NOT_INTEGER');
@@ -98,7 +98,7 @@ describe('sessions', () => {
     expect(await one.send(incr, stamp(2, 1))).toBe('6');
   });
 
-  it('keep any value that a write took away: only the retry still tells it', async () => {
+  it('retain the reply of a destructive read at any value size', async () => {
     const one = await Driver.open();
     const large = 'x'.repeat(MAX_VALUE_BYTES);
     await one.write('set', 'k', large);
@@ -114,7 +114,7 @@ describe('sessions', () => {
 });
 
 describe('session horizon', () => {
-  it('refuses what is older than the window, and forgets it', async () => {
+  it('rejects and evicts requests older than the window', async () => {
     const one = await Driver.open();
     await one.send(incr, stamp(1, 1));
     one.state.flush();
@@ -131,7 +131,7 @@ describe('session horizon', () => {
     expect(await again.read('get', 'n')).toBe('1 r1 forever');
   });
 
-  it('forgets a mark only when everything below it is too old', async () => {
+  it('drops a watermark only when all lower sequences have expired', async () => {
     const one = await Driver.open();
     await one.send(incr, stamp(1, 1, 1_000_000));
     await one.send(incr, stamp(5, 5, 1_000_000));
@@ -151,7 +151,7 @@ describe('session horizon', () => {
     expect(await one.send(incr, stamp(1, 1, ahead))).toBe('1');
   });
 
-  it('rises when the table is full: refused, never run twice', async () => {
+  it('rises when the table is full, rejecting evicted retries', async () => {
     const limits = { maxRecords: 3, maxBytes: 1 << 20, maxSessions: 100 };
     const one = await Driver.open({ machine: { sessions: limits } });
     const shell = (i: number): RequestId => ({
@@ -195,20 +195,20 @@ describe('sessions and buckets', () => {
   const low = must(byBucket[0], 'lowest');
   const high = must(byBucket[3], 'highest');
 
-  it('lie under each bucket a request touched, with its part', async () => {
+  it('record a partial reply in each bucket that a request touched', async () => {
     const one = await Driver.open();
     await one.write('mset', low.key, 1, high.key, 2);
     const mdel = command('mdel', low.key, high.key, 'absent');
     expect(await one.send(mdel, stamp(1, 1))).toBe('2');
     expect(await one.send(mdel, stamp(1, 1))).toBe('2');
-    // As after a split: each half knows of its own part.
+    // Simulate a split: each half deduplicates its own part.
     expect(await one.send(command('mdel', low.key), stamp(1, 1))).toBe('1');
     expect(await one.send(command('mdel', high.key), stamp(1, 1))).toBe('1');
     const again = await one.restart();
     expect(await again.send(mdel, stamp(1, 1))).toBe('2');
   });
 
-  it('run the part that a merged-in shard had not run yet, and only that', async () => {
+  it('run only the unexecuted part of a request after a merge', async () => {
     const one = await Driver.open();
     await one.write('mset', low.key, 1, high.key, 2);
     expect(await one.send(command('mdel', low.key), stamp(1, 1))).toBe('1');
@@ -220,11 +220,11 @@ describe('sessions and buckets', () => {
     const again = await one.restart();
     expect(await again.send(both, stamp(1, 1))).toBe('2');
     expect(await again.send(both, stamp(2, 2))).toBe('1');
-    // Two buckets' parts, and the last request of the driver's own session.
+    // One record per bucket, plus the last request of the driver's session.
     expect(again.machine.sessions.counts.records).toBe(3);
   });
 
-  it('leave nothing behind for a key that has left the range', async () => {
+  it('record nothing for a key that has left the range', async () => {
     const range = { first: low.bucket, last: high.bucket - 1 };
     const one = await Driver.open({ descriptor: { range } });
     expect(await one.send(command('set', low.key, 1), stamp(1, 1))).toBe('written r1');
@@ -239,7 +239,7 @@ describe('sessions and buckets', () => {
     expect(one.state.sessionRows()[0]?.startsWith(`${low.bucket} `)).toBe(true);
   });
 
-  it('take the larger mark of two, and only records above it, after a merge', async () => {
+  it('keep the higher watermark after a merge and drop the records below it', async () => {
     const one = await Driver.open({ descriptor: { range: { first: 5, last: 255 } } });
     await one.send(command('set', 'foo', 1), stamp(1, 1));
     await one.send(command('set', 'foo', 2), stamp(9, 8));
@@ -249,7 +249,7 @@ describe('sessions and buckets', () => {
       String(keyBucket(bytes('foo'))),
       '5',
     ]);
-    // The other shard's rows: a smaller mark and a record below the larger one.
+    // The other shard has a lower watermark and a record below the higher one.
     const other = await Driver.open({ descriptor: { range: { first: 0, last: 4 } } });
     const key = Array.from({ length: 2_000 }, (_, i) => `k${i}`).find(
       (name) => keyBucket(bytes(name)) < 5,
@@ -271,7 +271,7 @@ describe('sessions and buckets', () => {
 });
 
 describe('sessions under retries', () => {
-  it('apply each request exactly once, in any order, with copies and crashes', async () => {
+  it('apply each request exactly once despite reordering, duplicates and crashes', async () => {
     const step = fc.record({
       sequence: fc.integer({ min: 1, max: 8 }),
       lag: fc.integer({ min: 0, max: 8 }),
@@ -330,7 +330,7 @@ describe('effects', () => {
     return first?.kind === 'reply' ? 'done' : (first?.kind ?? 'nothing');
   };
 
-  it('stand when nothing they read has changed', async () => {
+  it('are applied if their reads are unchanged', async () => {
     const one = await Driver.open();
     await one.write('mset', 'a', 1, 'b', 2);
     const entry = effects({
@@ -345,7 +345,7 @@ describe('effects', () => {
     expect(one.state.descriptor.revision).toBe(5);
   });
 
-  it('are dropped for another revision or another proposer, and may come again', async () => {
+  it('conflict on a changed revision or term, and can be retried', async () => {
     const one = await Driver.open();
     await one.write('set', 'a', 1);
     const entry = effects({ reads: [read('a', 1)], effects: [put('a', 'x')] });
@@ -366,7 +366,7 @@ describe('effects', () => {
     expect(await apply(one, effects({ reads: [read('a', 0)] }))).toBe('done');
   });
 
-  it('are refused like commands: moved, settled, expired', async () => {
+  it('are rejected like commands when moved, acknowledged or expired', async () => {
     const range = { first: keyBucket(bytes('a')), last: keyBucket(bytes('a')) };
     const one = await Driver.open({ descriptor: { range } });
     expect(await apply(one, effects({ effects: [put('b', 'x')] }))).toBe('moved');

@@ -1,10 +1,10 @@
-/** A key expires by the log alone: DESIGN section 6, "Time". */
+/** Key expiry depends only on log time. */
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import { at, bytes, command, Driver } from './driver.js';
 
 describe('expiry', () => {
-  it('hides a key from the entry whose time passes its deadline', async () => {
+  it('hides a key once log time reaches its expiry', async () => {
     const one = await Driver.open();
     await one.write('set', 'k', 'v', 'PXAT', one.time + 10);
     one.time += 9;
@@ -19,7 +19,7 @@ describe('expiry', () => {
     expect(one.state.counts().keys).toBe(1);
   });
 
-  it('is the same for writes: they find nothing there', async () => {
+  it('hides expired keys from writes', async () => {
     const one = await Driver.open();
     const names = ['set', 'incr', 'append', 'del', 'cas', 'cad', 'expire', 'persist'];
     for (const name of names) await one.write('set', name, '5', 'PXAT', one.time + 10);
@@ -38,7 +38,7 @@ describe('expiry', () => {
     );
   });
 
-  it('removes the row by an entry that names key and deadline', async () => {
+  it('deletes the record when the expiry entry is applied', async () => {
     const one = await Driver.open();
     await one.write('set', 'a', 1, 'PXAT', one.time + 10);
     await one.write('set', 'b', 1, 'PXAT', one.time + 20);
@@ -58,7 +58,7 @@ describe('expiry', () => {
     expect(one.state.descriptor.revision).toBe(3);
   });
 
-  it('is void when the deadline no longer stands, or has not passed', async () => {
+  it('ignores an expiry entry if the expiry changed or has not passed', async () => {
     const one = await Driver.open();
     const deadline = at(one.time + 10);
     await one.write('set', 'a', 1, 'PXAT', deadline);
@@ -84,7 +84,7 @@ describe('expiry', () => {
     expect(one.state.descriptor.revision).toBe(0);
   });
 
-  it('lets a key born behind cluster time die at once, row and all', async () => {
+  it('expires a key that is written with a past expiry', async () => {
     const one = await Driver.open();
     await one.advance();
     expect(await one.write('set', 'k', 'v', 'PXAT', one.time - 1)).toBe('written r1');
@@ -96,8 +96,8 @@ describe('expiry', () => {
   });
 });
 
-describe('cluster time', () => {
-  it('never goes back, whatever a leader stamps', async () => {
+describe('log time', () => {
+  it('is monotonic even if entry timestamps are not', async () => {
     const one = await Driver.open();
     await one.advance();
     const top = one.time;
@@ -110,14 +110,14 @@ describe('cluster time', () => {
   });
 });
 
-describe('reads that meet a passed deadline', () => {
+describe('reads of keys that expired ahead of log time', () => {
   it.each([
     ['get', 'k'],
     ['mget', 'a', 'k'],
     ['exists', 'k'],
     ['ttl', 'k'],
     ['scan', '', ''],
-  ])('%s asks for time once, then applied cluster time decides', async (name, ...args) => {
+  ])('%s requests a time entry once, then follows log time', async (name, ...args) => {
     const one = await Driver.open();
     await one.write('set', 'k', 'v', 'PXAT', one.time + 10);
     one.time += 20;
@@ -141,7 +141,7 @@ describe('reads that meet a passed deadline', () => {
 });
 
 describe('scans', () => {
-  it('lead on over a page that expiry emptied, or a budget cut short', async () => {
+  it('continue after a page that is empty or truncated', async () => {
     const one = await Driver.open();
     await one.write('set', 'a', 1, 'PXAT', one.time + 1);
     await one.write('set', 'b', 1, 'PXAT', one.time + 1);
@@ -154,7 +154,7 @@ describe('scans', () => {
     expect(await one.read('scan', '', '')).toBe(' > a');
   });
 
-  it('keep to the machine’s page bounds', async () => {
+  it('respect the page limits', async () => {
     const scan = { maxKeys: 2, maxBytes: 100, budgetMs: 1 };
     const one = await Driver.open({ machine: { scan } });
     await one.write('mset', 'a', 1, 'b', 2, 'c', 3);
@@ -162,8 +162,8 @@ describe('scans', () => {
   });
 });
 
-describe('reads in general', () => {
-  it('pin nothing behind them', async () => {
+describe('reads', () => {
+  it('leave no records pinned', async () => {
     const one = await Driver.open();
     for (const slow of [false, true]) {
       one.state.slow = slow;
@@ -172,7 +172,7 @@ describe('reads in general', () => {
     }
   });
 
-  it('do not unpin what an entry waits for', async () => {
+  it('do not unpin records prefetched for an entry', async () => {
     const one = await Driver.open();
     const entry = one.entry({
       kind: 'commands',
@@ -187,7 +187,7 @@ describe('reads in general', () => {
     expect(one.state.pins).toBe(0);
   });
 
-  it('give up, retryably, when rows leave memory faster than they come', async () => {
+  it('fail if records keep being evicted', async () => {
     const one = await Driver.open();
     one.state.slow = true;
     one.state.load = async () => {};

@@ -1,6 +1,6 @@
 /**
- * Walks: whatever happens between two pages, a key that is there from the first to the last is on
- * one of them at least, and every walk ends. Cursors are all that is kept.
+ * A bucket scan must terminate and return every key that exists throughout, using only its cursor
+ * as state.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -36,7 +36,7 @@ const place = (bucket: number, after: string | null = null) =>
   encodePosition({ bucket, after: after === null ? null : bytes(after) });
 
 describe('positions and cursors', () => {
-  it('come back as they went, and nothing else is taken for one', () => {
+  it('round-trip and reject invalid input', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 255 }),
@@ -62,18 +62,18 @@ describe('positions and cursors', () => {
     expect(decodeCursor(2 ** 64)).toBeNull();
   });
 
-  it('hash keys to 45 bits that hardly meet', () => {
+  it('use a 45-bit key hash with few collisions', () => {
     const seen = new Set<number>();
     for (let i = 0; i < 100_000; i++) seen.add(keyHash(bytes(`user:${i}`)));
     expect(seen.size).toBe(100_000);
     expect(Math.max(...[...seen].slice(0, 1000))).toBeLessThan(2 ** 45);
-    // Part of what cursors mean: never to be changed.
+    // The hash is part of the cursor format and must never change.
     expect(keyHash(bytes('user:1'))).toBe(keyHash(fromByteKey('user:1')));
   });
 });
 
-describe('a walk', () => {
-  it('goes by buckets, filters types and slots, and leaves expired keys out', async () => {
+describe('a bucket scan', () => {
+  it('proceeds in bucket order, applies filters and omits expired keys', async () => {
     const one = await Driver.open();
     const { machine } = one;
     await one.write('mset', 'a', 1, 'b', 2, '{a}x', 3, '{a}y', 4);
@@ -107,7 +107,7 @@ describe('a walk', () => {
     expect(texts(ofSlot.items)).toEqual(['a', '{a}x', '{a}y']);
   });
 
-  it('asks for time when a deadline has passed that the log does not know', async () => {
+  it('requests a time entry if a key expired ahead of log time', async () => {
     const one = await Driver.open();
     await one.write('set', 'k', 1, 'PXAT', one.time + 5);
     one.time += 10;
@@ -117,7 +117,7 @@ describe('a walk', () => {
     expect(random.kind).toBe('needs-time');
   });
 
-  it('is moved where the bucket is another shard’s, and ends at the last one here', async () => {
+  it('reports moved outside its range and stops at the end of the shard', async () => {
     const one = await Driver.open({ descriptor: { range: { first: 100, last: 199 } } });
     expect(await page(one.machine, place(99))).toBe('moved');
     expect(await page(one.machine, place(200))).toBe('moved');
@@ -140,7 +140,7 @@ describe('a walk', () => {
     limit: fc.integer({ min: 1, max: 30 }),
   });
 
-  it('misses no key that stays, over deletions, restarts and splits', async () => {
+  it('misses no surviving key across deletions, restarts and splits', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.uniqueArray(key, { maxLength: 60 }),
@@ -148,7 +148,7 @@ describe('a walk', () => {
         fc.integer({ min: 0, max: 254 }),
         async (keys, events, cut) => {
           let driver = await Driver.open();
-          for (const one of keys) await driver.write('set', one, 1);
+          for (const name of keys) await driver.write('set', name, 1);
           const staying = new Set(keys);
           const seen = new Set<string>();
           let cursor = 0;
@@ -156,7 +156,7 @@ describe('a walk', () => {
             expect(round).toBeLessThan(2000);
             const event = events[round % events.length] as (typeof events)[number];
             const { bucket, hash } = decodeCursor(cursor) as { bucket: number; hash: number };
-            // From the fourth page on two shards have what one had.
+            // The shard is split from the fourth page on.
             const split = round >= 3;
             const range = bucket <= cut ? { first: 0, last: cut } : { first: cut + 1, last: 255 };
             driver.state.flush();
@@ -165,26 +165,26 @@ describe('a walk', () => {
             const words = hash === 0 ? [] : ['HASH', hash];
             const found = await page(machine, place(bucket), 'LIMIT', event.limit, ...words);
             if (found === 'moved') throw new Error('asked the wrong shard');
-            for (const one of texts(found.items)) seen.add(one);
+            for (const name of texts(found.items)) seen.add(name);
             if (found.next === null) break;
             cursor = encodeCursor(decodePosition(found.next) as never);
             if (event.restart) driver = await driver.restart();
             const last = found.items[found.items.length - 1];
             const deletions = event.last && last !== undefined ? [text(last.key)] : [];
-            for (const one of [...event.deleted, ...deletions]) {
-              staying.delete(one);
-              await driver.write('del', one);
+            for (const name of [...event.deleted, ...deletions]) {
+              staying.delete(name);
+              await driver.write('del', name);
             }
-            if (round < 50) for (const one of event.made) await driver.write('set', one, 1);
+            if (round < 50) for (const name of event.made) await driver.write('set', name, 1);
           }
-          expect([...staying].filter((one) => !seen.has(one))).toEqual([]);
+          expect([...staying].filter((name) => !seen.has(name))).toEqual([]);
         },
       ),
       { numRuns: 60 },
     );
   });
 
-  it('reads the real store: flushed rows, dirty ones, and pages inside one bucket', async () => {
+  it('pages through flushed and unflushed keys on the real store', async () => {
     const { state } = await openState();
     const shard = state.create({
       ...descriptorOf(state.allocatePrefix()),
@@ -213,7 +213,7 @@ describe('a walk', () => {
 });
 
 describe('dbsize and randomkey', () => {
-  it('count what is there and pick among it', async () => {
+  it('count and sample the existing keys', async () => {
     const one = await Driver.open();
     expect(await one.read('dbsize')).toBe('0');
     expect(await one.read('randomkey', 5)).toBe('[0, null]');

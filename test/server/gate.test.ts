@@ -1,4 +1,3 @@
-/** Known? arity? size? allowed? One test a question. */
 import { describe, expect, it } from 'vitest';
 import { ARGUMENT_OVERHEAD_BYTES, requestBytes } from '../../src/common/commands/grammar.js';
 import { commandCode } from '../../src/common/commands/table.js';
@@ -14,14 +13,14 @@ const command = (name: string, ...args: (string | Buffer)[]): Command => ({
 });
 const codeFor = (one: Command) => gate.check(one)?.code ?? null;
 
-describe('the gate', () => {
-  it('lets in what fits', () => {
+describe('command validator', () => {
+  it('accepts valid commands', () => {
     expect(codeFor(command('get', 'k'))).toBeNull();
     expect(codeFor(command('set', 'k', 'v', 'PX', '100', 'NX'))).toBeNull();
     expect(codeFor(command('set', '', ''))).toBeNull();
   });
 
-  it('refuses unknown commands and wrong words', () => {
+  it('rejects unknown commands and invalid arguments', () => {
     expect(codeFor({ code: 999, database: 0, args: [] })).toBe('UNKNOWN_COMMAND');
     expect(codeFor(command('get'))).toBe('SYNTAX');
     expect(codeFor(command('get', 'a', 'b'))).toBe('SYNTAX');
@@ -29,7 +28,7 @@ describe('the gate', () => {
     expect(codeFor(command('incr', 'k', 'one'))).toBe('SYNTAX');
   });
 
-  it('has limits that are exact', () => {
+  it('enforces exact size limits', () => {
     const key = Buffer.alloc(MAX_KEY_BYTES);
     const value = Buffer.alloc(MAX_VALUE_BYTES);
     expect(codeFor(command('set', key, value))).toBeNull();
@@ -37,7 +36,7 @@ describe('the gate', () => {
     expect(codeFor(command('set', 'k', Buffer.alloc(MAX_VALUE_BYTES + 1)))).toBe('LIMIT');
   });
 
-  it('counts a request as a whole, empty arguments too', () => {
+  it('limits the total request size, including empty arguments', () => {
     const full: Command = { ...command('mget'), args: [] };
     const many = MAX_REQUEST_BYTES / ARGUMENT_OVERHEAD_BYTES;
     const empty = Buffer.alloc(0);
@@ -46,7 +45,7 @@ describe('the gate', () => {
     expect(requestBytes(command('set', 'k', 'vv'))).toBe(3 + 2 * ARGUMENT_OVERHEAD_BYTES);
   });
 
-  it('keeps reserved databases to the node', () => {
+  it('rejects reserved databases', () => {
     expect(codeFor({ ...command('get', 'k'), database: 15 })).toBeNull();
     expect(codeFor({ ...command('get', 'k'), database: 16 })).toBe('NOT_ALLOWED');
     expect(codeFor({ ...command('get', 'k'), database: 255 })).toBe('NOT_ALLOWED');

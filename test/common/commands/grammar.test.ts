@@ -30,8 +30,8 @@ const text = (one: Command): string[] => one.args.map((arg) => Buffer.from(arg).
 const check = (name: string, ...args: (string | Uint8Array)[]): string | null =>
   checkCommand(command(name, ...args))?.code ?? null;
 
-describe('catalogue', () => {
-  it('finds each row by name in any case and by code', () => {
+describe('command table', () => {
+  it('finds each spec by case-insensitive name and by code', () => {
     expect(new Set(COMMAND_TABLE.map((row) => row.name)).size).toBe(COMMAND_TABLE.length);
     for (const row of COMMAND_TABLE) {
       expect(specByCode(row.code)).toBe(row);
@@ -42,7 +42,7 @@ describe('catalogue', () => {
     expect(specByCode(9999)).toBeUndefined();
   });
 
-  it('never changes a code that logs hold', () => {
+  it('keeps the codes stored in logs stable', () => {
     const codes = Object.fromEntries(COMMAND_TABLE.map((row) => [row.code, row.name]));
     expect(codes).toMatchObject({
       1: 'get',
@@ -113,7 +113,7 @@ describe('grammar', () => {
     ['scan', '', '', 'REVERSE', 'LIMIT', '5', 'KEYSONLY', 'PREFIX', 'LIMIT', 'CURSOR', 'x'],
     ['expire', 'k', 'PX', '1'],
     ['cas', 'k', 'PX', 'NX'],
-  ])('lets %s %s in', (name, ...args) => {
+  ])('accepts %s %s', (name, ...args) => {
     expect(check(name, ...args)).toBeNull();
   });
 
@@ -145,7 +145,7 @@ describe('grammar', () => {
     expect(check(name, ...args)).toBe('SYNTAX');
   });
 
-  it('knows commands, databases and limits', () => {
+  it('validates command codes, databases and size limits', () => {
     expect(checkCommand({ code: 999, database: 0, args: [] })?.code).toBe('UNKNOWN_COMMAND');
     expect(checkCommand({ ...command('get', 'k'), database: 256 })?.code).toBe('SYNTAX');
     expect(check('get', new Uint8Array(MAX_KEY_BYTES))).toBeNull();
@@ -160,7 +160,7 @@ describe('grammar', () => {
     expect(check('scan', '', '', 'PREFIX', new Uint8Array(MAX_KEY_BYTES + 1))).toBe('LIMIT');
   });
 
-  it('reads options without caring for case', () => {
+  it('parses options case-insensitively', () => {
     const row = specByCode(commandCode('set'));
     if (row === undefined) throw new Error('no set');
     const options = parseOptions(row, command('set', 'k', 'v', 'get', 'IfRev', '7').args);
@@ -171,7 +171,7 @@ describe('grammar', () => {
     ]);
   });
 
-  it('answers to any arguments at all without throwing', () => {
+  it('never throws on arbitrary arguments', () => {
     const words = fc.constantFrom('NX', 'GET', 'PX', 'PXAT', '5', 'LIMIT', 'PREFIX', '__proto__');
     const arg = fc.oneof(words.map(bytes), fc.uint8Array({ maxLength: 20 }));
     fc.assert(
@@ -189,7 +189,7 @@ describe('grammar', () => {
 });
 
 describe('integers', () => {
-  it('reads exactly what it writes, inside 64 bits', () => {
+  it('round-trip within 64 bits', () => {
     fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 64n), max: 2n ** 64n }), (value) => {
         const fits = value >= -(2n ** 63n) && value < 2n ** 63n;
@@ -219,7 +219,7 @@ describe('relative times', () => {
     expect(text(far)[2]).toBe('9007199254740991');
   });
 
-  it('are not seen where PX is a value or an option’s argument', () => {
+  it('are not detected where PX is a value or an option argument', () => {
     for (const one of [command('set', 'PX', 'PX'), command('cas', 'k', 'PX', '5')]) {
       expect(relativeTimeAt(one)).toBe(-1);
       expect(resolveRelativeExpiry(one, 5 as EpochMs)).toBe(one);

@@ -1,4 +1,4 @@
-/** Numbers as x86's long doubles; INCRBYFLOAT of a real Redis is in the differential test. */
+/** x86 long double emulation. The differential tests compare INCRBYFLOAT with Redis. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {

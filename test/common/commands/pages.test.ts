@@ -1,6 +1,4 @@
-/**
- * Merged pages of large values, against a model of the shards: any page fits every door and hop.
- */
+/** Merged scan pages with large values must fit the gRPC and forwarding size limits. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { getSpec, mergeReplies, type ReplyPart } from '../../../src/common/commands/route.js';
@@ -18,7 +16,7 @@ import { DEFAULT_GRPC_LIMITS } from '../../../src/server/grpc/types.js';
 
 type Page = Extract<Reply, { kind: 'page' }>;
 
-/** Values are told by their size: a counterexample of whole ones has megabytes. */
+/** Stores only the value's size, to keep counterexamples small. */
 interface Stored {
   readonly key: Buffer;
   readonly size: number;
@@ -27,7 +25,7 @@ interface Stored {
 
 const MIB = 1024 * 1024;
 const SHARDS = 8;
-/** All values are views of it: sizes count here, no bytes are made. */
+/** All values are views of this buffer, since only their sizes matter. */
 const LARGEST = Buffer.alloc(MAX_VALUE_BYTES);
 
 const MAX_BYTES = Math.min(DEFAULT_GRPC_LIMITS.replyBytes, MAX_FORWARDED_REPLY_BYTES);
@@ -45,7 +43,7 @@ const itemOf = ({ key, size }: Stored): PageItem => ({
   expiresAt: null,
 });
 
-/** What one shard answers: at least one key, and others as long as they are small. */
+/** Models one shard's page: at least one key, and more up to the byte limit. */
 function pageOf(mine: readonly Stored[], limit: number): ReplyPart {
   const items: PageItem[] = [];
   let bytes = 0;
@@ -63,7 +61,7 @@ interface Scan {
   readonly reverse: boolean;
 }
 
-/** All pages of a scan over these keys, as the router puts them together. */
+/** Returns all pages of a scan, merged as the router would. */
 function pagesOf(stored: readonly Stored[], { limit, reverse }: Scan): Page[] {
   const sign = reverse ? -1 : 1;
   const sorted = [...stored].sort((a, b) => sign * Buffer.compare(a.key, b.key));
@@ -101,7 +99,7 @@ const stored: fc.Arbitrary<Stored> = fc.record({
 });
 const hex = ({ key }: { key: Uint8Array }): string => Buffer.from(key).toString('hex');
 
-it('pages of any values fit every door, and all have each key once, in order', () => {
+it('keeps pages within the size limits and returns each key once, in order', () => {
   fc.assert(
     fc.property(
       fc.uniqueArray(stored, { selector: hex, maxLength: 40 }),
@@ -121,7 +119,7 @@ it('pages of any values fit every door, and all have each key once, in order', (
   );
 });
 
-it('a page of the largest keys and values has one at least, and says where it stopped', () => {
+it('makes progress with maximum-size keys and values', () => {
   const keys = Array.from({ length: SHARDS }, (_, shard) => ({
     key: Buffer.alloc(MAX_KEY_BYTES, shard),
     size: MAX_VALUE_BYTES,
@@ -132,7 +130,7 @@ it('a page of the largest keys and values has one at least, and says where it st
   for (const { items, next } of pages.slice(0, -1)) expect(next).toBe(items.at(-1)?.key);
 });
 
-it('a count takes no room: its page is not cut', () => {
+it('does not truncate a count-only page', () => {
   const command = scanOf('COUNTONLY');
   const item = itemOf({ key: Buffer.alloc(MAX_KEY_BYTES), size: 0, shard: 0 });
   const items = Array.from({ length: 1000 }, () => item);

@@ -32,7 +32,7 @@ describe('split by key', () => {
     expect(splitCommand(getSpec(mget), mget, () => 7)[0]?.command).toBe(mget);
   });
 
-  it('keeps pairs together and says where each key stood', () => {
+  it('keeps key-value pairs together and records their positions', () => {
     const mset = command('mset', 'a', '1', 'b', '2', 'a', '3');
     const parts = splitCommand(getSpec(mset), mset, group);
     expect(parts.map((part) => [part.group, texts(part.command.args), part.positions])).toEqual([
@@ -65,7 +65,7 @@ describe('split by key', () => {
 });
 
 describe('merge', () => {
-  it('adds counts, and hands a failure on', () => {
+  it('sums counts and propagates failures', () => {
     const mdel = command('mdel', 'a', 'b');
     const row = getSpec(mdel);
     const parts = [

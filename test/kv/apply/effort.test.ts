@@ -1,4 +1,4 @@
-/** What the commands of one entry may take: what is refused, what is asked again, what goes on. */
+/** Execution budget limits per entry, transaction and command. */
 import { describe, expect, it } from 'vitest';
 import { encodeExec } from '../../../src/common/commands/exec.js';
 import type { Epoch } from '../../../src/common/ids.js';
@@ -33,8 +33,8 @@ async function manyLarge(count: number): Promise<Driver> {
   return one;
 }
 
-describe('an entry', () => {
-  it('makes 64 MiB of values; what follows is asked again and runs in the next', async () => {
+describe('entry budget', () => {
+  it('defers the remaining commands after allocating 64 MiB', async () => {
     const one = await Driver.open();
     const writes = writesOf(
       one,
@@ -42,12 +42,12 @@ describe('an entry', () => {
     );
     expect(await together(one, writes)).toEqual([...times(8, () => '0'), 'moved', 'moved']);
     expect(one.state.counts().keys).toBe(8);
-    // Those that ran are known by their records and make nothing.
+    // Commands that already ran are deduplicated and allocate nothing.
     expect(await together(one, writes)).toEqual(times(10, () => '0'));
     expect(one.state.counts().keys).toBe(10);
   });
 
-  it('looks at 64 MiB of values, each counted once; what follows is asked again', async () => {
+  it('defers the remaining commands after reading 64 MiB of distinct values', async () => {
     const one = await manyLarge(10);
     const names = times(10, (i) => `k${i}`);
     const writes = writesOf(
@@ -59,7 +59,7 @@ describe('an entry', () => {
     expect(await together(one, writes)).toEqual([...seen, 'NOT_INTEGER', 'NOT_INTEGER']);
   });
 
-  it('does the same with fields, each time they are looked at', async () => {
+  it('counts every read of a hash field', async () => {
     const one = await Driver.open();
     await one.write('hset', 'h', 'f', Buffer.alloc(8 * MIB));
     const writes = writesOf(
@@ -70,7 +70,7 @@ describe('an entry', () => {
     expect(await together(one, writes)).toEqual([...seen, 'moved', 'moved']);
   });
 
-  it('takes no longer for its commands than for about two', async () => {
+  it('defers the remaining commands after the step limit', async () => {
     const one = await Driver.open();
     await one.write('set', 'k', 'x'.repeat(3000));
     const lcs = command('lcs', 'k', 'k', 'LEN');
@@ -80,8 +80,8 @@ describe('an entry', () => {
   });
 });
 
-describe('a transaction', () => {
-  it('makes 64 MiB of values; a command beyond fails and does nothing', async () => {
+describe('transaction budget', () => {
+  it('fails commands without effect after allocating 64 MiB', async () => {
     const one = await Driver.open();
     const setbits = times(9, (i) => command('setbit', `k${i}`, LAST_BIT, 1));
     const others = [
@@ -99,7 +99,7 @@ describe('a transaction', () => {
     expect(await one.read('exists', 'k0', 'k8', 'r', 'c', 'n', 'o', 'f')).toBe('1');
   });
 
-  it('looks at 272 MiB of values, each counted once; one beyond does nothing', async () => {
+  it('rejects a transaction that reads more than 272 MiB of distinct values', async () => {
     const one = await manyLarge(35);
     const getbits = times(35, (i) => command('getbit', `k${i}`, 0));
     const most = getbits.slice(0, 34);
@@ -108,14 +108,14 @@ describe('a transaction', () => {
     expect(await one.send(exec([command('del', 'k0'), ...most]))).toMatch(/^\[1, 0/);
   });
 
-  it('changes one large value as often as there is time', async () => {
+  it('does not count repeated updates of one value as new allocations', async () => {
     const one = await Driver.open();
     const setbits = times(20, (i) => command('setbit', 'k', LAST_BIT - i, 1));
     expect(list(await one.send(exec(setbits)))).toEqual(times(20, () => '0'));
     expect(await one.read('bitcount', 'k')).toBe('20');
   });
 
-  it('takes nothing away that its answer has no room to tell', async () => {
+  it('does not delete data that would not fit in the reply', async () => {
     const one = await Driver.open();
     const large = Buffer.alloc(7 * MIB);
     for (const key of ['a', 'b', 'c', 'd']) await one.write('set', key, large);
@@ -140,14 +140,14 @@ describe('a transaction', () => {
   });
 });
 
-describe('a command whose work grows with its words or values', () => {
+describe('commands with input-dependent cost', () => {
   it.each([
     ['pfmerge', times(2000, () => 'h')],
     ['pfadd', times(200_000, String)],
     ['bitfield', times(100_000, () => ['GET', 'u8', 0]).flat()],
     ['hset', times(300_000, String)],
     ['hdel', times(200_000, String)],
-  ])('%s has its limit', async (name, args) => {
+  ])('%s is limited', async (name, args) => {
     const one = await Driver.open();
     await one.write('pfadd', 'h', 'a');
     expect(await one.write(name, 'k', ...args.slice(0, 300))).not.toBe('TOO_LARGE');
@@ -157,7 +157,7 @@ describe('a command whose work grows with its words or values', () => {
     expect(await one.read('exists', 'other')).toBe('0');
   });
 
-  it('shares it with others of its transaction', async () => {
+  it('share the budget within a transaction', async () => {
     const one = await Driver.open();
     await one.write('set', 'k', Buffer.alloc(8 * MIB));
     for (const heavy of [

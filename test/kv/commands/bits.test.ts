@@ -1,4 +1,4 @@
-/** Bits of strings; test/server/resp/commands/differential.test.ts holds them against a real Redis. */
+/** Bitmap commands. test/server/resp/commands/differential.test.ts compares them with Redis. */
 import { describe, expect, it } from 'vitest';
 import { BIT_SPECS } from '../../../src/common/commands/bits.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
@@ -6,7 +6,7 @@ import { noting } from './noting.js';
 
 const { open, coverage } = noting();
 
-describe.each([false, true])('bits, rows read slowly: %s', (slow) => {
+describe.each([false, true])('bitmap commands (async loads: %s)', (slow) => {
   it('setbit, getbit', async () => {
     const one = await open(slow);
     expect(await one.write('setbit', 'k', 9, 1)).toBe('0');
@@ -38,7 +38,7 @@ describe.each([false, true])('bits, rows read slowly: %s', (slow) => {
     expect(await one.read('bitpos', 'k', 0)).toBe('8');
     expect(await one.read('bitpos', 'k', 0, 'START', 0, 'END', -1)).toBe('-1');
     expect(await one.read('bitpos', 'k', 3)).toBe('OUT_OF_RANGE');
-    // Ends before the value are its first byte; BITCOUNT alone finds nothing when they cross.
+    // Offsets before the start clamp to 0. Only BITCOUNT treats crossed negative offsets as empty.
     await one.write('set', 'k', '0.1');
     expect(await one.read('bitpos', 'k', 0, 'START', -3, 'END', -4)).toBe('0');
     expect(await one.read('bitcount', 'k', 'START', -3, 'END', -4)).toBe('0');

@@ -1,4 +1,6 @@
-/** HyperLogLogs; test/server/resp/commands/differential.test.ts holds their bytes against a real Redis. */
+/**
+ * HyperLogLog commands. test/server/resp/commands/differential.test.ts compares them with Redis.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HYPERLOGLOG_SPECS } from '../../../src/common/commands/hyperloglog.js';
@@ -34,7 +36,7 @@ describe('hyperloglog', () => {
     expect(await one.read('pfcount', '{k}s')).toBe('CORRUPT_HLL');
   });
 
-  it('keeps the same registers sparse and dense, whatever is raised', () => {
+  it('preserves registers across sparse and dense updates', () => {
     const change = fc.tuple(fc.integer({ min: 0, max: 16383 }), fc.integer({ min: 1, max: 51 }));
     const near = fc.tuple(fc.integer({ min: 100, max: 120 }), fc.integer({ min: 1, max: 3 }));
     fc.assert(
@@ -53,13 +55,13 @@ describe('hyperloglog', () => {
     );
   });
 
-  it('leaves the sparse form when it grows too long or a register too high', () => {
+  it('converts to dense when the encoding is too long or a register too large', () => {
     expect(raiseSparseRegister(emptySparse(), 5, 33, 3000)).toBe('dense');
     expect(raiseSparseRegister(emptySparse(), 5, 32, 3)).toBe('dense');
     expect(raiseSparseRegister(Buffer.from([0]), 5, 1, 3000)).toBeNull();
   });
 
-  it('is off by about one percent', async () => {
+  it('estimates within a few percent', async () => {
     let value = emptyHyperLogLog();
     const one = await open();
     for (let i = 0; i < 20; i++) {

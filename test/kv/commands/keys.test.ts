@@ -1,4 +1,4 @@
-/** Rows of keys beyond the first ones (those are in test/kv/commands.test.ts). */
+/** Generic key commands. See also core.test.ts. */
 import { describe, expect, it } from 'vitest';
 import { KEY_SPECS } from '../../../src/common/commands/keys.js';
 import { command } from '../driver.js';
@@ -6,7 +6,7 @@ import { noting } from './noting.js';
 
 const { open, coverage } = noting();
 
-describe.each([false, true])('keys, rows read slowly: %s', (slow) => {
+describe.each([false, true])('key commands (async loads: %s)', (slow) => {
   it('expire with conditions', async () => {
     const one = await open(slow);
     const at = (ms: number, ...words: string[]) =>
@@ -87,13 +87,13 @@ describe.each([false, true])('keys, rows read slowly: %s', (slow) => {
     expect(await one.write('move', 'k', 'k', 'DB', 4)).toBe('1');
     const moved = await one.readRaw({ ...command('hget', 'k', 'f'), database: 4 });
     expect(moved).toMatchObject({ reply: { kind: 'bytes', bytes: Buffer.from('v') } });
-    // onto itself: it is there
+    // Moving a key onto itself fails because the destination exists.
     await one.write('set', 'k', 'v');
     expect(await one.write('move', 'k', 'k', 'DB', 0)).toBe('0');
     expect(await one.read('exists', 'k')).toBe('1');
   });
 
-  it('del, mdel, exists, persist, ttl run as well', async () => {
+  it('del, mdel, exists, persist, ttl', async () => {
     const one = await open(slow);
     await one.write('mset', 'a', 1, 'b', 2);
     expect(await one.write('del', 'a')).toBe('1');

@@ -1,4 +1,4 @@
-/** Rows of all keys of a database; walks have test/kv/walk.test.ts. */
+/** Keyspace-wide commands. See also test/kv/walk.test.ts. */
 import { describe, expect, it } from 'vitest';
 import { KEYSPACE_SPECS } from '../../../src/common/commands/keyspace.js';
 import { command } from '../driver.js';
@@ -6,7 +6,7 @@ import { noting } from './noting.js';
 
 const { open, coverage } = noting();
 
-describe.each([false, true])('keyspace, rows read slowly: %s', (slow) => {
+describe.each([false, true])('keyspace commands (async loads: %s)', (slow) => {
   it('flush', async () => {
     const one = await open(slow);
     await one.write('mset', 'a', 1, 'b', 2);
@@ -22,7 +22,7 @@ describe.each([false, true])('keyspace, rows read slowly: %s', (slow) => {
     expect(await one.write('flush', 'FOO')).toBe('SYNTAX');
   });
 
-  it('is flushed once: a copy of the request gets the record', async () => {
+  it('deduplicates a retried flush', async () => {
     const one = await open(slow);
     const stamp = one.stamp();
     await one.write('set', 'a', 1);

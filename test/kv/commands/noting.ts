@@ -1,12 +1,12 @@
-/** Drivers that note which rows ran, so that each family's test can say that it left none out. */
+/** Records which commands a test file runs, to check that it covers its whole command family. */
 import { expect, it } from 'vitest';
 import type { CommandSpec } from '../../../src/common/commands/spec.js';
 import { type Arg, Driver } from '../driver.js';
 
 export interface Noting {
-  /** A driver of an empty shard. */
+  /** Opens a driver on an empty shard. */
   open(slow?: boolean): Promise<Driver>;
-  /** Call last: a test that every one of these rows ran. */
+  /** Registers a test that all these commands were run. Call it last. */
   coverage(rows: readonly CommandSpec[]): void;
 }
 
@@ -29,7 +29,7 @@ export function noting(): Noting {
       return driver;
     },
     coverage(rows) {
-      it('has run every row of its family', () => {
+      it('covers every command in the family', () => {
         const left = rows.map((row) => row.name).filter((name) => !exercised.has(name));
         expect(left).toEqual([]);
       });

@@ -1,4 +1,4 @@
-/** Rows of strings beyond the first ones (those are in test/kv/commands.test.ts). */
+/** String commands. See also core.test.ts. */
 import { describe, expect, it } from 'vitest';
 import { STRING_SPECS } from '../../../src/common/commands/strings.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
@@ -6,7 +6,7 @@ import { noting } from './noting.js';
 
 const { open, coverage } = noting();
 
-describe.each([false, true])('strings, rows read slowly: %s', (slow) => {
+describe.each([false, true])('string commands (async loads: %s)', (slow) => {
   it('set compares and keeps the expiry', async () => {
     const one = await open(slow);
     expect(await one.write('set', 'k', 'a', 'IFEQ', 'a')).toBe('unchanged r0');
@@ -139,8 +139,8 @@ describe.each([false, true])('strings, rows read slowly: %s', (slow) => {
   });
 });
 
-describe('the first strings', () => {
-  it('run as well', async () => {
+describe('core string commands', () => {
+  it('work in sequence', async () => {
     const one = await open();
     await one.write('set', 'k', '1');
     await one.write('incr', 'k', 1);

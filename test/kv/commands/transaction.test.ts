@@ -1,4 +1,4 @@
-/** EXEC: watched revisions, commands that see each other, failures that stop nobody. */
+/** EXEC: encoding, WATCH, read-your-writes and per-command failures. */
 import { describe, expect, it } from 'vitest';
 import { decodeExec, encodeExec, type Transaction } from '../../../src/common/commands/exec.js';
 import { resolveRelativeExpiry } from '../../../src/common/commands/expiry.js';
@@ -18,7 +18,7 @@ const watch = (key: string, revision: number, database = 0) => ({
 });
 
 describe('exec', () => {
-  it('keeps plan, keys and arguments', () => {
+  it('round-trips the plan, keys and arguments', () => {
     const commands = [
       { ...command('set', 'k', 'v', 'IFEQ', ''), database: 15 },
       command('mset', ...Array.from({ length: 400 }, (_, i) => i)),
@@ -44,7 +44,7 @@ describe('exec', () => {
     }
   });
 
-  it('lets no door put in what cannot run there', () => {
+  it('rejects commands that cannot run in a transaction', () => {
     const code = (...commands: Command[]) => checkCommand(exec(commands))?.code;
     expect(code(command('scan', '', ''))).toBe('SYNTAX');
     expect(code(exec([command('get', 'k')]))).toBe('SYNTAX');
@@ -64,7 +64,7 @@ describe('exec', () => {
     expect(resolveRelativeExpiry(resolved, 2000 as EpochMs)).toBe(resolved);
   });
 
-  it('runs all, in order, each seeing the ones before', async () => {
+  it('runs commands in order, each seeing earlier writes', async () => {
     const one = await Driver.open();
     const answer = await one.send(
       exec([
@@ -87,7 +87,7 @@ describe('exec', () => {
     expect(await one.send(exec([]))).toBe('[]');
   });
 
-  it('has no more time for large work than a command alone', async () => {
+  it('has the same execution budget as a single command', async () => {
     const one = await Driver.open();
     await one.write('set', 'k', 'x'.repeat(3000));
     await one.write('set', 'map', 'y'.repeat(8 * 1024 * 1024));
@@ -114,7 +114,7 @@ describe('exec', () => {
     expect(await one.send(exec([set], [watch('k', 3)]))).toBe('null');
   });
 
-  it('does nothing when a watched key came and went, also around a flush of the database', async () => {
+  it('aborts if a watched key was created and then deleted or flushed', async () => {
     const one = await Driver.open();
     const mark = async (key: string): Promise<number> =>
       Number(/^\[(\d+)\]$/.exec(await one.read('rev', key))?.[1]);
@@ -133,7 +133,7 @@ describe('exec', () => {
     await one.write('flush');
     expect(await exec1('w', gone)).toBe('null');
     const flushed = await mark('w');
-    // due, but not yet removed: neither what it was nor what it will be
+    // An expired key that is not yet deleted has its own watch revision.
     await one.write('set', 'w', '3', 'PXAT', 1);
     expect(await exec1('w', flushed)).toBe('null');
     const due = await mark('w');
@@ -142,7 +142,7 @@ describe('exec', () => {
     expect(await exec1('w', due)).toBe('null');
   });
 
-  it('is answered once: a copy gets the record of any bucket it touched', async () => {
+  it('deduplicates a retry using any bucket it touched', async () => {
     const one = await Driver.open();
     const made = exec([command('incr', 'a', 1), command('incr', 'b', 1)]);
     const stamp = one.stamp();
@@ -150,7 +150,7 @@ describe('exec', () => {
     expect(await one.send(made, stamp)).toBe('[1, 1]');
     expect(await one.read('get', 'a')).toBe('1 r1 forever');
     one.state.flush();
-    // The mark, and a record for each bucket.
+    // The watermark, plus one record per bucket.
     expect(one.state.sessionRows()).toHaveLength(3);
     const after = await one.restart();
     expect(await after.send(made, stamp)).toBe('[1, 1]');
@@ -160,7 +160,7 @@ describe('exec', () => {
     expect(await half.send(made, stamp)).toBe('moved');
   });
 
-  it('is refused whole for a word that only a broken leader can bring', async () => {
+  it('rejects the whole transaction if one command is malformed', async () => {
     const one = await Driver.open();
     expect(
       await one.send(exec([command('set', 'a', '1'), command('set', 'b', '1', 'PX', 5)])),

@@ -12,7 +12,7 @@ import { noting } from './noting.js';
 
 const { open, coverage } = noting();
 
-describe.each([false, true])('values, rows read slowly: %s', (slow) => {
+describe.each([false, true])('value commands (async loads: %s)', (slow) => {
   it('dump, restore', async () => {
     const one = await open(slow);
     expect(await one.read('dump', 'k')).toBe('null');
@@ -27,7 +27,7 @@ describe.each([false, true])('values, rows read slowly: %s', (slow) => {
     expect(await one.write('restore', 'new', payload, 'REPLACE')).toBe('BAD_PAYLOAD');
   });
 
-  it('dump, restore of a hash, deadlines of its fields with it', async () => {
+  it('dump, restore of a hash with field expiries', async () => {
     const one = await open(slow);
     const { time } = one;
     await one.write('hset', 'h', 'f', 'v', 'g', '12', '', '\x00\xff');
@@ -44,14 +44,14 @@ describe.each([false, true])('values, rows read slowly: %s', (slow) => {
       `[${time + 50}, ${time + 9_000}, -1]`,
     );
     expect(await one.read('dump', 'new')).toBe(payload.toString('latin1'));
-    // it replaces a string, and the hash that was there with all its fields
+    // REPLACE overwrites a string, or a hash with all its fields.
     await one.write('set', 's', 'x');
     expect(await one.write('restore', 's', plain, 'REPLACE')).toBe('1');
     await one.write('hset', 'new', 'old', 'x');
     expect(await one.write('restore', 'new', plain, 'REPLACE')).toBe('1');
     expect(await one.read('hpttl', 'new', 'f', 'g', 'old')).toBe('[-1, -1, -2]');
     expect(await one.read('expiretime', 'new')).toBe('-1');
-    // fields that are due by then do not come
+    // Expired fields are not restored.
     one.time += 100;
     await one.advance();
     expect(await one.write('restore', 'late', payload)).toBe('1');
@@ -106,7 +106,7 @@ describe.each([false, true])('values, rows read slowly: %s', (slow) => {
   });
 });
 
-/** With a right checksum. */
+/** Appends the RDB version and a valid checksum. */
 function sealed(body: Uint8Array, version = 10): Buffer {
   const summed = Buffer.concat([body, Buffer.of(version, 0)]);
   const checksum = Buffer.alloc(8);
@@ -141,7 +141,7 @@ const anyHash = fc.uniqueArray(anyField, {
 });
 
 describe('dumps', () => {
-  it('come back as they went, and nothing else does', () => {
+  it('round-trip and detect corruption', () => {
     expect(crc64(bytes('123456789'))).toBe(0xe9c6d914c4b8d9can);
     const dumps = fc.oneof(
       fc
@@ -165,7 +165,7 @@ describe('dumps', () => {
     );
   });
 
-  it('with a right checksum and anything in them are read or refused', () => {
+  it('with a valid checksum and arbitrary contents are decoded or rejected', () => {
     const form = fc.constantFrom(0, 1, 4, 9, 13, 16, 24, 25, 255);
     const cut = anyHash.chain((fields) =>
       fc.tuple(fc.nat(), fc.uint8Array({ maxLength: 6 })).map(([at, noise]) => {
@@ -196,8 +196,8 @@ describe('dumps', () => {
     }
   });
 
-  it('say of packed strings what they come to, and no more is allocated for them', () => {
-    // 200 copies of three bytes, as LZF has them; then one that claims 8 MiB, and many of them
+  it('limit the memory allocated for compressed strings', () => {
+    // An LZF string that expands to 267 bytes, then one with a false length, then too many of them.
     const packed = Buffer.of(2, 97, 98, 99, 0xe0, 255, 2);
     const string = (length: number) => {
       const claims = Buffer.alloc(5, 0x80);
@@ -216,7 +216,7 @@ describe('dumps', () => {
     expect(restoreValue(sealed(body))).toMatch(/^(BAD_FORMAT|TOO_LARGE)$/);
   });
 
-  it('of Redis 7 have listpacks: integers of each size, strings, deadlines', () => {
+  it('decode Redis 7 listpacks with integers, strings and expiries', () => {
     const value = (...rest: number[]) => listpack([0x81, 102, 2], rest);
     const read = (pack: Buffer) => {
       const found = restoreValue(sealed(Buffer.concat([Buffer.of(16), lengthAnd(pack)])));
@@ -232,7 +232,7 @@ describe('dumps', () => {
     expect(read(value(0xf4, 0, 0, 0, 0, 0, 0, 0, 0x80, 9))).toEqual(['-9223372036854775808']);
     expect(read(value(0xe0, 2, 97, 98, 4))).toEqual(['ab']);
     expect(read(value(0xf0, 2, 0, 0, 0, 97, 98, 7))).toEqual(['ab']);
-    // a wrong length behind, an odd count, the same field twice, nothing, an element cut off
+    // Bad backlen, odd element count, duplicate field, empty listpack and truncated elements.
     const wrong = [value(7, 2), listpack([7, 1]), listpack([7, 1], [7, 1], [7, 1], [7, 1])];
     for (const pack of [
       ...wrong,

@@ -8,12 +8,12 @@ const integers = (count: number): Reply => ({
   items: Array.from({ length: count }, (_, i) => ({ kind: 'integer', value: BigInt(i) })),
 });
 
-describe('what is kept of a reply', () => {
-  it('is all of what a common transaction answers', () => {
+describe('retainReply', () => {
+  it('retains the full reply of a typical transaction', () => {
     expect(retainReply(integers(5_000), false)).toEqual(integers(5_000));
   });
 
-  it('is only that it was done, of a list beyond the bound and when there is no room', () => {
+  it('drops the payload if a list is too large or the table is full', () => {
     const items = [{ kind: 'bytes', bytes: Buffer.alloc(MAX_CACHED_LIST_REPLY_BYTES) }] as const;
     expect(retainReply({ kind: 'list', items }, false)).toEqual({ kind: 'applied' });
     expect(retainReply({ kind: 'bytes', bytes: Buffer.alloc(1) }, true)).toEqual({
@@ -25,7 +25,7 @@ describe('what is kept of a reply', () => {
     });
   });
 
-  it('owns its bytes', () => {
+  it('copies the reply bytes', () => {
     const value = Buffer.from('value');
     const kept = retainReply({ kind: 'bytes', bytes: value }, false);
     value.fill(0);

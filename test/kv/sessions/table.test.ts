@@ -1,4 +1,4 @@
-/** What a shard's table of sessions holds in memory, and who goes when the horizon passes. */
+/** Memory use and eviction in the session table. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { DedupRecord } from '../../../src/kv/sessions/session.js';
@@ -16,8 +16,8 @@ const partAt = (firstAttempt: number): DedupRecord => ({
   next: null,
 });
 
-describe('the list of seconds', () => {
-  it('has a session once, however long it writes', () => {
+describe('the expiry schedule', () => {
+  it('holds one entry per session, however long it is active', () => {
     const table = open();
     const clients = Array.from({ length: 20 }, (_, i) =>
       table.create(session(`client ${i}`), 1, at(0)),
@@ -31,7 +31,7 @@ describe('the list of seconds', () => {
     expect(table.scheduledCount).toBe(clients.length);
   });
 
-  it('finds all that the horizon passes, and nothing else', () => {
+  it('evicts exactly what is older than the horizon', () => {
     const step = fc.record({
       name: fc.constantFrom('a', 'b', 'c'),
       what: fc.constantFrom('record', 'record', 'mark', 'horizon'),
@@ -40,7 +40,7 @@ describe('the list of seconds', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const table = open();
-        // What keeps a session alive, in no order at all.
+        // The model: the unordered records and watermarks that keep sessions alive.
         let signs: { name: string; time: number; isRecord: boolean }[] = [];
         let horizon = at(0);
         for (const [sequence, { name, what, ahead }] of steps.entries()) {

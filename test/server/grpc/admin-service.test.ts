@@ -1,4 +1,7 @@
-/** Administrative calls of other people's clients: proto/admin.proto promises each an `Error`. */
+/**
+ * Malformed admin requests from third-party clients must get the error trailer of
+ * proto/admin.proto.
+ */
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { ADMIN_METHODS, ERROR_TRAILER } from '../../../src/rpc/codec/client/admin.js';
@@ -43,14 +46,14 @@ it.each([
   ['startJob', 'no job', json('{"request":"r","job":null,"timeoutMs":1}')],
   ['status', 'a number that is cut off', Buffer.from([0x08])],
   ['watchJob', 'a field that is cut off', Buffer.from([0x0a, 0x7f])],
-] as const)('%s with %s is told to be wrong', async (name, _what, request) => {
+] as const)('%s with %s fails with a usage error', async (name, _what, request) => {
   const error = (await ask(name, request)) as ServiceError;
   expect(error.code).toBe(status.INVALID_ARGUMENT);
   const [trailer] = error.metadata.get(ERROR_TRAILER);
   expect(decodeError(trailer as Buffer)).toMatchObject({ code: 'USAGE', kind: 'usage' });
 });
 
-it('what can be read is answered', async () => {
+it('serves a well-formed request', async () => {
   const reply = await ask('balance', json('{"verb":"pause","timeoutMs":1000}'));
   expect(ADMIN_METHODS.balance.response.decode(reply as Buffer)).toMatchObject({ paused: true });
 });

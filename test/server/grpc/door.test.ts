@@ -1,4 +1,4 @@
-/** Strangers at the gRPC door, scenarios 99 and 101 among them. */
+/** Limits, malformed input and shutdown of the gRPC server. */
 import http2 from 'node:http2';
 import net from 'node:net';
 import {
@@ -80,8 +80,8 @@ const request = (id: number, name: string, args: readonly Uint8Array[]): WireReq
 });
 const get = (id: number, key = 'k') => request(id, 'get', [Buffer.from(key)]);
 
-describe('the gRPC door', () => {
-  it('takes the port it is given and says when another has it', async () => {
+describe('GrpcServer', () => {
+  it('binds its port and reports a port conflict', async () => {
     const node = await fakeNode();
     await expect(startFakeNode({ listen: node.address })).rejects.toMatchObject({
       code: 'PORT_TAKEN',
@@ -89,7 +89,7 @@ describe('the gRPC door', () => {
     expect(node.address).toMatch(/^127\.0\.0\.1:[1-9]\d+$/);
   });
 
-  it('opens with the topology and tells its changes', async () => {
+  it('sends the topology on connect and on every change', async () => {
     const node = await fakeNode();
     const raw = open(node);
     await until(() => raw.topologies === 1);
@@ -97,7 +97,7 @@ describe('the gRPC door', () => {
     await until(() => raw.topologies === 2);
   });
 
-  it('answers in the order things happen, each to its id', async () => {
+  it('matches out-of-order replies by ID', async () => {
     const node = await fakeNode();
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(9), request(4, 'get', []), get(5)]));
@@ -107,7 +107,7 @@ describe('the gRPC door', () => {
     expect(raw.answers.get(5)).toEqual({ kind: 'null' });
   });
 
-  it('ends a stream that carries no frames, and nothing of it has run', async () => {
+  it('ends a stream on a malformed frame without running it', async () => {
     const lines: unknown[] = [];
     const node = await fakeNode({ warn: (fields) => void lines.push(fields) });
     const noise = [
@@ -130,7 +130,7 @@ describe('the gRPC door', () => {
     expect(lines.slice(1)).toEqual([{ address: '127.0.0.1', more: noise.length - 1 }]);
   });
 
-  it('closes a connection that sends broken frames again and again', async () => {
+  it('closes a connection that repeatedly sends malformed frames', async () => {
     const node = await fakeNode();
     const channel = new Client(node.address, credentials.createInsecure());
     ends.push(() => channel.close());
@@ -151,7 +151,7 @@ describe('the gRPC door', () => {
     await until(() => raw.answers.size === 1);
   });
 
-  it('ends a stream whose frame breaks off behind requests that still wait', async () => {
+  it('ends a stream when a later slice of a frame is truncated', async () => {
     const node = await fakeNode({ limits: { inFlight: 10 } });
     const gets = Array.from({ length: 15 }, (_, i) => get(i + 1));
     const raw = open(node);
@@ -161,7 +161,7 @@ describe('the gRPC door', () => {
     await until(() => node.watchers === 0);
   });
 
-  it('refuses a message over the limit before it is all there', async () => {
+  it('rejects an oversized message', async () => {
     const node = await fakeNode();
     const raw = open(node);
     raw.call.write(
@@ -171,7 +171,7 @@ describe('the gRPC door', () => {
     expect(node.requests).toEqual([]);
   });
 
-  it('takes a request of exactly the limit', async () => {
+  it('accepts a request at the size limit', async () => {
     const node = await fakeNode();
     const half = Buffer.alloc(MAX_REQUEST_BYTES / 2 - 33, 'v');
     const args = [Buffer.from('a'), half, Buffer.from('b'), half];
@@ -181,7 +181,7 @@ describe('the gRPC door', () => {
     expect(raw.answers.get(1)).toEqual({ kind: 'integer', value: 2n });
   });
 
-  it('bytes that are no HTTP/2 at all end their own connection only', async () => {
+  it('closes only the offending connection on non-HTTP/2 input', async () => {
     const node = await fakeNode();
     const port = Number(node.address.split(':')[1]);
     const socket = net.connect(port, '127.0.0.1');
@@ -194,7 +194,7 @@ describe('the gRPC door', () => {
     await until(() => raw.answers.size === 1);
   });
 
-  it('an unknown method is told so, and reflection is off', async () => {
+  it('returns UNIMPLEMENTED for unknown methods and reflection', async () => {
     const node = await fakeNode();
     const session = http2.connect(`http://${node.address}`);
     ends.push(() => session.destroy());
@@ -217,7 +217,7 @@ describe('the gRPC door', () => {
     }
   });
 
-  it('a client that vanishes mid-reply leaves nothing behind', async () => {
+  it('cleans up after a client that disconnects with requests in flight', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
     node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
@@ -235,7 +235,7 @@ describe('the gRPC door', () => {
     await until(() => next.answers.size === 1);
   });
 
-  it('half-closing is no hanging up: what was asked is answered', async () => {
+  it('replies to pending requests after a half-close', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
     node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
@@ -249,7 +249,7 @@ describe('the gRPC door', () => {
     expect(raw.answers.size).toBe(1);
   });
 
-  it('is not read from beyond the requests that may wait', async () => {
+  it('stops reading at the in-flight limit', async () => {
     const node = await fakeNode({ limits: { inFlight: 10 } });
     const held: (() => void)[] = [];
     node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
@@ -266,7 +266,7 @@ describe('the gRPC door', () => {
     }
   });
 
-  it('a client that does not read is not read from, and what it asks is not piled up', async () => {
+  it('applies back-pressure to a client that does not read', async () => {
     const node = await fakeNode({ limits: { unsentBytes: 4 * 2 ** 20 } });
     node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2 ** 20) }));
     const raw = open(node);
@@ -285,7 +285,7 @@ describe('the gRPC door', () => {
     for (const one of refused) expect((one as RkvError).code).toBe('OVERLOADED');
   });
 
-  it('a reply over the limit becomes an error that says what to do', async () => {
+  it('turns an oversized read reply into a LIMIT error', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
     node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
     const raw = open(node);
@@ -294,7 +294,7 @@ describe('the gRPC door', () => {
     expect((raw.answers.get(1) as RkvError).code).toBe('LIMIT');
   });
 
-  it('of a write it becomes the news that it was applied', async () => {
+  it('reports a write with an oversized reply as applied', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
     node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
     const raw = open(node);
@@ -305,14 +305,14 @@ describe('the gRPC door', () => {
     expect(raw.answers.get(1)).toEqual({ kind: 'applied' });
   });
 
-  it('has a limit of streams', async () => {
+  it('limits the number of streams', async () => {
     const node = await fakeNode({ limits: { streams: 2 } });
     const [first, second] = [open(node), open(node)];
     await until(() => first.topologies + second.topologies === 2);
     expect((await open(node).ended)?.code).toBe(status.RESOURCE_EXHAUSTED);
   });
 
-  it('has a limit of connections, also of those that ask nothing', async () => {
+  it('limits the number of connections, including idle ones', async () => {
     const lines: unknown[] = [];
     const limits = { connections: 2 };
     const node = await fakeNode({ limits, warn: (_, line) => void lines.push(line) });
@@ -320,7 +320,7 @@ describe('the gRPC door', () => {
       const session = http2.connect(`http://${node.address}`);
       ends.push(() => session.destroy());
       session.on('error', () => undefined);
-      // The first settings come from a server that has taken the connection.
+      // The server sends SETTINGS only if it accepted the connection.
       await new Promise((resolve) =>
         session.once('remoteSettings', resolve).once('close', resolve),
       );
@@ -332,13 +332,13 @@ describe('the gRPC door', () => {
     expect((await open(node).ended)?.code).toBe(status.UNAVAILABLE);
     expect(lines).toEqual(['too many client connections']);
     idle[0]?.destroy();
-    // The door hears of it a little later.
+    // The server notices the disconnect asynchronously.
     let next = await connect();
     while (next.destroyed) next = await connect();
     expect(next.closed).toBe(false);
   });
 
-  it('closing answers what is in flight and refuses the rest', async () => {
+  it('finishes in-flight requests and rejects new ones during shutdown', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
     node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
@@ -355,7 +355,7 @@ describe('the gRPC door', () => {
     expect(raw.answers.get(1)).toEqual({ kind: 'null' });
   });
 
-  it('closing lets no new client in', async () => {
+  it('rejects new streams during shutdown', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
     node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));

@@ -1,4 +1,3 @@
-/** Buckets that a client names are the router's business; elsewhere the words are data. */
 import { describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
 import type { MonoMs } from '../../../src/common/ids.js';
@@ -12,8 +11,8 @@ const request = (name: string, ...words: string[]) => ({
   deadline: 1 as MonoMs,
 });
 
-describe('the part of a command', () => {
-  it('is taken from a scan', () => {
+describe('extractBucketRange', () => {
+  it('extracts the range from a scan', () => {
     expect(
       extractBucketRange(request('scan', '', '', 'KEYSONLY', 'FIRST', '16', 'LAST', '31')),
     ).toEqual({
@@ -29,7 +28,7 @@ describe('the part of a command', () => {
     request('scan', '', '', 'FIRST', '16', 'LAST', '256'),
     request('scan', '', '', 'FIRST', '16', 'LAST', '3'),
     request('scan', '', '', 'FIRST', '-1', 'LAST', '3'),
-  ])('%j is as it was', (one) => {
+  ])('leaves %j unchanged', (one) => {
     expect(extractBucketRange(one)).toBe(one);
   });
 });

@@ -1,4 +1,4 @@
-/** What one client's stream runs in a turn: a frame can hold more than a node may do at once. */
+/** Slicing and flow control of large frames. */
 import { describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
@@ -29,7 +29,7 @@ const frameOf = (count: number): Buffer =>
   );
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
-/** A stream whose turns the test ends. Looking at a request takes `costMs`. */
+/** Opens a stream with a manually driven event loop. Validating a request takes `costMs`. */
 function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
   const clock = manualClock();
   const gate = createValidator();
@@ -83,7 +83,7 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
   const answerAll = (): void => {
     for (const answer of held.splice(0)) answer();
   };
-  /** Until nothing is left to do; how many turns that took. */
+  /** Returns the number of iterations needed. */
   const settle = (): number => {
     let count = 0;
     for (; turns.length > 0 || held.length > 0; count++) {
@@ -96,14 +96,14 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
 }
 
 describe('a frame of many requests', () => {
-  it('of a usual size runs in the turn it came in', () => {
+  it('runs in one iteration if it is of typical size', () => {
     const { stream, seen, state } = open();
     stream.onFrame(frameOf(1000));
     expect(seen).toEqual(upTo(1000));
     expect(state.paused).toBe(false);
   });
 
-  it('runs as far as requests may be in flight, and on as they are answered', () => {
+  it('pauses at the in-flight limit and resumes as requests complete', () => {
     const { stream, seen, answered, state, endTurn, settle } = open({ inFlight: 100 });
     stream.onFrame(frameOf(1000));
     endTurn();
@@ -115,7 +115,7 @@ describe('a frame of many requests', () => {
     expect(state.paused).toBe(false);
   });
 
-  it('runs as far as bytes may be in flight', () => {
+  it('pauses at the in-flight byte limit', () => {
     const { stream, seen, settle } = open({ inFlightBytes: 1 });
     stream.onFrame(frameOf(1000));
     expect(seen.length).toBeLessThan(500);
@@ -123,7 +123,7 @@ describe('a frame of many requests', () => {
     expect(seen).toEqual(upTo(1000));
   });
 
-  it('leaves the rest of the turn to others', () => {
+  it('yields after its time slice', () => {
     const { stream, seen, state, endTurn, settle } = open({}, 0.05);
     stream.onFrame(frameOf(5000));
     const first = seen.length;
@@ -137,7 +137,7 @@ describe('a frame of many requests', () => {
     expect(state.paused).toBe(false);
   });
 
-  it('that are all refused counts as well', () => {
+  it('is throttled even if all requests are rejected', () => {
     const empty = Buffer.alloc(2 * 2000, Buffer.from([0x12, 0]));
     const slow = open({}, 0.05);
     slow.stream.onFrame(empty);
@@ -153,7 +153,7 @@ describe('a frame of many requests', () => {
     expect(answered).toHaveLength(2000);
   });
 
-  it('is answered to its end when the client has said all', () => {
+  it('is completed after a half-close', () => {
     const { stream, answered, state, endTurn, answerAll, settle } = open({ inFlight: 100 });
     stream.onFrame(frameOf(250));
     stream.onHalfClosed();
@@ -167,7 +167,7 @@ describe('a frame of many requests', () => {
     expect(state.ended).toBe(true);
   });
 
-  it('is refused from where it was when the node stops', () => {
+  it('has its remaining requests rejected during shutdown', () => {
     const { stream, seen, answered, settle } = open({ inFlight: 100 });
     stream.onFrame(frameOf(250));
     stream.startDraining();
@@ -177,7 +177,7 @@ describe('a frame of many requests', () => {
     expect(stream.idle).toBe(true);
   });
 
-  it('is forgotten with its stream', () => {
+  it('is discarded when the stream closes', () => {
     const { stream, seen, settle } = open({ inFlight: 100 });
     stream.onFrame(frameOf(250));
     stream.onClose();
@@ -186,7 +186,7 @@ describe('a frame of many requests', () => {
     expect(seen).toEqual(upTo(100));
   });
 
-  it('runs up to a slice that cannot be read, and nothing behind it', () => {
+  it('stops at the first malformed slice', () => {
     const { stream, seen, broken, settle } = open({ inFlight: 100 });
     const damaged = Buffer.from([0x12, 2, 0x08, 0xff]);
     const whole = frameOf(150);

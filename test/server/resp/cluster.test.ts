@@ -1,4 +1,7 @@
-/** Cluster discovery and MOVED: node 1 of three leads shard 1, node 2 shard 2, nobody shard 3. */
+/**
+ * Cluster discovery and MOVED. Node 1 leads shard 1, node 2 leads shard 2, and shard 3 has no
+ * leader.
+ */
 import { afterEach, describe, expect, it } from 'vitest';
 import { startRespServer } from '../../../src/server/resp/server.js';
 import { doorOptions, FakeRouter, SHARDS, startFakeDoor } from './support/fake-door.js';
@@ -24,11 +27,11 @@ async function open() {
 const ELSEWHERE = 'foo';
 /** Slot 5061: shard 1, led here. */
 const HERE = 'bar';
-/** Slot 15495: shard 3, led by nobody that is known. */
+/** Slot 15495: shard 3, which has no known leader. */
 const NOBODY = 'a';
 
 describe('discovery', () => {
-  it('is answered alike on both listeners', async () => {
+  it('gives the same replies on both listeners', async () => {
     const { plain, cluster } = await open();
     const slots = (await plain.ask('CLUSTER', 'SLOTS')) as Plain[][];
     expect(slots).toEqual(await cluster.ask('CLUSTER', 'SLOTS'));
@@ -41,7 +44,7 @@ describe('discovery', () => {
     expect(nodes.split('\n')[0]).toBe(
       `${id} 127.0.0.1:7414@17414 myself,master - 0 0 1 connected 0-8191`,
     );
-    // of a node that listens everywhere: where its peers reach it
+    // A node with a wildcard listener is advertised by its peer host.
     expect(nodes.split('\n')[2]).toMatch(
       / 10\.0\.0\.3:7434@17434 master,fail - 0 0 3 disconnected/,
     );
@@ -66,9 +69,9 @@ describe('discovery', () => {
     expect(await plain.ask('CLUSTER', 'MEET', '1.1.1.1', '1')).toMatch(/^-ERR .*rkv node add$/);
   });
 
-  it('has a node as a master or as a replica: clients keep one role for each', async () => {
+  it('never lists a node as both master and replica', async () => {
     const portsOf = async (leaders: readonly number[]): Promise<Plain[][]> => {
-      const options = doorOptions(new FakeRouter('by-hand'));
+      const options = doorOptions(new FakeRouter('manual'));
       const shards = SHARDS.map((shard, i) => ({ ...shard, leader: leaders[i] ?? null }));
       const node = { ...options.node, shards: () => shards };
       const door = await startRespServer({ ...options, node });
@@ -79,9 +82,9 @@ describe('discovery', () => {
       return slots.map((run) => run.slice(2).map((one) => (one as Plain[])[1] as Plain));
     };
     expect(await portsOf([1, 2, 3])).toEqual([[7414], [7424], [7434]]);
-    // One that is given a shard back must not have been a replica of its leader.
+    // A node that may lead a shard again must not be listed as a replica.
     expect(await portsOf([1, 2, 2])).toEqual([[7414], [7424]]);
-    // Whoever knows node 1 alone is lost without it.
+    // With a single master, clients need the replicas to fail over.
     expect(await portsOf([1, 1, 1])).toEqual([[7414, 7424, 7434]]);
   });
 
@@ -94,7 +97,7 @@ describe('discovery', () => {
     expect(await cluster.ask('SELECT', '1')).toBe('-ERR SELECT is not allowed in cluster mode');
   });
 
-  it('keeps the keys of cluster clients where they can see them', async () => {
+  it('restricts cluster clients to database 0', async () => {
     const { cluster } = await open();
     const noMove = '-ERR MOVE is not allowed in cluster mode';
     await cluster.ask('SET', HERE, '1');
@@ -109,7 +112,7 @@ describe('discovery', () => {
 });
 
 describe('MOVED', () => {
-  it('is for cluster clients alone, and for keys that another node leads', async () => {
+  it('is sent only to cluster clients, for keys led by another node', async () => {
     const { plain, cluster } = await open();
     const moved = '-MOVED 12182 127.0.0.1:7424';
     expect(await plain.ask('SET', ELSEWHERE, '1')).toBe('+OK');
@@ -121,7 +124,7 @@ describe('MOVED', () => {
     expect(await cluster.ask('PING')).toBe('+PONG');
   });
 
-  it('READONLY lets a replica here answer reads, not writes', async () => {
+  it('is skipped for reads of a local replica after READONLY', async () => {
     const { cluster } = await open();
     expect(await cluster.ask('READONLY')).toBe('+OK');
     expect(await cluster.ask('GET', ELSEWHERE)).toBeNull();
@@ -131,7 +134,7 @@ describe('MOVED', () => {
     expect(await cluster.ask('ASKING')).toBe('+OK');
   });
 
-  it('sends WATCH away, too, and nobody who watches: the watch would stay behind', async () => {
+  it('redirects WATCH, but not a client that is already watching', async () => {
     const options = doorOptions(new FakeRouter(() => 0));
     const leads = new Map([[ELSEWHERE, 2]]);
     const leaderOf = () => leads.get(ELSEWHERE) ?? null;
@@ -149,7 +152,7 @@ describe('MOVED', () => {
     expect(await client.ask('GET', ELSEWHERE)).toBe(moved);
   });
 
-  it('inside MULTI spoils the transaction', async () => {
+  it('aborts an open transaction', async () => {
     const { cluster } = await open();
     const replies = await cluster.pipeline([['MULTI'], ['SET', ELSEWHERE, '1'], ['EXEC']]);
     expect(replies).toEqual([

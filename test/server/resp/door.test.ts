@@ -1,4 +1,4 @@
-/** Strangers, bounds and hostile bytes at the Redis door: scenarios 97, 99, 101. */
+/** Limits, malformed input and error replies of the RESP server. */
 import { once } from 'node:events';
 import { connect as connectSocket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -33,8 +33,8 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
-describe('the Redis door', () => {
-  it('says which port another process has', async () => {
+describe('RespServer', () => {
+  it('reports a port conflict', async () => {
     const { fake } = await open();
     const { startRespServer } = await import('../../../src/server/resp/server.js');
     const options = { listen: fake.address, listenCluster: null } as Parameters<
@@ -45,7 +45,7 @@ describe('the Redis door', () => {
     });
   });
 
-  it('takes so many connections and tells one more that there is no room', async () => {
+  it('rejects connections over the limit', async () => {
     const { fake, client } = await open(undefined, { connections: 2 });
     const second = await connect(fake);
     expect(await second.ask('PING')).toBe('+PONG');
@@ -64,7 +64,7 @@ describe('the Redis door', () => {
     ['*99999999999\r\n', '-ERR Protocol error: invalid multibulk length'],
     ['*1\r\n:3\r\n', "-ERR Protocol error: expected '$', got ':'"],
     ['GET "open\r\n', '-ERR Protocol error: unbalanced quotes in request'],
-  ])('%j is answered, and the connection closed', async (bytes, error) => {
+  ])('replies to %j with an error and closes the connection', async (bytes, error) => {
     const { client } = await open();
     client.send(`PING\r\n${bytes}`);
     expect(plain(await client.next())).toBe('+PONG');
@@ -72,7 +72,7 @@ describe('the Redis door', () => {
     await client.whenClosed();
   });
 
-  it('a client that keeps its half open after that loses its place all the same', async () => {
+  it('frees the slot of a client that stays half-open after a protocol error', async () => {
     const { fake, client } = await open();
     const stubborn = connectSocket({
       port: Number(fake.address.split(':')[1]),
@@ -90,7 +90,7 @@ describe('the Redis door', () => {
     while ((await clients()) > 1) await new Promise((resolve) => setImmediate(resolve));
   });
 
-  it('CONFIG SET timeout closes who is idle', async () => {
+  it('closes idle clients after CONFIG SET timeout', async () => {
     const { fake, client } = await open();
     const idle = await connect(fake);
     await client.ask('CONFIG', 'SET', 'timeout', '1');
@@ -101,8 +101,8 @@ describe('the Redis door', () => {
     expect(await client.ask('CONFIG', 'SET', 'timeout', '0')).toBe('+OK');
   });
 
-  it('an error in the bytes is told behind the answers of what came before', async () => {
-    const { fake, client } = await open('by-hand');
+  it('sends a protocol error after the pending replies', async () => {
+    const { fake, client } = await open('manual');
     client.send('SET a 1\r\nGET a\r\n*1\r\n:3\r\n');
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
@@ -114,7 +114,7 @@ describe('the Redis door', () => {
     await client.whenClosed();
   });
 
-  it('keeps keys of any bytes apart, the names of JavaScript objects too', async () => {
+  it('supports binary keys and JavaScript prototype names', async () => {
     const { client } = await open();
     const keys: (string | Buffer)[] = ['', '__proto__', 'constructor', 'a\r\nb'];
     for (let byte = 0; byte < 256; byte++) keys.push(Buffer.from([byte]));
@@ -124,7 +124,7 @@ describe('the Redis door', () => {
     expect(values).toEqual(keys.map((_, i) => `${i}`));
   });
 
-  it('a value over the limit is refused and the connection goes on, 64 MB too', async () => {
+  it('rejects oversized values up to 64 MiB without closing the connection', async () => {
     const { client, fake } = await open();
     const exact = Buffer.alloc(MAX_VALUE_BYTES, 7);
     expect(await client.ask('SET', 'k', exact)).toBe('+OK');
@@ -137,18 +137,18 @@ describe('the Redis door', () => {
     expect(fake.router.executed).toBe(2);
   });
 
-  it('200,000 arguments are one command', async () => {
+  it('accepts a data command with 200,000 arguments', async () => {
     const { client } = await open();
     const pairs = Array.from({ length: 200_000 }, (_, i) => `k${i}`);
     expect(await client.askAll(['MSET', ...pairs])).toBe('+OK');
     expect(await client.askAll(['DEL', ...pairs])).toBe(100_000);
     expect(await client.askAll(['NOSUCH', ...pairs])).toMatch(/^-ERR unknown command 'NOSUCH'/);
-    // but none that the node would read alone, and at once
+    // Local commands have a lower limit.
     expect(await client.askAll(['INFO', ...pairs])).toMatch(/^-ERR too many arguments for 'info'/);
   });
 
-  it('a client that goes while its answers are under way is no event', async () => {
-    const { fake, client } = await open('by-hand');
+  it('tolerates a client that disconnects with commands in flight', async () => {
+    const { fake, client } = await open('manual');
     client.send('SET a 1\r\nGET b\r\nGET a\r\n');
     await until(() => fake.router.held.length === 2);
     client.socket.resetAndDestroy();
@@ -163,13 +163,13 @@ describe('the Redis door', () => {
     expect(await other.ask('PING')).toBe('+PONG');
   });
 
-  it('a client that does not read is not read from, and loses nothing', async () => {
+  it('applies back-pressure to a slow reader without losing replies', async () => {
     const { fake, client } = await open(undefined, { unsentBytes: MIB });
     expect(await client.ask('SET', 'big', Buffer.alloc(256 * 1024, 1))).toBe('+OK');
     client.socket.pause();
     const wanted = 400;
     client.send('GET big\r\n'.repeat(wanted));
-    // as many as fit the sockets' own buffers and the limit, then nothing more is asked
+    // Wait until the socket buffers and the unsent limit are full.
     let before = -1;
     while (before !== fake.router.executed) {
       before = fake.router.executed;
@@ -183,8 +183,8 @@ describe('the Redis door', () => {
     }
   });
 
-  it('a client whose answers pile up beyond the limit is closed', async () => {
-    const { fake, client } = await open('by-hand', { unsentBytes: MIB, outputBytes: 8 * MIB });
+  it('closes a client that exceeds the output limit', async () => {
+    const { fake, client } = await open('manual', { unsentBytes: MIB, outputBytes: 8 * MIB });
     const watcher = await connect(fake);
     client.socket.pause();
     client.send('GET a\r\n'.repeat(64));
@@ -198,7 +198,7 @@ describe('the Redis door', () => {
     expect(fake.router.executed).toBe(16);
   });
 
-  it('so is a monitor that does not read', async () => {
+  it('closes a monitor that does not read', async () => {
     const { fake, client } = await open(undefined, { outputBytes: MIB });
     const other = await connect(fake);
     expect(await client.ask('MONITOR')).toBe('+OK');
@@ -209,7 +209,7 @@ describe('the Redis door', () => {
     while (!closed.test(String(await other.ask('INFO', 'stats'))));
   });
 
-  it('monitors that do not read have one limit together', async () => {
+  it('shares one output limit among monitors', async () => {
     const { fake, client } = await open(undefined, { outputBytes: 64 * MIB });
     const monitors = [client];
     while (monitors.length < 32) monitors.push(await connect(fake));
@@ -225,12 +225,12 @@ describe('the Redis door', () => {
       await other.ask('SET', 'a', value);
       told += value.length;
     } while (!closed.test(String(await other.ask('INFO', 'stats'))));
-    // each has its share, and what the sockets hold
+    // Each monitor gets its share of the limit, plus the socket buffers.
     expect(told).toBeLessThan(32 * MIB);
   });
 
-  it('stops: what is in flight is answered, what comes later is not taken', async () => {
-    const { fake, client } = await open('by-hand');
+  it('finishes in-flight commands and ignores new ones during shutdown', async () => {
+    const { fake, client } = await open('manual');
     client.send('SET a 1\r\n');
     await until(() => fake.router.held.length === 1);
     const closed = fake.door.close(5000);
@@ -244,7 +244,7 @@ describe('the Redis door', () => {
   });
 });
 
-describe('bad news', () => {
+describe('error replies', () => {
   it.each([
     [
       new RkvError('NO_LEADER', 'shard 3 has no leader', { shard: 3 }),
@@ -262,7 +262,7 @@ describe('bad news', () => {
     [{ kind: 'failed', code: 'OVERFLOW' } as const, /^-ERR increment or decrement would overflow$/],
     [{ kind: 'applied' } as const, /^-ERR the command was applied once/],
   ])('%o', async (answer, text) => {
-    const { fake, client } = await open('by-hand');
+    const { fake, client } = await open('manual');
     const reply = client.ask('INCR', 'a');
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.answer(answer);
@@ -270,15 +270,15 @@ describe('bad news', () => {
     expect(await client.ask('PING')).toBe('+PONG');
   });
 
-  it('too much work is told apart from a value that is too long', async () => {
-    const { fake, client } = await open('by-hand');
+  it('mention the execution budget for expensive commands', async () => {
+    const { fake, client } = await open('manual');
     const reply = client.ask('PFCOUNT', 'a');
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.answer({ kind: 'failed', code: 'TOO_LARGE' });
-    expect(await reply).toMatch(/^-ERR string exceeds .*, or the command asks for too much work/);
+    expect(await reply).toMatch(/^-ERR string exceeds .*, or the command requires too much work/);
   });
 
-  it('line ends of a user’s bytes never end an error', async () => {
+  it('cannot be split by CRLF in user input', async () => {
     const { client } = await open();
     client.send('*2\r\n$8\r\nNO\r\nSUCH\r\n$8\r\na\r\n+OK\r\n\r\n');
     expect(plain(await client.next())).toMatch(/^-ERR unknown command 'NO {2}SUCH', with args/);

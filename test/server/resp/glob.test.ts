@@ -1,4 +1,4 @@
-/** Patterns as Redis has them (util.c, stringmatchlen). */
+/** Redis-compatible glob patterns (stringmatchlen in util.c). */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { toByteKey } from '../../../src/common/bytes.js';
@@ -25,7 +25,7 @@ describe('a pattern', () => {
     ['\\\\', '\\'],
     ['a\\', 'a\\'],
     ['\xff[\x80-\xfe]', '\xff\x90'],
-  ])('%j takes %j', (pattern, text) => {
+  ])('%j matches %j', (pattern, text) => {
     expect(fits(pattern, text)).toBe(true);
   });
 
@@ -38,11 +38,11 @@ describe('a pattern', () => {
     ['\\*', 'x'],
     ['user:[0-9]', 'user:77'],
     ['*a?', 'a'],
-  ])('%j does not take %j', (pattern, text) => {
+  ])('%j does not match %j', (pattern, text) => {
     expect(fits(pattern, text)).toBe(false);
   });
 
-  it('names what all that fits begins with', () => {
+  it('has a literal prefix shared by all matches', () => {
     const startOf = (pattern: string) => toByteKey(literalPrefix(Buffer.from(pattern, 'latin1')));
     expect(startOf('user:*')).toBe('user:');
     expect(startOf('a\\*b?c')).toBe('a*b');
@@ -60,26 +60,26 @@ describe('a pattern', () => {
     );
   });
 
-  it('minds no case when told so', () => {
+  it('can ignore case', () => {
     expect(fits('Get*', 'gETset', true)).toBe(true);
     expect(fits('Get*', 'gETset')).toBe(false);
   });
 
-  it('gives up when a long piece is tried at every character of a long name', () => {
+  it('throws on excessive backtracking', () => {
     const long = 'a'.repeat(16_000);
     expect(() => fits(`*${long}b`, long + long)).toThrow(/takes too long/);
     expect(() => fits(`*${'a'.repeat(200)}b`, long + long)).toThrow(/takes too long/);
     expect(fits('*a*a', long + long)).toBe(true);
   });
 
-  it('is not read when it is longer than any that could fit a key', () => {
+  it('is rejected if it is too long', () => {
     const long = Buffer.alloc(128 * 1024 + 1, '*');
-    expect(() => glob(long)('a')).toThrow(/the pattern has over/);
+    expect(() => glob(long)('a')).toThrow(/the pattern is longer than/);
     expect(literalPrefix(Buffer.alloc(long.length, 'a'))).toHaveLength(0);
     expect(glob(long.subarray(1))('a')).toBe(true);
   });
 
-  it('takes what its own words stand for, stars put in anywhere', () => {
+  it('matches escaped literals separated by stars', () => {
     const word = fc.string({ unit: fc.constantFrom('a', 'b', '*', '?', '[', ']', '-', '^', '\\') });
     fc.assert(
       fc.property(

@@ -1,4 +1,4 @@
-/** Commands on all keys over a machine that has them: what clients make of cursors and counts. */
+/** SCAN, KEYS and DBSIZE through the RESP server, backed by a real state machine. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Router } from '../../../src/cluster/router/types.js';
 import { withBucketRange } from '../../../src/common/commands/buckets.js';
@@ -20,7 +20,7 @@ afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end();
 });
 
-/** One shard has all keys, whichever node of the three is asked. */
+/** Routes every request to one shard that holds all keys. */
 const routerOver = (driver: Driver): Router => ({
   execute({ command, buckets }, done) {
     const one = buckets === undefined ? command : withBucketRange(command, buckets);
@@ -30,7 +30,7 @@ const routerOver = (driver: Driver): Router => ({
   },
 });
 
-/** A page of 1 MiB after the other, without end. */
+/** Returns 1 MiB pages forever. */
 const ENDLESS: Router = {
   execute(_request, done) {
     const key = Buffer.alloc(32 * 1024, 'x');
@@ -61,7 +61,7 @@ async function connectTo(router: Router, nodeId = 1, shards = SHARDS) {
   return { plain: await connect(door.address), cluster: await connect(door.clusterAddress) };
 }
 
-/** All keys as they come; `between` is given the cursor of every page. */
+/** Scans to the end, passing each cursor through `mapCursor`. */
 async function walk(
   client: RespClient,
   words: readonly string[],
@@ -78,27 +78,27 @@ async function walk(
   }
 }
 
-/** As a node that gave out none of the cursors. */
+/** Simulates a node that did not issue the cursors. */
 function forgetCursors(): void {
   for (let i = 1; i <= 4096; i++) cacheCursor({ bucket: 0, after: bytes(i) });
 }
 
 describe('SCAN', () => {
-  it('ends for clients that make a number of the cursor', async () => {
+  it('terminates for clients that parse the cursor as a double', async () => {
     const keys = Array.from({ length: 5000 }, (_, i) => `s:${i}`);
     const { plain } = await open(keys);
     const found = await walk(plain, ['COUNT', '100'], (cursor) => String(Number(cursor)));
     expect(found.sort()).toEqual(keys.sort());
   });
 
-  // Both have the same bucket and the same hash, so one cursor stands for both.
+  // These keys share a bucket and a hash, and therefore a cursor.
   const FIRST = '{one}15672766';
   const SECOND = '{one}215005';
 
   it.each([
-    ['on the node that remembers them', () => undefined],
-    ['on any other', forgetCursors],
-  ])('gives all keys between two with one cursor, and ends: %s', async (_, forget) => {
+    ['cached', () => undefined],
+    ['not cached', forgetCursors],
+  ])('returns all keys and terminates when cursors collide: %s', async (_, forget) => {
     expect(keyHash(bytes(FIRST))).toBe(keyHash(bytes(SECOND)));
     const keys = ['{one}1', FIRST, '{one}18', '{one}19', SECOND, '{one}3', '{one}4'];
     const { plain } = await open(keys);
@@ -111,14 +111,14 @@ describe('SCAN', () => {
     }
   });
 
-  it('gives 128 keys at a time to who does not say how many', async () => {
+  it('returns 128 keys per page by default', async () => {
     const { plain } = await open(Array.from({ length: 200 }, (_, i) => `k${i}`));
     const [cursor, first] = (await plain.ask('SCAN', '0')) as [string, string[]];
     expect(first).toHaveLength(128);
     expect(await plain.ask('SCAN', cursor)).toEqual(['0', expect.any(Array)]);
   });
 
-  it('a cursor that was never given out leads on or ends', async () => {
+  it('tolerates cursors that it never issued', async () => {
     const { plain } = await open(['a', 'b']);
     for (const cursor of ['12345', `${2 ** 53 - 1}`, `${2n ** 53n}`, `${2n ** 64n - 1n}`]) {
       expect(await plain.ask('SCAN', cursor), cursor).toEqual(['0', expect.any(Array)]);
@@ -128,7 +128,7 @@ describe('SCAN', () => {
 });
 
 describe('a cluster client that asks every node', () => {
-  it('finds and counts each key once; a plain one gets all from any', async () => {
+  it('sees each key once, while a standalone client sees all keys on any node', async () => {
     const keys = Array.from({ length: 500 }, (_, i) => `k${i}`);
     const found: Record<string, string[]> = { SCAN: [], KEYS: [] };
     let count = 0;
@@ -149,8 +149,8 @@ describe('a cluster client that asks every node', () => {
   });
 });
 
-describe('a range that gets another leader while a cluster client looks at it', () => {
-  it.each(['SCAN', 'KEYS'])('is looked at to its end: %s', async (command) => {
+describe('a range whose leader changes during a cluster scan', () => {
+  it.each(['SCAN', 'KEYS'])('is scanned to its end: %s', async (command) => {
     const driver = await Driver.open();
     const keys = Array.from({ length: 3000 }, (_, i) => `k${i}`);
     for (const key of keys) await driver.write('set', key, '');
@@ -168,13 +168,13 @@ describe('a range that gets another leader while a cluster client looks at it', 
         ? await walk(cluster, ['COUNT', '100'])
         : ((await cluster.ask('KEYS', '*')) as string[]);
     expect(found.sort()).toEqual(keys.filter((key) => keySlot(bytes(key)) < 8192).sort());
-    // Whoever begins now finds it elsewhere.
+    // A new scan finds the range on its new leader instead.
     expect(await walk(cluster, [])).toEqual([]);
   });
 });
 
-describe('a pattern that begins with a name', () => {
-  it('is looked for where such keys are: SCAN passes the others over, KEYS reads none', async () => {
+describe('a pattern with a literal prefix', () => {
+  it('restricts SCAN and KEYS to keys with that prefix', async () => {
     const keys = Array.from({ length: 900 }, (_, i) => `user:${i % 90}:${i}`);
     const { plain } = await open(keys, 1);
     const wanted = keys.filter((key) => key.startsWith('user:42:')).sort();
@@ -196,14 +196,14 @@ describe('a pattern that begins with a name', () => {
 });
 
 describe('KEYS', () => {
-  it('refuses an answer over its limit, and says what to use', async () => {
+  it('rejects an oversized reply and suggests SCAN', async () => {
     const { plain } = await connectTo(ENDLESS);
     expect(await plain.ask('KEYS', '*')).toMatch(/^-ERR .*SCAN$/);
   });
 });
 
 describe('MATCH', () => {
-  it('gives up a pattern that takes too long on the names it meets', async () => {
+  it('rejects a pattern that takes too long to match', async () => {
     const { plain } = await open(['a'.repeat(32_000)]);
     const slow = `*${'a'.repeat(16_000)}b`;
     expect(await plain.ask('SCAN', '0', 'MATCH', slow)).toMatch(/^-ERR the pattern takes too long/);

@@ -1,4 +1,4 @@
-/** Order of one connection's commands: scenario 88, as far as the door keeps it. */
+/** Ordering and batching of one connection's pipelined commands. */
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { parseTransaction } from '../../../src/common/commands/exec.js';
@@ -43,7 +43,7 @@ const command = fc.oneof(
   fc.tuple(fc.constant('NOSUCH'), key),
 );
 
-/** A router that answers whatever waits in a disorder of its own. */
+/** Completes pending requests in a seeded random order. */
 const disorder = (seed: number): ((waiting: number) => number) => {
   let state = seed + 1;
   return (waiting) => {
@@ -53,7 +53,7 @@ const disorder = (seed: number): ((waiting: number) => number) => {
 };
 
 describe('a pipeline', () => {
-  it('answers what its commands answer one by one, however the shards take their time', async () => {
+  it('matches sequential execution in any shard completion order', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(command, { maxLength: 40 }), fc.nat(), async (commands, seed) => {
         const together = await open(disorder(seed));
@@ -67,8 +67,8 @@ describe('a pipeline', () => {
     );
   });
 
-  it('runs commands of different keys side by side, those of one key behind each other', async () => {
-    const { fake, client } = await open('by-hand');
+  it('runs different keys concurrently and serializes commands on one key', async () => {
+    const { fake, client } = await open('manual');
     const replies = client.pipeline([
       ['SET', 'a', '1'],
       ['SET', 'b', '1'],
@@ -89,7 +89,7 @@ describe('a pipeline', () => {
   });
 
   it('reads of one key do not wait for each other', async () => {
-    const { fake, client } = await open('by-hand');
+    const { fake, client } = await open('manual');
     const replies = client.pipeline([
       ['GET', 'a'],
       ['GET', 'a'],
@@ -100,8 +100,8 @@ describe('a pipeline', () => {
     expect(await replies).toEqual([null, null, [null, null]]);
   });
 
-  it('an error of one command is the answer of that one alone', async () => {
-    const { fake, client } = await open('by-hand');
+  it('confines an error to the command that failed', async () => {
+    const { fake, client } = await open('manual');
     const replies = client.pipeline([
       ['SET', 'a', '1'],
       ['SET', 'b', '1'],
@@ -123,8 +123,8 @@ describe('a pipeline', () => {
   const incrs = (count: number): string[][] => Array.from({ length: count }, () => ['INCR', 'a']);
   const counted = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
 
-  it('writes that wait for their turn on one key go to the shard together', async () => {
-    const { fake, client } = await open('by-hand');
+  it('batches queued writes to one key', async () => {
+    const { fake, client } = await open('manual');
     const replies = client.pipeline(incrs(10));
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
@@ -134,8 +134,8 @@ describe('a pipeline', () => {
     expect(fake.router.executed).toBe(2);
   });
 
-  it('writes that may take much go alone: together they would be refused for each other', async () => {
-    const { fake, client } = await open('by-hand');
+  it('does not batch writes that could exhaust a shared budget', async () => {
+    const { fake, client } = await open('manual');
     const replies = client.pipeline(Array.from({ length: 3 }, () => ['APPEND', 'a', 'x']));
     await until(() => fake.router.held.length === 1);
     for (let i = 0; i < 3; i++) {
@@ -145,8 +145,8 @@ describe('a pipeline', () => {
     expect(await replies).toEqual([1, 2, 3]);
   });
 
-  it('those for which a transaction had no room are asked again, in their order', async () => {
-    const { fake, client } = await open('by-hand');
+  it('retries in order the writes that exceeded the batch budget', async () => {
+    const { fake, client } = await open('manual');
     const replies = client.pipeline(incrs(10));
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
@@ -160,8 +160,8 @@ describe('a pipeline', () => {
     expect(await replies).toEqual(counted(10));
   });
 
-  it('on a full disk each write is let in or refused by itself', async () => {
-    const { fake, client } = await open('by-hand');
+  it('retries writes individually when the disk is full', async () => {
+    const { fake, client } = await open('manual');
     const replies = client.pipeline([...incrs(3), ['DEL', 'a']]);
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
@@ -175,8 +175,8 @@ describe('a pipeline', () => {
     expect(await replies).toEqual([1, expect.stringMatching('-'), expect.stringMatching('-'), 1]);
   });
 
-  it('what is not known of a transaction is not known of each of its writes', async () => {
-    const { fake, client } = await open('by-hand');
+  it('reports an unknown batch outcome for each of its writes', async () => {
+    const { fake, client } = await open('manual');
     const replies = client.pipeline(incrs(4));
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
@@ -185,7 +185,7 @@ describe('a pipeline', () => {
     expect(await replies).toEqual([1, unknown, unknown, unknown]);
   });
 
-  it('10,000 commands: one answer each, in their order, with a bounded number under way', async () => {
+  it('replies to 10,000 commands in order with bounded concurrency', async () => {
     const { fake, client } = await open(disorder(7), { inFlight: 64 });
     const commands: string[][] = [];
     const model = new Map<string, number>();
@@ -206,7 +206,7 @@ describe('a pipeline', () => {
     expect(fake.router.most).toBeGreaterThan(8);
   });
 
-  it('what was asked before the client said its last word is still answered', async () => {
+  it('replies to pending commands after a half-close', async () => {
     const { client } = await open(disorder(3));
     client.send('SET a 1\r\nGET a\r\nINCR a\r\n');
     client.socket.end();
@@ -215,8 +215,8 @@ describe('a pipeline', () => {
   });
 });
 
-describe('the strings of these tests', () => {
-  it('are those of Redis', () => {
+describe('FakeStringStore', () => {
+  it('returns null for a missing key', () => {
     const strings = new Strings();
     expect(strings.run({ code: 1, database: 0, args: [Buffer.from('a')] })).toEqual({
       kind: 'null',

@@ -1,10 +1,9 @@
-/** CLIENT PAUSE and who waits for its end. */
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { Client } from '../../../src/server/resp/client.js';
 import { ClientPause } from '../../../src/server/resp/pause.js';
 
-it('wakes those that still wait, and keeps nothing of who has gone', () => {
+it('resumes blocked clients, except those that disconnected', () => {
   const pause = new ClientPause(systemClock);
   const [gone, here] = [{}, {}] as [Client, Client];
   const woken: string[] = [];

@@ -1,4 +1,4 @@
-/** What clients send on connect and ask of a connection. */
+/** Handshake, connection and server commands. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
 import { type FakeDoor, startFakeDoor } from './support/fake-door.js';
@@ -64,7 +64,7 @@ describe('HELLO', () => {
   it.each([
     [['HELLO', '4'], /^-NOPROTO unsupported protocol version$/],
     [['HELLO', 'x'], /^-ERR Protocol version is not an integer or out of range$/],
-    [['HELLO', '3', 'AUTH', 'nobody', 'x'], /^-WRONGPASS /],
+    [['HELLO', '3', 'AUTH', 'unknown-user', 'x'], /^-WRONGPASS /],
     [['HELLO', '3', 'WHAT'], /^-ERR Syntax error in HELLO option/],
     [['HELLO', '3', 'SETNAME', 'a b'], /^-ERR Client names cannot contain spaces/],
   ])('%j', async (words, error) => {
@@ -75,11 +75,11 @@ describe('HELLO', () => {
   });
 });
 
-/** One byte more than a connection keeps. */
+/** One byte over the label limit. */
 const LONG = 'n'.repeat(513);
 
 describe('the connection', () => {
-  it('answers as Redis does', () =>
+  it('replies as Redis does', () =>
     table([
       [['ping'], '+PONG'],
       [['PiNg', 'a'], 'a'],
@@ -87,7 +87,7 @@ describe('the connection', () => {
       [['ECHO', 'x'], 'x'],
       [['AUTH', 'x'], /^-ERR AUTH <password> called without any password configured/],
       [['AUTH', 'default', 'x'], '+OK'],
-      [['AUTH', 'nobody', 'x'], /^-WRONGPASS /],
+      [['AUTH', 'unknown-user', 'x'], /^-WRONGPASS /],
       [['SELECT', '15'], '+OK'],
       [['SELECT', '16'], '-ERR DB index is out of range'],
       [['SELECT', 'x'], '-ERR value is not an integer or out of range'],
@@ -114,7 +114,7 @@ describe('the connection', () => {
       [['CLIENT', 'GETNAME'], null],
     ]));
 
-  it('CLIENT REPLY leaves answers out and counts on', async () => {
+  it('CLIENT REPLY suppresses replies but still runs the commands', async () => {
     const { client } = await open();
     const words = [
       ['CLIENT', 'REPLY', 'OFF'],
@@ -137,7 +137,7 @@ describe('the connection', () => {
     ]);
   });
 
-  it('RESET is answered, also when no answers were wanted', async () => {
+  it('RESET replies even if replies were off', async () => {
     const { client } = await open();
     client.send('CLIENT REPLY OFF\r\nPING\r\n');
     expect(await client.ask('RESET')).toBe('+RESET');
@@ -145,7 +145,7 @@ describe('the connection', () => {
   });
 
   it.each(['POST / HTTP/1.1\r\n', 'GET /x HTTP/1.1\r\nHost: 127.0.0.1:7411\r\n'])(
-    'who speaks HTTP is cut off before a body of commands runs: %j',
+    'is closed on HTTP input before the body runs: %j',
     async (head) => {
       const { fake, client } = await open();
       client.send(`${head}Accept: *\r\n\r\nSET a stolen\r\n`);
@@ -164,7 +164,7 @@ describe('the connection', () => {
     await client.whenClosed();
   });
 
-  it('CLIENT PAUSE holds writes of all connections until it is over', async () => {
+  it('CLIENT PAUSE blocks writes on all connections until it ends', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
     expect(await client.ask('CLIENT', 'PAUSE', '60000', 'WRITE')).toBe('+OK');
@@ -175,7 +175,7 @@ describe('the connection', () => {
     expect(await write).toBe('+OK');
   });
 
-  it('MONITOR shows what others ask, quoted', async () => {
+  it('MONITOR shows the quoted commands of other clients', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
     expect(await client.ask('MONITOR')).toBe('+OK');
@@ -194,7 +194,7 @@ describe('the connection', () => {
 });
 
 describe('the server', () => {
-  it('tells what frameworks ask for', async () => {
+  it('reports the INFO fields that frameworks need', async () => {
     const { client } = await open();
     const info = String(await client.ask('INFO'));
     for (const line of [
@@ -214,7 +214,7 @@ describe('the server', () => {
     expect(stats).toMatch(/^# Commandstats\r\ncmdstat_info:calls=1,/);
   });
 
-  it('CONFIG says how it is and takes what makes sense', () =>
+  it('CONFIG reports settings and accepts supported changes', () =>
     table([
       [
         ['CONFIG', 'GET', 'maxmemory-policy'],
@@ -237,7 +237,7 @@ describe('the server', () => {
     ]));
 
   it.each(['CLIENT', 'CLUSTER', 'COMMAND', 'CONFIG', 'LATENCY', 'MEMORY', 'OBJECT', 'SLOWLOG'])(
-    '%s HELP names its rows and no others',
+    '%s HELP lists exactly its subcommands',
     async (name) => {
       const { client } = await open();
       const lines = (await client.ask(name, 'HELP')) as string[];
@@ -247,7 +247,7 @@ describe('the server', () => {
       if (row?.kind !== 'container') throw new Error(`${name} is no container`);
       const named = told.map((line) => line.slice(1).split(' ', 1)[0]?.toLowerCase());
       expect(named).toEqual(row.subcommands.map((sub) => sub.name));
-      // whoever takes more words says which
+      // Subcommands that take arguments must show their usage.
       for (const [i, { arity }] of row.subcommands.entries()) {
         expect([told[i], told[i]?.includes(' ')]).toEqual([told[i], arity !== 2]);
       }
@@ -256,7 +256,7 @@ describe('the server', () => {
     },
   );
 
-  it('DEBUG HELP is for those who may', async () => {
+  it('DEBUG HELP requires DEBUG to be enabled', async () => {
     const { client } = await open(true);
     const lines = (await client.ask('DEBUG', 'HELP')) as string[];
     expect(lines).toContain('+SLEEP <seconds>');
@@ -288,7 +288,7 @@ describe('the server', () => {
     expect(shown + slow).not.toContain('secret');
   });
 
-  it('SLOWLOG and LATENCY tell what was slow', async () => {
+  it('SLOWLOG and LATENCY report slow commands', async () => {
     const { client } = await open();
     await client.ask('CONFIG', 'SET', 'slowlog-log-slower-than', '0', 'slowlog-max-len', '2');
     await client.ask('SET', 'a', 'b');
@@ -305,7 +305,7 @@ describe('the server', () => {
     const [seconds] = (await client.ask('TIME')) as string[];
     expect(Math.abs(Number(seconds) - Date.now() / 1000)).toBeLessThan(5);
     expect(await client.ask('ROLE')).toEqual(['master', 7, []]);
-    // two of three: the leader and one more
+    // A quorum of three nodes is the leader and one follower.
     expect(await client.ask('WAIT', '2', '0')).toBe(1);
     expect(await client.ask('WAITAOF', '1', '1', '0')).toEqual([1, 1]);
     expect(await client.ask('DEBUG', 'SLEEP', '0')).toMatch(/^-ERR DEBUG command not allowed/);
@@ -325,14 +325,14 @@ describe('the server', () => {
     ['COMMAND', 'INFO'],
     ['COMMAND', 'DOCS'],
     ['CONFIG', 'GET'],
-  ])('%s %s takes some hundred names, as each makes a long answer', async (...words) => {
+  ])('%s %s accepts at most 512 names', async (...words) => {
     const { client } = await open();
     const names = new Array(513).fill('client');
     expect(await client.ask(...words, ...names)).toBe('-ERR at most 512 names in one command');
     expect(await client.ask(...words, ...names.slice(1))).toBeInstanceOf(Array);
   });
 
-  it('COMMAND describes every row', async () => {
+  it('COMMAND describes every command', async () => {
     const { client } = await open();
     const all = (await client.ask('COMMAND')) as Plain[][];
     expect(await client.ask('COMMAND', 'COUNT')).toBe(all.length);

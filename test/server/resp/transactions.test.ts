@@ -1,4 +1,6 @@
-/** MULTI, EXEC, DISCARD, WATCH at the door; what a shard makes of `exec` is tested with machine. */
+/**
+ * MULTI, EXEC, DISCARD and WATCH in the RESP server. Execution on the shard is tested in test/kv.
+ */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { type Answering, type FakeDoor, startFakeDoor } from './support/fake-door.js';
@@ -34,7 +36,7 @@ async function openSlow() {
 const ABORTED = '-EXECABORT Transaction discarded because of previous errors.';
 
 describe('MULTI', () => {
-  it('queues, and EXEC answers all in order, what the node answers itself in its place', async () => {
+  it('queues commands, and EXEC returns data and local replies in order', async () => {
     const { fake, client } = await open();
     const replies = await client.pipeline([
       ['SET', 'a', '5'],
@@ -67,7 +69,7 @@ describe('MULTI', () => {
     expect(fake.router.executed).toBe(3);
   });
 
-  it('is counted command by command, and slow as a whole', async () => {
+  it('counts each command in the stats but logs only EXEC as slow', async () => {
     const { client } = await open();
     await client.ask('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
     const words = [['SET', 'a', 'x'], ['INCR', 'a'], ['SET', 'a', 'x', 'EX', '0'], ['PING']];
@@ -81,7 +83,7 @@ describe('MULTI', () => {
     expect(info).toContain('errorstat_ERR:count=2');
   });
 
-  it('an empty one answers an empty array', async () => {
+  it('returns an empty array for an empty transaction', async () => {
     const { client } = await open();
     expect(await client.pipeline([['MULTI'], ['EXEC']])).toEqual(['+OK', []]);
   });
@@ -89,7 +91,7 @@ describe('MULTI', () => {
   it.each([
     ['an unknown command', ['NOSUCH'], /^-ERR unknown command/],
     ['a wrong number of arguments', ['GET'], /^-ERR wrong number of arguments for 'get' command$/],
-  ])('%s while queueing spoils it', async (_, words, error) => {
+  ])('aborts after %s while queueing', async (_, words, error) => {
     const { fake, client } = await open();
     const replies = await client.pipeline([['MULTI'], ['SET', 'a', '1'], words, ['EXEC']]);
     expect(replies[2]).toMatch(error);
@@ -98,7 +100,7 @@ describe('MULTI', () => {
     expect(await client.ask('EXEC')).toBe('-ERR EXEC without MULTI');
   });
 
-  it('nested, DISCARD and WATCH answer as Redis does', async () => {
+  it('reports nesting and misplaced commands as Redis does', async () => {
     const { client } = await open();
     const commands = [['MULTI'], ['MULTI'], ['WATCH', 'a'], ['DISCARD'], ['DISCARD'], ['EXEC']];
     expect(await client.pipeline(commands)).toEqual([
@@ -111,12 +113,12 @@ describe('MULTI', () => {
     ]);
   });
 
-  it('keys of several shards, or an unknown outcome, are one error', async () => {
+  it('returns a single error for cross-shard keys or an unknown outcome', async () => {
     for (const [error, text] of [
       [new RkvError('CROSS_SHARD', 'the transaction layer'), /^-CROSSSLOT /],
       [new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'), /^-UNKNOWNOUTCOME /],
     ] as const) {
-      const { fake, client } = await open('by-hand');
+      const { fake, client } = await open('manual');
       const replies = client.pipeline([['MULTI'], ['SET', 'a', '1'], ['EXEC'], ['PING']]);
       while (fake.router.held.length === 0) await new Promise((done) => setImmediate(done));
       fake.router.held[0]?.answer(error);
@@ -128,7 +130,7 @@ describe('MULTI', () => {
 });
 
 describe('in a transaction', () => {
-  it('SELECT counts for what is queued behind it, and for the connection when EXEC ran', async () => {
+  it('SELECT applies to later commands, and to the connection after EXEC', async () => {
     const { client } = await open();
     const replies = await client.pipeline([
       ['SET', 'a', 'of 0'],
@@ -153,7 +155,7 @@ describe('in a transaction', () => {
   });
 
   it.each([[['KEYS', '*']], [['SCAN', '0']], [['CLUSTER', 'COUNTKEYSINSLOT', '1']]])(
-    '%j is refused: it would see what comes after EXEC',
+    '%j is rejected because it would not be isolated',
     async (words) => {
       const { client } = await open();
       const replies = await client.pipeline([['MULTI'], words, ['EXEC']]);
@@ -161,28 +163,28 @@ describe('in a transaction', () => {
     },
   );
 
-  it('HELLO is answered in the protocol that it chooses', async () => {
+  it('HELLO replies in the protocol that it selects', async () => {
     const { client } = await open();
     client.send('MULTI\r\nHELLO 3\r\nEXEC\r\n');
     for (const _ of ['MULTI', 'HELLO']) await client.next();
     expect(await client.next()).toMatchObject({ kind: 'array', items: [{ kind: 'map' }] });
   });
 
-  it('what this node answers itself and fails is one answer among the others', async () => {
-    const fake = await startFakeDoor('by-hand', {}, true);
+  it('a failing local command produces exactly one reply', async () => {
+    const fake = await startFakeDoor('manual', {}, true);
     ends.push(() => fake.door.close(0));
     const client = await connect(fake);
     await client.pipeline([['MULTI'], ['DEBUG', 'OBJECT', 'a'], ['PING']]);
     const answer = client.ask('EXEC');
     await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
-    fake.router.held[0]?.answer(new RkvError('NO_LEADER', 'nobody leads'));
-    expect(await answer).toEqual([expect.stringMatching(/^-CLUSTERDOWN nobody leads/), '+PONG']);
+    fake.router.held[0]?.answer(new RkvError('NO_LEADER', 'no leader'));
+    expect(await answer).toEqual([expect.stringMatching(/^-CLUSTERDOWN no leader/), '+PONG']);
     expect(await client.ask('ECHO', 'in step')).toBe('in step');
   });
 });
 
 describe('EXEC', () => {
-  it('gives others their turns while it makes many answers of this node', async () => {
+  it('yields while running many local commands', async () => {
     const { client, turns } = await openSlow();
     await client.pipeline([['MULTI'], ...Array.from({ length: 20 }, () => ['PING'])]);
     const before = turns();
@@ -190,7 +192,7 @@ describe('EXEC', () => {
     expect(turns() - before).toBeGreaterThanOrEqual(20);
   });
 
-  it('runs no more of what this node answers once that is very long', async () => {
+  it('stops running local commands once their replies are too large', async () => {
     const { client } = await open();
     const echo = ['ECHO', 'x'.repeat(1024 * 1024)];
     const docs = Array.from({ length: 1000 }, () => ['COMMAND', 'DOCS']);
@@ -198,10 +200,10 @@ describe('EXEC', () => {
     const answers = (await client.ask('EXEC')) as Plain[];
     expect(answers).toHaveLength(1002);
     expect(answers[1]).toBeInstanceOf(Array);
-    expect(answers.at(-1)).toMatch(/^-ERR what this node answers in one transaction has over/);
+    expect(answers.at(-1)).toMatch(/^-ERR replies to local commands in this transaction exceed/);
   });
 
-  it('ends the transaction when its own words are wrong', async () => {
+  it('discards the transaction if called with arguments', async () => {
     const { client } = await open();
     const replies = await client.pipeline([['MULTI'], ['EXEC', 'x'], ['EXEC']]);
     expect(replies.slice(1)).toEqual([
@@ -210,7 +212,7 @@ describe('EXEC', () => {
     ]);
   });
 
-  it('has no MONITOR', async () => {
+  it('rejects a queued MONITOR', async () => {
     const { client } = await open();
     const [, , exec] = await client.pipeline([['MULTI'], ['MONITOR'], ['EXEC'], ['PING']]);
     expect(exec).toEqual(["-ERR MONITOR isn't allowed for DENY BLOCKING client"]);
@@ -219,8 +221,8 @@ describe('EXEC', () => {
 });
 
 describe('WATCH', () => {
-  it('makes reads beside it exact, READONLY or not', async () => {
-    const { fake, client } = await open('by-hand');
+  it('makes reads linearizable even after READONLY', async () => {
+    const { fake, client } = await open('manual');
     const readAs = async (): Promise<string | undefined> => {
       const answer = client.ask('GET', 'a');
       await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
@@ -240,7 +242,7 @@ describe('WATCH', () => {
     expect(await readAs()).toBe('stale');
   });
 
-  it('EXEC runs when nothing has changed, and nothing when something has', async () => {
+  it('lets EXEC run only if no watched key changed', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
     await client.ask('SET', 'a', '1');
@@ -251,7 +253,7 @@ describe('WATCH', () => {
     await other.ask('SET', 'a', '2');
     expect(await client.ask('EXEC')).toBeNull();
     expect(await client.ask('GET', 'a')).toBe('2');
-    // the watch is over with EXEC
+    // EXEC clears the watched keys.
     await other.ask('SET', 'a', '3');
     expect(await client.pipeline([['MULTI'], ['INCR', 'a'], ['EXEC']])).toEqual([
       '+OK',
@@ -260,7 +262,7 @@ describe('WATCH', () => {
     ]);
   });
 
-  it('a key watched twice keeps the revision it had first; UNWATCH forgets', async () => {
+  it('keeps the first revision of a key watched twice, until UNWATCH', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
     await client.ask('WATCH', 'a');
@@ -278,19 +280,19 @@ describe('WATCH', () => {
     expect(exec).toEqual(['2']);
   });
 
-  it('takes no more than an EXEC could carry, until UNWATCH', async () => {
+  it('limits the total size of watched keys', async () => {
     const { client } = await open();
     const half = (name: string): string[] =>
       Array.from({ length: 256 }, (_, i) => `${name}${i}`.padEnd(32_000, '-'));
     expect(await client.ask('WATCH', ...half('a'))).toBe('+OK');
     expect(await client.ask('WATCH', ...half('a'))).toBe('+OK');
     expect(await client.ask('WATCH', ...half('b'))).toBe('+OK');
-    expect(await client.ask('WATCH', ...half('c'))).toMatch(/^-ERR the watched keys have over/);
+    expect(await client.ask('WATCH', ...half('c'))).toMatch(/^-ERR the watched keys exceed/);
     expect(await client.ask('UNWATCH')).toBe('+OK');
     expect(await client.ask('WATCH', ...half('c'))).toBe('+OK');
   });
 
-  it('an EXEC with nothing to run still looks at what is watched', async () => {
+  it('is checked even for an empty transaction', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
     await client.ask('WATCH', 'a');

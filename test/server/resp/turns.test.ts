@@ -1,4 +1,4 @@
-/** What a node answers by itself shares the event loop with everybody else. */
+/** Local commands must not monopolize the event loop. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/ids.js';
@@ -26,13 +26,13 @@ async function open(connections = 1) {
 
 const MANY = 50;
 
-describe('commands that a node answers by itself', () => {
+describe('local commands', () => {
   it.each([
     ['COMMAND', MANY],
     ['INFO', MANY],
-    // refusals cost little, so many go into a turn
+    // Errors are cheap, so many fit in one time slice.
     ['NOSUCH', 64 * MANY],
-  ])('%s, silent and many in one write, leaves others their turns', async (word, count) => {
+  ])('yield during a flood of %s with replies off', async (word, count) => {
     const { client, turns } = await open();
     client.send('CLIENT REPLY OFF\r\n');
     const before = turns();
@@ -42,7 +42,7 @@ describe('commands that a node answers by itself', () => {
     expect(turns() - before).toBeGreaterThanOrEqual(MANY);
   });
 
-  it('are answered in order, with requests to the shards between them', async () => {
+  it('reply in order when interleaved with data commands', async () => {
     const { client } = await open();
     const commands: string[][] = [];
     const expected: Plain[] = [];
@@ -53,11 +53,11 @@ describe('commands that a node answers by itself', () => {
     expect(await client.pipeline(commands)).toEqual(expected);
   });
 
-  it('take turns when many connections have many', async () => {
+  it('are scheduled fairly across connections', async () => {
     const { clients } = await open(8);
     const done: string[] = [];
     const all = clients.map(async (client, i) => {
-      // the last has little to ask, and does not wait for all that the others want
+      // The last client sends one command and must not wait for the others' backlogs.
       const count = i === 7 ? 1 : MANY;
       await client.pipeline(Array.from({ length: count }, () => ['PING']));
       done.push(`${i}`);
@@ -66,23 +66,23 @@ describe('commands that a node answers by itself', () => {
     expect(done[0]).toBe('7');
   });
 
-  it('one that takes long at each step waits for its turn at each', async () => {
+  it('alternate between slow multi-step tasks', async () => {
     let now = 0;
     const monotonic = (): MonoMs => {
       now += 10;
       return now as MonoMs;
     };
     const clock = { ...systemClock, monotonic };
-    const turns = new LocalScheduler(clock, (run) => systemClock.defer(run));
+    const scheduler = new LocalScheduler(clock, (run) => systemClock.defer(run));
     const order: string[] = [];
     const walk = async (name: string): Promise<void> => {
-      for (let i = 0; i < 3; i++) await turns.runTimed(() => void order.push(name));
+      for (let i = 0; i < 3; i++) await scheduler.runTimed(() => void order.push(name));
     };
     await Promise.all([walk('a'), walk('b')]);
     expect(order.join('')).toBe('ababab');
   });
 
-  it('go no further once their client has gone', async () => {
+  it('stop when their client disconnects', async () => {
     const { clients } = await open(2);
     const [gone, other] = clients as [RespClient, RespClient];
     gone.send('PING\r\n'.repeat(10_000));

@@ -19,7 +19,7 @@ describe('hostile bytes', () => {
     });
   }
 
-  it('leave a dead parser behind, which takes and gives nothing', () => {
+  it('stop the parser permanently', () => {
     const parser = new RequestParser();
     parser.push(Buffer.from('*x\r\n'));
     expect(parser.next()).toBe(false);
@@ -30,7 +30,7 @@ describe('hostile bytes', () => {
     expect(parser.command.argc).toBe(0);
   });
 
-  it('are refused as a whole when they are too large together', () => {
+  it('are rejected if the total request size is too large', () => {
     const limits = { ...DEFAULT_REQUEST_LIMITS, maxRequestBytes: 1000 };
     const fits = encodeCommand(['SET', 'k', Buffer.alloc(900)]);
     const large = encodeCommand(['SET', 'k', Buffer.alloc(600), Buffer.alloc(600)]);
@@ -43,7 +43,7 @@ describe('hostile bytes', () => {
 });
 
 describe('memory', () => {
-  it('follows what has arrived, not what was announced', () => {
+  it('depends on received bytes, not declared lengths', () => {
     const parser = new RequestParser();
     parser.push(Buffer.from('*1048576\r\n$67108864\r\nabc'));
     expect(parser.next()).toBe(false);
@@ -51,7 +51,7 @@ describe('memory', () => {
     expect(parser.allocatedBytes).toBeLessThan(512);
   });
 
-  it('is bounded by the bytes that came, at every byte', () => {
+  it('stays proportional to the input after every byte', () => {
     const sent = Buffer.concat([
       encodeCommand(['MSET', ...Array.from({ length: 500 }, () => '')]).subarray(0, -6),
       Buffer.from('$67108864\r\n'),
@@ -69,7 +69,7 @@ describe('memory', () => {
     expect(parser.unreadBytes).toBe(sent.length);
   });
 
-  it('is given back after a large command', () => {
+  it('is released after a large command', () => {
     const parser = new RequestParser();
     const sent = Buffer.from(`*200000\r\n${'$1\r\nk\r\n'.repeat(200_000)}`);
     for (const piece of cutEvery(sent, 65_536)) {
@@ -82,7 +82,7 @@ describe('memory', () => {
     expect(parser.command.bytes.length).toBe(0);
   });
 
-  it('of a value of 16 MiB is about the value', () => {
+  it('stays close to the size of a 16 MiB value', () => {
     const value = Buffer.alloc(16 * MIB, 'v');
     const sent = encodeCommand(['SET', 'key', value]);
     const parser = new RequestParser();

@@ -11,7 +11,7 @@ const words = (line: string): string[] | string | null => {
 const UNBALANCED = 'Protocol error: unbalanced quotes in request';
 const hex = (c: string): string => c.charCodeAt(0).toString(16).padStart(2, '0');
 
-/** Ways to type one word so that it arrives as it is. */
+/** Equivalent ways to quote a token. */
 const QUOTINGS: readonly ((word: string) => string)[] = [
   (word) => `"${word.replace(/[^a-z]/g, (c) => `\\x${hex(c)}`)}"`,
   (word) => `"${word.replace(/[^a-z]/g, (c) => `\\x${hex(c).toUpperCase()}`)}"`,
@@ -47,7 +47,7 @@ describe('inline requests', () => {
     for (const [line, expected] of rows) expect([line, words(line)]).toEqual([line, expected]);
   });
 
-  it('keep every byte that is quoted, whatever stands around it', () => {
+  it('preserve arbitrary quoted bytes', () => {
     const word = fc
       .uint8Array({ maxLength: 10 })
       .map((some) => Buffer.from(some).toString('latin1'));

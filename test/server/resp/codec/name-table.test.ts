@@ -10,7 +10,7 @@ const findText = <T>(table: NameTable<T>, text: string): T | undefined =>
 const inAnyCase = (text: string, flips: readonly boolean[]): string =>
   [...text].map((c, i) => (flips[i % flips.length] ? c.toLowerCase() : c.toUpperCase())).join('');
 
-describe('a table of names', () => {
+describe('NameTable', () => {
   it('finds each name in any case, and no other bytes', () => {
     const name = fc.stringMatching(/^[A-Z0-9.|_-]{1,14}$/);
     fc.assert(
@@ -33,14 +33,14 @@ describe('a table of names', () => {
     );
   });
 
-  it('keeps bytes apart that differ by the bit of the case alone', () => {
+  it('folds case for letters only', () => {
     const table = new NameTable([['CL.THROTTLE', 1]]);
     expect(findText(table, 'cl.throttle')).toBe(1);
     expect(findText(table, 'CL\x0eTHROTTLE')).toBeUndefined();
     expect(findText(new NameTable([['A[', 1]]), 'a{')).toBeUndefined();
   });
 
-  it('is not confused by names of objects, nothing, or a name too long', () => {
+  it('does not match prototype properties, empty names or long names', () => {
     const table = new NameTable([['GET', 1]]);
     for (const text of ['__proto__', 'constructor', '', 'GETX'.repeat(1000), 'GE', 'GETT']) {
       expect(findText(table, text)).toBeUndefined();

@@ -79,7 +79,7 @@ const text = (write: (writer: ReplyWriter) => void, protocol: Protocol): string 
 };
 
 describe('replies', () => {
-  it('are read back as they were written, for every cut', () => {
+  it('round-trip with any chunk boundaries', () => {
     fc.assert(
       fc.property(fc.array(anyValue, { maxLength: 6 }), fc.array(fc.nat()), (values, cuts) => {
         const three = written(3, values);
@@ -96,7 +96,7 @@ describe('replies', () => {
     );
   });
 
-  it('have every digit of a number near 2^53', () => {
+  it('encode integers near 2^53 exactly', () => {
     for (const edge of [2 ** 53 - 1, 10 ** 15, 2 ** 52, 2 ** 31]) {
       for (let below = 0; below < 2_000; below++) {
         for (const value of [edge - below, below - edge]) {
@@ -106,7 +106,7 @@ describe('replies', () => {
     }
   });
 
-  it('are worded as Redis words them', () => {
+  it('match the Redis encoding', () => {
     const rows: [(writer: ReplyWriter) => void, string, string][] = [
       [(w) => w.ok(), '+OK\r\n', '+OK\r\n'],
       [(w) => w.pong(), '+PONG\r\n', '+PONG\r\n'],
@@ -139,14 +139,14 @@ describe('replies', () => {
     }
   });
 
-  it('cannot be ended by what a user put into an error', () => {
+  it('prevent CRLF injection in errors', () => {
     const split = "ERR unknown command 'x\r\n+OK\r\n'";
     expect(text((writer) => writer.error(split), 2)).toBe("-ERR unknown command 'x  +OK  '\r\n");
     expect(text((writer) => writer.simple('a\nb'), 3)).toBe('+a b\r\n');
     expect(text((writer) => writer.error('ERR \u20ac\u010a'), 3)).toBe('-ERR ??\r\n');
   });
 
-  it('hand large values on without copying them', () => {
+  it('pass large values by reference', () => {
     const large = Buffer.alloc(REFERENCE_BYTES, 1);
     const writer = new ReplyWriter();
     writer.bulk(large);
@@ -156,7 +156,7 @@ describe('replies', () => {
     expect(taken[1]).toBe(large);
   });
 
-  it('never change what was taken, unless it was sent', () => {
+  it('do not overwrite taken buffers before rewind', () => {
     const writer = new ReplyWriter();
     writer.ok();
     const [first] = writer.take();
@@ -174,7 +174,7 @@ describe('replies', () => {
     expect(after!.byteOffset).toBe(0);
   });
 
-  it('leave little memory behind, however long they were', () => {
+  it('retain little memory after large output', () => {
     const long = 'x'.repeat(1_000_000);
     const writes: ((writer: ReplyWriter) => void)[] = [
       (writer) => writer.text(long),
@@ -196,7 +196,7 @@ describe('replies', () => {
     }
   });
 
-  it('are not forgotten by rewind while they wait', () => {
+  it('survive a rewind while still pending', () => {
     const writer = new ReplyWriter();
     writer.ok();
     writer.rewind();
@@ -205,7 +205,7 @@ describe('replies', () => {
     expect(writer.take()).toEqual([]);
   });
 
-  it('are plain values for those who want no kinds', () => {
+  it('convert to plain values', () => {
     const plain = toPlain(
       array([
         integer(1),
@@ -227,7 +227,7 @@ describe('replies', () => {
 });
 
 describe('the reply parser', () => {
-  it('passes over attributes', () => {
+  it('skips attributes', () => {
     const sent = Buffer.from('|1\r\n+ttl\r\n:3600\r\n*2\r\n:1\r\n|1\r\n+a\r\n*1\r\n:9\r\n:2\r\n');
     expect(readBack([sent])).toEqual([array([integer(1), integer(2)])]);
     expect(readBack(cutEvery(sent, 1))).toEqual([array([integer(1), integer(2)])]);
@@ -246,7 +246,7 @@ describe('the reply parser', () => {
     ]);
   });
 
-  it('refuses what is no RESP', () => {
+  it('rejects invalid RESP', () => {
     for (const sent of ['HTTP/1.1 200\r\n', '$x\r\n', '*1.5\r\n', '*1\r\n'.repeat(200)]) {
       expect(() => readBack([Buffer.from(sent)])).toThrow(RespProtocolError);
     }

@@ -12,7 +12,7 @@ import { cutAt, cutEvery, outcomeOf, parseAll } from './support.js';
 const bytes = (max = 40) => fc.uint8Array({ maxLength: max });
 const command = fc.array(bytes(), { minLength: 1, maxLength: 6 });
 
-/** What a client may send in one breath: requests of both kinds and what is passed over. */
+/** A RESP request, an inline request, or empty input that the parser skips. */
 const piece: fc.Arbitrary<{ sent: Buffer; args: string[] | null }> = fc.oneof(
   { weight: 4, arbitrary: command.map((args) => requestOf(args)) },
   fc
@@ -32,7 +32,7 @@ function requestOf(args: readonly Uint8Array[]) {
 }
 
 describe('the request parser', () => {
-  it('gives back what a client sent, for every cut', () => {
+  it('round-trips requests with any chunk boundaries', () => {
     fc.assert(
       fc.property(fc.array(piece, { maxLength: 12 }), fc.array(fc.nat()), (pieces, cuts) => {
         const sent = Buffer.concat(pieces.map((one) => one.sent));
@@ -47,7 +47,7 @@ describe('the request parser', () => {
     );
   });
 
-  it('gives the same for each single cut of a pipeline', () => {
+  it('parses a pipeline split at any position', () => {
     const sent = Buffer.concat([
       encodeCommand(['SET', 'key:1', 'x'.repeat(300)]),
       Buffer.from("set \"a\\x00b\" 'it\\'s'\r\n\r\n*0\r\n"),
@@ -62,7 +62,7 @@ describe('the request parser', () => {
     }
   });
 
-  it('gives the same for arbitrary bytes, however they are cut', () => {
+  it('handles arbitrary bytes independently of chunk boundaries', () => {
     const noise = fc.oneof(
       fc.constantFrom(
         '*',
@@ -99,7 +99,7 @@ describe('the request parser', () => {
     );
   });
 
-  it('does not touch a request that lies in one chunk', () => {
+  it('does not copy a request within one chunk', () => {
     const sent = Buffer.concat([encodeCommand(['GET', 'a']), encodeCommand(['SET', 'b', 'c'])]);
     const parser = new RequestParser();
     parser.push(sent);
@@ -111,7 +111,7 @@ describe('the request parser', () => {
     expect(parser.copiedBytes).toBe(0);
   });
 
-  it('lets the caller stop and go on', () => {
+  it('can be paused and resumed', () => {
     const sent = Buffer.concat(Array.from({ length: 1000 }, (_, i) => encodeCommand(['GET', i])));
     const parser = new RequestParser();
     parser.push(sent.subarray(0, 5000));
@@ -134,7 +134,7 @@ describe('the request parser', () => {
     expect(parser.copiedBytes).toBe(0);
   });
 
-  it('keeps a command whose chunk goes away', () => {
+  it('clones a command so that it outlives its chunk', () => {
     const parser = new RequestParser();
     const chunk = encodeCommand(['SET', 'key', 'value']);
     parser.push(chunk);
@@ -146,7 +146,7 @@ describe('the request parser', () => {
     expect(kept.bytes.length).toBeLessThanOrEqual(chunk.length);
   });
 
-  it('reads limits that changed', () => {
+  it('picks up changed limits', () => {
     const limits = { ...DEFAULT_REQUEST_LIMITS };
     const parser = new RequestParser(limits);
     limits.maxBulkBytes = 3;

@@ -1,16 +1,16 @@
-/** Cuts of byte strings, and what the request parser makes of them. */
+/** Helpers for feeding the request parser in chunks. */
 import {
   type RequestLimits,
   RequestParser,
 } from '../../../../src/server/resp/codec/request-parser.js';
 
 export interface Outcome {
-  /** Arguments, one latin1 character a byte. */
+  /** Arguments as latin1 strings. */
   readonly commands: string[][];
   readonly error: string | null;
 }
 
-/** Takes all that is there. */
+/** Drains all complete commands. */
 export function parseAll(parser: RequestParser): string[][] {
   const commands: string[][] = [];
   while (parser.next()) {
@@ -30,7 +30,7 @@ export function outcomeOf(chunks: readonly Uint8Array[], limits?: RequestLimits)
   return { commands, error: parser.error };
 }
 
-/** Pieces between the cuts, which are taken modulo the length. */
+/** Splits at the given offsets, modulo the length. */
 export function cutAt(bytes: Buffer, cuts: readonly number[]): Buffer[] {
   const places = cuts.map((cut) => cut % (bytes.length + 1)).sort((a, b) => a - b);
   const pieces: Buffer[] = [];
@@ -42,7 +42,7 @@ export function cutAt(bytes: Buffer, cuts: readonly number[]): Buffer[] {
   return pieces;
 }
 
-/** Pieces of `size` bytes, each with memory of its own, as sockets give them. */
+/** Splits into separately allocated chunks of `size` bytes, as a socket would. */
 export function cutEvery(bytes: Uint8Array, size: number): Buffer[] {
   const pieces: Buffer[] = [];
   for (let at = 0; at < bytes.length; at += size) {
@@ -51,7 +51,7 @@ export function cutEvery(bytes: Uint8Array, size: number): Buffer[] {
   return pieces;
 }
 
-/** The same bytes; `onRead` hears how many of them each look at them touched. */
+/** Proxies a buffer and reports how many bytes each access reads. */
 export function countReads(bytes: Buffer, onRead: (count: number) => void): Buffer {
   return new Proxy(bytes, {
     get(target, property) {

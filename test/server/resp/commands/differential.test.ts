@@ -1,6 +1,6 @@
 /**
- * The same commands against a real Redis and against our rows: equal answers, byte for byte. Where
- * they differ on purpose, the generator does not go, and docs/redis.md says it.
+ * Compares command replies with a real Redis, byte for byte. The generators avoid the documented
+ * differences.
  */
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -14,7 +14,7 @@ import { hasRedis, Redis } from './redis.js';
 
 const ROWS = [...STRING_SPECS, ...KEY_SPECS, ...BIT_SPECS, ...HYPERLOGLOG_SPECS];
 
-/** Redis 7.0 does not know these yet, so there is nothing to hold them against. */
+/** Not available in Redis 7.0. */
 const NEWER = new Set(['delex', 'delifeq', 'digest']);
 
 type Word = string | number | Uint8Array;
@@ -140,23 +140,23 @@ const command = fc.oneof(
   { weight: 1, arbitrary: wrong },
 );
 
-/** Redis keeps the last count in a HyperLogLog when it is asked for; we do not. */
+/** Redis caches the cardinality in the HyperLogLog header on PFCOUNT; rkv does not. */
 function withoutCount(reply: string): string {
   const at = reply.indexOf('HYLL');
   return at < 0 ? reply : reply.slice(0, at + 8) + reply.slice(at + 16);
 }
 
-/** Redis looks at the key before it reads these commands' last words; we know the words first. */
+/** For these commands Redis checks the key before the options; rkv validates the options first. */
 function isLax([name]: readonly Word[], theirs: string): boolean {
   if (name === 'getex') return /^(\$-1|-WRONGTYPE)/.test(theirs);
   return /^bit(count|pos)$/.test(String(name)) && /^(:(0|-1)\r\n$|-WRONGTYPE)/.test(theirs);
 }
 
-/** Both clocks go on between the two answers; what is nearly due is the real time tests' matter. */
+/** Allows for time passing between the two replies. Imminent expiry is tested elsewhere. */
 const isNear = (mine: string, theirs: string): boolean =>
   Number(theirs.slice(1)) >= 0 && Math.abs(Number(mine.slice(1)) - Number(theirs.slice(1))) <= 5;
 
-/** Redis writes the count it has worked out into the value; whoever reads its bytes sees that. */
+/** Commands that can observe the cardinality that Redis caches in a HyperLogLog. */
 const readsBits = ([name]: readonly Word[]): boolean =>
   /^(bit|getbit|getrange|substr|lcs)/i.test(String(name));
 
@@ -171,7 +171,7 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
     await redis?.stop();
   });
 
-  it('answers the same to any sequence', async () => {
+  it('gives the same replies for any command sequence', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (story) => {
         await redis.ask([bytes('flushall')]);
@@ -194,12 +194,12 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
           expect([one, withoutCount(mine)]).toEqual([one, withoutCount(theirs)]);
         }
       }),
-      // The same stories each time: the long run draws others.
+      // A fixed seed; the soak test uses random ones.
       { numRuns: 1500, seed: 20_261_120 },
     );
   });
 
-  it('takes dumped strings to Redis and back', async () => {
+  it('exchanges string dumps with Redis', async () => {
     const ours = await DoorMachine.open([...ROWS, ...VALUE_SPECS]);
     await redis.ask([bytes('flushall')]);
     const values = ['', '0', '-1', '127', '128', '-32769', '2147483648', '007', 'x'.repeat(63)];
@@ -210,7 +210,7 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
       const dump = [bytes('dump'), bytes('k')];
       const theirs = await redis.ask(dump);
       const mine = await ours.ask(dump);
-      // Redis compresses what repeats itself.
+      // Redis compresses longer repetitive strings.
       if (one.length <= 20) expect(mine).toBe(theirs);
       const payload = (reply: string) =>
         Buffer.from(reply.slice(reply.indexOf('\r\n') + 2, -2), 'latin1');
@@ -248,12 +248,12 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
     }
   });
 
-  it('has met every row that Redis has', () => {
+  it('covers every command that Redis supports', () => {
     const missing = ROWS.map((row) => row.name).filter((one) => !exercised.has(one));
     expect(missing.filter((one) => !NEWER.has(one))).toEqual([]);
   });
 
-  it('counts as Redis does up to many elements, dense forms included', async () => {
+  it('matches Redis HyperLogLog counts in sparse and dense encodings', async () => {
     const ours = await DoorMachine.open(ROWS);
     await redis.ask([bytes('flushall')]);
     for (let round = 0; round < 40; round++) {

@@ -1,4 +1,4 @@
-/** The rows of the door over a state machine alone: words in, RESP2 out, no node in between. */
+/** Runs RESP data commands directly against a state machine, without a server. */
 
 import { resolveRelativeExpiry } from '../../../../src/common/commands/expiry.js';
 import { checkCommand } from '../../../../src/common/commands/grammar.js';
@@ -29,19 +29,19 @@ export class DoorMachine {
     return new DoorMachine(await Driver.open(), new Map(data.map((row) => [row.name, row])));
   }
 
-  /** Later commands meet this time. */
+  /** Sets the time for subsequent commands. */
   set time(ms: number) {
     this.#driver.time = ms;
   }
 
-  /** As latin1 text. */
+  /** Returns the RESP2 reply as latin1 text. */
   async ask(words: readonly Uint8Array[]): Promise<string> {
     const out = new ReplyWriter(2);
     const name = Buffer.from(words[0] as Uint8Array)
       .toString('latin1')
       .toLowerCase();
     const row = this.#rows.get(name);
-    if (row === undefined) throw new Error(`no row ${name}`);
+    if (row === undefined) throw new Error(`unknown command ${name}`);
     this.exercised.add(name);
     await this.#answer(row, words.slice(1), out);
     return Buffer.concat(out.take()).toString('latin1');
@@ -64,7 +64,7 @@ export class DoorMachine {
     }
     const reply = await this.#run(command);
     if (reply.kind === 'failed') out.error(row.failures?.[reply.code] ?? FAILURE_TEXT[reply.code]);
-    else if (reply.kind === 'applied') throw new Error('no retry was asked for');
+    else if (reply.kind === 'applied') throw new Error('unexpected deduplicated reply');
     else row.writeReply(reply, out, { args, command });
   }
 

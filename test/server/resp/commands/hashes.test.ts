@@ -1,6 +1,6 @@
 /**
- * Commands on hashes against a real Redis, and what that Redis does not know yet in the words of
- * the documentation. Answers without an order are sorted; HSCAN is asked for all at once.
+ * Compares hash commands with a real Redis, or with the Redis documentation for newer commands.
+ * Unordered replies are sorted, and HSCAN uses a single page.
  */
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -96,7 +96,7 @@ const command = fc.oneof(
 
 const UNORDERED = new Set(['hgetall', 'hkeys', 'hvals', 'hscan']);
 
-/** Random draws are compared where all come, by what they are made of. */
+/** Random samples are compared by content if they include every field, and otherwise by type. */
 function comparable([first, , count]: readonly Word[], reply: string): string {
   const of = String(first);
   if (of === 'hrandfield' && count === undefined)
@@ -114,7 +114,7 @@ describe.skipIf(!hasRedis)('hashes against a real Redis', () => {
     await redis?.stop();
   });
 
-  it('answers the same to any sequence', async () => {
+  it('gives the same replies for any command sequence', async () => {
     const exercised = new Set<string>();
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (story) => {
@@ -135,7 +135,7 @@ describe.skipIf(!hasRedis)('hashes against a real Redis', () => {
 });
 
 describe('a hash too large to copy', () => {
-  it('is refused in words of its own, which say what to do', async () => {
+  it('is rejected with an actionable error', async () => {
     const ours = await DoorMachine.open(ROWS);
     const ask = (...all: Word[]): Promise<string> => ours.ask(all.map(bytes));
     for (const field of ['f', 'g']) await ask('hset', 'h', field, Buffer.alloc(5_000_000));
@@ -198,7 +198,7 @@ describe('newer commands on hashes', () => {
     ],
   ];
 
-  it('answer as documented', async () => {
+  it('reply as documented', async () => {
     const ours = await DoorMachine.open(ROWS);
     ours.time = now;
     for (const [line, reply] of conversation) {
@@ -213,7 +213,7 @@ describe('newer commands on hashes', () => {
     expect(left).toEqual([]);
   });
 
-  it('answer a map and pairs in RESP3', async () => {
+  it('reply with maps and pairs in RESP3', async () => {
     const rowNamed = (text: string) =>
       ROWS.find((row) => row.name === text) as (typeof ROWS)[number];
     const items = ['f', 'v'].map((text) => ({ kind: 'bytes' as const, bytes: bytes(text) }));

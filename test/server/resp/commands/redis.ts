@@ -1,4 +1,4 @@
-/** A real redis-server beside the test, where one is installed, asked on one connection. */
+/** A real redis-server with one client connection. */
 import { RawClient } from '../differential/raw-client.js';
 import { REDIS_SERVER, RedisServer } from '../differential/server.js';
 

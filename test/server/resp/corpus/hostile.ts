@@ -1,6 +1,6 @@
 /**
- * What a hostile or confused client may send, and what it gets: the commands before the error, and
- * the error as Redis words it. Limits are the parser's defaults.
+ * Malformed client input with the expected commands and Redis error, under the default parser
+ * limits.
  */
 
 export interface HostileCase {
@@ -11,9 +11,9 @@ export interface HostileCase {
   /** Null: no error, the parser waits for more. */
   readonly error: string | null;
   /**
-   * Redis 7.0 does something else with the same bytes: it waits for a line end before it looks,
-   * skips two bytes unseen, has another limit (and looks at it only when no line end has come), or
-   * hangs up on a command of the web. test/integration/resp-corpus.test.ts holds the rest against it.
+   * How Redis 7.0 differs: it waits for the end of the line, skips the CRLF unchecked, has a
+   * different limit, or disconnects on HTTP. test/integration/resp-corpus.test.ts checks the other
+   * cases against Redis.
    */
   readonly unlikeRedis?: 'waits' | 'skips' | 'limit' | 'hangs up';
 }
@@ -52,7 +52,7 @@ const taken = (
 const COUNTS: readonly HostileCase[] = [
   refused('a count without digits', '*\r\n', COUNT),
   refused('a count of letters', '*abc\r\n', COUNT),
-  refused('a count with a letter behind it', '*3x\r\n', COUNT),
+  refused('a count with a letter after it', '*3x\r\n', COUNT),
   refused('a count with a plus sign', '*+3\r\n', COUNT),
   refused('a count with a leading zero', '*01\r\n', COUNT),
   refused('a count with a space', '* 1\r\n', COUNT),
@@ -64,8 +64,8 @@ const COUNTS: readonly HostileCase[] = [
   refused('a count above 64 bits', '*18446744073709551617\r\n', COUNT),
   refused('a count below 64 bits', '*-18446744073709551617\r\n', COUNT),
   refused('a count of a thousand digits', `*1${'0'.repeat(1000)}\r\n`, COUNT),
-  refused('NUL behind the star', '*\x00\r\n', COUNT, 'waits'),
-  refused('NUL behind the star and no line end', '*\x00payloadpayload', COUNT, 'waits'),
+  refused('NUL after the star', '*\x00\r\n', COUNT, 'waits'),
+  refused('NUL after the star and no line end', '*\x00payloadpayload', COUNT, 'waits'),
   refused('a count with CR and no LF', '*1\rX$4\r\nPING\r\n', COUNT, 'skips'),
   refused('a count with LF alone', '*1\n$4\nPING\n', COUNT, 'waits'),
   taken('a negative count', '*-5\r\n'),
@@ -89,19 +89,19 @@ const LENGTHS: readonly HostileCase[] = [
   refused('a length above 31 bits', '*1\r\n$2147483648\r\n', LENGTH),
   refused('a length of 63 bits', '*1\r\n$9223372036854775807\r\n', LENGTH),
   refused('a length above 64 bits', '*1\r\n$99999999999999999999\r\n', LENGTH),
-  refused('NUL behind the dollar', '*1\r\n$\x00\r\n', LENGTH, 'waits'),
+  refused('NUL after the dollar', '*1\r\n$\x00\r\n', LENGTH, 'waits'),
   refused('a length with CR and no LF', '*1\r\n$4\rXPING\r\n', LENGTH, 'skips'),
   refused('a body longer than its length', '*1\r\n$4\r\nPINGX\r\n', LENGTH, 'skips'),
   refused('a body without CR LF', '*2\r\n$4\r\nECHOxx$1\r\na\r\n', LENGTH, 'skips'),
-  taken('an announcement alone', '*1048576\r\n$67108864\r\nabc'),
+  taken('declared lengths without data', '*1048576\r\n$67108864\r\nabc'),
   taken('an empty name', '*1\r\n$0\r\n\r\n', ['']),
 ];
 
 const INLINES: readonly HostileCase[] = [
   refused('an open double quote', 'get "a b\r\n', QUOTES),
   refused('an open single quote', "get 'a b\r\n", QUOTES),
-  refused('a letter behind a closing quote', 'get "a"b\r\n', QUOTES),
-  refused('a letter behind a closing single quote', "get 'a'b\r\n", QUOTES),
+  refused('a letter after a closing quote', 'get "a"b\r\n', QUOTES),
+  refused('a letter after a closing single quote', "get 'a'b\r\n", QUOTES),
   refused('an escape that swallows the quote', 'get "a\\"\r\n', QUOTES),
   refused('a line of 64 KiB and a byte', latin1(`${'A'.repeat(65_537)}\n`), INLINE, 'limit'),
   refused('100 KiB without a line end', Buffer.alloc(100 * 1024, 'A'), INLINE),
@@ -125,7 +125,7 @@ const INLINES: readonly HostileCase[] = [
     unlikeRedis: 'hangs up',
   },
   taken('line feeds alone', 'ping\n\n\nping\n', ['ping'], ['ping']),
-  taken('a hello of TLS', '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03'),
+  taken('a TLS ClientHello', '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03'),
 ];
 
 export const HOSTILE: readonly HostileCase[] = [
@@ -133,7 +133,7 @@ export const HOSTILE: readonly HostileCase[] = [
   ...LENGTHS,
   ...INLINES,
   {
-    name: 'rubbish behind a command',
+    name: 'rubbish after a command',
     sent: latin1('*1\r\n$4\r\nPING\r\n*x\r\n*1\r\n$4\r\nPING\r\n'),
     commands: [['PING']],
     error: COUNT,

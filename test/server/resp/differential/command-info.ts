@@ -1,4 +1,4 @@
-/** What COMMAND INFO says of a command, as far as clients act on it. */
+/** The parts of COMMAND INFO that clients depend on. */
 import { RawClient } from './raw-client.js';
 import { treeOf } from './reply.js';
 
@@ -8,15 +8,15 @@ export interface Told {
   /** First, last, step. */
   readonly keys: readonly number[];
   readonly acl: readonly string[];
-  /** For clusters; without those that Redis has changed since 7.0. */
+  /** Cluster tips, except for commands whose tips changed after Redis 7.0. */
   readonly tips: readonly string[];
-  /** Types of its parts in RESP3. */
+  /** The RESP3 type byte of each element. */
   readonly types: string;
 }
 
 const CHANGED_TIPS: ReadonlySet<string> = new Set(['msetnx', 'randomkey', 'scan']);
 
-/** By full name; a name that is not known is missing. */
+/** Returns the info by full command name, omitting unknown commands. */
 export async function told(port: number, names: readonly string[]): Promise<Map<string, Told>> {
   const client = await RawClient.connect(port, 3);
   const reply = await client.ask(['command', 'info', ...names]);

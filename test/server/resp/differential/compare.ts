@@ -1,12 +1,14 @@
-/** Whether two replies to one command are equal, as far as they can be. */
+/** Compares rkv's and Redis's replies, allowing for nondeterminism. */
 import { DIFFERENCES } from '../../../../scripts/redis/differences.js';
 import type { Words } from './raw-client.js';
 import { isNear, shapeOf, sorted, withSortedSets } from './reply.js';
 
 /**
- * `set` and `pairs`: items, or items and values, in any order. `near`: integers may differ by as
- * much as the two servers got the command apart; in milliseconds or seconds. `shape`: types alone.
- * `random`: a choice of the server's.
+ * - `set`, `pairs`: items or key-value pairs in any order.
+ * - `page`, `pages`: the same, after a scan cursor.
+ * - `near`, `near-seconds`: integers may differ by the delay between the two servers.
+ * - `shape`: only the types must match.
+ * - `random`: the server picks the items.
  */
 type Rule =
   | 'random'
@@ -37,7 +39,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   hpexpiretime: 'near',
 };
 
-/** What the servers may be apart before the way of a command is counted. */
+/** Allowed time difference, in addition to the command's latency. */
 const CLOSE_MS = 50;
 
 export interface Exchange {
@@ -46,7 +48,7 @@ export interface Exchange {
   readonly protocol: 2 | 3;
   readonly ours: string;
   readonly theirs: string;
-  /** The longest that an answer took on either side. */
+  /** The higher latency of the two servers. */
   readonly tookMs: number;
 }
 
@@ -67,7 +69,7 @@ function equal(rule: Rule, { ours, theirs, tookMs, words, protocol }: Exchange):
     case 'near-seconds':
       return isNear(ours, theirs, 1 + tookMs / 1000);
     case 'random': {
-      // so many were asked for that all come; one alone is the server's choice
+      // The generated counts cover all fields. Without a count, only the type can be compared.
       const width = words.length > 3 && protocol === 2 ? 2 : 1;
       if (words.length === 2) return shapeOf(ours) === shapeOf(theirs);
       return sorted(ours, width) === sorted(theirs, width);
@@ -77,14 +79,17 @@ function equal(rule: Rule, { ours, theirs, tookMs, words, protocol }: Exchange):
   }
 }
 
-/** A cursor and what came with it. */
+/** Normalizes a scan page. */
 function page(reply: string, width: 1 | 2): string {
   const head = /^\*2\r\n\$\d+\r\n(\d+)\r\n/.exec(reply);
   if (head === null) return reply;
   return `${head[1]} ${sorted(reply.slice(head[0].length), width)}`;
 }
 
-/** Null: equal, or different in a way that scripts/redis/differences.ts tells. */
+/**
+ * Describes the mismatch, or returns null if the replies match or the difference is in
+ * `DIFFERENCES`.
+ */
 export function mismatch(exchange: Exchange): string | null {
   const { name, words, ours, theirs } = exchange;
   if (ours === theirs || equal(RULES[name] ?? 'exact', exchange)) return null;

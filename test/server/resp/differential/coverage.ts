@@ -1,7 +1,6 @@
 /**
- * Which test meets which row of the door. A row must stand in a family of generators (held against
- * a real Redis), among the commands that Debian's Redis does not know (held against what is written
- * here), or name another test.
+ * Maps each RESP command to its test. A command needs a generator (compared with a real Redis),
+ * expected replies in newer.ts, or an entry in `TESTED_ELSEWHERE`.
  */
 import { BITS, HYPERLOGLOGS } from './families/bits.js';
 import { CLUSTER, CONNECTION, SERVER } from './families/connection.js';
@@ -26,7 +25,7 @@ const GENERATED = new Set(
   ].flatMap(Object.keys),
 );
 
-/** Rows that only look at the node they run on, by the test that has them: file and title. */
+/** Node-local commands with a dedicated test. */
 export const ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],
 };
@@ -35,7 +34,7 @@ export const DIFFERENTIAL = 'test/integration/redis-differential.test.ts';
 
 const expected = new Set(NEWER.map(({ name }) => name));
 
-/** Where a row is tested, or null. */
+/** Returns the test file that covers the command, or null. */
 export function testOf({ name, ...row }: Row): string | null {
   if (name in ELSEWHERE) return ELSEWHERE[name]?.[0] ?? null;
   if (expected.has(name)) return DIFFERENTIAL;

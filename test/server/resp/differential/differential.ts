@@ -1,4 +1,4 @@
-/** The properties of the differential test, for the short run of every gate and the long one. */
+/** Differential properties shared by the integration and soak tests. */
 import { once } from 'node:events';
 import fc from 'fast-check';
 import { expect } from 'vitest';
@@ -16,7 +16,7 @@ import type { Family } from './words.js';
 const without = (family: Family, ...names: string[]): Family =>
   Object.fromEntries(Object.entries(family).filter(([name]) => !names.includes(name)));
 
-/** What can be queued, and must be answered alike to the letter. */
+/** Commands that can be queued and whose replies must match exactly. */
 const IN_TRANSACTIONS = [
   without(STRINGS, 'getex', 'lcs'),
   without(BITS, 'bitcount', 'bitpos'),
@@ -25,14 +25,14 @@ const IN_TRANSACTIONS = [
     ...['keys', 'dbsize', 'randomkey', 'scan', 'flushdb', 'flushall', 'dump', 'restore'],
     ...['object|encoding', 'object|idletime', 'object|refcount', 'object|freq'],
     ...['object|help', 'memory|usage'],
-    // two servers get a command a little apart, and inside EXEC no number may differ
+    // These depend on timing, and replies inside EXEC are compared exactly.
     ...['ttl', 'pttl', 'expiretime', 'pexpiretime'],
   ),
-  // fields come in an order of the server's own
+  // Field order is unspecified.
   without(HASHES, 'hgetall', 'hkeys', 'hvals', 'hscan', 'hrandfield'),
 ];
 
-/** Stories by what they are about. */
+/** Scenario generators by topic. */
 export const STORIES = {
   strings: storiesOf(stepsOf(STRINGS)),
   keys: storiesOf(stepsOf(KEYS_FAMILY, STRINGS)),
@@ -43,7 +43,7 @@ export const STORIES = {
   servers: storiesOf(stepsOf(SERVER), 15),
 } satisfies Record<string, fc.Arbitrary<Story>>;
 
-/** For the listener for cluster clients, beside a Redis with cluster mode on. */
+/** Compares the cluster listener with Redis in cluster mode. */
 export const CLUSTER_STORIES = storiesOf(stepsOf(CLUSTER), 15);
 
 export interface Ports {
@@ -57,7 +57,7 @@ interface Bound {
 
 const portOf = (address: string): number => Number(address.split(':').at(-1));
 
-/** A node alone: a cluster of one, with its four shards. */
+/** Starts a single-node cluster with four shards. */
 export async function startAlone(sandbox: Sandbox): Promise<Ports> {
   const doors = ['grpc', 'peer', 'redis', 'redis-cluster'];
   const child = sandbox.start([
@@ -70,7 +70,7 @@ export async function startAlone(sandbox: Sandbox): Promise<Ports> {
   return { redis: portOf(addresses.redis), redisCluster: portOf(addresses.redisCluster) };
 }
 
-/** A Redis that believes it is a cluster of one which has all slots. */
+/** Starts a single-node Redis Cluster that owns all slots. */
 export async function startRedisCluster(): Promise<RedisServer> {
   const server = await RedisServer.start(['--cluster-enabled', 'yes']);
   const client = await RawClient.connect(server.port);
@@ -87,7 +87,7 @@ export interface Sides {
   readonly theirs: number;
 }
 
-/** Fails with the seed and the shortest story found that the two sides answer differently. */
+/** On a mismatch, fails with the seed and the shrunk scenario. */
 export async function mustAgree(
   stories: fc.Arbitrary<Story>,
   { ours, theirs }: Sides,

@@ -1,10 +1,9 @@
 /**
- * What Debian's Redis does not know yet, in the words of the documentation of those that do: each
- * command with the reply it must get, one behind the other on one connection (RESP2). A reply that
- * is a pattern names what may differ.
+ * Expected RESP2 replies, taken from the documentation, for commands newer than Debian's Redis.
+ * They run in order on one connection. A pattern is used where the reply can vary.
  */
 export interface Expected {
-  /** Full name of its row. */
+  /** The full command name. */
   readonly name: string;
   readonly words: readonly string[];
   readonly reply: string | RegExp;
@@ -67,7 +66,7 @@ export const NEWER: readonly Expected[] = [
   row('SET {n}k v IFDNE 9555e8555c62dcfd', /^-WRONGTYPE /),
   row('DELEX {n}k IFEQ v', '-ERR Key should be of string type if conditions are specified\r\n'),
   row('DELEX {n}k', ':1\r\n'),
-  // deadlines of fields (Redis 7.4), HGETDEL, HGETEX and HSETEX (Redis 8.0)
+  // Field expiry (Redis 7.4); HGETDEL, HGETEX and HSETEX (Redis 8.0)
   row('HSET {n}h a 1 b 2 c 3', ':3\r\n'),
   row('HEXPIRE {n}h 100 FIELDS 2 a x', '*2\r\n:1\r\n:-2\r\n'),
   row('HTTL {n}h FIELDS 3 a b x', /^\*3\r\n:(99|100)\r\n:-1\r\n:-2\r\n$/),

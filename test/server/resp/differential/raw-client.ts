@@ -1,11 +1,11 @@
 /**
- * A connection that keeps replies as the bytes they came in (latin1 text, one character a byte):
- * comparing two servers must not pass through a parser that may be as wrong as what it reads.
+ * A client that returns replies as raw latin1 text, so that a bug in rkv's parser cannot hide a
+ * difference between the servers.
  */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
-/** Words of a command in latin1. */
+/** A command's name and arguments, in latin1. */
 export type Words = readonly string[];
 
 export function encode(words: Words): Buffer {
@@ -13,7 +13,7 @@ export function encode(words: Words): Buffer {
   return Buffer.from(`*${words.length}\r\n${parts.join('')}`, 'latin1');
 }
 
-/** Where the reply that begins at `at` ends; −1: it is not all there. RESP2 and RESP3. */
+/** Returns the end of the RESP2 or RESP3 reply that starts at `at`, or -1 if it is incomplete. */
 export function endOfReply(text: string, at: number): number {
   const line = text.indexOf('\r\n', at);
   if (line < 0) return -1;
@@ -42,7 +42,7 @@ function endOfItems(text: string, from: number, count: number): number {
   return end;
 }
 
-/** The reply to a command on a connection that was closed instead. */
+/** Returned instead of a reply if the connection closed. */
 export const CLOSED = 'closed';
 
 export class RawClient {
@@ -67,7 +67,7 @@ export class RawClient {
     return client;
   }
 
-  /** The raw reply, or CLOSED. Several may be under way; answers come in order. */
+  /** Resolves with the raw reply or `CLOSED`. Calls may be pipelined. */
   ask(words: Words): Promise<string> {
     if (this.#closed) return Promise.resolve(CLOSED);
     const reply = new Promise<string>((resolve) => this.#waiting.push(resolve));
@@ -75,12 +75,12 @@ export class RawClient {
     return reply;
   }
 
-  /** The next reply that nobody has asked for. */
+  /** Waits for the next unsolicited message. */
   push(): Promise<string> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** All in one write. */
+  /** Sends all commands in one write. */
   askAll(commands: readonly Words[]): Promise<string[]> {
     if (this.#closed) return Promise.resolve(commands.map(() => CLOSED));
     const replies = commands.map(

@@ -1,10 +1,10 @@
-/** Raw replies as trees: to sort what has no order, and to compare numbers that may differ. */
+/** Parses raw replies into trees, for unordered and approximate comparison. */
 import { endOfReply } from './raw-client.js';
 
 export interface ReplyTree {
   /** The first byte of its line: `+ - : $ * _ , # = ( ! % ~ >`. */
   readonly type: string;
-  /** The line, or the bytes of a string; of a collection its count. */
+  /** The line, the string's contents, or an aggregate's length. */
   readonly text: string;
   readonly items: readonly ReplyTree[];
 }
@@ -39,7 +39,7 @@ function read(reply: string, at: number): ReplyTree {
 const flat = (tree: ReplyTree): string =>
   `${tree.type}${tree.text}(${tree.items.map(flat).join(',')})`;
 
-/** Items of the outermost collection in an order of their own; pairs stay together. */
+/** Sorts the outermost aggregate, keeping pairs together. */
 export function sorted(reply: string, width: 1 | 2): string {
   const { type, text, items } = treeOf(reply);
   if (items.length === 0) return reply;
@@ -56,7 +56,7 @@ export function sorted(reply: string, width: 1 | 2): string {
   return `${type}${text}(${groups.sort().join(',')})`;
 }
 
-/** The types alone: of a collection those that occur in it. */
+/** Reduces a reply to its types. An aggregate lists its distinct element types. */
 export function shapeOf(reply: string): string {
   const shape = ({ type, text, items }: ReplyTree): string => {
     if (type === '-') return `-${text.split(' ', 1)[0]}`;
@@ -67,7 +67,7 @@ export function shapeOf(reply: string): string {
   return shape(treeOf(reply));
 }
 
-/** Sets inside the reply have no order either. */
+/** Sorts all nested sets. */
 export function withSortedSets(reply: string): string {
   const write = ({ type, text, items }: ReplyTree): string => {
     const inner = items.map(write);
@@ -77,7 +77,7 @@ export function withSortedSets(reply: string): string {
   return write(treeOf(reply));
 }
 
-/** Whether both are equal but for integers that lie at most so far apart. */
+/** Whether the replies are equal, allowing integers to differ by up to `distance`. */
 export function isNear(a: string, b: string, distance: number): boolean {
   const near = (one: ReplyTree, other: ReplyTree): boolean => {
     if (one.type !== other.type || one.items.length !== other.items.length) return false;

@@ -1,6 +1,6 @@
 /**
- * A redis-server of the test's own: temporary folder, free port, ended by its pid. Debian's package
- * is what `.ci/run` installs; where there is none, tests that need it are skipped with this reason.
+ * Runs a redis-server in a temporary directory on a free port. `.ci/run` installs Debian's package;
+ * tests that need it are skipped if it is missing.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -37,7 +37,6 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
-/** Whether somebody takes connections there. */
 async function answers(port: number): Promise<boolean> {
   const socket = connect(port, '127.0.0.1');
   try {
@@ -61,7 +60,7 @@ export class RedisServer {
     this.#directory = directory;
   }
 
-  /** Ready for commands. `more` are options as on its command line. */
+  /** Resolves once the server accepts connections. */
   static async start(more: readonly string[] = []): Promise<RedisServer> {
     const directory = await mkdtemp(join(tmpdir(), 'rkv-redis-'));
     const port = await freePort();

@@ -1,6 +1,6 @@
 /**
- * Stories are sequences of commands for two servers: run on both, in lockstep or all at once, over
- * one or two connections to each. What comes back must be equal.
+ * A scenario is a command sequence that runs on both rkv and Redis, sequentially or pipelined, over
+ * one or two connections. The replies must match.
  */
 import fc from 'fast-check';
 import { RESP_SPECS } from '../../../../src/server/resp/commands/table.js';
@@ -10,16 +10,16 @@ import { RawClient } from './raw-client.js';
 import { type Family, KEYS, NEAR_KEYS, near, type Tail, value } from './words.js';
 
 export interface Step {
-  /** Which of a story's two connections sends it. */
+  /** The connection that sends the command. */
   readonly on: 0 | 1;
-  /** Full name of its row; of a wrong command what it is near to. */
+  /** The full command name, even if the arguments are invalid. */
   readonly name: string;
   readonly words: readonly string[];
 }
 
 export interface Story {
   readonly protocol: 2 | 3;
-  /** All at once, in one write; else each waits for the answer of the one before. */
+  /** Sends all commands in one write instead of waiting for each reply. */
   readonly pipelined: boolean;
   readonly steps: readonly Step[];
 }
@@ -30,7 +30,7 @@ export interface Row {
   readonly since: string;
 }
 
-/** Every row of the door and of its containers, by full name. */
+/** Every RESP command and subcommand, by full name. */
 export const ALL_ROWS: ReadonlyMap<string, Row> = new Map(
   RESP_SPECS.flatMap((row) => {
     const subs = row.kind === 'container' ? row.subcommands : [];
@@ -45,10 +45,10 @@ export const ALL_ROWS: ReadonlyMap<string, Row> = new Map(
   }),
 );
 
-/** What Debian's redis-server knows. */
+/** The version of Debian's redis-server. */
 const REDIS = [7, 0, 15];
 
-/** Whether a row is newer than the Redis it could be held against. */
+/** Whether the command is too new for the reference Redis. */
 export function isNewer({ since }: Row): boolean {
   const parts = since.split('.').map(Number);
   for (const [i, part] of REDIS.entries()) {
@@ -69,7 +69,7 @@ const named = (name: string, spelling: number, rest: readonly string[]): string[
   ...rest,
 ];
 
-/** Commands of these families that rkv has and Redis too. */
+/** Generates the commands of these families that both servers support. */
 export function stepsOf(...families: readonly Family[]): fc.Arbitrary<Step> {
   const tails = Object.assign({}, ...families) as Family;
   const names = Object.keys(tails).filter((name) => {
@@ -86,7 +86,7 @@ export function stepsOf(...families: readonly Family[]): fc.Arbitrary<Step> {
   return fc.oneof({ weight: 15, arbitrary: right }, { weight: 1, arbitrary: wrongArity(names) });
 }
 
-/** Too few words, or too many where their number is fixed. */
+/** Generates commands with too few arguments, or too many for a fixed arity. */
 function wrongArity(names: readonly string[]): fc.Arbitrary<Step> {
   const fixed = names.filter((name) => Math.abs((ALL_ROWS.get(name) as Row).arity) > 1);
   return fc.tuple(fc.constantFrom(...fixed), fc.nat(3), fc.boolean()).map(([name, less, more]) => {
@@ -107,7 +107,7 @@ export const storiesOf = (step: fc.Arbitrary<Step>, maxLength = 30): fc.Arbitrar
     steps: fc.array(step, { minLength: 1, maxLength }),
   });
 
-/** The same with every key in one slot. */
+/** Maps every key to the same slot. */
 function together(step: Step): Step {
   const words = step.words.map((word, i) => {
     const at = (KEYS as readonly string[]).indexOf(word);
@@ -117,8 +117,7 @@ function together(step: Step): Step {
 }
 
 /**
- * Commands that never take a key away: rkv sees a watched key by its revision, or that it is not
- * there.
+ * Commands that never delete a key. In rkv, a deletion can abort a WATCH on another missing key.
  */
 const KEEPING: Family = {
   set: fc.tuple(near, value),
@@ -201,12 +200,12 @@ async function exchange(
   }));
 }
 
-/** Commands and options that give a key a deadline. */
+/** Commands and options that set an expiry. */
 const DEADLINE = /^(p?expire(at)?|p?setex|getex|restore|[ep]x(at)?)$/i;
 
 /**
- * EXEC may answer null when a key of the bucket has met its deadline since a key was watched that
- * is not there (docs/redis.md, WATCH). From there on the two servers hold different data.
+ * rkv may abort EXEC if a watched key is missing and another key in its bucket expires. This is a
+ * documented difference, after which the two servers hold different data.
  */
 const isParting = ({ name, ours, theirs }: Exchange, before: readonly Step[]): boolean =>
   name === 'exec' &&
@@ -214,7 +213,7 @@ const isParting = ({ name, ours, theirs }: Exchange, before: readonly Step[]): b
   theirs.startsWith('*') &&
   before.some(({ words }) => words.some((word) => DEADLINE.test(word)));
 
-/** Runs a story on both servers; what is unequal, each with what came before it. */
+/** Runs a scenario on both servers and returns each mismatch with the commands that led to it. */
 export async function run(story: Story, ours: number, theirs: number): Promise<string[]> {
   const problems: string[] = [];
   const { protocol, pipelined, steps } = story;

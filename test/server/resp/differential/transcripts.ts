@@ -1,11 +1,10 @@
 /**
- * What clients send on a new connection and to discover a cluster, in their order, written down
- * from what is known of Jedis, Lettuce, go-redis and redis-py: not recorded from running clients,
- * and replayed without them. Beside each command what the client needs from the reply to go on.
+ * The handshake and discovery commands of Jedis, Lettuce, go-redis and redis-py, with the replies
+ * each client requires. Written by hand, not recorded from running clients.
  */
 export interface Said {
   readonly words: readonly string[];
-  /** The raw reply, latin1; null: the client takes any reply, an error too. */
+  /** Matches the raw latin1 reply. Null if the client accepts any reply, including an error. */
   readonly needs: RegExp | null;
 }
 

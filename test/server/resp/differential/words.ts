@@ -1,15 +1,15 @@
-/** What commands are generated from: keys, values, numbers and words, odd ones among them. */
+/** Generators for keys, values, numbers and options, including edge cases. */
 import fc from 'fast-check';
 
-/** Words of one command behind its name, in latin1. */
+/** The arguments after the command name, in latin1. */
 export type Tail = fc.Arbitrary<string[]>;
 
-/** Generators by the full name of a row (`get`, `client|kill`). */
+/** Generators by full command name (`get`, `client|kill`). */
 export type Family = Readonly<Record<string, Tail>>;
 
 const ALL_BYTES = Array.from({ length: 256 }, (_, byte) => String.fromCharCode(byte)).join('');
 
-/** Keys of one slot, for commands that need theirs together. */
+/** For commands whose keys must share a shard. */
 export const NEAR_KEYS = ['{k}a', '{k}b', '{k}c', '{k}\x00\xff\r\n'] as const;
 export const KEYS = [
   ...NEAR_KEYS,
@@ -52,7 +52,7 @@ export const value = fc.oneof(
   bytes,
   fc.constantFrom('', '1', '10', '-7', '9223372036854775807', '10.5', 'abcabc', ALL_BYTES),
 );
-/** Times far away, long past, or wrong: none passes while a story runs. */
+/** Distant, past or invalid times, so that nothing expires during a scenario. */
 export const seconds = fc.constantFrom(
   ...['100', '5000', '100000000', '9223372036854775', '9223372036854775807', '0', '-1', 'x', '1e3'],
 );
@@ -64,11 +64,11 @@ export const epochMilliseconds = fc.constantFrom('4102444800123', '5000', '0', '
 
 type Part = fc.Arbitrary<string> | fc.Arbitrary<string[]>;
 
-/** The parts behind one another. */
+/** Concatenates argument generators. */
 export const tail = (...parts: Part[]): Tail =>
   fc.tuple(...(parts as fc.Arbitrary<string | string[]>[])).map((found) => found.flat());
 
-/** One of these words, in capitals as often as not. */
+/** Picks one of the tokens and lowercases it half of the time. */
 export const word = (...words: string[]): fc.Arbitrary<string> =>
   fc
     .tuple(fc.constantFrom(...words), fc.boolean())
@@ -77,6 +77,6 @@ export const word = (...words: string[]): fc.Arbitrary<string> =>
 export const many = (one: fc.Arbitrary<string>, minLength = 1, maxLength = 4) =>
   fc.array(one, { minLength, maxLength });
 
-/** Words behind one another, or nothing. */
+/** Generates the given arguments or none. */
 export const maybe = (...parts: Part[]): Tail =>
   fc.oneof(fc.constant([] as string[]), tail(...parts));

@@ -1,6 +1,6 @@
 /**
- * The Redis door with real sockets over a router of the test's own: strings in a Map, each answered
- * when the test (or a seeded order) says so, so that nothing keeps an order but the door.
+ * A RESP server with real sockets and a fake router. Requests complete manually or in a seeded
+ * order, so any ordering that a test observes comes from the server.
  */
 
 import type { RoutedResponse, Router } from '../../../../src/cluster/router/types.js';
@@ -31,7 +31,7 @@ interface Stored {
 const NULL: Reply = { kind: 'null' };
 const integer = (value: number | bigint): Reply => ({ kind: 'integer', value: BigInt(value) });
 
-/** Strings, as much of them as the tests of the door need. */
+/** The subset of string commands that the server tests need. */
 export class Strings {
   readonly #keys = new Map<string, Stored>();
   #revision = 0;
@@ -104,12 +104,12 @@ export class Strings {
         return changed ? NULL : { kind: 'list', items: commands.map((one) => this.run(one)) };
       }
       default:
-        throw new RkvError('INTERNAL', `the test's strings do not know ${name}`);
+        throw new RkvError('INTERNAL', `the fake store does not support ${name}`);
     }
   }
 
   #put(key: string, value: Uint8Array): void {
-    // what the router keeps it copies
+    // Arguments are views of the socket buffer and must be copied.
     this.#keys.set(key, { value: Buffer.from(value), revision: ++this.#revision });
   }
 
@@ -122,13 +122,15 @@ export interface Held {
   readonly command: Command;
   readonly name: string;
   readonly read: ReadMode;
-  /** Runs it now and answers. */
+  /** Executes the command and responds. */
   finish(): void;
   answer(answer: RoutedResponse): void;
 }
 
-/** How requests are answered: by hand, or each in one of the next turns, in a seeded disorder. */
-export type Answering = 'by-hand' | ((waiting: number) => number);
+/**
+ * Manual completion, or a function that picks the pending request to complete in each iteration.
+ */
+export type Answering = 'manual' | ((waiting: number) => number);
 
 export class FakeRouter implements Router {
   readonly strings = new Strings();
@@ -156,7 +158,7 @@ export class FakeRouter implements Router {
     };
     this.held.push(held);
     this.most = Math.max(this.most, this.held.length);
-    if (this.#answering !== 'by-hand') this.#arm(this.#answering);
+    if (this.#answering !== 'manual') this.#arm(this.#answering);
   };
 
   #arm(choose: (waiting: number) => number): void {
@@ -178,7 +180,7 @@ export interface FakeDoor {
   readonly clusterAddress: string;
 }
 
-/** Three nodes, this is 1; shard n is led by node n. */
+/** Three shards on three nodes. Shard 3 has no leader. */
 export const SHARDS: readonly RespShardInfo[] = [
   { id: 1, firstSlot: 0, lastSlot: 8191, rangeEpoch: 1, leader: 1, nodes: [1, 2, 3] },
   { id: 2, firstSlot: 8192, lastSlot: 12287, rangeEpoch: 1, leader: 2, nodes: [1, 2, 3] },
@@ -217,7 +219,7 @@ function fakeNode(nodeId: number): RespNodeView {
 
 const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
-/** A door of one of the three nodes over any router. */
+/** Server options for one of the three nodes. */
 export const doorOptions = (router: Router, nodeId = 1): RespServerOptions => ({
   listen: '127.0.0.1:0',
   listenCluster: '127.0.0.1:0',

@@ -1,11 +1,13 @@
-/** A small Redis client for tests: sends what it is told, gives replies in their order. */
+/** A minimal Redis client for tests. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { type Argument, encodeCommand } from '../../../../src/server/resp/codec/encode-command.js';
 import { ReplyParser } from '../../../../src/server/resp/codec/reply-parser.js';
 import type { RespValue } from '../../../../src/server/resp/codec/resp-value.js';
 
-/** Simple strings begin with +, errors with -, all else as JavaScript has it; bytes as latin1. */
+/**
+ * A reply as a JavaScript value. Simple strings start with +, errors with -, and bytes are latin1.
+ */
 export type Plain = string | number | bigint | boolean | null | readonly Plain[];
 
 export function plain(value: RespValue): Plain {
@@ -71,7 +73,7 @@ export class RespClient {
     return client;
   }
 
-  /** Replies that nobody waits for. */
+  /** Number of replies received but not yet consumed. */
   get unasked(): number {
     return this.#replies.length;
   }
@@ -95,7 +97,7 @@ export class RespClient {
     return plain(await this.next());
   }
 
-  /** All in one write; the replies in order. */
+  /** Sends all commands in one write and returns their replies in order. */
   async pipeline(commands: readonly (readonly Argument[])[]): Promise<Plain[]> {
     this.send(Buffer.concat(commands.map(encodeCommand)));
     const replies: Plain[] = [];

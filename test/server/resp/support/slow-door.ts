@@ -1,5 +1,6 @@
 /**
- * The Redis door with a clock that makes all work slow, so that turns can be counted, not timed.
+ * A RESP server whose clock makes all work look slow, so tests can count yields instead of timing
+ * them.
  */
 
 import { type Clock, systemClock } from '../../../../src/common/clock.js';
@@ -12,11 +13,11 @@ export interface SlowDoor {
   readonly door: RespServer;
   readonly address: string;
   readonly router: FakeRouter;
-  /** Ends of turns that the door has asked for. */
+  /** Number of times the server has deferred work. */
   readonly turns: () => number;
 }
 
-/** Every look at the clock takes as long as a slice of work may. */
+/** Every clock read advances time by more than one time slice. */
 export async function startSlowDoor(): Promise<SlowDoor> {
   let now = 0;
   let turns = 0;

@@ -21,7 +21,7 @@ const field = fc.oneof(
   tail(word('FOO')),
 );
 
-/** A bit far out would make a value that is longer than rkv keeps. */
+/** A large offset would exceed rkv's value size limit. */
 function isLow(found: string): boolean {
   return !(Number(found.replace('#', '')) > 1e6);
 }

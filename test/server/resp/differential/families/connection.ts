@@ -1,11 +1,11 @@
-/** Commands of a connection and of a server, as far as two servers can agree on them. */
+/** Connection and server commands whose replies are comparable across servers. */
 import fc from 'fast-check';
 import { bytes, type Family, integer, key, many, small, tail, value, word } from '../words.js';
 
 const none = fc.constant([] as string[]);
 const onOff = word('ON', 'OFF', 'FOO').map((found) => [found]);
 const printable = fc.constantFrom('me', 'x-1', '', 'with space', 'line\nfeed', 'é', 'a:b');
-/** Names of commands that both have, whole commands with keys, and words that are none. */
+/** Command names that both servers know, plus invalid ones. */
 const command = fc.constantFrom(
   ...['get', 'SET', 'mset', 'del', 'ping', 'nothing', '', 'client|setname', 'config', 'exec'],
 );
@@ -95,7 +95,7 @@ export const CONNECTION: Family = {
     tail(word('ID'), fc.constantFrom('99999999', '0', 'x', '-1')),
     tail(word('ADDR', 'LADDR'), fc.constant('127.0.0.1:1')),
     tail(word('TYPE'), word('pubsub', 'master', 'foo')),
-    tail(word('USER'), fc.constant('nobody')),
+    tail(word('USER'), fc.constant('unknown-user')),
     tail(word('ADDR'), fc.constant('127.0.0.1:1'), word('SKIPME'), word('YES', 'NO', 'FOO')),
     tail(word('FOO'), bytes),
     tail(word('ID'), fc.constant('1'), word('FOO')),
@@ -153,7 +153,7 @@ const BY_HAND = [
   'setslot',
 ];
 
-/** Held against a Redis with cluster mode on, on the listener for cluster clients. */
+/** Compares the cluster listener with Redis in cluster mode. */
 export const CLUSTER: Family = {
   readonly: none,
   readwrite: none,

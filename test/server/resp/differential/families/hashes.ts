@@ -31,7 +31,7 @@ export const HASHES: Family = {
   ),
   hrandfield: fc.oneof(
     one,
-    // so many that all come, or none
+    // Request all fields or none, so that the result is deterministic.
     tail(key, fc.constantFrom('100', '0', 'x', '9223372036854775807'), maybe(word('WITHVALUES'))),
     tail(key, fc.constantFrom('100', '0'), word('FOO')),
   ),

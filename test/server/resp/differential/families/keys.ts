@@ -21,7 +21,7 @@ const pattern = fc.constantFrom(
   ...['*', '{k}*', '{k}[ab]', '{k}[^a]', '?', '*a', '__*', '\\{k}a', '[', '[a', '{k}[a-b]', ''],
 );
 
-/** What DUMP gives of a hash without deadlines: Redis 7.0 has the same form for large ones. */
+/** A hash dump without field expiries, in the encoding that Redis 7.0 uses for large hashes. */
 const HASH_DUMP = dumpHash(
   ['f', 'g', '10'].map((name) => ({
     field: Buffer.from(name),
@@ -58,7 +58,7 @@ export const KEYS_FAMILY: Family = {
   keys: tail(pattern),
   dbsize: fc.constant([]),
   randomkey: fc.constant([]),
-  // one page that holds everything; whole iterations are a test of their own
+  // Single-page scans only; full iterations are tested separately.
   scan: fc.oneof(
     tail(fc.constant('0'), fc.constantFrom('COUNT'), fc.constant('1000')),
     tail(fc.constant('0'), word('MATCH'), pattern, word('COUNT'), fc.constant('1000')),

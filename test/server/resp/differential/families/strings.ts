@@ -27,7 +27,7 @@ const deadline = fc.oneof(
   tail(word('PXAT'), epochMilliseconds),
   tail(word('EX', 'PX', 'PERSIST', 'FOO')),
 );
-/** Far enough that Redis still takes it, near enough that filling up costs nothing. */
+/** Offsets are either invalid or small enough that zero-padding is cheap. */
 const offset = fc.oneof(
   fc.integer({ min: -2, max: 300 }).map(String),
   fc.constantFrom('9223372036854775807', '536870912', 'x', '', '-1'),

@@ -1,4 +1,6 @@
-/** MULTI and its kin; what stands inside comes from the families of data, on keys of one slot. */
+/**
+ * Transaction commands. The queued commands come from the other families, with keys in one slot.
+ */
 import fc from 'fast-check';
 import { type Family, many, near } from '../words.js';
 
