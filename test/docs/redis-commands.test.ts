@@ -1,19 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { DIFFERENCES } from '../../scripts/redis/differences.js';
 import { MISSING } from '../../scripts/redis/missing.js';
-import { ELSEWHERE, untested } from '../server/resp/differential/coverage.js';
-import { ALL_ROWS } from '../server/resp/differential/stories.js';
+import { TESTED_ELSEWHERE, untested } from '../server/resp/differential/coverage.js';
+import { ALL_SPECS } from '../server/resp/differential/stories.js';
 import { read } from './pages.js';
 
 describe('Redis command reference', () => {
   it('lists only commands that have a test', () => {
     expect(untested()).toEqual([]);
-    for (const [file, title] of Object.values(ELSEWHERE)) expect(read(file)).toContain(title);
+    for (const [file, title] of Object.values(TESTED_ELSEWHERE))
+      expect(read(file)).toContain(title);
   });
 
   it('lists differences only for known commands', () => {
     const named = DIFFERENCES.flatMap(({ commands }) => commands);
-    const known = [...ALL_ROWS.keys(), ...MISSING.flatMap(({ commands }) => commands)];
+    const known = [...ALL_SPECS.keys(), ...MISSING.flatMap(({ commands }) => commands)];
     expect(named.filter((name) => !known.includes(name))).toEqual([]);
   });
 });

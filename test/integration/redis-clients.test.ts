@@ -17,7 +17,7 @@ import {
   PYTHON_REDIS,
   REDIS_BENCHMARK,
   REDIS_CLI,
-  WHY_SKIPPED,
+  SKIP_REASONS,
 } from '../server/resp/differential/server.js';
 import { TRANSCRIPTS } from '../server/resp/differential/transcripts.js';
 import { kill, type LocalCluster, PROJECT, useSandbox, waitFor } from './support.js';
@@ -232,13 +232,13 @@ describe('a node that is killed', () => {
 
 describe('what clients say on connect, replayed', () => {
   const doors = ['redis', 'redisCluster'] as const;
-  it.each(TRANSCRIPTS)('$client', async ({ said }) => {
+  it.each(TRANSCRIPTS)('$client', async ({ steps }) => {
     for (const door of doors) {
       const client = await RawClient.connect(portOf(door, 1));
-      for (const { words, needs } of said) {
-        const reply = await client.ask(words);
-        const right = needs === null ? reply !== 'closed' : needs.test(reply);
-        expect(right, `${door} ${words.join(' ')}: ${JSON.stringify(reply).slice(0, 400)}`).toBe(
+      for (const { tokens, expected } of steps) {
+        const reply = await client.call(tokens);
+        const right = expected === null ? reply !== 'closed' : expected.test(reply);
+        expect(right, `${door} ${tokens.join(' ')}: ${JSON.stringify(reply).slice(0, 400)}`).toBe(
           true,
         );
       }
@@ -247,7 +247,7 @@ describe('what clients say on connect, replayed', () => {
   });
 });
 
-describe.skipIf(!PYTHON_REDIS)(PYTHON_REDIS ? 'python3-redis' : WHY_SKIPPED.python, () => {
+describe.skipIf(!PYTHON_REDIS)(PYTHON_REDIS ? 'python3-redis' : SKIP_REASONS.python, () => {
   it('runs test/server/resp/differential/client.py', async () => {
     await atRest();
     const script = join(PROJECT, 'test', 'server', 'resp', 'differential', 'client.py');
@@ -256,7 +256,7 @@ describe.skipIf(!PYTHON_REDIS)(PYTHON_REDIS ? 'python3-redis' : WHY_SKIPPED.pyth
   });
 });
 
-describe.skipIf(!REDIS_CLI)(REDIS_CLI ? 'redis-cli' : WHY_SKIPPED.cli, () => {
+describe.skipIf(!REDIS_CLI)(REDIS_CLI ? 'redis-cli' : SKIP_REASONS.cli, () => {
   it.each([['-2'], ['-3']])('%s: a first session, help and INFO', async (protocol) => {
     const lines = [
       'set cli v',
@@ -284,7 +284,7 @@ describe.skipIf(!REDIS_CLI)(REDIS_CLI ? 'redis-cli' : WHY_SKIPPED.cli, () => {
 });
 
 describe.skipIf(!REDIS_BENCHMARK)(
-  REDIS_BENCHMARK ? 'redis-benchmark' : WHY_SKIPPED.benchmark,
+  REDIS_BENCHMARK ? 'redis-benchmark' : SKIP_REASONS.benchmark,
   () => {
     it('-t ping,set,get,incr,hset,mset ends without an error', async () => {
       const tests = [

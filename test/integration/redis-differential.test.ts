@@ -5,21 +5,21 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MISSING } from '../../scripts/redis/missing.js';
-import { told } from '../server/resp/differential/command-info.js';
+import { fetchCommandInfo } from '../server/resp/differential/command-info.js';
 import { mismatch } from '../server/resp/differential/compare.js';
 import {
-  CLUSTER_STORIES,
-  mustAgree,
+  CLUSTER_SCENARIOS,
+  expectSameReplies,
   type Ports,
-  STORIES,
-  startAlone,
+  SCENARIOS,
   startRedisCluster,
+  startSingleNode,
 } from '../server/resp/differential/differential.js';
 import { NEWER } from '../server/resp/differential/newer.js';
-import { RawClient, type Words } from '../server/resp/differential/raw-client.js';
-import { sorted, treeOf } from '../server/resp/differential/reply.js';
-import { REDIS_SERVER, RedisServer, WHY_SKIPPED } from '../server/resp/differential/server.js';
-import { ALL_ROWS } from '../server/resp/differential/stories.js';
+import { RawClient, type Tokens } from '../server/resp/differential/raw-client.js';
+import { parseTree, sorted } from '../server/resp/differential/reply.js';
+import { REDIS_SERVER, RedisServer, SKIP_REASONS } from '../server/resp/differential/server.js';
+import { ALL_SPECS } from '../server/resp/differential/stories.js';
 import { useSandbox, waitFor } from './support.js';
 
 /** One more than a multiple of it is another story; test/long has other seeds. */
@@ -30,26 +30,26 @@ const sandbox = useSandbox('all');
 let alone: Ports;
 
 beforeAll(async () => {
-  alone = await startAlone(sandbox);
+  alone = await startSingleNode(sandbox);
 });
 
-describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : WHY_SKIPPED.server, () => {
+describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : SKIP_REASONS.server, () => {
   let redis: RedisServer;
   beforeAll(async () => {
     redis = await RedisServer.start();
   });
   afterAll(() => redis?.stop());
 
-  it.each(Object.entries(STORIES))('answers alike: %s', async (_title, stories) => {
+  it.each(Object.entries(SCENARIOS))('answers alike: %s', async (_title, stories) => {
     const sides = { ours: alone.redis, theirs: redis.port };
-    await mustAgree(stories, sides, { numRuns: RUNS, seed: SEED });
+    await expectSameReplies(stories, sides, { numRuns: RUNS, seed: SEED });
   });
 
   it('answers cluster clients as a Redis with cluster mode on', async () => {
     const theirs = await startRedisCluster();
     try {
       const sides = { ours: alone.redisCluster, theirs: theirs.port };
-      await mustAgree(CLUSTER_STORIES, sides, { numRuns: RUNS, seed: SEED });
+      await expectSameReplies(CLUSTER_SCENARIOS, sides, { numRuns: RUNS, seed: SEED });
     } finally {
       await theirs.stop();
     }
@@ -58,20 +58,20 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : WHY_SKIPPE
   it('answers alike from three nodes', async () => {
     const cluster = await sandbox.up(['-n', '3']);
     const ports = cluster.nodes.map(({ addresses }) => Number(addresses.redis?.split(':')[1]));
-    const some = [STORIES.strings, STORIES.keys, STORIES.transactions];
+    const some = [SCENARIOS.strings, SCENARIOS.keys, SCENARIOS.transactions];
     for (const [i, stories] of some.entries()) {
       const sides = { ours: ports[i] as number, theirs: redis.port };
-      await mustAgree(stories, sides, { numRuns: 6, seed: SEED });
+      await expectSameReplies(stories, sides, { numRuns: 6, seed: SEED });
     }
     await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
   });
 
   it('forgets a key when its time has passed, in whichever way it was said', async () => {
     const clients = [await RawClient.connect(alone.redis), await RawClient.connect(redis.port)];
-    const both = async (words: Words): Promise<string[]> =>
-      Promise.all(clients.map((client) => client.ask(words)));
+    const both = async (words: Tokens): Promise<string[]> =>
+      Promise.all(clients.map((client) => client.call(words)));
     const soon = `${Date.now() + 60}`;
-    const ways: readonly Words[] = [
+    const ways: readonly Tokens[] = [
       ['set', 'e:1', 'v', 'PX', '40'],
       ['psetex', 'e:2', '40', 'v'],
       ['set', 'e:3', 'v', 'PXAT', soon],
@@ -88,8 +88,8 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : WHY_SKIPPE
       );
       for (const name of ['get', 'exists', 'type', 'strlen', 'incr', 'ttl']) {
         const [ours = '', theirs = ''] = await both([name, `e:${i}`]);
-        const words = [name, `e:${i}`];
-        expect(mismatch({ name, words, protocol: 2, ours, theirs, tookMs: 0 })).toBeNull();
+        const tokens = [name, `e:${i}`];
+        expect(mismatch({ name, tokens, protocol: 2, ours, theirs, tookMs: 0 })).toBeNull();
       }
     }
     for (const client of clients) client.close();
@@ -97,7 +97,7 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : WHY_SKIPPE
 
   it('restores what Redis has dumped, and Redis what rkv has', async () => {
     const sides = [await RawClient.connect(alone.redis), await RawClient.connect(redis.port)];
-    const values: readonly Words[] = [
+    const values: readonly Tokens[] = [
       ['set', 'r:a', 'a string'],
       ['set', 'r:b', '12345'],
       ['set', 'r:c', 'again and '.repeat(100)],
@@ -128,16 +128,16 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : WHY_SKIPPE
     for (const [from, to] of [sides, [...sides].reverse()] as [RawClient, RawClient][]) {
       for (const words of values) {
         const key = words[1] as string;
-        await from.ask(words);
-        const dumped = treeOf(await from.ask(['dump', key])).text;
-        expect(await to.ask(['restore', key, '0', dumped, 'REPLACE'])).toBe('+OK\r\n');
+        await from.call(words);
+        const dumped = parseTree(await from.call(['dump', key])).text;
+        expect(await to.call(['restore', key, '0', dumped, 'REPLACE'])).toBe('+OK\r\n');
         if (words[0] === 'set') {
-          expect(await to.ask(['get', key])).toBe(await from.ask(['get', key]));
+          expect(await to.call(['get', key])).toBe(await from.call(['get', key]));
           continue;
         }
-        const all = await Promise.all([to, from].map((side) => side.ask(['hgetall', key])));
+        const all = await Promise.all([to, from].map((side) => side.call(['hgetall', key])));
         expect(sorted(all[0] as string, 2)).toBe(sorted(all[1] as string, 2));
-        expect(await to.ask(['hlen', key])).toBe(`:${(words.length - 2) / 2}\r\n`);
+        expect(await to.call(['hlen', key])).toBe(`:${(words.length - 2) / 2}\r\n`);
       }
     }
     for (const client of sides) client.close();
@@ -145,15 +145,15 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : WHY_SKIPPE
 
   it('has every command of Redis, or docs/redis.md says what brings it', async () => {
     const client = await RawClient.connect(redis.port);
-    const names = treeOf(await client.ask(['command', 'list'])).items.map(({ text }) => text);
+    const names = parseTree(await client.call(['command', 'list'])).items.map(({ text }) => text);
     client.close();
     expect(names.length).toBeGreaterThan(300);
     const missing = new Set(MISSING.flatMap(({ commands }) => commands));
     const container = (name: string): string => name.split('|')[0] as string;
-    const containers = new Set([...ALL_ROWS.keys()].map(container));
+    const containers = new Set([...ALL_SPECS.keys()].map(container));
     const unknown = names.filter(
       (name) =>
-        !ALL_ROWS.has(name) &&
+        !ALL_SPECS.has(name) &&
         !containers.has(name) &&
         !missing.has(name) &&
         !missing.has(container(name)),
@@ -163,8 +163,11 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : WHY_SKIPPE
 
   it('tells the same of each command: arity, flags, keys, categories', async () => {
     // asking and wait as later versions of Redis have them; subcommands are more often our own
-    const names = [...ALL_ROWS.keys()].filter((name) => !/\||^(asking|wait)$/.test(name));
-    const [ours, theirs] = [await told(alone.redis, names), await told(redis.port, names)];
+    const names = [...ALL_SPECS.keys()].filter((name) => !/\||^(asking|wait)$/.test(name));
+    const [ours, theirs] = [
+      await fetchCommandInfo(alone.redis, names),
+      await fetchCommandInfo(redis.port, names),
+    ];
     const shared = names.filter((name) => theirs.has(name));
     expect(shared.length).toBeGreaterThan(60);
     for (const name of shared) expect([name, ours.get(name)]).toEqual([name, theirs.get(name)]);
@@ -174,20 +177,20 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : WHY_SKIPPE
 describe('a node alone', () => {
   it('answers as documented what Debian’s Redis does not know yet', async () => {
     const client = await RawClient.connect(alone.redis);
-    for (const { words, reply } of NEWER) {
-      const found = await client.ask(words);
+    for (const { tokens, reply } of NEWER) {
+      const found = await client.call(tokens);
       const right = typeof reply === 'string' ? found === reply : reply.test(found);
-      expect(right, `${words.join(' ')}: ${JSON.stringify(found)}`).toBe(true);
+      expect(right, `${tokens.join(' ')}: ${JSON.stringify(found)}`).toBe(true);
     }
     client.close();
   });
 
   it('MONITOR shows commands of other connections, arguments quoted', async () => {
     const monitor = await RawClient.connect(alone.redis);
-    expect(await monitor.ask(['MONITOR'])).toBe('+OK\r\n');
+    expect(await monitor.call(['MONITOR'])).toBe('+OK\r\n');
     const line = monitor.push();
     const client = await RawClient.connect(alone.redis);
-    await client.ask(['set', 'm\x00"', 'v']);
+    await client.call(['set', 'm\x00"', 'v']);
     expect(await line).toMatch(/^\+\d+\.\d{6} \[0 127\.0\.0\.1:\d+\] "set" "m\\x00\\"" "v"\r\n$/);
     monitor.close();
     client.close();

@@ -42,7 +42,7 @@ async function forwarded(): Promise<number> {
   let sum = 0;
   for (const { id } of cluster.nodes) {
     const client = await RespClient.connect(address('redis', id));
-    const stats = String(await client.ask('INFO', 'stats'));
+    const stats = String(await client.call('INFO', 'stats'));
     client.close();
     sum += Number(/rkv_forwarded_requests:(\d+)/.exec(stats)?.[1]);
   }
@@ -74,23 +74,23 @@ describe('what a node says of itself', () => {
       cluster.nodes.map(({ id }) => RespClient.connect(address('redis', id))),
     );
     const [client] = clients as [RespClient];
-    for (let i = 0; i < 20; i++) await client.ask('SET', `ttl:${i}`, 'v', 'EX', '1000');
-    for (let i = 0; i < 10; i++) await client.ask('PERSIST', `ttl:${i}`);
-    await client.ask('DEL', 'ttl:19');
-    await client.ask('SET', 'ttl:18', 'v');
+    for (let i = 0; i < 20; i++) await client.call('SET', `ttl:${i}`, 'v', 'EX', '1000');
+    for (let i = 0; i < 10; i++) await client.call('PERSIST', `ttl:${i}`);
+    await client.call('DEL', 'ttl:19');
+    await client.call('SET', 'ttl:18', 'v');
     for (const one of clients) {
-      const own = await one.ask('CLUSTER', 'MYID');
-      const links = (await one.ask('CLUSTER', 'LINKS')) as Plain[][];
+      const own = await one.call('CLUSTER', 'MYID');
+      const links = (await one.call('CLUSTER', 'LINKS')) as Plain[][];
       const told = links.map((link) => [link[1], link[3]]);
       expect(told.map(([direction]) => direction)).toEqual(['to', 'from', 'to', 'from']);
       expect(new Set(told.map(([, node]) => node)).size).toBe(2);
       expect(told.some(([, node]) => node === own)).toBe(false);
       // a follower has applied it a little later
       await waitFor('every replica to count them', async () =>
-        /db0:keys=\d+,expires=8,/.test(String(await one.ask('INFO', 'keyspace'))),
+        /db0:keys=\d+,expires=8,/.test(String(await one.call('INFO', 'keyspace'))),
       );
     }
-    for (let i = 0; i < 20; i++) await client.ask('DEL', `ttl:${i}`);
+    for (let i = 0; i < 20; i++) await client.call('DEL', `ttl:${i}`);
     for (const one of clients) one.close();
   });
 });
@@ -199,9 +199,9 @@ describe('numbers near the ends', () => {
       ['-9223372036854775808', 'DECRBY', '1', overflow],
       ['0', 'DECRBY', '-9223372036854775808', '-ERR decrement would overflow'],
     ] as const) {
-      expect(await client.ask('SET', 'n', start)).toBe('+OK');
-      expect(await client.ask(command, 'n', by)).toEqual(end);
-      expect(await client.ask('GET', 'n')).toBe(typeof end === 'bigint' ? `${end}` : start);
+      expect(await client.call('SET', 'n', start)).toBe('+OK');
+      expect(await client.call(command, 'n', by)).toEqual(end);
+      expect(await client.call('GET', 'n')).toBe(typeof end === 'bigint' ? `${end}` : start);
     }
     client.close();
   });
@@ -227,7 +227,7 @@ async function leadersByOrder(): Promise<number[]> {
 /** Asks again what was surely not done, as its error says: other tests take the processors. */
 async function patiently(client: RespClient, words: readonly string[]): Promise<Plain> {
   for (let tries = 1; ; tries++) {
-    const reply = await client.askAll(words);
+    const reply = await client.callWithArgs(words);
     if (tries === 5 || !String(reply).startsWith('-TRYAGAIN')) return reply;
   }
 }
@@ -239,21 +239,23 @@ describe('the loop', () => {
     for (let from = 0; from < 100_000; from += 10_000) {
       const words: string[] = ['MSET'];
       for (let i = from; i < from + 10_000; i++) words.push(`many:${i}`, 'v');
-      expect(await client.askAll(words)).toBe('+OK');
+      expect(await client.callWithArgs(words)).toBe('+OK');
     }
-    const keys = await client.ask('KEYS', 'many:*');
+    const keys = await client.call('KEYS', 'many:*');
     expect(Array.isArray(keys) && keys.length).toBe(100_000);
     const all: string[] = ['EXISTS'];
     for (let i = 0; i < 200_000; i++) all.push(`many:${i}`);
     expect(await patiently(client, all)).toBe(100_000);
-    expect(await client.ask('SET', 'big', Buffer.alloc(64 * 1024 * 1024))).toMatch(/^-ERR .*limit/);
-    expect(await client.ask('SET', 'big', Buffer.alloc(8 * 1024 * 1024, 1))).toBe('+OK');
-    expect(String(await client.ask('GET', 'big')).length).toBe(8 * 1024 * 1024);
+    expect(await client.call('SET', 'big', Buffer.alloc(64 * 1024 * 1024))).toMatch(
+      /^-ERR .*limit/,
+    );
+    expect(await client.call('SET', 'big', Buffer.alloc(8 * 1024 * 1024, 1))).toBe('+OK');
+    expect(String(await client.call('GET', 'big')).length).toBe(8 * 1024 * 1024);
     const slot = keySlot(Buffer.from('many:1'));
-    const here = await client.ask('CLUSTER', 'GETKEYSINSLOT', `${slot}`, '100000');
+    const here = await client.call('CLUSTER', 'GETKEYSINSLOT', `${slot}`, '100000');
     expect(here).toContain('many:1');
     const count = Array.isArray(here) ? here.length : -1;
-    expect(await client.ask('CLUSTER', 'COUNTKEYSINSLOT', `${slot}`)).toBe(count);
+    expect(await client.call('CLUSTER', 'COUNTKEYSINSLOT', `${slot}`)).toBe(count);
     const after = (await shardsNow()).map(({ leader }) => leader);
     expect(after).not.toContain(null);
     // where others take the processors from the nodes, a lost heartbeat says nothing of the loop
@@ -295,7 +297,7 @@ describe('a leader that dies', () => {
         } else expect(reply).toMatch(/^-(UNKNOWNOUTCOME|CLUSTERDOWN|TRYAGAIN) /);
       } else if (reply !== null) expect(reply).toMatch(/^-(CLUSTERDOWN|TRYAGAIN) /);
     });
-    const value = Number(await client.ask('GET', key));
+    const value = Number(await client.call('GET', key));
     expect(value).toBeGreaterThanOrEqual(acknowledged);
     expect(value).toBeLessThanOrEqual(attempted);
     expect(client.closed).toBe(false);

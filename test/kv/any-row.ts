@@ -5,7 +5,7 @@ import { COMMAND_TABLE } from '../../src/common/commands/table.js';
 import type { Command } from '../../src/common/request.js';
 import { type Arg, command } from './driver.js';
 
-export interface Words {
+export interface ArgArbitraries {
   readonly key: fc.Arbitrary<Arg>;
   readonly value: fc.Arbitrary<Arg>;
   readonly time: fc.Arbitrary<number>;
@@ -14,7 +14,10 @@ export interface Words {
 const integer: fc.Arbitrary<Arg> = fc.constantFrom<Arg>(0, 1, -1, 7, 40, '9223372036854775807');
 const MAX_GROUPS = 3;
 
-function positional({ type, words }: Positional, { key, value }: Words): fc.Arbitrary<Arg> {
+function positional(
+  { type, words: allowed }: Positional,
+  { key, value }: ArgArbitraries,
+): fc.Arbitrary<Arg> {
   switch (type) {
     case 'key':
       return key;
@@ -23,43 +26,51 @@ function positional({ type, words }: Positional, { key, value }: Words): fc.Arbi
     case 'float':
       return fc.constantFrom<Arg>('1.5', '-2', 'x');
     case 'word':
-      return fc.constantFrom<Arg>(...(words ?? ['']));
+      return fc.constantFrom<Arg>(...(allowed ?? ['']));
     default:
       return fc.oneof(value, integer);
   }
 }
 
-function option(one: OptionSpec, { key, value, time }: Words): fc.Arbitrary<readonly Arg[]> {
-  if (one.takes === undefined) return fc.constant([one.word]);
-  if (one.word === 'PXAT') return time.map((ms) => [one.word, ms]);
-  if (one.takes === 'integer') return fc.nat({ max: 9 }).map((number) => [one.word, number]);
-  return fc.oneof(key, value).map((arg) => [one.word, arg]);
+function option(
+  item: OptionSpec,
+  { key, value, time }: ArgArbitraries,
+): fc.Arbitrary<readonly Arg[]> {
+  if (item.takes === undefined) return fc.constant([item.word]);
+  if (item.word === 'PXAT') return time.map((ms) => [item.word, ms]);
+  if (item.takes === 'integer') return fc.nat({ max: 9 }).map((number) => [item.word, number]);
+  return fc.oneof(key, value).map((arg) => [item.word, arg]);
 }
 
-const group = (positionals: readonly Positional[], words: Words): fc.Arbitrary<Arg[]> =>
-  fc.tuple(...positionals.map((one) => positional(one, words))) as fc.Arbitrary<Arg[]>;
+const group = (positionals: readonly Positional[], inputs: ArgArbitraries): fc.Arbitrary<Arg[]> =>
+  fc.tuple(...positionals.map((item) => positional(item, inputs))) as fc.Arbitrary<Arg[]>;
 
-const groups = (one: fc.Arbitrary<Arg[]>, minLength: number): fc.Arbitrary<Arg[]> =>
-  fc.array(one, { minLength, maxLength: MAX_GROUPS }).map((list) => list.flat());
+const groups = (item: fc.Arbitrary<Arg[]>, minLength: number): fc.Arbitrary<Arg[]> =>
+  fc.array(item, { minLength, maxLength: MAX_GROUPS }).map((list) => list.flat());
 
-function argsOf(row: CommandSpec, words: Words): fc.Arbitrary<readonly Arg[]> {
-  const first = group(row.positionals, words);
-  if (row.repeats === true) return groups(first, 1);
-  if (row.tail !== undefined) {
-    const tail = groups(group(row.tail, words), row.tailMin ?? 1);
+function arbitraryArgs(spec: CommandSpec, inputs: ArgArbitraries): fc.Arbitrary<readonly Arg[]> {
+  const first = group(spec.positionals, inputs);
+  if (spec.repeats === true) return groups(first, 1);
+  if (spec.tail !== undefined) {
+    const tail = groups(group(spec.tail, inputs), spec.tailMin ?? 1);
     return fc.tuple(first, tail).map((parts) => parts.flat());
   }
-  const known = (row.options ?? []).filter(({ word }) => word !== 'PX');
-  const options = known.map((one) => fc.option(option(one, words), { nil: [] as readonly Arg[] }));
+  const known = (spec.options ?? []).filter(({ word }) => word !== 'PX');
+  const options = known.map((item) =>
+    fc.option(option(item, inputs), { nil: [] as readonly Arg[] }),
+  );
   return fc
     .tuple(first, ...options)
     .map(([positionals, ...rest]) => [...positionals, ...rest.flat()]);
 }
 
 /** Any command except `exec`. Most are valid, but some would fail validation. */
-export function anyCommand(words: Words, access: CommandSpec['access']): fc.Arbitrary<Command> {
-  const rows = COMMAND_TABLE.filter((row) => row.access === access && row.nests !== true);
+export function anyCommand(
+  inputs: ArgArbitraries,
+  access: CommandSpec['access'],
+): fc.Arbitrary<Command> {
+  const specs = COMMAND_TABLE.filter((spec) => spec.access === access && spec.nests !== true);
   return fc.oneof(
-    ...rows.map((row) => argsOf(row, words).map((args) => command(row.name, ...args))),
+    ...specs.map((spec) => arbitraryArgs(spec, inputs).map((args) => command(spec.name, ...args))),
   );
 }

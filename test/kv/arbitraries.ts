@@ -24,7 +24,7 @@ const time = fc.oneof(
 const make = (name: string, ...parts: fc.Arbitrary<Arg | readonly Arg[]>[]) =>
   fc.tuple(...parts).map((args) => command(name, ...(args.flat() as Arg[])));
 
-const some: fc.Arbitrary<Command> = fc.oneof(
+const stringCommand: fc.Arbitrary<Command> = fc.oneof(
   make('set', key, value),
   make('set', key, value, fc.constantFrom(['NX'], ['XX', 'GET'], ['IFREV', 3], ['GET'])),
   make('set', key, value, fc.constant('PXAT'), time),
@@ -49,7 +49,7 @@ const pairs = fc
   .array(fc.tuple(field, value), { minLength: 1, maxLength: 3 })
   .map((list) => list.flat());
 /** Hashes over the same keys: strings and hashes overwrite each other. */
-const onHashes: fc.Arbitrary<Command> = fc.oneof(
+const hashCommand: fc.Arbitrary<Command> = fc.oneof(
   { weight: 3, arbitrary: make('hset', key, pairs) },
   { weight: 2, arbitrary: make('hdel', key, fields) },
   make('hsetnx', key, field, value),
@@ -84,9 +84,9 @@ const onHashes: fc.Arbitrary<Command> = fc.oneof(
 
 /** A RESTORE payload, possibly with already expired fields. */
 function dumpedHash(): fc.Arbitrary<Buffer> {
-  const one = fc.tuple(field, value, fc.option(time));
+  const item = fc.tuple(field, value, fc.option(time));
   return fc
-    .uniqueArray(one, { minLength: 1, maxLength: 3, selector: ([name]) => name })
+    .uniqueArray(item, { minLength: 1, maxLength: 3, selector: ([name]) => name })
     .map((list) =>
       dumpHash(
         list.map(([name, text, deadline]) => ({
@@ -99,9 +99,9 @@ function dumpedHash(): fc.Arbitrary<Buffer> {
 }
 
 /** Transactions exercise full-hash reads during apply. */
-function transaction(one: fc.Arbitrary<Command>): fc.Arbitrary<Command> {
+function transaction(item: fc.Arbitrary<Command>): fc.Arbitrary<Command> {
   return fc
-    .array(one, { minLength: 1, maxLength: 4 })
+    .array(item, { minLength: 1, maxLength: 4 })
     .map((commands) => encodeExec({ watched: [], commands }, 0));
 }
 
@@ -109,7 +109,7 @@ const anyWrite = anyCommand({ key, value, time }, 'write');
 /** Includes range and keyspace-wide reads, which a transaction must reject deterministically. */
 const anyRead = anyCommand({ key, value, time }, 'read');
 
-const stamp: fc.Arbitrary<RequestId> = fc.record({
+const requestId: fc.Arbitrary<RequestId> = fc.record({
   session: fc.constantFrom('one', 'two', 'three').map(session),
   sequence: fc.integer({ min: 0, max: 12 }),
   mark: fc.oneof(fc.integer({ min: 0, max: 6 }), fc.constant(Number.MAX_SAFE_INTEGER - 1)),
@@ -117,18 +117,23 @@ const stamp: fc.Arbitrary<RequestId> = fc.record({
 });
 
 const write: fc.Arbitrary<ShardWrite> = fc.record({
-  command: fc.oneof(some, onHashes, anyWrite, transaction(fc.oneof(some, anyWrite, anyRead))),
-  stamp,
+  command: fc.oneof(
+    stringCommand,
+    hashCommand,
+    anyWrite,
+    transaction(fc.oneof(stringCommand, anyWrite, anyRead)),
+  ),
+  stamp: requestId,
   rangeEpoch: fc.constant(1 as Epoch),
 });
 
-const due: fc.Arbitrary<ExpiredKey> = fc.record({
+const expiredKey: fc.Arbitrary<ExpiredKey> = fc.record({
   database: fc.constant(0),
   key: key.map(bytes),
   deadline: time as unknown as fc.Arbitrary<EpochMs>,
 });
 
-const dueHash: fc.Arbitrary<ExpiredFields> = fc.record({
+const expiredFields: fc.Arbitrary<ExpiredFields> = fc.record({
   database: fc.constant(0),
   key: key.map(bytes),
   generation: fc.integer({ min: 1, max: 20 }),
@@ -160,7 +165,7 @@ export const payload: fc.Arbitrary<EntryPayload> = time.chain((ms) => {
       arbitrary: fc.record({
         kind: fc.constant('expire'),
         stamp: at,
-        due: fc.array(due, { maxLength: 3 }),
+        due: fc.array(expiredKey, { maxLength: 3 }),
       }),
     },
     {
@@ -168,7 +173,7 @@ export const payload: fc.Arbitrary<EntryPayload> = time.chain((ms) => {
       arbitrary: fc.record({
         kind: fc.constant('expireFields'),
         stamp: at,
-        hashes: fc.array(dueHash, { maxLength: 3 }),
+        hashes: fc.array(expiredFields, { maxLength: 3 }),
       }),
     },
     { weight: 1, arbitrary: effects(at) },
@@ -189,7 +194,7 @@ function effects(at: fc.Arbitrary<EpochMs>) {
     kind: fc.constant('effects'),
     stamp: at,
     proposer: fc.constantFrom(1, 2) as unknown as fc.Arbitrary<Term>,
-    session: stamp,
+    session: requestId,
     reads: fc.array(
       fc.record({
         database: fc.constant(0),

@@ -24,12 +24,12 @@ const event = fc.constantFrom('nothing', 'nothing', 'flush', 'crash', 'flush and
 const LIMITS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
 const open = (state: FakeState) => Driver.open({ state, machine: { sessions: LIMITS } });
 
-const entriesOf = (payloads: readonly EntryPayload[]): CommittedEntry[] =>
-  payloads.map((one, i) => ({
+const toEntries = (payloads: readonly EntryPayload[]): CommittedEntry[] =>
+  payloads.map((item, i) => ({
     index: (i + 1) as LogIndex,
     term: 1 as Term,
     kind: 'normal',
-    bytes: encodeEntry(one),
+    bytes: encodeEntry(item),
   }));
 
 describe('determinism', () => {
@@ -37,20 +37,20 @@ describe('determinism', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.tuple(payload, event), { minLength: 1, maxLength: 40 }),
-        async (story) => {
-          const entries = entriesOf(story.map(([one]) => one));
+        async (steps) => {
+          const entries = toEntries(steps.map(([item]) => item));
           const first = await open(new FakeState(descriptorWith()));
           let second = await open(new FakeState(descriptorWith(), true));
           second.state.slow = true;
           for (const [i, entry] of entries.entries()) {
-            const what = story[i]?.[1];
-            if (what?.startsWith('flush')) second.state.flush();
-            if (what?.endsWith('crash')) {
+            const action = steps[i]?.[1];
+            if (action?.startsWith('flush')) second.state.flush();
+            if (action?.endsWith('crash')) {
               second = await open(second.state.reopen());
               const from = second.state.descriptor.applied.index;
-              for (const again of entries.slice(from, i)) await second.applyEntry(again);
+              for (const replayed of entries.slice(from, i)) await second.applyEntry(replayed);
             }
-            const expected = await first.applyEntry({ ...entry, payload: story[i]?.[0] as never });
+            const expected = await first.applyEntry({ ...entry, payload: steps[i]?.[0] as never });
             const actual = await second.applyEntry(entry);
             expect(plain(actual)).toEqual(plain(expected));
           }
@@ -58,7 +58,7 @@ describe('determinism', () => {
           second.state.flush();
           expect(second.state.descriptor).toEqual(first.state.descriptor);
           expect(second.state.digest()).toBe(first.state.digest());
-          expect(second.state.sessionRows()).toEqual(first.state.sessionRows());
+          expect(second.state.sessionRecords()).toEqual(first.state.sessionRecords());
           expect(second.machine.sessions.counts).toEqual(first.machine.sessions.counts);
           const reopened = await open(first.state.reopen());
           expect(reopened.machine.sessions.counts).toEqual(first.machine.sessions.counts);
@@ -72,8 +72,8 @@ describe('determinism', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(fc.tuple(payload, event), { minLength: 1, maxLength: 30 }),
-        async (story) => {
-          const entries = entriesOf(story.map(([one]) => one));
+        async (steps) => {
+          const entries = toEntries(steps.map(([item]) => item));
           const first = await open(new FakeState(descriptorWith()));
           const store = await openMemoryStore();
           let node: NodeState = (await openState({ store })).state;
@@ -89,14 +89,14 @@ describe('determinism', () => {
             return second.apply(entry);
           };
           for (const [i, entry] of entries.entries()) {
-            const what = story[i]?.[1];
-            if (what?.startsWith('flush')) await node.flush();
-            if (what?.endsWith('crash')) {
+            const action = steps[i]?.[1];
+            if (action?.startsWith('flush')) await node.flush();
+            if (action?.endsWith('crash')) {
               node = (await openState({ store })).state;
               shard = node.shard(GROUP);
               second = await reopen();
-              for (const again of entries.slice(shard.descriptor.applied.index, i))
-                await run(again);
+              for (const replayed of entries.slice(shard.descriptor.applied.index, i))
+                await run(replayed);
             }
             const expected = await first.applyEntry(entry);
             const actual = await run(entry);

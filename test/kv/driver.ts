@@ -54,7 +54,7 @@ export function show(reply: Reply | null): string {
     case 'list':
       return `[${reply.items.map(show).join(', ')}]`;
     case 'page': {
-      const items = reply.items.map((one) => `${text(one.key)}=${text(one.value)}`);
+      const items = reply.items.map((item) => `${text(item.key)}=${text(item.value)}`);
       return `${items.join(' ')} > ${reply.next === null ? 'end' : text(reply.next)}`;
     }
     case 'failed':
@@ -62,8 +62,8 @@ export function show(reply: Reply | null): string {
   }
 }
 
-export const outcome = (one: Outcome | undefined): string =>
-  one === undefined ? 'nothing' : one.kind === 'reply' ? show(one.reply) : one.kind;
+export const outcome = (result: Outcome | undefined): string =>
+  result === undefined ? 'nothing' : result.kind === 'reply' ? show(result.reply) : result.kind;
 
 /** Pads a name to a 16-byte session ID. */
 export const session = (name: string): string => name.padEnd(16, '.');
@@ -119,7 +119,7 @@ export class Driver {
     return this.applyEntry(this.entry(payload, kind));
   }
 
-  stamp(change: Partial<RequestId> = {}): RequestId {
+  nextRequestId(change: Partial<RequestId> = {}): RequestId {
     this.#sequence++;
     return {
       session: session('driver'),
@@ -130,11 +130,11 @@ export class Driver {
     };
   }
 
-  async send(one: Command, requestId: RequestId = this.stamp()): Promise<string> {
+  async send(cmd: Command, requestId: RequestId = this.nextRequestId()): Promise<string> {
     const { outcomes } = await this.apply({
       kind: 'commands',
       timestamp: at(this.time),
-      commands: [{ command: one, requestId, rangeEpoch: 1 as Epoch }],
+      commands: [{ command: cmd, requestId, rangeEpoch: 1 as Epoch }],
     });
     return outcome(outcomes[0]);
   }
@@ -143,8 +143,8 @@ export class Driver {
     return this.send(command(name, ...args));
   }
 
-  async readRaw(one: Command, settled = true): Promise<ReadResult> {
-    return this.machine.read(one, at(this.time), settled);
+  async readRaw(cmd: Command, logTimeSynced = true): Promise<ReadResult> {
+    return this.machine.read(cmd, at(this.time), logTimeSynced);
   }
 
   async read(name: string, ...args: Arg[]): Promise<string> {

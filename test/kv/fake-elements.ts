@@ -11,7 +11,7 @@ import type { ElementPage, ElementRange, KeyRef } from '../../src/storage/store/
 
 type Generations = Map<string, Map<ByteKey, Uint8Array>>;
 
-const nameOf = ({ bucket, database, key }: KeyRef, generation: number): string =>
+const collectionId = ({ bucket, database, key }: KeyRef, generation: number): string =>
   `${bucket}/${database}/${generation}/${key}`;
 
 export class FakeElements {
@@ -21,69 +21,69 @@ export class FakeElements {
   syncReads = 0;
 
   constructor(from?: ReadonlyMap<string, ReadonlyMap<ByteKey, Uint8Array>>) {
-    this.#all = new Map([...(from ?? [])].map(([name, rows]) => [name, new Map(rows)]));
+    this.#all = new Map([...(from ?? [])].map(([name, records]) => [name, new Map(records)]));
   }
 
   copy(): Generations {
     return new FakeElements(this.#all).#all;
   }
 
-  rowsOf(place: KeyRef, generation: number): Map<ByteKey, Uint8Array> {
-    const name = nameOf(place, generation);
-    const rows = this.#all.get(name) ?? new Map<ByteKey, Uint8Array>();
-    this.#all.set(name, rows);
-    return rows;
+  records(keyRef: KeyRef, generation: number): Map<ByteKey, Uint8Array> {
+    const name = collectionId(keyRef, generation);
+    const records = this.#all.get(name) ?? new Map<ByteKey, Uint8Array>();
+    this.#all.set(name, records);
+    return records;
   }
 
-  pin(place: KeyRef, generation: number, name: ByteKey): void {
-    this.#pinned.add(`${nameOf(place, generation)}/${name}`);
+  pin(keyRef: KeyRef, generation: number, name: ByteKey): void {
+    this.#pinned.add(`${collectionId(keyRef, generation)}/${name}`);
   }
 
-  pinned(place: KeyRef, generation: number, name: ByteKey): boolean {
-    return this.#pinned.has(`${nameOf(place, generation)}/${name}`);
+  pinned(keyRef: KeyRef, generation: number, name: ByteKey): boolean {
+    return this.#pinned.has(`${collectionId(keyRef, generation)}/${name}`);
   }
 
-  endRun(): void {
+  unpinAll(): void {
     this.#pinned.clear();
   }
 
-  bury(place: KeyRef, generation: number): void {
-    this.#all.delete(nameOf(place, generation));
+  drop(keyRef: KeyRef, generation: number): void {
+    this.#all.delete(collectionId(keyRef, generation));
   }
 
   /** Pinned elements stay pinned under the new key. */
   move(from: KeyRef, to: KeyRef, generation: number): void {
-    this.#all.set(nameOf(to, generation), this.rowsOf(from, generation));
-    this.#all.delete(nameOf(from, generation));
-    const before = `${nameOf(from, generation)}/`;
+    this.#all.set(collectionId(to, generation), this.records(from, generation));
+    this.#all.delete(collectionId(from, generation));
+    const before = `${collectionId(from, generation)}/`;
     for (const pinned of [...this.#pinned]) {
       if (pinned.startsWith(before)) this.pin(to, generation, pinned.slice(before.length));
     }
   }
 
-  facts(
-    place: KeyRef,
+  stats(
+    keyRef: KeyRef,
     generation: number,
     nextElementExpiry: CollectionStats['nextElementExpiry'],
   ): CollectionStats {
     let bytes = 0;
     let digest = 0;
-    const rows = this.rowsOf(place, generation);
-    for (const [name, value] of rows) {
+    const records = this.records(keyRef, generation);
+    for (const [name, value] of records) {
       bytes += name.length + value.length;
       digest += crc32(value, crc32(Buffer.from(name, 'latin1')));
     }
-    return { records: rows.size, bytes, digest, nextElementExpiry };
+    return { records: records.size, bytes, digest, nextElementExpiry };
   }
 
-  whole(place: KeyRef, generation: number): ElementPage['items'] {
-    const names = [...this.rowsOf(place, generation)].map(([name, value]) => ({ name, value }));
+  sorted(keyRef: KeyRef, generation: number): ElementPage['items'] {
+    const names = [...this.records(keyRef, generation)].map(([name, value]) => ({ name, value }));
     return names.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  page(place: KeyRef, generation: number, range: ElementRange, time: EpochMs): ElementPage {
+  page(keyRef: KeyRef, generation: number, range: ElementRange, time: EpochMs): ElementPage {
     const { from, to, count } = range;
-    const all = this.whole(place, generation).filter(
+    const all = this.sorted(keyRef, generation).filter(
       ({ name }) => name >= from && (to === null || name < to),
     );
     let bytes = 0;

@@ -26,19 +26,19 @@ import { FakeElements } from './fake-elements.js';
 
 const isIn = (bucket: number, of?: BucketRange): boolean =>
   of === undefined || (of.first <= bucket && bucket <= of.last);
-const name = (place: KeyRef): string => `${place.bucket}/${place.database}/${place.key}`;
+const name = (keyRef: KeyRef): string => `${keyRef.bucket}/${keyRef.database}/${keyRef.key}`;
 
-function crcOf(place: KeyRef, head: NewKeyRecord): number {
-  const { value, ...rest } = head;
-  return crc32(value, crc32(Buffer.from(name(place) + JSON.stringify(rest), 'latin1')));
+function checksum(keyRef: KeyRef, keyRecord: NewKeyRecord): number {
+  const { value, ...rest } = keyRecord;
+  return crc32(value, crc32(Buffer.from(name(keyRef) + JSON.stringify(rest), 'latin1')));
 }
 
 interface Stored {
-  readonly place: KeyRef;
-  readonly head: KeyRecord;
+  readonly keyRef: KeyRef;
+  readonly keyRecord: KeyRecord;
 }
 
-interface Row {
+interface TableRecord {
   readonly table: Table;
   readonly bucket: number;
   readonly key: ByteKey;
@@ -47,49 +47,49 @@ interface Row {
 
 interface Durable {
   readonly descriptor: Descriptor;
-  readonly heads: ReadonlyMap<string, Stored>;
+  readonly keyRecords: ReadonlyMap<string, Stored>;
   readonly removed: ReadonlyMap<string, number>;
-  readonly rows: ReadonlyMap<string, Row>;
+  readonly records: ReadonlyMap<string, TableRecord>;
   readonly elements: ReadonlyMap<string, ReadonlyMap<ByteKey, Uint8Array>>;
 }
 
-const dueOf = ({ expiresAt, stats }: KeyRecord): EpochMs | null => {
-  const wake = stats?.nextElementExpiry ?? null;
-  if (wake === null || expiresAt === null) return wake ?? expiresAt;
-  return wake < expiresAt ? wake : expiresAt;
+const earliestExpiry = ({ expiresAt, stats }: KeyRecord): EpochMs | null => {
+  const fieldExpiry = stats?.nextElementExpiry ?? null;
+  if (fieldExpiry === null || expiresAt === null) return fieldExpiry ?? expiresAt;
+  return fieldExpiry < expiresAt ? fieldExpiry : expiresAt;
 };
 
 export class FakeState implements ShardState {
   #descriptor: Descriptor;
-  readonly #heads: Map<string, Stored>;
+  readonly #keyRecords: Map<string, Stored>;
   readonly #removed: Map<string, number>;
-  readonly #rows: Map<string, Row>;
+  readonly #records: Map<string, TableRecord>;
   readonly #elements: FakeElements;
   readonly #cold: boolean;
   readonly #pinned = new Map<string, PrefetchRequest['need']>();
   #collect: () => void = () => {};
   #durable: Durable;
   /** Number of `putRecord` calls. */
-  rowPuts = 0;
+  recordPuts = 0;
   /** The child of the last split. */
-  heir: FakeState | null = null;
+  splitChild: FakeState | null = null;
   /** Makes `load` asynchronous. */
   slow = false;
   /** Truncates the next scan after this many keys. */
-  scanStops: number | null = null;
+  nextScanLimit: number | null = null;
 
   constructor(descriptor: Descriptor, cold = false, from?: Durable) {
     this.#descriptor = descriptor;
     this.#cold = cold;
-    this.#heads = new Map(from?.heads);
+    this.#keyRecords = new Map(from?.keyRecords);
     this.#removed = new Map(from?.removed);
-    this.#rows = new Map(from?.rows);
+    this.#records = new Map(from?.records);
     this.#elements = new FakeElements(from?.elements);
     this.#durable = from ?? {
       descriptor,
-      heads: new Map(),
+      keyRecords: new Map(),
       removed: new Map(),
-      rows: new Map(),
+      records: new Map(),
       elements: new Map(),
     };
   }
@@ -98,9 +98,9 @@ export class FakeState implements ShardState {
     this.#collect();
     this.#durable = {
       descriptor: this.#descriptor,
-      heads: new Map(this.#heads),
+      keyRecords: new Map(this.#keyRecords),
       removed: new Map(this.#removed),
-      rows: new Map(this.#rows),
+      records: new Map(this.#records),
       elements: this.#elements.copy(),
     };
   }
@@ -123,51 +123,55 @@ export class FakeState implements ShardState {
 
   split(parent: Partial<Descriptor>, child: Descriptor): FakeState {
     const at = child.range.first;
-    const leaves = ([key]: readonly [string, unknown]): boolean => Number.parseInt(key, 10) >= at;
-    const rowLeaves = ([, { bucket }]: readonly [string, Row]): boolean => bucket >= at;
-    this.heir = new FakeState(child, this.#cold, {
+    const keyMoves = ([key]: readonly [string, unknown]): boolean => Number.parseInt(key, 10) >= at;
+    const recordMoves = ([, { bucket }]: readonly [string, TableRecord]): boolean => bucket >= at;
+    this.splitChild = new FakeState(child, this.#cold, {
       descriptor: child,
-      heads: new Map([...this.#heads].filter(leaves)),
-      removed: new Map([...this.#removed].filter(leaves)),
-      rows: new Map([...this.#rows].filter(rowLeaves)),
+      keyRecords: new Map([...this.#keyRecords].filter(keyMoves)),
+      removed: new Map([...this.#removed].filter(keyMoves)),
+      records: new Map([...this.#records].filter(recordMoves)),
       elements: this.#elements.copy(),
     });
-    for (const key of [...this.#heads].filter(leaves)) this.#heads.delete(key[0]);
-    for (const key of [...this.#removed].filter(leaves)) this.#removed.delete(key[0]);
-    for (const key of [...this.#rows].filter(rowLeaves)) this.#rows.delete(key[0]);
+    for (const key of [...this.#keyRecords].filter(keyMoves)) this.#keyRecords.delete(key[0]);
+    for (const key of [...this.#removed].filter(keyMoves)) this.#removed.delete(key[0]);
+    for (const key of [...this.#records].filter(recordMoves)) this.#records.delete(key[0]);
     this.update(parent);
-    return this.heir;
+    return this.splitChild;
   }
 
   merge(): never {
     throw new Error('merges are tested on the real store');
   }
 
-  meta(place: KeyRef): KeyMeta | null | undefined {
-    if (this.#cold && !this.#pinned.has(name(place))) return undefined;
-    const stored = this.#heads.get(name(place));
+  meta(keyRef: KeyRef): KeyMeta | null | undefined {
+    if (this.#cold && !this.#pinned.has(name(keyRef))) return undefined;
+    const stored = this.#keyRecords.get(name(keyRef));
     if (stored === undefined) return null;
-    const { value: _, ...header } = stored.head;
+    const { value: _, ...header } = stored.keyRecord;
     return header;
   }
 
-  keyRecord(place: KeyRef): KeyRecord | null | undefined {
-    if (this.#cold && this.#pinned.get(name(place)) !== 'value') return undefined;
-    return this.#heads.get(name(place))?.head ?? null;
+  keyRecord(keyRef: KeyRef): KeyRecord | null | undefined {
+    if (this.#cold && this.#pinned.get(name(keyRef)) !== 'value') return undefined;
+    return this.#keyRecords.get(name(keyRef))?.keyRecord ?? null;
   }
 
-  readKeyRecord(place: KeyRef): KeyRecord | null | undefined {
-    return this.slow ? this.keyRecord(place) : (this.#heads.get(name(place))?.head ?? null);
+  readKeyRecord(keyRef: KeyRef): KeyRecord | null | undefined {
+    return this.slow
+      ? this.keyRecord(keyRef)
+      : (this.#keyRecords.get(name(keyRef))?.keyRecord ?? null);
   }
 
   readValue(): undefined {}
 
-  load(wants: readonly PrefetchRequest[]): Promise<void> | undefined {
+  load(requests: readonly PrefetchRequest[]): Promise<void> | undefined {
     const pin = (): void => {
-      for (const want of wants) {
-        if (this.#pinned.get(name(want)) !== 'value') this.#pinned.set(name(want), want.need);
-        const generation = this.#heads.get(name(want))?.head.generation ?? 0;
-        for (const element of want.elements ?? []) this.#elements.pin(want, generation, element);
+      for (const request of requests) {
+        if (this.#pinned.get(name(request)) !== 'value')
+          this.#pinned.set(name(request), request.need);
+        const generation = this.#keyRecords.get(name(request))?.keyRecord.generation ?? 0;
+        for (const element of request.elements ?? [])
+          this.#elements.pin(request, generation, element);
       }
     };
     if (this.slow) return Promise.resolve().then(pin);
@@ -181,85 +185,85 @@ export class FakeState implements ShardState {
 
   advancePinEpoch(): void {
     this.#pinned.clear();
-    this.#elements.endRun();
+    this.#elements.unpinAll();
   }
 
-  element(place: KeyRef, generation: number, element: ByteKey): Uint8Array | null | undefined {
-    if (this.#cold && !this.#elements.pinned(place, generation, element)) return undefined;
-    return this.#elements.rowsOf(place, generation).get(element) ?? null;
+  element(keyRef: KeyRef, generation: number, element: ByteKey): Uint8Array | null | undefined {
+    if (this.#cold && !this.#elements.pinned(keyRef, generation, element)) return undefined;
+    return this.#elements.records(keyRef, generation).get(element) ?? null;
   }
 
-  readElement(place: KeyRef, generation: number, element: ByteKey): Uint8Array | null {
-    this.#elements.pin(place, generation, element);
-    return this.#elements.rowsOf(place, generation).get(element) ?? null;
+  readElement(keyRef: KeyRef, generation: number, element: ByteKey): Uint8Array | null {
+    this.#elements.pin(keyRef, generation, element);
+    return this.#elements.records(keyRef, generation).get(element) ?? null;
   }
 
-  cacheElement(place: KeyRef, generation: number, element: ByteKey, payload: Uint8Array | null) {
-    const known = this.#elements.rowsOf(place, generation).get(element) ?? null;
+  cacheElement(keyRef: KeyRef, generation: number, element: ByteKey, payload: Uint8Array | null) {
+    const known = this.#elements.records(keyRef, generation).get(element) ?? null;
     const same =
       known === null || payload === null ? known === payload : asBuffer(known).equals(payload);
     assert(same, 'a cached element must match the stored one');
   }
 
-  putElement(place: KeyRef, generation: number, element: ByteKey, payload: Uint8Array): void {
-    this.#elements.rowsOf(place, generation).set(element, Buffer.from(payload));
+  putElement(keyRef: KeyRef, generation: number, element: ByteKey, payload: Uint8Array): void {
+    this.#elements.records(keyRef, generation).set(element, Buffer.from(payload));
   }
 
-  deleteElement(place: KeyRef, generation: number, element: ByteKey): void {
-    this.#elements.rowsOf(place, generation).delete(element);
+  deleteElement(keyRef: KeyRef, generation: number, element: ByteKey): void {
+    this.#elements.records(keyRef, generation).delete(element);
   }
 
-  allElements(place: KeyRef, generation: number): ElementPage['items'] | null {
-    return this.#elements.whole(place, generation);
+  allElements(keyRef: KeyRef, generation: number): ElementPage['items'] | null {
+    return this.#elements.sorted(keyRef, generation);
   }
 
   async elements(
-    place: KeyRef,
+    keyRef: KeyRef,
     generation: number,
     range: ElementRange,
   ): Promise<ElementPage | null> {
-    return this.#elements.page(place, generation, range, this.#descriptor.clusterTime);
+    return this.#elements.page(keyRef, generation, range, this.#descriptor.clusterTime);
   }
 
   beforeSeal(collect: () => void): void {
     this.#collect = collect;
   }
 
-  putKey(place: KeyRef, head: NewKeyRecord): KeyMeta {
-    assert(this.meta(place) !== undefined, 'the old header is in memory');
-    const { nextElementExpiry, moveElementsFrom, ...plain } = head;
+  putKey(keyRef: KeyRef, keyRecord: NewKeyRecord): KeyMeta {
+    assert(this.meta(keyRef) !== undefined, 'the old header is in memory');
+    const { nextElementExpiry, moveElementsFrom, ...plain } = keyRecord;
     if (moveElementsFrom !== undefined)
-      this.#elements.move(moveElementsFrom, place, head.generation);
-    const old = this.#heads.get(name(place))?.head ?? null;
-    const same = old !== null && old.generation === head.generation;
-    if (old !== null && !same) this.#elements.bury(place, old.generation);
+      this.#elements.move(moveElementsFrom, keyRef, keyRecord.generation);
+    const old = this.#keyRecords.get(name(keyRef))?.keyRecord ?? null;
+    const same = old !== null && old.generation === keyRecord.generation;
+    if (old !== null && !same) this.#elements.drop(keyRef, old.generation);
     const before = same ? (old.stats?.nextElementExpiry ?? null) : null;
     const stats =
-      head.generation === 0
+      keyRecord.generation === 0
         ? null
-        : this.#elements.facts(
-            place,
-            head.generation,
+        : this.#elements.stats(
+            keyRef,
+            keyRecord.generation,
             nextElementExpiry === undefined ? before : nextElementExpiry,
           );
     const whole: KeyRecord = {
       ...plain,
-      value: Buffer.from(head.value),
-      size: head.value.length + (stats === null ? 0 : STATS_BYTES),
-      crc: crcOf(place, { ...plain, ...stats }),
+      value: Buffer.from(keyRecord.value),
+      size: keyRecord.value.length + (stats === null ? 0 : STATS_BYTES),
+      crc: checksum(keyRef, { ...plain, ...stats }),
       stats,
     };
-    const { bucket, database, key } = place;
-    this.#heads.set(name(place), { place: { bucket, database, key }, head: whole });
+    const { bucket, database, key } = keyRef;
+    this.#keyRecords.set(name(keyRef), { keyRef: { bucket, database, key }, keyRecord: whole });
     return whole;
   }
 
   clearDatabase(database: number | null, revision: Revision, buckets?: BucketRange): void {
-    for (const [name, { place }] of [...this.#heads]) {
-      const isWanted = database === null ? place.database !== 255 : place.database === database;
-      if (!isWanted || !isIn(place.bucket, buckets)) continue;
+    for (const [name, { keyRef }] of [...this.#keyRecords]) {
+      const isWanted = database === null ? keyRef.database !== 255 : keyRef.database === database;
+      if (!isWanted || !isIn(keyRef.bucket, buckets)) continue;
       this.#pinned.set(name, 'value');
-      this.deleteKey(place, revision);
+      this.deleteKey(keyRef, revision);
     }
   }
 
@@ -267,50 +271,59 @@ export class FakeState implements ShardState {
     return this.#removed.get(`${bucket}/${database}`) ?? 0;
   }
 
-  deleteKey(place: KeyRef, revision: Revision): void {
-    this.#removed.set(`${place.bucket}/${place.database}`, revision);
-    assert(this.meta(place) !== undefined, 'the old header is in memory');
-    this.#elements.bury(place, this.#heads.get(name(place))?.head.generation ?? 0);
-    assert(this.#heads.delete(name(place)), 'the deleted key must exist');
+  deleteKey(keyRef: KeyRef, revision: Revision): void {
+    this.#removed.set(`${keyRef.bucket}/${keyRef.database}`, revision);
+    assert(this.meta(keyRef) !== undefined, 'the old header is in memory');
+    this.#elements.drop(keyRef, this.#keyRecords.get(name(keyRef))?.keyRecord.generation ?? 0);
+    assert(this.#keyRecords.delete(name(keyRef)), 'the deleted key must exist');
   }
 
   putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array): void {
-    this.rowPuts++;
-    this.#rows.set(`${table}${bucket}/${key}`, { table, bucket, key, value: Buffer.from(value) });
+    this.recordPuts++;
+    this.#records.set(`${table}${bucket}/${key}`, {
+      table,
+      bucket,
+      key,
+      value: Buffer.from(value),
+    });
   }
 
   deleteRecord(table: Table, bucket: number, key: ByteKey): void {
-    this.#rows.delete(`${table}${bucket}/${key}`);
+    this.#records.delete(`${table}${bucket}/${key}`);
   }
 
-  async *records(table: Table): AsyncGenerator<Row> {
-    const rows = [...this.#rows.values()].filter((row) => row.table === table);
-    yield* rows.sort((a, b) => a.bucket - b.bucket || (a.key < b.key ? -1 : 1));
+  async *records(table: Table): AsyncGenerator<TableRecord> {
+    const records = [...this.#records.values()].filter((record) => record.table === table);
+    yield* records.sort((a, b) => a.bucket - b.bucket || (a.key < b.key ? -1 : 1));
   }
 
   async scan(range: ScanRange): Promise<ScanPage> {
-    const matches = [...this.#heads.values()]
-      .map(({ place, head }) => ({ place, key: fromByteKey(place.key), head }))
-      .filter(({ place }) => place.database === range.database)
-      .filter(({ place }) => isIn(place.bucket, range.buckets))
+    const matches = [...this.#keyRecords.values()]
+      .map(({ keyRef, keyRecord }) => ({
+        place: keyRef,
+        key: fromByteKey(keyRef.key),
+        head: keyRecord,
+      }))
+      .filter(({ place: keyRef }) => keyRef.database === range.database)
+      .filter(({ place: keyRef }) => isIn(keyRef.bucket, range.buckets))
       .filter(({ key }) => key.compare(asBuffer(range.from)) >= 0)
       .filter(({ key }) => range.to === null || key.compare(asBuffer(range.to)) < 0)
       .sort((a, b) => (range.reverse ? -1 : 1) * a.key.compare(b.key));
-    const stop = this.scanStops ?? matches.length;
-    this.scanStops = null;
+    const stop = this.nextScanLimit ?? matches.length;
+    this.nextScanLimit = null;
     const seen = matches.slice(0, Math.min(range.count, stop));
-    const items = seen.map(({ key, head }) => ({
+    const items = seen.map(({ key, head: keyRecord }) => ({
       key,
-      header: head as KeyMeta,
-      value: range.keysOnly ? null : head.value,
+      header: keyRecord as KeyMeta,
+      value: range.keysOnly ? null : keyRecord.value,
     }));
     return { items, done: seen.length === matches.length };
   }
 
   async findExpired(until: EpochMs, count: number) {
-    return [...this.#heads.values()]
-      .map(({ place, head }) => ({ place, deadline: dueOf(head) }))
-      .filter((one): one is ExpiredKey => one.deadline !== null)
+    return [...this.#keyRecords.values()]
+      .map(({ keyRef, keyRecord }) => ({ place: keyRef, deadline: earliestExpiry(keyRecord) }))
+      .filter((item): item is ExpiredKey => item.deadline !== null)
       .filter(({ expiresAt }) => expiresAt <= until)
       .sort((a, b) => a.expiresAt - b.expiresAt)
       .slice(0, count);
@@ -318,44 +331,52 @@ export class FakeState implements ShardState {
 
   nextExpiry(): EpochMs | null {
     let next: EpochMs | null = null;
-    for (const { head } of this.#heads.values()) {
-      const due = dueOf(head);
-      if (due !== null && (next === null || due < next)) next = due;
+    for (const { keyRecord } of this.#keyRecords.values()) {
+      const expiry = earliestExpiry(keyRecord);
+      if (expiry !== null && (next === null || expiry < next)) next = expiry;
     }
     return next;
   }
 
   keyCount(bucket: number, database: number): number {
-    const heads = [...this.#heads.values()];
-    return heads.filter(({ place }) => place.bucket === bucket && place.database === database)
-      .length;
+    const keyRecords = [...this.#keyRecords.values()];
+    return keyRecords.filter(
+      ({ keyRef }) => keyRef.bucket === bucket && keyRef.database === database,
+    ).length;
   }
 
   expiringKeyCount(database: number): number {
-    const heads = [...this.#heads.values()].filter(({ place }) => place.database === database);
-    return heads.filter(({ head }) => head.expiresAt !== null).length;
+    const keyRecords = [...this.#keyRecords.values()].filter(
+      ({ keyRef }) => keyRef.database === database,
+    );
+    return keyRecords.filter(({ keyRecord }) => keyRecord.expiresAt !== null).length;
   }
 
   counts(database?: number, buckets?: BucketRange): { keys: number; bytes: number } {
-    const heads = [...this.#heads.values()]
-      .filter(({ place }) => isIn(place.bucket, buckets))
-      .filter(({ place: { database: of } }) =>
+    const keyRecords = [...this.#keyRecords.values()]
+      .filter(({ keyRef }) => isIn(keyRef.bucket, buckets))
+      .filter(({ keyRef: { database: of } }) =>
         database === undefined ? of < 255 : of === database,
       );
-    return { keys: heads.length, bytes: heads.reduce((sum, { head }) => sum + head.size, 0) };
+    return {
+      keys: keyRecords.length,
+      bytes: keyRecords.reduce((sum, { keyRecord }) => sum + keyRecord.size, 0),
+    };
   }
 
   digest(): string {
     let sum = 0;
-    for (const { head } of this.#heads.values()) sum = (sum + head.crc) % 2 ** 52;
+    for (const { keyRecord } of this.#keyRecords.values()) sum = (sum + keyRecord.crc) % 2 ** 52;
     return sum.toString(16);
   }
 
   /** Session records as text, for comparing replicas. */
-  sessionRows(): readonly string[] {
-    return [...this.#rows.values()]
-      .filter((row) => row.table === 's')
-      .map((row) => `${row.bucket} ${row.key} ${Buffer.from(row.value).toString('hex')}`)
+  sessionRecords(): readonly string[] {
+    return [...this.#records.values()]
+      .filter((record) => record.table === 's')
+      .map(
+        (record) => `${record.bucket} ${record.key} ${Buffer.from(record.value).toString('hex')}`,
+      )
       .sort();
   }
 }

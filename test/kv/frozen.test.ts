@@ -5,20 +5,20 @@ import { createPrepareMergeRequest, type MergeStepRequest } from '../../src/comm
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { at, bytes, command, Driver, session } from './driver.js';
 
-const freeze = async (one: Driver, attempt: number): Promise<void> => {
-  const request = createPrepareMergeRequest(one.state.descriptor, {
+const freeze = async (driver: Driver, attempt: number): Promise<void> => {
+  const request = createPrepareMergeRequest(driver.state.descriptor, {
     step: 'freeze',
     attempt,
     partner: 2 as ShardId,
   }) as MergeStepRequest;
-  await one.apply({ kind: 'mergeStep', timestamp: at(one.time), request });
+  await driver.apply({ kind: 'mergeStep', timestamp: at(driver.time), request });
 };
 
-const effects = (one: Driver): EntryPayload => ({
+const effects = (driver: Driver): EntryPayload => ({
   kind: 'effects',
-  timestamp: at(one.time),
+  timestamp: at(driver.time),
   proposerTerm: 1 as Term,
-  requestId: one.stamp(),
+  requestId: driver.nextRequestId(),
   reads: [],
   effects: [{ database: 0, key: bytes('k'), value: bytes('other'), expiresAt: null }],
   reply: { kind: 'applied' },
@@ -26,52 +26,54 @@ const effects = (one: Driver): EntryPayload => ({
 
 describe('a frozen shard', () => {
   it('advances only its applied index', async () => {
-    const one = await Driver.open();
-    await one.write('set', 'k', 'v', 'px', 5000);
-    one.time += 1000;
-    await freeze(one, 1);
-    const { applied, ...before } = structuredClone(one.state.descriptor);
+    const driver = await Driver.open();
+    await driver.write('set', 'k', 'v', 'px', 5000);
+    driver.time += 1000;
+    await freeze(driver, 1);
+    const { applied, ...before } = structuredClone(driver.state.descriptor);
     expect(before.mergeState).toEqual({ kind: 'frozen', attempt: 1, partner: 2, at: applied });
-    expect(before.clusterTime).toBe(one.time);
-    const { digest } = await one.apply({ kind: 'digest', timestamp: at(one.time) });
+    expect(before.clusterTime).toBe(driver.time);
+    const { digest } = await driver.apply({ kind: 'digest', timestamp: at(driver.time) });
 
-    one.time += 3_600_000;
+    driver.time += 3_600_000;
     const due = { database: 0, key: bytes('k'), deadline: (1_000_000 + 5000) as EpochMs };
-    expect(await one.write('set', 'k', 'w')).toBe('moved');
-    expect((await one.apply(effects(one))).outcomes).toEqual([{ kind: 'moved' }]);
-    await one.apply({ kind: 'expire', timestamp: at(one.time), expired: [due] });
-    await one.advance();
-    expect(await one.machine.nextExpiryEntry(at(one.time), 10)).toBeNull();
-    expect((await one.apply({ kind: 'digest', timestamp: at(one.time) })).digest).toBe(digest);
+    expect(await driver.write('set', 'k', 'w')).toBe('moved');
+    expect((await driver.apply(effects(driver))).outcomes).toEqual([{ kind: 'moved' }]);
+    await driver.apply({ kind: 'expire', timestamp: at(driver.time), expired: [due] });
+    await driver.advance();
+    expect(await driver.machine.nextExpiryEntry(at(driver.time), 10)).toBeNull();
+    expect((await driver.apply({ kind: 'digest', timestamp: at(driver.time) })).digest).toBe(
+      digest,
+    );
 
-    const { applied: last, ...after } = one.state.descriptor;
+    const { applied: last, ...after } = driver.state.descriptor;
     expect(after).toEqual(before);
     expect(last.index).toBe(applied.index + 6);
   });
 
   it('is unfrozen only by a release of the same merge attempt', async () => {
-    const one = await Driver.open();
-    await freeze(one, 2);
-    const lost = one.stamp();
-    expect(await one.send(command('set', 'k', 'v'), lost)).toBe('moved');
+    const driver = await Driver.open();
+    await freeze(driver, 2);
+    const lost = driver.nextRequestId();
+    expect(await driver.send(command('set', 'k', 'v'), lost)).toBe('moved');
     const release = (attempt: number): EntryPayload => ({
       kind: 'mergeStep',
-      timestamp: at(one.time),
+      timestamp: at(driver.time),
       request: { step: 'release', attempt },
     });
-    await one.apply(release(1));
-    expect(one.state.descriptor.mergeState.kind).toBe('frozen');
-    one.time += 1000;
-    await one.apply(release(2));
-    expect(one.state.descriptor).toMatchObject({
+    await driver.apply(release(1));
+    expect(driver.state.descriptor.mergeState.kind).toBe('frozen');
+    driver.time += 1000;
+    await driver.apply(release(2));
+    expect(driver.state.descriptor).toMatchObject({
       pact: { kind: 'none', attempt: 2 },
       rangeEpoch: 3,
-      clusterTime: one.time,
+      clusterTime: driver.time,
     });
     // A `moved` outcome leaves no deduplication record, so the retry runs.
-    expect(await one.send(command('set', 'k', 'v'), lost)).toBe('written r1');
-    expect(one.state.descriptor.revision).toBe(1 as Revision);
-    expect(one.machine.sessions.counts).toMatchObject({ sessions: 1, records: 1 });
+    expect(await driver.send(command('set', 'k', 'v'), lost)).toBe('written r1');
+    expect(driver.state.descriptor.revision).toBe(1 as Revision);
+    expect(driver.machine.sessions.counts).toMatchObject({ sessions: 1, records: 1 });
     expect(lost.session).toBe(session('driver'));
   });
 });

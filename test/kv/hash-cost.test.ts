@@ -20,11 +20,11 @@ interface Cost {
   batches: number;
 }
 
-const NOTHING: Cost = { lookups: 0, iterators: 0, puts: 0, dels: 0, batches: 0 };
+const ZERO_COST: Cost = { lookups: 0, iterators: 0, puts: 0, dels: 0, batches: 0 };
 
 /** Wraps a store to count operations, excluding node-level records. */
-function counted(store: OrderedStore): { store: OrderedStore; cost: Cost } {
-  const cost: Cost = { ...NOTHING };
+function countingStore(store: OrderedStore): { store: OrderedStore; cost: Cost } {
+  const cost: Cost = { ...ZERO_COST };
   const counting: OrderedStore = {
     ...store,
     getSync(key) {
@@ -63,18 +63,18 @@ function counted(store: OrderedStore): { store: OrderedStore; cost: Cost } {
 }
 
 /** Measures each command on an uncached hash with `size` fields. */
-async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
-  const { store, cost } = counted(await openMemoryStore());
+async function measureCosts(size: number): Promise<Record<string, Partial<Cost>>> {
+  const { store, cost } = countingStore(await openMemoryStore());
   const { state } = await openState({ store });
   const { applied } = descriptorWith();
   const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
   const machine = await createStateMachine({ state: shard });
   let sequence = 0;
-  const write = async (one: Command): Promise<string> => {
+  const write = async (cmd: Command): Promise<string> => {
     sequence++;
     const time = 1_000_000 as EpochMs;
-    const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: time };
-    const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
+    const requestId = { session: session('s'), sequence, mark: sequence, firstAttempt: time };
+    const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
     const entry = {
       index: (shard.descriptor.applied.index + 1) as LogIndex,
       term: 1 as Term,
@@ -91,10 +91,10 @@ async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
   await state.flush();
   for (let i = 0; i < 4; i++) shard.advancePinEpoch();
   const found: Record<string, Partial<Cost>> = {};
-  const measure = async (name: string, run: () => Promise<string>, answer: string) => {
+  const measure = async (name: string, run: () => Promise<string>, reply: string) => {
     // The counts include session records, which are the same for every size.
-    Object.assign(cost, NOTHING);
-    expect(await run(), name).toBe(answer);
+    Object.assign(cost, ZERO_COST);
+    expect(await run(), name).toBe(reply);
     await state.flush();
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     const { lookups, iterators, puts, dels } = cost;
@@ -119,8 +119,8 @@ async function costsOf(size: number): Promise<Record<string, Partial<Cost>>> {
 }
 
 it('costs the same in a hash of ten and of 100,000 fields', async () => {
-  const small = await costsOf(10);
-  const large = await costsOf(100_000);
+  const small = await measureCosts(10);
+  const large = await measureCosts(100_000);
   expect(large).toEqual(small);
   expect(small['hget']).toEqual({ lookups: 2, iterators: 0, puts: 0, dels: 0 });
   expect(small['hset old']?.lookups).toBe(2);

@@ -28,7 +28,7 @@ const field = fc.constantFrom('f', 'g', 'h', 'i', '', '\0');
 const value = fc.constantFrom('1', '2', 'x', '');
 const TIME = 1_000_000;
 
-const one: fc.Arbitrary<Command> = fc.oneof(
+const hashCommand: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 5,
     arbitrary: fc
@@ -66,7 +66,7 @@ const event = fc.constantFrom<Event>(
 );
 
 /** The HSET's field must be prefetched under the key's old name. */
-const FIELD_OF_A_RENAMED: [Command[], Event][] = [
+const WRITE_AFTER_RENAME: [Command[], Event][] = [
   [[command('hset', 'a', 'f', '1')], 'nothing'],
   [[command('rename', 'a', '{a}'), command('hset', '{a}', 'f', '1')], 'await-flush'],
 ];
@@ -139,13 +139,13 @@ class Node {
     this.kill = kill;
     const { state } = await openState({ store });
     expect(state.damage).toBeNull();
-    await this.become(state);
+    await this.attach(state);
     for (const entry of entries.slice(this.machine.state.descriptor.applied.index)) {
       await this.apply(entry);
     }
   }
 
-  async replace(): Promise<void> {
+  async reinstallSnapshot(): Promise<void> {
     const { state } = this;
     const snapshot = await state.snapshot(GROUP);
     const encoded = state.encodeDescriptor(snapshot.descriptor);
@@ -154,10 +154,10 @@ class Node {
     const descriptor = await incoming.finish(snapshot.summary());
     await snapshot.close();
     await state.install(GROUP, descriptor);
-    await this.become(state);
+    await this.attach(state);
   }
 
-  private async become(state: OpenedNodeState): Promise<void> {
+  private async attach(state: OpenedNodeState): Promise<void> {
     this.state = state;
     const nodeState: NodeState = state;
     this.machine = await createStateMachine({ state: nodeState.shard(GROUP) });
@@ -191,11 +191,11 @@ describe('hashes on two stores', () => {
     let runs = 0;
     await fc.assert(
       fc.asyncProperty(
-        fc.array(fc.tuple(fc.array(one, { minLength: 1, maxLength: 3 }), event), {
+        fc.array(fc.tuple(fc.array(hashCommand, { minLength: 1, maxLength: 3 }), event), {
           maxLength: 20,
         }),
         fc.nat(3).map((n) => n === 0),
-        async (story, onDisk) => {
+        async (steps, onDisk) => {
           const first = await Node.open(await openMemoryStore());
           const store = onDisk
             ? await openLevelStore(join(folder, `${runs++}`))
@@ -204,16 +204,16 @@ describe('hashes on two stores', () => {
           const model: Model = new Map();
           const entries: CommittedEntry[] = [];
           let sequence = 0;
-          for (const [commands, what] of story) {
-            if (what === 'flush') void second.state.flush();
-            if (what === 'await-flush') await second.state.flush();
-            if (what === 'crash') await second.crash(entries);
-            if (what === 'snapshot') await second.replace();
+          for (const [commands, action] of steps) {
+            if (action === 'flush') void second.state.flush();
+            if (action === 'await-flush') await second.state.flush();
+            if (action === 'crash') await second.crash(entries);
+            if (action === 'snapshot') await second.reinstallSnapshot();
             const writes = commands.map((each) => {
               sequence++;
               const firstAttempt = TIME as EpochMs;
-              const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt };
-              return { command: each, stamp, rangeEpoch: 1 as Epoch };
+              const requestId = { session: session('s'), sequence, mark: sequence, firstAttempt };
+              return { command: each, stamp: requestId, rangeEpoch: 1 as Epoch };
             });
             const entry: CommittedEntry = {
               index: (entries.length + 1) as LogIndex,
@@ -240,7 +240,7 @@ describe('hashes on two stores', () => {
           await store.close();
         },
       ),
-      { numRuns: 40, examples: [[FIELD_OF_A_RENAMED, true]] },
+      { numRuns: 40, examples: [[WRITE_AFTER_RENAME, true]] },
     );
   });
 });

@@ -15,7 +15,7 @@ import { descriptorWith } from '../support/descriptor.js';
 import { command, outcome, session, show } from './driver.js';
 
 const exec = (...commands: Command[]): Command => encodeExec({ watched: [], commands }, 0);
-const inDatabase = (database: number, one: Command): Command => ({ ...one, database });
+const inDatabase = (database: number, cmd: Command): Command => ({ ...cmd, database });
 /** Three of these exceed the copy limit. */
 const BIG = 'x'.repeat(3_000_000);
 
@@ -67,10 +67,10 @@ class Node {
     return this.machine.apply(entry).outcomes.map(outcome).join(' ');
   }
 
-  async send(one: Command): Promise<string> {
+  async send(cmd: Command): Promise<string> {
     const sequence = ++this.#sequence;
-    const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: this.time };
-    const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
+    const requestId = { session: session('s'), sequence, mark: sequence, firstAttempt: this.time };
+    const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
     return this.apply({ kind: 'commands', timestamp: this.time, commands });
   }
 
@@ -78,17 +78,17 @@ class Node {
     return this.send(command(name, ...args));
   }
 
-  async ask(one: Command): Promise<string> {
-    const result = await this.machine.read(one, this.time, true);
+  async query(cmd: Command): Promise<string> {
+    const result = await this.machine.read(cmd, this.time, true);
     return result.kind === 'reply' ? show(result.reply) : result.kind;
   }
 
   read(name: string, ...args: (string | number)[]): Promise<string> {
-    return this.ask(command(name, ...args));
+    return this.query(command(name, ...args));
   }
 
   /** Waits for GC to finish and returns the number of remaining element records. */
-  async clean(): Promise<number> {
+  async collectGarbage(): Promise<number> {
     await this.state.flush();
     const store = await this.store;
     await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
@@ -107,8 +107,8 @@ it('is not subject to the copy size limit', async () => {
   expect(await node.read('hget', '{k}new', 'g')).toBe(BIG);
   expect(await node.write('rename', '{k}new', '{k}', 'NX')).toBe('1');
   expect(await node.send(command('move', '{k}', '{k}', 'DB', 3))).toBe('1');
-  expect(await node.ask(inDatabase(3, command('hlen', '{k}')))).toBe('3');
-  expect(await node.clean()).toBe(3);
+  expect(await node.query(inDatabase(3, command('hlen', '{k}')))).toBe('3');
+  expect(await node.collectGarbage()).toBe(3);
 });
 
 it('loses no fields to GC of either key, with or without crashes', async () => {
@@ -127,7 +127,7 @@ it('loses no fields to GC of either key, with or without crashes', async () => {
     await node.write('hset', '{k}next', 'f', 'other');
     await pause();
     await node.write('del', '{k}next');
-    expect(await node.clean()).toBe(2);
+    expect(await node.collectGarbage()).toBe(2);
     await pause();
     expect(await node.write('hset', '{k}live', 'f', '3', 'h', '4')).toBe('1');
     expect(await node.read('hmget', '{k}live', 'f', 'g', 'h', 'old')).toBe('[3, 2, 4, null]');
@@ -135,10 +135,10 @@ it('loses no fields to GC of either key, with or without crashes', async () => {
     await node.write('rename', '{k}live', '{k}next');
     await pause();
     expect(await node.read('hlen', '{k}next')).toBe('3');
-    expect(await node.clean()).toBe(3);
+    expect(await node.collectGarbage()).toBe(3);
     await node.write('set', '{k}next', 'text');
     await pause();
-    expect(await node.clean()).toBe(0);
+    expect(await node.collectGarbage()).toBe(0);
   }
 });
 
@@ -150,16 +150,16 @@ it('is flushed with its new database, not its old one', async () => {
   await node.send(inDatabase(0, command('rename', 'goes', '{goes}new')));
   await node.state.flush();
   await node.crash();
-  const left = async (count: number): Promise<boolean> => {
+  const hasElements = async (count: number): Promise<boolean> => {
     await node.state.flush();
     return (await rowsOf(await node.store, TABLE_CODES.c)) === count;
   };
   await node.write('flush');
-  await until(() => left(1));
-  expect(await node.clean()).toBe(1);
-  expect(await node.ask(inDatabase(3, command('hget', 'stays', 'f')))).toBe('1');
+  await until(() => hasElements(1));
+  expect(await node.collectGarbage()).toBe(1);
+  expect(await node.query(inDatabase(3, command('hget', 'stays', 'f')))).toBe('1');
   await node.send(inDatabase(3, command('flush')));
-  await until(() => left(0));
+  await until(() => hasElements(0));
 });
 
 it('preserves field expiries', async () => {
@@ -178,7 +178,7 @@ it('preserves field expiries', async () => {
   await node.apply((await node.machine.nextExpiryEntry(node.time, 10)) as EntryPayload);
   expect(await node.read('hlen', '{h}new')).toBe('2');
   expect(await node.read('hpttl', '{h}new', 'b', 'c')).toBe('[100, -1]');
-  expect(await node.clean()).toBe(3);
+  expect(await node.collectGarbage()).toBe(3);
   expect(await rowsOf(await node.store, TABLE_CODES.x)).toBe(1);
 });
 
@@ -217,7 +217,7 @@ it('can be read and copied as a whole under its new name, in the same entry', as
     command('hget', 'h', 'f'),
   );
   expect(await node.send(moved)).toBe('[1, 1, 1, [h, 3, f, 1], 1, 1]');
-  expect(await node.clean()).toBe(4);
+  expect(await node.collectGarbage()).toBe(4);
   for (const field of ['a', 'b', 'c']) await node.write('hset', 'h', field, BIG);
   await node.state.flush();
   await node.crash();

@@ -11,10 +11,10 @@ import { descriptorOf, GROUP, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
 import { command, session } from './driver.js';
 
-const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
+const nextIteration = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 /** Delays writes by a few event-loop iterations, like a disk. */
-function slow(store: OrderedStore, turns: () => number): OrderedStore {
+function slow(store: OrderedStore, delay: () => number): OrderedStore {
   return {
     ...store,
     batch() {
@@ -26,9 +26,9 @@ function slow(store: OrderedStore, turns: () => number): OrderedStore {
           return batch.length;
         },
         async write() {
-          for (let left = turns(); left > 0; left--) await turn();
+          for (let left = delay(); left > 0; left--) await nextIteration();
           await batch.write();
-          for (let left = turns(); left > 0; left--) await turn();
+          for (let left = delay(); left > 0; left--) await nextIteration();
         },
         abandon: () => batch.abandon(),
       };
@@ -58,13 +58,15 @@ it('passes the scrub with expiring fields and random flushes', async () => {
     };
     const write = (name: string, ...args: (string | number)[]): Promise<void> => {
       sequence++;
-      const stamp = {
+      const requestId = {
         session: session('s'),
         sequence,
         mark: sequence,
         firstAttempt: time as EpochMs,
       };
-      const commands = [{ command: command(name, ...args), stamp, rangeEpoch: 1 as Epoch }];
+      const commands = [
+        { command: command(name, ...args), stamp: requestId, rangeEpoch: 1 as Epoch },
+      ];
       return apply({ kind: 'commands', timestamp: time as EpochMs, commands });
     };
     for (let step = 0; step < 80; step++) {
@@ -84,8 +86,8 @@ it('passes the scrub with expiring fields and random flushes', async () => {
           break;
         case 5: {
           time += random.below(20);
-          const due = await machine.nextExpiryEntry(time as EpochMs, 10);
-          if (due !== null) await apply(due);
+          const expiryEntry = await machine.nextExpiryEntry(time as EpochMs, 10);
+          if (expiryEntry !== null) await apply(expiryEntry);
           break;
         }
         case 6:
@@ -95,7 +97,7 @@ it('passes the scrub with expiring fields and random flushes', async () => {
           await write('rename', key, `{h}${random.below(2)}`);
           break;
         default:
-          for (let left = random.below(6); left > 0; left--) await turn();
+          for (let left = random.below(6); left > 0; left--) await nextIteration();
       }
       if (random.below(6) === 0) {
         const result = await state.scrub(GROUP, { bytesPerSecond: 1e9 });

@@ -24,37 +24,37 @@ async function open() {
   const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
   const machine = await createStateMachine({ state: shard });
   let sequence = 0;
-  const send = async (one: Command): Promise<string> => {
+  const send = async (cmd: Command): Promise<string> => {
     sequence++;
-    const stamp = { session: session('s'), sequence, mark: sequence, firstAttempt: NOW };
-    const commands = [{ command: one, stamp, rangeEpoch: 1 as Epoch }];
+    const requestId = { session: session('s'), sequence, mark: sequence, firstAttempt: NOW };
+    const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
     const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });
     const index = (shard.descriptor.applied.index + 1) as LogIndex;
     const entry = { index, term: 1 as Term, kind: 'normal' as const, bytes };
     await machine.prefetch(entry);
-    const answer = outcome(machine.apply(entry).outcomes[0]);
+    const reply = outcome(machine.apply(entry).outcomes[0]);
     await state.flush();
-    return answer;
+    return reply;
   };
   return { state, shard, send };
 }
 
 it('writes the key metadata once for consecutive commands on a hash', async () => {
   const { state, shard, send } = await open();
-  const putHead = vi.spyOn(shard, 'putHead');
+  const putKey = vi.spyOn(shard, 'putHead');
   const queued = Array.from({ length: 300 }, (_, i) => command('hset', 'h', `f${i}`, 'v'));
   await send(exec(queued));
-  expect(putHead).toHaveBeenCalledTimes(1);
+  expect(putKey).toHaveBeenCalledTimes(1);
   expect(shard.descriptor.revision).toBe(300);
   await send(exec([...queued, command('rev', 'h'), ...queued]));
-  expect(putHead).toHaveBeenCalledTimes(3);
+  expect(putKey).toHaveBeenCalledTimes(3);
   await state.close();
 });
 
 const key = fc.constantFrom('a', 'a', 'a', '{a}b');
 const field = fc.constantFrom('f', 'g');
 const deadline = fc.constantFrom(NOW - 1, NOW + 5, NOW + 9);
-const one: fc.Arbitrary<Command> = fc.oneof(
+const hashCommand: fc.Arbitrary<Command> = fc.oneof(
   { weight: 4, arbitrary: fc.tuple(key, field).map(([k, f]) => command('hset', k, f, 1, 'h', 2)) },
   { weight: 4, arbitrary: fc.tuple(key, field).map(([k, f]) => command('hdel', k, f, 'h')) },
   fc.tuple(key, field).map(([k, f]) => command('hincrby', k, f, 1)),
@@ -71,20 +71,21 @@ const one: fc.Arbitrary<Command> = fc.oneof(
 );
 
 it('is equivalent to running the commands individually', async () => {
-  const lists = fc.array(fc.array(one, { minLength: 1, maxLength: 12 }), { maxLength: 4 });
+  const lists = fc.array(fc.array(hashCommand, { minLength: 1, maxLength: 12 }), { maxLength: 4 });
   await fc.assert(
     fc.asyncProperty(lists, async (transactions) => {
-      const alone = await open();
-      const together = await open();
+      const sequential = await open();
+      const batched = await open();
       for (const commands of transactions) {
-        const answers: string[] = [];
+        const replies: string[] = [];
         // Wrap each command in a transaction, so that reads also go through the log.
-        for (const each of commands) answers.push((await alone.send(exec([each]))).slice(1, -1));
-        expect(await together.send(exec(commands))).toBe(`[${answers.join(', ')}]`);
-        expect(together.shard.digest()).toBe(alone.shard.digest());
+        for (const each of commands)
+          replies.push((await sequential.send(exec([each]))).slice(1, -1));
+        expect(await batched.send(exec(commands))).toBe(`[${replies.join(', ')}]`);
+        expect(batched.shard.digest()).toBe(sequential.shard.digest());
       }
-      await alone.state.close();
-      await together.state.close();
+      await sequential.state.close();
+      await batched.state.close();
     }),
     { numRuns: 100 },
   );

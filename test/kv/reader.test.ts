@@ -43,8 +43,8 @@ it.each([
   'concurrent reads of %s succeed while other reads unpin their records',
   async (_, write, args, read) => {
     const { state, machine } = await machineWith(write, ...args);
-    const answers = await readAll(machine, read);
-    expect(answers.filter(({ kind }) => kind === 'reply')).toHaveLength(KEYS);
+    const replies = await readAll(machine, read);
+    expect(replies.filter(({ kind }) => kind === 'reply')).toHaveLength(KEYS);
     await state.close();
   },
 );

@@ -17,11 +17,11 @@ const TIME = at(1_000_000);
 async function set(
   machine: ShardStateMachine,
   keys: readonly Uint8Array[],
-  setOf = (key: Uint8Array): Command => command('set', key, 'v'),
+  makeCommand = (key: Uint8Array): Command => command('set', key, 'v'),
 ): Promise<void> {
   const index = (machine.state.descriptor.applied.index + 1) as LogIndex;
   const commands = keys.map((key, i) => ({
-    command: setOf(key),
+    command: makeCommand(key),
     stamp: { session: session('s'), sequence: index * 1000 + i, mark: 1, firstAttempt: TIME },
     rangeEpoch: 1 as Epoch,
   }));
@@ -65,12 +65,12 @@ describe('scan', () => {
     await set(machine, [bytes('b')], (key) => command('hset', key, 'field', 'v'));
     for (const flushed of [false, true]) {
       if (flushed) await node.flush();
-      for (const words of [[], ['KEYSONLY']]) {
-        const result = await machine.read(command('scan', '', '', ...words), TIME, false);
+      for (const tokens of [[], ['KEYSONLY']]) {
+        const result = await machine.read(command('scan', '', '', ...tokens), TIME, false);
         const reply = result.kind === 'reply' ? result.reply : null;
         const items = reply?.kind === 'page' ? reply.items : [];
-        const value = words.length === 0 ? 'v' : '';
-        expect(items.map((one) => [`${asBuffer(one.value)}`, one.type])).toEqual([
+        const value = tokens.length === 0 ? 'v' : '';
+        expect(items.map((item) => [`${asBuffer(item.value)}`, item.type])).toEqual([
           [value, undefined],
           ['', 'hash'],
           [value, undefined],
@@ -94,7 +94,7 @@ describe('scan', () => {
           await set(machine, flushed);
           await node.flush();
           await set(machine, fresh);
-          const words = [
+          const tokens = [
             ...(reverse ? ['REVERSE'] : []),
             ...(prefix === null ? [] : ['PREFIX', prefix]),
           ];
@@ -103,24 +103,24 @@ describe('scan', () => {
           for (let round = 0; round < 50; round++) {
             const after: readonly (string | Uint8Array)[] =
               cursor === null ? [] : ['CURSOR', cursor];
-            const scan = command('scan', from, to, 'LIMIT', limit, ...words, ...after);
+            const scan = command('scan', from, to, 'LIMIT', limit, ...tokens, ...after);
             const result = await machine.read(scan, TIME, false);
             if (result.kind !== 'reply') throw new Error(result.kind);
             const parts = [{ reply: result.reply, positions: null }];
             const page = mergeReplies(getSpec(scan), scan, parts);
             if (page.kind !== 'page') throw new Error(page.kind);
             expect(page.items.length).toBeLessThanOrEqual(limit);
-            seen.push(...page.items.map((one) => asBuffer(one.key).toString('hex')));
+            seen.push(...page.items.map((item) => asBuffer(item.key).toString('hex')));
             cursor = page.next;
             if (cursor === null) break;
           }
-          const all = [...flushed, ...fresh].map((one) => asBuffer(one));
+          const all = [...flushed, ...fresh].map((item) => asBuffer(item));
           const expected = all
-            .filter((one) => one.compare(from) >= 0)
-            .filter((one) => to.length === 0 || one.compare(to) < 0)
-            .filter((one) => prefix === null || one.subarray(0, prefix.length).equals(prefix))
+            .filter((item) => item.compare(from) >= 0)
+            .filter((item) => to.length === 0 || item.compare(to) < 0)
+            .filter((item) => prefix === null || item.subarray(0, prefix.length).equals(prefix))
             .sort((a, b) => (reverse ? -1 : 1) * a.compare(b))
-            .map((one) => one.toString('hex'));
+            .map((item) => item.toString('hex'));
           expect(seen).toEqual([...new Set(expected)]);
           await node.close();
         },

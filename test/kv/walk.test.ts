@@ -32,7 +32,7 @@ async function page(machine: ShardStateMachine, ...args: Arg[]): Promise<Page | 
 
 const text = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
 const texts = (items: readonly PageItem[]): string[] => items.map(({ key }) => text(key));
-const place = (bucket: number, after: string | null = null) =>
+const position = (bucket: number, after: string | null = null) =>
   encodePosition({ bucket, after: after === null ? null : bytes(after) });
 
 describe('positions and cursors', () => {
@@ -74,54 +74,56 @@ describe('positions and cursors', () => {
 
 describe('a bucket scan', () => {
   it('proceeds in bucket order, applies filters and omits expired keys', async () => {
-    const one = await Driver.open();
-    const { machine } = one;
-    await one.write('mset', 'a', 1, 'b', 2, '{a}x', 3, '{a}y', 4);
-    await one.write('set', 'gone', 1, 'PXAT', 5);
-    const all = (await page(machine, place(0))) as Page;
+    const driver = await Driver.open();
+    const { machine } = driver;
+    await driver.write('mset', 'a', 1, 'b', 2, '{a}x', 3, '{a}y', 4);
+    await driver.write('set', 'gone', 1, 'PXAT', 5);
+    const all = (await page(machine, position(0))) as Page;
     const order = ['a', 'b', '{a}x', '{a}y'].sort(
       (x, y) => keyBucket(bytes(x)) - keyBucket(bytes(y)) || (x < y ? -1 : 1),
     );
     expect(texts(all.items)).toEqual(order);
     expect(all.next).toBeNull();
     const bucket = keyBucket(bytes('a'));
-    const first = (await page(machine, place(bucket), 'LIMIT', 2)) as Page;
+    const first = (await page(machine, position(bucket), 'LIMIT', 2)) as Page;
     expect(texts(first.items)).toEqual(['a', '{a}x']);
     expect(decodePosition(first.next as Uint8Array)?.bucket).toBe(bucket);
-    expect(texts(((await page(machine, place(bucket, '{a}x'))) as Page).items)[0]).toBe('{a}y');
-    const resumed = (await page(machine, place(bucket), 'HASH', keyHash(bytes('{a}x')))) as Page;
+    expect(texts(((await page(machine, position(bucket, '{a}x'))) as Page).items)[0]).toBe('{a}y');
+    const resumed = (await page(machine, position(bucket), 'HASH', keyHash(bytes('{a}x')))) as Page;
     expect(texts(resumed.items)[0]).toBe('{a}y');
-    const lost = (await page(machine, place(bucket), 'HASH', 12345)) as Page;
+    const lost = (await page(machine, position(bucket), 'HASH', 12345)) as Page;
     expect(texts(lost.items)[0]).toBe('a');
-    expect(((await page(machine, place(0), 'TYPE', 'STRING')) as Page).items).toHaveLength(4);
-    expect(((await page(machine, place(0), 'TYPE', 'nothing')) as Page).items).toEqual([]);
-    const tagged = (await page(machine, place(0), 'PREFIX', '{a}')) as Page;
+    expect(((await page(machine, position(0), 'TYPE', 'STRING')) as Page).items).toHaveLength(4);
+    expect(((await page(machine, position(0), 'TYPE', 'nothing')) as Page).items).toEqual([]);
+    const tagged = (await page(machine, position(0), 'PREFIX', '{a}')) as Page;
     expect(tagged).toMatchObject({ next: null });
     expect(texts(tagged.items)).toEqual(['{a}x', '{a}y']);
-    const behind = (await page(machine, place(bucket, '{a}x'), 'PREFIX', '{a}')) as Page;
+    const behind = (await page(machine, position(bucket, '{a}x'), 'PREFIX', '{a}')) as Page;
     expect(texts(behind.items)).toEqual(['{a}y']);
-    expect(((await page(machine, place(bucket, '{b'), 'PREFIX', '{a}')) as Page).items).toEqual([]);
+    expect(((await page(machine, position(bucket, '{b'), 'PREFIX', '{a}')) as Page).items).toEqual(
+      [],
+    );
     const slot = keySlot(bytes('a'));
-    const ofSlot = (await page(machine, place(bucket), 'SLOT', slot)) as Page;
+    const ofSlot = (await page(machine, position(bucket), 'SLOT', slot)) as Page;
     expect(ofSlot).toEqual({ kind: 'page', items: expect.any(Array), next: null });
     expect(texts(ofSlot.items)).toEqual(['a', '{a}x', '{a}y']);
   });
 
   it('requests a time entry if a key expired ahead of log time', async () => {
-    const one = await Driver.open();
-    await one.write('set', 'k', 1, 'PXAT', one.time + 5);
-    one.time += 10;
-    const asked = await one.readRaw(command('walk', place(0)), false);
+    const driver = await Driver.open();
+    await driver.write('set', 'k', 1, 'PXAT', driver.time + 5);
+    driver.time += 10;
+    const asked = await driver.readRaw(command('walk', position(0)), false);
     expect(asked.kind).toBe('needs-time');
-    const random = await one.readRaw(command('randomkey', 7), false);
+    const random = await driver.readRaw(command('randomkey', 7), false);
     expect(random.kind).toBe('needs-time');
   });
 
   it('reports moved outside its range and stops at the end of the shard', async () => {
-    const one = await Driver.open({ descriptor: { range: { first: 100, last: 199 } } });
-    expect(await page(one.machine, place(99))).toBe('moved');
-    expect(await page(one.machine, place(200))).toBe('moved');
-    const here = (await page(one.machine, place(100))) as Page;
+    const driver = await Driver.open({ descriptor: { range: { first: 100, last: 199 } } });
+    expect(await page(driver.machine, position(99))).toBe('moved');
+    expect(await page(driver.machine, position(200))).toBe('moved');
+    const here = (await page(driver.machine, position(100))) as Page;
     expect(decodePosition(here.next as Uint8Array)).toEqual({ bucket: 200, after: null });
   });
 
@@ -129,7 +131,7 @@ describe('a bucket scan', () => {
     fc.integer({ min: 0, max: 200 }).map((n) => `{one}${n}`),
     fc.integer({ min: 0, max: 200 }).map((n) => `user:${n}`),
   );
-  const between = fc.record({
+  const betweenPages = fc.record({
     deleted: fc.array(key, { maxLength: 6 }),
     made: fc.array(
       fc.integer({ min: 0, max: 99 }).map((n) => `new:${n}`),
@@ -144,7 +146,7 @@ describe('a bucket scan', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.uniqueArray(key, { maxLength: 60 }),
-        fc.array(between, { minLength: 1, maxLength: 10 }),
+        fc.array(betweenPages, { minLength: 1, maxLength: 10 }),
         fc.integer({ min: 0, max: 254 }),
         async (keys, events, cut) => {
           let driver = await Driver.open();
@@ -162,8 +164,8 @@ describe('a bucket scan', () => {
             driver.state.flush();
             const state = split ? driver.state.reopen({ range }) : driver.state;
             const machine = split ? await createStateMachine({ state }) : driver.machine;
-            const words = hash === 0 ? [] : ['HASH', hash];
-            const found = await page(machine, place(bucket), 'LIMIT', event.limit, ...words);
+            const tokens = hash === 0 ? [] : ['HASH', hash];
+            const found = await page(machine, position(bucket), 'LIMIT', event.limit, ...tokens);
             if (found === 'moved') throw new Error('asked the wrong shard');
             for (const name of texts(found.items)) seen.add(name);
             if (found.next === null) break;
@@ -200,7 +202,7 @@ describe('a bucket scan', () => {
     }
     expect(shard.keyCount(placeOf('{one}').bucket, 0)).toBeGreaterThanOrEqual(150);
     const seen: string[] = [];
-    let next: Uint8Array | null = place(0);
+    let next: Uint8Array | null = position(0);
     while (next !== null) {
       const found = (await page(machine, next, 'LIMIT', 7)) as Page;
       expect(found.items.length).toBeLessThanOrEqual(7);
@@ -214,22 +216,22 @@ describe('a bucket scan', () => {
 
 describe('dbsize and randomkey', () => {
   it('count and sample the existing keys', async () => {
-    const one = await Driver.open();
-    expect(await one.read('dbsize')).toBe('0');
-    expect(await one.read('randomkey', 5)).toBe('[0, null]');
+    const driver = await Driver.open();
+    expect(await driver.read('dbsize')).toBe('0');
+    expect(await driver.read('randomkey', 5)).toBe('[0, null]');
     const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
-    for (const key of keys) await one.write('set', key, 1);
-    await one.write('set', 'gone', 1, 'PXAT', 1);
-    expect(await one.read('dbsize')).toBe('21');
+    for (const key of keys) await driver.write('set', key, 1);
+    await driver.write('set', 'gone', 1, 'PXAT', 1);
+    expect(await driver.read('dbsize')).toBe('21');
     const picked = new Set<string>();
     for (let seed = -300; seed < 300; seed++) {
-      const answer = await one.read('randomkey', seed);
-      picked.add(answer.slice('[21, '.length, -1));
+      const reply = await driver.read('randomkey', seed);
+      picked.add(reply.slice('[21, '.length, -1));
     }
     expect([...picked].sort()).toEqual(keys.sort());
-    await one.send({ ...command('set', 'k', 1), database: 3 });
-    expect(await one.read('dbsize')).toBe('21');
-    for (const key of keys) await one.write('del', key);
-    expect(await one.read('randomkey', 1)).toBe('[1, null]');
+    await driver.send({ ...command('set', 'k', 1), database: 3 });
+    expect(await driver.read('dbsize')).toBe('21');
+    for (const key of keys) await driver.write('del', key);
+    expect(await driver.read('randomkey', 1)).toBe('[1, null]');
   });
 });

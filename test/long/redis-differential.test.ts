@@ -4,12 +4,16 @@
  */
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { useSandbox } from '../integration/support.js';
-import { mustAgree, STORIES, startAlone } from '../server/resp/differential/differential.js';
-import { REDIS_SERVER, RedisServer, WHY_SKIPPED } from '../server/resp/differential/server.js';
+import {
+  expectSameReplies,
+  SCENARIOS,
+  startSingleNode,
+} from '../server/resp/differential/differential.js';
+import { REDIS_SERVER, RedisServer, SKIP_REASONS } from '../server/resp/differential/server.js';
 
 const SEED = Number(process.env.RKV_SEED ?? Date.now() % 1_000_000_007);
 
-describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? `seed ${SEED}` : WHY_SKIPPED.server, () => {
+describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? `seed ${SEED}` : SKIP_REASONS.server, () => {
   const sandbox = useSandbox('all');
   let redis: RedisServer;
   const ours: Record<string, number> = {};
@@ -17,18 +21,18 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? `seed ${SEED}` : WHY_SKIPPED.serve
   beforeAll(async () => {
     process.stdout.write(`RKV_SEED=${SEED}\n`);
     redis = await RedisServer.start();
-    ours['one node'] = (await startAlone(sandbox)).redis;
+    ours['one node'] = (await startSingleNode(sandbox)).redis;
     const { nodes } = await sandbox.up(['-n', '3']);
     ours['three nodes'] = Number(nodes[1]?.addresses.redis?.split(':')[1]);
   });
   afterAll(() => redis?.stop());
 
-  for (const [title, stories] of Object.entries(STORIES)) {
+  for (const [title, stories] of Object.entries(SCENARIOS)) {
     it.each([
       ['one node', 1_500],
       ['three nodes', 150],
     ] as const)(`${title} on %s`, async (where, numRuns) => {
-      await mustAgree(
+      await expectSameReplies(
         stories,
         { ours: ours[where] as number, theirs: redis.port },
         {

@@ -5,13 +5,13 @@ import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../src/com
 import type { Command } from '../../src/common/request.js';
 import { createValidator } from '../../src/server/validator.js';
 
-const gate = createValidator();
+const validator = createValidator();
 const command = (name: string, ...args: (string | Buffer)[]): Command => ({
   code: commandCode(name),
   database: 0,
-  args: args.map((one) => Buffer.from(one)),
+  args: args.map((input) => Buffer.from(input)),
 });
-const codeFor = (one: Command) => gate.check(one)?.code ?? null;
+const codeFor = (input: Command) => validator.check(input)?.code ?? null;
 
 describe('command validator', () => {
   it('accepts valid commands', () => {

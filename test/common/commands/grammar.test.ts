@@ -26,24 +26,25 @@ const command = (name: string, ...args: (string | Uint8Array)[]): Command => ({
   database: 0,
   args: args.map((arg) => (typeof arg === 'string' ? bytes(arg) : arg)),
 });
-const text = (one: Command): string[] => one.args.map((arg) => Buffer.from(arg).toString('latin1'));
+const text = (element: Command): string[] =>
+  element.args.map((arg) => Buffer.from(arg).toString('latin1'));
 const check = (name: string, ...args: (string | Uint8Array)[]): string | null =>
   checkCommand(command(name, ...args))?.code ?? null;
 
 describe('command table', () => {
   it('finds each spec by case-insensitive name and by code', () => {
-    expect(new Set(COMMAND_TABLE.map((row) => row.name)).size).toBe(COMMAND_TABLE.length);
-    for (const row of COMMAND_TABLE) {
-      expect(specByCode(row.code)).toBe(row);
-      expect(specByName(row.name.toUpperCase())).toBe(row);
-      expect(commandCode(row.name)).toBe(row.code);
+    expect(new Set(COMMAND_TABLE.map((spec) => spec.name)).size).toBe(COMMAND_TABLE.length);
+    for (const spec of COMMAND_TABLE) {
+      expect(specByCode(spec.code)).toBe(spec);
+      expect(specByName(spec.name.toUpperCase())).toBe(spec);
+      expect(commandCode(spec.name)).toBe(spec.code);
     }
     expect(specByName('__proto__')).toBeUndefined();
     expect(specByCode(9999)).toBeUndefined();
   });
 
   it('keeps the codes stored in logs stable', () => {
-    const codes = Object.fromEntries(COMMAND_TABLE.map((row) => [row.code, row.name]));
+    const codes = Object.fromEntries(COMMAND_TABLE.map((spec) => [spec.code, spec.name]));
     expect(codes).toMatchObject({
       1: 'get',
       2: 'set',
@@ -161,9 +162,9 @@ describe('grammar', () => {
   });
 
   it('parses options case-insensitively', () => {
-    const row = specByCode(commandCode('set'));
-    if (row === undefined) throw new Error('no set');
-    const options = parseOptions(row, command('set', 'k', 'v', 'get', 'IfRev', '7').args);
+    const spec = specByCode(commandCode('set'));
+    if (spec === undefined) throw new Error('no set');
+    const options = parseOptions(spec, command('set', 'k', 'v', 'get', 'IfRev', '7').args);
     expect(isProblem(options)).toBe(false);
     expect([...(options as Map<string, unknown>)]).toEqual([
       ['GET', true],
@@ -172,15 +173,15 @@ describe('grammar', () => {
   });
 
   it('never throws on arbitrary arguments', () => {
-    const words = fc.constantFrom('NX', 'GET', 'PX', 'PXAT', '5', 'LIMIT', 'PREFIX', '__proto__');
-    const arg = fc.oneof(words.map(bytes), fc.uint8Array({ maxLength: 20 }));
+    const tokens = fc.constantFrom('NX', 'GET', 'PX', 'PXAT', '5', 'LIMIT', 'PREFIX', '__proto__');
+    const arg = fc.oneof(tokens.map(bytes), fc.uint8Array({ maxLength: 20 }));
     fc.assert(
       fc.property(
         fc.constantFrom(...COMMAND_TABLE),
         fc.array(arg, { maxLength: 8 }),
-        (row, args) => {
-          const problem = checkArgs(row, args);
-          if (problem === null) expect(fitsArity(row, args)).toBe(true);
+        (spec, args) => {
+          const problem = checkArgs(spec, args);
+          if (problem === null) expect(fitsArity(spec, args)).toBe(true);
         },
       ),
       { numRuns: 2000 },
@@ -220,9 +221,9 @@ describe('relative times', () => {
   });
 
   it('are not detected where PX is a value or an option argument', () => {
-    for (const one of [command('set', 'PX', 'PX'), command('cas', 'k', 'PX', '5')]) {
-      expect(relativeTimeAt(one)).toBe(-1);
-      expect(resolveRelativeExpiry(one, 5 as EpochMs)).toBe(one);
+    for (const element of [command('set', 'PX', 'PX'), command('cas', 'k', 'PX', '5')]) {
+      expect(relativeTimeAt(element)).toBe(-1);
+      expect(resolveRelativeExpiry(element, 5 as EpochMs)).toBe(element);
     }
     const scan = command('scan', '', '', 'PREFIX', 'PX');
     expect(resolveRelativeExpiry(scan, 5 as EpochMs)).toBe(scan);

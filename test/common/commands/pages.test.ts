@@ -30,13 +30,13 @@ const LARGEST = Buffer.alloc(MAX_VALUE_BYTES);
 
 const MAX_BYTES = Math.min(DEFAULT_GRPC_LIMITS.replyBytes, MAX_FORWARDED_REPLY_BYTES);
 
-const scanOf = (...words: readonly (string | Uint8Array)[]) => ({
+const scanCommand = (...tokens: readonly (string | Uint8Array)[]) => ({
   code: commandCode('scan'),
   database: 0,
-  args: ['', '', ...words].map((word) => Buffer.from(word)),
+  args: ['', '', ...tokens].map((word) => Buffer.from(word)),
 });
 
-const itemOf = ({ key, size }: Stored): PageItem => ({
+const toItem = ({ key, size }: Stored): PageItem => ({
   key,
   value: LARGEST.subarray(0, size),
   revision: 1 as Revision,
@@ -44,15 +44,15 @@ const itemOf = ({ key, size }: Stored): PageItem => ({
 });
 
 /** Models one shard's page: at least one key, and more up to the byte limit. */
-function pageOf(mine: readonly Stored[], limit: number): ReplyPart {
+function shardPage(shardKeys: readonly Stored[], limit: number): ReplyPart {
   const items: PageItem[] = [];
   let bytes = 0;
-  for (const one of mine) {
-    bytes += one.key.length + one.size;
+  for (const element of shardKeys) {
+    bytes += element.key.length + element.size;
     if (items.length > 0 && (items.length === limit || bytes > SCAN_LIMITS.maxBytes)) break;
-    items.push(itemOf(one));
+    items.push(toItem(element));
   }
-  const next = items.length < mine.length ? (items.at(-1)?.key ?? null) : null;
+  const next = items.length < shardKeys.length ? (items.at(-1)?.key ?? null) : null;
   return { positions: null, reply: { kind: 'page', items, next } };
 }
 
@@ -62,10 +62,10 @@ interface Scan {
 }
 
 /** Returns all pages of a scan, merged as the router would. */
-function pagesOf(stored: readonly Stored[], { limit, reverse }: Scan): Page[] {
+function scanAllPages(stored: readonly Stored[], { limit, reverse }: Scan): Page[] {
   const sign = reverse ? -1 : 1;
   const sorted = [...stored].sort((a, b) => sign * Buffer.compare(a.key, b.key));
-  const command = scanOf('LIMIT', `${limit}`, ...(reverse ? ['REVERSE'] : []));
+  const command = scanCommand('LIMIT', `${limit}`, ...(reverse ? ['REVERSE'] : []));
   const pages: Page[] = [];
   for (let next: Uint8Array | null = Buffer.alloc(0); next !== null; ) {
     const cursor: Uint8Array = next;
@@ -73,8 +73,8 @@ function pagesOf(stored: readonly Stored[], { limit, reverse }: Scan): Page[] {
       ({ key }) => pages.length === 0 || sign * Buffer.compare(key, cursor) > 0,
     );
     const parts = Array.from({ length: SHARDS }, (_, shard) =>
-      pageOf(
-        left.filter((one) => one.shard === shard),
+      shardPage(
+        left.filter((element) => element.shard === shard),
         limit,
       ),
     );
@@ -105,7 +105,7 @@ it('keeps pages within the size limits and returns each key once, in order', () 
       fc.uniqueArray(stored, { selector: hex, maxLength: 40 }),
       fc.record({ limit: fc.integer({ min: 1, max: 50 }), reverse: fc.boolean() }),
       (keys, scan) => {
-        const pages = pagesOf(keys, scan);
+        const pages = scanAllPages(keys, scan);
         for (const page of pages) {
           expect(sizeOfReply(page)).toBeLessThanOrEqual(MAX_BYTES);
           expect(page.items.length).toBeLessThanOrEqual(scan.limit);
@@ -125,14 +125,14 @@ it('makes progress with maximum-size keys and values', () => {
     size: MAX_VALUE_BYTES,
     shard,
   }));
-  const pages = pagesOf(keys, { limit: 1000, reverse: false });
+  const pages = scanAllPages(keys, { limit: 1000, reverse: false });
   expect(pages.flatMap(({ items }) => items).length).toBe(SHARDS);
   for (const { items, next } of pages.slice(0, -1)) expect(next).toBe(items.at(-1)?.key);
 });
 
 it('does not truncate a count-only page', () => {
-  const command = scanOf('COUNTONLY');
-  const item = itemOf({ key: Buffer.alloc(MAX_KEY_BYTES), size: 0, shard: 0 });
+  const command = scanCommand('COUNTONLY');
+  const item = toItem({ key: Buffer.alloc(MAX_KEY_BYTES), size: 0, shard: 0 });
   const items = Array.from({ length: 1000 }, () => item);
   const parts = [{ positions: null, reply: { kind: 'page' as const, items, next: null } }];
   expect(mergeReplies(getSpec(command), command, parts)).toEqual({

@@ -18,7 +18,7 @@ const command = (name: string, ...args: string[]): Command => ({
   args: args.map(bytes),
 });
 const texts = (list: readonly Uint8Array[]): string[] =>
-  list.map((one) => Buffer.from(one).toString('latin1'));
+  list.map((element) => Buffer.from(element).toString('latin1'));
 const integer = (value: number): Reply => ({ kind: 'integer', value: BigInt(value) });
 const group = (key: Uint8Array): number => (key[0] ?? 0) % 3;
 
@@ -47,16 +47,16 @@ describe('split by key', () => {
     fc.assert(
       fc.property(fc.array(fc.string({ minLength: 1, maxLength: 3 }), { minLength: 1 }), (keys) => {
         const mget = command('mget', ...keys);
-        const row = getSpec(mget);
-        const parts = splitCommand(row, mget, group).map((part) => ({
+        const spec = getSpec(mget);
+        const parts = splitCommand(spec, mget, group).map((part) => ({
           positions: part.positions,
           reply: {
             kind: 'list' as const,
             items: part.command.args.map((key) => ({ kind: 'bytes' as const, bytes: key })),
           },
         }));
-        const merged = mergeReplies(row, mget, parts) as Extract<Reply, { kind: 'list' }>;
-        expect(merged.items.map((one) => one.kind === 'bytes' && one.bytes)).toEqual(
+        const merged = mergeReplies(spec, mget, parts) as Extract<Reply, { kind: 'list' }>;
+        expect(merged.items.map((element) => element.kind === 'bytes' && element.bytes)).toEqual(
           mget.args.map((key) => Buffer.from(key)),
         );
       }),
@@ -67,14 +67,14 @@ describe('split by key', () => {
 describe('merge', () => {
   it('sums counts and propagates failures', () => {
     const mdel = command('mdel', 'a', 'b');
-    const row = getSpec(mdel);
+    const spec = getSpec(mdel);
     const parts = [
       { reply: integer(2), positions: [0] },
       { reply: integer(3), positions: [1] },
     ];
-    expect(mergeReplies(row, mdel, parts)).toEqual(integer(5));
+    expect(mergeReplies(spec, mdel, parts)).toEqual(integer(5));
     const failed: Reply = { kind: 'failed', code: 'WRONG_TYPE' };
-    expect(mergeReplies(row, mdel, [...parts, { reply: failed, positions: [2] }])).toEqual(failed);
+    expect(mergeReplies(spec, mdel, [...parts, { reply: failed, positions: [2] }])).toEqual(failed);
   });
 
   const item = (key: string): PageItem => ({
@@ -94,7 +94,7 @@ describe('merge', () => {
   const shown = (reply: Reply): unknown => {
     if (reply.kind !== 'page') return reply;
     return [
-      texts(reply.items.map((one) => one.key)).join(''),
+      texts(reply.items.map((element) => element.key)).join(''),
       reply.next && texts([reply.next])[0],
     ];
   };
@@ -142,33 +142,33 @@ describe('merge', () => {
         (keys, limit, reverse) => {
           const order = (a: string, b: string) =>
             (reverse ? -1 : 1) * Buffer.compare(Buffer.from(bytes(a)), Buffer.from(bytes(b)));
-          const words = reverse ? ['REVERSE'] : [];
-          const scan = command('scan', '', '', 'LIMIT', String(limit), ...words);
-          const latin = keys.filter((one) => bytes(one).length === one.length);
-          const unique = [...new Set(latin.map((one) => texts([bytes(one)])[0] as string))];
+          const tokens = reverse ? ['REVERSE'] : [];
+          const scan = command('scan', '', '', 'LIMIT', String(limit), ...tokens);
+          const latin = keys.filter((element) => bytes(element).length === element.length);
+          const unique = [...new Set(latin.map((element) => texts([bytes(element)])[0] as string))];
           const seen: string[] = [];
           let cursor: string | null = null;
           for (let round = 0; round < 100; round++) {
             const from = cursor;
             const parts = [0, 1, 2].map((shard) => {
-              const mine = unique
-                .filter((one) => group(bytes(one)) === shard)
-                .filter((one) => from === null || order(one, from) > 0)
+              const shardKeys = unique
+                .filter((element) => group(bytes(element)) === shard)
+                .filter((element) => from === null || order(element, from) > 0)
                 .sort(order);
-              const cut = mine.slice(0, limit);
+              const cut = shardKeys.slice(0, limit);
               return {
                 positions: null,
                 reply: {
                   kind: 'page' as const,
                   items: cut.map(item),
-                  next: cut.length < mine.length ? bytes(cut[cut.length - 1] as string) : null,
+                  next: cut.length < shardKeys.length ? bytes(cut[cut.length - 1] as string) : null,
                 },
               };
             });
             const merged = mergeReplies(getSpec(scan), scan, parts);
             if (merged.kind !== 'page') throw new Error('no page');
             expect(merged.items.length).toBeLessThanOrEqual(limit);
-            seen.push(...texts(merged.items.map((one) => one.key)));
+            seen.push(...texts(merged.items.map((element) => element.key)));
             if (merged.next === null) break;
             cursor = texts([merged.next])[0] as string;
           }

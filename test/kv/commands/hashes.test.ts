@@ -3,9 +3,9 @@ import { describe, expect, it, vi } from 'vitest';
 import { HASH_SPECS } from '../../../src/common/commands/hashes.js';
 import { revision } from '../../../src/common/ids.js';
 import { encodeHashMeta } from '../../../src/kv/collections/field-codec.js';
-import { noting } from './noting.js';
+import { trackCoverage } from './noting.js';
 
-const { open, coverage } = noting();
+const { open, coverage } = trackCoverage();
 
 describe('hash fields', () => {
   it('can be set, counted, read and deleted; deleting the last one removes the key', async () => {
@@ -52,7 +52,7 @@ describe('hash fields', () => {
   it('reject commands for the wrong type', async () => {
     const driver = await open();
     await driver.write('set', 'string', 'x');
-    const fits: Record<string, (string | number)[]> = {
+    const validArgs: Record<string, (string | number)[]> = {
       hsetnx: ['f', 'v'],
       hset: ['f', 'v'],
       hincrby: ['f', 1],
@@ -68,7 +68,7 @@ describe('hash fields', () => {
       hscan: [],
     };
     for (const { name, access } of HASH_SPECS) {
-      const args = ['string', ...(fits[name] ?? ['f'])];
+      const args = ['string', ...(validArgs[name] ?? ['f'])];
       const run = access === 'read' ? driver.read(name, ...args) : driver.write(name, ...args);
       expect(await run, name).toBe('WRONG_TYPE');
     }
@@ -184,9 +184,9 @@ describe('a whole hash', () => {
     await driver.write('hset', 'fields', 'a', '1');
     const { state } = driver;
     const head = state.keyRecord.bind(state);
-    vi.spyOn(state, 'value').mockImplementation((place) => {
-      const found = head(place);
-      if (!found || place.key !== 'fields') return found;
+    vi.spyOn(state, 'value').mockImplementation((keyRef) => {
+      const found = head(keyRef);
+      if (!found || keyRef.key !== 'fields') return found;
       return { ...found, value: encodeHashMeta({ count: 250_001, expiryRevision: revision(0) }) };
     });
     const reads = vi.spyOn(state, 'elements');
@@ -238,21 +238,21 @@ describe('field expiries', () => {
     expect(driver.state.nextExpiry()).toBe(now + 100);
     driver.time = now + 100;
     // Log time has not reached the expiry yet.
-    const unsettled = async (name: string, ...args: string[]) =>
+    const readBeforeTimeSync = async (name: string, ...args: string[]) =>
       (
         await driver.machine.read(
           {
             code: (await import('../../../src/common/commands/table.js')).commandCode(name),
             database: 0,
-            args: args.map((one) => Buffer.from(one)),
+            args: args.map((arg) => Buffer.from(arg)),
           },
           driver.time as never,
           false,
         )
       ).kind;
-    expect(await unsettled('hget', 'h', 'a')).toBe('needs-time');
-    expect(await unsettled('hget', 'h', 'b')).toBe('reply');
-    expect(await unsettled('hgetall', 'h')).toBe('needs-time');
+    expect(await readBeforeTimeSync('hget', 'h', 'a')).toBe('needs-time');
+    expect(await readBeforeTimeSync('hget', 'h', 'b')).toBe('reply');
+    expect(await readBeforeTimeSync('hgetall', 'h')).toBe('needs-time');
     await driver.advance();
     expect(await driver.read('hget', 'h', 'a')).toBe('null');
     expect(await driver.read('hmget', 'h', 'a', 'b')).toBe('[null, 2]');

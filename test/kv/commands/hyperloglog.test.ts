@@ -11,29 +11,29 @@ import {
   estimate,
   raiseRegister,
 } from '../../../src/kv/values/hyperloglog.js';
-import { noting } from './noting.js';
+import { trackCoverage } from './noting.js';
 
-const { open, coverage } = noting();
+const { open, coverage } = trackCoverage();
 
 describe('hyperloglog', () => {
   it('pfadd, pfcount, pfmerge', async () => {
-    const one = await open();
-    expect(await one.read('pfcount', '{k}a')).toBe('0');
-    expect(await one.write('pfadd', '{k}a')).toBe('1');
-    expect(await one.write('pfadd', '{k}a')).toBe('0');
-    expect(await one.write('pfadd', '{k}a', 'x', 'y', 'z')).toBe('1');
-    expect(await one.write('pfadd', '{k}a', 'x', 'y', 'z')).toBe('0');
-    expect(await one.write('pfadd', '{k}b', 'z', 'w')).toBe('1');
-    expect(await one.read('pfcount', '{k}a', '{k}b', '{k}none')).toBe('4');
-    expect(await one.write('pfmerge', '{k}d', '{k}a', '{k}b')).toBe('1');
-    expect(await one.read('pfcount', '{k}d')).toBe('4');
-    await one.write('set', '{k}s', 'a string');
-    expect(await one.read('pfcount', '{k}a', '{k}s')).toBe('NOT_HLL');
-    expect(await one.write('pfadd', '{k}s', 'x')).toBe('NOT_HLL');
-    expect(await one.write('pfmerge', '{k}s', '{k}a')).toBe('NOT_HLL');
-    await one.write('set', '{k}s', emptyHyperLogLog().subarray(0, 17));
-    expect(await one.write('pfadd', '{k}s', 'x')).toBe('CORRUPT_HLL');
-    expect(await one.read('pfcount', '{k}s')).toBe('CORRUPT_HLL');
+    const driver = await open();
+    expect(await driver.read('pfcount', '{k}a')).toBe('0');
+    expect(await driver.write('pfadd', '{k}a')).toBe('1');
+    expect(await driver.write('pfadd', '{k}a')).toBe('0');
+    expect(await driver.write('pfadd', '{k}a', 'x', 'y', 'z')).toBe('1');
+    expect(await driver.write('pfadd', '{k}a', 'x', 'y', 'z')).toBe('0');
+    expect(await driver.write('pfadd', '{k}b', 'z', 'w')).toBe('1');
+    expect(await driver.read('pfcount', '{k}a', '{k}b', '{k}none')).toBe('4');
+    expect(await driver.write('pfmerge', '{k}d', '{k}a', '{k}b')).toBe('1');
+    expect(await driver.read('pfcount', '{k}d')).toBe('4');
+    await driver.write('set', '{k}s', 'a string');
+    expect(await driver.read('pfcount', '{k}a', '{k}s')).toBe('NOT_HLL');
+    expect(await driver.write('pfadd', '{k}s', 'x')).toBe('NOT_HLL');
+    expect(await driver.write('pfmerge', '{k}s', '{k}a')).toBe('NOT_HLL');
+    await driver.write('set', '{k}s', emptyHyperLogLog().subarray(0, 17));
+    expect(await driver.write('pfadd', '{k}s', 'x')).toBe('CORRUPT_HLL');
+    expect(await driver.read('pfcount', '{k}s')).toBe('CORRUPT_HLL');
   });
 
   it('preserves registers across sparse and dense updates', () => {
@@ -63,11 +63,11 @@ describe('hyperloglog', () => {
 
   it('estimates within a few percent', async () => {
     let value = emptyHyperLogLog();
-    const one = await open();
+    const driver = await open();
     for (let i = 0; i < 20; i++) {
-      await one.write('pfadd', 'k', ...Array.from({ length: 1000 }, (_, j) => i * 1000 + j));
+      await driver.write('pfadd', 'k', ...Array.from({ length: 1000 }, (_, j) => i * 1000 + j));
     }
-    const count = Number(await one.read('pfcount', 'k'));
+    const count = Number(await driver.read('pfcount', 'k'));
     expect(Math.abs(count - 20_000)).toBeLessThan(500);
     value = raiseRegister(value, 3, 51) as Buffer;
     expect(estimate(decodeRegisters(value) as Uint8Array)).toBe(1);

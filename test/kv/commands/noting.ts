@@ -3,14 +3,14 @@ import { expect, it } from 'vitest';
 import type { CommandSpec } from '../../../src/common/commands/spec.js';
 import { type Arg, Driver } from '../driver.js';
 
-export interface Noting {
+export interface CoverageTracker {
   /** Opens a driver on an empty shard. */
   open(slow?: boolean): Promise<Driver>;
   /** Registers a test that all these commands were run. Call it last. */
-  coverage(rows: readonly CommandSpec[]): void;
+  coverage(specs: readonly CommandSpec[]): void;
 }
 
-export function noting(): Noting {
+export function trackCoverage(): CoverageTracker {
   const exercised = new Set<string>();
   return {
     async open(slow = false) {
@@ -28,10 +28,10 @@ export function noting(): Noting {
       };
       return driver;
     },
-    coverage(rows) {
+    coverage(specs) {
       it('covers every command in the family', () => {
-        const left = rows.map((row) => row.name).filter((name) => !exercised.has(name));
-        expect(left).toEqual([]);
+        const missing = specs.map((spec) => spec.name).filter((name) => !exercised.has(name));
+        expect(missing).toEqual([]);
       });
     },
   };

@@ -8,106 +8,108 @@ import { MAX_MATERIALIZED_BYTES } from '../../../src/common/limits.js';
 import { dumpHash, dumpString, restoreValue } from '../../../src/kv/values/dump.js';
 import type { DumpedField } from '../../../src/kv/values/dump-hash.js';
 import { bytes } from '../driver.js';
-import { noting } from './noting.js';
+import { trackCoverage } from './noting.js';
 
-const { open, coverage } = noting();
+const { open, coverage } = trackCoverage();
 
 describe.each([false, true])('value commands (async loads: %s)', (slow) => {
   it('dump, restore', async () => {
-    const one = await open(slow);
-    expect(await one.read('dump', 'k')).toBe('null');
-    await one.write('set', 'k', 'some value');
-    const payload = Buffer.from(await one.read('dump', 'k'), 'latin1');
-    expect(await one.write('restore', 'k', payload)).toBe('BUSY_KEY');
-    expect(await one.write('restore', 'new', payload, 'PXAT', one.time + 9)).toBe('1');
-    expect(await one.read('get', 'new')).toBe(`some value r2 ${one.time + 9}`);
-    expect(await one.write('restore', 'k', payload, 'REPLACE', 'PXAT', 1)).toBe('1');
-    expect(await one.read('get', 'k')).toBe('null');
+    const driver = await open(slow);
+    expect(await driver.read('dump', 'k')).toBe('null');
+    await driver.write('set', 'k', 'some value');
+    const payload = Buffer.from(await driver.read('dump', 'k'), 'latin1');
+    expect(await driver.write('restore', 'k', payload)).toBe('BUSY_KEY');
+    expect(await driver.write('restore', 'new', payload, 'PXAT', driver.time + 9)).toBe('1');
+    expect(await driver.read('get', 'new')).toBe(`some value r2 ${driver.time + 9}`);
+    expect(await driver.write('restore', 'k', payload, 'REPLACE', 'PXAT', 1)).toBe('1');
+    expect(await driver.read('get', 'k')).toBe('null');
     payload[3] = 1;
-    expect(await one.write('restore', 'new', payload, 'REPLACE')).toBe('BAD_PAYLOAD');
+    expect(await driver.write('restore', 'new', payload, 'REPLACE')).toBe('BAD_PAYLOAD');
   });
 
   it('dump, restore of a hash with field expiries', async () => {
-    const one = await open(slow);
-    const { time } = one;
-    await one.write('hset', 'h', 'f', 'v', 'g', '12', '', '\x00\xff');
-    const plain = Buffer.from(await one.read('dump', 'h'), 'latin1');
-    await one.write('hexpire', 'h', 'ANY', 'PXAT', time + 50, 'f');
-    await one.write('hexpire', 'h', 'ANY', 'PXAT', time + 9_000, 'g');
-    const payload = Buffer.from(await one.read('dump', 'h'), 'latin1');
-    expect(await one.write('restore', 'h', plain)).toBe('BUSY_KEY');
-    expect(await one.write('restore', 'new', payload, 'PXAT', time + 99_000)).toBe('1');
-    expect(await one.read('expiretime', 'new')).toBe(`${time + 99_000}`);
-    expect(await one.read('hlen', 'new')).toBe('3');
-    expect(await one.read('hmget', 'new', 'f', 'g', '')).toBe('[v, 12, \x00\xff]');
-    expect(await one.read('hpexpiretime', 'new', 'f', 'g', '')).toBe(
+    const driver = await open(slow);
+    const { time } = driver;
+    await driver.write('hset', 'h', 'f', 'v', 'g', '12', '', '\x00\xff');
+    const plain = Buffer.from(await driver.read('dump', 'h'), 'latin1');
+    await driver.write('hexpire', 'h', 'ANY', 'PXAT', time + 50, 'f');
+    await driver.write('hexpire', 'h', 'ANY', 'PXAT', time + 9_000, 'g');
+    const payload = Buffer.from(await driver.read('dump', 'h'), 'latin1');
+    expect(await driver.write('restore', 'h', plain)).toBe('BUSY_KEY');
+    expect(await driver.write('restore', 'new', payload, 'PXAT', time + 99_000)).toBe('1');
+    expect(await driver.read('expiretime', 'new')).toBe(`${time + 99_000}`);
+    expect(await driver.read('hlen', 'new')).toBe('3');
+    expect(await driver.read('hmget', 'new', 'f', 'g', '')).toBe('[v, 12, \x00\xff]');
+    expect(await driver.read('hpexpiretime', 'new', 'f', 'g', '')).toBe(
       `[${time + 50}, ${time + 9_000}, -1]`,
     );
-    expect(await one.read('dump', 'new')).toBe(payload.toString('latin1'));
+    expect(await driver.read('dump', 'new')).toBe(payload.toString('latin1'));
     // REPLACE overwrites a string, or a hash with all its fields.
-    await one.write('set', 's', 'x');
-    expect(await one.write('restore', 's', plain, 'REPLACE')).toBe('1');
-    await one.write('hset', 'new', 'old', 'x');
-    expect(await one.write('restore', 'new', plain, 'REPLACE')).toBe('1');
-    expect(await one.read('hpttl', 'new', 'f', 'g', 'old')).toBe('[-1, -1, -2]');
-    expect(await one.read('expiretime', 'new')).toBe('-1');
+    await driver.write('set', 's', 'x');
+    expect(await driver.write('restore', 's', plain, 'REPLACE')).toBe('1');
+    await driver.write('hset', 'new', 'old', 'x');
+    expect(await driver.write('restore', 'new', plain, 'REPLACE')).toBe('1');
+    expect(await driver.read('hpttl', 'new', 'f', 'g', 'old')).toBe('[-1, -1, -2]');
+    expect(await driver.read('expiretime', 'new')).toBe('-1');
     // Expired fields are not restored.
-    one.time += 100;
-    await one.advance();
-    expect(await one.write('restore', 'late', payload)).toBe('1');
-    expect(await one.read('hlen', 'late')).toBe('2');
-    const due = dumpHash([{ field: bytes('f'), value: bytes('v'), expiresAt: time as EpochMs }]);
-    expect(await one.write('restore', 'none', due)).toBe('1');
-    expect(await one.read('exists', 'none')).toBe('0');
-    expect(await one.write('restore', 's', due, 'REPLACE')).toBe('1');
-    expect(await one.read('exists', 's')).toBe('0');
-    const { keys } = one.state.counts();
-    await one.write('mdel', 'h', 'new', 'late');
-    expect([keys, one.state.counts()]).toEqual([3, { keys: 0, bytes: 0 }]);
+    driver.time += 100;
+    await driver.advance();
+    expect(await driver.write('restore', 'late', payload)).toBe('1');
+    expect(await driver.read('hlen', 'late')).toBe('2');
+    const expiredDump = dumpHash([
+      { field: bytes('f'), value: bytes('v'), expiresAt: time as EpochMs },
+    ]);
+    expect(await driver.write('restore', 'none', expiredDump)).toBe('1');
+    expect(await driver.read('exists', 'none')).toBe('0');
+    expect(await driver.write('restore', 's', expiredDump, 'REPLACE')).toBe('1');
+    expect(await driver.read('exists', 's')).toBe('0');
+    const { keys } = driver.state.counts();
+    await driver.write('mdel', 'h', 'new', 'late');
+    expect([keys, driver.state.counts()]).toEqual([3, { keys: 0, bytes: 0 }]);
   });
 
   it('dump, restore of a hash that is too large for one entry', async () => {
-    const one = await open(slow);
+    const driver = await open(slow);
     const half = 'x'.repeat(MAX_MATERIALIZED_BYTES / 2 - 1000);
-    await one.write('hset', 'h', 'a', half, 'b', half);
-    expect((await one.read('dump', 'h')).length).toBeGreaterThan(2 * half.length);
-    await one.write('hset', 'h', 'c', 'x'.repeat(3000));
-    expect(await one.read('dump', 'h')).toBe('REPLY_TOO_LARGE');
+    await driver.write('hset', 'h', 'a', half, 'b', half);
+    expect((await driver.read('dump', 'h')).length).toBeGreaterThan(2 * half.length);
+    await driver.write('hset', 'h', 'c', 'x'.repeat(3000));
+    expect(await driver.read('dump', 'h')).toBe('REPLY_TOO_LARGE');
     const many = Array.from({ length: MAX_MATERIALIZED_BYTES / 64 }, (_, i) => ({
       field: bytes(i),
       value: bytes(''),
       deadline: null,
     }));
-    expect(await one.write('restore', 'new', dumpHash(many))).toBe('TOO_LARGE');
+    expect(await driver.write('restore', 'new', dumpHash(many))).toBe('TOO_LARGE');
     const long = [{ field: Buffer.alloc(32 * 1024 + 1), value: bytes(''), deadline: null }];
-    expect(await one.write('restore', 'new', dumpHash(long))).toBe('TOO_LARGE');
-    expect(await one.read('exists', 'new')).toBe('0');
+    expect(await driver.write('restore', 'new', dumpHash(long))).toBe('TOO_LARGE');
+    expect(await driver.read('exists', 'new')).toBe('0');
   });
 
   it('object', async () => {
-    const one = await open(slow);
-    expect(await one.read('object', 'k')).toBe('null');
-    await one.write('mset', 'n', '12', 'e', 'text', 'r', 'x'.repeat(45));
-    expect(await one.read('object', 'n')).toBe('[string, int, 2, 46]');
-    expect(await one.read('object', 'e')).toBe('[string, embstr, 4, 48]');
-    expect(await one.read('object', 'r')).toBe('[string, raw, 45, 89]');
-    await one.write('hset', 'h', 'f', 'v');
-    expect(await one.read('object', 'h')).toBe('[hash, listpack, 51, 118]');
+    const driver = await open(slow);
+    expect(await driver.read('object', 'k')).toBe('null');
+    await driver.write('mset', 'n', '12', 'e', 'text', 'r', 'x'.repeat(45));
+    expect(await driver.read('object', 'n')).toBe('[string, int, 2, 46]');
+    expect(await driver.read('object', 'e')).toBe('[string, embstr, 4, 48]');
+    expect(await driver.read('object', 'r')).toBe('[string, raw, 45, 89]');
+    await driver.write('hset', 'h', 'f', 'v');
+    expect(await driver.read('object', 'h')).toBe('[hash, listpack, 51, 118]');
   });
 
   it('sort, sortstore', async () => {
-    const one = await open(slow);
-    await one.write('set', '{k}s', 'v');
-    expect(await one.read('sort', '{k}none')).toBe('[]');
-    expect(await one.read('sort', '{k}s')).toBe('WRONG_TYPE');
-    expect(await one.write('sortstore', '{k}s', '{k}t')).toBe('WRONG_TYPE');
-    expect(await one.write('sortstore', '{k}none', '{k}s')).toBe('0');
-    expect(await one.read('exists', '{k}s')).toBe('0');
+    const driver = await open(slow);
+    await driver.write('set', '{k}s', 'v');
+    expect(await driver.read('sort', '{k}none')).toBe('[]');
+    expect(await driver.read('sort', '{k}s')).toBe('WRONG_TYPE');
+    expect(await driver.write('sortstore', '{k}s', '{k}t')).toBe('WRONG_TYPE');
+    expect(await driver.write('sortstore', '{k}none', '{k}s')).toBe('0');
+    expect(await driver.read('exists', '{k}s')).toBe('0');
   });
 });
 
 /** Appends the RDB version and a valid checksum. */
-function sealed(body: Uint8Array, version = 10): Buffer {
+function withFooter(body: Uint8Array, version = 10): Buffer {
   const summed = Buffer.concat([body, Buffer.of(version, 0)]);
   const checksum = Buffer.alloc(8);
   checksum.writeBigUInt64LE(crc64(summed));
@@ -116,10 +118,10 @@ function sealed(body: Uint8Array, version = 10): Buffer {
 
 const listpack = (...elements: readonly number[][]): Buffer => {
   const inner = elements.flat();
-  const bytesOf = 6 + inner.length + 1;
-  return Buffer.of(bytesOf & 255, bytesOf >> 8, 0, 0, elements.length, 0, ...inner, 255);
+  const totalBytes = 6 + inner.length + 1;
+  return Buffer.of(totalBytes & 255, totalBytes >> 8, 0, 0, elements.length, 0, ...inner, 255);
 };
-const lengthAnd = (pack: Buffer): Buffer => Buffer.concat([Buffer.of(pack.length), pack]);
+const lengthPrefixed = (pack: Buffer): Buffer => Buffer.concat([Buffer.of(pack.length), pack]);
 
 const anyField: fc.Arbitrary<DumpedField> = fc.record({
   field: fc.oneof(
@@ -156,7 +158,7 @@ describe('dumps', () => {
     );
     fc.assert(
       fc.property(dumps, fc.nat(), fc.integer({ min: 1, max: 255 }), ([dumped, found], at, by) => {
-        expect(plainOf(restoreValue(dumped))).toEqual(found);
+        expect(normalize(restoreValue(dumped))).toEqual(found);
         const broken = Buffer.from(dumped);
         broken[at % broken.length] = (broken[at % broken.length] as number) ^ by;
         expect(restoreValue(broken)).toBe('BAD_PAYLOAD');
@@ -179,13 +181,13 @@ describe('dumps', () => {
       .map(([first, rest]) => Buffer.concat([Buffer.of(first), rest]));
     fc.assert(
       fc.property(fc.oneof(cut, noise), fc.constantFrom(9, 10, 12, 13), (body, version) => {
-        const found = restoreValue(sealed(body, version));
+        const found = restoreValue(withFooter(body, version));
         if (typeof found === 'string') expect(found).toBe('BAD_FORMAT');
         else if (found.kind === 'hash') expect(found.fields.length).toBeGreaterThan(0);
       }),
       { numRuns: 4000 },
     );
-    expect(restoreValue(sealed(Buffer.of(0, 0), 15))).toBe('BAD_PAYLOAD');
+    expect(restoreValue(withFooter(Buffer.of(0, 0), 15))).toBe('BAD_PAYLOAD');
   });
 
   it('of Redis 8.8 and Valkey 9 are read', () => {
@@ -204,24 +206,26 @@ describe('dumps', () => {
       claims.writeUInt32BE(length, 1);
       return Buffer.concat([Buffer.of(0xc3, packed.length), claims, packed]);
     };
-    const whole = restoreValue(sealed(Buffer.concat([Buffer.of(0), string(267)])));
+    const whole = restoreValue(withFooter(Buffer.concat([Buffer.of(0), string(267)])));
     expect(whole).toEqual({ kind: 'string', value: Buffer.from('abc'.repeat(89)) });
-    expect(restoreValue(sealed(Buffer.concat([Buffer.of(0), string(2 ** 31)])))).toBe('BAD_FORMAT');
+    expect(restoreValue(withFooter(Buffer.concat([Buffer.of(0), string(2 ** 31)])))).toBe(
+      'BAD_FORMAT',
+    );
     const field = (i: number) => Buffer.concat([Buffer.of(0xc1, i & 255, i >> 8), string(267)]);
     const many = Array.from({ length: 40_000 }, (_, i) => field(i));
     const body = Buffer.concat([
       Buffer.of(4, 0x80, 0, 0, many.length >> 8, many.length & 255),
       ...many,
     ]);
-    expect(restoreValue(sealed(body))).toMatch(/^(BAD_FORMAT|TOO_LARGE)$/);
+    expect(restoreValue(withFooter(body))).toMatch(/^(BAD_FORMAT|TOO_LARGE)$/);
   });
 
   it('decode Redis 7 listpacks with integers, strings and expiries', () => {
     const value = (...rest: number[]) => listpack([0x81, 102, 2], rest);
     const read = (pack: Buffer) => {
-      const found = restoreValue(sealed(Buffer.concat([Buffer.of(16), lengthAnd(pack)])));
+      const found = restoreValue(withFooter(Buffer.concat([Buffer.of(16), lengthPrefixed(pack)])));
       if (typeof found === 'string' || found.kind === 'string') return found;
-      return found.fields.map((one) => Buffer.from(one.value).toString('latin1'));
+      return found.fields.map((field) => Buffer.from(field.value).toString('latin1'));
     };
     expect(read(value(7, 1))).toEqual(['7']);
     expect(read(value(0xdf, 0xff, 2))).toEqual(['-1']);
@@ -244,8 +248,8 @@ describe('dumps', () => {
       expect(read(pack)).toBe('BAD_FORMAT');
     }
     const timed = listpack([0x81, 102, 2], [7, 1], [99, 1], [0x81, 103, 2], [8, 1], [0, 1]);
-    const body = Buffer.concat([Buffer.of(25), Buffer.alloc(8), lengthAnd(timed)]);
-    expect(plainOf(restoreValue(sealed(body, 12)))).toEqual({
+    const body = Buffer.concat([Buffer.of(25), Buffer.alloc(8), lengthPrefixed(timed)]);
+    expect(normalize(restoreValue(withFooter(body, 12)))).toEqual({
       kind: 'hash',
       fields: [
         ['f', '7', 99],
@@ -261,7 +265,7 @@ function plain(fields: readonly DumpedField[]) {
   return fields.map(({ field, value, expiresAt }) => [text(field), text(value), expiresAt]);
 }
 
-function plainOf(found: ReturnType<typeof restoreValue>) {
+function normalize(found: ReturnType<typeof restoreValue>) {
   if (typeof found === 'string' || found.kind === 'string') return found;
   return { kind: 'hash', fields: plain(found.fields) };
 }

@@ -27,8 +27,8 @@ describe('retainReply', () => {
 
   it('copies the reply bytes', () => {
     const value = Buffer.from('value');
-    const kept = retainReply({ kind: 'bytes', bytes: value }, false);
+    const retained = retainReply({ kind: 'bytes', bytes: value }, false);
     value.fill(0);
-    expect(kept).toMatchObject({ bytes: Buffer.from('value') });
+    expect(retained).toMatchObject({ bytes: Buffer.from('value') });
   });
 });

@@ -8,7 +8,7 @@ import { at, session } from '../driver.js';
 import { FakeState } from '../fake-state.js';
 
 const open = (): SessionTable => new SessionTable(new FakeState(descriptorWith()));
-const partAt = (firstAttempt: number): DedupRecord => ({
+const recordAt = (firstAttempt: number): DedupRecord => ({
   bucket: 0,
   firstAttempt: at(firstAttempt),
   reply: { kind: 'null' },
@@ -24,7 +24,7 @@ describe('the expiry schedule', () => {
     );
     for (let second = 1; second <= 600; second++) {
       for (const client of clients) {
-        table.add(client, second, partAt(second * 1_000));
+        table.add(client, second, recordAt(second * 1_000));
         table.drop(client, second - 1);
       }
     }
@@ -41,27 +41,27 @@ describe('the expiry schedule', () => {
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const table = open();
         // The model: the unordered records and watermarks that keep sessions alive.
-        let signs: { name: string; time: number; isRecord: boolean }[] = [];
+        let activity: { name: string; time: number; isRecord: boolean }[] = [];
         let horizon = at(0);
-        for (const [sequence, { name, what, ahead }] of steps.entries()) {
+        for (const [sequence, { name, what: action, ahead }] of steps.entries()) {
           const time = at(horizon + ahead);
-          if (what === 'horizon') {
+          if (action === 'horizon') {
             horizon = timeOfSlot(slotOfTime(time));
             table.dropOlder(horizon);
-            signs = signs.filter((one) => one.time >= horizon);
-          } else if (what === 'record') {
-            table.add(table.get(name) ?? table.create(name, 0, at(0)), sequence, partAt(time));
-            signs.push({ name, time, isRecord: true });
+            activity = activity.filter((item) => item.time >= horizon);
+          } else if (action === 'record') {
+            table.add(table.get(name) ?? table.create(name, 0, at(0)), sequence, recordAt(time));
+            activity.push({ name, time, isRecord: true });
           } else {
             const sender = table.get(name) ?? table.create(name, 0, at(0));
             sender.watermarkTime = at(Math.max(sender.watermarkTime, time));
             table.scheduleExpiry(sender, sender.watermarkTime);
             table.dropBelow(sender, sequence);
-            signs = signs.filter((one) => one.name !== name || !one.isRecord);
-            signs.push({ name, time, isRecord: false });
+            activity = activity.filter((item) => item.name !== name || !item.isRecord);
+            activity.push({ name, time, isRecord: false });
           }
-          const sessions = new Set(signs.map((one) => one.name)).size;
-          const records = signs.filter((one) => one.isRecord).length;
+          const sessions = new Set(activity.map((item) => item.name)).size;
+          const records = activity.filter((item) => item.isRecord).length;
           expect(table.counts).toMatchObject({ sessions, records });
           expect(table.scheduledCount).toBe(sessions);
         }

@@ -21,12 +21,12 @@ afterAll(async () => {
   await node.close();
 });
 
-const asIs = (bytes: Buffer): Buffer => bytes;
+const identity = (bytes: Buffer): Buffer => bytes;
 
-function ask(name: keyof typeof ADMIN_METHODS, request: Buffer): Promise<ServiceError | Buffer> {
+function call(name: keyof typeof ADMIN_METHODS, request: Buffer): Promise<ServiceError | Buffer> {
   const { path } = ADMIN_METHODS[name];
   return new Promise((resolve) => {
-    client.makeUnaryRequest(path, asIs, asIs, request, (error, reply) =>
+    client.makeUnaryRequest(path, identity, identity, request, (error, reply) =>
       resolve(error ?? (reply as Buffer)),
     );
   });
@@ -47,13 +47,13 @@ it.each([
   ['status', 'a number that is cut off', Buffer.from([0x08])],
   ['watchJob', 'a field that is cut off', Buffer.from([0x0a, 0x7f])],
 ] as const)('%s with %s fails with a usage error', async (name, _what, request) => {
-  const error = (await ask(name, request)) as ServiceError;
+  const error = (await call(name, request)) as ServiceError;
   expect(error.code).toBe(status.INVALID_ARGUMENT);
   const [trailer] = error.metadata.get(ERROR_TRAILER);
   expect(decodeError(trailer as Buffer)).toMatchObject({ code: 'USAGE', kind: 'usage' });
 });
 
 it('serves a well-formed request', async () => {
-  const reply = await ask('balance', json('{"verb":"pause","timeoutMs":1000}'));
+  const reply = await call('balance', json('{"verb":"pause","timeoutMs":1000}'));
   expect(ADMIN_METHODS.balance.response.decode(reply as Buffer)).toMatchObject({ paused: true });
 });

@@ -18,47 +18,53 @@ import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/clie
 import { type ReplyOrError, readServerFrame } from '../../../src/rpc/codec/client/response.js';
 import { type FakeNode, startFakeNode } from '../../client/support/fake-node.js';
 
-const ends: (() => void | Promise<void>)[] = [];
+const cleanups: (() => void | Promise<void>)[] = [];
 
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
 async function fakeNode(options: Parameters<typeof startFakeNode>[0] = {}): Promise<FakeNode> {
   const node = await startFakeNode(options);
-  ends.push(() => node.close());
+  cleanups.push(() => node.close());
   return node;
 }
 
-const asIs = (bytes: Buffer): Buffer => bytes;
+const identity = (bytes: Buffer): Buffer => bytes;
 
-interface Raw {
+interface RawStream {
   readonly call: ClientDuplexStream<Buffer, Buffer>;
-  readonly answers: Map<number, ReplyOrError>;
+  readonly replies: Map<number, ReplyOrError>;
   readonly ended: Promise<ServiceError | null>;
   topologies: number;
 }
 
-function open(node: FakeNode): Raw {
+function open(node: FakeNode): RawStream {
   const channel = new Client(node.address, credentials.createInsecure(), {
     'grpc.max_send_message_length': -1,
     'grpc.use_local_subchannel_pool': 1,
   });
-  const call = channel.makeBidiStreamRequest(KV_SESSION_PATH, asIs, asIs, new Metadata(), {});
-  const answers = new Map<number, ReplyOrError>();
+  const call = channel.makeBidiStreamRequest(
+    KV_SESSION_PATH,
+    identity,
+    identity,
+    new Metadata(),
+    {},
+  );
+  const replies = new Map<number, ReplyOrError>();
   const ended = new Promise<ServiceError | null>((resolve) => {
     call.on('error', (error: ServiceError) => resolve(error));
     call.on('end', () => resolve(null));
   });
-  const raw: Raw = { call, answers, ended, topologies: 0 };
+  const raw: RawStream = { call, replies, ended, topologies: 0 };
   call.on('data', (frame: Buffer) => {
     readServerFrame(frame, {
-      onResponse: (id, answer) => void answers.set(id, answer),
+      onResponse: (id, reply) => void replies.set(id, reply),
       onTopology: () => void raw.topologies++,
       onClusterTime: () => undefined,
     });
   });
-  ends.push(() => {
+  cleanups.push(() => {
     call.cancel();
     channel.close();
   });
@@ -101,10 +107,10 @@ describe('GrpcServer', () => {
     const node = await fakeNode();
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(9), request(4, 'get', []), get(5)]));
-    await until(() => raw.answers.size === 3);
-    expect(raw.answers.get(9)).toEqual({ kind: 'null' });
-    expect((raw.answers.get(4) as RkvError).code).toBe('SYNTAX');
-    expect(raw.answers.get(5)).toEqual({ kind: 'null' });
+    await until(() => raw.replies.size === 3);
+    expect(raw.replies.get(9)).toEqual({ kind: 'null' });
+    expect((raw.replies.get(4) as RkvError).code).toBe('SYNTAX');
+    expect(raw.replies.get(5)).toEqual({ kind: 'null' });
   });
 
   it('ends a stream on a malformed frame without running it', async () => {
@@ -133,10 +139,16 @@ describe('GrpcServer', () => {
   it('closes a connection that repeatedly sends malformed frames', async () => {
     const node = await fakeNode();
     const channel = new Client(node.address, credentials.createInsecure());
-    ends.push(() => channel.close());
+    cleanups.push(() => channel.close());
     const codes: (status | undefined)[] = [];
     while (codes.at(-1) !== status.UNAVAILABLE && codes.length < 100) {
-      const call = channel.makeBidiStreamRequest(KV_SESSION_PATH, asIs, asIs, new Metadata(), {});
+      const call = channel.makeBidiStreamRequest(
+        KV_SESSION_PATH,
+        identity,
+        identity,
+        new Metadata(),
+        {},
+      );
       call.on('data', () => undefined);
       call.write(Buffer.from([0x12, 0x7f]));
       codes.push(
@@ -148,7 +160,7 @@ describe('GrpcServer', () => {
     expect(codes.length).toBeLessThan(100);
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
-    await until(() => raw.answers.size === 1);
+    await until(() => raw.replies.size === 1);
   });
 
   it('ends a stream when a later slice of a frame is truncated', async () => {
@@ -177,8 +189,8 @@ describe('GrpcServer', () => {
     const args = [Buffer.from('a'), half, Buffer.from('b'), half];
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [request(1, 'mset', args)]));
-    await until(() => raw.answers.size === 1);
-    expect(raw.answers.get(1)).toEqual({ kind: 'integer', value: 2n });
+    await until(() => raw.replies.size === 1);
+    expect(raw.replies.get(1)).toEqual({ kind: 'integer', value: 2n });
   });
 
   it('closes only the offending connection on non-HTTP/2 input', async () => {
@@ -191,13 +203,13 @@ describe('GrpcServer', () => {
     await new Promise((resolve) => socket.once('close', resolve));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
-    await until(() => raw.answers.size === 1);
+    await until(() => raw.replies.size === 1);
   });
 
   it('returns UNIMPLEMENTED for unknown methods and reflection', async () => {
     const node = await fakeNode();
     const session = http2.connect(`http://${node.address}`);
-    ends.push(() => session.destroy());
+    cleanups.push(() => session.destroy());
     for (const path of [
       '/rkv.v1.Kv/Nope',
       '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo',
@@ -220,25 +232,25 @@ describe('GrpcServer', () => {
   it('cleans up after a client that disconnects with requests in flight', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
-    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((item, reply, store) => void held.push(() => reply(store.run(item))));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1), get(2)]));
     await until(() => held.length === 2);
     raw.call.cancel();
     await raw.ended;
     await until(() => node.watchers === 0);
-    for (const answer of held) answer();
+    for (const reply of held) reply();
     const next = open(node);
     next.call.write(encodeClientFrame('', [get(3)]));
     await until(() => held.length === 3);
     held[2]!();
-    await until(() => next.answers.size === 1);
+    await until(() => next.replies.size === 1);
   });
 
   it('replies to pending requests after a half-close', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
-    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((item, reply, store) => void held.push(() => reply(store.run(item))));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => held.length === 1);
@@ -246,13 +258,13 @@ describe('GrpcServer', () => {
     await new Promise((resolve) => setImmediate(resolve));
     held[0]!();
     expect(await raw.ended).toBeNull();
-    expect(raw.answers.size).toBe(1);
+    expect(raw.replies.size).toBe(1);
   });
 
   it('stops reading at the in-flight limit', async () => {
     const node = await fakeNode({ limits: { inFlight: 10 } });
     const held: (() => void)[] = [];
-    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((item, reply, store) => void held.push(() => reply(store.run(item))));
     const raw = open(node);
     const frames = 200;
     for (let i = 0; i < frames; i++) raw.call.write(encodeClientFrame('', [get(i + 1)]));
@@ -260,15 +272,15 @@ describe('GrpcServer', () => {
     await until(() => raw.topologies === 1);
     for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve));
     expect(held.length).toBe(10);
-    while (raw.answers.size < frames) {
-      for (const answer of held.splice(0)) answer();
+    while (raw.replies.size < frames) {
+      for (const reply of held.splice(0)) reply();
       await new Promise((resolve) => setImmediate(resolve));
     }
   });
 
   it('applies back-pressure to a client that does not read', async () => {
     const node = await fakeNode({ limits: { unsentBytes: 4 * 2 ** 20 } });
-    node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2 ** 20) }));
+    node.setHandler((_one, reply) => reply({ kind: 'bytes', bytes: Buffer.alloc(2 ** 20) }));
     const raw = open(node);
     await until(() => raw.topologies === 1);
     raw.call.pause();
@@ -280,29 +292,29 @@ describe('GrpcServer', () => {
     expect(node.requests.length).toBeGreaterThan(0);
     expect(node.requests.length).toBeLessThan(frames / 2);
     raw.call.resume();
-    await until(() => raw.answers.size === frames);
-    const refused = [...raw.answers.values()].filter((one) => one instanceof RkvError);
-    for (const one of refused) expect((one as RkvError).code).toBe('OVERLOADED');
+    await until(() => raw.replies.size === frames);
+    const refused = [...raw.replies.values()].filter((item) => item instanceof RkvError);
+    for (const item of refused) expect((item as RkvError).code).toBe('OVERLOADED');
   });
 
   it('turns an oversized read reply into a LIMIT error', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
-    node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
+    node.setHandler((_one, reply) => reply({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
-    await until(() => raw.answers.size === 1);
-    expect((raw.answers.get(1) as RkvError).code).toBe('LIMIT');
+    await until(() => raw.replies.size === 1);
+    expect((raw.replies.get(1) as RkvError).code).toBe('LIMIT');
   });
 
   it('reports a write with an oversized reply as applied', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
-    node.setHandler((_one, answer) => answer({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
+    node.setHandler((_one, reply) => reply({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
     const raw = open(node);
     raw.call.write(
       encodeClientFrame('', [request(1, 'incr', [Buffer.from('k'), Buffer.from('1')])]),
     );
-    await until(() => raw.answers.size === 1);
-    expect(raw.answers.get(1)).toEqual({ kind: 'applied' });
+    await until(() => raw.replies.size === 1);
+    expect(raw.replies.get(1)).toEqual({ kind: 'applied' });
   });
 
   it('limits the number of streams', async () => {
@@ -318,7 +330,7 @@ describe('GrpcServer', () => {
     const node = await fakeNode({ limits, warn: (_, line) => void lines.push(line) });
     const connect = async (): Promise<http2.ClientHttp2Session> => {
       const session = http2.connect(`http://${node.address}`);
-      ends.push(() => session.destroy());
+      cleanups.push(() => session.destroy());
       session.on('error', () => undefined);
       // The server sends SETTINGS only if it accepted the connection.
       await new Promise((resolve) =>
@@ -341,24 +353,24 @@ describe('GrpcServer', () => {
   it('finishes in-flight requests and rejects new ones during shutdown', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
-    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((item, reply, store) => void held.push(() => reply(store.run(item))));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => held.length === 1);
     const closed = node.server.close(2000);
     raw.call.write(encodeClientFrame('', [get(2)]));
-    await until(() => raw.answers.has(2));
-    expect((raw.answers.get(2) as RkvError).code).toBe('NOT_READY');
+    await until(() => raw.replies.has(2));
+    expect((raw.replies.get(2) as RkvError).code).toBe('NOT_READY');
     held[0]!();
     await closed;
     expect(await raw.ended).toBeNull();
-    expect(raw.answers.get(1)).toEqual({ kind: 'null' });
+    expect(raw.replies.get(1)).toEqual({ kind: 'null' });
   });
 
   it('rejects new streams during shutdown', async () => {
     const node = await fakeNode();
     const held: (() => void)[] = [];
-    node.setHandler((one, answer, store) => void held.push(() => answer(store.run(one))));
+    node.setHandler((item, reply, store) => void held.push(() => reply(store.run(item))));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => held.length === 1);

@@ -4,8 +4,8 @@ import type { MonoMs } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
 import { extractBucketRange } from '../../../src/server/grpc/bucket-range.js';
 
-const request = (name: string, ...words: string[]) => ({
-  command: { code: commandCode(name), database: 0, args: words.map((word) => Buffer.from(word)) },
+const request = (name: string, ...args: string[]) => ({
+  command: { code: commandCode(name), database: 0, args: args.map((word) => Buffer.from(word)) },
   stamp: null,
   read: LINEARIZABLE,
   deadline: 1 as MonoMs,
@@ -28,7 +28,7 @@ describe('extractBucketRange', () => {
     request('scan', '', '', 'FIRST', '16', 'LAST', '256'),
     request('scan', '', '', 'FIRST', '16', 'LAST', '3'),
     request('scan', '', '', 'FIRST', '-1', 'LAST', '3'),
-  ])('leaves %j unchanged', (one) => {
-    expect(extractBucketRange(one)).toBe(one);
+  ])('leaves %j unchanged', (item) => {
+    expect(extractBucketRange(item)).toBe(item);
   });
 });

@@ -22,7 +22,7 @@ const get = (id: number): WireRequest => ({
   timeoutMs: 1000,
   read: { kind: 'linearizable' },
 });
-const frameOf = (count: number): Buffer =>
+const buildFrame = (count: number): Buffer =>
   encodeClientFrame(
     '',
     Array.from({ length: count }, (_, i) => get(i + 1)),
@@ -32,12 +32,12 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) =
 /** Opens a stream with a manually driven event loop. Validating a request takes `costMs`. */
 function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
   const clock = manualClock();
-  const gate = createValidator();
-  const turns: (() => void)[] = [];
+  const validator = createValidator();
+  const deferred: (() => void)[] = [];
   const seen: number[] = [];
   const answered: number[] = [];
   const held: (() => void)[] = [];
-  const broken: string[] = [];
+  const errors: string[] = [];
   const state = { paused: false, ended: false };
   const call = {
     write(frame: Buffer, sent: () => void) {
@@ -58,12 +58,12 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
       state.ended = true;
     },
   };
-  const door = {
-    clock: { ...clock, defer: (run: () => void) => void turns.push(run) },
+  const options = {
+    clock: { ...clock, defer: (run: () => void) => void deferred.push(run) },
     validator: {
       check(command): RkvError | null {
         clock.advance(costMs);
-        return gate.check(command);
+        return validator.check(command);
       },
     },
     router: {
@@ -73,66 +73,87 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
       },
     },
   } as Partial<GrpcServerOptions> as GrpcServerOptions;
-  const stream = new SessionStream(call, door, { ...DEFAULT_GRPC_LIMITS, ...limits }, (error) => {
-    broken.push(error.message);
-    stream.onClose();
-  });
-  const endTurn = (): void => {
-    for (const run of turns.splice(0)) run();
+  const stream = new SessionStream(
+    call,
+    options,
+    { ...DEFAULT_GRPC_LIMITS, ...limits },
+    (error) => {
+      errors.push(error.message);
+      stream.onClose();
+    },
+  );
+  const endIteration = (): void => {
+    for (const run of deferred.splice(0)) run();
   };
-  const answerAll = (): void => {
-    for (const answer of held.splice(0)) answer();
+  const completeAll = (): void => {
+    for (const reply of held.splice(0)) reply();
   };
   /** Returns the number of iterations needed. */
-  const settle = (): number => {
+  const runUntilIdle = (): number => {
     let count = 0;
-    for (; turns.length > 0 || held.length > 0; count++) {
-      answerAll();
-      endTurn();
+    for (; deferred.length > 0 || held.length > 0; count++) {
+      completeAll();
+      endIteration();
     }
     return count;
   };
-  return { stream, seen, answered, broken, state, endTurn, answerAll, settle };
+  return {
+    stream,
+    seen,
+    answered,
+    broken: errors,
+    state,
+    endTurn: endIteration,
+    answerAll: completeAll,
+    settle: runUntilIdle,
+  };
 }
 
 describe('a frame of many requests', () => {
   it('runs in one iteration if it is of typical size', () => {
     const { stream, seen, state } = open();
-    stream.onFrame(frameOf(1000));
+    stream.onFrame(buildFrame(1000));
     expect(seen).toEqual(upTo(1000));
     expect(state.paused).toBe(false);
   });
 
   it('pauses at the in-flight limit and resumes as requests complete', () => {
-    const { stream, seen, answered, state, endTurn, settle } = open({ inFlight: 100 });
-    stream.onFrame(frameOf(1000));
-    endTurn();
+    const {
+      stream,
+      seen,
+      answered,
+      state,
+      endTurn: endIteration,
+      settle: runUntilIdle,
+    } = open({ inFlight: 100 });
+    stream.onFrame(buildFrame(1000));
+    endIteration();
     expect(seen).toEqual(upTo(100));
     expect(state.paused).toBe(true);
-    settle();
+    runUntilIdle();
     expect(seen).toEqual(upTo(1000));
     expect(answered).toEqual(upTo(1000));
     expect(state.paused).toBe(false);
   });
 
   it('pauses at the in-flight byte limit', () => {
-    const { stream, seen, settle } = open({ inFlightBytes: 1 });
-    stream.onFrame(frameOf(1000));
+    const { stream, seen, settle: runUntilIdle } = open({ inFlightBytes: 1 });
+    stream.onFrame(buildFrame(1000));
     expect(seen.length).toBeLessThan(500);
-    settle();
+    runUntilIdle();
     expect(seen).toEqual(upTo(1000));
   });
 
   it('yields after its time slice', () => {
-    const { stream, seen, state, endTurn, settle } = open({}, 0.05);
-    stream.onFrame(frameOf(5000));
+    const { stream, seen, state, endTurn: endIteration, settle: runUntilIdle } = open({}, 0.05);
+    stream.onFrame(buildFrame(5000));
     const first = seen.length;
     expect(first).toBeLessThan(500);
     expect(state.paused).toBe(true);
-    endTurn();
+    endIteration();
     expect(seen.length).toBeGreaterThan(first);
     expect(seen.length).toBeLessThan(1000);
-    settle();
+    runUntilIdle();
     expect(seen).toEqual(upTo(5000));
     expect(state.paused).toBe(false);
   });
@@ -144,56 +165,69 @@ describe('a frame of many requests', () => {
     slow.endTurn();
     expect(slow.answered.length).toBeLessThan(500);
     expect(slow.settle()).toBeGreaterThan(4);
-    const { stream, answered, state, endTurn, settle } = open({ inFlight: 100 });
+    const {
+      stream,
+      answered,
+      state,
+      endTurn: endIteration,
+      settle: runUntilIdle,
+    } = open({ inFlight: 100 });
     stream.onFrame(empty);
-    endTurn();
+    endIteration();
     expect(answered).toHaveLength(100);
     expect(state.paused).toBe(true);
-    settle();
+    runUntilIdle();
     expect(answered).toHaveLength(2000);
   });
 
   it('is completed after a half-close', () => {
-    const { stream, answered, state, endTurn, answerAll, settle } = open({ inFlight: 100 });
-    stream.onFrame(frameOf(250));
+    const {
+      stream,
+      answered,
+      state,
+      endTurn: endIteration,
+      answerAll: completeAll,
+      settle: runUntilIdle,
+    } = open({ inFlight: 100 });
+    stream.onFrame(buildFrame(250));
     stream.onHalfClosed();
-    endTurn();
-    answerAll();
+    endIteration();
+    completeAll();
     expect(stream.idle).toBe(false);
-    endTurn();
+    endIteration();
     expect(state.ended).toBe(false);
-    settle();
+    runUntilIdle();
     expect(answered).toEqual(upTo(250));
     expect(state.ended).toBe(true);
   });
 
   it('has its remaining requests rejected during shutdown', () => {
-    const { stream, seen, answered, settle } = open({ inFlight: 100 });
-    stream.onFrame(frameOf(250));
+    const { stream, seen, answered, settle: runUntilIdle } = open({ inFlight: 100 });
+    stream.onFrame(buildFrame(250));
     stream.startDraining();
-    settle();
+    runUntilIdle();
     expect(seen).toEqual(upTo(100));
     expect(answered.toSorted((a, b) => a - b)).toEqual(upTo(250));
     expect(stream.idle).toBe(true);
   });
 
   it('is discarded when the stream closes', () => {
-    const { stream, seen, settle } = open({ inFlight: 100 });
-    stream.onFrame(frameOf(250));
+    const { stream, seen, settle: runUntilIdle } = open({ inFlight: 100 });
+    stream.onFrame(buildFrame(250));
     stream.onClose();
-    settle();
-    stream.onFrame(frameOf(1));
+    runUntilIdle();
+    stream.onFrame(buildFrame(1));
     expect(seen).toEqual(upTo(100));
   });
 
   it('stops at the first malformed slice', () => {
-    const { stream, seen, broken, settle } = open({ inFlight: 100 });
+    const { stream, seen, broken: errors, settle: runUntilIdle } = open({ inFlight: 100 });
     const damaged = Buffer.from([0x12, 2, 0x08, 0xff]);
-    const whole = frameOf(150);
+    const whole = buildFrame(150);
     stream.onFrame(Buffer.concat([whole, damaged, whole]));
-    expect(broken).toEqual([]);
-    settle();
-    expect(broken).toEqual(['truncated varint']);
+    expect(errors).toEqual([]);
+    runUntilIdle();
+    expect(errors).toEqual(['truncated varint']);
     expect(seen).toEqual(upTo(100));
   });
 });

@@ -4,28 +4,28 @@ import { connect as connectSocket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
-import { type Answering, type FakeDoor, startFakeDoor } from './support/fake-door.js';
+import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-door.js';
 import { plain, RespClient } from './support/resp-client.js';
 
 const MIB = 1024 * 1024;
-const ends: (() => void | Promise<void>)[] = [];
+const cleanups: (() => void | Promise<void>)[] = [];
 
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 
 async function open(
-  answering?: Answering,
-  limits: Parameters<typeof startFakeDoor>[1] = {},
-): Promise<{ fake: FakeDoor; client: RespClient }> {
-  const fake = await startFakeDoor(answering, limits);
-  ends.push(() => fake.door.close(0));
+  completionOrder?: CompletionOrder,
+  limits: Parameters<typeof startFakeServer>[1] = {},
+): Promise<{ fake: FakeServer; client: RespClient }> {
+  const fake = await startFakeServer(completionOrder, limits);
+  cleanups.push(() => fake.server.close(0));
   return { fake, client: await connect(fake) };
 }
 
-async function connect({ address }: FakeDoor): Promise<RespClient> {
+async function connect({ address }: FakeServer): Promise<RespClient> {
   const client = await RespClient.connect(address);
-  ends.push(() => client.close());
+  cleanups.push(() => client.close());
   return client;
 }
 
@@ -40,7 +40,9 @@ describe('RespServer', () => {
     const options = { listen: fake.address, listenCluster: null } as Parameters<
       typeof startRespServer
     >[0];
-    await expect(startRespServer({ ...options, ...(await parts(fake)) })).rejects.toMatchObject({
+    await expect(
+      startRespServer({ ...options, ...(await serverDeps(fake)) }),
+    ).rejects.toMatchObject({
       code: 'PORT_TAKEN',
     });
   });
@@ -48,7 +50,7 @@ describe('RespServer', () => {
   it('rejects connections over the limit', async () => {
     const { fake, client } = await open(undefined, { connections: 2 });
     const second = await connect(fake);
-    expect(await second.ask('PING')).toBe('+PONG');
+    expect(await second.call('PING')).toBe('+PONG');
     const third = await connect(fake);
     expect(plain(await third.next())).toBe('-ERR max number of clients reached');
     await third.whenClosed();
@@ -74,17 +76,17 @@ describe('RespServer', () => {
 
   it('frees the slot of a client that stays half-open after a protocol error', async () => {
     const { fake, client } = await open();
-    const stubborn = connectSocket({
+    const halfOpen = connectSocket({
       port: Number(fake.address.split(':')[1]),
       host: '127.0.0.1',
       allowHalfOpen: true,
     });
-    ends.push(() => void stubborn.destroy());
-    stubborn.resume();
-    stubborn.write('*1\r\n:3\r\n');
-    await once(stubborn, 'end');
+    cleanups.push(() => void halfOpen.destroy());
+    halfOpen.resume();
+    halfOpen.write('*1\r\n:3\r\n');
+    await once(halfOpen, 'end');
     const clients = async (): Promise<number> =>
-      String(await client.ask('CLIENT', 'LIST'))
+      String(await client.call('CLIENT', 'LIST'))
         .trim()
         .split('\n').length;
     while ((await clients()) > 1) await new Promise((resolve) => setImmediate(resolve));
@@ -93,12 +95,12 @@ describe('RespServer', () => {
   it('closes idle clients after CONFIG SET timeout', async () => {
     const { fake, client } = await open();
     const idle = await connect(fake);
-    await client.ask('CONFIG', 'SET', 'timeout', '1');
+    await client.call('CONFIG', 'SET', 'timeout', '1');
     while (!idle.closed) {
-      expect(await client.ask('PING')).toBe('+PONG');
+      expect(await client.call('PING')).toBe('+PONG');
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
-    expect(await client.ask('CONFIG', 'SET', 'timeout', '0')).toBe('+OK');
+    expect(await client.call('CONFIG', 'SET', 'timeout', '0')).toBe('+OK');
   });
 
   it('sends a protocol error after the pending replies', async () => {
@@ -127,12 +129,12 @@ describe('RespServer', () => {
   it('rejects oversized values up to 64 MiB without closing the connection', async () => {
     const { client, fake } = await open();
     const exact = Buffer.alloc(MAX_VALUE_BYTES, 7);
-    expect(await client.ask('SET', 'k', exact)).toBe('+OK');
-    expect(await client.ask('SET', 'k', Buffer.alloc(MAX_VALUE_BYTES + 1))).toMatch(
+    expect(await client.call('SET', 'k', exact)).toBe('+OK');
+    expect(await client.call('SET', 'k', Buffer.alloc(MAX_VALUE_BYTES + 1))).toMatch(
       /^-ERR .*limit/,
     );
-    expect(await client.ask('SET', 'k', Buffer.alloc(64 * MIB))).toMatch(/^-ERR .*limit/);
-    const value = await client.ask('GET', 'k');
+    expect(await client.call('SET', 'k', Buffer.alloc(64 * MIB))).toMatch(/^-ERR .*limit/);
+    const value = await client.call('GET', 'k');
     expect(Buffer.from(value as string, 'latin1').equals(exact)).toBe(true);
     expect(fake.router.executed).toBe(2);
   });
@@ -140,11 +142,15 @@ describe('RespServer', () => {
   it('accepts a data command with 200,000 arguments', async () => {
     const { client } = await open();
     const pairs = Array.from({ length: 200_000 }, (_, i) => `k${i}`);
-    expect(await client.askAll(['MSET', ...pairs])).toBe('+OK');
-    expect(await client.askAll(['DEL', ...pairs])).toBe(100_000);
-    expect(await client.askAll(['NOSUCH', ...pairs])).toMatch(/^-ERR unknown command 'NOSUCH'/);
+    expect(await client.callWithArgs(['MSET', ...pairs])).toBe('+OK');
+    expect(await client.callWithArgs(['DEL', ...pairs])).toBe(100_000);
+    expect(await client.callWithArgs(['NOSUCH', ...pairs])).toMatch(
+      /^-ERR unknown command 'NOSUCH'/,
+    );
     // Local commands have a lower limit.
-    expect(await client.askAll(['INFO', ...pairs])).toMatch(/^-ERR too many arguments for 'info'/);
+    expect(await client.callWithArgs(['INFO', ...pairs])).toMatch(
+      /^-ERR too many arguments for 'info'/,
+    );
   });
 
   it('tolerates a client that disconnects with commands in flight', async () => {
@@ -155,17 +161,17 @@ describe('RespServer', () => {
     await until(() => client.closed);
     const other = await connect(fake);
     const clients = async (): Promise<number> =>
-      String(await other.ask('CLIENT', 'LIST'))
+      String(await other.call('CLIENT', 'LIST'))
         .trim()
         .split('\n').length;
     while ((await clients()) > 1) await new Promise((resolve) => setImmediate(resolve));
     for (const held of [...fake.router.held]) held.finish();
-    expect(await other.ask('PING')).toBe('+PONG');
+    expect(await other.call('PING')).toBe('+PONG');
   });
 
   it('applies back-pressure to a slow reader without losing replies', async () => {
     const { fake, client } = await open(undefined, { unsentBytes: MIB });
-    expect(await client.ask('SET', 'big', Buffer.alloc(256 * 1024, 1))).toBe('+OK');
+    expect(await client.call('SET', 'big', Buffer.alloc(256 * 1024, 1))).toBe('+OK');
     client.socket.pause();
     const wanted = 400;
     client.send('GET big\r\n'.repeat(wanted));
@@ -191,9 +197,9 @@ describe('RespServer', () => {
     await until(() => fake.router.held.length === 16);
     const value = Buffer.alloc(MIB);
     for (const held of [...fake.router.held].reverse()) {
-      held.answer({ kind: 'bytes', bytes: value });
+      held.respond({ kind: 'bytes', bytes: value });
     }
-    const stats = async (): Promise<string> => String(await watcher.ask('INFO', 'stats'));
+    const stats = async (): Promise<string> => String(await watcher.call('INFO', 'stats'));
     expect(await stats()).toContain('client_output_buffer_limit_disconnections:1');
     expect(fake.router.executed).toBe(16);
   });
@@ -201,46 +207,46 @@ describe('RespServer', () => {
   it('closes a monitor that does not read', async () => {
     const { fake, client } = await open(undefined, { outputBytes: MIB });
     const other = await connect(fake);
-    expect(await client.ask('MONITOR')).toBe('+OK');
+    expect(await client.call('MONITOR')).toBe('+OK');
     client.socket.pause();
     const value = Buffer.alloc(60_000, 'v');
     const closed = /client_output_buffer_limit_disconnections:1/;
-    do await other.ask('SET', 'a', value);
-    while (!closed.test(String(await other.ask('INFO', 'stats'))));
+    do await other.call('SET', 'a', value);
+    while (!closed.test(String(await other.call('INFO', 'stats'))));
   });
 
   it('shares one output limit among monitors', async () => {
     const { fake, client } = await open(undefined, { outputBytes: 64 * MIB });
     const monitors = [client];
     while (monitors.length < 32) monitors.push(await connect(fake));
-    for (const one of monitors) {
-      expect(await one.ask('MONITOR')).toBe('+OK');
-      one.socket.pause();
+    for (const item of monitors) {
+      expect(await item.call('MONITOR')).toBe('+OK');
+      item.socket.pause();
     }
     const other = await connect(fake);
     const value = Buffer.alloc(60_000, 'v');
     const closed = /client_output_buffer_limit_disconnections:[1-9]/;
-    let told = 0;
+    let sentBytes = 0;
     do {
-      await other.ask('SET', 'a', value);
-      told += value.length;
-    } while (!closed.test(String(await other.ask('INFO', 'stats'))));
+      await other.call('SET', 'a', value);
+      sentBytes += value.length;
+    } while (!closed.test(String(await other.call('INFO', 'stats'))));
     // Each monitor gets its share of the limit, plus the socket buffers.
-    expect(told).toBeLessThan(32 * MIB);
+    expect(sentBytes).toBeLessThan(32 * MIB);
   });
 
   it('finishes in-flight commands and ignores new ones during shutdown', async () => {
     const { fake, client } = await open('manual');
     client.send('SET a 1\r\n');
     await until(() => fake.router.held.length === 1);
-    const closed = fake.door.close(5000);
+    const closed = fake.server.close(5000);
     client.send('SET b 1\r\n');
     fake.router.held[0]?.finish();
     expect(plain(await client.next())).toBe('+OK');
     await client.whenClosed();
     await closed;
     expect(fake.router.executed).toBe(1);
-    expect(client.unasked).toBe(0);
+    expect(client.bufferedReplies).toBe(0);
   });
 });
 
@@ -263,18 +269,18 @@ describe('error replies', () => {
     [{ kind: 'applied' } as const, /^-ERR the command was applied once/],
   ])('%o', async (answer, text) => {
     const { fake, client } = await open('manual');
-    const reply = client.ask('INCR', 'a');
+    const reply = client.call('INCR', 'a');
     await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.answer(answer);
+    fake.router.held[0]?.respond(answer);
     expect(await reply).toMatch(text);
-    expect(await client.ask('PING')).toBe('+PONG');
+    expect(await client.call('PING')).toBe('+PONG');
   });
 
   it('mention the execution budget for expensive commands', async () => {
     const { fake, client } = await open('manual');
-    const reply = client.ask('PFCOUNT', 'a');
+    const reply = client.call('PFCOUNT', 'a');
     await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.answer({ kind: 'failed', code: 'TOO_LARGE' });
+    fake.router.held[0]?.respond({ kind: 'failed', code: 'TOO_LARGE' });
     expect(await reply).toMatch(/^-ERR string exceeds .*, or the command requires too much work/);
   });
 
@@ -282,11 +288,11 @@ describe('error replies', () => {
     const { client } = await open();
     client.send('*2\r\n$8\r\nNO\r\nSUCH\r\n$8\r\na\r\n+OK\r\n\r\n');
     expect(plain(await client.next())).toMatch(/^-ERR unknown command 'NO {2}SUCH', with args/);
-    expect(await client.ask('PING')).toBe('+PONG');
+    expect(await client.call('PING')).toBe('+PONG');
   });
 });
 
-async function parts({ router }: FakeDoor) {
+async function serverDeps({ router }: FakeServer) {
   const { createValidator } = await import('../../../src/server/validator.js');
   const { systemClock } = await import('../../../src/common/clock.js');
   const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { toByteKey } from '../../../src/common/bytes.js';
 import { glob, literalPrefix } from '../../../src/server/resp/glob.js';
 
-const fits = (pattern: string, text: string, ignoreCase = false): boolean =>
+const matches = (pattern: string, text: string, ignoreCase = false): boolean =>
   glob(Buffer.from(pattern, 'latin1'), ignoreCase)(text);
 
 describe('a pattern', () => {
@@ -26,7 +26,7 @@ describe('a pattern', () => {
     ['a\\', 'a\\'],
     ['\xff[\x80-\xfe]', '\xff\x90'],
   ])('%j matches %j', (pattern, text) => {
-    expect(fits(pattern, text)).toBe(true);
+    expect(matches(pattern, text)).toBe(true);
   });
 
   it.each([
@@ -39,21 +39,21 @@ describe('a pattern', () => {
     ['user:[0-9]', 'user:77'],
     ['*a?', 'a'],
   ])('%j does not match %j', (pattern, text) => {
-    expect(fits(pattern, text)).toBe(false);
+    expect(matches(pattern, text)).toBe(false);
   });
 
   it('has a literal prefix shared by all matches', () => {
-    const startOf = (pattern: string) => toByteKey(literalPrefix(Buffer.from(pattern, 'latin1')));
-    expect(startOf('user:*')).toBe('user:');
-    expect(startOf('a\\*b?c')).toBe('a*b');
-    expect(startOf('whole')).toBe('whole');
-    expect(['*', '[a]b', '?', ''].map(startOf)).toEqual(['', '', '', '']);
+    const prefix = (pattern: string) => toByteKey(literalPrefix(Buffer.from(pattern, 'latin1')));
+    expect(prefix('user:*')).toBe('user:');
+    expect(prefix('a\\*b?c')).toBe('a*b');
+    expect(prefix('whole')).toBe('whole');
+    expect(['*', '[a]b', '?', ''].map(prefix)).toEqual(['', '', '', '']);
     const unit = fc.constantFrom('a', 'b', '*', '?', '[', ']', '\\', '^', '-');
     const text = fc.string({ unit: fc.constantFrom('a', 'b', '*', '[', '\\'), maxLength: 6 });
     fc.assert(
       fc.property(fc.string({ unit, maxLength: 8 }), text, (pattern, name) => {
         if (glob(Buffer.from(pattern, 'latin1'))(name)) {
-          expect(name.startsWith(startOf(pattern))).toBe(true);
+          expect(name.startsWith(prefix(pattern))).toBe(true);
         }
       }),
       { numRuns: 5000 },
@@ -61,15 +61,15 @@ describe('a pattern', () => {
   });
 
   it('can ignore case', () => {
-    expect(fits('Get*', 'gETset', true)).toBe(true);
-    expect(fits('Get*', 'gETset')).toBe(false);
+    expect(matches('Get*', 'gETset', true)).toBe(true);
+    expect(matches('Get*', 'gETset')).toBe(false);
   });
 
   it('throws on excessive backtracking', () => {
     const long = 'a'.repeat(16_000);
-    expect(() => fits(`*${long}b`, long + long)).toThrow(/takes too long/);
-    expect(() => fits(`*${'a'.repeat(200)}b`, long + long)).toThrow(/takes too long/);
-    expect(fits('*a*a', long + long)).toBe(true);
+    expect(() => matches(`*${long}b`, long + long)).toThrow(/takes too long/);
+    expect(() => matches(`*${'a'.repeat(200)}b`, long + long)).toThrow(/takes too long/);
+    expect(matches('*a*a', long + long)).toBe(true);
   });
 
   it('is rejected if it is too long', () => {
@@ -80,17 +80,19 @@ describe('a pattern', () => {
   });
 
   it('matches escaped literals separated by stars', () => {
-    const word = fc.string({ unit: fc.constantFrom('a', 'b', '*', '?', '[', ']', '-', '^', '\\') });
+    const token = fc.string({
+      unit: fc.constantFrom('a', 'b', '*', '?', '[', ']', '-', '^', '\\'),
+    });
     fc.assert(
       fc.property(
-        fc.array(word, { maxLength: 5 }),
-        fc.array(word, { maxLength: 5 }),
-        (own, more) => {
-          const pattern = own.map((part) => part.replace(/[*?[\]\\^-]/g, '\\$&')).join('*');
-          const text = own
-            .map((part, i) => part + (i < own.length - 1 ? (more[i] ?? '') : ''))
+        fc.array(token, { maxLength: 5 }),
+        fc.array(token, { maxLength: 5 }),
+        (literals, fillers) => {
+          const pattern = literals.map((part) => part.replace(/[*?[\]\\^-]/g, '\\$&')).join('*');
+          const text = literals
+            .map((part, i) => part + (i < literals.length - 1 ? (fillers[i] ?? '') : ''))
             .join('');
-          expect(fits(pattern, text)).toBe(true);
+          expect(matches(pattern, text)).toBe(true);
         },
       ),
     );

@@ -11,20 +11,20 @@ import { cacheCursor } from '../../../src/server/resp/commands/cursor-cache.js';
 import { startRespServer } from '../../../src/server/resp/server.js';
 import type { RespShardInfo } from '../../../src/server/resp/types.js';
 import { bytes, Driver } from '../../kv/driver.js';
-import { doorOptions, SHARDS } from './support/fake-door.js';
+import { SHARDS, serverOptions } from './support/fake-door.js';
 import { RespClient } from './support/resp-client.js';
 
-const ends: (() => void | Promise<void>)[] = [];
+const cleanups: (() => void | Promise<void>)[] = [];
 
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 
 /** Routes every request to one shard that holds all keys. */
 const routerOver = (driver: Driver): Router => ({
   execute({ command, buckets }, done) {
-    const one = buckets === undefined ? command : withBucketRange(command, buckets);
-    void driver.readRaw(one).then((result) => {
+    const item = buckets === undefined ? command : withBucketRange(command, buckets);
+    void driver.readRaw(item).then((result) => {
       done(result.kind === 'reply' ? result.reply : new RkvError('INTERNAL', result.kind));
     });
   },
@@ -49,37 +49,37 @@ async function open(keys: readonly string[], nodeId = 1) {
 }
 
 async function connectTo(router: Router, nodeId = 1, shards = SHARDS) {
-  const options = doorOptions(router, nodeId);
+  const options = serverOptions(router, nodeId);
   const node = { ...options.node, shards: () => shards };
-  const door = await startRespServer({ ...options, node });
+  const server = await startRespServer({ ...options, node });
   const connect = async (address: string | null): Promise<RespClient> => {
     const client = await RespClient.connect(address as string);
-    ends.push(() => client.close());
+    cleanups.push(() => client.close());
     return client;
   };
-  ends.push(() => door.close(0));
-  return { plain: await connect(door.address), cluster: await connect(door.clusterAddress) };
+  cleanups.push(() => server.close(0));
+  return { plain: await connect(server.address), cluster: await connect(server.clusterAddress) };
 }
 
 /** Scans to the end, passing each cursor through `mapCursor`. */
-async function walk(
+async function scanAll(
   client: RespClient,
-  words: readonly string[],
-  between: (cursor: string) => string = (cursor) => cursor,
+  tokens: readonly string[],
+  mapCursor: (cursor: string) => string = (cursor) => cursor,
 ): Promise<string[]> {
   const found: string[] = [];
   let cursor = '0';
   for (let pages = 0; ; pages++) {
     expect(pages, 'pages').toBeLessThan(3000);
-    const page = (await client.ask('SCAN', cursor, ...words)) as [string, string[]];
+    const page = (await client.call('SCAN', cursor, ...tokens)) as [string, string[]];
     found.push(...page[1]);
     if (page[0] === '0') return found;
-    cursor = between(page[0]);
+    cursor = mapCursor(page[0]);
   }
 }
 
 /** Simulates a node that did not issue the cursors. */
-function forgetCursors(): void {
+function evictCursors(): void {
   for (let i = 1; i <= 4096; i++) cacheCursor({ bucket: 0, after: bytes(i) });
 }
 
@@ -87,7 +87,7 @@ describe('SCAN', () => {
   it('terminates for clients that parse the cursor as a double', async () => {
     const keys = Array.from({ length: 5000 }, (_, i) => `s:${i}`);
     const { plain } = await open(keys);
-    const found = await walk(plain, ['COUNT', '100'], (cursor) => String(Number(cursor)));
+    const found = await scanAll(plain, ['COUNT', '100'], (cursor) => String(Number(cursor)));
     expect(found.sort()).toEqual(keys.sort());
   });
 
@@ -97,13 +97,13 @@ describe('SCAN', () => {
 
   it.each([
     ['cached', () => undefined],
-    ['not cached', forgetCursors],
+    ['not cached', evictCursors],
   ])('returns all keys and terminates when cursors collide: %s', async (_, forget) => {
     expect(keyHash(bytes(FIRST))).toBe(keyHash(bytes(SECOND)));
     const keys = ['{one}1', FIRST, '{one}18', '{one}19', SECOND, '{one}3', '{one}4'];
     const { plain } = await open(keys);
     for (const count of ['1', '2', '3']) {
-      const found = await walk(plain, ['COUNT', count], (cursor) => {
+      const found = await scanAll(plain, ['COUNT', count], (cursor) => {
         forget();
         return cursor;
       });
@@ -113,17 +113,17 @@ describe('SCAN', () => {
 
   it('returns 128 keys per page by default', async () => {
     const { plain } = await open(Array.from({ length: 200 }, (_, i) => `k${i}`));
-    const [cursor, first] = (await plain.ask('SCAN', '0')) as [string, string[]];
+    const [cursor, first] = (await plain.call('SCAN', '0')) as [string, string[]];
     expect(first).toHaveLength(128);
-    expect(await plain.ask('SCAN', cursor)).toEqual(['0', expect.any(Array)]);
+    expect(await plain.call('SCAN', cursor)).toEqual(['0', expect.any(Array)]);
   });
 
   it('tolerates cursors that it never issued', async () => {
     const { plain } = await open(['a', 'b']);
     for (const cursor of ['12345', `${2 ** 53 - 1}`, `${2n ** 53n}`, `${2n ** 64n - 1n}`]) {
-      expect(await plain.ask('SCAN', cursor), cursor).toEqual(['0', expect.any(Array)]);
+      expect(await plain.call('SCAN', cursor), cursor).toEqual(['0', expect.any(Array)]);
     }
-    expect(await plain.ask('SCAN', `${2n ** 64n}`)).toBe('-ERR invalid cursor');
+    expect(await plain.call('SCAN', `${2n ** 64n}`)).toBe('-ERR invalid cursor');
   });
 });
 
@@ -134,14 +134,14 @@ describe('a cluster client that asks every node', () => {
     let count = 0;
     for (const node of [1, 2, 3]) {
       const { plain, cluster } = await open(keys, node);
-      const own = (await cluster.ask('DBSIZE')) as number;
+      const own = (await cluster.call('DBSIZE')) as number;
 
       expect(own).toBeLessThan(keys.length);
       count += own;
-      found.SCAN?.push(...(await walk(cluster, ['COUNT', '7'])));
-      found.KEYS?.push(...((await cluster.ask('KEYS', '*')) as string[]));
-      expect(await plain.ask('DBSIZE')).toBe(keys.length);
-      expect(await walk(plain, [])).toHaveLength(keys.length);
+      found.SCAN?.push(...(await scanAll(cluster, ['COUNT', '7'])));
+      found.KEYS?.push(...((await cluster.call('KEYS', '*')) as string[]));
+      expect(await plain.call('DBSIZE')).toBe(keys.length);
+      expect(await scanAll(plain, [])).toHaveLength(keys.length);
     }
     expect(count).toBe(keys.length);
     expect(found.SCAN?.sort()).toEqual(keys.sort());
@@ -165,11 +165,11 @@ describe('a range whose leader changes during a cluster scan', () => {
     const { cluster } = await connectTo(router, 1, shards);
     const found =
       command === 'SCAN'
-        ? await walk(cluster, ['COUNT', '100'])
-        : ((await cluster.ask('KEYS', '*')) as string[]);
+        ? await scanAll(cluster, ['COUNT', '100'])
+        : ((await cluster.call('KEYS', '*')) as string[]);
     expect(found.sort()).toEqual(keys.filter((key) => keySlot(bytes(key)) < 8192).sort());
     // A new scan finds the range on its new leader instead.
-    expect(await walk(cluster, [])).toEqual([]);
+    expect(await scanAll(cluster, [])).toEqual([]);
   });
 });
 
@@ -178,8 +178,8 @@ describe('a pattern with a literal prefix', () => {
     const keys = Array.from({ length: 900 }, (_, i) => `user:${i % 90}:${i}`);
     const { plain } = await open(keys, 1);
     const wanted = keys.filter((key) => key.startsWith('user:42:')).sort();
-    expect(((await plain.ask('KEYS', 'user:42:*')) as string[]).sort()).toEqual(wanted);
-    const [cursor, found] = (await plain.ask(
+    expect(((await plain.call('KEYS', 'user:42:*')) as string[]).sort()).toEqual(wanted);
+    const [cursor, found] = (await plain.call(
       'SCAN',
       '0',
       'MATCH',
@@ -189,16 +189,16 @@ describe('a pattern with a literal prefix', () => {
     )) as [string, string[]];
     expect(found.sort()).toEqual(wanted);
     expect(cursor).toBe('0');
-    expect((await walk(plain, ['MATCH', 'user:42:*', 'COUNT', '1'])).sort()).toEqual(wanted);
-    expect(await plain.ask('KEYS', 'user:42:132')).toEqual(['user:42:132']);
-    expect(await plain.ask('KEYS', 'user\\:42:1[34]?')).toEqual(['user:42:132']);
+    expect((await scanAll(plain, ['MATCH', 'user:42:*', 'COUNT', '1'])).sort()).toEqual(wanted);
+    expect(await plain.call('KEYS', 'user:42:132')).toEqual(['user:42:132']);
+    expect(await plain.call('KEYS', 'user\\:42:1[34]?')).toEqual(['user:42:132']);
   });
 });
 
 describe('KEYS', () => {
   it('rejects an oversized reply and suggests SCAN', async () => {
     const { plain } = await connectTo(ENDLESS);
-    expect(await plain.ask('KEYS', '*')).toMatch(/^-ERR .*SCAN$/);
+    expect(await plain.call('KEYS', '*')).toMatch(/^-ERR .*SCAN$/);
   });
 });
 
@@ -206,8 +206,10 @@ describe('MATCH', () => {
   it('rejects a pattern that takes too long to match', async () => {
     const { plain } = await open(['a'.repeat(32_000)]);
     const slow = `*${'a'.repeat(16_000)}b`;
-    expect(await plain.ask('SCAN', '0', 'MATCH', slow)).toMatch(/^-ERR the pattern takes too long/);
-    expect(await plain.ask('KEYS', slow)).toMatch(/^-ERR the pattern takes too long/);
-    expect(await plain.ask('KEYS', '*a*a*b')).toEqual([]);
+    expect(await plain.call('SCAN', '0', 'MATCH', slow)).toMatch(
+      /^-ERR the pattern takes too long/,
+    );
+    expect(await plain.call('KEYS', slow)).toMatch(/^-ERR the pattern takes too long/);
+    expect(await plain.call('KEYS', '*a*a*b')).toEqual([]);
   });
 });

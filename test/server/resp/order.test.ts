@@ -4,23 +4,28 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { parseTransaction } from '../../../src/common/commands/exec.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { Command } from '../../../src/common/request.js';
-import { type Answering, type FakeDoor, Strings, startFakeDoor } from './support/fake-door.js';
+import {
+  type CompletionOrder,
+  type FakeServer,
+  FakeStringStore,
+  startFakeServer,
+} from './support/fake-door.js';
 import { type Plain, RespClient } from './support/resp-client.js';
 
-const ends: (() => void | Promise<void>)[] = [];
+const cleanups: (() => void | Promise<void>)[] = [];
 
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 
 async function open(
-  answering?: Answering,
-  limits: Parameters<typeof startFakeDoor>[1] = {},
-): Promise<{ fake: FakeDoor; client: RespClient }> {
-  const fake = await startFakeDoor(answering, limits);
+  completionOrder?: CompletionOrder,
+  limits: Parameters<typeof startFakeServer>[1] = {},
+): Promise<{ fake: FakeServer; client: RespClient }> {
+  const fake = await startFakeServer(completionOrder, limits);
   const client = await RespClient.connect(fake.address);
-  ends.push(() => fake.door.close(0));
-  ends.push(() => client.close());
+  cleanups.push(() => fake.server.close(0));
+  cleanups.push(() => client.close());
   return { fake, client };
 }
 
@@ -44,7 +49,7 @@ const command = fc.oneof(
 );
 
 /** Completes pending requests in a seeded random order. */
-const disorder = (seed: number): ((waiting: number) => number) => {
+const randomOrder = (seed: number): ((waiting: number) => number) => {
   let state = seed + 1;
   return (waiting) => {
     state = (state * 1_103_515_245 + 12_345) % 2_147_483_648;
@@ -56,12 +61,12 @@ describe('a pipeline', () => {
   it('matches sequential execution in any shard completion order', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(command, { maxLength: 40 }), fc.nat(), async (commands, seed) => {
-        const together = await open(disorder(seed));
-        const alone = await open();
+        const batched = await open(randomOrder(seed));
+        const sequential = await open();
         const expected: Plain[] = [];
-        for (const words of commands) expected.push(await alone.client.ask(...words));
-        expect(await together.client.pipeline(commands)).toEqual(expected);
-        for (const end of ends.splice(0).reverse()) await end();
+        for (const tokens of commands) expected.push(await sequential.client.call(...tokens));
+        expect(await batched.client.pipeline(commands)).toEqual(expected);
+        for (const end of cleanups.splice(0).reverse()) await end();
       }),
       { numRuns: 60 },
     );
@@ -110,7 +115,7 @@ describe('a pipeline', () => {
     await until(() => fake.router.held.length === 2);
     const [first, second] = fake.router.held;
     second?.finish();
-    first?.answer(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
+    first?.respond(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
     expect(await replies).toEqual([
@@ -150,11 +155,13 @@ describe('a pipeline', () => {
     const replies = client.pipeline(incrs(10));
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
-    const [together] = fake.router.held;
-    const { commands } = parseTransaction(together?.command as Command);
-    const done = commands.slice(0, 3).map((one) => fake.router.strings.run(one));
-    const noRoom = commands.slice(3).map(() => ({ kind: 'failed', code: 'TOO_LARGE' }) as const);
-    together?.answer({ kind: 'list', items: [...done, ...noRoom] });
+    const [batched] = fake.router.held;
+    const { commands } = parseTransaction(batched?.command as Command);
+    const done = commands.slice(0, 3).map((item) => fake.router.strings.run(item));
+    const overBudget = commands
+      .slice(3)
+      .map(() => ({ kind: 'failed', code: 'TOO_LARGE' }) as const);
+    batched?.respond({ kind: 'list', items: [...done, ...overBudget] });
     expect(fake.router.held.map(({ name }) => name)).toEqual(['exec']);
     fake.router.held[0]?.finish();
     expect(await replies).toEqual(counted(10));
@@ -168,7 +175,7 @@ describe('a pipeline', () => {
     const full = new RkvError('FULL', 'no space');
     for (const name of ['exec', 'incr', 'exec', 'incr']) {
       expect(fake.router.held.map((held) => held.name)).toEqual([name]);
-      fake.router.held[0]?.answer(full);
+      fake.router.held[0]?.respond(full);
     }
     expect(fake.router.held.map((held) => held.name)).toEqual(['del']);
     fake.router.held[0]?.finish();
@@ -180,13 +187,13 @@ describe('a pipeline', () => {
     const replies = client.pipeline(incrs(4));
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
-    fake.router.held[0]?.answer(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
+    fake.router.held[0]?.respond(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
     const unknown = expect.stringMatching(/^-UNKNOWNOUTCOME/);
     expect(await replies).toEqual([1, unknown, unknown, unknown]);
   });
 
   it('replies to 10,000 commands in order with bounded concurrency', async () => {
-    const { fake, client } = await open(disorder(7), { inFlight: 64 });
+    const { fake, client } = await open(randomOrder(7), { inFlight: 64 });
     const commands: string[][] = [];
     const model = new Map<string, number>();
     const expected: Plain[] = [];
@@ -202,22 +209,22 @@ describe('a pipeline', () => {
       }
     }
     expect(await client.pipeline(commands)).toEqual(expected);
-    expect(fake.router.most).toBeLessThanOrEqual(64);
-    expect(fake.router.most).toBeGreaterThan(8);
+    expect(fake.router.maxInFlight).toBeLessThanOrEqual(64);
+    expect(fake.router.maxInFlight).toBeGreaterThan(8);
   });
 
   it('replies to pending commands after a half-close', async () => {
-    const { client } = await open(disorder(3));
+    const { client } = await open(randomOrder(3));
     client.send('SET a 1\r\nGET a\r\nINCR a\r\n');
     client.socket.end();
     await client.whenClosed();
-    expect(client.unasked).toBe(3);
+    expect(client.bufferedReplies).toBe(3);
   });
 });
 
 describe('FakeStringStore', () => {
   it('returns null for a missing key', () => {
-    const strings = new Strings();
+    const strings = new FakeStringStore();
     expect(strings.run({ code: 1, database: 0, args: [Buffer.from('a')] })).toEqual({
       kind: 'null',
     });

@@ -1,40 +1,40 @@
 /** Handshake, connection and server commands. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
-import { type FakeDoor, startFakeDoor } from './support/fake-door.js';
+import { type FakeServer, startFakeServer } from './support/fake-door.js';
 import { type Plain, plain, RespClient } from './support/resp-client.js';
 
-const ends: (() => void | Promise<void>)[] = [];
+const cleanups: (() => void | Promise<void>)[] = [];
 
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 
 async function open(debugCommand = false) {
-  const fake = await startFakeDoor(undefined, {}, debugCommand);
-  ends.push(() => fake.door.close(0));
+  const fake = await startFakeServer(undefined, {}, debugCommand);
+  cleanups.push(() => fake.server.close(0));
   return { fake, client: await connect(fake) };
 }
 
-async function connect({ address }: FakeDoor): Promise<RespClient> {
+async function connect({ address }: FakeServer): Promise<RespClient> {
   const client = await RespClient.connect(address);
-  ends.push(() => client.close());
+  cleanups.push(() => client.close());
   return client;
 }
 
-async function table(commands: readonly (readonly [readonly string[], Plain | RegExp])[]) {
+async function expectReplies(commands: readonly (readonly [readonly string[], Plain | RegExp])[]) {
   const { client } = await open();
-  for (const [words, expected] of commands) {
-    const reply = await client.ask(...words);
-    if (expected instanceof RegExp) expect(reply, words.join(' ')).toMatch(expected);
-    else expect(reply, words.join(' ')).toEqual(expected);
+  for (const [tokens, expected] of commands) {
+    const reply = await client.call(...tokens);
+    if (expected instanceof RegExp) expect(reply, tokens.join(' ')).toMatch(expected);
+    else expect(reply, tokens.join(' ')).toEqual(expected);
   }
 }
 
 describe('HELLO', () => {
   it('chooses the protocol and names the server', async () => {
     const { client } = await open();
-    const hello = (await client.ask(
+    const hello = (await client.call(
       'HELLO',
       '3',
       'AUTH',
@@ -54,10 +54,10 @@ describe('HELLO', () => {
         ['modules', []],
       ]),
     );
-    expect(await client.ask('CLIENT', 'GETNAME')).toBe('me');
+    expect(await client.call('CLIENT', 'GETNAME')).toBe('me');
     client.send('GET nothing\r\n');
     expect(await client.next()).toEqual({ kind: 'null' });
-    const again = (await client.ask('HELLO', '2')) as Plain[];
+    const again = (await client.call('HELLO', '2')) as Plain[];
     expect(again.slice(4, 6)).toEqual(['proto', 2]);
   });
 
@@ -67,9 +67,9 @@ describe('HELLO', () => {
     [['HELLO', '3', 'AUTH', 'unknown-user', 'x'], /^-WRONGPASS /],
     [['HELLO', '3', 'WHAT'], /^-ERR Syntax error in HELLO option/],
     [['HELLO', '3', 'SETNAME', 'a b'], /^-ERR Client names cannot contain spaces/],
-  ])('%j', async (words, error) => {
+  ])('%j', async (tokens, error) => {
     const { client } = await open();
-    expect(await client.ask(...words)).toMatch(error);
+    expect(await client.call(...tokens)).toMatch(error);
     client.send('GET nothing\r\n');
     expect((await client.next()).kind).toBe('null');
   });
@@ -80,7 +80,7 @@ const LONG = 'n'.repeat(513);
 
 describe('the connection', () => {
   it('replies as Redis does', () =>
-    table([
+    expectReplies([
       [['ping'], '+PONG'],
       [['PiNg', 'a'], 'a'],
       [['PING', 'a', 'b'], "-ERR wrong number of arguments for 'ping' command"],
@@ -116,7 +116,7 @@ describe('the connection', () => {
 
   it('CLIENT REPLY suppresses replies but still runs the commands', async () => {
     const { client } = await open();
-    const words = [
+    const tokens = [
       ['CLIENT', 'REPLY', 'OFF'],
       ['SET', 'a', '1'],
       ['PING'],
@@ -128,7 +128,7 @@ describe('the connection', () => {
       ['INCR', 'a'],
       ['GET', 'a'],
     ];
-    client.send(words.map((one) => `${one.join(' ')}\r\n`).join(''));
+    client.send(tokens.map((item) => `${item.join(' ')}\r\n`).join(''));
     expect(await client.pipeline([['ECHO', 'end']])).toEqual(['+OK']);
     expect([(await client.next()).kind, await client.next(), await client.next()]).toMatchObject([
       'integer',
@@ -140,8 +140,8 @@ describe('the connection', () => {
   it('RESET replies even if replies were off', async () => {
     const { client } = await open();
     client.send('CLIENT REPLY OFF\r\nPING\r\n');
-    expect(await client.ask('RESET')).toBe('+RESET');
-    expect(await client.ask('PING')).toBe('+PONG');
+    expect(await client.call('RESET')).toBe('+RESET');
+    expect(await client.call('PING')).toBe('+PONG');
   });
 
   it.each(['POST / HTTP/1.1\r\n', 'GET /x HTTP/1.1\r\nHost: 127.0.0.1:7411\r\n'])(
@@ -150,44 +150,44 @@ describe('the connection', () => {
       const { fake, client } = await open();
       client.send(`${head}Accept: *\r\n\r\nSET a stolen\r\n`);
       await client.whenClosed();
-      expect(await (await connect(fake)).ask('GET', 'a')).toBeNull();
+      expect(await (await connect(fake)).call('GET', 'a')).toBeNull();
     },
   );
 
   it('CLIENT KILL ends another connection, QUIT its own', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
-    const id = await other.ask('CLIENT', 'ID');
-    expect(await client.ask('CLIENT', 'KILL', 'ID', `${id}`)).toBe(1);
+    const id = await other.call('CLIENT', 'ID');
+    expect(await client.call('CLIENT', 'KILL', 'ID', `${id}`)).toBe(1);
     await other.whenClosed();
-    expect(await client.ask('QUIT')).toBe('+OK');
+    expect(await client.call('QUIT')).toBe('+OK');
     await client.whenClosed();
   });
 
   it('CLIENT PAUSE blocks writes on all connections until it ends', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
-    expect(await client.ask('CLIENT', 'PAUSE', '60000', 'WRITE')).toBe('+OK');
-    const write = other.ask('SET', 'a', '1');
-    expect(await client.ask('GET', 'a')).toBeNull();
+    expect(await client.call('CLIENT', 'PAUSE', '60000', 'WRITE')).toBe('+OK');
+    const write = other.call('SET', 'a', '1');
+    expect(await client.call('GET', 'a')).toBeNull();
     expect(fake.router.executed).toBe(1);
-    expect(await client.ask('CLIENT', 'UNPAUSE')).toBe('+OK');
+    expect(await client.call('CLIENT', 'UNPAUSE')).toBe('+OK');
     expect(await write).toBe('+OK');
   });
 
   it('MONITOR shows the quoted commands of other clients', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
-    expect(await client.ask('MONITOR')).toBe('+OK');
-    await other.ask('SET', 'a\n"', Buffer.from([0xff]));
+    expect(await client.call('MONITOR')).toBe('+OK');
+    await other.call('SET', 'a\n"', Buffer.from([0xff]));
     const line = await client.next();
     expect(line.kind === 'simple' && line.text).toMatch(
       /^\d+\.\d{6} \[0 127\.0\.0\.1:\d+\] "SET" "a\\n\\"" "\\xff"$/,
     );
-    await other.ask('SET', 'a', Buffer.alloc(70_000, 0xff));
+    await other.call('SET', 'a', Buffer.alloc(70_000, 0xff));
     const long = await client.next();
     expect(long.kind === 'simple' && long.text).toMatch(/\\xff"\.\.\. \(4464 more bytes\)$/);
-    await other.ask('DEL', ...new Array(20).fill('k'.repeat(30_000)));
+    await other.call('DEL', ...new Array(20).fill('k'.repeat(30_000)));
     const many = await client.next();
     expect(many.kind === 'simple' && many.text).toMatch(/" \.\.\. \(11 more arguments\)$/);
   });
@@ -196,7 +196,7 @@ describe('the connection', () => {
 describe('the server', () => {
   it('reports the INFO fields that frameworks need', async () => {
     const { client } = await open();
-    const info = String(await client.ask('INFO'));
+    const info = String(await client.call('INFO'));
     for (const line of [
       'loading:0',
       'role:master',
@@ -210,12 +210,12 @@ describe('the server', () => {
     }
     const version = /redis_version:(\d+)\.(\d+)/.exec(info);
     expect(Number(version?.[1]) * 100 + Number(version?.[2])).toBeGreaterThanOrEqual(702);
-    const stats = String(await client.ask('INFO', 'commandstats'));
+    const stats = String(await client.call('INFO', 'commandstats'));
     expect(stats).toMatch(/^# Commandstats\r\ncmdstat_info:calls=1,/);
   });
 
   it('CONFIG reports settings and accepts supported changes', () =>
-    table([
+    expectReplies([
       [
         ['CONFIG', 'GET', 'maxmemory-policy'],
         ['maxmemory-policy', 'noeviction'],
@@ -240,36 +240,36 @@ describe('the server', () => {
     '%s HELP lists exactly its subcommands',
     async (name) => {
       const { client } = await open();
-      const lines = (await client.ask(name, 'HELP')) as string[];
+      const lines = (await client.call(name, 'HELP')) as string[];
       expect(lines[0]).toBe(`+${name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`);
-      const told = lines.slice(1).filter((line) => !line.startsWith('+    '));
-      const row = RESP_SPECS.find((one) => one.name === name.toLowerCase());
-      if (row?.kind !== 'container') throw new Error(`${name} is no container`);
-      const named = told.map((line) => line.slice(1).split(' ', 1)[0]?.toLowerCase());
-      expect(named).toEqual(row.subcommands.map((sub) => sub.name));
+      const usageLines = lines.slice(1).filter((line) => !line.startsWith('+    '));
+      const spec = RESP_SPECS.find((item) => item.name === name.toLowerCase());
+      if (spec?.kind !== 'container') throw new Error(`${name} is no container`);
+      const named = usageLines.map((line) => line.slice(1).split(' ', 1)[0]?.toLowerCase());
+      expect(named).toEqual(spec.subcommands.map((sub) => sub.name));
       // Subcommands that take arguments must show their usage.
-      for (const [i, { arity }] of row.subcommands.entries()) {
-        expect([told[i], told[i]?.includes(' ')]).toEqual([told[i], arity !== 2]);
+      for (const [i, { arity }] of spec.subcommands.entries()) {
+        expect([usageLines[i], usageLines[i]?.includes(' ')]).toEqual([usageLines[i], arity !== 2]);
       }
       expect(lines.at(-1)).toBe('+    Prints this help.');
-      expect(await client.ask(name, 'HELP', 'x')).toMatch(/^-ERR wrong number of arguments/);
+      expect(await client.call(name, 'HELP', 'x')).toMatch(/^-ERR wrong number of arguments/);
     },
   );
 
   it('DEBUG HELP requires DEBUG to be enabled', async () => {
     const { client } = await open(true);
-    const lines = (await client.ask('DEBUG', 'HELP')) as string[];
+    const lines = (await client.call('DEBUG', 'HELP')) as string[];
     expect(lines).toContain('+SLEEP <seconds>');
     const { client: other } = await open();
-    expect(await other.ask('DEBUG', 'HELP')).toMatch(/^-ERR DEBUG command not allowed/);
+    expect(await other.call('DEBUG', 'HELP')).toMatch(/^-ERR DEBUG command not allowed/);
   });
 
   it('MONITOR and SLOWLOG show no password', async () => {
     const { fake, client } = await open();
     const monitor = await connect(fake);
-    expect(await monitor.ask('MONITOR')).toBe('+OK');
-    await client.ask('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
-    const asked = [
+    expect(await monitor.call('MONITOR')).toBe('+OK');
+    await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
+    const commands = [
       ['AUTH', 'secret'],
       ['AUTH', 'default', 'secret'],
       ['HELLO', '2', 'SETNAME', 'me', 'AUTH', 'default', 'secret'],
@@ -277,73 +277,73 @@ describe('the server', () => {
       ['CONFIG', 'SET', 'masterauth', 'secret'],
       ['ECHO', 'end'],
     ];
-    await client.pipeline(asked);
+    await client.pipeline(commands);
     let shown = '';
     while (!shown.includes('end')) shown += `${JSON.stringify(plain(await monitor.next()))}\n`;
     expect(shown).toContain(
       '\\"HELLO\\" \\"2\\" \\"SETNAME\\" \\"me\\" \\"AUTH\\" \\"(redacted)\\"',
     );
-    const slow = JSON.stringify(await client.ask('SLOWLOG', 'GET'));
+    const slow = JSON.stringify(await client.call('SLOWLOG', 'GET'));
     expect(slow).toContain('["auth","(redacted)","(redacted)"]');
     expect(shown + slow).not.toContain('secret');
   });
 
   it('SLOWLOG and LATENCY report slow commands', async () => {
     const { client } = await open();
-    await client.ask('CONFIG', 'SET', 'slowlog-log-slower-than', '0', 'slowlog-max-len', '2');
-    await client.ask('SET', 'a', 'b');
-    await client.ask('GET', 'a');
-    const [newest] = (await client.ask('SLOWLOG', 'GET')) as Plain[][];
+    await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '0', 'slowlog-max-len', '2');
+    await client.call('SET', 'a', 'b');
+    await client.call('GET', 'a');
+    const [newest] = (await client.call('SLOWLOG', 'GET')) as Plain[][];
     expect(newest?.slice(3)).toEqual([['get', 'a'], expect.any(String), '']);
-    expect(await client.ask('SLOWLOG', 'LEN')).toBe(2);
-    expect(await client.ask('SLOWLOG', 'RESET')).toBe('+OK');
-    expect(await client.ask('LATENCY', 'LATEST')).toEqual([]);
+    expect(await client.call('SLOWLOG', 'LEN')).toBe(2);
+    expect(await client.call('SLOWLOG', 'RESET')).toBe('+OK');
+    expect(await client.call('LATENCY', 'LATEST')).toEqual([]);
   });
 
   it('TIME, ROLE, WAIT and DEBUG', async () => {
     const { client } = await open();
-    const [seconds] = (await client.ask('TIME')) as string[];
+    const [seconds] = (await client.call('TIME')) as string[];
     expect(Math.abs(Number(seconds) - Date.now() / 1000)).toBeLessThan(5);
-    expect(await client.ask('ROLE')).toEqual(['master', 7, []]);
+    expect(await client.call('ROLE')).toEqual(['master', 7, []]);
     // A quorum of three nodes is the leader and one follower.
-    expect(await client.ask('WAIT', '2', '0')).toBe(1);
-    expect(await client.ask('WAITAOF', '1', '1', '0')).toEqual([1, 1]);
-    expect(await client.ask('DEBUG', 'SLEEP', '0')).toMatch(/^-ERR DEBUG command not allowed/);
+    expect(await client.call('WAIT', '2', '0')).toBe(1);
+    expect(await client.call('WAITAOF', '1', '1', '0')).toEqual([1, 1]);
+    expect(await client.call('DEBUG', 'SLEEP', '0')).toMatch(/^-ERR DEBUG command not allowed/);
     const { client: tester } = await open(true);
-    expect(await tester.ask('DEBUG', 'SLEEP', '0.01')).toBe('+OK');
-    expect(await tester.ask('DEBUG', 'OBJECT', 'a')).toBe('-ERR no such key');
-    await tester.ask('SET', 'a', 'value');
-    expect(await tester.ask('DEBUG', 'OBJECT', 'a')).toMatch(/encoding:raw serializedlength:5 /);
-    expect(await tester.ask('MEMORY', 'USAGE', 'a', 'SAMPLES', '5')).toBe(49);
-    expect(await tester.ask('MEMORY', 'USAGE', 'none')).toBeNull();
-    expect(await tester.ask('MEMORY', 'USAGE', 'a', 'SAMPLES')).toBe('-ERR syntax error');
+    expect(await tester.call('DEBUG', 'SLEEP', '0.01')).toBe('+OK');
+    expect(await tester.call('DEBUG', 'OBJECT', 'a')).toBe('-ERR no such key');
+    await tester.call('SET', 'a', 'value');
+    expect(await tester.call('DEBUG', 'OBJECT', 'a')).toMatch(/encoding:raw serializedlength:5 /);
+    expect(await tester.call('MEMORY', 'USAGE', 'a', 'SAMPLES', '5')).toBe(49);
+    expect(await tester.call('MEMORY', 'USAGE', 'none')).toBeNull();
+    expect(await tester.call('MEMORY', 'USAGE', 'a', 'SAMPLES')).toBe('-ERR syntax error');
     const stars = `${'a*'.repeat(30)}b`;
-    expect(await tester.ask('DEBUG', 'STRINGMATCH-LEN', '10000', stars)).toBe('+OK');
+    expect(await tester.call('DEBUG', 'STRINGMATCH-LEN', '10000', stars)).toBe('+OK');
   });
 
   it.each([
     ['COMMAND', 'INFO'],
     ['COMMAND', 'DOCS'],
     ['CONFIG', 'GET'],
-  ])('%s %s accepts at most 512 names', async (...words) => {
+  ])('%s %s accepts at most 512 names', async (...tokens) => {
     const { client } = await open();
     const names = new Array(513).fill('client');
-    expect(await client.ask(...words, ...names)).toBe('-ERR at most 512 names in one command');
-    expect(await client.ask(...words, ...names.slice(1))).toBeInstanceOf(Array);
+    expect(await client.call(...tokens, ...names)).toBe('-ERR at most 512 names in one command');
+    expect(await client.call(...tokens, ...names.slice(1))).toBeInstanceOf(Array);
   });
 
   it('COMMAND describes every command', async () => {
     const { client } = await open();
-    const all = (await client.ask('COMMAND')) as Plain[][];
-    expect(await client.ask('COMMAND', 'COUNT')).toBe(all.length);
+    const all = (await client.call('COMMAND')) as Plain[][];
+    expect(await client.call('COMMAND', 'COUNT')).toBe(all.length);
     const get = all.find(([name]) => name === 'get');
     expect(get?.slice(0, 6)).toEqual(['get', 2, ['+readonly', '+fast'], 1, 1, 1]);
-    expect(await client.ask('COMMAND', 'GETKEYS', 'MSET', 'a', '1', 'b', '2')).toEqual(['a', 'b']);
-    expect(await client.ask('COMMAND', 'GETKEYS', 'PING')).toBe(
+    expect(await client.call('COMMAND', 'GETKEYS', 'MSET', 'a', '1', 'b', '2')).toEqual(['a', 'b']);
+    expect(await client.call('COMMAND', 'GETKEYS', 'PING')).toBe(
       '-ERR The command has no key arguments',
     );
-    expect(await client.ask('COMMAND', 'INFO', 'nosuch')).toEqual([null]);
-    const subs = (await client.ask(
+    expect(await client.call('COMMAND', 'INFO', 'nosuch')).toEqual([null]);
+    const subs = (await client.call(
       'COMMAND',
       'LIST',
       'FILTERBY',
@@ -351,7 +351,7 @@ describe('the server', () => {
       'client|set*',
     )) as Plain[];
     expect(subs).toEqual(['client|setname', 'client|setinfo']);
-    const docs = (await client.ask('COMMAND', 'DOCS', 'client|id')) as Plain[];
+    const docs = (await client.call('COMMAND', 'DOCS', 'client|id')) as Plain[];
     expect(docs[0]).toBe('client|id');
   });
 });

@@ -3,34 +3,34 @@
  */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import { type Answering, type FakeDoor, startFakeDoor } from './support/fake-door.js';
+import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-door.js';
 import { type Plain, RespClient } from './support/resp-client.js';
-import { startSlowDoor } from './support/slow-door.js';
+import { startSlowServer } from './support/slow-door.js';
 
-const ends: (() => void | Promise<void>)[] = [];
+const cleanups: (() => void | Promise<void>)[] = [];
 
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 
-async function open(answering?: Answering) {
-  const fake = await startFakeDoor(answering);
-  ends.push(() => fake.door.close(0));
+async function open(completionOrder?: CompletionOrder) {
+  const fake = await startFakeServer(completionOrder);
+  cleanups.push(() => fake.server.close(0));
   return { fake, client: await connect(fake) };
 }
 
-async function connect({ address }: FakeDoor): Promise<RespClient> {
+async function connect({ address }: FakeServer): Promise<RespClient> {
   const client = await RespClient.connect(address);
-  ends.push(() => client.close());
+  cleanups.push(() => client.close());
   return client;
 }
 
 async function openSlow() {
-  const { door, address, turns } = await startSlowDoor();
-  ends.push(() => door.close(0));
+  const { server, address, yields } = await startSlowServer();
+  cleanups.push(() => server.close(0));
   const client = await RespClient.connect(address);
-  ends.push(() => client.close());
-  return { client, turns };
+  cleanups.push(() => client.close());
+  return { client, turns: yields };
 }
 
 const ABORTED = '-EXECABORT Transaction discarded because of previous errors.';
@@ -71,12 +71,12 @@ describe('MULTI', () => {
 
   it('counts each command in the stats but logs only EXEC as slow', async () => {
     const { client } = await open();
-    await client.ask('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
-    const words = [['SET', 'a', 'x'], ['INCR', 'a'], ['SET', 'a', 'x', 'EX', '0'], ['PING']];
-    await client.pipeline([['MULTI'], ...words, ['EXEC']]);
-    const [newest] = (await client.ask('SLOWLOG', 'GET')) as Plain[][];
+    await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
+    const tokens = [['SET', 'a', 'x'], ['INCR', 'a'], ['SET', 'a', 'x', 'EX', '0'], ['PING']];
+    await client.pipeline([['MULTI'], ...tokens, ['EXEC']]);
+    const [newest] = (await client.call('SLOWLOG', 'GET')) as Plain[][];
     expect(newest?.[3]).toEqual(['exec']);
-    const info = String(await client.ask('INFO', 'commandstats', 'errorstats'));
+    const info = String(await client.call('INFO', 'commandstats', 'errorstats'));
     expect(info).toMatch(/cmdstat_set:calls=1,.*,rejected_calls=1,failed_calls=0/);
     expect(info).toMatch(/cmdstat_incr:calls=1,.*,rejected_calls=0,failed_calls=1/);
     expect(info).toContain('cmdstat_ping:calls=1,');
@@ -91,13 +91,13 @@ describe('MULTI', () => {
   it.each([
     ['an unknown command', ['NOSUCH'], /^-ERR unknown command/],
     ['a wrong number of arguments', ['GET'], /^-ERR wrong number of arguments for 'get' command$/],
-  ])('aborts after %s while queueing', async (_, words, error) => {
+  ])('aborts after %s while queueing', async (_, tokens, error) => {
     const { fake, client } = await open();
-    const replies = await client.pipeline([['MULTI'], ['SET', 'a', '1'], words, ['EXEC']]);
+    const replies = await client.pipeline([['MULTI'], ['SET', 'a', '1'], tokens, ['EXEC']]);
     expect(replies[2]).toMatch(error);
     expect(replies[3]).toBe(ABORTED);
     expect(fake.router.executed).toBe(0);
-    expect(await client.ask('EXEC')).toBe('-ERR EXEC without MULTI');
+    expect(await client.call('EXEC')).toBe('-ERR EXEC without MULTI');
   });
 
   it('reports nesting and misplaced commands as Redis does', async () => {
@@ -121,7 +121,7 @@ describe('MULTI', () => {
       const { fake, client } = await open('manual');
       const replies = client.pipeline([['MULTI'], ['SET', 'a', '1'], ['EXEC'], ['PING']]);
       while (fake.router.held.length === 0) await new Promise((done) => setImmediate(done));
-      fake.router.held[0]?.answer(error);
+      fake.router.held[0]?.respond(error);
       const [, , exec, ping] = await replies;
       expect(exec).toMatch(text);
       expect(ping).toBe('+PONG');
@@ -151,14 +151,14 @@ describe('in a transaction', () => {
       'of 0',
     ]);
     await client.pipeline([['MULTI'], ['SELECT', '5'], ['DISCARD']]);
-    expect(await client.ask('GET', 'a')).toBe('of 0');
+    expect(await client.call('GET', 'a')).toBe('of 0');
   });
 
   it.each([[['KEYS', '*']], [['SCAN', '0']], [['CLUSTER', 'COUNTKEYSINSLOT', '1']]])(
     '%j is rejected because it would not be isolated',
-    async (words) => {
+    async (tokens) => {
       const { client } = await open();
-      const replies = await client.pipeline([['MULTI'], words, ['EXEC']]);
+      const replies = await client.pipeline([['MULTI'], tokens, ['EXEC']]);
       expect(replies).toEqual(['+OK', expect.stringMatching(/^-ERR .*every shard/), ABORTED]);
     },
   );
@@ -171,25 +171,25 @@ describe('in a transaction', () => {
   });
 
   it('a failing local command produces exactly one reply', async () => {
-    const fake = await startFakeDoor('manual', {}, true);
-    ends.push(() => fake.door.close(0));
+    const fake = await startFakeServer('manual', {}, true);
+    cleanups.push(() => fake.server.close(0));
     const client = await connect(fake);
     await client.pipeline([['MULTI'], ['DEBUG', 'OBJECT', 'a'], ['PING']]);
-    const answer = client.ask('EXEC');
+    const reply = client.call('EXEC');
     await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
-    fake.router.held[0]?.answer(new RkvError('NO_LEADER', 'no leader'));
-    expect(await answer).toEqual([expect.stringMatching(/^-CLUSTERDOWN no leader/), '+PONG']);
-    expect(await client.ask('ECHO', 'in step')).toBe('in step');
+    fake.router.held[0]?.respond(new RkvError('NO_LEADER', 'no leader'));
+    expect(await reply).toEqual([expect.stringMatching(/^-CLUSTERDOWN no leader/), '+PONG']);
+    expect(await client.call('ECHO', 'in step')).toBe('in step');
   });
 });
 
 describe('EXEC', () => {
   it('yields while running many local commands', async () => {
-    const { client, turns } = await openSlow();
+    const { client, turns: yields } = await openSlow();
     await client.pipeline([['MULTI'], ...Array.from({ length: 20 }, () => ['PING'])]);
-    const before = turns();
-    expect(await client.ask('EXEC')).toEqual(Array.from({ length: 20 }, () => '+PONG'));
-    expect(turns() - before).toBeGreaterThanOrEqual(20);
+    const before = yields();
+    expect(await client.call('EXEC')).toEqual(Array.from({ length: 20 }, () => '+PONG'));
+    expect(yields() - before).toBeGreaterThanOrEqual(20);
   });
 
   it('stops running local commands once their replies are too large', async () => {
@@ -197,10 +197,10 @@ describe('EXEC', () => {
     const echo = ['ECHO', 'x'.repeat(1024 * 1024)];
     const docs = Array.from({ length: 1000 }, () => ['COMMAND', 'DOCS']);
     await client.pipeline([['MULTI'], echo, ...docs, ['PING']]);
-    const answers = (await client.ask('EXEC')) as Plain[];
-    expect(answers).toHaveLength(1002);
-    expect(answers[1]).toBeInstanceOf(Array);
-    expect(answers.at(-1)).toMatch(/^-ERR replies to local commands in this transaction exceed/);
+    const replies = (await client.call('EXEC')) as Plain[];
+    expect(replies).toHaveLength(1002);
+    expect(replies[1]).toBeInstanceOf(Array);
+    expect(replies.at(-1)).toMatch(/^-ERR replies to local commands in this transaction exceed/);
   });
 
   it('discards the transaction if called with arguments', async () => {
@@ -216,7 +216,7 @@ describe('EXEC', () => {
     const { client } = await open();
     const [, , exec] = await client.pipeline([['MULTI'], ['MONITOR'], ['EXEC'], ['PING']]);
     expect(exec).toEqual(["-ERR MONITOR isn't allowed for DENY BLOCKING client"]);
-    expect(client.unasked).toBe(0);
+    expect(client.bufferedReplies).toBe(0);
   });
 });
 
@@ -224,37 +224,37 @@ describe('WATCH', () => {
   it('makes reads linearizable even after READONLY', async () => {
     const { fake, client } = await open('manual');
     const readAs = async (): Promise<string | undefined> => {
-      const answer = client.ask('GET', 'a');
+      const reply = client.call('GET', 'a');
       await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
       const { read } = fake.router.held[0] ?? {};
       fake.router.held[0]?.finish();
-      await answer;
+      await reply;
       return read?.kind;
     };
-    await client.ask('READONLY');
+    await client.call('READONLY');
     expect(await readAs()).toBe('stale');
-    const watched = client.ask('WATCH', 'a');
+    const watched = client.call('WATCH', 'a');
     await vi.waitFor(() => expect(fake.router.held).toHaveLength(1));
     fake.router.held[0]?.finish();
     await watched;
     expect(await readAs()).toBe('linearizable');
-    await client.ask('UNWATCH');
+    await client.call('UNWATCH');
     expect(await readAs()).toBe('stale');
   });
 
   it('lets EXEC run only if no watched key changed', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
-    await client.ask('SET', 'a', '1');
+    await client.call('SET', 'a', '1');
     expect(
       await client.pipeline([['WATCH', 'a', 'b'], ['MULTI'], ['INCR', 'a'], ['EXEC']]),
     ).toEqual(['+OK', '+OK', '+QUEUED', [2]]);
     await client.pipeline([['WATCH', 'a'], ['MULTI'], ['INCR', 'a']]);
-    await other.ask('SET', 'a', '2');
-    expect(await client.ask('EXEC')).toBeNull();
-    expect(await client.ask('GET', 'a')).toBe('2');
+    await other.call('SET', 'a', '2');
+    expect(await client.call('EXEC')).toBeNull();
+    expect(await client.call('GET', 'a')).toBe('2');
     // EXEC clears the watched keys.
-    await other.ask('SET', 'a', '3');
+    await other.call('SET', 'a', '3');
     expect(await client.pipeline([['MULTI'], ['INCR', 'a'], ['EXEC']])).toEqual([
       '+OK',
       '+QUEUED',
@@ -265,17 +265,17 @@ describe('WATCH', () => {
   it('keeps the first revision of a key watched twice, until UNWATCH', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
-    await client.ask('WATCH', 'a');
-    await other.ask('SET', 'a', '1');
-    await client.ask('WATCH', 'a');
+    await client.call('WATCH', 'a');
+    await other.call('SET', 'a', '1');
+    await client.call('WATCH', 'a');
     expect(await client.pipeline([['MULTI'], ['GET', 'a'], ['EXEC']])).toEqual([
       '+OK',
       '+QUEUED',
       null,
     ]);
-    await client.ask('WATCH', 'a');
-    await other.ask('SET', 'a', '2');
-    await client.ask('UNWATCH');
+    await client.call('WATCH', 'a');
+    await other.call('SET', 'a', '2');
+    await client.call('UNWATCH');
     const [, , exec] = await client.pipeline([['MULTI'], ['GET', 'a'], ['EXEC']]);
     expect(exec).toEqual(['2']);
   });
@@ -284,19 +284,19 @@ describe('WATCH', () => {
     const { client } = await open();
     const half = (name: string): string[] =>
       Array.from({ length: 256 }, (_, i) => `${name}${i}`.padEnd(32_000, '-'));
-    expect(await client.ask('WATCH', ...half('a'))).toBe('+OK');
-    expect(await client.ask('WATCH', ...half('a'))).toBe('+OK');
-    expect(await client.ask('WATCH', ...half('b'))).toBe('+OK');
-    expect(await client.ask('WATCH', ...half('c'))).toMatch(/^-ERR the watched keys exceed/);
-    expect(await client.ask('UNWATCH')).toBe('+OK');
-    expect(await client.ask('WATCH', ...half('c'))).toBe('+OK');
+    expect(await client.call('WATCH', ...half('a'))).toBe('+OK');
+    expect(await client.call('WATCH', ...half('a'))).toBe('+OK');
+    expect(await client.call('WATCH', ...half('b'))).toBe('+OK');
+    expect(await client.call('WATCH', ...half('c'))).toMatch(/^-ERR the watched keys exceed/);
+    expect(await client.call('UNWATCH')).toBe('+OK');
+    expect(await client.call('WATCH', ...half('c'))).toBe('+OK');
   });
 
   it('is checked even for an empty transaction', async () => {
     const { fake, client } = await open();
     const other = await connect(fake);
-    await client.ask('WATCH', 'a');
-    await other.ask('SET', 'a', '1');
+    await client.call('WATCH', 'a');
+    await other.call('SET', 'a', '1');
     expect(await client.pipeline([['MULTI'], ['EXEC']])).toEqual(['+OK', null]);
   });
 });

@@ -4,21 +4,21 @@ import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/ids.js';
 import { LocalScheduler } from '../../../src/server/resp/scheduler.js';
 import { type Plain, plain, RespClient } from './support/resp-client.js';
-import { startSlowDoor } from './support/slow-door.js';
+import { startSlowServer } from './support/slow-door.js';
 
-const ends: (() => void | Promise<void>)[] = [];
+const cleanups: (() => void | Promise<void>)[] = [];
 
 afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
+  for (const end of cleanups.splice(0).reverse()) await end();
 });
 
 async function open(connections = 1) {
-  const slow = await startSlowDoor();
-  ends.push(() => slow.door.close(0));
+  const slow = await startSlowServer();
+  cleanups.push(() => slow.server.close(0));
   const clients: RespClient[] = [];
   for (let i = 0; i < connections; i++) {
     const client = await RespClient.connect(slow.address);
-    ends.push(() => client.close());
+    cleanups.push(() => client.close());
     clients.push(client);
   }
   return { ...slow, clients, client: clients[0] as RespClient };
@@ -32,14 +32,14 @@ describe('local commands', () => {
     ['INFO', MANY],
     // Errors are cheap, so many fit in one time slice.
     ['NOSUCH', 64 * MANY],
-  ])('yield during a flood of %s with replies off', async (word, count) => {
-    const { client, turns } = await open();
+  ])('yield during a flood of %s with replies off', async (token, count) => {
+    const { client, yields } = await open();
     client.send('CLIENT REPLY OFF\r\n');
-    const before = turns();
-    client.send(`${word}\r\n`.repeat(count));
+    const before = yields();
+    client.send(`${token}\r\n`.repeat(count));
     client.send('CLIENT REPLY ON\r\n');
     expect(plain(await client.next())).toBe('+OK');
-    expect(turns() - before).toBeGreaterThanOrEqual(MANY);
+    expect(yields() - before).toBeGreaterThanOrEqual(MANY);
   });
 
   it('reply in order when interleaved with data commands', async () => {
@@ -87,6 +87,6 @@ describe('local commands', () => {
     const [gone, other] = clients as [RespClient, RespClient];
     gone.send('PING\r\n'.repeat(10_000));
     gone.close();
-    expect(await other.ask('PING')).toBe('+PONG');
+    expect(await other.call('PING')).toBe('+PONG');
   });
 });

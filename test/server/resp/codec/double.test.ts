@@ -4,7 +4,7 @@ import { formatDouble } from '../../../../src/server/resp/codec/double.js';
 
 describe('doubles', () => {
   it('are written as Redis 7.2 writes them', () => {
-    const rows: [number, string][] = [
+    const cases: [number, string][] = [
       [0, '0'],
       [-0, '-0'],
       [3, '3'],
@@ -32,7 +32,7 @@ describe('doubles', () => {
       [Number.NEGATIVE_INFINITY, '-inf'],
       [Number.NaN, 'nan'],
     ];
-    for (const [value, text] of rows) expect([value, formatDouble(value)]).toEqual([value, text]);
+    for (const [value, text] of cases) expect([value, formatDouble(value)]).toEqual([value, text]);
   });
 
   it('read back as the same number', () => {

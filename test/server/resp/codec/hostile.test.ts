@@ -5,7 +5,7 @@ import {
   RequestParser,
 } from '../../../../src/server/resp/codec/request-parser.js';
 import { HOSTILE } from '../corpus/hostile.js';
-import { countReads, cutEvery, outcomeOf, parseAll } from './support.js';
+import { countReads, parseAll, parseChunks, splitEvery } from './support.js';
 
 const MIB = 1024 * 1024;
 
@@ -13,9 +13,9 @@ describe('hostile bytes', () => {
   for (const { name, sent, commands, error } of HOSTILE) {
     it(`${name}: ${error ?? 'no error'}`, () => {
       const expected = { commands, error };
-      expect(outcomeOf([sent])).toEqual(expected);
-      if (sent.length < 2000) expect(outcomeOf(cutEvery(sent, 1))).toEqual(expected);
-      expect(outcomeOf(cutEvery(sent, 1000))).toEqual(expected);
+      expect(parseChunks([sent])).toEqual(expected);
+      if (sent.length < 2000) expect(parseChunks(splitEvery(sent, 1))).toEqual(expected);
+      expect(parseChunks(splitEvery(sent, 1000))).toEqual(expected);
     });
   }
 
@@ -35,10 +35,10 @@ describe('hostile bytes', () => {
     const fits = encodeCommand(['SET', 'k', Buffer.alloc(900)]);
     const large = encodeCommand(['SET', 'k', Buffer.alloc(600), Buffer.alloc(600)]);
     const error = 'Protocol error: too big request';
-    expect(outcomeOf([fits], limits).error).toBeNull();
-    expect(outcomeOf([large], limits)).toEqual({ commands: [], error });
-    expect(outcomeOf(cutEvery(large, 1), limits)).toEqual({ commands: [], error });
-    expect(outcomeOf(cutEvery(fits, 1), limits)).toEqual(outcomeOf([fits], limits));
+    expect(parseChunks([fits], limits).error).toBeNull();
+    expect(parseChunks([large], limits)).toEqual({ commands: [], error });
+    expect(parseChunks(splitEvery(large, 1), limits)).toEqual({ commands: [], error });
+    expect(parseChunks(splitEvery(fits, 1), limits)).toEqual(parseChunks([fits], limits));
   });
 });
 
@@ -59,8 +59,8 @@ describe('memory', () => {
     ]);
     const parser = new RequestParser();
     let arrived = 0;
-    for (const piece of cutEvery(sent, 1)) {
-      parser.push(piece);
+    for (const chunk of splitEvery(sent, 1)) {
+      parser.push(chunk);
       arrived++;
       if (parser.next() || parser.allocatedBytes > 512 + 5 * arrived) break;
     }
@@ -72,8 +72,8 @@ describe('memory', () => {
   it('is released after a large command', () => {
     const parser = new RequestParser();
     const sent = Buffer.from(`*200000\r\n${'$1\r\nk\r\n'.repeat(200_000)}`);
-    for (const piece of cutEvery(sent, 65_536)) {
-      parser.push(piece);
+    for (const chunk of splitEvery(sent, 65_536)) {
+      parser.push(chunk);
       parser.next();
     }
     expect(parser.command.argc).toBe(200_000);
@@ -86,16 +86,16 @@ describe('memory', () => {
     const value = Buffer.alloc(16 * MIB, 'v');
     const sent = encodeCommand(['SET', 'key', value]);
     const parser = new RequestParser();
-    let most = 0;
+    let peakBytes = 0;
     let found = false;
     for (let at = 0; at < sent.length; at += 65_536) {
       parser.push(sent.subarray(at, at + 65_536));
       found = parser.next();
-      most = Math.max(most, parser.allocatedBytes);
+      peakBytes = Math.max(peakBytes, parser.allocatedBytes);
     }
     expect(found).toBe(true);
     expect(parser.command.arg(2).equals(value)).toBe(true);
-    expect(most).toBeLessThan(17 * MIB);
+    expect(peakBytes).toBeLessThan(17 * MIB);
     expect(parser.copiedBytes).toBeLessThan(3 * sent.length);
   });
 });
@@ -113,9 +113,9 @@ describe('work', () => {
       const parser = new RequestParser();
       let reads = 0;
       let commands = 0;
-      for (const piece of cutEvery(sent, size)) {
+      for (const chunk of splitEvery(sent, size)) {
         parser.push(
-          countReads(piece, (count) => {
+          countReads(chunk, (count) => {
             reads += count;
           }),
         );

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { outcomeOf } from './support.js';
+import { parseChunks } from './support.js';
 
-const words = (line: string): string[] | string | null => {
-  const { commands, error } = outcomeOf([Buffer.from(`${line}\n`, 'latin1')]);
+const tokens = (line: string): string[] | string | null => {
+  const { commands, error } = parseChunks([Buffer.from(`${line}\n`, 'latin1')]);
   expect(commands.length).toBeLessThanOrEqual(1);
   return error ?? commands[0] ?? null;
 };
@@ -12,15 +12,15 @@ const UNBALANCED = 'Protocol error: unbalanced quotes in request';
 const hex = (c: string): string => c.charCodeAt(0).toString(16).padStart(2, '0');
 
 /** Equivalent ways to quote a token. */
-const QUOTINGS: readonly ((word: string) => string)[] = [
-  (word) => `"${word.replace(/[^a-z]/g, (c) => `\\x${hex(c)}`)}"`,
-  (word) => `"${word.replace(/[^a-z]/g, (c) => `\\x${hex(c).toUpperCase()}`)}"`,
-  (word) => `"${word.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"`,
+const QUOTINGS: readonly ((token: string) => string)[] = [
+  (token) => `"${token.replace(/[^a-z]/g, (c) => `\\x${hex(c)}`)}"`,
+  (token) => `"${token.replace(/[^a-z]/g, (c) => `\\x${hex(c).toUpperCase()}`)}"`,
+  (token) => `"${token.replace(/["\\]/g, '\\$&').replaceAll('\n', '\\n')}"`,
 ];
 
 describe('inline requests', () => {
   it('are split as a shell would, roughly', () => {
-    const rows: [string, string[] | string | null][] = [
+    const cases: [string, string[] | string | null][] = [
       ['get a', ['get', 'a']],
       ['  get\t a \v\f b \r', ['get', 'a', 'b']],
       ['a\vb\fc', ['a\vb\fc']],
@@ -44,18 +44,18 @@ describe('inline requests', () => {
       ['"', UNBALANCED],
       ['"\\x4', UNBALANCED],
     ];
-    for (const [line, expected] of rows) expect([line, words(line)]).toEqual([line, expected]);
+    for (const [line, expected] of cases) expect([line, tokens(line)]).toEqual([line, expected]);
   });
 
   it('preserve arbitrary quoted bytes', () => {
-    const word = fc
+    const token = fc
       .uint8Array({ maxLength: 10 })
       .map((some) => Buffer.from(some).toString('latin1'));
-    const quoted = fc.tuple(word, fc.constantFrom(...QUOTINGS));
+    const quoted = fc.tuple(token, fc.constantFrom(...QUOTINGS));
     fc.assert(
       fc.property(fc.array(quoted, { minLength: 1, maxLength: 5 }), (list) => {
         const line = list.map(([text, quote]) => quote(text)).join(' ');
-        expect(words(line)).toEqual(list.map(([text]) => text));
+        expect(tokens(line)).toEqual(list.map(([text]) => text));
       }),
     );
   });

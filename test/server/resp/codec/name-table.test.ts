@@ -19,9 +19,9 @@ describe('NameTable', () => {
         fc.array(fc.boolean(), { minLength: 1 }),
         fc.array(fc.uint8Array({ maxLength: 14 })),
         (names, flips, others) => {
-          const table = new NameTable(names.map((one, i) => [one, i] as const));
-          names.forEach((one, i) => {
-            expect(findText(table, inAnyCase(one, flips))).toBe(i);
+          const table = new NameTable(names.map((item, i) => [item, i] as const));
+          names.forEach((item, i) => {
+            expect(findText(table, inAnyCase(item, flips))).toBe(i);
           });
           for (const other of others) {
             const text = Buffer.from(other).toString('latin1');

@@ -16,7 +16,7 @@ import {
   toPlain,
   toResp2,
 } from '../../../../src/server/resp/codec/resp-value.js';
-import { cutAt, cutEvery } from './support.js';
+import { splitAt, splitEvery } from './support.js';
 
 const latin1 = fc.uint8Array({ maxLength: 12 }).map((some) => Buffer.from(some).toString('latin1'));
 const line = latin1.map((text) => text.replace(/[\r\n]/g, ''));
@@ -82,15 +82,15 @@ describe('replies', () => {
   it('round-trip with any chunk boundaries', () => {
     fc.assert(
       fc.property(fc.array(anyValue, { maxLength: 6 }), fc.array(fc.nat()), (values, cuts) => {
-        const three = written(3, values);
-        const two = written(2, values);
+        const resp3 = written(3, values);
+        const resp2 = written(2, values);
         const seen = values.map(toResp2);
         return (
-          isDeepStrictEqual(readBack([three]), values) &&
-          isDeepStrictEqual(readBack(cutAt(three, cuts)), values) &&
-          (three.length > 300 || isDeepStrictEqual(readBack(cutEvery(three, 1)), values)) &&
-          isDeepStrictEqual(readBack([two]), seen) &&
-          isDeepStrictEqual(readBack(cutAt(two, cuts)), seen)
+          isDeepStrictEqual(readBack([resp3]), values) &&
+          isDeepStrictEqual(readBack(splitAt(resp3, cuts)), values) &&
+          (resp3.length > 300 || isDeepStrictEqual(readBack(splitEvery(resp3, 1)), values)) &&
+          isDeepStrictEqual(readBack([resp2]), seen) &&
+          isDeepStrictEqual(readBack(splitAt(resp2, cuts)), seen)
         );
       }),
     );
@@ -107,7 +107,7 @@ describe('replies', () => {
   });
 
   it('match the Redis encoding', () => {
-    const rows: [(writer: ReplyWriter) => void, string, string][] = [
+    const cases: [(writer: ReplyWriter) => void, string, string][] = [
       [(w) => w.ok(), '+OK\r\n', '+OK\r\n'],
       [(w) => w.pong(), '+PONG\r\n', '+PONG\r\n'],
       [(w) => w.queued(), '+QUEUED\r\n', '+QUEUED\r\n'],
@@ -133,9 +133,9 @@ describe('replies', () => {
       ],
       [(w) => w.verbatim('txt', Buffer.from('a')), '$1\r\na\r\n', '=5\r\ntxt:a\r\n'],
     ];
-    for (const [write, two, three] of rows) {
-      expect(text(write, 2)).toBe(two);
-      expect(text(write, 3)).toBe(three);
+    for (const [write, resp2, resp3] of cases) {
+      expect(text(write, 2)).toBe(resp2);
+      expect(text(write, 3)).toBe(resp3);
     }
   });
 
@@ -230,7 +230,7 @@ describe('the reply parser', () => {
   it('skips attributes', () => {
     const sent = Buffer.from('|1\r\n+ttl\r\n:3600\r\n*2\r\n:1\r\n|1\r\n+a\r\n*1\r\n:9\r\n:2\r\n');
     expect(readBack([sent])).toEqual([array([integer(1), integer(2)])]);
-    expect(readBack(cutEvery(sent, 1))).toEqual([array([integer(1), integer(2)])]);
+    expect(readBack(splitEvery(sent, 1))).toEqual([array([integer(1), integer(2)])]);
   });
 
   it('reads nulls, blob errors and empty collections', () => {

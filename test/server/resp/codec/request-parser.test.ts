@@ -7,14 +7,14 @@ import {
   type RequestLimits,
   RequestParser,
 } from '../../../../src/server/resp/codec/request-parser.js';
-import { cutAt, cutEvery, outcomeOf, parseAll } from './support.js';
+import { parseAll, parseChunks, splitAt, splitEvery } from './support.js';
 
 const bytes = (max = 40) => fc.uint8Array({ maxLength: max });
 const command = fc.array(bytes(), { minLength: 1, maxLength: 6 });
 
 /** A RESP request, an inline request, or empty input that the parser skips. */
-const piece: fc.Arbitrary<{ sent: Buffer; args: string[] | null }> = fc.oneof(
-  { weight: 4, arbitrary: command.map((args) => requestOf(args)) },
+const chunk: fc.Arbitrary<{ sent: Buffer; args: string[] | null }> = fc.oneof(
+  { weight: 4, arbitrary: command.map((args) => encodeRequest(args)) },
   fc
     .array(fc.stringMatching(/^[a-z:0-9]{1,12}$/), { minLength: 1, maxLength: 4 })
     .map((args) => ({ sent: Buffer.from(`${args.join(' ')}\r\n`), args })),
@@ -24,7 +24,7 @@ const piece: fc.Arbitrary<{ sent: Buffer; args: string[] | null }> = fc.oneof(
   })),
 );
 
-function requestOf(args: readonly Uint8Array[]) {
+function encodeRequest(args: readonly Uint8Array[]) {
   return {
     sent: encodeCommand(args),
     args: args.map((arg) => Buffer.from(arg).toString('latin1')),
@@ -34,14 +34,14 @@ function requestOf(args: readonly Uint8Array[]) {
 describe('the request parser', () => {
   it('round-trips requests with any chunk boundaries', () => {
     fc.assert(
-      fc.property(fc.array(piece, { maxLength: 12 }), fc.array(fc.nat()), (pieces, cuts) => {
-        const sent = Buffer.concat(pieces.map((one) => one.sent));
-        const expected = pieces.flatMap(({ args }) => (args === null ? [] : [args]));
+      fc.property(fc.array(chunk, { maxLength: 12 }), fc.array(fc.nat()), (chunks, cuts) => {
+        const sent = Buffer.concat(chunks.map((item) => item.sent));
+        const expected = chunks.flatMap(({ args }) => (args === null ? [] : [args]));
         const outcome = { commands: expected, error: null };
         return (
-          isDeepStrictEqual(outcomeOf([sent]), outcome) &&
-          isDeepStrictEqual(outcomeOf(cutAt(sent, cuts)), outcome) &&
-          isDeepStrictEqual(outcomeOf(cutEvery(sent, 1)), outcome)
+          isDeepStrictEqual(parseChunks([sent]), outcome) &&
+          isDeepStrictEqual(parseChunks(splitAt(sent, cuts)), outcome) &&
+          isDeepStrictEqual(parseChunks(splitEvery(sent, 1)), outcome)
         );
       }),
     );
@@ -54,10 +54,10 @@ describe('the request parser', () => {
       encodeCommand(['MSET', '', '', 'k', Buffer.from([0, 255, 13, 10, 36, 42])]),
       Buffer.from('ping\n'),
     ]);
-    const whole = outcomeOf([sent]);
+    const whole = parseChunks([sent]);
     expect(whole.commands).toHaveLength(4);
     for (let cut = 1; cut < sent.length; cut++) {
-      const cutOnce = outcomeOf([sent.subarray(0, cut), sent.subarray(cut)]);
+      const cutOnce = parseChunks([sent.subarray(0, cut), sent.subarray(cut)]);
       expect([cut, isDeepStrictEqual(cutOnce, whole)]).toEqual([cut, true]);
     }
   });
@@ -89,10 +89,10 @@ describe('the request parser', () => {
     fc.assert(
       fc.property(fc.array(noise, { maxLength: 30 }), fc.array(fc.nat()), (parts, cuts) => {
         const sent = Buffer.from(parts.join(''), 'latin1');
-        const whole = outcomeOf([sent], limits);
+        const whole = parseChunks([sent], limits);
         return (
-          isDeepStrictEqual(outcomeOf(cutAt(sent, cuts), limits), whole) &&
-          isDeepStrictEqual(outcomeOf(cutEvery(sent, 1), limits), whole)
+          isDeepStrictEqual(parseChunks(splitAt(sent, cuts), limits), whole) &&
+          isDeepStrictEqual(parseChunks(splitEvery(sent, 1), limits), whole)
         );
       }),
       { numRuns: 300 },
@@ -124,8 +124,8 @@ describe('the request parser', () => {
   });
 
   it('reads 300,000 requests of one chunk', () => {
-    const one = encodeCommand(['PING']);
-    const sent = Buffer.alloc(300_000 * one.length, one);
+    const item = encodeCommand(['PING']);
+    const sent = Buffer.alloc(300_000 * item.length, item);
     const parser = new RequestParser();
     parser.push(sent);
     let seen = 0;
@@ -139,11 +139,11 @@ describe('the request parser', () => {
     const chunk = encodeCommand(['SET', 'key', 'value']);
     parser.push(chunk);
     parser.next();
-    const kept = parser.command.clone();
+    const copy = parser.command.clone();
     chunk.fill(0);
     expect(parser.next()).toBe(false);
-    expect(kept.args().map(String)).toEqual(['SET', 'key', 'value']);
-    expect(kept.bytes.length).toBeLessThanOrEqual(chunk.length);
+    expect(copy.args().map(String)).toEqual(['SET', 'key', 'value']);
+    expect(copy.bytes.length).toBeLessThanOrEqual(chunk.length);
   });
 
   it('picks up changed limits', () => {

@@ -20,7 +20,7 @@ export function parseAll(parser: RequestParser): string[][] {
   return commands;
 }
 
-export function outcomeOf(chunks: readonly Uint8Array[], limits?: RequestLimits): Outcome {
+export function parseChunks(chunks: readonly Uint8Array[], limits?: RequestLimits): Outcome {
   const parser = new RequestParser(limits);
   const commands: string[][] = [];
   for (const chunk of chunks) {
@@ -31,24 +31,24 @@ export function outcomeOf(chunks: readonly Uint8Array[], limits?: RequestLimits)
 }
 
 /** Splits at the given offsets, modulo the length. */
-export function cutAt(bytes: Buffer, cuts: readonly number[]): Buffer[] {
-  const places = cuts.map((cut) => cut % (bytes.length + 1)).sort((a, b) => a - b);
-  const pieces: Buffer[] = [];
+export function splitAt(bytes: Buffer, cuts: readonly number[]): Buffer[] {
+  const offsets = cuts.map((cut) => cut % (bytes.length + 1)).sort((a, b) => a - b);
+  const chunks: Buffer[] = [];
   let from = 0;
-  for (const place of [...places, bytes.length]) {
-    if (place > from) pieces.push(bytes.subarray(from, place));
-    from = place;
+  for (const offset of [...offsets, bytes.length]) {
+    if (offset > from) chunks.push(bytes.subarray(from, offset));
+    from = offset;
   }
-  return pieces;
+  return chunks;
 }
 
 /** Splits into separately allocated chunks of `size` bytes, as a socket would. */
-export function cutEvery(bytes: Uint8Array, size: number): Buffer[] {
-  const pieces: Buffer[] = [];
+export function splitEvery(bytes: Uint8Array, size: number): Buffer[] {
+  const chunks: Buffer[] = [];
   for (let at = 0; at < bytes.length; at += size) {
-    pieces.push(Buffer.from(bytes.subarray(at, at + size)));
+    chunks.push(Buffer.from(bytes.subarray(at, at + size)));
   }
-  return pieces;
+  return chunks;
 }
 
 /** Proxies a buffer and reports how many bytes each access reads. */

@@ -9,36 +9,36 @@ import { HYPERLOGLOG_SPECS } from '../../../../src/server/resp/commands/hyperlog
 import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
 import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';
 import { VALUE_SPECS } from '../../../../src/server/resp/commands/values.js';
-import { DoorMachine } from './door-machine.js';
+import { RespDriver } from './door-machine.js';
 import { hasRedis, Redis } from './redis.js';
 
-const ROWS = [...STRING_SPECS, ...KEY_SPECS, ...BIT_SPECS, ...HYPERLOGLOG_SPECS];
+const SPECS = [...STRING_SPECS, ...KEY_SPECS, ...BIT_SPECS, ...HYPERLOGLOG_SPECS];
 
 /** Not available in Redis 7.0. */
 const NEWER = new Set(['delex', 'delifeq', 'digest']);
 
-type Word = string | number | Uint8Array;
-const bytes = (word: Word): Uint8Array =>
-  word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1');
+type Token = string | number | Uint8Array;
+const bytes = (token: Token): Uint8Array =>
+  token instanceof Uint8Array ? token : Buffer.from(String(token), 'latin1');
 
 const key = fc.constantFrom('a', 'b', 'c', '', '\x00\xff');
 const integer = fc.oneof(
   fc.integer({ min: -10, max: 20 }),
-  fc.constantFrom<Word>('9223372036854775807', '-9223372036854775808', '9223372036854775808'),
-  fc.constantFrom<Word>('01', '+1', ' 1', '', '-0', '1.5', 'x'),
+  fc.constantFrom<Token>('9223372036854775807', '-9223372036854775808', '9223372036854775808'),
+  fc.constantFrom<Token>('01', '+1', ' 1', '', '-0', '1.5', 'x'),
 );
 const small = fc.integer({ min: -10, max: 30 });
 const float = fc.oneof(
   fc.double({ min: -1e6, max: 1e6, noNaN: true }),
-  fc.constantFrom<Word>('1e10', '3.0', '0x1p-3', 'inf', '-inf', 'nan', '1e5000', '.5', '5.', ''),
-  fc.constantFrom<Word>('0.1', '0.2', '1e-17', '4.94e-4951', '1.7976931348623157e308', '1e17'),
+  fc.constantFrom<Token>('1e10', '3.0', '0x1p-3', 'inf', '-inf', 'nan', '1e5000', '.5', '5.', ''),
+  fc.constantFrom<Token>('0.1', '0.2', '1e-17', '4.94e-4951', '1.7976931348623157e308', '1e17'),
 );
 const value = fc.oneof(
   fc.string({ maxLength: 6 }).map((text) => Buffer.from(text, 'latin1')),
-  fc.constantFrom<Word>('', '1', '10', '-7', '9223372036854775807', '10.5', 'abcabc', '\xff\x0f'),
+  fc.constantFrom<Token>('', '1', '10', '-7', '9223372036854775807', '10.5', 'abcabc', '\xff\x0f'),
   fc.uint8Array({ maxLength: 5 }),
 );
-const seconds = fc.constantFrom<Word>(
+const seconds = fc.constantFrom<Token>(
   500_000,
   5_000_000,
   '9223372036854775',
@@ -48,71 +48,71 @@ const seconds = fc.constantFrom<Word>(
   '1e3',
 );
 const option = fc.constantFrom('NX', 'xx', 'GET', 'KEEPTTL', 'FOO', 'EX', 'PX');
-const words = (...parts: fc.Arbitrary<Word | readonly Word[]>[]): fc.Arbitrary<Word[]> =>
-  fc.tuple(...parts).map((list) => list.flat() as Word[]);
+const tokens = (...parts: fc.Arbitrary<Token | readonly Token[]>[]): fc.Arbitrary<Token[]> =>
+  fc.tuple(...parts).map((list) => list.flat() as Token[]);
 const name = (text: string) => fc.constant(text);
-const many = (one: fc.Arbitrary<Word>, minLength = 0, maxLength = 4) =>
-  fc.array(one, { minLength, maxLength });
+const many = (item: fc.Arbitrary<Token>, minLength = 0, maxLength = 4) =>
+  fc.array(item, { minLength, maxLength });
 
 const strings = fc.oneof(
-  words(fc.constantFrom('get', 'getdel', 'strlen', 'incr', 'decr', 'getex'), key),
-  words(fc.constantFrom('set', 'setnx', 'getset', 'append'), key, value),
-  words(name('set'), key, value, many(option, 0, 3)),
-  words(name('set'), key, value, fc.constantFrom('ex', 'PX'), seconds, many(option, 0, 1)),
-  words(fc.constantFrom('setex', 'psetex'), key, seconds, value),
-  words(name('getex'), key, fc.constantFrom('ex', 'PX', 'PERSIST', 'FOO'), many(seconds, 0, 1)),
-  words(fc.constantFrom('incrby', 'decrby'), key, integer),
-  words(name('incrbyfloat'), key, float),
-  words(fc.constantFrom('getrange', 'substr'), key, integer, integer),
-  words(name('setrange'), key, integer, value).filter((list) => Number(list[2]) < 2000),
-  words(fc.constantFrom('mset', 'msetnx'), many(fc.oneof(key, value), 1, 5)),
-  words(name('mget'), many(key, 1, 4)),
-  words(name('lcs'), key, key, many(fc.constantFrom('LEN', 'idx', 'WITHMATCHLEN', 'FOO'), 0, 2)),
-  words(name('lcs'), key, key, name('IDX'), name('MINMATCHLEN'), fc.oneof(small, integer)),
+  tokens(fc.constantFrom('get', 'getdel', 'strlen', 'incr', 'decr', 'getex'), key),
+  tokens(fc.constantFrom('set', 'setnx', 'getset', 'append'), key, value),
+  tokens(name('set'), key, value, many(option, 0, 3)),
+  tokens(name('set'), key, value, fc.constantFrom('ex', 'PX'), seconds, many(option, 0, 1)),
+  tokens(fc.constantFrom('setex', 'psetex'), key, seconds, value),
+  tokens(name('getex'), key, fc.constantFrom('ex', 'PX', 'PERSIST', 'FOO'), many(seconds, 0, 1)),
+  tokens(fc.constantFrom('incrby', 'decrby'), key, integer),
+  tokens(name('incrbyfloat'), key, float),
+  tokens(fc.constantFrom('getrange', 'substr'), key, integer, integer),
+  tokens(name('setrange'), key, integer, value).filter((list) => Number(list[2]) < 2000),
+  tokens(fc.constantFrom('mset', 'msetnx'), many(fc.oneof(key, value), 1, 5)),
+  tokens(name('mget'), many(key, 1, 4)),
+  tokens(name('lcs'), key, key, many(fc.constantFrom('LEN', 'idx', 'WITHMATCHLEN', 'FOO'), 0, 2)),
+  tokens(name('lcs'), key, key, name('IDX'), name('MINMATCHLEN'), fc.oneof(small, integer)),
 );
 const keys = fc.oneof(
-  words(fc.constantFrom('del', 'unlink', 'exists', 'touch'), many(key, 1, 3)),
-  words(fc.constantFrom('type', 'persist', 'ttl'), key),
-  words(
+  tokens(fc.constantFrom('del', 'unlink', 'exists', 'touch'), many(key, 1, 3)),
+  tokens(fc.constantFrom('type', 'persist', 'ttl'), key),
+  tokens(
     fc.constantFrom('expire', 'pexpire'),
     key,
     seconds,
     many(fc.constantFrom('nx', 'XX', 'gt', 'LT', 'FOO'), 0, 2),
   ),
-  words(
+  tokens(
     fc.constantFrom('expireat', 'pexpireat'),
     key,
-    fc.constantFrom<Word>(5, '99999999999', 'x'),
+    fc.constantFrom<Token>(5, '99999999999', 'x'),
   ),
-  words(fc.constantFrom('expiretime', 'pexpiretime', 'pttl'), fc.constantFrom('none')),
-  words(fc.constantFrom('rename', 'renamenx'), key, key),
-  words(name('copy'), key, key, many(fc.constantFrom('REPLACE', 'DB', '1', '16', 'x'), 0, 3)),
+  tokens(fc.constantFrom('expiretime', 'pexpiretime', 'pttl'), fc.constantFrom('none')),
+  tokens(fc.constantFrom('rename', 'renamenx'), key, key),
+  tokens(name('copy'), key, key, many(fc.constantFrom('REPLACE', 'DB', '1', '16', 'x'), 0, 3)),
 );
 const field = fc.oneof(
-  words(fc.constantFrom('GET'), fc.constantFrom('u8', 'i5', 'u63', 'i64', 'u64', 'x'), offset()),
-  words(name('SET'), fc.constantFrom('u8', 'i5', 'i64', 'u4'), offset(), integer),
-  words(name('INCRBY'), fc.constantFrom('u8', 'i5', 'i64', 'u63'), offset(), integer),
-  words(name('OVERFLOW'), fc.constantFrom('WRAP', 'sat', 'FAIL', 'x')),
+  tokens(fc.constantFrom('GET'), fc.constantFrom('u8', 'i5', 'u63', 'i64', 'u64', 'x'), offset()),
+  tokens(name('SET'), fc.constantFrom('u8', 'i5', 'i64', 'u4'), offset(), integer),
+  tokens(name('INCRBY'), fc.constantFrom('u8', 'i5', 'i64', 'u63'), offset(), integer),
+  tokens(name('OVERFLOW'), fc.constantFrom('WRAP', 'sat', 'FAIL', 'x')),
 );
-function offset(): fc.Arbitrary<Word> {
+function offset(): fc.Arbitrary<Token> {
   return fc.oneof(
     fc.integer({ min: 0, max: 40 }),
     fc.integer({ min: 0, max: 4 }).map((index) => `#${index}`),
-    fc.constantFrom<Word>('-1', 'x', '#-1'),
+    fc.constantFrom<Token>('-1', 'x', '#-1'),
   );
 }
-const bit = fc.constantFrom<Word>(0, 1, 2, 'x');
+const bit = fc.constantFrom<Token>(0, 1, 2, 'x');
 const bits = fc.oneof(
-  words(name('setbit'), key, fc.oneof(small, integer), bit).filter(
+  tokens(name('setbit'), key, fc.oneof(small, integer), bit).filter(
     (list) => !(Number(list[2]) > 1e6),
   ),
-  words(name('getbit'), key, fc.oneof(small, integer)),
-  words(name('bitcount'), key),
-  words(name('bitcount'), key, small, small, many(fc.constantFrom('BIT', 'byte', 'x'), 0, 1)),
-  words(name('bitpos'), key, bit, many(small, 0, 2)),
-  words(name('bitpos'), key, bit, small, small, fc.constantFrom('BIT', 'byte')),
-  words(name('bitop'), fc.constantFrom('and', 'OR', 'XOR', 'NOT', 'x'), key, many(key, 1, 3)),
-  words(
+  tokens(name('getbit'), key, fc.oneof(small, integer)),
+  tokens(name('bitcount'), key),
+  tokens(name('bitcount'), key, small, small, many(fc.constantFrom('BIT', 'byte', 'x'), 0, 1)),
+  tokens(name('bitpos'), key, bit, many(small, 0, 2)),
+  tokens(name('bitpos'), key, bit, small, small, fc.constantFrom('BIT', 'byte')),
+  tokens(name('bitop'), fc.constantFrom('and', 'OR', 'XOR', 'NOT', 'x'), key, many(key, 1, 3)),
+  tokens(
     fc.constantFrom('bitfield', 'bitfield_ro'),
     key,
     fc.array(field, { maxLength: 3 }).map((list) => list.flat()),
@@ -120,16 +120,16 @@ const bits = fc.oneof(
 );
 const element = fc.integer({ min: 0, max: 5000 });
 const hyperloglogs = fc.oneof(
-  words(name('pfadd'), key, many(element, 0, 100)),
-  words(name('pfmerge'), key, many(key, 0, 3)),
-  words(name('pfcount'), many(key, 1, 3)),
+  tokens(name('pfadd'), key, many(element, 0, 100)),
+  tokens(name('pfmerge'), key, many(key, 0, 3)),
+  tokens(name('pfcount'), many(key, 1, 3)),
 );
-const wrong = words(
-  fc.constantFrom(...ROWS.map((row) => row.name).filter((one) => !NEWER.has(one))),
+const wrong = tokens(
+  fc.constantFrom(...SPECS.map((spec) => spec.name).filter((item) => !NEWER.has(item))),
   many(key, 0, 1),
 ).filter(([first, ...rest]) => {
-  const row = ROWS.find((one) => one.name === first);
-  return row !== undefined && rest.length + 1 < Math.abs(row.arity);
+  const spec = SPECS.find((item) => item.name === first);
+  return spec !== undefined && rest.length + 1 < Math.abs(spec.arity);
 });
 
 const command = fc.oneof(
@@ -147,7 +147,7 @@ function withoutCount(reply: string): string {
 }
 
 /** For these commands Redis checks the key before the options; rkv validates the options first. */
-function isLax([name]: readonly Word[], theirs: string): boolean {
+function isKnownValidationDifference([name]: readonly Token[], theirs: string): boolean {
   if (name === 'getex') return /^(\$-1|-WRONGTYPE)/.test(theirs);
   return /^bit(count|pos)$/.test(String(name)) && /^(:(0|-1)\r\n$|-WRONGTYPE)/.test(theirs);
 }
@@ -157,7 +157,7 @@ const isNear = (mine: string, theirs: string): boolean =>
   Number(theirs.slice(1)) >= 0 && Math.abs(Number(mine.slice(1)) - Number(theirs.slice(1))) <= 5;
 
 /** Commands that can observe the cardinality that Redis caches in a HyperLogLog. */
-const readsBits = ([name]: readonly Word[]): boolean =>
+const readsBits = ([name]: readonly Token[]): boolean =>
   /^(bit|getbit|getrange|substr|lcs)/i.test(String(name));
 
 describe.skipIf(!hasRedis)('against a real Redis', () => {
@@ -173,25 +173,25 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
 
   it('gives the same replies for any command sequence', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (story) => {
-        await redis.ask([bytes('flushall')]);
-        const ours = await DoorMachine.open(ROWS);
-        const counted = story.some(([name]) => /^pf/i.test(String(name)));
-        for (const list of story) {
+      fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (scenario) => {
+        await redis.call([bytes('flushall')]);
+        const ours = await RespDriver.open(SPECS);
+        const counted = scenario.some(([name]) => /^pf/i.test(String(name)));
+        for (const list of scenario) {
           ours.time = Date.now();
           const raw = list.map(bytes);
           exercised.add(String(list[0]));
-          const theirs = await redis.ask(raw);
-          const mine = await ours.ask(raw);
-          if (mine.startsWith('-') && isLax(list, theirs)) continue;
+          const theirs = await redis.call(raw);
+          const mine = await ours.call(raw);
+          if (mine.startsWith('-') && isKnownValidationDifference(list, theirs)) continue;
           if (list[0] === 'ttl' && isNear(mine, theirs)) continue;
           if (counted && readsBits(list) && mine[0] === theirs[0]) continue;
           expect([list, withoutCount(mine)]).toEqual([list, withoutCount(theirs)]);
         }
-        for (const one of ['a', 'b', 'c', '', '\x00\xff']) {
-          const get = [bytes('get'), bytes(one)];
-          const [mine, theirs] = [await ours.ask(get), await redis.ask(get)];
-          expect([one, withoutCount(mine)]).toEqual([one, withoutCount(theirs)]);
+        for (const item of ['a', 'b', 'c', '', '\x00\xff']) {
+          const get = [bytes('get'), bytes(item)];
+          const [mine, theirs] = [await ours.call(get), await redis.call(get)];
+          expect([item, withoutCount(mine)]).toEqual([item, withoutCount(theirs)]);
         }
       }),
       // A fixed seed; the soak test uses random ones.
@@ -200,33 +200,33 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
   });
 
   it('exchanges string dumps with Redis', async () => {
-    const ours = await DoorMachine.open([...ROWS, ...VALUE_SPECS]);
-    await redis.ask([bytes('flushall')]);
+    const ours = await RespDriver.open([...SPECS, ...VALUE_SPECS]);
+    await redis.call([bytes('flushall')]);
     const values = ['', '0', '-1', '127', '128', '-32769', '2147483648', '007', 'x'.repeat(63)];
-    for (const one of [...values, 'y'.repeat(20_000), 'z'.repeat(64), '\xff\0'.repeat(99)]) {
-      const set = [bytes('set'), bytes('k'), bytes(one)];
-      await redis.ask(set);
-      await ours.ask(set);
+    for (const item of [...values, 'y'.repeat(20_000), 'z'.repeat(64), '\xff\0'.repeat(99)]) {
+      const set = [bytes('set'), bytes('k'), bytes(item)];
+      await redis.call(set);
+      await ours.call(set);
       const dump = [bytes('dump'), bytes('k')];
-      const theirs = await redis.ask(dump);
-      const mine = await ours.ask(dump);
+      const theirs = await redis.call(dump);
+      const mine = await ours.call(dump);
       // Redis compresses longer repetitive strings.
-      if (one.length <= 20) expect(mine).toBe(theirs);
+      if (item.length <= 20) expect(mine).toBe(theirs);
       const payload = (reply: string) =>
         Buffer.from(reply.slice(reply.indexOf('\r\n') + 2, -2), 'latin1');
       const restore = (reply: string) => [bytes('restore'), bytes('k'), bytes('0'), payload(reply)];
-      expect(await ours.ask(restore(theirs))).toBe(await redis.ask(restore(mine)));
+      expect(await ours.call(restore(theirs))).toBe(await redis.call(restore(mine)));
       const replace = (reply: string) => [...restore(reply), bytes('replace')];
-      expect(await ours.ask(replace(theirs))).toBe('+OK\r\n');
-      expect(await redis.ask(replace(mine))).toBe('+OK\r\n');
-      expect(await ours.ask([bytes('get'), bytes('k')])).toBe(
-        await redis.ask([bytes('get'), bytes('k')]),
+      expect(await ours.call(replace(theirs))).toBe('+OK\r\n');
+      expect(await redis.call(replace(mine))).toBe('+OK\r\n');
+      expect(await ours.call([bytes('get'), bytes('k')])).toBe(
+        await redis.call([bytes('get'), bytes('k')]),
       );
       const broken = [...replace(mine)];
       (broken[3] as Uint8Array)[0] = 9;
-      expect(await ours.ask(broken)).toBe(await redis.ask(broken));
+      expect(await ours.call(broken)).toBe(await redis.call(broken));
     }
-    for (const words of [
+    for (const tokens of [
       ['sort', 'none'],
       ['sort', 'k'],
       ['sort', 'none', 'by', 'x', 'limit', '0', '5', 'get', '#', 'alpha', 'desc'],
@@ -243,27 +243,27 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
       ['restore', 'k', '0', 'x', 'idletime', '-1'],
       ['restore', 'k', '0', 'x', 'idletime', '1', 'freq', '1'],
     ]) {
-      const raw = words.map(bytes);
-      expect([words, await ours.ask(raw)]).toEqual([words, await redis.ask(raw)]);
+      const raw = tokens.map(bytes);
+      expect([tokens, await ours.call(raw)]).toEqual([tokens, await redis.call(raw)]);
     }
   });
 
   it('covers every command that Redis supports', () => {
-    const missing = ROWS.map((row) => row.name).filter((one) => !exercised.has(one));
-    expect(missing.filter((one) => !NEWER.has(one))).toEqual([]);
+    const missing = SPECS.map((spec) => spec.name).filter((item) => !exercised.has(item));
+    expect(missing.filter((item) => !NEWER.has(item))).toEqual([]);
   });
 
   it('matches Redis HyperLogLog counts in sparse and dense encodings', async () => {
-    const ours = await DoorMachine.open(ROWS);
-    await redis.ask([bytes('flushall')]);
+    const ours = await RespDriver.open(SPECS);
+    await redis.call([bytes('flushall')]);
     for (let round = 0; round < 40; round++) {
       const elements = Array.from({ length: 500 }, (_, i) => bytes(`${round * 400 + i}`));
       const add = [bytes('pfadd'), bytes('k'), ...elements];
-      expect(await ours.ask(add)).toBe(await redis.ask(add));
+      expect(await ours.call(add)).toBe(await redis.call(add));
       const count = [bytes('pfcount'), bytes('k')];
-      expect(await ours.ask(count)).toBe(await redis.ask(count));
+      expect(await ours.call(count)).toBe(await redis.call(count));
     }
     const get = [bytes('get'), bytes('k')];
-    expect(withoutCount(await ours.ask(get))).toBe(withoutCount(await redis.ask(get)));
+    expect(withoutCount(await ours.call(get))).toBe(withoutCount(await redis.call(get)));
   });
 });

@@ -13,20 +13,20 @@ import type { RespSpec } from '../../../../src/server/resp/registry.js';
 import { fitsArity } from '../../../../src/server/resp/resolve.js';
 import { at, Driver } from '../../../kv/driver.js';
 
-export class DoorMachine {
+export class RespDriver {
   readonly #driver: Driver;
-  readonly #rows: ReadonlyMap<string, DataSpec>;
+  readonly #specs: ReadonlyMap<string, DataSpec>;
   readonly exercised = new Set<string>();
   database = 0;
 
-  private constructor(driver: Driver, rows: ReadonlyMap<string, DataSpec>) {
+  private constructor(driver: Driver, specs: ReadonlyMap<string, DataSpec>) {
     this.#driver = driver;
-    this.#rows = rows;
+    this.#specs = specs;
   }
 
-  static async open(rows: readonly RespSpec[]): Promise<DoorMachine> {
-    const data = rows.filter((row): row is DataSpec => row.kind === 'data');
-    return new DoorMachine(await Driver.open(), new Map(data.map((row) => [row.name, row])));
+  static async open(specs: readonly RespSpec[]): Promise<RespDriver> {
+    const data = specs.filter((spec): spec is DataSpec => spec.kind === 'data');
+    return new RespDriver(await Driver.open(), new Map(data.map((spec) => [spec.name, spec])));
   }
 
   /** Sets the time for subsequent commands. */
@@ -35,24 +35,24 @@ export class DoorMachine {
   }
 
   /** Returns the RESP2 reply as latin1 text. */
-  async ask(words: readonly Uint8Array[]): Promise<string> {
+  async call(tokens: readonly Uint8Array[]): Promise<string> {
     const out = new ReplyWriter(2);
-    const name = Buffer.from(words[0] as Uint8Array)
+    const name = Buffer.from(tokens[0] as Uint8Array)
       .toString('latin1')
       .toLowerCase();
-    const row = this.#rows.get(name);
-    if (row === undefined) throw new Error(`unknown command ${name}`);
+    const spec = this.#specs.get(name);
+    if (spec === undefined) throw new Error(`unknown command ${name}`);
     this.exercised.add(name);
-    await this.#answer(row, words.slice(1), out);
+    await this.#execute(spec, tokens.slice(1), out);
     return Buffer.concat(out.take()).toString('latin1');
   }
 
-  async #answer(row: DataSpec, args: readonly Uint8Array[], out: ReplyWriter): Promise<void> {
-    if (!fitsArity(row.arity, args.length + 1)) {
-      out.error(wrongArity(row.name));
+  async #execute(spec: DataSpec, args: readonly Uint8Array[], out: ReplyWriter): Promise<void> {
+    if (!fitsArity(spec.arity, args.length + 1)) {
+      out.error(wrongArity(spec.name));
       return;
     }
-    const command = row.translate(args, this.database);
+    const command = spec.translate(args, this.database);
     if (typeof command === 'string') {
       out.error(command);
       return;
@@ -63,9 +63,9 @@ export class DoorMachine {
       return;
     }
     const reply = await this.#run(command);
-    if (reply.kind === 'failed') out.error(row.failures?.[reply.code] ?? FAILURE_TEXT[reply.code]);
+    if (reply.kind === 'failed') out.error(spec.failures?.[reply.code] ?? FAILURE_TEXT[reply.code]);
     else if (reply.kind === 'applied') throw new Error('unexpected deduplicated reply');
-    else row.writeReply(reply, out, { args, command });
+    else spec.writeReply(reply, out, { args, command });
   }
 
   async #run(command: Command): Promise<Reply> {
@@ -83,7 +83,7 @@ export class DoorMachine {
       commands: [
         {
           command: resolveRelativeExpiry(command, now as EpochMs),
-          requestId: driver.stamp(),
+          requestId: driver.nextRequestId(),
           rangeEpoch: 1 as never,
         },
       ],

@@ -9,18 +9,18 @@ import { HASH_EXPIRY_SPECS } from '../../../../src/server/resp/commands/hash-exp
 import { HASH_SPECS } from '../../../../src/server/resp/commands/hashes.js';
 import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
 import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';
-import { DoorMachine } from './door-machine.js';
+import { RespDriver } from './door-machine.js';
 import { hasRedis, Redis } from './redis.js';
 
-const ROWS = [...HASH_SPECS, ...HASH_EXPIRY_SPECS, ...STRING_SPECS, ...KEY_SPECS];
+const SPECS = [...HASH_SPECS, ...HASH_EXPIRY_SPECS, ...STRING_SPECS, ...KEY_SPECS];
 
-type Word = string | number | Uint8Array;
-const bytes = (word: Word): Uint8Array =>
-  word instanceof Uint8Array ? word : Buffer.from(String(word), 'latin1');
+type Token = string | number | Uint8Array;
+const bytes = (token: Token): Uint8Array =>
+  token instanceof Uint8Array ? token : Buffer.from(String(token), 'latin1');
 
 const key = fc.constantFrom('a', 'b', '', '\x00\xff');
 const field = fc.constantFrom('f', 'g', 'h', '', '__proto__', '\x00\xff\r\n', '10');
-const value = fc.constantFrom<Word>(
+const value = fc.constantFrom<Token>(
   '',
   '1',
   '10',
@@ -30,7 +30,7 @@ const value = fc.constantFrom<Word>(
   'x',
   '\r\n',
 );
-const integer = fc.constantFrom<Word>(
+const integer = fc.constantFrom<Token>(
   1,
   -3,
   '9223372036854775807',
@@ -38,16 +38,16 @@ const integer = fc.constantFrom<Word>(
   '01',
   'x',
 );
-const float = fc.constantFrom<Word>('0.1', '-1.5', '3e2', 'inf', '-inf', 'nan', 'x', '', '1e5000');
-const words = (...parts: fc.Arbitrary<Word | readonly Word[]>[]): fc.Arbitrary<Word[]> =>
-  fc.tuple(...parts).map((list) => list.flat() as Word[]);
+const float = fc.constantFrom<Token>('0.1', '-1.5', '3e2', 'inf', '-inf', 'nan', 'x', '', '1e5000');
+const tokens = (...parts: fc.Arbitrary<Token | readonly Token[]>[]): fc.Arbitrary<Token[]> =>
+  fc.tuple(...parts).map((list) => list.flat() as Token[]);
 const name = (...texts: string[]) => fc.constantFrom(...texts);
-const many = (one: fc.Arbitrary<Word>, minLength = 0, maxLength = 4) =>
-  fc.array(one, { minLength, maxLength });
+const many = (item: fc.Arbitrary<Token>, minLength = 0, maxLength = 4) =>
+  fc.array(item, { minLength, maxLength });
 const pairs = fc
   .array(fc.tuple(field, value), { minLength: 1, maxLength: 4 })
   .map((list) => list.flat());
-const all = fc.constantFrom<Word>(
+const all = fc.constantFrom<Token>(
   '100',
   '0',
   '-0',
@@ -57,21 +57,21 @@ const all = fc.constantFrom<Word>(
 );
 
 const command = fc.oneof(
-  { weight: 4, arbitrary: words(name('hset', 'hmset'), key, pairs) },
-  words(name('hset', 'hmset'), key, many(field, 2, 5)),
-  words(name('hsetnx'), key, field, value),
-  words(name('hget', 'hexists', 'hstrlen'), key, field),
-  words(name('hmget', 'hdel'), key, many(field, 1, 3)),
-  words(name('hgetall', 'hkeys', 'hvals', 'hlen', 'hrandfield'), key),
-  words(name('hincrby'), key, field, integer),
-  words(name('hincrbyfloat'), key, field, float),
-  words(
+  { weight: 4, arbitrary: tokens(name('hset', 'hmset'), key, pairs) },
+  tokens(name('hset', 'hmset'), key, many(field, 2, 5)),
+  tokens(name('hsetnx'), key, field, value),
+  tokens(name('hget', 'hexists', 'hstrlen'), key, field),
+  tokens(name('hmget', 'hdel'), key, many(field, 1, 3)),
+  tokens(name('hgetall', 'hkeys', 'hvals', 'hlen', 'hrandfield'), key),
+  tokens(name('hincrby'), key, field, integer),
+  tokens(name('hincrbyfloat'), key, field, float),
+  tokens(
     name('hscan'),
     key,
     name('0', 'x', '-', '1.5', '', '+0'),
     fc.constantFrom([], ['COUNT', '1000']),
   ),
-  words(
+  tokens(
     name('hscan'),
     key,
     name('0'),
@@ -80,24 +80,24 @@ const command = fc.oneof(
     name('COUNT'),
     name('1000'),
   ),
-  words(
+  tokens(
     name('hscan'),
     key,
     name('0'),
     name('COUNT', 'FOO', 'MATCH'),
     many(name('0', 'x', '5000'), 0, 2),
   ),
-  words(name('hrandfield'), key, all, many(name('WITHVALUES', 'FOO'), 0, 2)),
-  words(name('set'), key, value),
-  words(name('get', 'type', 'del', 'exists'), key),
-  words(name('rename', 'copy'), key, key),
-  words(name(...HASH_SPECS.map((row) => row.name)), many(key, 0, 2)),
+  tokens(name('hrandfield'), key, all, many(name('WITHVALUES', 'FOO'), 0, 2)),
+  tokens(name('set'), key, value),
+  tokens(name('get', 'type', 'del', 'exists'), key),
+  tokens(name('rename', 'copy'), key, key),
+  tokens(name(...HASH_SPECS.map((spec) => spec.name)), many(key, 0, 2)),
 );
 
 const UNORDERED = new Set(['hgetall', 'hkeys', 'hvals', 'hscan']);
 
 /** Random samples are compared by content if they include every field, and otherwise by type. */
-function comparable([first, , count]: readonly Word[], reply: string): string {
+function comparable([first, , count]: readonly Token[], reply: string): string {
   const of = String(first);
   if (of === 'hrandfield' && count === undefined)
     return reply.startsWith('$-1') ? reply : (reply[0] ?? '');
@@ -117,33 +117,33 @@ describe.skipIf(!hasRedis)('hashes against a real Redis', () => {
   it('gives the same replies for any command sequence', async () => {
     const exercised = new Set<string>();
     await fc.assert(
-      fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (story) => {
-        await redis.ask([bytes('flushall')]);
-        const ours = await DoorMachine.open(ROWS);
-        for (const list of story) {
+      fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (scenario) => {
+        await redis.call([bytes('flushall')]);
+        const ours = await RespDriver.open(SPECS);
+        for (const list of scenario) {
           ours.time = Date.now();
           const raw = list.map(bytes);
           exercised.add(String(list[0]));
-          const theirs = comparable(list, await redis.ask(raw));
-          expect([list, comparable(list, await ours.ask(raw))]).toEqual([list, theirs]);
+          const theirs = comparable(list, await redis.call(raw));
+          expect([list, comparable(list, await ours.call(raw))]).toEqual([list, theirs]);
         }
       }),
       { numRuns: 500 },
     );
-    expect(HASH_SPECS.filter((row) => !exercised.has(row.name))).toEqual([]);
+    expect(HASH_SPECS.filter((spec) => !exercised.has(spec.name))).toEqual([]);
   });
 });
 
 describe('a hash too large to copy', () => {
   it('is rejected with an actionable error', async () => {
-    const ours = await DoorMachine.open(ROWS);
-    const ask = (...all: Word[]): Promise<string> => ours.ask(all.map(bytes));
-    for (const field of ['f', 'g']) await ask('hset', 'h', field, Buffer.alloc(5_000_000));
-    expect(await ask('copy', 'h', '{h}')).toMatch(/^-ERR .* hash is 8 MiB.* in parts/);
-    expect(await ask('rename', 'h', 'other')).toMatch(/^-ERR .* hash is 8 MiB.* same hash tag/);
-    expect(await ask('renamenx', 'h', '{h}')).toBe(':1\r\n');
-    expect(await ask('rename', '{h}', 'h')).toBe('+OK\r\n');
-    expect(await ask('hstrlen', 'h', 'g')).toBe(':5000000\r\n');
+    const ours = await RespDriver.open(SPECS);
+    const call = (...all: Token[]): Promise<string> => ours.call(all.map(bytes));
+    for (const field of ['f', 'g']) await call('hset', 'h', field, Buffer.alloc(5_000_000));
+    expect(await call('copy', 'h', '{h}')).toMatch(/^-ERR .* hash is 8 MiB.* in parts/);
+    expect(await call('rename', 'h', 'other')).toMatch(/^-ERR .* hash is 8 MiB.* same hash tag/);
+    expect(await call('renamenx', 'h', '{h}')).toBe(':1\r\n');
+    expect(await call('rename', '{h}', 'h')).toBe('+OK\r\n');
+    expect(await call('hstrlen', 'h', 'g')).toBe(':5000000\r\n');
   });
 });
 
@@ -199,30 +199,30 @@ describe('newer commands on hashes', () => {
   ];
 
   it('reply as documented', async () => {
-    const ours = await DoorMachine.open(ROWS);
+    const ours = await RespDriver.open(SPECS);
     ours.time = now;
     for (const [line, reply] of conversation) {
-      const text = await ours.ask(line.split(' ').map(bytes));
+      const text = await ours.call(line.split(' ').map(bytes));
       const isLine = /^[-+]/.test(text);
       expect([line, isLine ? text.trimEnd() : text.trimEnd().replaceAll('\r\n', ' ')]).toEqual([
         line,
         reply,
       ]);
     }
-    const left = HASH_EXPIRY_SPECS.filter((row) => !ours.exercised.has(row.name));
+    const left = HASH_EXPIRY_SPECS.filter((spec) => !ours.exercised.has(spec.name));
     expect(left).toEqual([]);
   });
 
   it('reply with maps and pairs in RESP3', async () => {
-    const rowNamed = (text: string) =>
-      ROWS.find((row) => row.name === text) as (typeof ROWS)[number];
+    const specNamed = (text: string) =>
+      SPECS.find((spec) => spec.name === text) as (typeof SPECS)[number];
     const items = ['f', 'v'].map((text) => ({ kind: 'bytes' as const, bytes: bytes(text) }));
     const written = (text: string, args: string[]): string => {
       const out = new ReplyWriter(3);
       const raw = args.map(bytes);
-      const translated = rowNamed(text).translate(raw, 0);
+      const translated = specNamed(text).translate(raw, 0);
       if (typeof translated === 'string') throw new Error(translated);
-      rowNamed(text).writeReply({ kind: 'list', items }, out, { args: raw, command: translated });
+      specNamed(text).writeReply({ kind: 'list', items }, out, { args: raw, command: translated });
       return Buffer.concat(out.take()).toString('latin1');
     };
     expect(written('hgetall', ['h'])).toBe('%1\r\n$1\r\nf\r\n$1\r\nv\r\n');

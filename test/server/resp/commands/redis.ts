@@ -21,8 +21,8 @@ export class Redis {
   }
 
   /** The reply in RESP2 as latin1 text. */
-  ask(args: readonly Uint8Array[]): Promise<string> {
-    return this.#client.ask(args.map(latin1));
+  call(args: readonly Uint8Array[]): Promise<string> {
+    return this.#client.call(args.map(latin1));
   }
 
   async stop(): Promise<void> {

@@ -1,8 +1,8 @@
 /** The parts of COMMAND INFO that clients depend on. */
 import { RawClient } from './raw-client.js';
-import { treeOf } from './reply.js';
+import { parseTree } from './reply.js';
 
-export interface Told {
+export interface CommandInfo {
   readonly arity: number;
   readonly flags: readonly string[];
   /** First, last, step. */
@@ -17,19 +17,22 @@ export interface Told {
 const CHANGED_TIPS: ReadonlySet<string> = new Set(['msetnx', 'randomkey', 'scan']);
 
 /** Returns the info by full command name, omitting unknown commands. */
-export async function told(port: number, names: readonly string[]): Promise<Map<string, Told>> {
+export async function fetchCommandInfo(
+  port: number,
+  names: readonly string[],
+): Promise<Map<string, CommandInfo>> {
   const client = await RawClient.connect(port, 3);
-  const reply = await client.ask(['command', 'info', ...names]);
+  const reply = await client.call(['command', 'info', ...names]);
   client.close();
-  const found = new Map<string, Told>();
-  for (const { items } of treeOf(reply).items) {
+  const found = new Map<string, CommandInfo>();
+  for (const { items } of parseTree(reply).items) {
     const [name, arity, flags, first, last, step, acl, tips] = items;
     if (name === undefined) continue;
     const texts = (list: typeof flags) => (list?.items ?? []).map(({ text }) => text).sort();
     found.set(name.text, {
       arity: Number(arity?.text),
       flags: texts(flags),
-      keys: [first, last, step].map((one) => Number(one?.text)),
+      keys: [first, last, step].map((item) => Number(item?.text)),
       acl: texts(acl),
       tips: CHANGED_TIPS.has(name.text) ? [] : texts(tips),
       types: items.map(({ type }) => type).join(''),

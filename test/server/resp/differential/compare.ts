@@ -1,7 +1,7 @@
 /** Compares rkv's and Redis's replies, allowing for nondeterminism. */
 import { DIFFERENCES } from '../../../../scripts/redis/differences.js';
-import type { Words } from './raw-client.js';
-import { isNear, shapeOf, sorted, withSortedSets } from './reply.js';
+import type { Tokens } from './raw-client.js';
+import { isNear, replyShape, sorted, withSortedSets } from './reply.js';
 
 /**
  * - `set`, `pairs`: items or key-value pairs in any order.
@@ -40,11 +40,11 @@ const RULES: Readonly<Record<string, Rule>> = {
 };
 
 /** Allowed time difference, in addition to the command's latency. */
-const CLOSE_MS = 50;
+const CLOCK_TOLERANCE_MS = 50;
 
 export interface Exchange {
   readonly name: string;
-  readonly words: Words;
+  readonly tokens: Tokens;
   readonly protocol: 2 | 3;
   readonly ours: string;
   readonly theirs: string;
@@ -52,7 +52,7 @@ export interface Exchange {
   readonly tookMs: number;
 }
 
-function equal(rule: Rule, { ours, theirs, tookMs, words, protocol }: Exchange): boolean {
+function equal(rule: Rule, { ours, theirs, tookMs, tokens, protocol }: Exchange): boolean {
   switch (rule) {
     case 'exact':
       return withSortedSets(ours) === withSortedSets(theirs);
@@ -65,17 +65,17 @@ function equal(rule: Rule, { ours, theirs, tookMs, words, protocol }: Exchange):
     case 'pages':
       return page(ours, 2) === page(theirs, 2);
     case 'near':
-      return isNear(ours, theirs, CLOSE_MS + tookMs);
+      return isNear(ours, theirs, CLOCK_TOLERANCE_MS + tookMs);
     case 'near-seconds':
       return isNear(ours, theirs, 1 + tookMs / 1000);
     case 'random': {
       // The generated counts cover all fields. Without a count, only the type can be compared.
-      const width = words.length > 3 && protocol === 2 ? 2 : 1;
-      if (words.length === 2) return shapeOf(ours) === shapeOf(theirs);
+      const width = tokens.length > 3 && protocol === 2 ? 2 : 1;
+      if (tokens.length === 2) return replyShape(ours) === replyShape(theirs);
       return sorted(ours, width) === sorted(theirs, width);
     }
     case 'shape':
-      return shapeOf(ours) === shapeOf(theirs);
+      return replyShape(ours) === replyShape(theirs);
   }
 }
 
@@ -91,14 +91,14 @@ function page(reply: string, width: 1 | 2): string {
  * `DIFFERENCES`.
  */
 export function mismatch(exchange: Exchange): string | null {
-  const { name, words, ours, theirs } = exchange;
+  const { name, tokens, ours, theirs } = exchange;
   if (ours === theirs || equal(RULES[name] ?? 'exact', exchange)) return null;
   for (const { commands, rule, covers } of DIFFERENCES) {
     if (!commands.includes(name) && !commands.includes('*')) continue;
     if (rule !== undefined && equal(rule, exchange)) return null;
-    if (covers?.({ ...exchange, words })) return null;
+    if (covers?.({ ...exchange, words: tokens })) return null;
   }
-  return `${JSON.stringify(words)}\n  rkv   ${show(ours)}\n  Redis ${show(theirs)}`;
+  return `${JSON.stringify(tokens)}\n  rkv   ${show(ours)}\n  Redis ${show(theirs)}`;
 }
 
 const LONGEST = 1_000;

@@ -9,7 +9,7 @@ import { KEYS_FAMILY } from './families/keys.js';
 import { STRINGS } from './families/strings.js';
 import { TRANSACTIONS } from './families/transactions.js';
 import { NEWER } from './newer.js';
-import { ALL_ROWS, isNewer, type Row } from './stories.js';
+import { ALL_SPECS, isNewer, type SpecSummary } from './stories.js';
 
 const GENERATED = new Set(
   [
@@ -26,7 +26,7 @@ const GENERATED = new Set(
 );
 
 /** Node-local commands with a dedicated test. */
-export const ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
+export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],
 };
 
@@ -35,11 +35,11 @@ export const DIFFERENTIAL = 'test/integration/redis-differential.test.ts';
 const expected = new Set(NEWER.map(({ name }) => name));
 
 /** Returns the test file that covers the command, or null. */
-export function testOf({ name, ...row }: Row): string | null {
-  if (name in ELSEWHERE) return ELSEWHERE[name]?.[0] ?? null;
+export function findTest({ name, ...spec }: SpecSummary): string | null {
+  if (name in TESTED_ELSEWHERE) return TESTED_ELSEWHERE[name]?.[0] ?? null;
   if (expected.has(name)) return DIFFERENTIAL;
-  return GENERATED.has(name) && !isNewer({ name, ...row }) ? DIFFERENTIAL : null;
+  return GENERATED.has(name) && !isNewer({ name, ...spec }) ? DIFFERENTIAL : null;
 }
 
 export const untested = (): string[] =>
-  [...ALL_ROWS.values()].filter((row) => testOf(row) === null).map(({ name }) => name);
+  [...ALL_SPECS.values()].filter((spec) => findTest(spec) === null).map(({ name }) => name);

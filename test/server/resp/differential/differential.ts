@@ -10,7 +10,13 @@ import { KEYS_FAMILY } from './families/keys.js';
 import { STRINGS } from './families/strings.js';
 import { RawClient } from './raw-client.js';
 import { RedisServer } from './server.js';
-import { run, type Story, stepsOf, storiesOf, transactionStories } from './stories.js';
+import {
+  arbitraryScenarios,
+  arbitrarySteps,
+  run,
+  type Scenario,
+  transactionScenarios,
+} from './stories.js';
 import type { Family } from './words.js';
 
 const without = (family: Family, ...names: string[]): Family =>
@@ -33,18 +39,18 @@ const IN_TRANSACTIONS = [
 ];
 
 /** Scenario generators by topic. */
-export const STORIES = {
-  strings: storiesOf(stepsOf(STRINGS)),
-  keys: storiesOf(stepsOf(KEYS_FAMILY, STRINGS)),
-  'bits and HyperLogLogs': storiesOf(stepsOf(BITS, HYPERLOGLOGS, STRINGS)),
-  'hashes among other types': storiesOf(stepsOf(HASHES, KEYS_FAMILY)),
-  transactions: transactionStories(stepsOf(...IN_TRANSACTIONS)),
-  connections: storiesOf(stepsOf(CONNECTION)),
-  servers: storiesOf(stepsOf(SERVER), 15),
-} satisfies Record<string, fc.Arbitrary<Story>>;
+export const SCENARIOS = {
+  strings: arbitraryScenarios(arbitrarySteps(STRINGS)),
+  keys: arbitraryScenarios(arbitrarySteps(KEYS_FAMILY, STRINGS)),
+  'bits and HyperLogLogs': arbitraryScenarios(arbitrarySteps(BITS, HYPERLOGLOGS, STRINGS)),
+  'hashes among other types': arbitraryScenarios(arbitrarySteps(HASHES, KEYS_FAMILY)),
+  transactions: transactionScenarios(arbitrarySteps(...IN_TRANSACTIONS)),
+  connections: arbitraryScenarios(arbitrarySteps(CONNECTION)),
+  servers: arbitraryScenarios(arbitrarySteps(SERVER), 15),
+} satisfies Record<string, fc.Arbitrary<Scenario>>;
 
 /** Compares the cluster listener with Redis in cluster mode. */
-export const CLUSTER_STORIES = storiesOf(stepsOf(CLUSTER), 15);
+export const CLUSTER_SCENARIOS = arbitraryScenarios(arbitrarySteps(CLUSTER), 15);
 
 export interface Ports {
   readonly redis: number;
@@ -55,28 +61,28 @@ interface Bound {
   readonly addresses: { readonly redis: string; readonly redisCluster: string };
 }
 
-const portOf = (address: string): number => Number(address.split(':').at(-1));
+const parsePort = (address: string): number => Number(address.split(':').at(-1));
 
 /** Starts a single-node cluster with four shards. */
-export async function startAlone(sandbox: Sandbox): Promise<Ports> {
-  const doors = ['grpc', 'peer', 'redis', 'redis-cluster'];
+export async function startSingleNode(sandbox: Sandbox): Promise<Ports> {
+  const listeners = ['grpc', 'peer', 'redis', 'redis-cluster'];
   const child = sandbox.start([
     ...['serve', '--data-dir', sandbox.path('alone'), '--engine', 'memory'],
-    ...doors.flatMap((door) => [`--listen-${door}`, '127.0.0.1:0']),
+    ...listeners.flatMap((listener) => [`--listen-${listener}`, '127.0.0.1:0']),
   ]);
   child.stdout?.resume();
   child.stderr?.resume();
   const [{ addresses }] = (await once(child, 'message')) as [Bound];
-  return { redis: portOf(addresses.redis), redisCluster: portOf(addresses.redisCluster) };
+  return { redis: parsePort(addresses.redis), redisCluster: parsePort(addresses.redisCluster) };
 }
 
 /** Starts a single-node Redis Cluster that owns all slots. */
 export async function startRedisCluster(): Promise<RedisServer> {
   const server = await RedisServer.start(['--cluster-enabled', 'yes']);
   const client = await RawClient.connect(server.port);
-  expect(await client.ask(['cluster', 'addslotsrange', '0', '16383'])).toBe('+OK\r\n');
+  expect(await client.call(['cluster', 'addslotsrange', '0', '16383'])).toBe('+OK\r\n');
   await waitFor('the Redis cluster to serve', async () =>
-    (await client.ask(['cluster', 'info'])).includes('cluster_state:ok'),
+    (await client.call(['cluster', 'info'])).includes('cluster_state:ok'),
   );
   client.close();
   return server;
@@ -88,14 +94,14 @@ export interface Sides {
 }
 
 /** On a mismatch, fails with the seed and the shrunk scenario. */
-export async function mustAgree(
-  stories: fc.Arbitrary<Story>,
+export async function expectSameReplies(
+  scenarios: fc.Arbitrary<Scenario>,
   { ours, theirs }: Sides,
   options: { readonly numRuns: number; readonly seed: number },
 ): Promise<void> {
   await fc.assert(
-    fc.asyncProperty(stories, async (story) => {
-      expect(await run(story, ours, theirs)).toEqual([]);
+    fc.asyncProperty(scenarios, async (scenario) => {
+      expect(await run(scenario, ours, theirs)).toEqual([]);
     }),
     options,
   );

@@ -6,11 +6,11 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
 /** A command's name and arguments, in latin1. */
-export type Words = readonly string[];
+export type Tokens = readonly string[];
 
-export function encode(words: Words): Buffer {
-  const parts = words.map((word) => `$${word.length}\r\n${word}\r\n`);
-  return Buffer.from(`*${words.length}\r\n${parts.join('')}`, 'latin1');
+export function encode(tokens: Tokens): Buffer {
+  const parts = tokens.map((token) => `$${token.length}\r\n${token}\r\n`);
+  return Buffer.from(`*${tokens.length}\r\n${parts.join('')}`, 'latin1');
 }
 
 /** Returns the end of the RESP2 or RESP3 reply that starts at `at`, or -1 if it is incomplete. */
@@ -63,15 +63,15 @@ export class RawClient {
     const socket = connect(port, '127.0.0.1');
     await once(socket, 'connect');
     const client = new RawClient(socket);
-    if (protocol === 3) await client.ask(['HELLO', '3']);
+    if (protocol === 3) await client.call(['HELLO', '3']);
     return client;
   }
 
   /** Resolves with the raw reply or `CLOSED`. Calls may be pipelined. */
-  ask(words: Words): Promise<string> {
+  call(tokens: Tokens): Promise<string> {
     if (this.#closed) return Promise.resolve(CLOSED);
     const reply = new Promise<string>((resolve) => this.#waiting.push(resolve));
-    this.#socket.write(encode(words));
+    this.#socket.write(encode(tokens));
     return reply;
   }
 
@@ -81,7 +81,7 @@ export class RawClient {
   }
 
   /** Sends all commands in one write. */
-  askAll(commands: readonly Words[]): Promise<string[]> {
+  pipeline(commands: readonly Tokens[]): Promise<string[]> {
     if (this.#closed) return Promise.resolve(commands.map(() => CLOSED));
     const replies = commands.map(
       () => new Promise<string>((resolve) => this.#waiting.push(resolve)),

@@ -12,7 +12,7 @@ export interface ReplyTree {
 const COLLECTIONS = '*~>%';
 const STRINGS = '$=!';
 
-export function treeOf(reply: string): ReplyTree {
+export function parseTree(reply: string): ReplyTree {
   return read(reply, 0);
 }
 
@@ -41,7 +41,7 @@ const flat = (tree: ReplyTree): string =>
 
 /** Sorts the outermost aggregate, keeping pairs together. */
 export function sorted(reply: string, width: 1 | 2): string {
-  const { type, text, items } = treeOf(reply);
+  const { type, text, items } = parseTree(reply);
   if (items.length === 0) return reply;
   const step = type === '%' ? 2 : width;
   const groups: string[] = [];
@@ -57,14 +57,14 @@ export function sorted(reply: string, width: 1 | 2): string {
 }
 
 /** Reduces a reply to its types. An aggregate lists its distinct element types. */
-export function shapeOf(reply: string): string {
+export function replyShape(reply: string): string {
   const shape = ({ type, text, items }: ReplyTree): string => {
     if (type === '-') return `-${text.split(' ', 1)[0]}`;
     if (type === '$' && text === '-1') return '$-1';
     const inner = [...new Set(items.map(shape))].sort();
     return inner.length === 0 ? type : `${type}(${inner.join('')})`;
   };
-  return shape(treeOf(reply));
+  return shape(parseTree(reply));
 }
 
 /** Sorts all nested sets. */
@@ -74,19 +74,19 @@ export function withSortedSets(reply: string): string {
     if (type === '~') inner.sort();
     return `${type}${text}(${inner.join(',')})`;
   };
-  return write(treeOf(reply));
+  return write(parseTree(reply));
 }
 
 /** Whether the replies are equal, allowing integers to differ by up to `distance`. */
 export function isNear(a: string, b: string, distance: number): boolean {
-  const near = (one: ReplyTree, other: ReplyTree): boolean => {
-    if (one.type !== other.type || one.items.length !== other.items.length) return false;
-    if (one.type === ':') {
-      const [x, y] = [Number(one.text), Number(other.text)];
+  const near = (left: ReplyTree, other: ReplyTree): boolean => {
+    if (left.type !== other.type || left.items.length !== other.items.length) return false;
+    if (left.type === ':') {
+      const [x, y] = [Number(left.text), Number(other.text)];
       return x < 0 || y < 0 ? x === y : Math.abs(x - y) <= distance;
     }
-    if (one.items.length === 0) return one.text === other.text;
-    return one.items.every((item, i) => near(item, other.items[i] as ReplyTree));
+    if (left.items.length === 0) return left.text === other.text;
+    return left.items.every((item, i) => near(item, other.items[i] as ReplyTree));
   };
-  return near(treeOf(a), treeOf(b));
+  return near(parseTree(a), parseTree(b));
 }

@@ -20,7 +20,7 @@ export const REDIS_BENCHMARK = works('redis-benchmark', ['--version']);
 export const PYTHON = '/usr/bin/python3';
 export const PYTHON_REDIS = works(PYTHON, ['-c', 'import redis']);
 
-export const WHY_SKIPPED = {
+export const SKIP_REASONS = {
   server: 'redis-server is not installed',
   cli: 'redis-cli is not installed',
   benchmark: 'redis-benchmark is not installed',
@@ -37,7 +37,7 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
-async function answers(port: number): Promise<boolean> {
+async function isListening(port: number): Promise<boolean> {
   const socket = connect(port, '127.0.0.1');
   try {
     await once(socket, 'connect');
@@ -61,13 +61,13 @@ export class RedisServer {
   }
 
   /** Resolves once the server accepts connections. */
-  static async start(more: readonly string[] = []): Promise<RedisServer> {
+  static async start(extraArgs: readonly string[] = []): Promise<RedisServer> {
     const directory = await mkdtemp(join(tmpdir(), 'rkv-redis-'));
     const port = await freePort();
-    const own = ['--port', `${port}`, '--bind', '127.0.0.1', '--dir', directory, '--save', ''];
-    const child = spawn('redis-server', [...own, ...more], { stdio: 'ignore' });
+    const baseArgs = ['--port', `${port}`, '--bind', '127.0.0.1', '--dir', directory, '--save', ''];
+    const child = spawn('redis-server', [...baseArgs, ...extraArgs], { stdio: 'ignore' });
     const server = new RedisServer(port, child, directory);
-    while (!(await answers(port))) {
+    while (!(await isListening(port))) {
       if (child.exitCode !== null) throw new Error(`redis-server exited ${child.exitCode}`);
       await new Promise((done) => setTimeout(done, 20));
     }
@@ -76,9 +76,9 @@ export class RedisServer {
 
   async stop(): Promise<void> {
     if (this.#process.exitCode === null) {
-      const gone = once(this.#process, 'exit');
+      const exited = once(this.#process, 'exit');
       this.#process.kill('SIGKILL');
-      await gone;
+      await exited;
     }
     await rm(this.#directory, { recursive: true, force: true });
   }

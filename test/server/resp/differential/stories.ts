@@ -7,38 +7,38 @@ import { RESP_SPECS } from '../../../../src/server/resp/commands/table.js';
 import { type Exchange, mismatch } from './compare.js';
 import { TRANSACTIONS } from './families/transactions.js';
 import { RawClient } from './raw-client.js';
-import { type Family, KEYS, NEAR_KEYS, near, type Tail, value } from './words.js';
+import { type Family, KEYS, SAME_SLOT_KEYS, sameSlotKey, type Tail, value } from './words.js';
 
 export interface Step {
   /** The connection that sends the command. */
   readonly on: 0 | 1;
   /** The full command name, even if the arguments are invalid. */
   readonly name: string;
-  readonly words: readonly string[];
+  readonly tokens: readonly string[];
 }
 
-export interface Story {
+export interface Scenario {
   readonly protocol: 2 | 3;
   /** Sends all commands in one write instead of waiting for each reply. */
   readonly pipelined: boolean;
   readonly steps: readonly Step[];
 }
 
-export interface Row {
+export interface SpecSummary {
   readonly name: string;
   readonly arity: number;
   readonly since: string;
 }
 
 /** Every RESP command and subcommand, by full name. */
-export const ALL_ROWS: ReadonlyMap<string, Row> = new Map(
-  RESP_SPECS.flatMap((row) => {
-    const subs = row.kind === 'container' ? row.subcommands : [];
-    const own = row.kind === 'container' && row.bare === undefined ? [] : [row];
+export const ALL_SPECS: ReadonlyMap<string, SpecSummary> = new Map(
+  RESP_SPECS.flatMap((spec) => {
+    const subs = spec.kind === 'container' ? spec.subcommands : [];
+    const own = spec.kind === 'container' && spec.bare === undefined ? [] : [spec];
     return [
       ...own.map(({ name, arity, since }) => [name, { name, arity, since }] as const),
       ...subs.map(({ name, arity, since }) => {
-        const full = `${row.name}|${name}`;
+        const full = `${spec.name}|${name}`;
         return [full, { name: full, arity, since }] as const;
       }),
     ];
@@ -46,12 +46,12 @@ export const ALL_ROWS: ReadonlyMap<string, Row> = new Map(
 );
 
 /** The version of Debian's redis-server. */
-const REDIS = [7, 0, 15];
+const REDIS_VERSION = [7, 0, 15];
 
 /** Whether the command is too new for the reference Redis. */
-export function isNewer({ since }: Row): boolean {
+export function isNewer({ since }: SpecSummary): boolean {
   const parts = since.split('.').map(Number);
-  for (const [i, part] of REDIS.entries()) {
+  for (const [i, part] of REDIS_VERSION.entries()) {
     const other = parts[i] ?? 0;
     if (other !== part) return other > part;
   }
@@ -70,37 +70,40 @@ const named = (name: string, spelling: number, rest: readonly string[]): string[
 ];
 
 /** Generates the commands of these families that both servers support. */
-export function stepsOf(...families: readonly Family[]): fc.Arbitrary<Step> {
+export function arbitrarySteps(...families: readonly Family[]): fc.Arbitrary<Step> {
   const tails = Object.assign({}, ...families) as Family;
   const names = Object.keys(tails).filter((name) => {
-    const row = ALL_ROWS.get(name);
-    return row !== undefined && !isNewer(row);
+    const spec = ALL_SPECS.get(name);
+    return spec !== undefined && !isNewer(spec);
   });
-  const right = fc
+  const valid = fc
     .constantFrom(...names)
     .chain((name) =>
       fc
         .tuple(tails[name] as Family[string], fc.nat(2))
-        .map(([rest, spelling]): Step => ({ on: 0, name, words: named(name, spelling, rest) })),
+        .map(([rest, spelling]): Step => ({ on: 0, name, tokens: named(name, spelling, rest) })),
     );
-  return fc.oneof({ weight: 15, arbitrary: right }, { weight: 1, arbitrary: wrongArity(names) });
+  return fc.oneof({ weight: 15, arbitrary: valid }, { weight: 1, arbitrary: wrongArity(names) });
 }
 
 /** Generates commands with too few arguments, or too many for a fixed arity. */
 function wrongArity(names: readonly string[]): fc.Arbitrary<Step> {
-  const fixed = names.filter((name) => Math.abs((ALL_ROWS.get(name) as Row).arity) > 1);
+  const fixed = names.filter((name) => Math.abs((ALL_SPECS.get(name) as SpecSummary).arity) > 1);
   return fc.tuple(fc.constantFrom(...fixed), fc.nat(3), fc.boolean()).map(([name, less, more]) => {
-    const { arity } = ALL_ROWS.get(name) as Row;
-    const least = Math.abs(arity) - name.split('|').length;
-    const tooFew = Math.max(0, least - 1 - less);
-    const count = (more && arity > 0) || least === 0 ? least + 1 + less : tooFew;
-    const wrong = count > least ? arity > 0 : count < least;
-    const rest = Array.from({ length: wrong ? count : least + 1 }, () => 'a');
+    const { arity } = ALL_SPECS.get(name) as SpecSummary;
+    const minArgs = Math.abs(arity) - name.split('|').length;
+    const tooFew = Math.max(0, minArgs - 1 - less);
+    const count = (more && arity > 0) || minArgs === 0 ? minArgs + 1 + less : tooFew;
+    const wrong = count > minArgs ? arity > 0 : count < minArgs;
+    const rest = Array.from({ length: wrong ? count : minArgs + 1 }, () => 'a');
     return { on: 0, name: wrong ? name : 'get', words: wrong ? named(name, 0, rest) : ['get'] };
   });
 }
 
-export const storiesOf = (step: fc.Arbitrary<Step>, maxLength = 30): fc.Arbitrary<Story> =>
+export const arbitraryScenarios = (
+  step: fc.Arbitrary<Step>,
+  maxLength = 30,
+): fc.Arbitrary<Scenario> =>
   fc.record({
     protocol: fc.constantFrom<2 | 3>(2, 3),
     pipelined: fc.boolean(),
@@ -108,32 +111,36 @@ export const storiesOf = (step: fc.Arbitrary<Step>, maxLength = 30): fc.Arbitrar
   });
 
 /** Maps every key to the same slot. */
-function together(step: Step): Step {
-  const words = step.words.map((word, i) => {
-    const at = (KEYS as readonly string[]).indexOf(word);
-    return i > 0 && at >= NEAR_KEYS.length ? (NEAR_KEYS[at % NEAR_KEYS.length] as string) : word;
+function inOneSlot(step: Step): Step {
+  const tokens = step.tokens.map((token, i) => {
+    const at = (KEYS as readonly string[]).indexOf(token);
+    return i > 0 && at >= SAME_SLOT_KEYS.length
+      ? (SAME_SLOT_KEYS[at % SAME_SLOT_KEYS.length] as string)
+      : token;
   });
-  return { ...step, words };
+  return { ...step, tokens };
 }
 
 /**
  * Commands that never delete a key. In rkv, a deletion can abort a WATCH on another missing key.
  */
-const KEEPING: Family = {
-  set: fc.tuple(near, value),
-  append: near.map((key) => [key, 'more']),
+const NON_DELETING: Family = {
+  set: fc.tuple(sameSlotKey, value),
+  append: sameSlotKey.map((key) => [key, 'more']),
 };
 
 /** One connection watches and runs transactions, the other writes in between. */
-export function transactionStories(data: fc.Arbitrary<Step>): fc.Arbitrary<Story> {
-  const queued = data.map(together);
-  const keeping = stepsOf(KEEPING);
-  const other = keeping.map((step): Step => ({ ...step, on: 1 }));
+export function transactionScenarios(data: fc.Arbitrary<Step>): fc.Arbitrary<Scenario> {
+  const queued = data.map(inOneSlot);
+  const nonDeleting = arbitrarySteps(NON_DELETING);
+  const other = nonDeleting.map((step): Step => ({ ...step, on: 1 }));
   const named = (...names: string[]): fc.Arbitrary<Step> =>
     fc
       .constantFrom(...names)
       .chain((name) =>
-        (TRANSACTIONS[name] as Tail).map((rest): Step => ({ on: 0, name, words: [name, ...rest] })),
+        (TRANSACTIONS[name] as Tail).map(
+          (rest): Step => ({ on: 0, name, tokens: [name, ...rest] }),
+        ),
       );
   const inside = fc.oneof(
     { weight: 8, arbitrary: queued },
@@ -143,7 +150,7 @@ export function transactionStories(data: fc.Arbitrary<Step>): fc.Arbitrary<Story
   const whole = fc
     .tuple(
       fc.array(named('watch'), { maxLength: 1 }),
-      fc.array(fc.oneof(keeping, other, named('unwatch')), { maxLength: 2 }),
+      fc.array(fc.oneof(nonDeleting, other, named('unwatch')), { maxLength: 2 }),
       named('multi').map((step) => [step]),
       fc.array(inside, { maxLength: 5 }),
       named('exec', 'exec', 'exec', 'discard').map((step) => [step]),
@@ -165,7 +172,7 @@ const DATABASES = ['1', '15', '0'];
 
 async function empty(port: number): Promise<void> {
   const client = await RawClient.connect(port);
-  await client.askAll(
+  await client.pipeline(
     DATABASES.flatMap((number) => [
       ['select', number],
       ['del', ...KEYS],
@@ -182,17 +189,17 @@ async function exchange(
   steps: readonly Step[],
 ): Promise<Exchange[]> {
   const begin = performance.now();
-  const ask = async (side: 0 | 1): Promise<string[]> => {
+  const call = async (side: 0 | 1): Promise<string[]> => {
     const [first] = steps;
     if (first === undefined) return [];
     const client = (clients[first.on] as Both<RawClient>)[side];
-    return client.askAll(steps.map(({ words }) => words));
+    return client.pipeline(steps.map(({ tokens }) => tokens));
   };
-  const [ours, theirs] = await Promise.all([ask(0), ask(1)]);
+  const [ours, theirs] = await Promise.all([call(0), call(1)]);
   const tookMs = performance.now() - begin;
-  return steps.map(({ name, words }, i) => ({
+  return steps.map(({ name, tokens }, i) => ({
     name,
-    words,
+    words: tokens,
     protocol,
     ours: ours[i] as string,
     theirs: theirs[i] as string,
@@ -201,22 +208,25 @@ async function exchange(
 }
 
 /** Commands and options that set an expiry. */
-const DEADLINE = /^(p?expire(at)?|p?setex|getex|restore|[ep]x(at)?)$/i;
+const EXPIRY_TOKEN = /^(p?expire(at)?|p?setex|getex|restore|[ep]x(at)?)$/i;
 
 /**
  * rkv may abort EXEC if a watched key is missing and another key in its bucket expires. This is a
  * documented difference, after which the two servers hold different data.
  */
-const isParting = ({ name, ours, theirs }: Exchange, before: readonly Step[]): boolean =>
+const isKnownWatchDivergence = (
+  { name, ours, theirs }: Exchange,
+  before: readonly Step[],
+): boolean =>
   name === 'exec' &&
   /^(\*-1|_)\r\n$/.test(ours) &&
   theirs.startsWith('*') &&
-  before.some(({ words }) => words.some((word) => DEADLINE.test(word)));
+  before.some(({ tokens }) => tokens.some((token) => EXPIRY_TOKEN.test(token)));
 
 /** Runs a scenario on both servers and returns each mismatch with the commands that led to it. */
-export async function run(story: Story, ours: number, theirs: number): Promise<string[]> {
+export async function run(scenario: Scenario, ours: number, theirs: number): Promise<string[]> {
   const problems: string[] = [];
-  const { protocol, pipelined, steps } = story;
+  const { protocol, pipelined, steps } = scenario;
   await Promise.all([empty(ours), empty(theirs)]);
   const clients: Both<RawClient>[] = [];
   try {
@@ -232,13 +242,13 @@ export async function run(story: Story, ours: number, theirs: number): Promise<s
     for (const [i, part] of parts.entries()) {
       const found = await exchange(clients, protocol, part);
       slowest = Math.max(slowest, ...found.map(({ tookMs }) => tookMs));
-      for (const one of found) {
-        const problem = mismatch({ ...one, tookMs: slowest });
+      for (const item of found) {
+        const problem = mismatch({ ...item, tookMs: slowest });
         if (problem === null) continue;
-        if (isParting(one, steps)) return problems;
+        if (isKnownWatchDivergence(item, steps)) return problems;
         const before = steps
           .slice(0, pipelined && single ? 0 : i)
-          .map(({ on, words }) => `${on} ${JSON.stringify(words)}`);
+          .map(({ on, tokens }) => `${on} ${JSON.stringify(tokens)}`);
         problems.push(`RESP${protocol}: ${[...before, problem].join('\n')}`);
       }
     }

@@ -2,18 +2,21 @@
  * The handshake and discovery commands of Jedis, Lettuce, go-redis and redis-py, with the replies
  * each client requires. Written by hand, not recorded from running clients.
  */
-export interface Said {
-  readonly words: readonly string[];
+export interface TranscriptStep {
+  readonly tokens: readonly string[];
   /** Matches the raw latin1 reply. Null if the client accepts any reply, including an error. */
-  readonly needs: RegExp | null;
+  readonly expected: RegExp | null;
 }
 
 export interface Transcript {
   readonly client: string;
-  readonly said: readonly Said[];
+  readonly steps: readonly TranscriptStep[];
 }
 
-const say = (line: string, needs: RegExp | null): Said => ({ words: line.split(' '), needs });
+const step = (line: string, expected: RegExp | null): TranscriptStep => ({
+  tokens: line.split(' '),
+  expected,
+});
 
 const OK = /^\+OK\r\n$/;
 /** A map with what Lettuce keeps (id, mode, version, role) and Jedis needs (proto). */
@@ -28,67 +31,67 @@ const COMMAND = /^\*\d+\r\n\*10\r\n/;
 export const TRANSCRIPTS: readonly Transcript[] = [
   {
     client: 'Jedis',
-    said: [
-      say('HELLO 3 SETNAME app', HELLO),
-      say('CLIENT SETINFO LIB-NAME jedis', OK),
-      say('CLIENT SETINFO LIB-VER 6.0.0', OK),
-      say('SELECT 0', OK),
-      say('CLUSTER SLOTS', SLOTS),
-      say('READONLY', OK),
-      say('PING', /^\+PONG\r\n$/),
+    steps: [
+      step('HELLO 3 SETNAME app', HELLO),
+      step('CLIENT SETINFO LIB-NAME jedis', OK),
+      step('CLIENT SETINFO LIB-VER 6.0.0', OK),
+      step('SELECT 0', OK),
+      step('CLUSTER SLOTS', SLOTS),
+      step('READONLY', OK),
+      step('PING', /^\+PONG\r\n$/),
     ],
   },
   {
     client: 'Lettuce',
-    said: [
-      say('HELLO 3 SETNAME app', HELLO),
-      say('CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type internal-ip', null),
-      say('CLIENT SETINFO lib-name Lettuce', OK),
-      say('CLIENT SETINFO lib-ver 6.5.0.RELEASE', OK),
-      say('CLUSTER NODES', NODES),
-      say(
+    steps: [
+      step('HELLO 3 SETNAME app', HELLO),
+      step('CLIENT MAINT_NOTIFICATIONS ON moving-endpoint-type internal-ip', null),
+      step('CLIENT SETINFO lib-name Lettuce', OK),
+      step('CLIENT SETINFO lib-ver 6.5.0.RELEASE', OK),
+      step('CLUSTER NODES', NODES),
+      step(
         'INFO',
         /^=\d+\r\ntxt:# Server\r\n(?=[\s\S]*connected_clients:\d)(?=[\s\S]*master_repl_offset:\d)/,
       ),
-      say('READONLY', OK),
+      step('READONLY', OK),
     ],
   },
   {
     client: 'go-redis',
-    said: [
-      say('HELLO 3', HELLO),
-      say('CLIENT SETINFO LIB-NAME go-redis(,go1.24.0)', OK),
-      say('CLIENT SETINFO LIB-VER 9.7.0', OK),
-      say('CLIENT MAINT_NOTIFICATIONS ON', null),
-      say('CLUSTER SLOTS', SLOTS),
-      say('COMMAND', COMMAND),
-      say('READONLY', OK),
+    steps: [
+      step('HELLO 3', HELLO),
+      step('CLIENT SETINFO LIB-NAME go-redis(,go1.24.0)', OK),
+      step('CLIENT SETINFO LIB-VER 9.7.0', OK),
+      step('CLIENT MAINT_NOTIFICATIONS ON', null),
+      step('CLUSTER SLOTS', SLOTS),
+      step('COMMAND', COMMAND),
+      step('READONLY', OK),
     ],
   },
   {
     client: 'redis-py 8',
-    said: [
-      say('HELLO 3', HELLO),
-      say('CLIENT MAINT_NOTIFICATIONS ON', null),
-      say('CLIENT SETNAME app', OK),
-      say('CLIENT SETINFO LIB-NAME redis-py', OK),
-      say('CLIENT SETINFO LIB-VER 8.0.0', OK),
-      say('SELECT 0', OK),
-      say('CLUSTER SLOTS', SLOTS),
-      say('COMMAND', COMMAND),
-      say('COMMAND GETKEYS MSET a 1 b 2', /^\*2\r\n\$1\r\na\r\n\$1\r\nb\r\n$/),
-      say('PING', /^\+PONG\r\n$/),
+    steps: [
+      step('HELLO 3', HELLO),
+      step('CLIENT MAINT_NOTIFICATIONS ON', null),
+      step('CLIENT SETNAME app', OK),
+      step('CLIENT SETINFO LIB-NAME redis-py', OK),
+      step('CLIENT SETINFO LIB-VER 8.0.0', OK),
+      step('SELECT 0', OK),
+      step('CLUSTER SLOTS', SLOTS),
+      step('COMMAND', COMMAND),
+      step('COMMAND GETKEYS MSET a 1 b 2', /^\*2\r\n\$1\r\na\r\n\$1\r\nb\r\n$/),
+      step('PING', /^\+PONG\r\n$/),
     ],
   },
   {
     client: 'a client that knows RESP2 only',
-    said: [
-      say('HELLO 9', /^-NOPROTO /),
-      say('NOSUCH', /^-ERR unknown command/),
-      say('CLIENT SETNAME app', OK),
-      say('CLUSTER SHARDS', /^\*\d+\r\n\*4\r\n\$5\r\nslots\r\n/),
-      say('CONFIG GET maxmemory-policy', /noeviction/),
-      say('ECHO hello', /^\$5\r\nhello\r\n$/),
+    steps: [
+      step('HELLO 9', /^-NOPROTO /),
+      step('NOSUCH', /^-ERR unknown command/),
+      step('CLIENT SETNAME app', OK),
+      step('CLUSTER SHARDS', /^\*\d+\r\n\*4\r\n\$5\r\nslots\r\n/),
+      step('CONFIG GET maxmemory-policy', /noeviction/),
+      step('ECHO hello', /^\$5\r\nhello\r\n$/),
     ],
   },
 ];

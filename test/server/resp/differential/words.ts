@@ -10,9 +10,9 @@ export type Family = Readonly<Record<string, Tail>>;
 const ALL_BYTES = Array.from({ length: 256 }, (_, byte) => String.fromCharCode(byte)).join('');
 
 /** For commands whose keys must share a shard. */
-export const NEAR_KEYS = ['{k}a', '{k}b', '{k}c', '{k}\x00\xff\r\n'] as const;
+export const SAME_SLOT_KEYS = ['{k}a', '{k}b', '{k}c', '{k}\x00\xff\r\n'] as const;
 export const KEYS = [
-  ...NEAR_KEYS,
+  ...SAME_SLOT_KEYS,
   '',
   'a',
   '__proto__',
@@ -22,9 +22,9 @@ export const KEYS = [
   ALL_BYTES,
 ] as const;
 
-export const near = fc.constantFrom(...NEAR_KEYS);
+export const sameSlotKey = fc.constantFrom(...SAME_SLOT_KEYS);
 export const key = fc.oneof(
-  { weight: 4, arbitrary: near },
+  { weight: 4, arbitrary: sameSlotKey },
   { weight: 1, arbitrary: fc.constantFrom(...KEYS) },
 );
 
@@ -69,13 +69,13 @@ export const tail = (...parts: Part[]): Tail =>
   fc.tuple(...(parts as fc.Arbitrary<string | string[]>[])).map((found) => found.flat());
 
 /** Picks one of the tokens and lowercases it half of the time. */
-export const word = (...words: string[]): fc.Arbitrary<string> =>
+export const token = (...tokens: string[]): fc.Arbitrary<string> =>
   fc
-    .tuple(fc.constantFrom(...words), fc.boolean())
+    .tuple(fc.constantFrom(...tokens), fc.boolean())
     .map(([found, up]) => (up ? found : found.toLowerCase()));
 
-export const many = (one: fc.Arbitrary<string>, minLength = 1, maxLength = 4) =>
-  fc.array(one, { minLength, maxLength });
+export const many = (item: fc.Arbitrary<string>, minLength = 1, maxLength = 4) =>
+  fc.array(item, { minLength, maxLength });
 
 /** Generates the given arguments or none. */
 export const maybe = (...parts: Part[]): Tail =>

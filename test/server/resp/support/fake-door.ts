@@ -32,7 +32,7 @@ const NULL: Reply = { kind: 'null' };
 const integer = (value: number | bigint): Reply => ({ kind: 'integer', value: BigInt(value) });
 
 /** The subset of string commands that the server tests need. */
-export class Strings {
+export class FakeStringStore {
   readonly #keys = new Map<string, Stored>();
   #revision = 0;
 
@@ -97,11 +97,11 @@ export class Strings {
       case 'exec': {
         const { watched, commands } = parseTransaction({ code, database, args });
         const changed = watched.some(
-          (one) =>
-            (this.#keys.get(`${one.database}:${toByteKey(one.key)}`)?.revision ?? 0) !==
-            one.revision,
+          (item) =>
+            (this.#keys.get(`${item.database}:${toByteKey(item.key)}`)?.revision ?? 0) !==
+            item.revision,
         );
-        return changed ? NULL : { kind: 'list', items: commands.map((one) => this.run(one)) };
+        return changed ? NULL : { kind: 'list', items: commands.map((item) => this.run(item)) };
       }
       default:
         throw new RkvError('INTERNAL', `the fake store does not support ${name}`);
@@ -118,47 +118,47 @@ export class Strings {
   }
 }
 
-export interface Held {
+export interface HeldRequest {
   readonly command: Command;
   readonly name: string;
   readonly read: ReadMode;
   /** Executes the command and responds. */
   finish(): void;
-  answer(answer: RoutedResponse): void;
+  respond(respond: RoutedResponse): void;
 }
 
 /**
  * Manual completion, or a function that picks the pending request to complete in each iteration.
  */
-export type Answering = 'manual' | ((waiting: number) => number);
+export type CompletionOrder = 'manual' | ((waiting: number) => number);
 
 export class FakeRouter implements Router {
-  readonly strings = new Strings();
-  readonly held: Held[] = [];
+  readonly strings = new FakeStringStore();
+  readonly held: HeldRequest[] = [];
   executed = 0;
-  most = 0;
-  readonly #answering: Answering;
+  maxInFlight = 0;
+  readonly #completionOrder: CompletionOrder;
   #armed = false;
 
-  constructor(answering: Answering) {
-    this.#answering = answering;
+  constructor(completionOrder: CompletionOrder) {
+    this.#completionOrder = completionOrder;
   }
 
   execute: Router['execute'] = ({ command, read }, done) => {
     this.executed++;
-    const held: Held = {
+    const held: HeldRequest = {
       command,
       name: specByCode(command.code)?.name ?? '',
       read,
-      finish: () => held.answer(this.strings.run(command)),
-      answer: (answer) => {
+      finish: () => held.respond(this.strings.run(command)),
+      respond: (reply) => {
         this.held.splice(this.held.indexOf(held), 1);
-        done(answer);
+        done(reply);
       },
     };
     this.held.push(held);
-    this.most = Math.max(this.most, this.held.length);
-    if (this.#answering !== 'manual') this.#arm(this.#answering);
+    this.maxInFlight = Math.max(this.maxInFlight, this.held.length);
+    if (this.#completionOrder !== 'manual') this.#arm(this.#completionOrder);
   };
 
   #arm(choose: (waiting: number) => number): void {
@@ -173,8 +173,8 @@ export class FakeRouter implements Router {
   }
 }
 
-export interface FakeDoor {
-  readonly door: RespServer;
+export interface FakeServer {
+  readonly server: RespServer;
   readonly router: FakeRouter;
   readonly address: string;
   readonly clusterAddress: string;
@@ -188,7 +188,7 @@ export const SHARDS: readonly RespShardInfo[] = [
 ];
 
 function fakeNode(nodeId: number): RespNodeView {
-  const shardOf = (bucket: number): RespShardInfo | undefined =>
+  const findShard = (bucket: number): RespShardInfo | undefined =>
     SHARDS.find((shard) => shard.firstSlot <= bucket * 64 && bucket * 64 <= shard.lastSlot);
   return {
     nodeId,
@@ -204,8 +204,8 @@ function fakeNode(nodeId: number): RespNodeView {
         alive: id !== 3,
         connectedAt: id === 2 ? 1_700_000_000_000 : null,
       })),
-    leaderOf: (bucket) => shardOf(bucket)?.leader ?? null,
-    hasVoter: (bucket) => shardOf(bucket)?.nodes.includes(nodeId) ?? false,
+    leaderOf: (bucket) => findShard(bucket)?.leader ?? null,
+    hasVoter: (bucket) => findShard(bucket)?.nodes.includes(nodeId) ?? false,
     status: () => Promise.reject(new RkvError('NOT_READY', 'no status in this test')),
     localStats: () => ({
       shards: [
@@ -220,7 +220,7 @@ function fakeNode(nodeId: number): RespNodeView {
 const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
 /** Server options for one of the three nodes. */
-export const doorOptions = (router: Router, nodeId = 1): RespServerOptions => ({
+export const serverOptions = (router: Router, nodeId = 1): RespServerOptions => ({
   listen: '127.0.0.1:0',
   listenCluster: '127.0.0.1:0',
   router,
@@ -231,17 +231,17 @@ export const doorOptions = (router: Router, nodeId = 1): RespServerOptions => ({
   debugCommand: false,
 });
 
-export async function startFakeDoor(
-  answering: Answering = () => 0,
+export async function startFakeServer(
+  completionOrder: CompletionOrder = () => 0,
   limits: Partial<RespLimits> = {},
   debugCommand = false,
-): Promise<FakeDoor> {
-  const router = new FakeRouter(answering);
-  const door = await startRespServer({ ...doorOptions(router), debugCommand, limits });
+): Promise<FakeServer> {
+  const router = new FakeRouter(completionOrder);
+  const server = await startRespServer({ ...serverOptions(router), debugCommand, limits });
   return {
-    door,
+    server,
     router,
-    address: door.address ?? '',
-    clusterAddress: door.clusterAddress ?? '',
+    address: server.address ?? '',
+    clusterAddress: server.clusterAddress ?? '',
   };
 }

@@ -74,7 +74,7 @@ export class RespClient {
   }
 
   /** Number of replies received but not yet consumed. */
-  get unasked(): number {
+  get bufferedReplies(): number {
     return this.#replies.length;
   }
 
@@ -88,12 +88,12 @@ export class RespClient {
     return new Promise((resolve) => this.#waiters.push(resolve));
   }
 
-  ask(...words: readonly Argument[]): Promise<Plain> {
-    return this.askAll(words);
+  call(...tokens: readonly Argument[]): Promise<Plain> {
+    return this.callWithArgs(tokens);
   }
 
-  async askAll(words: readonly Argument[]): Promise<Plain> {
-    this.send(encodeCommand(words));
+  async callWithArgs(tokens: readonly Argument[]): Promise<Plain> {
+    this.send(encodeCommand(tokens));
     return plain(await this.next());
   }
 

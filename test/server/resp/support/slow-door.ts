@@ -7,20 +7,20 @@ import { type Clock, systemClock } from '../../../../src/common/clock.js';
 import type { MonoMs } from '../../../../src/common/ids.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
 import type { RespServer } from '../../../../src/server/resp/types.js';
-import { doorOptions, FakeRouter } from './fake-door.js';
+import { FakeRouter, serverOptions } from './fake-door.js';
 
-export interface SlowDoor {
-  readonly door: RespServer;
+export interface SlowServer {
+  readonly server: RespServer;
   readonly address: string;
   readonly router: FakeRouter;
   /** Number of times the server has deferred work. */
-  readonly turns: () => number;
+  readonly yields: () => number;
 }
 
 /** Every clock read advances time by more than one time slice. */
-export async function startSlowDoor(): Promise<SlowDoor> {
+export async function startSlowServer(): Promise<SlowServer> {
   let now = 0;
-  let turns = 0;
+  let yields = 0;
   const clock: Clock = {
     ...systemClock,
     monotonic() {
@@ -28,11 +28,11 @@ export async function startSlowDoor(): Promise<SlowDoor> {
       return now as MonoMs;
     },
     defer(run) {
-      turns++;
+      yields++;
       systemClock.defer(run);
     },
   };
   const router = new FakeRouter(() => 0);
-  const door = await startRespServer({ ...doorOptions(router), clock });
-  return { door, address: door.address as string, router, turns: () => turns };
+  const server = await startRespServer({ ...serverOptions(router), clock });
+  return { server, address: server.address as string, router, yields: () => yields };
 }

@@ -1,24 +1,29 @@
 /** Commands on the bits of strings, and HyperLogLogs. */
 import fc from 'fast-check';
-import { type Family, integer, key, many, near, small, tail, word } from '../words.js';
+import { type Family, integer, key, many, sameSlotKey, small, tail, token } from '../words.js';
 
 const bit = fc.constantFrom('0', '1', '2', 'x');
 const position = fc.oneof(
   fc.integer({ min: -2, max: 90 }).map(String),
   fc.constantFrom('4294967296', '9223372036854775807', 'x', '', '1.5'),
 );
-const place = fc.oneof(
+const fieldOffset = fc.oneof(
   fc.integer({ min: 0, max: 40 }).map(String),
   fc.integer({ min: 0, max: 4 }).map((index) => `#${index}`),
   fc.constantFrom('-1', 'x', '#-1', '#x', '4294967295'),
 );
 const width = fc.constantFrom('u8', 'i5', 'u63', 'i64', 'u1', 'u64', 'i65', 'u0', 'x', 'U8');
 const field = fc.oneof(
-  tail(word('GET'), width, place),
-  tail(word('SET'), fc.constantFrom('u8', 'i5', 'i64', 'u4'), place.filter(isLow), integer),
-  tail(word('INCRBY'), fc.constantFrom('u8', 'i5', 'i64', 'u63'), place.filter(isLow), integer),
-  tail(word('OVERFLOW'), word('WRAP', 'SAT', 'FAIL', 'FOO')),
-  tail(word('FOO')),
+  tail(token('GET'), width, fieldOffset),
+  tail(token('SET'), fc.constantFrom('u8', 'i5', 'i64', 'u4'), fieldOffset.filter(isLow), integer),
+  tail(
+    token('INCRBY'),
+    fc.constantFrom('u8', 'i5', 'i64', 'u63'),
+    fieldOffset.filter(isLow),
+    integer,
+  ),
+  tail(token('OVERFLOW'), token('WRAP', 'SAT', 'FAIL', 'FOO')),
+  tail(token('FOO')),
 );
 
 /** A large offset would exceed rkv's value size limit. */
@@ -32,16 +37,16 @@ export const BITS: Family = {
   bitcount: fc.oneof(
     tail(key),
     tail(key, small),
-    tail(key, small, small, many(word('BIT', 'BYTE', 'FOO'), 0, 2)),
+    tail(key, small, small, many(token('BIT', 'BYTE', 'FOO'), 0, 2)),
     tail(key, integer, integer),
   ),
   bitpos: fc.oneof(
     tail(key, bit, many(small, 0, 2)),
-    tail(key, bit, small, small, word('BIT', 'BYTE', 'FOO')),
-    tail(key, bit, small, word('BIT'), small),
+    tail(key, bit, small, small, token('BIT', 'BYTE', 'FOO')),
+    tail(key, bit, small, token('BIT'), small),
     tail(key, integer, integer),
   ),
-  bitop: tail(word('AND', 'OR', 'XOR', 'NOT', 'FOO'), near, many(near, 1, 3)),
+  bitop: tail(token('AND', 'OR', 'XOR', 'NOT', 'FOO'), sameSlotKey, many(sameSlotKey, 1, 3)),
   bitfield: tail(
     key,
     fc.array(field, { maxLength: 4 }).map((found) => found.flat()),
@@ -49,7 +54,7 @@ export const BITS: Family = {
   bitfield_ro: tail(
     key,
     fc
-      .array(fc.oneof(tail(word('GET'), width, place), field), { maxLength: 3 })
+      .array(fc.oneof(tail(token('GET'), width, fieldOffset), field), { maxLength: 3 })
       .map((found) => found.flat()),
   ),
 };
@@ -58,6 +63,6 @@ const element = fc.integer({ min: 0, max: 5000 }).map(String);
 
 export const HYPERLOGLOGS: Family = {
   pfadd: tail(key, many(element, 0, 60)),
-  pfcount: many(near, 1, 3),
-  pfmerge: tail(near, many(near, 0, 3)),
+  pfcount: many(sameSlotKey, 1, 3),
+  pfmerge: tail(sameSlotKey, many(sameSlotKey, 0, 3)),
 };

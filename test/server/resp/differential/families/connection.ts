@@ -1,15 +1,15 @@
 /** Connection and server commands whose replies are comparable across servers. */
 import fc from 'fast-check';
-import { bytes, type Family, integer, key, many, small, tail, value, word } from '../words.js';
+import { bytes, type Family, integer, key, many, small, tail, token, value } from '../words.js';
 
 const none = fc.constant([] as string[]);
-const onOff = word('ON', 'OFF', 'FOO').map((found) => [found]);
+const onOff = token('ON', 'OFF', 'FOO').map((found) => [found]);
 const printable = fc.constantFrom('me', 'x-1', '', 'with space', 'line\nfeed', 'é', 'a:b');
 /** Command names that both servers know, plus invalid ones. */
 const command = fc.constantFrom(
   ...['get', 'SET', 'mset', 'del', 'ping', 'nothing', '', 'client|setname', 'config', 'exec'],
 );
-const whole = fc.constantFrom<string[]>(
+const fullCommand = fc.constantFrom<string[]>(
   ['get', 'a'],
   ['mset', 'a', '1', 'b', '2'],
   ['mget', 'a', 'b', 'c'],
@@ -51,10 +51,10 @@ export const CONNECTION: Family = {
   hello: fc.oneof(
     tail(fc.constantFrom('2', '3', '4', '1', 'x', '')),
     none,
-    tail(fc.constantFrom('2', '3'), word('SETNAME'), printable),
+    tail(fc.constantFrom('2', '3'), token('SETNAME'), printable),
     tail(
       fc.constantFrom('2', '3'),
-      word('AUTH', 'FOO'),
+      token('AUTH', 'FOO'),
       many(fc.constantFrom('default', 'x'), 0, 2),
     ),
   ),
@@ -69,36 +69,36 @@ export const CONNECTION: Family = {
   'client|info': none,
   'client|list': fc.oneof(
     none,
-    tail(word('TYPE'), word('normal', 'master', 'replica', 'pubsub', 'foo')),
-    tail(word('ID'), many(fc.constantFrom('99999999', 'x', '0', '-1'), 0, 2)),
-    tail(word('FOO')),
+    tail(token('TYPE'), token('normal', 'master', 'replica', 'pubsub', 'foo')),
+    tail(token('ID'), many(fc.constantFrom('99999999', 'x', '0', '-1'), 0, 2)),
+    tail(token('FOO')),
   ),
   'client|getname': none,
   'client|setname': tail(printable),
   'client|no-evict': onOff,
-  'client|tracking': tail(word('OFF', 'FOO')),
+  'client|tracking': tail(token('OFF', 'FOO')),
   'client|trackinginfo': none,
   'client|getredir': none,
-  'client|caching': tail(word('YES', 'NO')),
+  'client|caching': tail(token('YES', 'NO')),
   'client|unblock': fc.oneof(
     tail(fc.constantFrom('99999999', 'x', '-1')),
-    tail(fc.constantFrom('99999999', '-1'), word('TIMEOUT', 'ERROR', 'FOO')),
+    tail(fc.constantFrom('99999999', '-1'), token('TIMEOUT', 'ERROR', 'FOO')),
   ),
   'client|pause': fc.oneof(
     tail(fc.constantFrom('0', '-1', 'x')),
-    tail(fc.constant('0'), word('WRITE', 'ALL', 'FOO')),
+    tail(fc.constant('0'), token('WRITE', 'ALL', 'FOO')),
   ),
   'client|unpause': none,
-  'client|reply': tail(word('ON', 'FOO')),
+  'client|reply': tail(token('ON', 'FOO')),
   'client|kill': fc.oneof(
     tail(fc.constantFrom('127.0.0.1:1', 'x', '')),
-    tail(word('ID'), fc.constantFrom('99999999', '0', 'x', '-1')),
-    tail(word('ADDR', 'LADDR'), fc.constant('127.0.0.1:1')),
-    tail(word('TYPE'), word('pubsub', 'master', 'foo')),
-    tail(word('USER'), fc.constant('unknown-user')),
-    tail(word('ADDR'), fc.constant('127.0.0.1:1'), word('SKIPME'), word('YES', 'NO', 'FOO')),
-    tail(word('FOO'), bytes),
-    tail(word('ID'), fc.constant('1'), word('FOO')),
+    tail(token('ID'), fc.constantFrom('99999999', '0', 'x', '-1')),
+    tail(token('ADDR', 'LADDR'), fc.constant('127.0.0.1:1')),
+    tail(token('TYPE'), token('pubsub', 'master', 'foo')),
+    tail(token('USER'), fc.constant('unknown-user')),
+    tail(token('ADDR'), fc.constant('127.0.0.1:1'), token('SKIPME'), token('YES', 'NO', 'FOO')),
+    tail(token('FOO'), bytes),
+    tail(token('ID'), fc.constant('1'), token('FOO')),
   ),
   'client|help': none,
   'command|help': none,
@@ -107,17 +107,17 @@ export const CONNECTION: Family = {
   'command|docs': many(command, 0, 2),
   'command|list': fc.oneof(
     none,
-    tail(word('FILTERBY'), word('MODULE'), fc.constant('x')),
-    tail(word('FILTERBY'), word('ACLCAT', 'PATTERN'), fc.constantFrom('nothing', 'hello', '[')),
-    tail(word('FILTERBY', 'FOO'), many(bytes, 0, 3)),
+    tail(token('FILTERBY'), token('MODULE'), fc.constant('x')),
+    tail(token('FILTERBY'), token('ACLCAT', 'PATTERN'), fc.constantFrom('nothing', 'hello', '[')),
+    tail(token('FILTERBY', 'FOO'), many(bytes, 0, 3)),
   ),
   'command|info': many(fc.constantFrom('nothing', '', 'x|y'), 1, 2),
-  'command|getkeys': tail(whole),
-  'command|getkeysandflags': tail(whole),
+  'command|getkeys': tail(fullCommand),
+  'command|getkeysandflags': tail(fullCommand),
 };
 
 export const SERVER: Family = {
-  info: fc.oneof(none, many(word('server', 'clients', 'nothing', 'all', 'everything'), 1, 2)),
+  info: fc.oneof(none, many(token('server', 'clients', 'nothing', 'all', 'everything'), 1, 2)),
   'config|get': many(setting, 1, 2),
   'config|set': fc.oneof(
     tail(fc.constantFrom('maxmemory', 'nothing', 'slowlog-max-len'), fc.constantFrom('0', 'x')),
@@ -144,10 +144,10 @@ export const SERVER: Family = {
   'memory|help': none,
   'memory|doctor': none,
   'memory|stats': none,
-  debug: tail(word('SLEEP', 'RELOAD', 'FOO'), fc.constant('0')),
+  debug: tail(token('SLEEP', 'RELOAD', 'FOO'), fc.constant('0')),
 };
 
-const BY_HAND = [
+const UNSUPPORTED = [
   ...['addslots', 'addslotsrange', 'bumpepoch', 'delslots', 'delslotsrange', 'failover'],
   ...['flushslots', 'forget', 'meet', 'replicate', 'reset', 'saveconfig', 'set-config-epoch'],
   'setslot',
@@ -174,5 +174,5 @@ export const CLUSTER: Family = {
   ),
   'cluster|countkeysinslot': tail(integer),
   'cluster|getkeysinslot': tail(integer, small),
-  ...Object.fromEntries(BY_HAND.map((name) => [`cluster|${name}`, tail(fc.constant('x'))])),
+  ...Object.fromEntries(UNSUPPORTED.map((name) => [`cluster|${name}`, tail(fc.constant('x'))])),
 };

@@ -11,21 +11,21 @@ import {
   many,
   maybe,
   milliseconds,
-  near,
+  sameSlotKey,
   seconds,
   small,
   tail,
+  token,
   value,
-  word,
 } from '../words.js';
 
-const condition = word('NX', 'XX', 'GET', 'KEEPTTL');
-const deadline = fc.oneof(
-  tail(word('EX'), seconds),
-  tail(word('PX'), milliseconds),
-  tail(word('EXAT'), epochSeconds),
-  tail(word('PXAT'), epochMilliseconds),
-  tail(word('EX', 'PX', 'PERSIST', 'FOO')),
+const condition = token('NX', 'XX', 'GET', 'KEEPTTL');
+const expiry = fc.oneof(
+  tail(token('EX'), seconds),
+  tail(token('PX'), milliseconds),
+  tail(token('EXAT'), epochSeconds),
+  tail(token('PXAT'), epochMilliseconds),
+  tail(token('EX', 'PX', 'PERSIST', 'FOO')),
 );
 /** Offsets are either invalid or small enough that zero-padding is cheap. */
 const offset = fc.oneof(
@@ -34,17 +34,17 @@ const offset = fc.oneof(
 );
 
 export const STRINGS: Family = {
-  get: key.map((one) => [one]),
-  getdel: key.map((one) => [one]),
-  strlen: key.map((one) => [one]),
-  incr: key.map((one) => [one]),
-  decr: key.map((one) => [one]),
-  getex: tail(key, fc.oneof(fc.constant([] as string[]), deadline, tail(deadline, deadline))),
+  get: key.map((item) => [item]),
+  getdel: key.map((item) => [item]),
+  strlen: key.map((item) => [item]),
+  incr: key.map((item) => [item]),
+  decr: key.map((item) => [item]),
+  getex: tail(key, fc.oneof(fc.constant([] as string[]), expiry, tail(expiry, expiry))),
   set: fc.oneof(
     { weight: 3, arbitrary: tail(key, value) },
     { weight: 2, arbitrary: tail(key, value, many(condition, 0, 3)) },
-    { weight: 2, arbitrary: tail(key, value, deadline, many(condition, 0, 2)) },
-    { weight: 1, arbitrary: tail(key, value, many(condition, 0, 1), deadline, deadline) },
+    { weight: 2, arbitrary: tail(key, value, expiry, many(condition, 0, 2)) },
+    { weight: 1, arbitrary: tail(key, value, many(condition, 0, 1), expiry, expiry) },
     { weight: 1, arbitrary: tail(key, value, bytes) },
   ),
   setnx: tail(key, value),
@@ -64,13 +64,15 @@ export const STRINGS: Family = {
     many(key, 1, 5),
   ),
   msetnx: fc.oneof(
-    fc.array(fc.tuple(near, value), { minLength: 1, maxLength: 3 }).map((pairs) => pairs.flat()),
-    many(near, 1, 5),
+    fc
+      .array(fc.tuple(sameSlotKey, value), { minLength: 1, maxLength: 3 })
+      .map((pairs) => pairs.flat()),
+    many(sameSlotKey, 1, 5),
   ),
   lcs: tail(
-    near,
-    near,
-    many(word('LEN', 'IDX', 'WITHMATCHLEN', 'FOO'), 0, 3),
-    maybe(word('MINMATCHLEN'), integer),
+    sameSlotKey,
+    sameSlotKey,
+    many(token('LEN', 'IDX', 'WITHMATCHLEN', 'FOO'), 0, 3),
+    maybe(token('MINMATCHLEN'), integer),
   ),
 };

@@ -2,12 +2,12 @@
  * Transaction commands. The queued commands come from the other families, with keys in one slot.
  */
 import fc from 'fast-check';
-import { type Family, many, near } from '../words.js';
+import { type Family, many, sameSlotKey } from '../words.js';
 
 export const TRANSACTIONS: Family = {
   multi: fc.constant([]),
   exec: fc.constant([]),
   discard: fc.constant([]),
-  watch: many(near, 1, 3),
+  watch: many(sameSlotKey, 1, 3),
   unwatch: fc.constant([]),
 };
