@@ -17,7 +17,7 @@ export const MACHINE_MUTANTS = [
     ],
     caughtBy: [
       { file: 'test/sim/scenarios/sessions.test.ts', test: 'is asked again at the next leader' },
-      { file: 'test/kv/sessions.test.ts', test: 'apply each request exactly once' },
+      { file: 'test/kv/sessions/sessions.test.ts', test: 'apply each request exactly once' },
     ],
   },
   {
@@ -31,8 +31,8 @@ export const MACHINE_MUTANTS = [
     ],
     caughtBy: [
       { file: 'test/sim/scenarios/sessions.test.ts', test: 'which settled it' },
-      { file: 'test/kv/sessions.test.ts', test: 'refuse what lies below the mark' },
-      { file: 'test/kv/sessions.test.ts', test: 'apply each request exactly once' },
+      { file: 'test/kv/sessions/sessions.test.ts', test: 'refuse what lies below the mark' },
+      { file: 'test/kv/sessions/sessions.test.ts', test: 'apply each request exactly once' },
       { seeds: 12, breaks: 'at most once' },
     ],
   },
@@ -51,7 +51,7 @@ export const MACHINE_MUTANTS = [
       },
     ],
     caughtBy: [
-      { file: 'test/kv/time.test.ts', test: 'is the same for writes' },
+      { file: 'test/kv/expiry.test.ts', test: 'is the same for writes' },
       { seeds: 80, breaks: 'equal digests' },
     ],
   },

@@ -27,7 +27,7 @@ const SPLIT_MUTANTS = [
     caughtBy: [
       { file: SPLITS, test: 'neither reads nor writes keys where they were' },
       {
-        file: 'test/kv/sessions.test.ts',
+        file: 'test/kv/sessions/sessions.test.ts',
         test: 'leave nothing behind for a key that has left the range',
       },
     ],
@@ -108,7 +108,7 @@ const MERGE_MUTANTS = [
     ],
     caughtBy: [
       { file: MERGES, test: 'what is counted up all the while' },
-      { file: 'test/kv/frozen.test.ts', test: 'nothing changes but the applied index' },
+      { file: 'test/kv/apply/frozen.test.ts', test: 'nothing changes but the applied index' },
     ],
   },
   {

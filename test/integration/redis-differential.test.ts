@@ -18,8 +18,8 @@ import {
 import { NEWER } from '../server/resp/differential/newer.js';
 import { RawClient, type Tokens } from '../server/resp/differential/raw-client.js';
 import { parseTree, sorted } from '../server/resp/differential/reply.js';
+import { ALL_SPECS } from '../server/resp/differential/scenarios.js';
 import { REDIS_SERVER, RedisServer, SKIP_REASONS } from '../server/resp/differential/server.js';
-import { ALL_SPECS } from '../server/resp/differential/stories.js';
 import { useSandbox, waitFor } from './support.js';
 
 /** One more than a multiple of it is another story; test/long has other seeds. */

@@ -10,7 +10,7 @@ import type {
   ExpiredFields,
   ExpiredKey,
 } from '../../src/rpc/codec/entry/types.js';
-import { anyCommand } from './any-row.js';
+import { anyCommand } from './command-arbitraries.js';
 import { type Arg, bytes, command, session } from './driver.js';
 
 export const KEYS = ['a', 'b', 'c', '{a}1', '{a}2', '__proto__', '\x00\xff'];

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { BIT_SPECS } from '../../../src/common/commands/bits.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
-import { trackCoverage } from './noting.js';
+import { trackCoverage } from './coverage.js';
 
 const { open, coverage } = trackCoverage();
 

@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { HASH_SPECS } from '../../../src/common/commands/hashes.js';
 import { revision } from '../../../src/common/ids.js';
 import { encodeHashMeta } from '../../../src/kv/collections/field-codec.js';
-import { trackCoverage } from './noting.js';
+import { trackCoverage } from './coverage.js';
 
 const { open, coverage } = trackCoverage();
 

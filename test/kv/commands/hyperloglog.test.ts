@@ -11,7 +11,7 @@ import {
   estimate,
   raiseRegister,
 } from '../../../src/kv/values/hyperloglog.js';
-import { trackCoverage } from './noting.js';
+import { trackCoverage } from './coverage.js';
 
 const { open, coverage } = trackCoverage();
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { KEY_SPECS } from '../../../src/common/commands/keys.js';
 import { command } from '../driver.js';
-import { trackCoverage } from './noting.js';
+import { trackCoverage } from './coverage.js';
 
 const { open, coverage } = trackCoverage();
 

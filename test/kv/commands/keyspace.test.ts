@@ -1,8 +1,8 @@
-/** Keyspace-wide commands. See also test/kv/walk.test.ts. */
+/** Keyspace-wide commands. See also test/kv/bucket-scan.test.ts. */
 import { describe, expect, it } from 'vitest';
 import { KEYSPACE_SPECS } from '../../../src/common/commands/keyspace.js';
 import { command } from '../driver.js';
-import { trackCoverage } from './noting.js';
+import { trackCoverage } from './coverage.js';
 
 const { open, coverage } = trackCoverage();
 

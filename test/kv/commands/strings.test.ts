@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { STRING_SPECS } from '../../../src/common/commands/strings.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
-import { trackCoverage } from './noting.js';
+import { trackCoverage } from './coverage.js';
 
 const { open, coverage } = trackCoverage();
 

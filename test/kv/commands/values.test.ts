@@ -8,7 +8,7 @@ import { MAX_MATERIALIZED_BYTES } from '../../../src/common/limits.js';
 import { dumpHash, dumpString, restoreValue } from '../../../src/kv/values/dump.js';
 import type { DumpedField } from '../../../src/kv/values/dump-hash.js';
 import { bytes } from '../driver.js';
-import { trackCoverage } from './noting.js';
+import { trackCoverage } from './coverage.js';
 
 const { open, coverage } = trackCoverage();
 

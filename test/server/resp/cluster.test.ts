@@ -4,7 +4,7 @@
  */
 import { afterEach, describe, expect, it } from 'vitest';
 import { startRespServer } from '../../../src/server/resp/server.js';
-import { FakeRouter, SHARDS, serverOptions, startFakeServer } from './support/fake-door.js';
+import { FakeRouter, SHARDS, serverOptions, startFakeServer } from './support/fake-server.js';
 import { type Plain, RespClient } from './support/resp-client.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];

@@ -9,8 +9,8 @@ import { HYPERLOGLOG_SPECS } from '../../../../src/server/resp/commands/hyperlog
 import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
 import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';
 import { VALUE_SPECS } from '../../../../src/server/resp/commands/values.js';
-import { RespDriver } from './door-machine.js';
 import { hasRedis, Redis } from './redis.js';
+import { RespDriver } from './resp-driver.js';
 
 const SPECS = [...STRING_SPECS, ...KEY_SPECS, ...BIT_SPECS, ...HYPERLOGLOG_SPECS];
 

@@ -9,8 +9,8 @@ import { HASH_EXPIRY_SPECS } from '../../../../src/server/resp/commands/hash-exp
 import { HASH_SPECS } from '../../../../src/server/resp/commands/hashes.js';
 import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
 import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';
-import { RespDriver } from './door-machine.js';
 import { hasRedis, Redis } from './redis.js';
+import { RespDriver } from './resp-driver.js';
 
 const SPECS = [...HASH_SPECS, ...HASH_EXPIRY_SPECS, ...STRING_SPECS, ...KEY_SPECS];
 

@@ -9,7 +9,7 @@ import { KEYS_FAMILY } from './families/keys.js';
 import { STRINGS } from './families/strings.js';
 import { TRANSACTIONS } from './families/transactions.js';
 import { NEWER } from './newer.js';
-import { ALL_SPECS, isNewer, type SpecSummary } from './stories.js';
+import { ALL_SPECS, isNewer, type SpecSummary } from './scenarios.js';
 
 const GENERATED = new Set(
   [

@@ -3,21 +3,21 @@ import { once } from 'node:events';
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import { type Sandbox, waitFor } from '../../../integration/support.js';
+import type { Family } from './arbitraries.js';
 import { BITS, HYPERLOGLOGS } from './families/bits.js';
 import { CLUSTER, CONNECTION, SERVER } from './families/connection.js';
 import { HASHES } from './families/hashes.js';
 import { KEYS_FAMILY } from './families/keys.js';
 import { STRINGS } from './families/strings.js';
 import { RawClient } from './raw-client.js';
-import { RedisServer } from './server.js';
 import {
   arbitraryScenarios,
   arbitrarySteps,
   run,
   type Scenario,
   transactionScenarios,
-} from './stories.js';
-import type { Family } from './words.js';
+} from './scenarios.js';
+import { RedisServer } from './server.js';
 
 const without = (family: Family, ...names: string[]): Family =>
   Object.fromEntries(Object.entries(family).filter(([name]) => !names.includes(name)));

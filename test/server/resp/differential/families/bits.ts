@@ -1,6 +1,15 @@
 /** Commands on the bits of strings, and HyperLogLogs. */
 import fc from 'fast-check';
-import { type Family, integer, key, many, sameSlotKey, small, tail, token } from '../words.js';
+import {
+  type Family,
+  integer,
+  key,
+  many,
+  sameSlotKey,
+  small,
+  tail,
+  token,
+} from '../arbitraries.js';
 
 const bit = fc.constantFrom('0', '1', '2', 'x');
 const position = fc.oneof(

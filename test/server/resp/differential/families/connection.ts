@@ -1,6 +1,16 @@
 /** Connection and server commands whose replies are comparable across servers. */
 import fc from 'fast-check';
-import { bytes, type Family, integer, key, many, small, tail, token, value } from '../words.js';
+import {
+  bytes,
+  type Family,
+  integer,
+  key,
+  many,
+  small,
+  tail,
+  token,
+  value,
+} from '../arbitraries.js';
 
 const none = fc.constant([] as string[]);
 const onOff = token('ON', 'OFF', 'FOO').map((found) => [found]);

@@ -1,6 +1,16 @@
 /** Commands on hashes. */
 import fc from 'fast-check';
-import { type Family, float, integer, key, many, maybe, tail, token, value } from '../words.js';
+import {
+  type Family,
+  float,
+  integer,
+  key,
+  many,
+  maybe,
+  tail,
+  token,
+  value,
+} from '../arbitraries.js';
 
 const name = fc.constantFrom('f', 'g', 'h', '', '__proto__', '\x00\xff\r\n', '10');
 const pairs = fc

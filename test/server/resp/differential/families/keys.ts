@@ -13,7 +13,7 @@ import {
   seconds,
   tail,
   token,
-} from '../words.js';
+} from '../arbitraries.js';
 
 const flags = many(token('NX', 'XX', 'GT', 'LT', 'FOO'), 0, 2);
 const keyOnly = key.map((found) => [found]);

@@ -17,7 +17,7 @@ import {
   tail,
   token,
   value,
-} from '../words.js';
+} from '../arbitraries.js';
 
 const condition = token('NX', 'XX', 'GET', 'KEEPTTL');
 const expiry = fc.oneof(

@@ -4,14 +4,14 @@
  */
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
-import { encodeExec } from '../../src/common/commands/exec.js';
-import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import type { Command } from '../../src/common/request.js';
-import { createStateMachine } from '../../src/kv/state-machine.js';
-import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import { descriptorOf, openState } from '../storage/store/helpers.js';
-import { descriptorWith } from '../support/descriptor.js';
-import { command, outcome, session } from './driver.js';
+import { encodeExec } from '../../../src/common/commands/exec.js';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
+import type { Command } from '../../../src/common/request.js';
+import { createStateMachine } from '../../../src/kv/state-machine.js';
+import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
+import { descriptorOf, openState } from '../../storage/store/helpers.js';
+import { descriptorWith } from '../../support/descriptor.js';
+import { command, outcome, session } from '../driver.js';
 
 const NOW = 1_000_000 as EpochMs;
 

@@ -1,9 +1,9 @@
 /** Deduplication when one second of requests exceeds the session table's limits. */
 import { describe, expect, it } from 'vitest';
-import { encodeExec } from '../../src/common/commands/exec.js';
-import type { RequestId } from '../../src/common/request.js';
-import { keyBucket } from '../../src/common/shard/slot.js';
-import { at, bytes, command, Driver, session } from './driver.js';
+import { encodeExec } from '../../../src/common/commands/exec.js';
+import type { RequestId } from '../../../src/common/request.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
+import { at, bytes, command, Driver, session } from '../driver.js';
 
 const requestId = (
   sequence: number,

@@ -1,18 +1,18 @@
 /** Renaming a hash within its bucket reuses its element records, regardless of its size. */
 import { expect, it } from 'vitest';
-import { encodeExec } from '../../src/common/commands/exec.js';
-import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import type { Command } from '../../src/common/request.js';
-import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
-import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
-import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
-import { TABLE_CODES } from '../../src/storage/store/keys.js';
-import type { OpenedNodeState } from '../../src/storage/store/node-state.js';
-import { rowsOf, until } from '../storage/store/collection-helpers.js';
-import { descriptorOf, GROUP, mortal, openState } from '../storage/store/helpers.js';
-import { descriptorWith } from '../support/descriptor.js';
-import { command, outcome, session, show } from './driver.js';
+import { encodeExec } from '../../../src/common/commands/exec.js';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
+import type { Command } from '../../../src/common/request.js';
+import { createStateMachine, type ShardStateMachine } from '../../../src/kv/state-machine.js';
+import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
+import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import { TABLE_CODES } from '../../../src/storage/store/keys.js';
+import type { OpenedNodeState } from '../../../src/storage/store/node-state.js';
+import { rowsOf, until } from '../../storage/store/collection-helpers.js';
+import { descriptorOf, GROUP, mortal, openState } from '../../storage/store/helpers.js';
+import { descriptorWith } from '../../support/descriptor.js';
+import { command, outcome, session, show } from '../driver.js';
 
 const exec = (...commands: Command[]): Command => encodeExec({ watched: [], commands }, 0);
 const inDatabase = (database: number, cmd: Command): Command => ({ ...cmd, database });

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { COMMAND_TABLE } from '../../src/common/commands/table.js';
-import type { Revision } from '../../src/common/ids.js';
-import { MAX_VALUE_BYTES } from '../../src/common/limits.js';
-import { prefetchKey } from '../../src/kv/apply/call.js';
-import { trackCoverage } from './commands/noting.js';
-import { type Arg, bytes, command, type Driver } from './driver.js';
+import { COMMAND_TABLE } from '../../../src/common/commands/table.js';
+import type { Revision } from '../../../src/common/ids.js';
+import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import { prefetchKey } from '../../../src/kv/apply/call.js';
+import { type Arg, bytes, command, type Driver } from '../driver.js';
+import { trackCoverage } from './coverage.js';
 
 const { open, coverage } = trackCoverage();
 

@@ -1,8 +1,8 @@
 /** Handshake, connection and server commands. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
-import { type FakeServer, startFakeServer } from './support/fake-door.js';
-import { type Plain, plain, RespClient } from './support/resp-client.js';
+import { RESP_SPECS } from '../../../../src/server/resp/commands/table.js';
+import { type FakeServer, startFakeServer } from '../support/fake-server.js';
+import { type Plain, plain, RespClient } from '../support/resp-client.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];
 

@@ -1,18 +1,18 @@
 /** SCAN, KEYS and DBSIZE through the RESP server, backed by a real state machine. */
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Router } from '../../../src/cluster/router/types.js';
-import { withBucketRange } from '../../../src/common/commands/buckets.js';
-import { encodePosition, keyHash } from '../../../src/common/commands/scan-cursor.js';
-import { RkvError } from '../../../src/common/errors.js';
-import type { Revision } from '../../../src/common/ids.js';
-import type { PageItem } from '../../../src/common/reply.js';
-import { keySlot } from '../../../src/common/shard/slot.js';
-import { cacheCursor } from '../../../src/server/resp/commands/cursor-cache.js';
-import { startRespServer } from '../../../src/server/resp/server.js';
-import type { RespShardInfo } from '../../../src/server/resp/types.js';
-import { bytes, Driver } from '../../kv/driver.js';
-import { SHARDS, serverOptions } from './support/fake-door.js';
-import { RespClient } from './support/resp-client.js';
+import type { Router } from '../../../../src/cluster/router/types.js';
+import { withBucketRange } from '../../../../src/common/commands/buckets.js';
+import { encodePosition, keyHash } from '../../../../src/common/commands/scan-cursor.js';
+import { RkvError } from '../../../../src/common/errors.js';
+import type { Revision } from '../../../../src/common/ids.js';
+import type { PageItem } from '../../../../src/common/reply.js';
+import { keySlot } from '../../../../src/common/shard/slot.js';
+import { cacheCursor } from '../../../../src/server/resp/commands/cursor-cache.js';
+import { startRespServer } from '../../../../src/server/resp/server.js';
+import type { RespShardInfo } from '../../../../src/server/resp/types.js';
+import { bytes, Driver } from '../../../kv/driver.js';
+import { SHARDS, serverOptions } from '../support/fake-server.js';
+import { RespClient } from '../support/resp-client.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];
 

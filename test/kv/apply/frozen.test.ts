@@ -1,9 +1,12 @@
 /** A shard frozen for a merge ignores later entries. */
 import { describe, expect, it } from 'vitest';
-import type { EpochMs, Revision, ShardId, Term } from '../../src/common/ids.js';
-import { createPrepareMergeRequest, type MergeStepRequest } from '../../src/common/shard/merge.js';
-import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
-import { at, bytes, command, Driver, session } from './driver.js';
+import type { EpochMs, Revision, ShardId, Term } from '../../../src/common/ids.js';
+import {
+  createPrepareMergeRequest,
+  type MergeStepRequest,
+} from '../../../src/common/shard/merge.js';
+import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
+import { at, bytes, command, Driver, session } from '../driver.js';
 
 const freeze = async (driver: Driver, attempt: number): Promise<void> => {
   const request = createPrepareMergeRequest(driver.state.descriptor, {

@@ -9,7 +9,7 @@ import {
   type FakeServer,
   FakeStringStore,
   startFakeServer,
-} from './support/fake-door.js';
+} from './support/fake-server.js';
 import { type Plain, RespClient } from './support/resp-client.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];

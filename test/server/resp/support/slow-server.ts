@@ -7,7 +7,7 @@ import { type Clock, systemClock } from '../../../../src/common/clock.js';
 import type { MonoMs } from '../../../../src/common/ids.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
 import type { RespServer } from '../../../../src/server/resp/types.js';
-import { FakeRouter, serverOptions } from './fake-door.js';
+import { FakeRouter, serverOptions } from './fake-server.js';
 
 export interface SlowServer {
   readonly server: RespServer;

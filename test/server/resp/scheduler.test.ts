@@ -4,7 +4,7 @@ import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/ids.js';
 import { LocalScheduler } from '../../../src/server/resp/scheduler.js';
 import { type Plain, plain, RespClient } from './support/resp-client.js';
-import { startSlowServer } from './support/slow-door.js';
+import { startSlowServer } from './support/slow-server.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];
 

@@ -1,15 +1,15 @@
 /** A hash command's cost must not depend on the hash's size. Counts store operations, not time. */
 import { expect, it } from 'vitest';
-import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import type { Command } from '../../src/common/request.js';
-import { createStateMachine } from '../../src/kv/state-machine.js';
-import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';
-import { prefixOfKey } from '../../src/storage/store/keys.js';
-import { descriptorOf, openState } from '../storage/store/helpers.js';
-import { descriptorWith } from '../support/descriptor.js';
-import { command, outcome, session, show } from './driver.js';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
+import type { Command } from '../../../src/common/request.js';
+import { createStateMachine } from '../../../src/kv/state-machine.js';
+import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { prefixOfKey } from '../../../src/storage/store/keys.js';
+import { descriptorOf, openState } from '../../storage/store/helpers.js';
+import { descriptorWith } from '../../support/descriptor.js';
+import { command, outcome, session, show } from '../driver.js';
 
 interface Cost {
   lookups: number;

@@ -2,10 +2,10 @@
  * MULTI, EXEC, DISCARD and WATCH in the RESP server. Execution on the shard is tested in test/kv.
  */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { RkvError } from '../../../src/common/errors.js';
-import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-door.js';
-import { type Plain, RespClient } from './support/resp-client.js';
-import { startSlowServer } from './support/slow-door.js';
+import { RkvError } from '../../../../src/common/errors.js';
+import { type CompletionOrder, type FakeServer, startFakeServer } from '../support/fake-server.js';
+import { type Plain, RespClient } from '../support/resp-client.js';
+import { startSlowServer } from '../support/slow-server.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];
 

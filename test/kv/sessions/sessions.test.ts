@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { must } from '../../src/common/assert.js';
-import type { Epoch, EpochMs, Term } from '../../src/common/ids.js';
-import { MAX_VALUE_BYTES, SESSION_WINDOW_MS } from '../../src/common/limits.js';
-import type { RequestId } from '../../src/common/request.js';
-import { keyBucket } from '../../src/common/shard/slot.js';
-import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
-import { at, bytes, command, Driver, session } from './driver.js';
+import { must } from '../../../src/common/assert.js';
+import type { Epoch, EpochMs, Term } from '../../../src/common/ids.js';
+import { MAX_VALUE_BYTES, SESSION_WINDOW_MS } from '../../../src/common/limits.js';
+import type { RequestId } from '../../../src/common/request.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
+import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
+import { at, bytes, command, Driver, session } from '../driver.js';
 
 const makeId = (sequence: number, ackWatermark: number, firstAttempt = 1_000_000): RequestId => ({
   session: session('s'),

@@ -1,15 +1,15 @@
 /** Stored hash fields must match their stats when expiry runs concurrently with flushes. */
 import { expect, it } from 'vitest';
-import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import { createPrng } from '../../src/common/prng.js';
-import { createStateMachine } from '../../src/kv/state-machine.js';
-import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
-import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';
-import { descriptorOf, GROUP, openState } from '../storage/store/helpers.js';
-import { descriptorWith } from '../support/descriptor.js';
-import { command, session } from './driver.js';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
+import { createPrng } from '../../../src/common/prng.js';
+import { createStateMachine } from '../../../src/kv/state-machine.js';
+import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
+import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { descriptorOf, GROUP, openState } from '../../storage/store/helpers.js';
+import { descriptorWith } from '../../support/descriptor.js';
+import { command, session } from '../driver.js';
 
 const nextIteration = () => new Promise<void>((resolve) => setImmediate(resolve));
 

@@ -4,10 +4,10 @@
  */
 import fc from 'fast-check';
 import { RESP_SPECS } from '../../../../src/server/resp/commands/table.js';
+import { type Family, KEYS, SAME_SLOT_KEYS, sameSlotKey, type Tail, value } from './arbitraries.js';
 import { type Exchange, mismatch } from './compare.js';
 import { TRANSACTIONS } from './families/transactions.js';
 import { RawClient } from './raw-client.js';
-import { type Family, KEYS, SAME_SLOT_KEYS, sameSlotKey, type Tail, value } from './words.js';
 
 export interface Step {
   /** The connection that sends the command. */

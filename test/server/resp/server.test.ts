@@ -4,7 +4,7 @@ import { connect as connectSocket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
-import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-door.js';
+import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';
 import { plain, RespClient } from './support/resp-client.js';
 
 const MIB = 1024 * 1024;
