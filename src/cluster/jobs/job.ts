@@ -39,6 +39,10 @@ export type JobState = 'queued' | 'running' | 'done' | 'failed' | 'cancelled';
 export type PlanForKind<K extends JobKind> = { readonly kind: K; readonly args: JobArgsByKind[K] };
 export type JobPlan = { [K in JobKind]: PlanForKind<K> }[JobKind];
 
+/**
+ * A job has no coordinator process that could crash: it sets the desired state of shards, their
+ * leaders reconcile toward it, and their reports complete the job (ADR 12).
+ */
 export type JobRecord = JobPlan & {
   readonly id: number;
   /** Idempotency key chosen by the requester. */
