@@ -1,6 +1,6 @@
 /** Submits jobs to the metadata group, which validates them like operator requests. */
 
-import type { JobPlan } from '../../src/cluster/jobs/job.js';
+import type { JobPlan } from '../../src/cluster/metadata/cluster-metadata.js';
 import { encodeMetaCommand } from '../../src/cluster/metadata/codec.js';
 import type { MetaCommand } from '../../src/cluster/metadata/commands.js';
 import { META_GROUP, type MonoMs } from '../../src/common/ids.js';

@@ -12,8 +12,7 @@ import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../com
 import type { Logger } from '../../common/logging/logger.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Options } from '../../config/options.js';
-import { isFinished } from '../jobs/job.js';
-import { findNode, findShard } from '../metadata/cluster-metadata.js';
+import { findNode, findShard, isFinished } from '../metadata/cluster-metadata.js';
 import type { MetaCommand } from '../metadata/commands.js';
 import type { MetaClient } from '../metadata/meta-client.js';
 import { currentPlacement, replaceNode } from '../metadata/shard-placement.js';

@@ -3,8 +3,7 @@
  * replicated; stale values affect only the quality of the plan.
  */
 
-import type { JobRecord } from '../jobs/job.js';
-import type { ClusterMetadata, ShardRecord } from '../metadata/cluster-metadata.js';
+import type { ClusterMetadata, JobRecord, ShardRecord } from '../metadata/cluster-metadata.js';
 
 export interface NodeView {
   /**

@@ -6,9 +6,9 @@
  * threshold, and must have been so for a while (`ClusterView.stableBoundaries`).
  */
 
-import { isFinished } from '../jobs/job.js';
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
 import type { ShardRecord } from '../metadata/cluster-metadata.js';
+import { isFinished } from '../metadata/cluster-metadata.js';
 import { currentPlacement, isPlaced } from '../metadata/shard-placement.js';
 import { type ClusterView, shardStats } from './cluster-view.js';
 import { PlannerIndex } from './planner-index.js';

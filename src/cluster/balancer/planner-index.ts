@@ -1,7 +1,6 @@
 /** Precomputed node and shard lookups for the planner. */
 
-import { isFinished } from '../jobs/job.js';
-import { mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
+import { isFinished, mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { type ClusterView, canceledBalancerShard, type NodeView } from './cluster-view.js';
 
 interface NodeInfo extends NodeView {

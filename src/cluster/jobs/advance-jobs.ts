@@ -10,6 +10,9 @@ import {
   type ClusterMetadata,
   findJob,
   findShard,
+  isFinished,
+  type JobPlan,
+  type JobRecord,
   type PendingSplit,
   type ShardRecord,
   withJob,
@@ -22,7 +25,6 @@ import {
   isPlaced,
   isTransientLearner,
 } from '../metadata/shard-placement.js';
-import { isFinished, type JobPlan, type JobRecord } from './job.js';
 import { failJobsWaitingForNode, lifecycleDuringJob, markFailed } from './job-commands.js';
 import { affectedShards, checkPlan, nextStep, planSplitPoints, type Step } from './job-kinds.js';
 import { beginMerge, clearFinishedMerges, findMerge } from './merges.js';

@@ -8,6 +8,9 @@ import {
   findNode,
   findShard,
   findShards,
+  isFinished,
+  type JobPlan,
+  type JobRecord,
   type NodeLifecycle,
   type ShardRecord,
   withJob,
@@ -16,7 +19,6 @@ import {
 } from '../metadata/cluster-metadata.js';
 import { changed, type MetaResult, reject, unchanged } from '../metadata/result.js';
 import { isPlacementCommitted } from '../metadata/shard-placement.js';
-import { isFinished, type JobPlan, type JobRecord } from './job.js';
 import { affectedShards, checkPlan } from './job-kinds.js';
 import { abortMerge } from './merges.js';
 

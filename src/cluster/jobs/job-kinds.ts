@@ -11,6 +11,11 @@ import {
   findNode,
   findShard,
   findShards,
+  isBeingReplaced,
+  type JobArgsByKind,
+  type JobKind,
+  type JobPlan,
+  type JobRecord,
   mayVote,
   type Placement,
   type ShardRecord,
@@ -28,13 +33,6 @@ import {
   targetNodes,
   withDesiredMembers,
 } from '../metadata/shard-placement.js';
-import {
-  isBeingReplaced,
-  type JobArgsByKind,
-  type JobKind,
-  type JobPlan,
-  type JobRecord,
-} from './job.js';
 import {
   checkTarget,
   checkTargets,

@@ -10,12 +10,18 @@ import { groupId, nodeId } from '../../common/ids.js';
 import type { JobRequest, JobStatus } from '../../common/jobs.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Options } from '../../config/options.js';
-import { type ClusterMetadata, findJob, findNode } from '../metadata/cluster-metadata.js';
+import {
+  type ClusterMetadata,
+  findJob,
+  findNode,
+  isFinished,
+  type JobPlan,
+  type JobRecord,
+} from '../metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../metadata/commands.js';
 import { readLatestMetadata } from '../metadata/linearizable-read.js';
 import type { MetaClient } from '../metadata/meta-client.js';
 import { collectReports, type ReportDeps } from '../status/collect-reports.js';
-import { isFinished, type JobPlan, type JobRecord } from './job.js';
 import {
   describeBlocker,
   EtaEstimator,

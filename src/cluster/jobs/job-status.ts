@@ -7,6 +7,8 @@ import {
   findNode,
   findShard,
   findShards,
+  isFinished,
+  type JobRecord,
   type ShardRecord,
 } from '../metadata/cluster-metadata.js';
 import {
@@ -15,7 +17,6 @@ import {
   pickTargetNode,
 } from '../metadata/shard-placement.js';
 import type { GroupReport, NodeReport } from '../status/reports.js';
-import { isFinished, type JobRecord } from './job.js';
 
 export interface CopyProgress {
   readonly done: number;

@@ -9,13 +9,14 @@ import {
   type ClusterMetadata,
   findJob,
   findShard,
+  isFinished,
+  type JobRecord,
   type MergeRecord,
   type ShardReport,
   withJob,
 } from '../metadata/cluster-metadata.js';
 import { changed, type MetaResult, unchanged } from '../metadata/result.js';
 import { reportShard } from '../metadata/shards.js';
-import { isFinished, type JobRecord } from './job.js';
 
 /** A merge job fails after this many aborted attempts. */
 export const MAX_MERGE_ATTEMPTS = 5;

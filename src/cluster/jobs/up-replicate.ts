@@ -6,6 +6,7 @@
 import {
   type ClusterMetadata,
   findNode,
+  isFinished,
   type Placement,
   type ShardRecord,
 } from '../metadata/cluster-metadata.js';
@@ -16,7 +17,6 @@ import {
   pickTargetNode,
   voterEligibleNodes,
 } from '../metadata/shard-placement.js';
-import { isFinished } from './job.js';
 import { MAX_OPEN_JOBS, startJob } from './job-commands.js';
 
 /** Leaves most of the job queue for operators. */

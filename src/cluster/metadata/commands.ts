@@ -5,12 +5,12 @@
 import { unreachable } from '../../common/assert.js';
 import { advanceJobs } from '../jobs/advance-jobs.js';
 import { cancelInvalidMoves } from '../jobs/cancel-moves.js';
-import type { JobPlan } from '../jobs/job.js';
 import { cancelJob, startJob, undrainNode } from '../jobs/job-commands.js';
 import { abortMerge, commitMerge } from '../jobs/merges.js';
 import { upReplicateShards } from '../jobs/up-replicate.js';
 import type {
   ClusterMetadata,
+  JobPlan,
   LeaderPreference,
   NodeInfo,
   ShardReport,

@@ -1,10 +1,10 @@
 /** Metadata commands that add, register and remove nodes. */
 
 import { BUCKETS } from '../../common/shard/slot.js';
-import { isBeingReplaced } from '../jobs/job.js';
 import {
   type ClusterMetadata,
   findNode,
+  isBeingReplaced,
   type NodeInfo,
   type NodeRecord,
   upsertById,

@@ -3,10 +3,10 @@
  * `rkv recover apply` writes the command into a survivor's log.
  */
 
-import { isFinished } from '../jobs/job.js';
 import {
   type ClusterMetadata,
   findShard,
+  isFinished,
   type MergeRecord,
   type Placement,
   type ShardReport,

@@ -1,9 +1,9 @@
 /** Compares current and desired replica placements, and picks nodes for new replicas. */
 import { effectiveReplicationFactor } from '../../common/shard/bootstrap.js';
-import { isBeingReplaced } from '../jobs/job.js';
 import {
   type ClusterMetadata,
   findNode,
+  isBeingReplaced,
   mayVote,
   type NodeRecord,
   type Placement,

@@ -1,7 +1,6 @@
 /** Replica moves whose target node is drained or goes down. */
 import { describe, expect, it } from 'vitest';
-import type { JobPlan } from '../../../src/cluster/jobs/job.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import type { ClusterMetadata, JobPlan } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { applyAll, getShard, newMetadata, nodeInfo } from '../metadata/support.js';

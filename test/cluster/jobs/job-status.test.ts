@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
 import {
   describeBlocker,
   EtaEstimator,
@@ -7,7 +6,11 @@ import {
   jobStatus,
   queuedBytes,
 } from '../../../src/cluster/jobs/job-status.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import type {
+  ClusterMetadata,
+  JobPlan,
+  JobRecord,
+} from '../../../src/cluster/metadata/cluster-metadata.js';
 import type { GroupReport, NodeReport } from '../../../src/cluster/status/reports.js';
 import type { MonoMs, NodeId } from '../../../src/common/ids.js';
 import { applyAll, newMetadata, nodeInfo } from '../metadata/support.js';

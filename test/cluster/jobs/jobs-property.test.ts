@@ -6,8 +6,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { advanceJobs } from '../../../src/cluster/jobs/advance-jobs.js';
-import { isFinished, type JobPlan } from '../../../src/cluster/jobs/job.js';
-import { type ClusterMetadata, findNode } from '../../../src/cluster/metadata/cluster-metadata.js';
+import {
+  type ClusterMetadata,
+  findNode,
+  isFinished,
+  type JobPlan,
+} from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';

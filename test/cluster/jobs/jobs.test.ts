@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_FINISHED_JOBS } from '../../../src/cluster/jobs/advance-jobs.js';
-import type { JobPlan, JobRecord } from '../../../src/cluster/jobs/job.js';
 import { MAX_OPEN_JOBS } from '../../../src/cluster/jobs/job-commands.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import type {
+  ClusterMetadata,
+  JobPlan,
+  JobRecord,
+} from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { applyAll, getShard, newMetadata, nodeInfo } from '../metadata/support.js';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { isFinished, type JobPlan } from '../../../src/cluster/jobs/job.js';
 import { MAX_MERGE_ATTEMPTS } from '../../../src/cluster/jobs/merges.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { isFinished, type JobPlan } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand, type MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';

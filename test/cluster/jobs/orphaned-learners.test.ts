@@ -1,7 +1,6 @@
 /** Learners left behind by a leader that had not yet seen its job's cancellation. */
 import { expect, it } from 'vitest';
-import type { JobPlan } from '../../../src/cluster/jobs/job.js';
-import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import type { ClusterMetadata, JobPlan } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { applyAll, getShard, newMetadata, nodeInfo } from '../metadata/support.js';
 

@@ -1,7 +1,7 @@
 /** As a single-node cluster grows, its shards reach the configured replication factor. */
 import { describe, expect, it } from 'vitest';
-import { isFinished } from '../../../src/cluster/jobs/job.js';
 import type { ClusterMetadata } from '../../../src/cluster/metadata/cluster-metadata.js';
+import { isFinished } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { ModelLeaders } from '../metadata/model-leaders.js';
 import { applyAll, newMetadata, nodeInfo } from '../metadata/support.js';

@@ -4,7 +4,7 @@
  * node, including one without a replica.
  */
 import { expect, it } from 'vitest';
-import type { JobPlan } from '../../../src/cluster/jobs/job.js';
+import type { JobPlan } from '../../../src/cluster/metadata/cluster-metadata.js';
 import { type GroupId, groupId } from '../../../src/common/ids.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { Log } from '../../../src/storage/wal/log.js';
