@@ -16,7 +16,7 @@ export const COLLECTION_MUTANTS = [
     name: 'clean-up takes later generations too',
     edits: [
       {
-        file: 'src/storage/store/graves.ts',
+        file: 'src/storage/store/gc/collection-gc.ts',
         find: '    const prefix = generationPrefix(space, bucket, name);\n',
         replace: '    const prefix = generationPrefix(space, bucket, name.slice(0, -7));\n',
       },
@@ -30,7 +30,7 @@ export const COLLECTION_MUTANTS = [
     name: 'a grave goes before its last element',
     edits: [
       {
-        file: 'src/storage/store/graves.ts',
+        file: 'src/storage/store/gc/collection-gc.ts',
         find: '        grave.from = Buffer.concat([last, ZERO]);\n',
         replace:
           "        grave.from = Buffer.concat([last, ZERO]);\n        batch.del(rowKey(space, bucket, 'b', name));\n",
@@ -90,7 +90,7 @@ export const COLLECTION_MUTANTS = [
     name: 'rows of a flushed database are read again',
     edits: [
       {
-        file: 'src/storage/store/loader.ts',
+        file: 'src/storage/store/read/prefetcher.ts',
         find: '      header !== null && shard.counted.isWiped(want.bucket, want.database, header.revision);',
         replace: '      header !== null && header.revision < 0 && shard.counted.wiped.size > 0;',
       },

@@ -107,7 +107,7 @@ export const REGRESSIONS = [
     name: 'rows that a split gave away go before it is on the disk',
     edits: [
       {
-        file: 'src/storage/store/dead-pieces.ts',
+        file: 'src/storage/store/gc/span-gc.ts',
         find: 'async remove(pieces: readonly Piece[]): Promise<void> {\n    await this.wiring.flush();\n',
         replace: 'async remove(pieces: readonly Piece[]): Promise<void> {\n',
       },

@@ -19,7 +19,7 @@ export const STORE_MUTANTS = [
     name: 'no value checksum',
     edits: [
       {
-        file: 'src/storage/store/row-codec.ts',
+        file: 'src/storage/store/encoding/records.ts',
         find: 'return crc === getUint32(value, end) ? crc : null;',
         replace: 'return crc;',
       },
@@ -33,13 +33,13 @@ export const STORE_MUTANTS = [
     name: 'applied index not in the batch',
     edits: [
       {
-        file: 'src/storage/store/flusher.ts',
+        file: 'src/storage/store/overlay/flusher.ts',
         find: '      putNodeRow(batch, NODE_ROWS.replica, group, part.descriptor);\n',
         replace:
           '      if (part.counts !== null && shard.descriptor.applied.index < 0) void group;\n',
       },
       {
-        file: 'src/storage/store/flusher.ts',
+        file: 'src/storage/store/overlay/flusher.ts',
         find: '    this.flushes++;\n',
         replace:
           '    await this.writer.write((batch) => {\n      for (const part of parts) {\n        if (part.shard.dead) continue;\n        putNodeRow(batch, NODE_ROWS.replica, part.shard.descriptor.shard, part.descriptor);\n      }\n    });\n    this.flushes++;\n',
@@ -56,9 +56,13 @@ export const STORE_MUTANTS = [
   {
     name: 'log released before the flush',
     edits: [
-      { file: 'src/storage/store/flusher.ts', find: '    this.onFlushed(parts);\n', replace: '' },
       {
-        file: 'src/storage/store/flusher.ts',
+        file: 'src/storage/store/overlay/flusher.ts',
+        find: '    this.onFlushed(parts);\n',
+        replace: '',
+      },
+      {
+        file: 'src/storage/store/overlay/flusher.ts',
         find: '      await this.fill(parts, flush, batch);\n',
         replace: '      await this.fill(parts, flush, batch);\n      this.onFlushed(parts);\n',
       },
@@ -72,7 +76,7 @@ export const STORE_MUTANTS = [
     name: 'received snapshot not settled',
     edits: [
       {
-        file: 'src/storage/store/incoming-snapshot.ts',
+        file: 'src/storage/store/snapshot/incoming.ts',
         find: '        if (reader.chunks > 1) await stillOpenAfter(writer.settle());\n',
         replace: '',
       },

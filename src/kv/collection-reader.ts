@@ -7,8 +7,8 @@ import { must } from '../common/assert.js';
 import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../common/limits.js';
 import type { Prng } from '../common/prng.js';
 import type { Reply } from '../common/reply.js';
+import { fitsInMemory } from '../storage/store/encoding/records.js';
 import type { ElementRange, KeyRecord, KeyRef, ShardState } from '../storage/store/types.js';
-import { fitsInMemory } from '../storage/store/whole.js';
 import type { Call } from './apply/call.js';
 import {
   decodeHashCode,

@@ -6,8 +6,12 @@ import { assert } from '../../src/common/assert.js';
 import type { ByteKey } from '../../src/common/bytes.js';
 import { crc32 } from '../../src/common/checksum.js';
 import type { EpochMs } from '../../src/common/ids.js';
-import type { CollectionStats } from '../../src/storage/store/collection-stats.js';
-import type { ElementPage, ElementRange, KeyRef } from '../../src/storage/store/types.js';
+import type {
+  CollectionStats,
+  ElementPage,
+  ElementRange,
+  KeyRef,
+} from '../../src/storage/store/types.js';
 
 type Generations = Map<string, Map<ByteKey, Uint8Array>>;
 

@@ -7,7 +7,7 @@ import { asBuffer, type ByteKey, fromByteKey } from '../../src/common/bytes.js';
 import { crc32 } from '../../src/common/checksum.js';
 import type { EpochMs, Revision } from '../../src/common/ids.js';
 import type { BucketRange, Descriptor } from '../../src/common/shard/descriptor.js';
-import { STATS_BYTES } from '../../src/storage/store/row-codec.js';
+import { STATS_BYTES } from '../../src/storage/store/encoding/records.js';
 import type {
   ElementPage,
   ElementRange,

@@ -9,8 +9,8 @@ import { groupId, type LogIndex, storagePrefix } from '../../src/common/ids.js';
 import { toRaftMembers } from '../../src/common/shard/members.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import type { ReceivedSnapshot } from '../../src/raftstore/replica/snapshot-installer.js';
-import { encodeDescriptor } from '../../src/storage/store/descriptor-codec.js';
-import { prefixOfKey, tableOfKey } from '../../src/storage/store/keys.js';
+import { encodeDescriptor } from '../../src/storage/store/encoding/descriptor.js';
+import { prefixOfKey, tableOfKey } from '../../src/storage/store/encoding/keys.js';
 import { Cluster } from './cluster.js';
 import { randomPlan } from './plan.js';
 

@@ -7,6 +7,7 @@ import { assert } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
+import { fitsInMemory } from '../../storage/store/encoding/records.js';
 import type {
   ElementPage,
   KeyMeta,
@@ -16,7 +17,6 @@ import type {
   PrefetchRequest,
   ShardState,
 } from '../../storage/store/types.js';
-import { fitsInMemory } from '../../storage/store/whole.js';
 import { STRING } from '../value-type.js';
 import { ExecutionBudget, MAX_READ_BYTES } from './execution-budget.js';
 

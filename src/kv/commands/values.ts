@@ -4,7 +4,7 @@ import { integerOption } from '../../common/commands/grammar.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
-import { storedBytes } from '../../storage/store/stored-bytes.js';
+import { storedBytes } from '../../storage/store/encoding/stored-bytes.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';
 import type { Call } from '../apply/call.js';
 import type { Keyspace } from '../apply/keyspace.js';

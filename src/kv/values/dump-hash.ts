@@ -6,7 +6,7 @@ import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/commands/integer.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_ELEMENT_BYTES } from '../../common/limits.js';
-import { fitsInMemory } from '../../storage/store/whole.js';
+import { fitsInMemory } from '../../storage/store/encoding/records.js';
 import { decodeListpack } from './listpack.js';
 import { encodeLength, encodeString, type RdbReader } from './rdb-strings.js';
 

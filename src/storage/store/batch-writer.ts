@@ -8,9 +8,9 @@
 import { assert } from '../../common/assert.js';
 import { getUint56, putUint56 } from '../../common/integers.js';
 import type { OrderedStore, StoreBatch } from '../engine/ordered-store.js';
-import { NODE_RECORDS, nodeKey } from './keys.js';
-import { decodeRecord, encodeRecord } from './row-codec.js';
-import type { KeyFilter } from './stored-keys.js';
+import { NODE_RECORDS, nodeKey } from './encoding/keys.js';
+import { decodeRecord, encodeRecord } from './encoding/records.js';
+import type { KeyFilter } from './read/key-filter.js';
 
 /** Exceeds the capacity of LevelDB's two logs, so older batches are already in SSTables. */
 export const NUMBERED_BYTES = 64 * 1024 * 1024;

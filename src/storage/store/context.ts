@@ -3,13 +3,13 @@ import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, StoragePrefix } from '../../common/ids.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
-import type { BucketCounters } from './counts.js';
-import type { ReadValidator } from './freshness.js';
-import type { KeyMetaCache } from './header-table.js';
-import type { ReadBudget } from './read-budget.js';
-import type { CachedKey } from './rows.js';
-import type { ScanLimiter } from './scan-slots.js';
-import type { KeyFilter } from './stored-keys.js';
+import type { BucketCounters } from './counters.js';
+import type { CachedKey } from './overlay/cached-records.js';
+import type { KeyFilter } from './read/key-filter.js';
+import type { KeyMetaCache } from './read/key-meta-cache.js';
+import type { ReadBudget } from './read/read-budget.js';
+import type { ReadValidator } from './read/read-validator.js';
+import type { ScanLimiter } from './scan/scan-limiter.js';
 import type { KeyRef, NodeStateHooks, ShardState } from './types.js';
 
 /** Node-wide accounting for the overlay: changes that are applied but not yet flushed. */

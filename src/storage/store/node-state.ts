@@ -19,32 +19,35 @@ import {
 import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { BatchWriter, type PrefixCounter } from './batch-writer.js';
-import { SplitChildren } from './births.js';
+import type { StoreContext } from './context.js';
 import { type Overlay, reportCorruption } from './context.js';
-import { BucketCounters } from './counts.js';
-import { SpanGc } from './dead-pieces.js';
-import { decodeDescriptor, encodeDescriptor } from './descriptor-codec.js';
-import type { SealedShard } from './flush-part.js';
-import { Flusher, flushedPositions, flusherOptions, putNodeRecord } from './flusher.js';
-import { CollectionGc } from './graves.js';
-import { openIncoming, readIncomingCounts } from './incoming-snapshot.js';
-import { NODE_RECORDS, nodeKey } from './keys.js';
+import { BucketCounters } from './counters.js';
+import { decodeDescriptor, encodeDescriptor } from './encoding/descriptor.js';
+import { NODE_RECORDS, nodeKey } from './encoding/keys.js';
+import { ClearedKeyGc } from './gc/cleared-key-gc.js';
+import { CollectionGc } from './gc/collection-gc.js';
+import { ReaderTracker } from './gc/reader-tracker.js';
+import { Reclaimer } from './gc/reclaimer.js';
+import { SpanGc } from './gc/span-gc.js';
 import { type OpenedStore, readNodeRecords } from './open.js';
-import { ReaderTracker } from './open-views.js';
-import { openOutgoing } from './outgoing-snapshot.js';
-import { fullSpan, spansOverlap } from './pieces.js';
-import { ReadBudget } from './read-budget.js';
-import { Reclaimer } from './reclaimer.js';
-import { deleteDropped, deleteReplica, ReplicaRegistry } from './replicas.js';
-import { ScanLimiter } from './scan-slots.js';
+import type { SealedShard } from './overlay/flusher.js';
+import { Flusher, flushedPositions, flusherOptions, putNodeRecord } from './overlay/flusher.js';
+import { createKeyCaches } from './read/key-filter.js';
+import { ReadBudget } from './read/read-budget.js';
+import { deleteDropped, deleteReplica, ReplicaRegistry } from './replica-registry.js';
+import { ScanLimiter } from './scan/scan-limiter.js';
 import { type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
-import { ShardStore, type ShardStoreContext } from './shard-rows.js';
-import type { IncomingSnapshot, OutgoingSnapshot } from './snapshot-types.js';
-import { memoryStats, type StoreStats } from './stats.js';
-import { createKeyCaches } from './stored-keys.js';
-import type { NodeState, NodeStateHooks, ShardState } from './types.js';
-import { wrapHooks } from './watched-hooks.js';
-import { ClearedKeyGc } from './wipes.js';
+import { ShardStore, type ShardStoreContext } from './shard-store.js';
+import { openIncoming, readIncomingCounts } from './snapshot/incoming.js';
+import { openOutgoing } from './snapshot/outgoing.js';
+import { fullSpan, spansOverlap } from './spans.js';
+import type {
+  IncomingSnapshot,
+  NodeState,
+  NodeStateHooks,
+  OutgoingSnapshot,
+  ShardState,
+} from './types.js';
 
 export interface NodeStateOptions {
   readonly store: OrderedStore;
@@ -411,5 +414,109 @@ class StoreBackedState implements OpenedNodeState {
       })
       .finally(() => this.backgroundTasks.delete(running));
     this.backgroundTasks.add(running);
+  }
+}
+
+/**
+ * Wraps the hooks so that `onFatal` fires at most once, and so that corruption found before the
+ * replicas start is remembered in `corrupt`.
+ */
+function wrapHooks(hooks: NodeStateHooks, corrupt: Map<GroupId, string>): NodeStateHooks {
+  let fatalReported = false;
+  return {
+    onFlushed: (groups) => hooks.onFlushed(groups),
+    onDrained: () => hooks.onDrained(),
+    onCorrupt(group, reason) {
+      if (!corrupt.has(group)) corrupt.set(group, reason);
+      hooks.onCorrupt(group, reason);
+    },
+    onFatal(error) {
+      if (fatalReported) return;
+      fatalReported = true;
+      hooks.onFatal(error);
+    },
+  };
+}
+
+/** Store statistics for node status, metrics and tests. */
+export interface StoreStats {
+  readonly flushes: number;
+  readonly batches: number;
+  readonly activeBytes: number;
+  readonly flushingBytes: number;
+  /** Number of dirty or pinned keys. */
+  readonly recordsInMemory: number;
+  readonly metaCacheEntries: number;
+  /** Generations of collections whose elements are still to be deleted. */
+  readonly pendingGcMarkers: number;
+  /** Blocking reads of elements that were not prefetched, since startup. */
+  readonly syncElementReads: number;
+}
+
+export function memoryStats(
+  { overlay, metaCache }: StoreContext,
+  shards: Iterable<ShardStore>,
+): Omit<StoreStats, 'flushes' | 'batches' | 'pendingGcMarkers'> {
+  let recordsInMemory = 0;
+  let syncElementReads = 0;
+  for (const shard of shards) {
+    recordsInMemory += shard.recordsInMemory;
+    syncElementReads += shard.elementOverlay.syncReads;
+  }
+  return {
+    activeBytes: overlay.activeBytes,
+    flushingBytes: overlay.flushingBytes,
+    recordsInMemory,
+    metaCacheEntries: metaCache.size,
+    syncElementReads,
+  };
+}
+
+interface SplitChildrenDeps {
+  readonly context: () => ShardStoreContext;
+  readonly hasReplica: (group: GroupId) => boolean;
+  readonly register: (shard: ShardStore) => void;
+  readonly remove: (spans: readonly Span[]) => Promise<void>;
+  readonly runInBackground: (work: () => Promise<void>) => void;
+}
+
+/**
+ * Creates the local state of split children.
+ *
+ * A child is created only if it was announced with `expect` after its WAL was initialized, so a
+ * descriptor never becomes durable before its log. If the child already has state here or has been
+ * removed, the split only shrinks the parent.
+ */
+class SplitChildren {
+  private readonly deps: SplitChildrenDeps;
+  private readonly expected = new Set<GroupId>();
+
+  constructor(deps: SplitChildrenDeps) {
+    this.deps = deps;
+  }
+
+  expect(group: GroupId): void {
+    this.expected.add(group);
+  }
+
+  /** Creates the child's empty store, or returns null if this node must not create it. */
+  createSplitChild(child: Descriptor, salt: number): ShardStore | null {
+    const { context, hasReplica, register } = this.deps;
+    if (!this.expected.delete(child.shard) || hasReplica(child.shard)) return null;
+    const shard = new ShardStore(context(), child, new BucketCounters(), true, salt);
+    register(shard);
+    return shard;
+  }
+
+  /** Called after the buckets have been transferred. Without a child, their spans are deleted. */
+  onSplit(child: ShardStore | null, spans: readonly Span[]): void {
+    const { context, remove, runInBackground } = this.deps;
+    if (child === null) {
+      runInBackground(() => remove(spans));
+      return;
+    }
+    child.markChanged(0);
+    context().onSpansChanged(child);
+    context().onCleared(child);
   }
 }

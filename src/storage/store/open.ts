@@ -9,10 +9,10 @@ import { getUint56 } from '../../common/integers.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import { type BatchNumbers, decodeBatchNumbers } from './batch-writer.js';
-import { type BucketCounters, decodeCounts } from './counts.js';
-import { decodeDescriptor } from './descriptor-codec.js';
-import { ALL_PREFIXES, decodeNodeKey, NODE_RECORDS, prefixOfKey } from './keys.js';
-import { decodeRecord } from './row-codec.js';
+import { type BucketCounters, decodeCounts } from './counters.js';
+import { decodeDescriptor } from './encoding/descriptor.js';
+import { ALL_PREFIXES, decodeNodeKey, NODE_RECORDS, prefixOfKey } from './encoding/keys.js';
+import { decodeRecord } from './encoding/records.js';
 
 export interface OpenedStore {
   readonly replicas: readonly {

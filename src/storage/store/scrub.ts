@@ -8,10 +8,10 @@ import { RkvError } from '../../common/errors.js';
 import type { GroupId } from '../../common/ids.js';
 import type { BucketRange, Descriptor, Span } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import { RecordVerifier } from './auditor.js';
 import { reportCorruption, type StoreContext } from './context.js';
-import { type BucketCounters, bucketOfCount } from './counts.js';
-import { readReplica, spanPages } from './outgoing-snapshot.js';
+import { type BucketCounters, bucketOfCount } from './counters.js';
+import { readReplica, spanPages } from './snapshot/outgoing.js';
+import { RecordVerifier } from './verifier.js';
 
 /** Approximate amount of data read under one store snapshot. */
 const STEP_BYTES = 256 * 1024;

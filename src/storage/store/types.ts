@@ -10,8 +10,6 @@ import type {
   Term,
 } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
-import type { CollectionStats } from './collection-stats.js';
-import type { IncomingSnapshot, OutgoingSnapshot } from './snapshot-types.js';
 
 /**
  * The tables within a bucket:
@@ -311,4 +309,52 @@ export interface NodeStateHooks {
   onDrained(): void;
   /** A record failed verification. The replica must be quarantined. */
   onCorrupt(group: GroupId, reason: string): void;
+}
+
+/**
+ * Totals over a collection's elements. The store maintains all fields except `nextElementExpiry`.
+ */
+export interface CollectionStats {
+  readonly records: number;
+  /** Total size of element names and payloads. */
+  readonly bytes: number;
+  /** Sum of the elements' CRCs modulo 2^52. */
+  readonly digest: number;
+  /** Lower bound on the elements' expiry times, or null if none expires. */
+  readonly nextElementExpiry: EpochMs | null;
+  /** Set after a rename: the key under which the elements are still stored. */
+  readonly origin?: OriginKey;
+}
+
+/** The key that a renamed collection was created under. Always in the same bucket. */
+export interface OriginKey {
+  readonly database: number;
+  readonly key: ByteKey;
+}
+
+/** Sent after the last chunk so that the receiver can verify the snapshot. */
+export interface SnapshotSummary {
+  readonly chunks: number;
+  readonly records: number;
+  /** Sum of all record CRCs modulo 2^52. */
+  readonly digest: number;
+  /** Last-removal revisions, from `BucketCounters.encodeRemovals`. */
+  readonly removals: Uint8Array;
+}
+
+export interface OutgoingSnapshot {
+  readonly descriptor: Descriptor;
+  readonly chunks: AsyncIterable<Uint8Array>;
+  /** Valid when `chunks` has ended. */
+  summary(): SnapshotSummary;
+  close(): Promise<void>;
+}
+
+export interface IncomingSnapshot {
+  readonly storagePrefix: StoragePrefix;
+  /** Resolves when ready for the next chunk. An error may surface only on the following call. */
+  chunk(bytes: Uint8Array): Promise<void>;
+  /** Verifies the totals, makes the data durable, and returns the descriptor to install. */
+  finish(summary: SnapshotSummary): Promise<Descriptor>;
+  abort(): Promise<void>;
 }

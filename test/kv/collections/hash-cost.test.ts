@@ -6,7 +6,7 @@ import { createStateMachine } from '../../../src/kv/state-machine.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { prefixOfKey } from '../../../src/storage/store/keys.js';
+import { prefixOfKey } from '../../../src/storage/store/encoding/keys.js';
 import { descriptorOf, openState } from '../../storage/store/helpers.js';
 import { descriptorWith } from '../../support/descriptor.js';
 import { command, outcome, session, show } from '../driver.js';

@@ -7,7 +7,7 @@ import { createStateMachine, type ShardStateMachine } from '../../../src/kv/stat
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { TABLE_CODES } from '../../../src/storage/store/keys.js';
+import { TABLE_CODES } from '../../../src/storage/store/encoding/keys.js';
 import type { OpenedNodeState } from '../../../src/storage/store/node-state.js';
 import { rowsOf, until } from '../../storage/store/collection-helpers.js';
 import { descriptorOf, GROUP, mortal, openState } from '../../storage/store/helpers.js';

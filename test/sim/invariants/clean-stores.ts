@@ -19,7 +19,7 @@ import {
   decodeElement,
   elementNameOffset,
   generationName,
-} from '../../../src/storage/store/element-codec.js';
+} from '../../../src/storage/store/encoding/elements.js';
 import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
@@ -28,12 +28,12 @@ import {
   TABLE_CODES,
   TABLE_PREFIX_BYTES,
   tableOfKey,
-} from '../../../src/storage/store/keys.js';
+} from '../../../src/storage/store/encoding/keys.js';
 import {
   decodeKeyMeta,
   earliestExpiry,
   keyRecordValue,
-} from '../../../src/storage/store/row-codec.js';
+} from '../../../src/storage/store/encoding/records.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 /** GC must finish within this time once the load stops. */

@@ -3,8 +3,8 @@
  * batches delete the elements, and the last one deletes the marker.
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
-import { TABLE_CODES, TABLE_PREFIX_BYTES } from '../../../src/storage/store/keys.js';
-import { ShardStore } from '../../../src/storage/store/shard-rows.js';
+import { TABLE_CODES, TABLE_PREFIX_BYTES } from '../../../src/storage/store/encoding/keys.js';
+import { ShardStore } from '../../../src/storage/store/shard-store.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import type { Coverage } from '../coverage.js';
 import type { Change } from '../model-store/versioned-map.js';

@@ -4,15 +4,17 @@ import { toByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision, StoragePrefix } from '../../../src/common/ids.js';
 import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../../src/common/integers.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
-import type { CollectionStats } from '../../../src/storage/store/collection-stats.js';
-import { BucketCounters, decodeCounts } from '../../../src/storage/store/counts.js';
-import { decodeDescriptor, encodeDescriptor } from '../../../src/storage/store/descriptor-codec.js';
+import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
+import {
+  decodeDescriptor,
+  encodeDescriptor,
+} from '../../../src/storage/store/encoding/descriptor.js';
 import {
   bucketStart,
   dataKey,
   decodeExpiryKey,
   expiryKey,
-} from '../../../src/storage/store/keys.js';
+} from '../../../src/storage/store/encoding/keys.js';
 import {
   dataKeyLength,
   decodeKeyMeta,
@@ -21,7 +23,8 @@ import {
   encodeRecord,
   keyRecordValue,
   statsLength,
-} from '../../../src/storage/store/row-codec.js';
+} from '../../../src/storage/store/encoding/records.js';
+import type { CollectionStats } from '../../../src/storage/store/types.js';
 import { descriptorOf } from './helpers.js';
 
 const space = (n: number): StoragePrefix => n as StoragePrefix;

@@ -3,7 +3,7 @@ import { fromByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import { logIndex, revision, term } from '../../../src/common/ids.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { prefixOfKey, tableOfKey } from '../../../src/storage/store/keys.js';
+import { prefixOfKey, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { placeOf } from './helpers.js';
 

@@ -8,7 +8,7 @@ import { describe, expect, it } from 'vitest';
 import { revision } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { TABLE_CODES } from '../../../src/storage/store/keys.js';
+import { TABLE_CODES } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { change, read, rowsOf, until } from './collection-helpers.js';
 import { del, descriptorOf, GROUP, mortal, openShard, openState, placeOf, put } from './helpers.js';

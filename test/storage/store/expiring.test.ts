@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { BucketCounters, decodeCounts } from '../../../src/storage/store/counts.js';
+import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { applied } from './collection-helpers.js';
 import { del, descriptorOf, GROUP, openState, put } from './helpers.js';

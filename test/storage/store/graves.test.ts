@@ -12,7 +12,7 @@ import { replicaId } from '../../../src/common/ids.js';
 import { openLevelStore } from '../../../src/storage/engine/level-store.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
+import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import { change, read, rowsOf, until } from './collection-helpers.js';
 import { damage, del, GROUP, openShard, openState, placeOf, put } from './helpers.js';
 

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { KeyMetaCache, SLOT_BYTES } from '../../../src/storage/store/header-table.js';
+import { KeyMetaCache, SLOT_BYTES } from '../../../src/storage/store/read/key-meta-cache.js';
 import type { KeyMeta, KeyRef, ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
 

@@ -12,7 +12,7 @@ import {
   prefixOfKey,
   TABLE_CODES,
   tableOfKey,
-} from '../../../src/storage/store/keys.js';
+} from '../../../src/storage/store/encoding/keys.js';
 import {
   damage,
   GROUP,

@@ -5,7 +5,7 @@ import {
   commonIndexedPrefix,
   isDelimiter,
   MAX_INDEXED_PREFIXES,
-} from '../../../src/storage/store/key-parts.js';
+} from '../../../src/storage/store/read/key-prefixes.js';
 
 const ALPHABET = ['\0', '/', ':', ';', 'a'];
 const every = (length: number): string[] =>

@@ -8,7 +8,7 @@ import { type GroupId, groupId, type Revision, revision } from '../../../src/com
 import { createSplitRequest, planSplit } from '../../../src/common/shard/split.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore, StoreIterator } from '../../../src/storage/engine/ordered-store.js';
-import { ReadValidator } from '../../../src/storage/store/freshness.js';
+import { ReadValidator } from '../../../src/storage/store/read/read-validator.js';
 import type { PrefetchRequest, ShardState } from '../../../src/storage/store/types.js';
 import { applied, COLLECTION, change } from './collection-helpers.js';
 import { descriptorOf, GROUP, newHead, openState, placeOf, put } from './helpers.js';

@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { logIndex, revision, term } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { SLOT_BYTES } from '../../../src/storage/store/header-table.js';
+import { SLOT_BYTES } from '../../../src/storage/store/read/key-meta-cache.js';
 import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
 import {
   del,

@@ -10,7 +10,7 @@ import { createPrng } from '../../../src/common/prng.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { TABLE_CODES } from '../../../src/storage/store/keys.js';
+import { TABLE_CODES } from '../../../src/storage/store/encoding/keys.js';
 import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
 import { createModelDisk, type ModelDisk } from '../../sim/model-store/model-disk.js';
 import { change, read, rowsOf, until } from './collection-helpers.js';

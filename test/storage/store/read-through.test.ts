@@ -1,6 +1,6 @@
 /** A read of one key that memory does not have: straight from the store, and nothing stays. */
 import { describe, expect, it } from 'vitest';
-import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
+import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { damage, del, openShard, placeOf, put } from './helpers.js';
 

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreIterator } from '../../../src/storage/engine/ordered-store.js';
-import { PrefixReader } from '../../../src/storage/store/run-reader.js';
+import { PrefixReader } from '../../../src/storage/store/scan/prefix-reader.js';
 
 const bytes = (...values: number[]): Buffer => Buffer.from(values);
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/ids.js';
-import { ScanLimiter } from '../../../src/storage/store/scan-slots.js';
+import { ScanLimiter } from '../../../src/storage/store/scan/scan-limiter.js';
 import { openShard, put, scanAll } from './helpers.js';
 
 /** Pages that end by hand, and what became of each. */

@@ -3,7 +3,7 @@ import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
+import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import { damage, descriptorOf, GROUP, openShard, openState, put } from './helpers.js';
 
 /** A store that counts the snapshots taken of it. */

@@ -11,9 +11,8 @@ import {
   prefixOfKey,
   TABLE_CODES,
   tableOfKey,
-} from '../../../src/storage/store/keys.js';
-import type { OutgoingSnapshot } from '../../../src/storage/store/snapshot-types.js';
-import type { NodeState } from '../../../src/storage/store/types.js';
+} from '../../../src/storage/store/encoding/keys.js';
+import type { NodeState, OutgoingSnapshot } from '../../../src/storage/store/types.js';
 import {
   damage,
   del,

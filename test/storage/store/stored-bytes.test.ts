@@ -1,7 +1,7 @@
 /** What MEMORY USAGE says is what the rows of the key really come to. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { storedBytes } from '../../../src/storage/store/stored-bytes.js';
+import { storedBytes } from '../../../src/storage/store/encoding/stored-bytes.js';
 import type { KeyMeta } from '../../../src/storage/store/types.js';
 import { change } from './collection-helpers.js';
 import { openShard, placeOf, put } from './helpers.js';

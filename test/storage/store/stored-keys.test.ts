@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { replicaId, storagePrefix } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { MAX_INDEXED_PREFIXES } from '../../../src/storage/store/key-parts.js';
-import { dataKey, recordKey } from '../../../src/storage/store/keys.js';
-import { KeyFilter } from '../../../src/storage/store/stored-keys.js';
+import { dataKey, recordKey } from '../../../src/storage/store/encoding/keys.js';
+import { KeyFilter } from '../../../src/storage/store/read/key-filter.js';
+import { MAX_INDEXED_PREFIXES } from '../../../src/storage/store/read/key-prefixes.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
 

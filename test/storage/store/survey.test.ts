@@ -3,7 +3,7 @@ import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreRange } from '../../../src/storage/engine/ordered-store.js';
-import { bucketOfKey } from '../../../src/storage/store/keys.js';
+import { bucketOfKey } from '../../../src/storage/store/encoding/keys.js';
 import { del, GROUP, openShard, openState, put, rowsBySpace } from './helpers.js';
 
 const MIB = 1024 * 1024;

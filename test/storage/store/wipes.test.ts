@@ -6,8 +6,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Revision, revision } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { BucketCounters, decodeCounts } from '../../../src/storage/store/counts.js';
-import { TABLE_CODES, tableOfKey } from '../../../src/storage/store/keys.js';
+import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
+import { TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { change, read, rowsOf } from './collection-helpers.js';
 import {

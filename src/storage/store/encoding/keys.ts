@@ -1,0 +1,180 @@
+/**
+ * Store key layout: `storage prefix u32 | bucket u16 | table u8 | …`, which keeps each bucket
+ * contiguous. Storage prefix 0 holds node-level records: `0 | kind u8 | number u64`.
+ */
+import type { ByteKey } from '../../../common/bytes.js';
+import type { StoragePrefix } from '../../../common/ids.js';
+import { getUint32, getUint64, putUint32, putUint64 } from '../../../common/integers.js';
+import { BUCKETS } from '../../../common/shard/slot.js';
+import type { Table } from '../types.js';
+
+/** Table codes are ASCII letters, to keep key dumps readable. See `Table`. */
+export const TABLE_CODES = {
+  b: 0x62,
+  c: 0x63,
+  d: 0x64,
+  h: 0x68,
+  l: 0x6c,
+  m: 0x6d,
+  s: 0x73,
+  x: 0x78,
+} as const satisfies Record<Table, number>;
+
+export const STORAGE_PREFIX_BYTES = 4;
+/** storage prefix, bucket, table */
+export const TABLE_PREFIX_BYTES = 7;
+/** storage prefix, bucket, table, database */
+export const DATA_KEY_HEADER_BYTES = 8;
+
+const EXPIRY_KEY_BYTES = TABLE_PREFIX_BYTES + 8 + 1;
+
+export function putTablePrefix(
+  to: Uint8Array,
+  storagePrefix: StoragePrefix,
+  bucket: number,
+  code: number,
+): void {
+  putUint32(to, 0, storagePrefix);
+  to[4] = bucket >>> 8;
+  to[5] = bucket;
+  to[6] = code;
+}
+
+/** Writes the store key for a user key to the start of `to`, which must be large enough. */
+export function putDataKey(
+  to: Buffer,
+  storagePrefix: StoragePrefix,
+  bucket: number,
+  database: number,
+  key: ByteKey,
+): void {
+  putTablePrefix(to, storagePrefix, bucket, TABLE_CODES.d);
+  to[TABLE_PREFIX_BYTES] = database;
+  to.write(key, DATA_KEY_HEADER_BYTES, 'latin1');
+}
+
+export function dataKey(
+  storagePrefix: StoragePrefix,
+  bucket: number,
+  database: number,
+  key: ByteKey,
+): Buffer {
+  const bytes = Buffer.allocUnsafe(DATA_KEY_HEADER_BYTES + key.length);
+  putDataKey(bytes, storagePrefix, bucket, database, key);
+  return bytes;
+}
+
+export const expiryKeyLength = (key: ByteKey): number => EXPIRY_KEY_BYTES + key.length;
+
+/** The key of an expiry index record. Sorts by expiry time within a bucket. */
+export function expiryKey(
+  storagePrefix: StoragePrefix,
+  bucket: number,
+  expiresAt: number,
+  database: number,
+  key: ByteKey,
+): Buffer {
+  const bytes = Buffer.allocUnsafe(expiryKeyLength(key));
+  putTablePrefix(bytes, storagePrefix, bucket, TABLE_CODES.x);
+  putUint64(bytes, TABLE_PREFIX_BYTES, expiresAt);
+  bytes[TABLE_PREFIX_BYTES + 8] = database;
+  bytes.write(key, EXPIRY_KEY_BYTES, 'latin1');
+  return bytes;
+}
+
+export interface ExpiryKey {
+  readonly expiresAt: number;
+  readonly database: number;
+  readonly key: ByteKey;
+}
+
+/** Decodes a key of table `x`. */
+export function decodeExpiryKey(bytes: Buffer): ExpiryKey {
+  return {
+    expiresAt: getUint64(bytes, TABLE_PREFIX_BYTES),
+    database: bytes[TABLE_PREFIX_BYTES + 8] as number,
+    key: bytes.toString('latin1', EXPIRY_KEY_BYTES),
+  };
+}
+
+export function recordKey(
+  storagePrefix: StoragePrefix,
+  bucket: number,
+  table: Table,
+  key: ByteKey,
+): Buffer {
+  const bytes = Buffer.allocUnsafe(recordKeyLength(key));
+  putRecordKey(bytes, storagePrefix, bucket, table, key);
+  return bytes;
+}
+
+export const recordKeyLength = (key: ByteKey): number => TABLE_PREFIX_BYTES + key.length;
+
+export function putRecordKey(
+  bytes: Buffer,
+  storagePrefix: StoragePrefix,
+  bucket: number,
+  table: Table,
+  key: ByteKey,
+): void {
+  putTablePrefix(bytes, storagePrefix, bucket, TABLE_CODES[table]);
+  bytes.write(key, TABLE_PREFIX_BYTES, 'latin1');
+}
+
+/** The first possible key of a table. Pass `code + 1` for its exclusive end. */
+export function tableStart(storagePrefix: StoragePrefix, bucket: number, code: number): Buffer {
+  const bytes = Buffer.allocUnsafe(TABLE_PREFIX_BYTES);
+  putTablePrefix(bytes, storagePrefix, bucket, code);
+  return bytes;
+}
+
+/** The first possible key of a bucket. Bucket 256 gives the end of the storage prefix. */
+export function bucketStart(storagePrefix: StoragePrefix, bucket: number): Buffer {
+  const bytes = Buffer.allocUnsafe(6);
+  putUint32(bytes, 0, storagePrefix);
+  bytes[4] = bucket >>> 8;
+  bytes[5] = bucket;
+  return bytes;
+}
+
+/** The key range that holds all replica data. */
+export const ALL_PREFIXES = {
+  gte: bucketStart(1 as StoragePrefix, 0),
+  lt: bucketStart(0xffff_ffff as StoragePrefix, BUCKETS),
+};
+
+export const prefixOfKey = (key: Uint8Array): number => getUint32(key, 0);
+export const bucketOfKey = (key: Uint8Array): number =>
+  ((key[4] as number) << 8) | (key[5] as number);
+export const tableOfKey = (key: Uint8Array): number => key[6] as number;
+
+/** Kinds of node-level records. */
+export const NODE_RECORDS = {
+  /** Sequence number of a synced batch. */
+  batch: 0x62,
+  /** Counters of a snapshot that is fully received but not installed, by storage prefix. */
+  incoming: 0x69,
+  /** The next storage prefix to allocate. Stored under number 0. */
+  nextPrefix: 0x6e,
+  /** Counts and digests of a replica, by group. */
+  counts: 0x70,
+  /** Descriptor of a replica, by group. */
+  replica: 0x72,
+} as const;
+
+const NODE_KEY_BYTES = STORAGE_PREFIX_BYTES + 1 + 8;
+
+export function nodeKey(kind: number, number: number): Buffer {
+  const bytes = Buffer.alloc(NODE_KEY_BYTES);
+  bytes[STORAGE_PREFIX_BYTES] = kind;
+  putUint64(bytes, STORAGE_PREFIX_BYTES + 1, number);
+  return bytes;
+}
+
+export function decodeNodeKey(key: Uint8Array): { kind: number; number: number } | null {
+  if (key.length !== NODE_KEY_BYTES) return null;
+  return {
+    kind: key[STORAGE_PREFIX_BYTES] as number,
+    number: getUint64(key, STORAGE_PREFIX_BYTES + 1),
+  };
+}

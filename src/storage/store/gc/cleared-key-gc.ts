@@ -1,0 +1,163 @@
+/**
+ * Deletes the keys removed by FLUSHDB and FLUSHALL in the background.
+ *
+ * Applying the command only records a revision watermark per bucket and database
+ * (`BucketCounters.cleared`). This module deletes the stored keys at or below it through the
+ * overlay, one slice per flush, which also removes their expiry records and elements. The watermark
+ * is dropped last, so GC resumes after a crash.
+ */
+
+import { asBuffer, type ByteKey } from '../../../common/bytes.js';
+import { yieldToEventLoop } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
+import { reportCorruption } from '../context.js';
+import { DATA_KEY_HEADER_BYTES, dataKey } from '../encoding/keys.js';
+import { decodeKeyMeta } from '../encoding/records.js';
+import { CachedKey } from '../overlay/cached-records.js';
+import type { ShardStore } from '../shard-store.js';
+
+const SLICE_RECORDS = 2000;
+const READ_AHEAD_BYTES = 256 * 1024;
+
+export interface ClearedKeyGcDeps {
+  readonly flush: () => Promise<void>;
+  /** True during shutdown. GC resumes after the next start. */
+  readonly stopped: () => boolean;
+  readonly runInBackground: (work: () => Promise<void>) => void;
+  /** Overrides the number of records per slice. */
+  readonly sliceRecords: number | undefined;
+}
+
+export class ClearedKeyGc {
+  private readonly deps: ClearedKeyGcDeps;
+  private readonly running = new Map<ShardStore, Promise<void>>();
+
+  constructor(deps: ClearedKeyGcDeps) {
+    this.deps = deps;
+  }
+
+  /** Starts GC in the background if the shard has any watermarks. */
+  schedule(shard: ShardStore): void {
+    if (shard.counters.cleared.size === 0 || this.running.has(shard)) return;
+    this.deps.runInBackground(() => this.clean(shard));
+  }
+
+  /** Resolves when all of the shard's cleared keys are deleted and flushed, or GC is stopped. */
+  async clean(shard: ShardStore): Promise<void> {
+    const running = this.running.get(shard) ?? this.begin(shard);
+    await running;
+    if (shard.counters.cleared.size > 0 && !this.shouldStop(shard)) await this.clean(shard);
+  }
+
+  /**
+   * Waits until no cleared keys are stored, so that a snapshot matches its counters. Rejects with
+   * `NOT_READY` during shutdown.
+   */
+  async drain(current: () => ShardStore | undefined): Promise<void> {
+    for (;;) {
+      const shard = current();
+      if (shard === undefined || shard.counters.cleared.size === 0) return;
+      if (this.deps.stopped()) throw new RkvError('NOT_READY', 'the node is stopping');
+      await this.clean(shard);
+      await this.deps.flush();
+    }
+  }
+
+  private begin(shard: ShardStore): Promise<void> {
+    const work = this.run(shard).finally(() => this.running.delete(shard));
+    this.running.set(shard, work);
+    return work;
+  }
+
+  private shouldStop(shard: ShardStore): boolean {
+    return shard.detached || this.deps.stopped();
+  }
+
+  private async run(shard: ShardStore): Promise<void> {
+    // Wait until the FLUSHDB entry has been fully applied.
+    await yieldToEventLoop(shard.context.clock);
+    for (const [index, revision] of [...shard.counters.cleared]) {
+      const done = await this.cleanBucket(shard, index >>> 8, index & 0xff);
+      if (!done) return;
+      shard.counters.markPurged(index, revision);
+      shard.markChanged(0);
+    }
+    await this.deps.flush();
+  }
+
+  /** Deletes the cleared keys of one bucket and database. Returns false if interrupted. */
+  private async cleanBucket(shard: ShardStore, bucket: number, database: number): Promise<boolean> {
+    let from: ByteKey = '';
+    for (;;) {
+      if (this.shouldStop(shard)) return false;
+      // The bucket has moved to another shard, along with its watermark.
+      if (shard.prefixForBucket(bucket) === 0) return true;
+      const next = await this.cleanSlice(shard, bucket, database, from);
+      if (next === from) continue;
+      await this.deps.flush();
+      if (next === null) return true;
+      from = next;
+    }
+  }
+
+  /**
+   * Returns the next slice's start key, null at the end, or `from` if the slice must be retried.
+   */
+  private async cleanSlice(
+    shard: ShardStore,
+    bucket: number,
+    database: number,
+    from: ByteKey,
+  ): Promise<ByteKey | null> {
+    const { store } = shard.context;
+    const { version } = shard.readValidator;
+    const storagePrefix = shard.prefixForBucket(bucket);
+    const keyPrefix = dataKey(storagePrefix, bucket, database, '');
+    const end = Buffer.from(keyPrefix);
+    // Database numbers are below 255, so this cannot overflow.
+    end[end.length - 1] = database + 1;
+    const iterator = store.iterate({
+      gte: dataKey(storagePrefix, bucket, database, from),
+      lt: end,
+      readAheadBytes: READ_AHEAD_BYTES,
+    });
+    try {
+      const pairs = await iterator.next(this.deps.sliceRecords ?? SLICE_RECORDS);
+      // The shard was detached or lost the bucket during the read.
+      if (shard.detached || shard.prefixForBucket(bucket) === 0) return null;
+      // A flush completed during the read, so the records may be stale.
+      if (!shard.readValidator.isValid(version)) return from;
+      for (const [raw, stored] of pairs) this.cleanRecord(shard, bucket, database, raw, stored);
+      const last = pairs.at(-1);
+      return last === undefined ? null : `${userKey(last[0])}\0`;
+    } finally {
+      await iterator.close();
+    }
+  }
+
+  private cleanRecord(
+    shard: ShardStore,
+    bucket: number,
+    database: number,
+    raw: Uint8Array,
+    stored: Uint8Array,
+  ): void {
+    const ref = { bucket, database, key: userKey(raw) };
+    // A cached key is either newer than the watermark or already deleted.
+    if (shard.lookup(ref) !== undefined) return;
+    const meta = decodeKeyMeta(raw, stored);
+    // Skipping the record would resurrect the key once the watermark is dropped.
+    if (meta === null) {
+      const reason = `checksum mismatch in key ${JSON.stringify(ref.key)} of bucket ${bucket}`;
+      throw reportCorruption(shard.context, shard.descriptor.shard, reason);
+    }
+    if (!shard.counters.isCleared(bucket, database, meta.revision)) return;
+    const cachedKey = new CachedKey(ref);
+    cachedKey.initFromStore(meta);
+    shard.cache(cachedKey);
+    shard.deleteCleared(cachedKey);
+  }
+}
+
+const userKey = (key: Uint8Array): ByteKey =>
+  asBuffer(key).toString('latin1', DATA_KEY_HEADER_BYTES);

@@ -1,0 +1,177 @@
+/**
+ * Deletes the elements of deleted collections in the background.
+ *
+ * The flush that deletes a collection's key writes a GC marker to table `b` in the same batch.
+ * Elements are then deleted in slices, and the marker with the last slice, so GC resumes after a
+ * crash. Not replicated: each node collects at its own pace.
+ */
+import { asBuffer } from '../../../common/bytes.js';
+import type { StoragePrefix } from '../../../common/ids.js';
+import type { OrderedStore, StoreBatch } from '../../engine/ordered-store.js';
+import type { BatchWriter } from '../batch-writer.js';
+import { generationEnd, generationPrefix } from '../encoding/elements.js';
+import { recordKey } from '../encoding/keys.js';
+import type { GcMarker } from '../overlay/cached-records.js';
+import { PrefixReader } from '../scan/prefix-reader.js';
+import { storedRecords } from '../scan/table-scan.js';
+import type { ShardStore } from '../shard-store.js';
+import { iterateShard, ownedBuckets } from '../spans.js';
+
+const SLICE_RECORDS = 1000;
+const PAGE_SIZE = 64;
+const READ_AHEAD_BYTES = 256 * 1024;
+const ZERO = Buffer.alloc(1);
+/** Limits the markers sorted at once, to avoid blocking the event loop. */
+const MAX_SORT_BATCH = 8192;
+
+interface PendingMarker extends GcMarker {
+  /** The key at which the next slice starts, or null for the first slice. */
+  from: Buffer | null;
+}
+
+export interface CollectionGcDeps {
+  readonly store: OrderedStore;
+  readonly writer: BatchWriter;
+  /** False if no shard owns the bucket, in which case `SpanGc` deletes all of it. */
+  readonly isOwned: (storagePrefix: StoragePrefix, bucket: number) => boolean;
+  /** True during shutdown. GC resumes after the next start. */
+  readonly stopped: () => boolean;
+  readonly runInBackground: (work: () => Promise<void>) => void;
+  /** Overrides the number of records per slice. */
+  readonly sliceRecords: number | undefined;
+  /** Called when GC stops running. */
+  readonly onIdle: () => void;
+}
+
+export class CollectionGc {
+  private readonly deps: CollectionGcDeps;
+  private queue: PendingMarker[] = [];
+  /** Length of the sorted prefix of `queue`. */
+  private sortedCount = 0;
+  private running = false;
+
+  constructor(deps: CollectionGcDeps) {
+    this.deps = deps;
+  }
+
+  get size(): number {
+    return this.queue.length;
+  }
+
+  /** Queues markers that are durable. */
+  add(markers: readonly GcMarker[]): void {
+    if (markers.length === 0) return;
+    for (const marker of markers) this.queue.push({ ...marker, from: null });
+    if (this.running) return;
+    this.running = true;
+    this.deps.runInBackground(async () => {
+      try {
+        await this.clean();
+      } finally {
+        this.running = false;
+      }
+    });
+  }
+
+  /** Queues the stored markers of a replica that was just opened or has gained buckets. */
+  loadMarkers(shard: ShardStore): void {
+    this.deps.runInBackground(async () => {
+      if (this.deps.stopped()) return;
+      const found: GcMarker[] = [];
+      const snapshot = this.deps.store.snapshot();
+      const iterator = iterateShard(shard.descriptor, snapshot, {});
+      const reader = new PrefixReader(iterator, PAGE_SIZE);
+      try {
+        for (const bucket of ownedBuckets(shard.descriptor)) {
+          // If the bucket has left the shard, its new owner loads the markers.
+          const storagePrefix = shard.prefixForBucket(bucket);
+          if (storagePrefix === 0) continue;
+          const records = await storedRecords(shard, reader, 'b', bucket);
+          for (const name of records.keys()) found.push({ storagePrefix, bucket, name });
+        }
+      } finally {
+        await iterator.close();
+        await snapshot.close();
+      }
+      this.add(found);
+    });
+  }
+
+  private async clean(): Promise<void> {
+    const { writer, stopped } = this.deps;
+    while (this.queue.length > 0 && !stopped()) {
+      await writer.write((batch) => this.fillSlice(batch));
+    }
+    this.deps.onIdle();
+  }
+
+  /** Fills one batch of deletes. Runs inside the writer's queue, after all earlier flushes. */
+  private async fillSlice(batch: StoreBatch): Promise<void> {
+    let remaining = this.deps.sliceRecords ?? SLICE_RECORDS;
+    let done = 0;
+    if (this.sortedCount === 0) this.sortNext();
+    for (const marker of this.queue) {
+      if (remaining <= 0 || done === this.sortedCount) break;
+      if (this.deps.isOwned(marker.storagePrefix, marker.bucket)) {
+        const records = await this.deleteElements(batch, marker, remaining);
+        remaining -= records + 1;
+        if (marker.from !== null) break;
+      }
+      done++;
+    }
+    this.queue = this.queue.slice(done);
+    this.sortedCount -= done;
+  }
+
+  /**
+   * At the end of a generation, LevelDB's iterator advances to the next live record. Collecting in
+   * key order keeps it from scanning the tombstones of generations deleted earlier.
+   */
+  private sortNext(): void {
+    const next = this.queue.slice(0, MAX_SORT_BATCH).sort(inStoreOrder);
+    this.queue.splice(0, next.length, ...next);
+    this.sortedCount = next.length;
+  }
+
+  /** Deletes up to `count` elements. If fewer remain, also deletes the marker and resets `from`. */
+  private async deleteElements(
+    batch: StoreBatch,
+    marker: PendingMarker,
+    count: number,
+  ): Promise<number> {
+    const { storagePrefix, bucket, name } = marker;
+    const prefix = generationPrefix(storagePrefix, bucket, name);
+    const iterator = this.deps.store.iterate({
+      gte: marker.from ?? prefix,
+      lt: generationEnd(prefix),
+      readAheadBytes: READ_AHEAD_BYTES,
+    });
+    try {
+      let records = 0;
+      let last: Buffer | null = null;
+      // `next` may return fewer records than requested.
+      while (records < count) {
+        const pairs = await iterator.next(count - records);
+        if (pairs.length === 0) break;
+        for (const [key] of pairs) batch.del(key);
+        records += pairs.length;
+        last = asBuffer((pairs.at(-1) as (typeof pairs)[number])[0]);
+      }
+      if (records < count) {
+        marker.from = null;
+        batch.del(recordKey(storagePrefix, bucket, 'b', name));
+      } else if (last !== null) {
+        marker.from = Buffer.concat([last, ZERO]);
+      }
+      return records;
+    } finally {
+      await iterator.close();
+    }
+  }
+}
+
+function inStoreOrder(a: GcMarker, b: GcMarker): number {
+  if (a.storagePrefix !== b.storagePrefix) return a.storagePrefix - b.storagePrefix;
+  if (a.bucket !== b.bucket) return a.bucket - b.bucket;
+  return a.name < b.name ? -1 : 1;
+}

@@ -1,0 +1,166 @@
+/**
+ * Deletes spans that no descriptor refers to: the data of dropped or replaced replicas and of
+ * aborted snapshots. Uses small batches so that flushes are not delayed.
+ */
+import { asBuffer } from '../../../common/bytes.js';
+import type { StoragePrefix } from '../../../common/ids.js';
+import { contains, type Span } from '../../../common/shard/descriptor.js';
+import type { OrderedStore, StoreRange } from '../../engine/ordered-store.js';
+import type { BatchWriter } from '../batch-writer.js';
+import {
+  ALL_PREFIXES,
+  bucketOfKey,
+  bucketStart,
+  decodeNodeKey,
+  NODE_RECORDS,
+  nodeKey,
+  prefixOfKey,
+} from '../encoding/keys.js';
+
+const SLICE_RECORDS = 1000;
+const READ_AHEAD_BYTES = 256 * 1024;
+
+export interface SpanGcDeps {
+  readonly store: OrderedStore;
+  readonly writer: BatchWriter;
+  /** The spans currently in use, which must not be deleted. */
+  readonly liveSpans: () => readonly Span[];
+  /** Makes the current descriptors durable. */
+  readonly flush: () => Promise<void>;
+  /** True during shutdown. The sweep after the next start finishes the work. */
+  readonly stopped: () => boolean;
+  /** Reports the bytes deleted under a storage prefix. */
+  readonly onRemoved: (storagePrefix: StoragePrefix, bytes: number) => void;
+}
+
+export class SpanGc {
+  private readonly deps: SpanGcDeps;
+
+  constructor(deps: SpanGcDeps) {
+    this.deps = deps;
+  }
+
+  /**
+   * Deletes these spans, except for buckets that are in use. Flushes first so that no descriptor on
+   * disk refers to them: after a crash, a parent whose split was not flushed would replay its log
+   * against this data.
+   */
+  async remove(spans: readonly Span[]): Promise<void> {
+    await this.deps.flush();
+    for (const { storagePrefix, range } of spans) {
+      const from = bucketStart(storagePrefix, range.first);
+      await this.removeBetween(from, bucketStart(storagePrefix, range.last + 1));
+    }
+  }
+
+  /** Deletes all unreferenced spans. Runs once after startup. */
+  async sweep(): Promise<void> {
+    // Spans that are released during the sweep are left to `remove`.
+    const excluded = this.deps.liveSpans();
+    await this.deps.flush();
+    await this.removeIncoming();
+    if (this.deps.stopped()) return;
+    await this.removeBetween(ALL_PREFIXES.gte, ALL_PREFIXES.lt, excluded);
+  }
+
+  /**
+   * Deletes the completion records of snapshots that were received but not logged in the WAL before
+   * the process ended. This must precede deleting their data, so that a partial snapshot never
+   * looks complete.
+   */
+  private removeIncoming(): Promise<void> {
+    const { store, writer, liveSpans } = this.deps;
+    const range = {
+      gte: nodeKey(NODE_RECORDS.incoming, 0),
+      lt: nodeKey(NODE_RECORDS.incoming + 1, 0),
+    };
+    return writer.write(async (batch) => {
+      const iterator = store.iterate(range);
+      try {
+        for (;;) {
+          const pairs = await iterator.next(SLICE_RECORDS);
+          if (pairs.length === 0) return;
+          const prefixes = new Set<number>(liveSpans().map(({ storagePrefix }) => storagePrefix));
+          for (const [key] of pairs) {
+            const found = decodeNodeKey(key);
+            if (found !== null && !prefixes.has(found.number)) batch.del(key);
+          }
+        }
+      } finally {
+        await iterator.close();
+      }
+    });
+  }
+
+  private async removeBetween(
+    from: Buffer,
+    to: Buffer,
+    excluded: readonly Span[] = [],
+  ): Promise<void> {
+    const removed = new Map<StoragePrefix, number>();
+    let cursor = from;
+    for (;;) {
+      const found = await this.firstNonEmptyBucket(cursor, to);
+      if (this.deps.stopped()) return;
+      if (found === null) break;
+      const bytes = await this.removeBucket(found.storagePrefix, found.bucket, excluded);
+      removed.set(found.storagePrefix, (removed.get(found.storagePrefix) ?? 0) + bytes);
+      cursor = bucketStart(found.storagePrefix, found.bucket + 1);
+    }
+    for (const [storagePrefix, bytes] of removed) this.deps.onRemoved(storagePrefix, bytes);
+  }
+
+  /** Returns the number of bytes deleted. */
+  private async removeBucket(
+    storagePrefix: StoragePrefix,
+    bucket: number,
+    excluded: readonly Span[],
+  ): Promise<number> {
+    const range = {
+      gte: bucketStart(storagePrefix, bucket),
+      lt: bucketStart(storagePrefix, bucket + 1),
+    };
+    const coversBucket = (span: Span): boolean =>
+      span.storagePrefix === storagePrefix && contains(span.range, bucket);
+    let removed = 0;
+    for (;;) {
+      if (this.deps.stopped()) return removed;
+      if (excluded.some(coversBucket) || this.deps.liveSpans().some(coversBucket)) return removed;
+      const bytes = await this.removeSlice(range);
+      if (bytes === 0) return removed;
+      removed += bytes;
+    }
+  }
+
+  /** Deletes one batch of records. Returns their size in bytes, or 0 if the range is empty. */
+  private async removeSlice(range: StoreRange): Promise<number> {
+    const { store, writer } = this.deps;
+    let bytes = 0;
+    await writer.write(async (batch) => {
+      // Read inside the writer's queue, after any flush that could still write to this range.
+      const iterator = store.iterate({ ...range, readAheadBytes: READ_AHEAD_BYTES });
+      try {
+        const pairs = await iterator.next(SLICE_RECORDS);
+        for (const [key, value] of pairs) {
+          batch.del(key);
+          bytes += key.length + value.length;
+        }
+      } finally {
+        await iterator.close();
+      }
+    });
+    return bytes;
+  }
+
+  private async firstNonEmptyBucket(from: Buffer, to: Buffer) {
+    const iterator = this.deps.store.iterate({ gte: from, lt: to });
+    try {
+      const [pair] = await iterator.next(1);
+      if (pair === undefined) return null;
+      const key = asBuffer(pair[0]);
+      return { storagePrefix: prefixOfKey(key) as StoragePrefix, bucket: bucketOfKey(key) };
+    } finally {
+      await iterator.close();
+    }
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * The overlay for auxiliary tables, which have no read cache: sessions, cluster metadata and GC
+ * markers. Records are encoded at flush time, so one that is put and deleted in between costs only
+ * a map entry. Cluster metadata records are checksummed immediately because the digest covers them.
+ */
+import { assert } from '../../../common/assert.js';
+import type { ByteKey } from '../../../common/bytes.js';
+import type { StoragePrefix } from '../../../common/ids.js';
+import type { StoreBatch } from '../../engine/ordered-store.js';
+import type { Overlay } from '../context.js';
+import type { BucketCounters } from '../counters.js';
+import { putRecordKey, recordKey, recordKeyLength, TABLE_CODES } from '../encoding/keys.js';
+import { crcOfStored, encodeRecord, fillRecord, recordLength } from '../encoding/records.js';
+import type { TableRecord } from '../scan/table-scan.js';
+import type { Table } from '../types.js';
+import { AuxRecord, CANCELED } from './cached-records.js';
+
+const RECORD_OVERHEAD_BYTES = 120;
+
+const tableIndex = (table: Table, bucket: number): number => (bucket << 8) | TABLE_CODES[table];
+/** Placeholder for computing CRCs, which exclude the storage prefix. */
+const NO_PREFIX = 0 as StoragePrefix;
+
+export class AuxOverlay {
+  private readonly overlay: Overlay;
+  private readonly counts: BucketCounters;
+  private readonly maps = new Map<number, Map<ByteKey, AuxRecord>>();
+  /** CRCs of live cluster metadata records, to subtract from the digest when they change. */
+  private readonly metaCrcs = new Map<string, number>();
+  dirty: AuxRecord[] = [];
+  flushing: AuxRecord[] = [];
+
+  constructor(overlay: Overlay, counts: BucketCounters) {
+    this.overlay = overlay;
+    this.counts = counts;
+  }
+
+  put(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
+    assert(
+      table !== 'd' && table !== 'x',
+      'user keys and the expiry index must be written through putKey',
+    );
+    const map = this.getOrCreateMap(table, bucket);
+    let record = map.get(key);
+    if (!record) {
+      record = new AuxRecord(table, bucket, key, isNew);
+      map.set(key, record);
+    }
+    this.change(record, value);
+    if (table === 'm') this.updateMetadataDigest(record, value);
+  }
+
+  delete(table: Table, bucket: number, key: ByteKey): void {
+    const map = this.getOrCreateMap(table, bucket);
+    let record = map.get(key);
+    if (
+      record?.isNew &&
+      record.dirtyInFlush === this.overlay.nextFlush &&
+      record.batchedInFlush === 0 &&
+      !record.frozen
+    ) {
+      map.delete(key);
+      record.dirtyInFlush = CANCELED;
+      this.overlay.activeBytes -= RECORD_OVERHEAD_BYTES + key.length + (record.value?.length ?? 0);
+    } else {
+      if (!record) {
+        record = new AuxRecord(table, bucket, key, false);
+        map.set(key, record);
+      }
+      this.change(record, null);
+    }
+    if (table === 'm') this.updateMetadataDigest(record, null);
+  }
+
+  /** The unflushed changes to one table and bucket. A null value is a deletion. */
+  dirtyStates(table: Table, bucket: number): { key: ByteKey; value: Uint8Array | null }[] {
+    const records = this.maps.get(tableIndex(table, bucket));
+    return records ? [...records.values()].map(({ key, value }) => ({ key, value })) : [];
+  }
+
+  /** Moves the records of `firstBucket` and above to `to`, or discards them if `to` is null. */
+  transferTo(to: AuxOverlay | null, firstBucket: number): void {
+    for (const [index, records] of this.maps) {
+      if (index >>> 8 < firstBucket) continue;
+      this.maps.delete(index);
+      to?.maps.set(index, records);
+    }
+    if (to !== null)
+      to.dirty = to.dirty.concat(this.dirty.filter(({ bucket }) => bucket >= firstBucket));
+    this.dirty = this.dirty.filter(({ bucket }) => bucket < firstBucket);
+  }
+
+  /** Hands the pending changes to a flush that is starting. */
+  seal(): AuxRecord[] {
+    this.flushing = this.dirty;
+    this.dirty = [];
+    return this.flushing;
+  }
+
+  /** Puts the state as of the flush's start into the batch; returns its bytes. */
+  writeTo(
+    record: AuxRecord,
+    flush: number,
+    storagePrefix: StoragePrefix,
+    batch: StoreBatch,
+  ): number {
+    if (record.dirtyInFlush === CANCELED) return 0;
+    const value = record.frozen ? record.frozen.value : record.value;
+    const wasFresh = record.isNew;
+    record.frozen = null;
+    record.batchedInFlush = flush;
+    record.isNew = false;
+    if (value !== null) {
+      // One buffer and one CRC for key and value.
+      const keyLength = recordKeyLength(record.key);
+      const encoded = Buffer.allocUnsafe(keyLength + recordLength(value.length));
+      putRecordKey(encoded, storagePrefix, record.bucket, record.table, record.key);
+      fillRecord(encoded, keyLength, value);
+      batch.put(encoded.subarray(0, keyLength), encoded.subarray(keyLength));
+      return encoded.length;
+    }
+    if (wasFresh) return 0;
+    const key = recordKey(storagePrefix, record.bucket, record.table, record.key);
+    batch.del(key);
+    return key.length;
+  }
+
+  /** Evicts a record after a flush, unless it has changed again. */
+  release(record: AuxRecord, flush: number): void {
+    if (record.dirtyInFlush !== flush) return;
+    record.dirtyInFlush = 0;
+    this.maps.get(tableIndex(record.table, record.bucket))?.delete(record.key);
+  }
+
+  private change(record: AuxRecord, value: Uint8Array | null): void {
+    const before = record.value?.length ?? 0;
+    if (record.beginChange(this.overlay.nextFlush)) {
+      this.dirty.push(record);
+      this.overlay.activeBytes += RECORD_OVERHEAD_BYTES + record.key.length + (value?.length ?? 0);
+    } else {
+      this.overlay.activeBytes += (value?.length ?? 0) - before;
+    }
+    record.value = value;
+  }
+
+  /** Remembers the CRC of a cluster metadata record read at startup. */
+  trackStoredMetadata({ bucket, key, value }: TableRecord): void {
+    this.metaCrcs.set(metaName(bucket, key), metaCrc(bucket, key, value));
+  }
+
+  private updateMetadataDigest(record: AuxRecord, value: Uint8Array | null): void {
+    const name = metaName(record.bucket, record.key);
+    const old = this.metaCrcs.get(name);
+    if (old !== undefined) this.counts.removeDigest(record.bucket, old);
+    this.metaCrcs.delete(name);
+    if (value === null) return;
+    const crc = metaCrc(record.bucket, record.key, value);
+    this.metaCrcs.set(name, crc);
+    this.counts.addDigest(record.bucket, crc);
+  }
+
+  private getOrCreateMap(table: Table, bucket: number): Map<ByteKey, AuxRecord> {
+    const index = tableIndex(table, bucket);
+    let map = this.maps.get(index);
+    if (!map) {
+      map = new Map();
+      this.maps.set(index, map);
+    }
+    return map;
+  }
+}
+
+const metaName = (bucket: number, key: ByteKey): string => `${bucket}:${key}`;
+
+const metaCrc = (bucket: number, key: ByteKey, value: Uint8Array): number =>
+  crcOfStored(encodeRecord(recordKey(NO_PREFIX, bucket, 'm', key), value));

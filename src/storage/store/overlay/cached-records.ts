@@ -1,0 +1,280 @@
+/**
+ * In-memory records: dirty ones waiting for a flush, and clean ones that are pinned.
+ *
+ * Flushes are numbered. `dirtyInFlush` is the flush that must write a record's latest state (the
+ * running one or the next), or 0 if the record is clean. A flush writes the state as of its start,
+ * so a record that changes before the running flush reaches it first saves that state in `frozen`
+ * (copy-on-write).
+ */
+import type { ByteKey } from '../../../common/bytes.js';
+import type { EpochMs, StoragePrefix } from '../../../common/ids.js';
+import { PROBE_DATABASE } from '../../../common/limits.js';
+import { dataKeyLength, earliestExpiry, keyRecordValue, toKeyRecord } from '../encoding/records.js';
+import type { CollectionStats, KeyMeta, KeyRecord, KeyRef, OriginKey, Table } from '../types.js';
+
+export class CachedKey implements KeyRef {
+  readonly bucket: number;
+  readonly database: number;
+  readonly key: ByteKey;
+  /** Null if the key does not exist. */
+  meta: KeyMeta | null = null;
+  /** The encoded store key, metadata, value and CRC. Set only while dirty. */
+  record: Buffer | null = null;
+  /** The value, if it has been loaded or extracted from `record`. */
+  value: Buffer | null = null;
+  dirtyInFlush = 0;
+  /** The last flush that added this key to its batch. */
+  batchedInFlush = 0;
+  frozen: { readonly meta: KeyMeta | null; readonly record: Buffer | null } | null = null;
+  /** Whether the key is stored, and its indexed expiry, counting batches still being written. */
+  stored = false;
+  storedExpiry: EpochMs | null = null;
+  /** The cached elements of the current generation, and of the one about to replace it. */
+  collection: CachedCollection | null = null;
+  nextCollection: CachedCollection | null = null;
+  /** The last epoch in which the key was pinned. See `Pins`. */
+  pinEpoch = 0;
+
+  constructor(ref: KeyRef) {
+    this.bucket = ref.bucket;
+    this.database = ref.database;
+    this.key = ref.key;
+  }
+
+  /** Initializes a clean key from its stored state. */
+  initFromStore(meta: KeyMeta | null): void {
+    this.meta = meta;
+    this.stored = meta !== null;
+    this.storedExpiry = earliestExpiry(meta);
+  }
+
+  /** Whether `keyRecord` can be served from memory. */
+  hasValue(): boolean {
+    return this.meta === null || this.value !== null || this.record !== null;
+  }
+
+  /** Returns null if the key does not exist, or undefined if its value is not in memory. */
+  keyRecord(): KeyRecord | null | undefined {
+    const { meta } = this;
+    if (meta === null) return null;
+    const value = this.readValue();
+    return value === null ? undefined : toKeyRecord(meta, value);
+  }
+
+  readValue(): Buffer | null {
+    if (this.value === null && this.record !== null) {
+      this.value = keyRecordValue(this.record.subarray(dataKeyLength(this.key.length)));
+    }
+    return this.value;
+  }
+
+  /** Call before a change that `flush` will write. Returns true for the first such change. */
+  beginChange(flush: number): boolean {
+    if (this.dirtyInFlush === flush) return false;
+    if (this.dirtyInFlush !== 0 && this.batchedInFlush !== this.dirtyInFlush) {
+      this.frozen = { meta: this.meta, record: this.record };
+    }
+    this.dirtyInFlush = flush;
+    return true;
+  }
+}
+
+/** A record of an auxiliary table. It is in memory only while dirty. */
+export class AuxRecord {
+  readonly table: Table;
+  readonly bucket: number;
+  readonly key: ByteKey;
+  /** Null if deleted. Held by reference, so the caller must not modify it. */
+  value: Uint8Array | null = null;
+  dirtyInFlush = 0;
+  batchedInFlush = 0;
+  frozen: { readonly value: Uint8Array | null } | null = null;
+  /** True if known not to be stored, so that deleting it before a flush needs no write. */
+  isNew: boolean;
+
+  constructor(table: Table, bucket: number, key: ByteKey, isNew: boolean) {
+    this.table = table;
+    this.bucket = bucket;
+    this.key = key;
+    this.isNew = isNew;
+  }
+
+  beginChange(flush: number): boolean {
+    if (this.dirtyInFlush === flush) return false;
+    if (this.dirtyInFlush !== 0 && this.batchedInFlush !== this.dirtyInFlush) {
+      this.frozen = { value: this.value };
+    }
+    this.dirtyInFlush = flush;
+    return true;
+  }
+}
+
+/** `dirtyInFlush` of a record that was put and deleted between flushes. The flusher skips it. */
+export const CANCELED = -1;
+
+/** Identifies a collection generation to delete. `name` comes from `generationName`. */
+export interface GcMarker {
+  readonly storagePrefix: StoragePrefix;
+  readonly bucket: number;
+  readonly name: ByteKey;
+}
+
+/**
+ * A dirty or pinned collection element. Elements are reached through their `CachedKey`, which is
+ * dirty whenever one of them is, and are evicted with it.
+ */
+export class CachedElement {
+  readonly collection: CachedCollection;
+  readonly name: ByteKey;
+  /** The latest payload, or null if the element does not exist. */
+  value: Buffer | null = null;
+  /** The full payload size if `value` is truncated, otherwise null. */
+  untruncatedSize: number | null = null;
+  crc = 0;
+  /** The encoded record. Set only while dirty. */
+  record: Buffer | null = null;
+  /** This and the following fields have the same meaning as in `CachedKey`. */
+  dirtyInFlush = 0;
+  batchedInFlush = 0;
+  frozen: { readonly record: Buffer | null } | null = null;
+  stored = false;
+  pinEpoch = 0;
+
+  constructor(collection: CachedCollection, name: ByteKey) {
+    this.collection = collection;
+    this.name = name;
+  }
+
+  /** Bytes of the payload. */
+  get size(): number {
+    return this.untruncatedSize ?? this.value?.length ?? 0;
+  }
+
+  /** Call before a change that `flush` will write. Returns true for the first such change. */
+  beginChange(flush: number): boolean {
+    if (this.dirtyInFlush === flush) return false;
+    if (this.dirtyInFlush !== 0 && this.batchedInFlush !== this.dirtyInFlush) {
+      this.frozen = { record: this.record };
+    }
+    this.dirtyInFlush = flush;
+    return true;
+  }
+}
+
+/** One generation of one key's elements. */
+export class CachedCollection {
+  readonly bucket: number;
+  readonly generation: number;
+  /** The generation name, which is independent of the storage prefix. */
+  readonly name: ByteKey;
+  /** The key prefix of the stored elements. */
+  readonly prefix: Buffer;
+  readonly elements = new Map<ByteKey, CachedElement>();
+  /** True if every existing element is in `elements`. */
+  complete: boolean;
+  /** The first flush to write this generation, or 0 if it was loaded from the store. */
+  readonly createdInFlush: number;
+  /** Set after a rename: the key under which the elements are stored. */
+  origin: OriginKey | null;
+  /** The flush that writes this generation's deletion, or 0 while it is live. */
+  deletedInFlush = 0;
+  elementCount: number;
+  bytes: number;
+  digest: number;
+  /** Number of element puts and deletes, used to detect concurrent changes. */
+  changes = 0;
+
+  constructor(init: {
+    readonly bucket: number;
+    readonly generation: number;
+    readonly name: ByteKey;
+    readonly prefix: Buffer;
+    /** Stats from the existing key metadata, or null for a new generation. */
+    readonly stats: CollectionStats | null;
+    readonly nextFlush: number;
+  }) {
+    this.bucket = init.bucket;
+    this.generation = init.generation;
+    this.name = init.name;
+    this.prefix = init.prefix;
+    this.complete = init.stats === null;
+    this.createdInFlush = init.stats === null ? init.nextFlush : 0;
+    this.origin = init.stats?.origin ?? null;
+    this.elementCount = init.stats?.records ?? 0;
+    this.bytes = init.stats?.bytes ?? 0;
+    this.digest = init.stats?.digest ?? 0;
+  }
+
+  stats(nextElementExpiry: CollectionStats['nextElementExpiry']): CollectionStats {
+    const { elementCount: elements, bytes, digest, origin } = this;
+    return origin === null
+      ? { records: elements, bytes, digest, nextElementExpiry }
+      : { records: elements, bytes, digest, nextElementExpiry, origin };
+  }
+
+  evict(element: CachedElement): void {
+    if (this.elements.get(element.name) !== element) return;
+    this.elements.delete(element.name);
+    if (element.value !== null) this.complete = false;
+  }
+}
+
+/** A replica's cached keys, indexed by database and key. The bucket is implied by the key. */
+export class KeyMap {
+  private readonly maps: (Map<ByteKey, CachedKey> | undefined)[] = [];
+  /** The last key accessed. Commands usually look up the same key several times in a row. */
+  private last: CachedKey | undefined;
+
+  get size(): number {
+    let count = 0;
+    for (const map of this.maps) count += map?.size ?? 0;
+    return count;
+  }
+
+  get({ database, key }: KeyRef): CachedKey | undefined {
+    const { last } = this;
+    if (last !== undefined && last.key === key && last.database === database) return last;
+    const cachedKey = this.maps[database]?.get(key);
+    if (cachedKey !== undefined) this.last = cachedKey;
+    return cachedKey;
+  }
+
+  set(cachedKey: CachedKey): void {
+    const { database } = cachedKey;
+    while (this.maps.length <= database) this.maps.push(undefined);
+    const map = this.maps[database] ?? new Map<ByteKey, CachedKey>();
+    this.maps[database] = map;
+    map.set(cachedKey.key, cachedKey);
+    this.last = cachedKey;
+  }
+
+  /** Returns false if the map does not hold this exact object. */
+  delete(cachedKey: CachedKey): boolean {
+    if (this.get(cachedKey) !== cachedKey) return false;
+    this.last = undefined;
+    return this.maps[cachedKey.database]?.delete(cachedKey.key) === true;
+  }
+
+  /** Iterates over one database, or over all user databases if null. */
+  *inDatabase(database: number | null): Generator<CachedKey> {
+    for (const [mapDatabase, map] of this.maps.entries()) {
+      if (
+        map === undefined ||
+        (database === null ? mapDatabase === PROBE_DATABASE : mapDatabase !== database)
+      )
+        continue;
+      yield* map.values();
+    }
+  }
+
+  /** Removes and returns the keys in `bucket` and above. */
+  removeFromBucket(bucket: number): CachedKey[] {
+    const removed: CachedKey[] = [];
+    for (const map of this.maps) {
+      for (const cachedKey of map?.values() ?? [])
+        if (cachedKey.bucket >= bucket) removed.push(cachedKey);
+    }
+    for (const cachedKey of removed) this.delete(cachedKey);
+    return removed;
+  }
+}

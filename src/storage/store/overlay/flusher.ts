@@ -1,0 +1,339 @@
+/**
+ * Writes the overlay to the store. One flush runs at a time, triggered by size or age, and writes
+ * all changed shards in one synced batch. It yields to the event loop while filling the batch.
+ *
+ * A flush always starts between two log entries, so it persists an exact prefix of the apply order.
+ */
+import { type Timer, yieldToEventLoop } from '../../../common/clock.js';
+import type { GroupId, LogIndex, StoragePrefix, Term } from '../../../common/ids.js';
+import type { BatchWriter, CountingBatch } from '../batch-writer.js';
+import type { Overlay, StoreContext } from '../context.js';
+import { encodeDescriptor } from '../encoding/descriptor.js';
+import { dataKey, expiryKey, NODE_RECORDS, nodeKey } from '../encoding/keys.js';
+import { dataKeyLength, earliestExpiry, encodeRecord } from '../encoding/records.js';
+import { deleteReplica } from '../replica-registry.js';
+import type { ShardStore } from '../shard-store.js';
+import type { AuxRecord, CachedElement, CachedKey, GcMarker } from './cached-records.js';
+import { writeElement } from './element-overlay.js';
+
+export interface FlusherOptions {
+  readonly flushBytes: number;
+  readonly flushAgeMs: number;
+  readonly saturateBytes: number;
+}
+
+const MIB = 1024 * 1024;
+
+export const flusherOptions = (overrides: Partial<FlusherOptions>): FlusherOptions => ({
+  flushBytes: overrides.flushBytes ?? 4 * MIB,
+  flushAgeMs: overrides.flushAgeMs ?? 1000,
+  saturateBytes: overrides.saturateBytes ?? 16 * MIB,
+});
+
+/** Maximum time that a flush blocks the event loop before yielding. */
+const SLICE_MS = 1;
+const RECORDS_PER_CLOCK_CHECK = 32;
+const EMPTY_PAYLOAD = Buffer.alloc(0);
+
+export class Flusher {
+  private readonly options: FlusherOptions;
+  private readonly context: () => StoreContext;
+  private readonly writer: BatchWriter;
+  private readonly overlay: Overlay;
+  private readonly shards: () => Iterable<ShardStore>;
+  private readonly onFlushed: (sealedShards: readonly SealedShard[]) => void;
+  private running: Promise<void> | null = null;
+  private next: Promise<void> | null = null;
+  private timer: Timer | null = null;
+  private scheduled = false;
+  private wasSaturated = false;
+  private closed = false;
+  flushes = 0;
+
+  constructor(deps: {
+    readonly options: FlusherOptions;
+    readonly context: () => StoreContext;
+    readonly writer: BatchWriter;
+    readonly overlay: Overlay;
+    readonly shards: () => Iterable<ShardStore>;
+    readonly onFlushed: (sealedShards: readonly SealedShard[]) => void;
+  }) {
+    this.options = deps.options;
+    this.context = deps.context;
+    this.writer = deps.writer;
+    this.overlay = deps.overlay;
+    this.shards = deps.shards;
+    this.onFlushed = deps.onFlushed;
+  }
+
+  /** Back-pressure: while true, apply must wait for `onDrained`. */
+  get saturated(): boolean {
+    const full = this.running !== null && this.overlay.activeBytes >= this.options.saturateBytes;
+    if (full) this.wasSaturated = true;
+    return full;
+  }
+
+  /** Schedules a flush. Called on every change, so it must be cheap. */
+  onDirty(): void {
+    if (this.scheduled || this.closed) return;
+    const { clock } = this.context();
+    if (this.overlay.activeBytes >= this.options.flushBytes) {
+      this.scheduled = true;
+      // Defer, because a log entry is being applied.
+      clock.defer(() => this.flushInBackground());
+    } else if (this.timer === null) {
+      this.timer = clock.after(this.options.flushAgeMs, () => this.flushInBackground());
+    }
+  }
+
+  /** Resolves when everything applied so far is durable. */
+  flush(): Promise<void> {
+    const { failure } = this.writer;
+    if (failure) return Promise.reject(failure.error);
+    if (!this.isDirty()) return this.running ?? Promise.resolve();
+    if (this.running === null) return this.start();
+    // Wait for the release phase too: cached records track only one running flush.
+    this.next ??= this.running.then(() => {
+      this.next = null;
+      return this.flush();
+    });
+    return this.next;
+  }
+
+  close(): void {
+    this.closed = true;
+    this.timer?.cancel();
+    this.timer = null;
+  }
+
+  private isDirty(): boolean {
+    for (const shard of this.shards()) if (shard.changed) return true;
+    return false;
+  }
+
+  private flushInBackground(): void {
+    this.scheduled = false;
+    this.timer?.cancel();
+    this.timer = null;
+    // The writer has already reported any failure through `onFatal`.
+    if (!this.closed) this.flush().catch(() => undefined);
+  }
+
+  private start(): Promise<void> {
+    const run = this.run().finally(() => {
+      if (this.running === run) this.running = null;
+    });
+    this.running = run;
+    return run;
+  }
+
+  private async run(): Promise<void> {
+    let sealedShards: SealedShard[] = [];
+    let flush = 0;
+    await this.writer.write(async (batch) => {
+      flush = this.overlay.nextFlush;
+      sealedShards = this.seal();
+      await this.fill(sealedShards, flush, batch);
+    });
+    for (const shard of this.shards()) shard.readValidator.onWritten(flush);
+    this.flushes++;
+    this.onFlushed(sealedShards);
+    await this.release(sealedShards, flush);
+    this.overlay.flushingBytes = 0;
+    this.finishRun();
+  }
+
+  /** Atomically captures the changes of all shards. */
+  private seal(): SealedShard[] {
+    const sealedShards: SealedShard[] = [];
+    for (const shard of this.shards()) if (shard.changed) sealedShards.push(sealShard(shard));
+    this.overlay.nextFlush++;
+    this.overlay.flushingBytes = this.overlay.activeBytes;
+    this.overlay.activeBytes = 0;
+    this.timer?.cancel();
+    this.timer = null;
+    return sealedShards;
+  }
+
+  private async fill(
+    sealedShards: readonly SealedShard[],
+    flush: number,
+    batch: CountingBatch,
+  ): Promise<void> {
+    for (const sealed of sealedShards) {
+      const { shard } = sealed;
+      // Write the shard even if it has been detached since sealing: a split or merge may have given
+      // its records to another shard. Obsolete data is deleted by a later batch.
+      const job = { shard, flush, batch, prefixes: sealed.prefixes };
+      await this.forEachYielding(sealed.keys, job, writeKey);
+      await this.forEachYielding(sealed.aux, job, writeAux);
+      await this.forEachYielding(sealed.elements, job, writeCachedElement);
+      const group = shard.descriptor.shard;
+      putNodeRecord(batch, NODE_RECORDS.replica, group, sealed.descriptor);
+      if (sealed.counts !== null) putNodeRecord(batch, NODE_RECORDS.counts, group, sealed.counts);
+      for (const source of sealed.mergedSources) deleteReplica(batch, source);
+    }
+  }
+
+  private async release(sealedShards: readonly SealedShard[], flush: number): Promise<void> {
+    for (const { shard, prefixes, keys, aux, elements } of sealedShards) {
+      const job = { shard, flush, prefixes };
+      await this.forEachYielding(keys, job, releaseKey);
+      await this.forEachYielding(aux, job, releaseAux);
+      await this.forEachYielding(elements, job, releaseElement);
+      shard.flushingKeys = [];
+      shard.aux.flushing = [];
+    }
+  }
+
+  /**
+   * Calls `work` for each item, yielding periodically. Pass a top-level function: V8 would have to
+   * optimize a new closure on every flush.
+   */
+  private async forEachYielding<Item, Job>(
+    items: readonly Item[],
+    job: Job,
+    work: (job: Job, item: Item) => void,
+  ): Promise<void> {
+    const { clock } = this.context();
+    let until = clock.monotonic() + SLICE_MS;
+    for (let index = 0; index < items.length; index++) {
+      work(job, items[index] as Item);
+      if (
+        index % RECORDS_PER_CLOCK_CHECK === RECORDS_PER_CLOCK_CHECK - 1 &&
+        clock.monotonic() >= until
+      ) {
+        await yieldToEventLoop(clock);
+        until = clock.monotonic() + SLICE_MS;
+      }
+    }
+  }
+
+  private finishRun(): void {
+    this.running = null;
+    if (this.next === null && this.isDirty()) this.onDirty();
+    if (this.wasSaturated) {
+      this.wasSaturated = false;
+      this.context().hooks.onDrained();
+    }
+  }
+}
+
+export function putNodeRecord(
+  batch: CountingBatch,
+  kind: number,
+  number: number,
+  payload: Uint8Array,
+): void {
+  const key = nodeKey(kind, number);
+  batch.put(key, encodeRecord(key, payload));
+}
+
+interface ReleaseJob {
+  readonly shard: ShardStore;
+  readonly flush: number;
+  /** Storage prefix of each bucket when the flush started. */
+  readonly prefixes: Uint32Array;
+}
+
+interface WriteJob extends ReleaseJob {
+  readonly batch: CountingBatch;
+}
+
+/** The bucket's current owner, which a split or merge may have changed during the flush. */
+function findOwner({ shard, prefixes }: ReleaseJob, bucket: number): ShardStore {
+  const storagePrefix = prefixes[bucket] as StoragePrefix;
+  if (shard.prefixForBucket(bucket) === storagePrefix) return shard;
+  return shard.context.findOwner(storagePrefix, bucket) ?? shard;
+}
+
+const writeAux = ({ shard, flush, batch, prefixes }: WriteJob, item: AuxRecord): void => {
+  shard.aux.writeTo(item, flush, prefixes[item.bucket] as StoragePrefix, batch);
+};
+const writeCachedElement = ({ flush, batch }: WriteJob, item: CachedElement): void =>
+  writeElement(item, flush, batch);
+const releaseKey = (job: ReleaseJob, item: CachedKey): void =>
+  findOwner(job, item.bucket).releaseKey(item, job.flush);
+const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
+  findOwner(job, item.bucket).aux.release(item, job.flush);
+const releaseElement = (job: ReleaseJob, item: CachedElement): void =>
+  findOwner(job, item.collection.bucket).elementOverlay.release(item, job.flush);
+
+/** Writes a key's state as of the start of the flush, and updates the expiry index. */
+function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
+  const { meta, record } = item.frozen ?? item;
+  item.frozen = null;
+  item.batchedInFlush = flush;
+  const { bucket, database, key } = item;
+  const storagePrefix = prefixes[bucket] as StoragePrefix;
+  const expiresAt = earliestExpiry(meta);
+  if (record !== null) {
+    const keyLength = dataKeyLength(key.length);
+    batch.put(record.subarray(0, keyLength), record.subarray(keyLength));
+  } else if (item.stored) {
+    batch.del(dataKey(storagePrefix, bucket, database, key));
+  }
+  if (item.storedExpiry !== expiresAt) {
+    if (item.storedExpiry !== null) {
+      batch.del(expiryKey(storagePrefix, bucket, item.storedExpiry, database, key));
+    }
+    if (expiresAt !== null) {
+      const indexKey = expiryKey(storagePrefix, bucket, expiresAt, database, key);
+      batch.put(indexKey, encodeRecord(indexKey, EMPTY_PAYLOAD));
+    }
+  }
+  item.stored = record !== null;
+  item.storedExpiry = expiresAt;
+}
+
+/** Durable applied position of every group that a flush wrote. */
+export const flushedPositions = (
+  sealedShards: readonly SealedShard[],
+): readonly { group: GroupId; index: LogIndex; term: Term }[] =>
+  sealedShards
+    .filter(({ shard }) => !shard.detached)
+    .map(({ shard, index, term }) => ({ group: shard.descriptor.shard, index, term }));
+
+/** What one flush writes for one replica, as of the flush's start. */
+export interface SealedShard {
+  readonly shard: ShardStore;
+  /** Storage prefix of each bucket. */
+  readonly prefixes: Uint32Array;
+  readonly keys: readonly CachedKey[];
+  readonly aux: readonly AuxRecord[];
+  readonly elements: readonly CachedElement[];
+  /** GC markers that this flush makes durable. */
+  readonly gcMarkers: readonly GcMarker[];
+  readonly descriptor: Buffer;
+  /** Encoded counters, or null if unchanged. */
+  readonly counts: Buffer | null;
+  /** Replicas merged into this one, whose descriptors this flush deletes. */
+  readonly mergedSources: readonly GroupId[];
+  readonly index: LogIndex;
+  readonly term: Term;
+}
+
+/** Captures a shard's pending changes for a flush. Must run between log entries. */
+export function sealShard(shard: ShardStore): SealedShard {
+  for (const collect of shard.beforeSealHooks) collect();
+  const { descriptor, counters, mergedSources } = shard;
+  const writeCounts = counters.changed || shard.unwritten;
+  shard.readValidator.onSealed(shard.context.overlay.nextFlush);
+  shard.flushingKeys = shard.dirtyKeys;
+  shard.dirtyKeys = [];
+  shard.changed = false;
+  shard.unwritten = false;
+  shard.mergedSources = [];
+  return {
+    shard,
+    prefixes: shard.prefixes,
+    keys: shard.flushingKeys,
+    aux: shard.aux.seal(),
+    ...shard.elementOverlay.seal(),
+    descriptor: encodeDescriptor(descriptor),
+    counts: writeCounts ? counters.encode() : null,
+    mergedSources,
+    index: descriptor.applied.index,
+    term: descriptor.applied.term,
+  };
+}

@@ -1,0 +1,109 @@
+/**
+ * A Bloom filter over stored keys and their prefixes. It lets the first write of a key skip the
+ * store read, and lets scans skip buckets. A false negative would corrupt counters, digests and
+ * scan results.
+ *
+ * There are no false negatives because the batch writer adds every key before writing it, nothing
+ * is ever removed, and the filter is trusted only for:
+ *
+ * 1. storage prefixes allocated by this process, and
+ * 2. buckets that the scrubber has fully read under one store snapshot. Any key missing from that
+ *   snapshot was written by this process.
+ */
+import type { Span } from '../../../common/shard/descriptor.js';
+import { BUCKETS } from '../../../common/shard/slot.js';
+import {
+  bucketOfKey,
+  DATA_KEY_HEADER_BYTES,
+  prefixOfKey,
+  TABLE_CODES,
+  tableOfKey,
+} from '../encoding/keys.js';
+import { KeyMetaCache, mix } from './key-meta-cache.js';
+import { indexedPrefixLengths } from './key-prefixes.js';
+
+/**
+ * The filter gets an eighth of the cache budget: it needs 16 bits per key, the metadata cache 448.
+ */
+const FILTER_BUDGET_DIVISOR = 8;
+const DEFAULT_BYTES = 16 * 1024 * 1024;
+const TWO_32 = 2 ** 32;
+
+export class KeyFilter {
+  private readonly words: Uint32Array;
+  private readonly firstNewPrefix: number;
+  /** For storage prefixes that predate this process, one flag per fully scanned bucket. */
+  private readonly scannedBuckets = new Map<number, Uint8Array>();
+  /** Set by `hash`: the index of the word that its bit mask applies to. */
+  private wordIndex = 0;
+
+  /** @param firstNewPrefix - This storage prefix and all higher ones must be empty. */
+  constructor(limitBytes: number, firstNewPrefix: number) {
+    this.words = new Uint32Array(Math.max(1, Math.floor(limitBytes / 4)));
+    this.firstNewPrefix = firstNewPrefix;
+  }
+
+  /** Adds a store key. Keys outside table `d` are ignored. */
+  add(key: Uint8Array): void {
+    if (tableOfKey(key) !== TABLE_CODES.d) return;
+    for (const length of indexedPrefixLengths(key, DATA_KEY_HEADER_BYTES))
+      this.setBits(key, length);
+    this.setBits(key, key.length);
+  }
+
+  /**
+   * Returns false only if the key is not stored. If `key` is an indexed prefix, false also means
+   * that no stored key starts with it.
+   */
+  mayContain(key: Uint8Array): boolean {
+    const bits = this.hash(key, key.length);
+    if (((this.words[this.wordIndex] as number) & bits) === bits) return true;
+    return !this.covers(prefixOfKey(key), bucketOfKey(key));
+  }
+
+  /** Declares that every key of this span in a store snapshot has been added. */
+  markScanned({ storagePrefix, range }: Span): void {
+    if (storagePrefix >= this.firstNewPrefix) return;
+    const buckets = this.scannedBuckets.get(storagePrefix) ?? new Uint8Array(BUCKETS);
+    this.scannedBuckets.set(storagePrefix, buckets.fill(1, range.first, range.last + 1));
+  }
+
+  private covers(storagePrefix: number, bucket: number): boolean {
+    return (
+      storagePrefix >= this.firstNewPrefix || this.scannedBuckets.get(storagePrefix)?.[bucket] === 1
+    );
+  }
+
+  private setBits(key: Uint8Array, length: number): void {
+    const bits = this.hash(key, length);
+    this.words[this.wordIndex] = (this.words[this.wordIndex] as number) | bits;
+  }
+
+  /**
+   * Hashes the first `length` bytes to at most four bits of one word, for a single memory access.
+   */
+  private hash(key: Uint8Array, length: number): number {
+    let a = length;
+    let b = 0;
+    for (let i = 0; i < length; i++) {
+      a = Math.imul(a ^ (key[i] as number), 0x9e3779b1);
+      b = Math.imul((b << 5) | (b >>> 27), 0x85ebca77) + (key[i] as number);
+    }
+    this.wordIndex = Math.floor(((mix(a ^ (b >>> 16)) >>> 0) / TWO_32) * this.words.length);
+    const bits = mix(b ^ (a >>> 16));
+    return (1 << bits) | (1 << (bits >>> 5)) | (1 << (bits >>> 10)) | (1 << (bits >>> 15));
+  }
+}
+
+/** Divides one memory budget between the key metadata cache and the key filter. */
+export function createKeyCaches(
+  { headerCacheBytes, hashSeed }: { readonly headerCacheBytes?: number; readonly hashSeed: number },
+  nextPrefix: number,
+): { readonly metaCache: KeyMetaCache; readonly keyFilter: KeyFilter } {
+  const bytes = headerCacheBytes ?? DEFAULT_BYTES;
+  const filterBytes = Math.floor(bytes / FILTER_BUDGET_DIVISOR);
+  return {
+    metaCache: new KeyMetaCache(bytes - filterBytes, hashSeed),
+    keyFilter: new KeyFilter(filterBytes, nextPrefix),
+  };
+}

@@ -1,0 +1,483 @@
+/**
+ * Implements `ShardState` for one replica: dirty and pinned records and cached key metadata,
+ * layered over the store. Writes are synchronous and in memory; the next flush persists them
+ * atomically with the descriptor.
+ */
+import { assert, must } from '../../common/assert.js';
+import type { ByteKey } from '../../common/bytes.js';
+import { crc32 } from '../../common/checksum.js';
+import type { EpochMs, GroupId, Revision, StoragePrefix } from '../../common/ids.js';
+import { META_GROUP } from '../../common/ids.js';
+import { putUint56, UINT56_BYTES } from '../../common/integers.js';
+import { type BucketRange, contains, type Descriptor } from '../../common/shard/descriptor.js';
+import type { StoreContext } from './context.js';
+import type { BucketCounters } from './counters.js';
+import { mergeStateFields } from './encoding/descriptor.js';
+import {
+  assertValidKeyRecord,
+  earliestExpiry,
+  encodeKeyRecord,
+  totalBytes,
+  totalDigest,
+} from './encoding/records.js';
+import { ExpiryIndex } from './expiry-index.js';
+import { AuxOverlay } from './overlay/aux-overlay.js';
+import { CachedKey, KeyMap } from './overlay/cached-records.js';
+import { ElementOverlay } from './overlay/element-overlay.js';
+import { Pins } from './overlay/pins.js';
+import { Prefetcher } from './read/prefetcher.js';
+import { ReadValidator } from './read/read-validator.js';
+import { readElementsIfCurrent } from './scan/element-scan.js';
+import { scanShard } from './scan/key-scan.js';
+import { streamTable, type TableRecord } from './scan/table-scan.js';
+import { prefixesByBucket } from './spans.js';
+import type {
+  ElementPage,
+  ElementRange,
+  ExpiredKey,
+  KeyMeta,
+  KeyRecord,
+  KeyRef,
+  NewKeyRecord,
+  PrefetchRequest,
+  ScanPage,
+  ScanRange,
+  ShardState,
+  Table,
+} from './types.js';
+
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+const KEY_OVERHEAD_BYTES = 200;
+const DESCRIPTOR_BYTES = 512;
+
+/** Adds the callbacks through which a shard reaches the node-wide components. */
+export interface ShardStoreContext extends StoreContext {
+  /** Notifies the flusher of a change. */
+  readonly onDirty: () => void;
+  /** Called when the set of buckets owned by a shard changes. */
+  readonly onSpansChanged: (shard: ShardStore) => void;
+  /**
+   * Creates the store of a split child. Returns null if it already exists or must not be created.
+   */
+  readonly createSplitChild: (child: Descriptor, salt: number) => ShardStore | null;
+  /** Called after a split has transferred `spans`. `child` is null if they have no local owner. */
+  readonly onSplit: (child: ShardStore | null, spans: readonly Span[]) => void;
+  /** Unregisters a merge source and returns its store. */
+  readonly detachReplica: (group: GroupId) => ShardStore | undefined;
+  /** Returns the shard that currently owns a bucket under a storage prefix. */
+  readonly findOwner: (storagePrefix: StoragePrefix, bucket: number) => ShardStore | undefined;
+  /** Schedules GC of the keys removed by FLUSHDB. */
+  readonly onCleared: (shard: ShardStore) => void;
+}
+
+export class ShardStore implements ShardState {
+  readonly context: ShardStoreContext;
+  readonly counters: BucketCounters;
+  readonly aux: AuxOverlay;
+  readonly expiryIndex: ExpiryIndex;
+  readonly elementOverlay: ElementOverlay;
+  readonly prefetcher: Prefetcher;
+  readonly pins = new Pins(this);
+  readonly readValidator = new ReadValidator();
+  /** Keys waiting for the next flush. `flushingKeys` belong to the running one. */
+  dirtyKeys: CachedKey[] = [];
+  flushingKeys: CachedKey[] = [];
+  /** True if the next flush must include this shard. */
+  changed = false;
+  /**
+   * True once the replica is dropped, merged away or replaced by a snapshot. Writes are then
+   * invalid.
+   */
+  detached = false;
+  /** True until a flush first includes this replica's descriptor and counters. */
+  unwritten: boolean;
+  private readonly current: Mutable<Descriptor>;
+  readonly beforeSealHooks: (() => void)[] = [];
+  readonly keys = new KeyMap();
+  /** Storage prefix of each bucket, or 0 if not owned. Never modified in place. */
+  prefixes: Uint32Array;
+  /** Namespaces this shard's entries in the key metadata cache. A new salt invalidates them. */
+  private salt: number;
+  /** Replicas merged in since the last flush began. The next flush deletes their descriptors. */
+  mergedSources: GroupId[] = [];
+
+  /** @param salt - A split child passes its parent's salt to inherit the cached key metadata. */
+  constructor(
+    context: ShardStoreContext,
+    descriptor: Descriptor,
+    counts: BucketCounters,
+    unwritten: boolean,
+    salt = context.metaCache.newSalt(),
+  ) {
+    this.context = context;
+    this.current = { ...descriptor };
+    this.counters = counts;
+    this.salt = salt;
+    this.unwritten = unwritten;
+    this.aux = new AuxOverlay(context.overlay, counts);
+    this.expiryIndex = new ExpiryIndex(this);
+    this.elementOverlay = new ElementOverlay(this);
+    this.prefetcher = new Prefetcher(this);
+    this.prefixes = prefixesByBucket(this.current.spans);
+  }
+
+  get descriptor(): Descriptor {
+    return this.current;
+  }
+
+  update(change: Partial<Descriptor>): void {
+    this.assertAlive();
+    this.elementOverlay.assertNoPartialUpdate();
+    Object.assign(this.current, change);
+    if (change.spans !== undefined) {
+      this.prefixes = prefixesByBucket(this.current.spans);
+      // Invalidate cached metadata: buckets may leave, change elsewhere, and come back.
+      this.salt = this.context.metaCache.newSalt();
+      this.readValidator.invalidate();
+      this.context.onSpansChanged(this);
+    }
+    this.markChanged(0);
+  }
+
+  split(parent: Partial<Descriptor>, child: Descriptor): ShardStore | null {
+    this.assertAlive();
+    this.elementOverlay.assertNoPartialUpdate();
+    const childStore = this.context.createSplitChild(child, this.salt);
+    transferBuckets(this, childStore, child.range.first);
+    // Cached metadata stays valid, because bucket and salt together still identify one owner.
+    Object.assign(this.current, parent);
+    this.prefixes = prefixesByBucket(this.current.spans);
+    this.markChanged(0);
+    this.context.onSplit(childStore, child.spans);
+    return childStore;
+  }
+
+  merge(source: GroupId, change: Partial<Descriptor>): void {
+    this.assertAlive();
+    this.elementOverlay.assertNoPartialUpdate();
+    const from = must(
+      this.context.detachReplica(source),
+      `a local replica of merge source ${source}`,
+    );
+    from.elementOverlay.assertNoPartialUpdate();
+    transferBuckets(from, this, 0);
+    from.prefixes = prefixesByBucket([]);
+    this.mergedSources.push(source, ...from.mergedSources);
+    // If both shards have kept the same salt since a split, their cached metadata is still valid.
+    if (from.salt !== this.salt) this.salt = this.context.metaCache.newSalt();
+    Object.assign(this.current, change);
+    this.prefixes = prefixesByBucket(this.current.spans);
+    this.markChanged(0);
+    this.context.onSpansChanged(this);
+    this.context.onCleared(this);
+  }
+
+  meta(ref: KeyRef): KeyMeta | null | undefined {
+    const cachedKey = this.lookup(ref);
+    return cachedKey === undefined ? undefined : cachedKey.meta;
+  }
+
+  keyRecord(ref: KeyRef): KeyRecord | null | undefined {
+    return this.lookup(ref)?.keyRecord();
+  }
+
+  readKeyRecord(ref: KeyRef): KeyRecord | null | undefined {
+    const cachedKey = this.peek(ref);
+    return cachedKey === undefined ? this.prefetcher.read(ref, this.salt) : cachedKey.keyRecord();
+  }
+
+  load(requests: readonly PrefetchRequest[], maxValueBytes?: number): Promise<void> | undefined {
+    return this.prefetcher.load(requests, maxValueBytes);
+  }
+
+  readValue(ref: KeyRef): KeyRecord | null | undefined {
+    const cachedKey = this.peek(ref);
+    return cachedKey === undefined ? undefined : this.prefetcher.readValue(cachedKey);
+  }
+
+  advancePinEpoch(after?: 'read'): void {
+    this.pins.advanceEpoch(after);
+  }
+
+  putKey(ref: KeyRef, input: NewKeyRecord): KeyMeta {
+    assertValidKeyRecord(input);
+    const cachedKey = this.getForUpdate(ref);
+    const stats = this.elementOverlay.prepareStats(cachedKey, input);
+    const { meta, record } = encodeKeyRecord(this.prefixForBucket(ref.bucket), ref, input, stats);
+    const before = this.beginKeyChange(cachedKey);
+    this.elementOverlay.switchGeneration(cachedKey, meta.generation);
+    const { bucket, database, key } = cachedKey;
+    const bytes = key.length + totalBytes(meta);
+    this.counters.add(bucket, database, bytes, totalDigest(meta), meta.expiresAt !== null);
+    cachedKey.meta = meta;
+    cachedKey.record = record;
+    cachedKey.value = null;
+    this.expiryIndex.onPut(cachedKey, earliestExpiry(meta));
+    this.markChanged(record.length - before);
+    return meta;
+  }
+
+  deleteKey(ref: KeyRef, revision: Revision): void {
+    const cachedKey = this.getForUpdate(ref);
+    if (cachedKey.meta === null) return;
+    const before = this.beginKeyChange(cachedKey);
+    this.counters.markRemoved(cachedKey.bucket, cachedKey.database, revision);
+    this.elementOverlay.switchGeneration(cachedKey, 0);
+    cachedKey.meta = null;
+    cachedKey.record = null;
+    cachedKey.value = null;
+    this.expiryIndex.onPut(cachedKey, null);
+    this.markChanged(-before);
+  }
+
+  clearDatabase(database: number | null, revision: Revision, buckets = this.current.range): void {
+    this.assertAlive();
+    // Delete cached keys individually, so that memory is never staler than the store.
+    for (const cachedKey of this.keys.inDatabase(database)) {
+      if (cachedKey.meta !== null && contains(buckets, cachedKey.bucket))
+        this.deleteKey(cachedKey, revision);
+    }
+    this.counters.clearDatabase(database, revision, buckets);
+    this.salt = this.context.metaCache.newSalt();
+    this.markChanged(0);
+    this.context.onCleared(this);
+  }
+
+  /** Deletes a stored key that FLUSHDB removed. The counters already exclude it. */
+  deleteCleared(cachedKey: CachedKey): void {
+    if (cachedKey.beginChange(this.context.overlay.nextFlush)) this.dirtyKeys.push(cachedKey);
+    this.elementOverlay.switchGeneration(cachedKey, 0);
+    cachedKey.meta = null;
+    cachedKey.record = null;
+    cachedKey.value = null;
+    this.expiryIndex.onPut(cachedKey, null);
+    this.markChanged(KEY_OVERHEAD_BYTES + cachedKey.key.length);
+  }
+
+  element(ref: KeyRef, generation: number, name: ByteKey, part?: 'start') {
+    return this.elementOverlay.get(ref, generation, name, part);
+  }
+
+  readElement(ref: KeyRef, generation: number, name: ByteKey): Uint8Array | null {
+    return this.elementOverlay.read(ref, generation, name);
+  }
+
+  cacheElement(ref: KeyRef, generation: number, name: ByteKey, value: Uint8Array | null): void {
+    this.elementOverlay.cacheKnown(ref, generation, name, value);
+  }
+
+  putElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array): void {
+    this.assertAlive();
+    this.elementOverlay.put(ref, generation, name, payload);
+  }
+
+  deleteElement(ref: KeyRef, generation: number, name: ByteKey): void {
+    this.assertAlive();
+    this.elementOverlay.delete(ref, generation, name);
+  }
+
+  allElements(ref: KeyRef, generation: number): ElementPage['items'] | null {
+    return this.elementOverlay.getAll(ref, generation);
+  }
+
+  elements(ref: KeyRef, generation: number, range: ElementRange): Promise<ElementPage | null> {
+    const read = () => readElementsIfCurrent(this, ref, generation, range);
+    return this.context.scans.run(range.deadline ?? null, read);
+  }
+
+  putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
+    assert(
+      table !== 'm' || this.current.shard === META_GROUP,
+      'only the metadata group may write cluster metadata records',
+    );
+    assert(this.prefixForBucket(bucket) !== 0, 'the shard must own the bucket');
+    this.aux.put(table, bucket, key, value, isNew);
+    this.markChanged(0);
+  }
+
+  deleteRecord(table: Table, bucket: number, key: ByteKey): void {
+    this.aux.delete(table, bucket, key);
+    this.markChanged(0);
+  }
+
+  beforeSeal(collect: () => void): void {
+    this.beforeSealHooks.push(collect);
+  }
+
+  records(table: Table): AsyncIterable<TableRecord> {
+    return streamTable(this, table);
+  }
+
+  scan(range: ScanRange): Promise<ScanPage> {
+    return scanShard(this, range);
+  }
+
+  findExpired(until: EpochMs, count: number): Promise<readonly ExpiredKey[]> {
+    return this.expiryIndex.findExpired(until, count);
+  }
+
+  nextExpiry(): EpochMs | null {
+    return this.expiryIndex.next();
+  }
+
+  counts(database?: number, buckets?: BucketRange): { keys: number; bytes: number } {
+    return this.counters.total(database, buckets);
+  }
+
+  lastRemovalRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number {
+    return this.counters.lastRemovalRevision(ref.bucket, ref.database);
+  }
+
+  expiringKeyCount(database: number): number {
+    return this.counters.expiringKeyCount(database);
+  }
+
+  keyCount(bucket: number, database: number): number {
+    return this.counters.keyCount(bucket, database);
+  }
+
+  digest(): string {
+    return formatDigest(this.current, this.counters.digest());
+  }
+
+  // Internal API for the other store components. See `ShardAccess`.
+
+  get recordsInMemory(): number {
+    return this.keys.size;
+  }
+
+  lookup(ref: KeyRef): CachedKey | undefined {
+    return this.peek(ref) ?? this.promoteFromMetaCache(ref);
+  }
+
+  peek(ref: KeyRef): CachedKey | undefined {
+    return this.keys.get(ref);
+  }
+
+  cache(cachedKey: CachedKey): void {
+    this.keys.set(cachedKey);
+  }
+
+  evict(cachedKey: CachedKey): void {
+    if (!this.keys.delete(cachedKey)) return;
+    assert(cachedKey.dirtyInFlush === 0, 'a dirty key must not be evicted');
+    if (this.detached || cachedKey.meta?.stats) return;
+    this.context.metaCache.put(this.salt, cachedKey, cachedKey.meta);
+  }
+
+  prefixForBucket(bucket: number): StoragePrefix {
+    return this.prefixes[bucket] as StoragePrefix;
+  }
+
+  /** Marks a key clean after a flush, unless it has changed again. */
+  releaseKey(cachedKey: CachedKey, flush: number): void {
+    if (cachedKey.dirtyInFlush !== flush) return;
+    cachedKey.dirtyInFlush = 0;
+    this.expiryIndex.onClean(cachedKey);
+    if (!this.pins.isPinned(cachedKey)) {
+      this.evict(cachedKey);
+      return;
+    }
+    cachedKey.readValue();
+    cachedKey.record = null;
+  }
+
+  markChanged(bytes: number): void {
+    const { overlay } = this.context;
+    overlay.activeBytes += bytes;
+    if (!this.changed) {
+      this.changed = true;
+      overlay.activeBytes += DESCRIPTOR_BYTES;
+    }
+    this.context.onDirty();
+  }
+
+  private assertAlive(): void {
+    assert(!this.detached, 'cannot write to a replica that was replaced or dropped');
+  }
+
+  private getForUpdate(ref: KeyRef): CachedKey {
+    this.assertAlive();
+    return must(this.lookup(ref), 'the prefetched metadata of a key being written');
+  }
+
+  private promoteFromMetaCache(ref: KeyRef): CachedKey | undefined {
+    if (this.prefixForBucket(ref.bucket) === 0) return undefined;
+    const meta = this.context.metaCache.take(this.salt, ref);
+    if (meta === undefined) return undefined;
+    const cachedKey = new CachedKey(ref);
+    cachedKey.initFromStore(meta);
+    this.cache(cachedKey);
+    this.pins.pin(cachedKey);
+    return cachedKey;
+  }
+
+  /**
+   * Subtracts the old state from the counters. Returns the overlay bytes freed (negative if added).
+   */
+  private beginKeyChange(cachedKey: CachedKey): number {
+    const old = cachedKey.meta;
+    if (old !== null) {
+      const { bucket, database, key } = cachedKey;
+      const bytes = key.length + totalBytes(old);
+      this.counters.remove(bucket, database, bytes, totalDigest(old), old.expiresAt !== null);
+    }
+    const before = cachedKey.record?.length ?? 0;
+    if (!cachedKey.beginChange(this.context.overlay.nextFlush)) return before;
+    this.dirtyKeys.push(cachedKey);
+    return -(KEY_OVERHEAD_BYTES + cachedKey.key.length);
+  }
+}
+
+/**
+ * Moves the in-memory state of `firstBucket` and above between two local replicas for a split or
+ * merge, or discards it if `to` is null. Must run between log entries.
+ *
+ * Nothing moves on disk. A running flush keeps writing the records it sealed, with the storage
+ * prefixes it captured, and looks up their new owner when it releases them.
+ */
+function transferBuckets(from: ShardStore, to: ShardStore | null, firstBucket: number): void {
+  from.pins.dropFromBucket(firstBucket);
+  to?.readValidator.inheritFrom(from.readValidator);
+  for (const cachedKey of from.keys.removeFromBucket(firstBucket)) {
+    // Clean keys can be reloaded. Pins do not transfer, because pin epochs are per shard.
+    if (to === null || cachedKey.dirtyInFlush === 0) continue;
+    unpin(cachedKey);
+    to.keys.set(cachedKey);
+  }
+  const stays = (cachedKey: CachedKey): boolean => cachedKey.bucket < firstBucket;
+  const leaves = (cachedKey: CachedKey): boolean => cachedKey.bucket >= firstBucket;
+  if (to !== null) {
+    // Create new arrays: a flush may be iterating over the old ones.
+    to.dirtyKeys = to.dirtyKeys.concat(from.dirtyKeys.filter(leaves));
+    to.flushingKeys = to.flushingKeys.concat(from.flushingKeys.filter(leaves));
+  }
+  from.dirtyKeys = from.dirtyKeys.filter(stays);
+  from.flushingKeys = from.flushingKeys.filter(stays);
+  from.aux.transferTo(to?.aux ?? null, firstBucket);
+  from.elementOverlay.transferTo(to?.elementOverlay ?? null, firstBucket);
+  from.expiryIndex.transferTo(to?.expiryIndex ?? null, firstBucket);
+  from.counters.transferTo(to?.counters ?? null, firstBucket);
+}
+
+function unpin(cachedKey: CachedKey): void {
+  cachedKey.pinEpoch = 0;
+  for (const collection of [cachedKey.collection, cachedKey.nextCollection]) {
+    for (const element of collection?.elements.values() ?? []) element.pinEpoch = 0;
+  }
+}
+
+/**
+ * Formats the digest that replicas compare to detect divergence: 13 hex digits for the sum of the
+ * record CRCs, then 8 for the CRC of the replicated descriptor fields. Session records are excluded
+ * because their lifetime in memory differs between replicas.
+ */
+function formatDigest(descriptor: Descriptor, recordDigest: number): string {
+  const { revision, clusterTime, rangeEpoch, membersEpoch, range } = descriptor;
+  const numbers = [revision, clusterTime, rangeEpoch, membersEpoch, range.first, range.last];
+  numbers.push(...mergeStateFields(descriptor.mergeState));
+  const encoded = Buffer.alloc(numbers.length * UINT56_BYTES);
+  for (const [i, number] of numbers.entries()) putUint56(encoded, i * UINT56_BYTES, number);
+  return recordDigest.toString(16).padStart(13, '0') + crc32(encoded).toString(16).padStart(8, '0');
+}

@@ -1,0 +1,127 @@
+/**
+ * Snapshot wire format. Records are concatenated in key order, without their storage prefix, and
+ * cut into chunks of at most 1 MiB; a record may span chunks. Each chunk has a sequence number and
+ * a CRC-32, and each record keeps its stored CRC. Received lengths are checked against the record
+ * size limits.
+ */
+import { crc32 } from '../../../common/checksum.js';
+import { getUint32, putUint32 } from '../../../common/integers.js';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../../common/limits.js';
+
+export const CHUNK_BYTES = 1024 * 1024;
+export const CHUNK_VERSION = 1;
+
+/** crc u32 over what follows, version u8, number u32 */
+const CHUNK_HEADER_BYTES = 4 + 1 + 4;
+/** key length u32, value length u32 */
+const RECORD_HEADER_BYTES = 8;
+/**
+ * An element key holds the user key (doubled at worst by escaping) and the element name. The
+ * constant terms allow for key prefixes, key metadata and the CRC.
+ */
+const MAX_RECORD_KEY = 3 * MAX_KEY_BYTES + 1024;
+const MAX_RECORD_VALUE = MAX_VALUE_BYTES + 64 * 1024;
+
+export class ChunkWriter {
+  private buffers: Buffer[] = [];
+  private bufferedBytes = 0;
+  private sequence = 0;
+
+  /** Adds a record whose key has no storage prefix. Returns the chunks completed by it. */
+  add(key: Buffer, value: Buffer): Buffer[] {
+    const meta = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
+    putUint32(meta, 0, key.length);
+    putUint32(meta, 4, value.length);
+    this.buffers.push(meta, key, value);
+    this.bufferedBytes += RECORD_HEADER_BYTES + key.length + value.length;
+    const full: Buffer[] = [];
+    const capacity = CHUNK_BYTES - CHUNK_HEADER_BYTES;
+    while (this.bufferedBytes >= capacity) full.push(this.chunk(capacity));
+    return full;
+  }
+
+  /** The last chunk; null when nothing is left. */
+  end(): Buffer | null {
+    return this.bufferedBytes === 0 ? null : this.chunk(this.bufferedBytes);
+  }
+
+  get chunks(): number {
+    return this.sequence;
+  }
+
+  /**
+   * Builds a chunk from the first `length` buffered bytes with a single allocation: large temporary
+   * buffers are expensive to garbage-collect.
+   */
+  private chunk(length: number): Buffer {
+    const bytes = Buffer.allocUnsafe(CHUNK_HEADER_BYTES + length);
+    bytes[4] = CHUNK_VERSION;
+    putUint32(bytes, 5, this.sequence++);
+    let offset = CHUNK_HEADER_BYTES;
+    let taken = 0;
+    for (const buffer of this.buffers) {
+      const fits = buffer.subarray(0, bytes.length - offset);
+      bytes.set(fits, offset);
+      offset += fits.length;
+      if (fits.length < buffer.length) {
+        this.buffers[taken] = buffer.subarray(fits.length);
+        break;
+      }
+      taken++;
+    }
+    this.buffers.splice(0, taken);
+    this.bufferedBytes -= length;
+    putUint32(bytes, 0, crc32(bytes.subarray(4)));
+    return bytes;
+  }
+}
+
+export interface ChunkRecord {
+  /** The store key without its storage prefix. */
+  readonly key: Buffer;
+  readonly value: Buffer;
+}
+
+export class ChunkReader {
+  private remainder: Buffer = Buffer.alloc(0);
+  private sequence = 0;
+
+  /** Returns copies of the records completed by this chunk, or the reason why it is invalid. */
+  add(bytes: Uint8Array): readonly ChunkRecord[] | string {
+    if (bytes.length <= CHUNK_HEADER_BYTES || bytes.length > CHUNK_BYTES) {
+      return `invalid chunk size of ${bytes.length} bytes`;
+    }
+    if (getUint32(bytes, 0) !== crc32(bytes.subarray(4))) return 'chunk checksum mismatch';
+    if (bytes[4] !== CHUNK_VERSION) return `chunk has unknown version ${bytes[4]}`;
+    if (getUint32(bytes, 5) !== this.sequence)
+      return `chunk ${getUint32(bytes, 5)} is out of order`;
+    this.sequence++;
+    const all = Buffer.concat([this.remainder, bytes.subarray(CHUNK_HEADER_BYTES)]);
+    const records: ChunkRecord[] = [];
+    let offset = 0;
+    while (all.length - offset >= RECORD_HEADER_BYTES) {
+      const keyBytes = getUint32(all, offset);
+      const valueBytes = getUint32(all, offset + 4);
+      if (keyBytes < 3 || keyBytes > MAX_RECORD_KEY || valueBytes > MAX_RECORD_VALUE) {
+        return `invalid record size (key ${keyBytes} bytes, value ${valueBytes} bytes)`;
+      }
+      const valueAt = offset + RECORD_HEADER_BYTES + keyBytes;
+      if (all.length < valueAt + valueBytes) break;
+      records.push({
+        key: all.subarray(offset + RECORD_HEADER_BYTES, valueAt),
+        value: all.subarray(valueAt, valueAt + valueBytes),
+      });
+      offset = valueAt + valueBytes;
+    }
+    this.remainder = all.subarray(offset);
+    return records;
+  }
+
+  get chunks(): number {
+    return this.sequence;
+  }
+
+  get hasPartialRecord(): boolean {
+    return this.remainder.length > 0;
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * Receives a snapshot into a new storage prefix, one batch per chunk. The data is invisible until a
+ * descriptor refers to the prefix, and startup discards incomplete snapshots, so it is made durable
+ * only once, at the end. Any verification failure rejects the entire snapshot.
+ */
+import { yieldToEventLoop } from '../../../common/clock.js';
+import { RkvError } from '../../../common/errors.js';
+import type { GroupId, ReplicaId, StoragePrefix } from '../../../common/ids.js';
+import { putUint32 } from '../../../common/integers.js';
+import { type BucketRange, contains, type Descriptor } from '../../../common/shard/descriptor.js';
+import type { BatchWriter } from '../batch-writer.js';
+import { reportCorruption, type StoreContext } from '../context.js';
+import { type BucketCounters, decodeCounts } from '../counters.js';
+import { decodeDescriptor } from '../encoding/descriptor.js';
+import { bucketOfKey, NODE_RECORDS, nodeKey, STORAGE_PREFIX_BYTES } from '../encoding/keys.js';
+import { decodeRecord } from '../encoding/records.js';
+import { putNodeRecord } from '../overlay/flusher.js';
+import type { IncomingSnapshot } from '../types.js';
+import { RecordVerifier } from '../verifier.js';
+import { ChunkReader, type ChunkRecord } from './chunk-codec.js';
+
+const RECORDS_PER_CLOCK_CHECK = 32;
+const SLICE_MS = 1;
+
+export interface IncomingDeps {
+  readonly context: StoreContext;
+  readonly writer: BatchWriter;
+  readonly group: GroupId;
+  readonly replica: ReplicaId;
+  readonly storagePrefix: StoragePrefix;
+  /** The sender's encoded descriptor. */
+  readonly descriptor: Uint8Array;
+  /** Called when all records are verified and durable. */
+  readonly onComplete: (storagePrefix: StoragePrefix, counts: BucketCounters) => void;
+  /** Deletes the received data, unless it has been installed. */
+  readonly onAbort: (storagePrefix: StoragePrefix) => Promise<void>;
+}
+
+/**
+ * Reads the counters of a fully received snapshot. Returns null if none awaits installation, which
+ * deletes this record. Throws `CORRUPT`.
+ */
+export function readIncomingCounts(
+  context: StoreContext,
+  group: GroupId,
+  storagePrefix: StoragePrefix,
+): BucketCounters | null {
+  const key = nodeKey(NODE_RECORDS.incoming, storagePrefix);
+  const stored = context.store.getSync(key);
+  if (stored === undefined) return null;
+  const record = decodeRecord(key, stored);
+  const counts = record === null ? null : decodeCounts(record);
+  if (counts === null)
+    throw reportCorruption(
+      context,
+      group,
+      `checksum mismatch in the counters of the snapshot at storage prefix ${storagePrefix}`,
+    );
+  return counts;
+}
+
+type Summary = Parameters<IncomingSnapshot['finish']>[0];
+
+function rejectSnapshot(reason: string): never {
+  throw new RkvError('CORRUPT', `snapshot rejected: ${reason}`);
+}
+
+export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
+  const { writer, storagePrefix } = deps;
+  const sent = decodeDescriptor(deps.descriptor);
+  if (sent.shard !== deps.group)
+    rejectSnapshot(`it belongs to shard ${sent.shard}, not ${deps.group}`);
+  if (sent.state === 'fenced' || sent.state === 'installing')
+    rejectSnapshot(`its state is ${sent.state}`);
+  const reader = new ChunkReader();
+  const verifier = new RecordVerifier();
+  const check = createRecordCheck(sent.range, verifier);
+  let state: 'open' | 'aborted' | 'ended' = 'open';
+  /** The previous chunk's write, which overlaps with receiving the next chunk. */
+  let writing: Promise<void> = Promise.resolve();
+
+  const ensureOpen = (): void => {
+    if (state !== 'open') rejectSnapshot('the transfer was aborted');
+  };
+
+  /** An abort may come at any time, and nothing is written after it. */
+  const stillOpenAfter = async (work: Promise<void>): Promise<void> => {
+    await work;
+    ensureOpen();
+  };
+
+  const guarded = async <T>(work: () => Promise<T>): Promise<T> => {
+    ensureOpen();
+    try {
+      return await work();
+    } catch (error) {
+      state = 'aborted';
+      throw error;
+    }
+  };
+
+  return {
+    storagePrefix,
+    chunk: (bytes) =>
+      guarded(async () => {
+        const records = reader.add(bytes);
+        if (typeof records === 'string') rejectSnapshot(records);
+        await stillOpenAfter(writing);
+        // Sync the first chunk so that small snapshots can skip `makeDurable`, which creates an
+        // SSTable on every call.
+        writing = writeRecords(deps, records, check, { sync: reader.chunks === 1 });
+        // The next `chunk` or `finish` call rethrows any error.
+        writing.catch(() => undefined);
+      }),
+    finish: (summary) =>
+      guarded(async () => {
+        await stillOpenAfter(writing);
+        verifySummary(summary, reader, verifier);
+        const problem = verifier.findMismatch(verifier.counts);
+        if (problem !== null) rejectSnapshot(problem);
+        if (!verifier.counts.addRemovals(summary.removals))
+          rejectSnapshot('its last-removal revisions are malformed');
+        const packed = verifier.counts.encode();
+        // The data must be durable before the record that marks the snapshot as complete.
+        if (reader.chunks > 1) await stillOpenAfter(writer.makeDurable());
+        await writer.write((batch) =>
+          putNodeRecord(batch, NODE_RECORDS.incoming, storagePrefix, packed),
+        );
+        state = 'ended';
+        deps.onComplete(storagePrefix, verifier.counts);
+        return toLocalDescriptor(sent, deps.replica, storagePrefix);
+      }),
+    async abort() {
+      state = 'aborted';
+      await deps.onAbort(storagePrefix);
+    },
+  };
+}
+
+type Check = (key: Buffer, value: Buffer) => void;
+
+function createRecordCheck(range: BucketRange, verifier: RecordVerifier): Check {
+  let last: Buffer | null = null;
+  return (key, value) => {
+    if (last !== null && key.compare(last) <= 0) rejectSnapshot('its records are out of order');
+    last = key;
+    const bucket = bucketOfKey(key);
+    if (!contains(range, bucket)) rejectSnapshot(`bucket ${bucket} is outside its range`);
+    const problem = verifier.add(key, value);
+    if (problem !== null) rejectSnapshot(problem);
+  };
+}
+
+function writeRecords(
+  { context, writer, storagePrefix }: IncomingDeps,
+  records: readonly ChunkRecord[],
+  check: Check,
+  options: { readonly sync: boolean },
+): Promise<void> {
+  return writer.write(async (batch) => {
+    let until = context.clock.monotonic() + SLICE_MS;
+    for (const [index, record] of records.entries()) {
+      const key = withPrefix(storagePrefix, record.key);
+      check(key, record.value);
+      batch.put(key, record.value);
+      if (
+        index % RECORDS_PER_CLOCK_CHECK === RECORDS_PER_CLOCK_CHECK - 1 &&
+        context.clock.monotonic() >= until
+      ) {
+        await yieldToEventLoop(context.clock);
+        until = context.clock.monotonic() + SLICE_MS;
+      }
+    }
+  }, options);
+}
+
+/** Adapts the sender's descriptor to the local replica ID and storage prefix. */
+const toLocalDescriptor = (
+  sent: Descriptor,
+  replica: ReplicaId,
+  storagePrefix: StoragePrefix,
+): Descriptor => ({
+  ...sent,
+  replica,
+  spans: [{ range: sent.range, storagePrefix }],
+});
+
+function verifySummary(summary: Summary, reader: ChunkReader, verifier: RecordVerifier): void {
+  if (reader.hasPartialRecord) rejectSnapshot('its last record is truncated');
+  if (reader.chunks !== summary.chunks) {
+    rejectSnapshot(`received ${reader.chunks} of ${summary.chunks} chunks`);
+  }
+  if (verifier.records !== summary.records)
+    rejectSnapshot(`received ${verifier.records} of ${summary.records} records`);
+  if (verifier.digest !== summary.digest) rejectSnapshot('digest mismatch');
+}
+
+function withPrefix(storagePrefix: StoragePrefix, key: Buffer): Buffer {
+  const storeKey = Buffer.allocUnsafe(STORAGE_PREFIX_BYTES + key.length);
+  putUint32(storeKey, 0, storagePrefix);
+  storeKey.set(key, STORAGE_PREFIX_BYTES);
+  return storeKey;
+}

@@ -1,0 +1,54 @@
+/** Helpers for spans. A span is a range of buckets under one storage prefix. */
+import type { StoragePrefix } from '../../common/ids.js';
+import type { Descriptor, Span } from '../../common/shard/descriptor.js';
+import { BUCKETS } from '../../common/shard/slot.js';
+import type { StoreIterator, StoreSnapshot } from '../engine/ordered-store.js';
+import { bucketStart } from './encoding/keys.js';
+
+export const fullSpan = (storagePrefix: StoragePrefix): Span => ({
+  storagePrefix,
+  range: { first: 0, last: BUCKETS - 1 },
+});
+
+export const spansOverlap = (a: Span, b: Span): boolean =>
+  a.storagePrefix === b.storagePrefix &&
+  a.range.first <= b.range.last &&
+  b.range.first <= a.range.last;
+
+/** Maps each bucket to its storage prefix, or to 0 if no span covers it. */
+export function prefixesByBucket(spans: readonly Span[]): Uint32Array {
+  const prefixes = new Uint32Array(BUCKETS);
+  for (const { range, storagePrefix } of spans)
+    prefixes.fill(storagePrefix, range.first, range.last + 1);
+  return prefixes;
+}
+
+export function ownedBuckets(descriptor: Descriptor): number[] {
+  const buckets: number[] = [];
+  for (const { range } of descriptor.spans) {
+    for (let bucket = range.first; bucket <= range.last; bucket++) buckets.push(bucket);
+  }
+  return buckets.sort((a, b) => a - b);
+}
+
+export interface IterateOptions {
+  readonly reverse?: boolean;
+  readonly readAheadBytes?: number;
+}
+
+/**
+ * Opens one iterator across all of a replica's spans. Its bounds may include other replicas' data,
+ * so readers must seek to each bucket.
+ */
+export function iterateShard(
+  descriptor: Descriptor,
+  snapshot: StoreSnapshot,
+  options: IterateOptions,
+): StoreIterator {
+  const prefixes = descriptor.spans.map((span) => span.storagePrefix);
+  return snapshot.iterate({
+    gte: bucketStart(Math.min(...prefixes) as StoragePrefix, 0),
+    lt: bucketStart(Math.max(...prefixes) as StoragePrefix, BUCKETS),
+    ...options,
+  });
+}
