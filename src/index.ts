@@ -24,7 +24,7 @@ export type { Clock, Timer } from './common/clock.js';
 export {
   type ErrorCode,
   type ErrorDetails,
-  type ErrorKind as BadNews,
+  type ErrorKind,
   RkvError,
 } from './common/errors.js';
 export {

@@ -138,7 +138,7 @@ export class MergeApplier {
       tombstone.mergedInto === group ? { ...tombstone, mergedInto, index } : tombstone,
     );
     this.#pendingTombstones = [...inherited, { group, replica: source.replica, mergedInto, index }];
-    const event = { target: { ...descriptor }, source: group, leads: isLeader };
+    const event = { target: { ...descriptor }, source: group, isLeader };
     for (const listener of this.#listeners) listener(event);
   }
 

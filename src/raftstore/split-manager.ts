@@ -199,7 +199,7 @@ export class SplitManager {
     // Propose an entry so that followers learn of the split's commit before the next heartbeat.
     if (isLeader)
       parent.proposeInternal({ kind: 'time', timestamp: this.#deps.clusterClock.now() });
-    const event = { parent: { ...descriptor }, child, leads: isLeader };
+    const event = { parent: { ...descriptor }, child, isLeader };
     for (const listener of this.#listeners) listener(event);
   }
 

@@ -151,7 +151,7 @@ it('a slow reader gets a small result, and an error', async () => {
   node.setHandler((_request, reply) => reply({ kind: 'failed', code: 'WRONG_TYPE' }));
   const { code, err } = await runWithFullPipes('get', keyAt(1));
   node.setHandler(null);
-  expect([code, err]).toEqual([1, 'rkv: the key holds another kind of value\n']);
+  expect([code, err]).toEqual([1, 'rkv: the key holds a value of a different type\n']);
 });
 
 it('exits with 141 when the reader closes the pipe', async () => {

@@ -19,7 +19,7 @@ cleanUpAfterEach();
 
 const manualTimerClock = () => ({
   ...manualClock(),
-  endOfTurn: (run: () => void) => void setImmediate(run),
+  defer: (run: () => void) => void setImmediate(run),
 });
 
 /** Maximum backoff after the first connection failure. */

@@ -18,7 +18,7 @@ const TIMEOUT_MS = 5000;
 async function clientWithManualClock() {
   const node = await fakeNode();
   const proxy = await startProxy(node);
-  const clock = { ...manualClock(), endOfTurn: (run: () => void) => void setImmediate(run) };
+  const clock = { ...manualClock(), defer: (run: () => void) => void setImmediate(run) };
   const client = await connect({ endpoints: [proxy.address], timeoutMs: TIMEOUT_MS, clock });
   cleanups.push(() => client.close());
   return { node, way: proxy, clock, made: client };

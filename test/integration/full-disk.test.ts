@@ -228,7 +228,7 @@ it('a shard that does not fit is not taken, and comes when there is room', {
   expect(await move(1, 2, '--no-wait')).toMatchObject({ code: 0 });
   const log = cluster.nodes[1]?.log ?? expect.fail('no node 2');
   await waitFor('the snapshot to be refused', async () =>
-    (await readFile(log, 'utf8')).includes('no room for the snapshot'),
+    (await readFile(log, 'utf8')).includes('not enough disk space'),
   );
   const { bavail, bsize } = await statfs(disk);
   expect(bavail * bsize).toBeGreaterThan(40 * MIB);

@@ -154,7 +154,7 @@ describe("a stopped node's store", () => {
     await node.start();
     await waitFor(
       'the alarm',
-      async () => (await node.logs()).slice(before).includes('replica fenced'),
+      async () => (await node.logs()).slice(before).includes('replica quarantined'),
       60_000,
     );
     await waitFor('the replica to be whole again', async () => {
@@ -189,7 +189,7 @@ describe("a stopped node's store", () => {
     await cp(join(node.dir, 'db'), copy, { recursive: true });
     const undo = await exchange(join(node.dir, 'db'), copy);
     await damage(early.path, flipBit(early.at + 3));
-    expect(await node.refuses(8)).toMatch(/batch.* this state is not used/);
+    expect(await node.refuses(8)).toMatch(/batch.* cannot start from this data/);
     expect(await lost(client, acknowledged)).toEqual([]);
     await undo();
     await node.start();

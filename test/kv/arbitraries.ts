@@ -112,7 +112,7 @@ const anyRead = anyCommand({ key, value, time }, 'read');
 const requestId: fc.Arbitrary<RequestId> = fc.record({
   session: fc.constantFrom('one', 'two', 'three').map(session),
   sequence: fc.integer({ min: 0, max: 12 }),
-  mark: fc.oneof(fc.integer({ min: 0, max: 6 }), fc.constant(Number.MAX_SAFE_INTEGER - 1)),
+  ackWatermark: fc.oneof(fc.integer({ min: 0, max: 6 }), fc.constant(Number.MAX_SAFE_INTEGER - 1)),
   firstAttempt: time as unknown as fc.Arbitrary<EpochMs>,
 });
 

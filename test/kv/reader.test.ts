@@ -18,7 +18,7 @@ async function machineWith(name: string, ...args: string[]) {
   const machine = await createStateMachine({ state: shard });
   const commands = Array.from({ length: KEYS }, (_, i) => ({
     command: command(name, `k${i}`, ...args),
-    stamp: { session: session('s'), sequence: i + 1, mark: 1, firstAttempt: NOW },
+    requestId: { session: session('s'), sequence: i + 1, ackWatermark: 1, firstAttempt: NOW },
     rangeEpoch: 1 as Epoch,
   }));
   const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });

@@ -22,7 +22,12 @@ async function set(
   const index = (machine.state.descriptor.applied.index + 1) as LogIndex;
   const commands = keys.map((key, i) => ({
     command: makeCommand(key),
-    stamp: { session: session('s'), sequence: index * 1000 + i, mark: 1, firstAttempt: TIME },
+    requestId: {
+      session: session('s'),
+      sequence: index * 1000 + i,
+      ackWatermark: 1,
+      firstAttempt: TIME,
+    },
     rangeEpoch: 1 as Epoch,
   }));
   const entry = {

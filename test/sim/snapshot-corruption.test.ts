@@ -62,7 +62,7 @@ it('quarantines and rebuilds a replica whose snapshot is corrupted during instal
     else if (corrupted === 0) cluster.timeline.after(0.01, null, 'rot', corrupt);
   };
   corrupt();
-  await until(() => corrupted > 0 && cluster.coverage.get('logged: replica fenced') > 0);
+  await until(() => corrupted > 0 && cluster.coverage.get('logged: replica quarantined') > 0);
   await until(
     () =>
       laggingReplica()?.quarantined === false &&
@@ -131,6 +131,6 @@ it('rejects a snapshot older than one already recorded in the WAL', async () => 
   await until(() => events.length === 2);
   expect(events).toEqual([
     '0 failed: corrupt record',
-    '-1 refused: the snapshot is older than what is here',
+    "-1 refused: the snapshot is older than the replica's state",
   ]);
 });

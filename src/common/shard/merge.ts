@@ -101,9 +101,9 @@ export function planMergeStep(
     shard.rangeEpoch === request.rangeEpoch && shard.membersEpoch === request.membersEpoch;
   if (!epochsMatch || !canPrepareMerge(shard, attempt)) return null;
   const { partner } = request;
-  if (step === 'hold') return { pact: { kind: 'held', attempt, partner } };
+  if (step === 'hold') return { mergeState: { kind: 'held', attempt, partner } };
   return {
-    pact: { kind: 'frozen', attempt, partner, at },
+    mergeState: { kind: 'frozen', attempt, partner, at },
     rangeEpoch: epoch(shard.rangeEpoch + 1),
   };
 }
@@ -114,13 +114,13 @@ function release(
   attempt: number,
 ): ReturnType<typeof planMergeStep> {
   if (mergeState.kind === 'none') {
-    return attempt > mergeState.attempt ? { pact: { kind: 'none', attempt } } : null;
+    return attempt > mergeState.attempt ? { mergeState: { kind: 'none', attempt } } : null;
   }
   if (mergeState.attempt !== attempt) return null;
   const released: MergeState = { kind: 'none', attempt };
   return mergeState.kind === 'held'
-    ? { pact: released }
-    : { pact: released, rangeEpoch: epoch(rangeEpoch + 1) };
+    ? { mergeState: released }
+    : { mergeState: released, rangeEpoch: epoch(rangeEpoch + 1) };
 }
 
 /** Builds the request the target's leader proposes after the metadata group commits the merge. */
@@ -172,12 +172,12 @@ export function planMerge(
   const [low, high] = target.range.first < source.range.first ? [target, source] : [source, target];
   return {
     range: { first: low.range.first, last: high.range.last },
-    pieces: coalesceSpans([...low.spans, ...high.spans]),
+    spans: coalesceSpans([...low.spans, ...high.spans]),
     rangeEpoch: epoch(Math.max(target.rangeEpoch, source.rangeEpoch) + 1),
     revision: revision(Math.max(target.revision, source.revision)),
     clusterTime: epochMs(Math.max(target.clusterTime, source.clusterTime)),
     sessionHorizon: epochMs(Math.max(target.sessionHorizon, source.sessionHorizon)),
-    pact: { kind: 'none', attempt: request.attempt },
+    mergeState: { kind: 'none', attempt: request.attempt },
   };
 }
 

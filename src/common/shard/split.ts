@@ -62,7 +62,7 @@ export function planSplit(parent: Descriptor, request: SplitRequest): SplitPlan 
   const rangeEpoch = epoch(parent.rangeEpoch + 1);
   const [parentSpans, childSpans] = splitSpans(spans, at);
   return {
-    parent: { range: { first: range.first, last: at - 1 }, pieces: parentSpans, rangeEpoch },
+    parent: { range: { first: range.first, last: at - 1 }, spans: parentSpans, rangeEpoch },
     child: {
       ...parent,
       shard: request.child,

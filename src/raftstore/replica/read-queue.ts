@@ -122,7 +122,7 @@ export class ReadQueue {
       for (const read of reads) read.done({ kind: 'not-leader' });
       return;
     }
-    const confirmed = { index: state.index, reads, since: startedAt };
+    const confirmed = { index: state.index, reads, startedAt };
     if (state.index <= this.#deps.applied()) this.#runAll([confirmed]);
     else this.#confirmed.push(confirmed);
   }

@@ -28,7 +28,7 @@ function laggingNode(
   let now = 0;
   let reads = 0;
   const replica = {
-    silent: false,
+    unavailable: false,
     read({ done }: PendingRead) {
       const kind = readResults?.[reads++] ?? 'not-leader';
       events.push(`here: ${kind}`);

@@ -46,7 +46,7 @@ function cluster(
       node: 1,
       replicas: new Map([[META_GROUP, replica]]),
       leaders: { of: () => 3 },
-      beats: { alive: () => true },
+      heartbeats: { isAlive: () => true },
     },
     meta: { metadata: metadataWith(localLifecycle) },
     peers: {

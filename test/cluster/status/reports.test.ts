@@ -12,10 +12,10 @@ const replicaWith = (reads: number) => ({
   machine: { state: { counts: () => ({ keys: 0, bytes: 0 }) } },
   view: () => ({ term: 1, commit: 1, progress: [] }),
   descriptor: { range: { first: 0, last: 1 }, members: [], rangeEpoch: 1, membersEpoch: 1 },
-  leads: true,
+  isLeader: true,
   applied: 1,
   fenced: false,
-  heat: { halves: () => null, hottest: () => [] },
+  loadSampler: { bestSplitPoint: () => null, hottest: () => [] },
   traffic: { reads, writes: 0 },
 });
 

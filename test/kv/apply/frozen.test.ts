@@ -69,7 +69,7 @@ describe('a frozen shard', () => {
     driver.time += 1000;
     await driver.apply(release(2));
     expect(driver.state.descriptor).toMatchObject({
-      pact: { kind: 'none', attempt: 2 },
+      mergeState: { kind: 'none', attempt: 2 },
       rangeEpoch: 3,
       clusterTime: driver.time,
     });

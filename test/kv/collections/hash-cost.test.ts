@@ -73,7 +73,12 @@ async function measureCosts(size: number): Promise<Record<string, Partial<Cost>>
   const write = async (cmd: Command): Promise<string> => {
     sequence++;
     const time = 1_000_000 as EpochMs;
-    const requestId = { session: session('s'), sequence, mark: sequence, firstAttempt: time };
+    const requestId = {
+      session: session('s'),
+      sequence,
+      ackWatermark: sequence,
+      firstAttempt: time,
+    };
     const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
     const entry = {
       index: (shard.descriptor.applied.index + 1) as LogIndex,

@@ -212,7 +212,12 @@ describe('hashes on two stores', () => {
             const writes = commands.map((each) => {
               sequence++;
               const firstAttempt = TIME as EpochMs;
-              const requestId = { session: session('s'), sequence, mark: sequence, firstAttempt };
+              const requestId = {
+                session: session('s'),
+                sequence,
+                ackWatermark: sequence,
+                firstAttempt,
+              };
               return { command: each, stamp: requestId, rangeEpoch: 1 as Epoch };
             });
             const entry: CommittedEntry = {

@@ -69,7 +69,12 @@ class Node {
 
   async send(cmd: Command): Promise<string> {
     const sequence = ++this.#sequence;
-    const requestId = { session: session('s'), sequence, mark: sequence, firstAttempt: this.time };
+    const requestId = {
+      session: session('s'),
+      sequence,
+      ackWatermark: sequence,
+      firstAttempt: this.time,
+    };
     const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
     return this.apply({ kind: 'commands', timestamp: this.time, commands });
   }

@@ -61,7 +61,7 @@ it('passes the scrub with expiring fields and random flushes', async () => {
       const requestId = {
         session: session('s'),
         sequence,
-        mark: sequence,
+        ackWatermark: sequence,
         firstAttempt: time as EpochMs,
       };
       const commands = [

@@ -26,7 +26,12 @@ async function open() {
   let sequence = 0;
   const send = async (cmd: Command): Promise<string> => {
     sequence++;
-    const requestId = { session: session('s'), sequence, mark: sequence, firstAttempt: NOW };
+    const requestId = {
+      session: session('s'),
+      sequence,
+      ackWatermark: sequence,
+      firstAttempt: NOW,
+    };
     const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
     const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });
     const index = (shard.descriptor.applied.index + 1) as LogIndex;

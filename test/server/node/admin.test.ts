@@ -8,18 +8,18 @@ import { manualClock } from '../../support/manual-clock.js';
 
 it('an isolated node reports topology version 0 until it reconnects', () => {
   const clock = manualClock();
-  const beats = { hearsMajority: true, whenTimeIsKnown: () => undefined };
+  const heartbeats = { majorityAlive: true, onClockTrusted: () => undefined };
   const admin = createAdmin({
     clusterId: 'c',
     clock,
-    raftStore: { leaders: new LeaderCache(), beats },
+    raftStore: { leaders: new LeaderCache(), heartbeats },
     meta: { metadata: { nodes: [], shards: [] }, watch: (changed: () => void) => changed() },
   } as unknown as AdminDeps);
   const before = admin.topology().version;
   expect(before).toBeGreaterThan(0);
-  beats.hearsMajority = false;
+  heartbeats.majorityAlive = false;
   expect(admin.topology().version).toBe(0);
-  beats.hearsMajority = true;
+  heartbeats.majorityAlive = true;
   expect(admin.topology().version).toBe(before);
 });
 
@@ -36,8 +36,8 @@ it.each([
       node: 1,
       raftStore: {
         leaders: new LeaderCache(),
-        beats: { whenTimeIsKnown: () => undefined },
-        duties: { takesAppends },
+        heartbeats: { onClockTrusted: () => undefined },
+        health: { acceptsAppends: takesAppends },
       },
       meta: { metadata: newMetadata(), watch: () => undefined },
       router: { execute },

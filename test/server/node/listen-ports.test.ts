@@ -45,7 +45,7 @@ it('names the port on timeout', async () => {
   const { seen, outcome } = restart('listenRedis', 150);
   await expect(outcome).rejects.toMatchObject({
     code: 'PORT_TAKEN',
-    message: `127.0.0.1:${port} (Redis) is taken by another process`,
+    message: `Cannot listen on 127.0.0.1:${port} (Redis): the port is in use by another process. Stop that process or choose another port.`,
   });
   expect(seen.starts).toBe(0);
 });

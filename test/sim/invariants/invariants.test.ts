@@ -324,14 +324,14 @@ describe('client-visible invariants detect', () => {
       'progress after healing',
     );
     const node = (spaceLow: boolean): Survivor =>
-      ({ id: 1, host: { duties: { spaceLow }, replicas: new Map() } }) as never;
+      ({ id: 1, host: { health: { diskSpaceLow: spaceLow }, replicas: new Map() } }) as never;
     expect(convergenceProblem(0, [node(false)], 0)).toBeNull();
     // The node correctly rejects writes until its next disk space check.
     expect(convergenceProblem(0, [node(true)], 0)).toBe('node 1 still reports low disk space');
   });
 
   it('a cluster that stays unbalanced', () => {
-    const replica = (group: number) => [groupId(group), { group: groupId(group), leads: true }];
+    const replica = (group: number) => [groupId(group), { group: groupId(group), isLeader: true }];
     const node = (...groups: readonly number[]): Survivor =>
       ({ id: 1, host: { replicas: new Map(groups.map(replica) as never) } }) as never;
     const check = (...nodes: Survivor[]) => violatedBy(() => assertBalanced(findImbalance(nodes)));

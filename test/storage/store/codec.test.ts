@@ -211,7 +211,7 @@ describe('descriptors', () => {
     replica: safe,
     nextReplica: safe,
     range,
-    pieces: fc.array(fc.record({ range, space: fc.nat(0xffff_ffff) }), { maxLength: 4 }),
+    spans: fc.array(fc.record({ range, storagePrefix: fc.nat(0xffff_ffff) }), { maxLength: 4 }),
     rangeEpoch: safe,
     membersEpoch: safe,
     members: fc.array(
@@ -230,7 +230,7 @@ describe('descriptors', () => {
     clusterTime: safe,
     sessionHorizon: safe,
     state: fc.constantFrom('live', 'installing', 'fenced'),
-    pact: fc.oneof(
+    mergeState: fc.oneof(
       fc.record({ kind: fc.constant('none'), attempt: safe }),
       fc.record({ kind: fc.constant('held'), attempt: safe, partner }),
       fc.record({

@@ -226,7 +226,7 @@ describe('graves', () => {
     const halves = [
       { first: 0, last: bucket - 1 },
       { first: bucket + 1, last: 255 },
-    ].map((part) => ({ range: part, space: storagePrefix }));
+    ].map((part) => ({ range: part, storagePrefix }));
     const flushed = state.flush();
     for (let i = 0; i < 5; i++) await Promise.resolve();
     shard.update({ spans: halves });

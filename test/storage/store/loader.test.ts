@@ -151,7 +151,12 @@ it('an entry comes to the same whatever was read ahead for it', async () => {
     ] as const) {
       const commands = names.map((key) => ({
         command: command(name, key, ...args),
-        stamp: { session: session('s'), sequence: ++sequence, mark: 1, firstAttempt: NOW },
+        requestId: {
+          session: session('s'),
+          sequence: ++sequence,
+          ackWatermark: 1,
+          firstAttempt: NOW,
+        },
         rangeEpoch: 1 as Epoch,
       }));
       const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });

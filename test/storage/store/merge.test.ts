@@ -212,7 +212,8 @@ describe('requests that a merge comes between', () => {
       return applied.map(({ outcomes }) => outcome(outcomes[0]));
     };
     const last = write(30, 'set', 'a', 'later');
-    if (last.kind === 'commands') Object.assign(last.commands[0]?.requestId ?? {}, { mark: 30 });
+    if (last.kind === 'commands')
+      Object.assign(last.commands[0]?.requestId ?? {}, { ackWatermark: 30 });
     await ask(HIGH, last);
     await world.bind(LOW, HIGH);
     await world.takeOver(LOW, HIGH);

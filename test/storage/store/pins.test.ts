@@ -5,7 +5,7 @@ import { openShard, placeOf } from './helpers.js';
 
 it('lets the rows of one large run go over many turns', async () => {
   const turns: (() => void)[] = [];
-  const clock = { ...systemClock, endOfTurn: (run: () => void) => void turns.push(run) };
+  const clock = { ...systemClock, defer: (run: () => void) => void turns.push(run) };
   const { state, shard } = await openShard({ clock, headerCacheBytes: 0 });
   const wants = Array.from({ length: 900 }, (_, i) => ({
     ...placeOf(`k${i}`),

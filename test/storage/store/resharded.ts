@@ -143,7 +143,7 @@ export class ReshardedNode {
       const { state, sessions } = this.machine(group);
       return {
         digest: state.digest(),
-        descriptor: { ...state.descriptor, pieces: null },
+        descriptor: { ...state.descriptor, spans: null },
         sessions: sessions.counts,
         expiring: state.expiringKeyCount(0),
         removed: KEYS.map((key) => state.lastRemovalRevision(placeOf(key))),

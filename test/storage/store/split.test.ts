@@ -109,7 +109,7 @@ class Pair {
   facts(): unknown {
     return this.all.map(({ state, sessions }) => ({
       digest: state.digest(),
-      descriptor: { ...state.descriptor, pieces: null },
+      descriptor: { ...state.descriptor, spans: null },
       sessions: sessions.counts,
       expiring: state.expiringKeyCount(0),
       removed: KEYS.map((key) => state.lastRemovalRevision(placeOf(key))),
@@ -136,7 +136,7 @@ const story = fc.record({
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f'];
 const set = (key: string): EntryPayload => {
-  const stamp = { session: session('one'), sequence: 0, mark: 0, firstAttempt: 0 as never };
+  const stamp = { session: session('one'), sequence: 0, ackWatermark: 0, firstAttempt: 0 as never };
   const write = { command: command('set', key, 'v'), rangeEpoch: 1 as Epoch, stamp };
   return { kind: 'commands', timestamp: 0 as never, commands: [write] };
 };
