@@ -1,6 +1,5 @@
 /** Assembles the nodes, network and clients of one simulated cluster in a single process. */
 import { type GroupId, groupId, type NodeId, nodeId } from '../../src/common/ids.js';
-import { Client, type Outcome } from '../../workload/client.js';
 import { Coverage } from './coverage.js';
 import { Violation } from './invariants/invariant.js';
 import { Network } from './network/network.js';
@@ -8,6 +7,7 @@ import { Observer, type Watcher } from './node/observer.js';
 import { SimNode } from './node/sim-node.js';
 import { PlacementOverrides } from './placement-overrides.js';
 import { nodeOptions, type Plan } from './plan.js';
+import { Client, type Outcome } from './workload/client.js';
 import { Rng } from './world/rng.js';
 import { Timeline } from './world/timeline.js';
 import { Trace } from './world/trace.js';

@@ -3,7 +3,6 @@
  * too little activity also fails, since it proves nothing.
  */
 import type { BucketRange } from '../../src/common/shard/descriptor.js';
-import type { Outcome } from '../../workload/client.js';
 import { Cluster } from './cluster.js';
 import { trackClockLag } from './faults/clocks.js';
 import { replaceDisk } from './faults/lost-disk.js';
@@ -34,6 +33,7 @@ import { StateMachineSafety } from './invariants/state-machine-safety.js';
 import { Transactions } from './invariants/transactions.js';
 import { LogMirror } from './node/log-mirror.js';
 import { planForSeed } from './plan.js';
+import type { Outcome } from './workload/client.js';
 
 export interface Result {
   readonly seed: number;

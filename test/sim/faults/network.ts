@@ -2,10 +2,10 @@
  * Network faults: full, partial and one-way partitions, latency, loss, duplication and reordering.
  */
 import type { NodeId } from '../../../src/common/ids.js';
-import { HOT_KEY, leadersForKey } from '../../../workload/leaders.js';
 import type { Cluster } from '../cluster.js';
 import { HEALTHY_WIRE, type Wire } from '../network/network.js';
 import type { SimNode } from '../node/sim-node.js';
+import { HOT_KEY, leadersForKey } from '../workload/leaders.js';
 import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
 

@@ -7,9 +7,9 @@ import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { StateMachine } from '../../../src/kv/types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { Log } from '../../../src/storage/wal/log.js';
-import type { Outcome } from '../../../workload/client.js';
 import type { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';
+import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 import { isQuorum, VotingHistory } from './voting.js';
 

@@ -3,7 +3,7 @@
  * seen together. Source: Bailis et al. 2014, "Scalable atomic visibility with RAMP transactions"
  * (fractured reads).
  */
-import type { Outcome } from '../../../workload/client.js';
+import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 export class AtomicReads implements Invariant {

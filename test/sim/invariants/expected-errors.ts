@@ -1,6 +1,6 @@
 /** Under faults, clients see only documented transient errors. After healing, they see none. */
 import type { ErrorCode } from '../../../src/common/errors.js';
-import type { Outcome } from '../../../workload/client.js';
+import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 /** Errors that depend on the stored value and also occur in a healthy cluster. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Outcome } from '../../../workload/client.js';
-import { replyValue } from '../../../workload/operation.js';
+import type { Outcome } from '../workload/client.js';
+import { replyValue } from '../workload/operation.js';
 import { Expiry } from './expiry.js';
 import { outcome, violatedBy } from './test-helpers.js';
 

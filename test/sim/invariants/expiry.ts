@@ -3,7 +3,7 @@
  * never reappears. The tolerance covers cluster time slewing (10%), the clock difference between
  * successive leaders (`EARLY_MS`), and any offset of the majority of clocks.
  */
-import type { Outcome } from '../../../workload/client.js';
+import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 /** Tolerances: a fraction of the TTL for slewing, plus a fixed amount for early expiry. */

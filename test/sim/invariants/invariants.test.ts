@@ -12,9 +12,9 @@ import {
 } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { Log, LogRecord } from '../../../src/storage/wal/log.js';
-import type { Outcome } from '../../../workload/client.js';
 import { LogMirror } from '../node/log-mirror.js';
 import type { Applied } from '../node/observer.js';
+import type { Outcome } from '../workload/client.js';
 import { AcknowledgedIsDurable } from './acknowledged-is-durable.js';
 import { AtMostOnce } from './at-most-once.js';
 import { AtomicReads } from './atomic-reads.js';

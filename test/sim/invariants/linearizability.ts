@@ -4,7 +4,7 @@
  */
 import type { HistoryOp } from '../../../src/tools/verify/history.js';
 import { checkHistory } from '../../../src/tools/verify/linearizability.js';
-import type { Outcome } from '../../../workload/client.js';
+import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 /** Search step limit per key. */

@@ -1,5 +1,5 @@
 /** Helpers for testing the invariant checkers. */
-import type { Outcome } from '../../../workload/client.js';
+import type { Outcome } from '../workload/client.js';
 import { Violation } from './invariant.js';
 
 export const outcome = (overrides: object): Outcome =>

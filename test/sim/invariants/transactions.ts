@@ -7,7 +7,7 @@ import {
   describeAnomaly,
   type ListTransaction,
 } from '../../../src/tools/verify/list-append.js';
-import type { Outcome } from '../../../workload/client.js';
+import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 export class Transactions implements Invariant {

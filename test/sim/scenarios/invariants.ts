@@ -1,6 +1,5 @@
 /** The online invariant checkers used by scenarios. */
 
-import type { Outcome } from '../../../workload/client.js';
 import { AcknowledgedIsDurable } from '../invariants/acknowledged-is-durable.js';
 import { AtMostOnce } from '../invariants/at-most-once.js';
 import { ElectionSafety } from '../invariants/election-safety.js';
@@ -12,6 +11,7 @@ import { SlotsOwnedOnce } from '../invariants/slots-owned-once.js';
 import { StateMachineSafety } from '../invariants/state-machine-safety.js';
 import { LogMirror } from '../node/log-mirror.js';
 import type { Watcher } from '../node/observer.js';
+import type { Outcome } from '../workload/client.js';
 
 export class ScenarioInvariants {
   readonly watchers: readonly Watcher[];

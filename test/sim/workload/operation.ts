@@ -3,12 +3,12 @@
  * unique, so a read identifies the write it observed.
  */
 
-import { encodeExec, type Watched } from '../src/common/commands/exec.js';
-import { commandCode } from '../src/common/commands/table.js';
-import type { Reply } from '../src/common/reply.js';
-import type { Command } from '../src/common/request.js';
-import type { HistoryOut } from '../src/tools/verify/history.js';
-import type { ListStep } from '../src/tools/verify/list-append.js';
+import { encodeExec, type Watched } from '../../../src/common/commands/exec.js';
+import { commandCode } from '../../../src/common/commands/table.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { ListStep } from '../../../src/tools/verify/list-append.js';
 
 /** Template for one line of the linearizability history. */
 export interface Line {

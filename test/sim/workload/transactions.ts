@@ -2,10 +2,10 @@
  * Single-shard transactions: EXECs (some with WATCH) that append to and read lists such as `{g0}a`,
  * and counters in two hashes that always change together.
  */
-import type { Reply } from '../src/common/reply.js';
-import type { Command } from '../src/common/request.js';
-import type { HistoryOut } from '../src/tools/verify/history.js';
-import type { ListStep } from '../src/tools/verify/list-append.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { ListStep } from '../../../src/tools/verify/list-append.js';
 import {
   buildCommand,
   buildExec,

@@ -1,7 +1,7 @@
 /** Leader lookup for clients and faults that target a key's leader. */
-import { META_GROUP } from '../src/common/ids.js';
-import { keyBucket } from '../src/common/shard/slot.js';
-import type { SimNode } from '../test/sim/node/sim-node.js';
+import { META_GROUP } from '../../../src/common/ids.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
+import type { SimNode } from '../node/sim-node.js';
 
 /** The key used by most operations in read-focused seeds. */
 export const HOT_KEY = 'r0';

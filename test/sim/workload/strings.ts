@@ -1,8 +1,8 @@
 /** Operations on strings: registers `r`, numbers `n`, and lists of appended values `a`. */
-import type { PageItem, Reply } from '../src/common/reply.js';
-import type { BucketRange } from '../src/common/shard/descriptor.js';
-import { keyBucket } from '../src/common/shard/slot.js';
-import type { HistoryOut } from '../src/tools/verify/history.js';
+import type { PageItem, Reply } from '../../../src/common/reply.js';
+import type { BucketRange } from '../../../src/common/shard/descriptor.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import {
   buildCommand,
   deletedOut,

@@ -1,5 +1,5 @@
 /** The operation mix for each seed focus, and the final operations of a run. */
-import type { Focus } from '../test/sim/plan.js';
+import type { Focus } from '../plan.js';
 import { conditions } from './conditions.js';
 import { expiringHashes } from './expiring-hashes.js';
 import { expiringStrings } from './expiring-strings.js';

@@ -1,8 +1,8 @@
 /** One client's workload state: chooses its next operation and remembers what it has observed. */
-import type { BucketRange } from '../src/common/shard/descriptor.js';
-import type { HistoryOut } from '../src/tools/verify/history.js';
-import type { Focus } from '../test/sim/plan.js';
-import type { Rng } from '../test/sim/world/rng.js';
+import type { BucketRange } from '../../../src/common/shard/descriptor.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
+import type { Focus } from '../plan.js';
+import type { Rng } from '../world/rng.js';
 import { readAllPairs } from './conditions.js';
 import { readAllHashes } from './hashes.js';
 import { mixForFocus, READ_ONLY_MIX } from './mixes.js';

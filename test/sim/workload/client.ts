@@ -5,19 +5,19 @@
  * writes have no request ID and are not resent.
  */
 
-import { ClientSession } from '../src/client/session.js';
-import type { RoutedResponse } from '../src/cluster/router/types.js';
-import { RkvError } from '../src/common/errors.js';
-import type { EpochMs, MonoMs } from '../src/common/ids.js';
-import type { Reply } from '../src/common/reply.js';
-import type { ReadMode, RequestId } from '../src/common/request.js';
-import type { BucketRange } from '../src/common/shard/descriptor.js';
-import type { Coverage } from '../test/sim/coverage.js';
-import type { Network } from '../test/sim/network/network.js';
-import type { SimNode } from '../test/sim/node/sim-node.js';
-import type { Plan } from '../test/sim/plan.js';
-import type { Rng } from '../test/sim/world/rng.js';
-import type { SimEvent, Timeline } from '../test/sim/world/timeline.js';
+import { ClientSession } from '../../../src/client/session.js';
+import type { RoutedResponse } from '../../../src/cluster/router/types.js';
+import { RkvError } from '../../../src/common/errors.js';
+import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { ReadMode, RequestId } from '../../../src/common/request.js';
+import type { BucketRange } from '../../../src/common/shard/descriptor.js';
+import type { Coverage } from '../coverage.js';
+import type { Network } from '../network/network.js';
+import type { SimNode } from '../node/sim-node.js';
+import type { Plan } from '../plan.js';
+import type { Rng } from '../world/rng.js';
+import type { SimEvent, Timeline } from '../world/timeline.js';
 import { leadersForKey } from './leaders.js';
 import type { Operation } from './operation.js';
 import { Workload } from './workload.js';

@@ -3,8 +3,8 @@
  * checker models its location as a register, so a move is a compare-and-set. Seeing the hash at two
  * keys, or only partially, is an atomicity violation.
  */
-import type { Reply } from '../src/common/reply.js';
-import type { HistoryOut } from '../src/tools/verify/history.js';
+import type { Reply } from '../../../src/common/reply.js';
+import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import {
   buildCommand,
   buildExec,
