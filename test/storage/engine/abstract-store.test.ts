@@ -1,4 +1,3 @@
-/** What the adapter asks of an abstract-level database. */
 import { expect, it } from 'vitest';
 import {
   type LevelDatabase,
@@ -6,7 +5,7 @@ import {
 } from '../../../src/storage/engine/abstract-store.js';
 import { createReadSlots } from '../../../src/storage/engine/read-slots.js';
 
-it('a batch is on disk when it is written: the database is told to sync, and waited for', async () => {
+it('requests a sync for each batch and waits for it', async () => {
   const asked: unknown[] = [];
   let answer = (): void => undefined;
   const database = {
@@ -25,7 +24,7 @@ it('a batch is on disk when it is written: the database is told to sync, and wai
   } as unknown as LevelDatabase;
   const nothing = async (): Promise<void> => undefined;
   const store = wrapLevelDatabase(database, createReadSlots(2), {
-    settle: nothing,
+    makeDurable: nothing,
     size: async () => 0,
     compact: nothing,
   });

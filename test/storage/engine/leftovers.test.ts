@@ -16,7 +16,7 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 const keyOf = (i: number) => Buffer.from(`key ${i}`);
 const ALL = { gte: Buffer.from('a'), lt: Buffer.from('z') };
 
-/** So many batches, each in a table of its own at first; then LevelDB merges some. */
+/** Writes each batch to its own SSTable. LevelDB then compacts some of them. */
 async function fill(store: OrderedStore, tables: number): Promise<void> {
   for (let i = 0; i < tables; i++) {
     const batch = store.batch();
@@ -33,11 +33,11 @@ const manifest = async () => {
   return join(dir, name);
 };
 
-/** Many changes of its tables: the list has records over the ends of its blocks. */
+/** Creates a database whose manifest has records that span blocks. */
 async function makeDatabase(): Promise<void> {
   const store = await openLevelStore(dir);
   const batch = store.batch();
-  // The keys of a table are in the list.
+  // The manifest stores each table's first and last key, so large keys make large records.
   for (const letter of ['b', 'y']) batch.put(Buffer.alloc(20_000, letter), Buffer.alloc(1));
   await batch.write();
   await store.compact(ALL);
@@ -55,7 +55,7 @@ it('finds the tables that LevelDB keeps when it opens', async () => {
   expect(live?.size).toBeGreaterThan(0);
 });
 
-it('deletes what a merge has left, and nothing else', async () => {
+it('deletes only orphan tables', async () => {
   await makeDatabase();
   const tables = await tablesIn();
   await copyFile(join(dir, tables[0] as string), join(dir, '000998.ldb'));
@@ -67,7 +67,7 @@ it('deletes what a merge has left, and nothing else', async () => {
   await store.close();
 });
 
-it('a last record that was not written whole does not count', async () => {
+it('ignores a truncated final manifest record', async () => {
   await makeDatabase();
   const bytes = await readFile(await manifest());
   const whole = liveTables(bytes);
@@ -75,7 +75,7 @@ it('a last record that was not written whole does not count', async () => {
   expect(liveTables(Buffer.concat([bytes, bytes.subarray(0, 20)]))).toEqual(whole);
 });
 
-it('deletes nothing by a list that may be wrong', async () => {
+it('deletes nothing if the manifest is unreliable', async () => {
   await makeDatabase();
   await writeFile(join(dir, '000999.ldb'), 'half a table');
   const path = await manifest();

@@ -29,7 +29,7 @@ describe('LevelDB store', () => {
     await second.close();
   });
 
-  it('tells what deleted rows still take, until their range is compacted', async () => {
+  it('includes deleted records in size until they are compacted', async () => {
     const store = await openLevelStore(dir);
     const all = { gte: Buffer.from('a'), lt: Buffer.from('z') };
     const write = async (change: (batch: StoreBatch) => void) => {
@@ -47,7 +47,7 @@ describe('LevelDB store', () => {
     await store.close();
   });
 
-  it('says LEVEL_LOCKED when another opener holds the directory', async () => {
+  it('fails with LEVEL_LOCKED if the directory is in use', async () => {
     const holder = await openLevelStore(dir);
     const error = await openLevelStore(dir).catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(StoreOpenFailed);
@@ -55,7 +55,7 @@ describe('LevelDB store', () => {
     await holder.close();
   });
 
-  it('does not open over a broken CURRENT, and says where', async () => {
+  it('fails on a corrupt CURRENT file and names the directory', async () => {
     await (await openLevelStore(dir)).close();
     expect(await readdir(dir)).toContain('CURRENT');
     await writeFile(join(dir, 'CURRENT'), 'rubbish');
@@ -66,27 +66,27 @@ describe('LevelDB store', () => {
   });
 
   it.each(['ldb', 'log'])(
-    'does not say settled when it could make no new .%s file',
+    'rejects makeDurable if a new .%s file cannot be created',
     async (kind) => {
       const store = await openLevelStore(dir);
       const batch = store.batch();
       batch.put(Buffer.from('k'), Buffer.from('v'));
       await batch.write({ sync: false });
       const log = (await readdir(dir)).find((name) => name.endsWith('.log')) as string;
-      // Names that LevelDB takes next.
+      // Block the file names that LevelDB will use next.
       for (let i = 1; i < 9; i++) {
         const number = Number.parseInt(log, 10) + i;
         await mkdir(join(dir, `${String(number).padStart(6, '0')}.${kind}`));
       }
       await expect(store.makeDurable()).rejects.toThrow(
-        kind === 'ldb' ? 'Is a directory' : 'was not written into a table',
+        kind === 'ldb' ? 'Is a directory' : 'LevelDB did not flush',
       );
       expect(await readdir(dir)).toContain(log);
       await store.close();
     },
   );
 
-  it('settles beside writers', async () => {
+  it('completes makeDurable under concurrent writes', async () => {
     const store = await openLevelStore(dir);
     let stopped = false;
     const write = async (writer: number): Promise<void> => {
@@ -103,7 +103,7 @@ describe('LevelDB store', () => {
     await store.close();
   });
 
-  it('tells a full disk from other failures by its code', () => {
+  it('reports ENOSPC for a full disk', () => {
     const full = Object.assign(new Error('IO error: /x/1.log: No space left on device'), {
       code: 'LEVEL_IO_ERROR',
     });
@@ -117,7 +117,7 @@ describe('LevelDB store', () => {
 });
 
 describe('read slots', () => {
-  it('lets no more than its number run, in order, also after a failure', async () => {
+  it('limits concurrency in FIFO order and releases a slot on failure', async () => {
     const slots = createReadSlots(2);
     let running = 0;
     let most = 0;

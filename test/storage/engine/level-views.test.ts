@@ -1,4 +1,4 @@
-/** What views of LevelDB keep, and what they must not do to the rows that change under them. */
+/** Regression tests for the LevelDB snapshot workaround (ADR 19). */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ let store: OrderedStore;
 
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'rkv-level-views-'));
-  // Small tables, so that many edges between them fall between two versions of a row.
+  // Small tables make it likely that a table boundary separates two versions of a key.
   store = await openLevelStore(folder, { writeBufferBytes: 256 * 1024, freeBytes: async () => 0 });
 });
 
@@ -25,7 +25,7 @@ afterEach(async () => {
 
 const keyOf = (i: number): Buffer => Buffer.from(`k${String(i).padStart(6, '0')}`);
 
-it('no older version of a row comes back, whatever is merged while views are open', async () => {
+it('never resurrects an old value when compacting with open snapshots', async () => {
   let drawn = 7;
   const below = (n: number): number => {
     drawn = (drawn * 48_271) % 2_147_483_647;
@@ -64,7 +64,7 @@ it('no older version of a row comes back, whatever is merged while views are ope
   for (const view of views) await view.close();
 });
 
-it('a view shows the rows of its moment to all who read it, also late and by turns', async () => {
+it('serves a consistent snapshot to late and interleaved readers', async () => {
   const write = async (round: number): Promise<void> => {
     const batch = store.batch();
     for (let i = 0; i < KEYS; i++) {

@@ -10,10 +10,10 @@ let dir = '';
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
 it.each([
-  ['small tables where there is no room to merge large ones', 60 * MIB, 4],
-  ['few large ones elsewhere', 1000 * MIB, 1],
+  ['small SSTables when disk space is short', 60 * MIB, 4],
+  ['large SSTables when disk space is plentiful', 1000 * MIB, 1],
 ])('makes %s', async (_, free, tables) => {
-  dir = await mkdtemp(join(tmpdir(), 'rkv-merge-room-'));
+  dir = await mkdtemp(join(tmpdir(), 'rkv-table-size-'));
   const store = await openLevelStore(dir, { freeBytes: async () => free });
   for (const round of [1, 2]) {
     const batch = store.batch();

@@ -13,7 +13,7 @@ afterEach(() => rm(dir, { recursive: true, force: true }));
 
 const complain = async (): Promise<void> => undefined;
 
-it('does not wait for the compaction that LevelDB is busy with', async () => {
+it('does not wait for a running compaction', async () => {
   let end = (): void => undefined;
   let asked = 0;
   const settle = createMemtableFlusher({
@@ -21,7 +21,7 @@ it('does not wait for the compaction that LevelDB is busy with', async () => {
     checkWritable: complain,
     async compactEmptyRange() {
       asked++;
-      // As LevelDB does it: the new one is there before the old one goes.
+      // Like LevelDB, create the new log before deleting the old one.
       await writeFile(join(dir, '000009.log'), '');
       await rm(join(dir, '000007.log'), { force: true });
       await new Promise<void>((resolve) => {
@@ -30,7 +30,7 @@ it('does not wait for the compaction that LevelDB is busy with', async () => {
     },
   });
   await settle();
-  // The next one takes no second thread.
+  // A second flush must not occupy another thread.
   const next = settle();
   await new Promise((resolve) => setImmediate(resolve));
   expect(asked).toBe(1);
@@ -41,11 +41,11 @@ it('does not wait for the compaction that LevelDB is busy with', async () => {
   end();
 });
 
-it('says so when a log has stayed', async () => {
+it('fails if the log is never flushed', async () => {
   const settle = createMemtableFlusher({
     dir,
     checkWritable: complain,
     compactEmptyRange: async () => undefined,
   });
-  await expect(settle()).rejects.toThrow('000007.log was not written into a table');
+  await expect(settle()).rejects.toThrow('LevelDB did not flush 000007.log to an SSTable');
 });

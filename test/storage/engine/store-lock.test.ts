@@ -1,4 +1,3 @@
-/** The lock of a store that another process has, taken without opening the store. */
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +6,7 @@ import { openLevelStore } from '../../../src/storage/engine/level-store.js';
 import { lockStore } from '../../../src/storage/engine/store-lock.js';
 import { holdStore } from '../../support/hold-store.js';
 
-it('is refused while a process has the store, and leaves no trace in it', async () => {
+it('excludes other processes without modifying the store', async () => {
   const dir = await mkdtemp(join(tmpdir(), 'rkv-store-'));
   const end = await holdStore(dir);
   const before = await readdir(dir);

@@ -37,26 +37,26 @@ const place = fc.record({
 });
 const facts: fc.Arbitrary<CollectionStats> = fc.record(
   {
-    rows: safe,
+    records: safe,
     bytes: safe,
     digest: fc.maxSafeNat().map((n) => n % 2 ** 52),
-    wake: fc.option(safe.map((n) => n as EpochMs)),
-    home: fc.record({ database: fc.nat(255), key: bytes.map((key) => toByteKey(key)) }),
+    nextElementExpiry: fc.option(safe.map((n) => n as EpochMs)),
+    origin: fc.record({ database: fc.nat(255), key: bytes.map((key) => toByteKey(key)) }),
   },
-  { requiredKeys: ['rows', 'bytes', 'digest', 'wake'] },
+  { requiredKeys: ['records', 'bytes', 'digest', 'nextElementExpiry'] },
 );
 const head = fc.record({
   type: fc.nat(255),
   flags: fc.nat(255),
   revision: safe.map((n) => n as Revision),
   created: safe.map((n) => n as Revision),
-  deadline: fc.option(safe.map((n) => n as EpochMs)),
+  expiresAt: fc.option(safe.map((n) => n as EpochMs)),
   generation: safe,
   value: bytes.map((value) => Buffer.from(value)),
 });
 
-describe('heads', () => {
-  it('come back as they were, in any space', () => {
+describe('key records', () => {
+  it('round-trip under any storage prefix', () => {
     fc.assert(
       fc.property(place, head, facts, fc.nat(1000), (at, put, anyFacts, in_) => {
         const own = put.generation === 0 ? null : anyFacts;
@@ -71,12 +71,12 @@ describe('heads', () => {
         expect(keyRecordValue(stored)).toEqual(put.value);
         const { value, ...fields } = put;
         const size = value.length + (own === null ? 0 : statsLength(own));
-        expect(meta).toEqual({ ...fields, size, crc: meta.crc, facts: own });
+        expect(meta).toEqual({ ...fields, size, crc: meta.crc, stats: own });
       }),
     );
   });
 
-  it('are refused when any bit of key (from the bucket on) or value is another', () => {
+  it('are rejected if any bit after the storage prefix is flipped', () => {
     fc.assert(
       fc.property(place, head, facts, fc.nat(), (at, put, anyFacts, where) => {
         const { record } = encodeKeyRecord(
@@ -94,7 +94,7 @@ describe('heads', () => {
     );
   });
 
-  it('are refused when cut anywhere', () => {
+  it('are rejected if truncated', () => {
     const at = { bucket: 1, database: 0, key: 'key' };
     const { record } = encodeKeyRecord(space(1), at, {
       type: 1,
@@ -112,8 +112,8 @@ describe('heads', () => {
   });
 });
 
-describe('other rows', () => {
-  it('come back as they were and are refused with any bit flipped', () => {
+describe('auxiliary records', () => {
+  it('round-trip and are rejected if any bit is flipped', () => {
     fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 7, maxLength: 30 }),
@@ -133,13 +133,13 @@ describe('other rows', () => {
 });
 
 describe('keys', () => {
-  it('sort by deadline inside a bucket, and buckets lie one behind the other', () => {
+  it('sort by bucket, then by expiry time', () => {
     fc.assert(
       fc.property(safe, safe, fc.nat(254), (a, b, bucket) => {
         const x = expiryKey(space(1), bucket, a, 0, 'k');
         const y = expiryKey(space(1), bucket, b, 0, 'k');
         expect(Math.sign(x.compare(y))).toBe(Math.sign(a - b));
-        expect(decodeExpiryKey(x)).toEqual({ deadline: a, database: 0, key: 'k' });
+        expect(decodeExpiryKey(x)).toEqual({ expiresAt: a, database: 0, key: 'k' });
         expect(x.compare(bucketStart(space(1), bucket))).toBe(1);
         expect(x.compare(bucketStart(space(1), bucket + 1))).toBe(-1);
       }),
@@ -148,7 +148,7 @@ describe('keys', () => {
 });
 
 describe('digests and counts', () => {
-  it('a digest is a sum modulo 2^52 that can be taken back', () => {
+  it('a digest is a reversible sum modulo 2^52', () => {
     const crcs = fc.array(fc.nat(0xffff_ffff), { maxLength: 50 });
     fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: 2n ** 52n - 1n }), crcs, (start, all) => {
@@ -166,7 +166,7 @@ describe('digests and counts', () => {
     );
   });
 
-  it('counts come back as they were, and no others are taken', () => {
+  it('counters round-trip and reject malformed input', () => {
     const counts = new BucketCounters();
     counts.add(255, 255, 2 ** 40, 0xffff_ffff);
     counts.add(0, 3, 5, 7);
@@ -242,7 +242,7 @@ describe('descriptors', () => {
     ),
   });
 
-  it('come back as they were', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(descriptor, (one) => {
         const value = one as unknown as Descriptor;
@@ -251,11 +251,11 @@ describe('descriptors', () => {
     );
   });
 
-  it('are refused when cut, lengthened or of another version', () => {
+  it('are rejected if truncated, extended or of another version', () => {
     const encoded = encodeDescriptor(descriptorOf(space(1)));
     for (let end = 0; end < encoded.length; end++) {
       expect(() => decodeDescriptor(encoded.subarray(0, end))).toThrow(
-        /cannot be read: .*; another version of rkv may have written it$/,
+        /cannot decode a replica descriptor: .*; another version of rkv may have written it$/,
       );
     }
     expect(() => decodeDescriptor(Buffer.concat([encoded, Buffer.alloc(1)]))).toThrow();

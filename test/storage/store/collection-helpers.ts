@@ -1,4 +1,4 @@
-/** Collections in the tests of the store: a type of no meaning, its value empty. */
+/** Helpers for collections of a dummy type with an empty value. */
 import { fromByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import { logIndex, revision, term } from '../../../src/common/ids.js';
@@ -9,7 +9,7 @@ import { placeOf } from './helpers.js';
 
 export const COLLECTION = 2;
 
-/** Null deletes; the last one gone takes the key with it. */
+/** Puts elements, or deletes those set to null. Deleting the last element deletes the key. */
 export async function change(
   shard: ShardState,
   key: string,
@@ -50,7 +50,7 @@ export function applied(shard: ShardState, next: number): void {
   });
 }
 
-/** Null: no such collection. Read one by one, if names are given, else as a page. */
+/** Reads the named elements, or pages through all of them. Null if there is no such collection. */
 export async function read(
   shard: ShardState,
   key: string,
@@ -72,9 +72,9 @@ export async function read(
   for (;;) {
     const range = { from, to: null, count: 3, bytes: 1 << 20 };
     const page = await shard.elements(place, header.generation, range);
-    if (page === null) throw new Error('the head has gone');
+    if (page === null) throw new Error('the collection was deleted during the read');
     for (const { name, value } of page.items) {
-      if (name in found) throw new Error(`${name} came twice`);
+      if (name in found) throw new Error(`duplicate element ${name}`);
       found[name] = Buffer.from(value).toString('latin1');
     }
     if (page.done) return found;
@@ -82,7 +82,7 @@ export async function read(
   }
 }
 
-/** How many rows of a table the store has. */
+/** Counts the stored records of a table. */
 export async function rowsOf(store: OrderedStore, table: number): Promise<number> {
   const iterator = store.iterate({ gte: Buffer.from([0, 0, 0, 1]), lt: Buffer.alloc(8, 0xff) });
   let rows = 0;

@@ -11,8 +11,8 @@ import { del, GROUP, openShard, openState, put } from './helpers.js';
 
 const at = (ms: number): EpochMs => ms as EpochMs;
 
-describe('deadlines', () => {
-  it('finds what is due in order, from overlay and store, and knows when to ask next', async () => {
+describe('expiry index', () => {
+  it('finds expired keys in order across overlay and store, and tracks the next expiry', async () => {
     const { state, shard, store } = await openShard();
     expect(shard.nextExpiry()).toBeNull();
     await put(shard, 'stored', 'v', 100);
@@ -44,7 +44,7 @@ describe('deadlines', () => {
     await again.state.close();
   });
 
-  it('does not miss a deadline that is set while it searches', async () => {
+  it('does not miss an expiry set during a search', async () => {
     const { state, shard } = await openShard();
     await put(shard, 'a', 'v', 100);
     await state.flush();
@@ -57,7 +57,7 @@ describe('deadlines', () => {
     await state.close();
   });
 
-  it('takes no more from one bucket than asked for, and comes back for the rest', async () => {
+  it('respects the limit within one bucket and returns the rest later', async () => {
     const { state, shard } = await openShard();
     for (let i = 0; i < 200; i++) await put(shard, `{tag}${i}`, 'v', 1000 - i);
     await state.flush();
@@ -72,7 +72,7 @@ describe('deadlines', () => {
     await state.close();
   });
 
-  it('reads little more than it was asked for, however much is due', async () => {
+  it('bounds its reads regardless of how many keys have expired', async () => {
     const base = await openMemoryStore();
     let rows = 0;
     const snapshot = (): StoreSnapshot => {
@@ -101,7 +101,7 @@ describe('deadlines', () => {
     await state.close();
   });
 
-  it('finds each in the end, whatever changed while it searched', async () => {
+  it('eventually finds every key despite concurrent changes', async () => {
     for (let seed = 1; seed <= 8; seed++) {
       const random = createPrng(seed);
       const { state, shard } = await openShard({ syncReadBudgetMs: random.below(2) });

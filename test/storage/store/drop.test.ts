@@ -1,11 +1,11 @@
-/** A replica that goes while a flush writes it: the store is an exact prefix at every batch. */
+/** Dropping a replica must leave the store consistent after every batch. */
 import { describe, expect, it } from 'vitest';
 import { groupId, replicaId } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { descriptorOf, GROUP, gated, get, mortal, openShard, openState, put } from './helpers.js';
 
 describe('a replica dropped during a flush', () => {
-  it('is written whole or not at all, and others are flushed with it', async () => {
+  it('is flushed atomically, along with the other replicas', async () => {
     const base = await openMemoryStore();
     const { store, open } = gated(base);
     const life = mortal(store);
@@ -32,7 +32,7 @@ describe('a replica dropped during a flush', () => {
     await again.state.close();
   });
 
-  it('leaves the rows of a newer one of its group alone', async () => {
+  it('does not delete a newer replica of the same group', async () => {
     const from = await openShard();
     await put(from.shard, 'k', 'new');
     const snapshot = await from.state.snapshot(GROUP);
@@ -46,7 +46,7 @@ describe('a replica dropped during a flush', () => {
     const incoming = state.receive(GROUP, replicaId(9), encoded);
     for (const chunk of chunks) await incoming.chunk(chunk);
     const descriptor = await incoming.finish(snapshot.summary());
-    // The flush that the drop waits for lets the snapshot's batch go first.
+    // The drop waits for a flush, which lets the snapshot's batch be written first.
     await put(other, 'k', 'other');
     state.drop(GROUP);
     await state.install(GROUP, descriptor);
@@ -60,12 +60,12 @@ describe('a replica dropped during a flush', () => {
     await from.state.close();
   });
 
-  it('refuses a new replica in spaces that another one has', async () => {
+  it('rejects a new replica that overlaps an existing one', async () => {
     const { state, shard } = await openShard();
     const { spans } = shard.descriptor;
     const child = descriptorOf(spans[0]!.storagePrefix, { shard: groupId(2) });
-    expect(() => state.create(child)).toThrow(/spaces of its own/);
-    expect(() => state.create(descriptorOf(state.allocatePrefix()))).toThrow(/second replica/);
+    expect(() => state.create(child)).toThrow(/must not overlap/);
+    expect(() => state.create(descriptorOf(state.allocatePrefix()))).toThrow(/already exists/);
     await state.close();
   });
 });

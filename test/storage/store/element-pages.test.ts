@@ -1,4 +1,3 @@
-/** Pages of a collection that is read from the store. */
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { MonoMs } from '../../../src/common/ids.js';
@@ -6,7 +5,7 @@ import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { change } from './collection-helpers.js';
 import { openShard, placeOf } from './helpers.js';
 
-it('ends at the deadline of who asked, not when all has been read', async () => {
+it('stops reading a collection when the request deadline passes', async () => {
   let now = 0;
   const inner = await openMemoryStore();
   const iterate: typeof inner.iterate = (range) => {

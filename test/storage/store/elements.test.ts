@@ -1,7 +1,6 @@
 /**
- * Elements of collections against a model: whatever is put, deleted, overwritten and flushed, and
- * whenever the process dies, what is found is the exact state of some applied index; a collection
- * that went never comes back, and its rows go behind it.
+ * Model-based tests for collections. After any writes, flushes and crashes, the state must match
+ * some applied index, and deleted collections must be garbage-collected.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -18,7 +17,7 @@ type Model = Map<string, Record<string, string>>;
 type Step =
   | { kind: 'change'; key: number; changes: Record<string, string | null> }
   | { kind: 'del' | 'string'; key: number }
-  | { kind: 'flush' | 'settle' | 'turn' | 'crash' };
+  | { kind: 'flush' | 'awaitFlush' | 'turn' | 'crash' };
 
 const element = fc.constantFrom('a', 'b', 'c', 'd', '', '\0', '\xff', '__proto__');
 const changes = fc
@@ -37,11 +36,11 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom('del', 'string'), key }) },
   {
     weight: 4,
-    arbitrary: fc.record({ kind: fc.constantFrom('flush', 'settle', 'turn', 'crash') }),
+    arbitrary: fc.record({ kind: fc.constantFrom('flush', 'awaitFlush', 'turn', 'crash') }),
   },
 ) as fc.Arbitrary<Step>;
 
-/** Some keys have zeros, and one is the beginning of another. */
+/** These keys contain zero bytes and are prefixes of each other. */
 const KEYS = ['{k}', '{k}\0', '{k}\0\xff', '{k}\x01'];
 const NAMES = ['a', 'b', 'c', 'd', '', '\0', '\xff', '__proto__'];
 
@@ -105,7 +104,7 @@ describe('elements, flush and crash against a model', () => {
           } else if (at.kind === 'turn') {
             await new Promise((resolve) => setImmediate(resolve));
             shard.advancePinEpoch();
-          } else if (at.kind === 'settle') {
+          } else if (at.kind === 'awaitFlush') {
             await state.flush();
             settled = shard.descriptor.applied.index;
           } else {
@@ -124,7 +123,7 @@ describe('elements, flush and crash against a model', () => {
         await expectEqual(life.shard, model);
         const scrub = await life.state.scrub(GROUP, { bytesPerSecond: 1e9 });
         expect(scrub.problem).toBeNull();
-        // Nothing is left of what went.
+        // GC must remove all deleted elements.
         await until(() => life.state.stats().pendingGcMarkers === 0);
         await life.state.flush();
         const alive = [...model.values()].reduce((n, of) => n + Object.keys(of).length, 0);
@@ -137,7 +136,7 @@ describe('elements, flush and crash against a model', () => {
     );
   });
 
-  it('have one digest on two replicas, however they were flushed', async () => {
+  it('produce the same digest regardless of flush timing', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
         const one = await openShard();
@@ -147,7 +146,7 @@ describe('elements, flush and crash against a model', () => {
             if (at.kind === 'change') await change(shard, KEYS[at.key] as string, at.changes);
             if (at.kind === 'del') await del(shard, KEYS[at.key] as string);
           }
-          if (at.kind === 'settle') await one.state.flush();
+          if (at.kind === 'awaitFlush') await one.state.flush();
           if (at.kind === 'turn') one.shard.advancePinEpoch();
           expect(one.shard.digest()).toBe(two.shard.digest());
           expect(one.shard.counts()).toEqual(two.shard.counts());
@@ -161,28 +160,28 @@ describe('elements, flush and crash against a model', () => {
 });
 
 describe('a collection', () => {
-  it('is asserted to have its head put before the entry ends', async () => {
+  it('requires a key update in the same entry as an element change', async () => {
     const { state, shard } = await openShard();
     await change(shard, 'h', { a: '1' });
     const place = placeOf('h');
     shard.putElement(place, shard.meta(place)?.generation as number, 'b', Buffer.from('2'));
-    expect(() => shard.update({})).toThrow(/without its head/);
+    expect(() => shard.update({})).toThrow(/without an update of its key/);
     expect(() => shard.putElement(place, 1, 'unseen', Buffer.of(1))).not.toThrow();
     shard.deleteKey(place, revision(9));
     shard.update({});
     await state.close();
   });
 
-  it('keeps its elements when its deadline alone changes, and tells of its sums', async () => {
+  it('keeps its elements and stats when only its expiry changes', async () => {
     const { state, shard } = await openShard();
     await change(shard, 'h', { a: '1', bc: '23' }, 77);
     await state.flush();
     const place = placeOf('h');
     await shard.load([{ ...place, need: 'value' }]);
     const head = shard.keyRecord(place);
-    expect(head?.stats).toMatchObject({ rows: 2, bytes: 6, wake: 77 });
+    expect(head?.stats).toMatchObject({ records: 2, bytes: 6, nextElementExpiry: 77 });
     const { type, flags, revision, created, generation, value } = head as NonNullable<typeof head>;
-    const again = { type, flags, revision, created, generation, value, deadline: 99 as never };
+    const again = { type, flags, revision, created, generation, value, expiresAt: 99 as never };
     expect(shard.putKey(place, again).stats).toEqual(head?.stats);
     expect(shard.nextExpiry()).toBe(77);
     await state.flush();
@@ -194,7 +193,7 @@ describe('a collection', () => {
     await state.close();
   });
 
-  it('comes into memory as a whole when asked, unless it is too large', async () => {
+  it('is loaded entirely on request unless it is too large', async () => {
     const { state, shard } = await openShard();
     await change(shard, 'h', { a: '1', b: '2', c: '3' });
     await state.flush();

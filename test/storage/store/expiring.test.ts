@@ -1,4 +1,4 @@
-/** The count of keys with a deadline: kept by every change, the same after crash and snapshot. */
+/** Tests for the count of keys that have an expiry. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
@@ -27,7 +27,7 @@ function wipe(shard: ShardState, database: number): void {
   applied(shard, next);
 }
 
-it('is that of the keys, through flushes and crashes', async () => {
+it('counts expiring keys across flushes and crashes', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
       const store = await openMemoryStore();
@@ -73,7 +73,7 @@ it('is that of the keys, through flushes and crashes', async () => {
   );
 });
 
-it('comes with a snapshot', async () => {
+it('restores the count from a snapshot', async () => {
   const from = await openState();
   const shard = from.state.create(descriptorOf(from.state.allocatePrefix()));
   await put(shard, 'a', 'v', 5_000);
@@ -94,17 +94,13 @@ it('comes with a snapshot', async () => {
   await to.state.close();
 });
 
-it('is not known of a row that an older build has written, and no reason to doubt its keys', () => {
+it('encodes the count and detects a mismatch', () => {
   const counts = new BucketCounters();
   counts.getOrCreate(3, 0).keys = 2;
   counts.getOrCreate(3, 0).expires = 1;
   expect(decodeCounts(counts.encode())?.expiringKeyCount(0)).toBe(1);
-  counts.knowsExpires = false;
-  const old = decodeCounts(counts.encode()) as BucketCounters;
-  expect([old.knowsExpires, old.expiringKeyCount(0), old.keyCount(3, 0)]).toEqual([false, 0, 2]);
-  counts.knowsExpires = true;
-  expect(old.findMismatch(counts)).toBeNull();
+
   const other = decodeCounts(counts.encode()) as BucketCounters;
   other.getOrCreate(3, 0).expires = 2;
-  expect(other.findMismatch(counts)).toMatch(/2 keys \(2 with a deadline\)/);
+  expect(other.findMismatch(counts)).toMatch(/2 keys \(2 expiring\)/);
 });

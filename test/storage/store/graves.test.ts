@@ -1,6 +1,6 @@
 /**
- * What is left of collections that went: it costs the command that ended them nothing, is nobody's
- * at once, is deleted behind whatever crashes, and disturbs neither scrub nor snapshot.
+ * Deleting a collection is O(1). Its elements are collected in the background, across crashes,
+ * without affecting scrubs or snapshots.
  */
 
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -21,7 +21,7 @@ const fields = (count: number, value = 'v'): Record<string, string> =>
 
 type Ops = Record<string, number>;
 
-/** What each batch did to the store, by table; space 0 is left out. */
+/** Counts each batch's puts and deletes by table, ignoring node-level records. */
 function counted(store: OrderedStore): { store: OrderedStore; batches: Ops[] } {
   const batches: Ops[] = [];
   const counting: OrderedStore = {
@@ -57,11 +57,11 @@ function counted(store: OrderedStore): { store: OrderedStore; batches: Ops[] } {
   return { batches, store: counting };
 }
 
-/** Rows that one batch of the cleaning deletes. */
+/** Records deleted per GC batch. */
 const SLICE = 1000;
 
-describe('a collection that goes', () => {
-  it('costs its flush two rows, of ten elements and of 20,000', async () => {
+describe('a deleted collection', () => {
+  it('costs two store operations to flush, regardless of size', async () => {
     for (const size of [10, 20_000]) {
       const { store, batches } = counted(await openMemoryStore());
       const { state, shard } = await openShard({ store });
@@ -81,7 +81,7 @@ describe('a collection that goes', () => {
     }
   });
 
-  it('leaves no grave when no flush has seen it', async () => {
+  it('leaves no GC marker if it was never flushed', async () => {
     const { store, batches } = counted(await openMemoryStore());
     const { state, shard } = await openShard({ store });
     await change(shard, 'h', fields(50));
@@ -93,7 +93,7 @@ describe('a collection that goes', () => {
     await state.close();
   });
 
-  it('is written whole when it goes while its flush runs, and is gone with the next', async () => {
+  it('is removed by the next flush if deleted during a flush', async () => {
     const { state, shard, store } = await openShard();
     await change(shard, 'h', fields(20));
     const first = state.flush();
@@ -110,8 +110,8 @@ describe('a collection that goes', () => {
   });
 });
 
-describe('graves', () => {
-  it('are cleaned in the order of the store, whatever the order in which they came', async () => {
+describe('GC markers', () => {
+  it('are processed in key order', async () => {
     const base = await openMemoryStore();
     const deleted: Buffer[] = [];
     const batch = () => {
@@ -143,8 +143,8 @@ describe('graves', () => {
     await state.close();
   });
 
-  it('are found again after a crash at any slice, on both engines', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'rkv-graves-'));
+  it('are resumed after a crash, on both engines', async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'rkv-collection-gc-'));
     const level = await openLevelStore(folder);
     for (const base of [await openMemoryStore(), level]) {
       let left = Number.POSITIVE_INFINITY;
@@ -168,7 +168,7 @@ describe('graves', () => {
       await change(shard, 'stays', fields(10));
       await state.flush();
       await del(shard, 'h');
-      // The flush and one slice, then the process is dead.
+      // Crash after the flush and one GC batch.
       left = 2;
       await state.flush();
       await until(() => left < 0);
@@ -186,7 +186,7 @@ describe('graves', () => {
     await rm(folder, { recursive: true });
   });
 
-  it('travel with a snapshot and are cleaned up where it arrives', async () => {
+  it('are included in a snapshot and processed by the receiver', async () => {
     const base = await openMemoryStore();
     const { state, shard } = await openShard({ store: base });
     await change(shard, 'h', fields(300), 44);
@@ -215,7 +215,7 @@ describe('graves', () => {
     await state.close();
   });
 
-  it('wait for the buckets that have left, and are found by whoever gets them', async () => {
+  it('are skipped while their bucket has no owner, and resumed when it has one', async () => {
     const { state, shard, store } = await openShard();
     await change(shard, 'h', fields(30));
     await state.flush();
@@ -253,7 +253,7 @@ describe('a stored element', () => {
     return store;
   }
 
-  it('with any bit flipped is met by every kind of read, and fences', async () => {
+  it('is reported as corrupt by every read path if a bit is flipped', async () => {
     const store = await written();
     for (let bit = 0; bit < 8 * 12; bit += 5) {
       const flip = (value: Buffer) => {
@@ -293,7 +293,7 @@ describe('a stored element', () => {
     await damage(store, first, () => null);
     const { state } = await openState({ store });
     const { problem } = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
-    expect(problem).toMatch(/1 elements do not fit/);
+    expect(problem).toMatch(/elements do not match .* differs by 1\)/);
     const snapshot = await state.snapshot(GROUP);
     const all = async () => {
       for await (const chunk of snapshot.chunks) expect(chunk.length).toBeGreaterThan(0);

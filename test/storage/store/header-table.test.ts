@@ -1,4 +1,3 @@
-/** The table of clean headers against a map, and rows that leave for it and come back. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId } from '../../../src/common/ids.js';
@@ -16,11 +15,11 @@ const anyHeader: fc.Arbitrary<KeyMeta | null> = fc.option(
     flags: fc.nat(255),
     revision: number53,
     created: number53,
-    deadline: fc.option(number53),
+    expiresAt: fc.option(number53),
     generation: number53,
     size: fc.nat(8 * 1024 * 1024),
     crc: fc.nat(0xffffffff),
-    facts: fc.constant(null),
+    stats: fc.constant(null),
   }),
 ) as never;
 const anyPlace: fc.Arbitrary<KeyRef> = fc.record({
@@ -31,7 +30,7 @@ const anyPlace: fc.Arbitrary<KeyRef> = fc.record({
 const nameOf = (salt: number, { bucket, database, key }: KeyRef): string =>
   `${salt}/${bucket}/${database}/${key}`;
 
-describe('the header table', () => {
+describe('KeyMetaCache', () => {
   it('returns what was put last, or nothing, and removes what it returns', () => {
     const step = fc.record({
       salt: fc.integer({ min: 1, max: 2 }),
@@ -69,7 +68,7 @@ describe('the header table', () => {
     );
   });
 
-  it('forgets nothing while its sets have room, and fills nearly all of them', () => {
+  it('evicts only from full sets and reaches nearly full occupancy', () => {
     const table = new KeyMetaCache(1000 * SET_BYTES, 7);
     const header: KeyMeta = { type: 1, flags: 0, size: 5, crc: 9, generation: 0 } as never;
     const full = { ...header, revision: 3, created: 2, expiresAt: null } as KeyMeta;
@@ -83,20 +82,20 @@ describe('the header table', () => {
     expect(table.size).toBeLessThanOrEqual(8000);
   });
 
-  it('is empty without room', () => {
+  it('stores nothing if its budget is below one set', () => {
     const table = new KeyMetaCache(SET_BYTES - 1, 7);
     table.put(1, placeOf('a'), null);
     expect(table.take(1, placeOf('a'))).toBeUndefined();
   });
 });
 
-/** A row cache of nothing and a table of a few sets: every clean row goes through the table. */
+/** A cache of only a few sets, to force frequent evictions. */
 const TINY = { headerCacheBytes: 5 * SET_BYTES, syncReadBudgetMs: 1 };
 
 async function expectHeader(
   shard: ShardState,
   key: string,
-  expected: { readonly size: number; readonly deadline: number | null } | null,
+  expected: { readonly size: number; readonly expiresAt: number | null } | null,
 ): Promise<void> {
   await shard.load([{ ...placeOf(key), need: 'meta' }]);
   const header = shard.meta(placeOf(key));
@@ -104,33 +103,33 @@ async function expectHeader(
   else expect(header).toMatchObject(expected);
 }
 
-describe('rows through the table', () => {
-  it('never come back older than they left', async () => {
+describe('cached key metadata', () => {
+  it('is never stale', async () => {
     const step = fc.record({
-      kind: fc.constantFrom('put', 'put', 'del', 'flush', 'settle', 'turn', 'look', 'read'),
+      kind: fc.constantFrom('put', 'put', 'del', 'flush', 'awaitFlush', 'turn', 'readMeta', 'read'),
       key: fc.nat(40),
       size: fc.nat(9),
-      deadline: fc.option(fc.integer({ min: 1, max: 50 })),
+      expiresAt: fc.option(fc.integer({ min: 1, max: 50 })),
     });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 120 }), async (steps) => {
         const { state, shard } = await openShard(TINY);
-        const model = new Map<string, { size: number; deadline: number | null }>();
-        for (const { kind, key: number, size, deadline } of steps) {
+        const model = new Map<string, { size: number; expiresAt: number | null }>();
+        for (const { kind, key: number, size, expiresAt } of steps) {
           const key = `k${number}`;
           if (kind === 'put') {
-            await put(shard, key, 'v'.repeat(size), deadline ?? undefined);
-            model.set(key, { size, deadline });
+            await put(shard, key, 'v'.repeat(size), expiresAt ?? undefined);
+            model.set(key, { size, expiresAt });
           } else if (kind === 'del') {
             await del(shard, key);
             model.delete(key);
           } else if (kind === 'flush') {
             void state.flush();
-          } else if (kind === 'settle') {
+          } else if (kind === 'awaitFlush') {
             await state.flush();
           } else if (kind === 'turn') {
             shard.advancePinEpoch();
-          } else if (kind === 'look') {
+          } else if (kind === 'readMeta') {
             await expectHeader(shard, key, model.get(key) ?? null);
           } else {
             const value = await get(shard, key);
@@ -143,7 +142,7 @@ describe('rows through the table', () => {
         expect(shard.counts()).toEqual({ keys: model.size, bytes });
         expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
         const due = await shard.findExpired(100 as never, 1000);
-        const dated = [...model].filter(([, { deadline }]) => deadline !== null);
+        const dated = [...model].filter(([, { expiresAt }]) => expiresAt !== null);
         expect(due.map(({ ref }) => ref.key).sort()).toEqual(dated.map(([key]) => key).sort());
         await state.close();
       }),
@@ -151,7 +150,7 @@ describe('rows through the table', () => {
     );
   });
 
-  it('save the look-up in the store, for absent keys too', async () => {
+  it('avoids store reads, including for absent keys', async () => {
     const base = await openMemoryStore();
     let reads = 0;
     const store = {
@@ -160,13 +159,13 @@ describe('rows through the table', () => {
         reads++;
         return base.getSync(key);
       },
-      // What a slow machine's budget leaves is read in the background.
+      // On a slow machine, reads that exceed the read budget use getMany.
       getMany: (keys: readonly Uint8Array[]) => {
         reads += keys.length;
         return base.getMany(keys);
       },
     };
-    // After a restart the filter of stored keys knows nothing yet.
+    // Restart, so that the key filter cannot rule out any key.
     const before = await openShard({ store: base });
     for (let i = 0; i < 100; i++) await put(before.shard, `k${i}`, 'v');
     await before.state.close();
@@ -189,7 +188,7 @@ describe('rows through the table', () => {
     await state.close();
   });
 
-  it('are nothing to the replica that comes after, by snapshot or anew', async () => {
+  it('is not inherited by a replacement replica', async () => {
     const source = await openShard();
     await put(source.shard, 'k1', 'from the snapshot');
     const outgoing = await source.state.snapshot(GROUP);
@@ -206,7 +205,7 @@ describe('rows through the table', () => {
     const installed = await state.install(GROUP, await incoming.finish(outgoing.summary()));
     await outgoing.close();
     for (let i = 0; i < 60; i++) {
-      await expectHeader(installed, `k${i}`, i === 1 ? { size: 17, deadline: null } : null);
+      await expectHeader(installed, `k${i}`, i === 1 ? { size: 17, expiresAt: null } : null);
     }
 
     for (let i = 0; i < 4; i++) installed.advancePinEpoch();

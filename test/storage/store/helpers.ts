@@ -1,7 +1,4 @@
-/**
- * What the tests of the store share: descriptors, places, hooks that remember, a store that can
- * die.
- */
+/** Shared fixtures and fault injection for store tests. */
 import { type ByteKey, toByteKey } from '../../../src/common/bytes.js';
 import { systemClock } from '../../../src/common/clock.js';
 import {
@@ -31,7 +28,7 @@ import { descriptorWith } from '../../support/descriptor.js';
 
 export const GROUP = groupId(1);
 
-/** Of a shard whose rows are all in this space. */
+/** A descriptor with a single span under the given storage prefix. */
 export function descriptorOf(
   storagePrefix: StoragePrefix,
   change: Partial<Descriptor> = {},
@@ -86,7 +83,7 @@ export function recordingHooks(): RecordingHooks {
   return hooks;
 }
 
-/** A state that flushes when it is told to, unless the test says otherwise. */
+/** Opens a node state that, by default, does not flush on a timer. */
 export async function openState(options: Partial<NodeStateOptions> = {}) {
   const store = options.store ?? (await openMemoryStore());
   const hooks = (options.hooks as RecordingHooks | undefined) ?? recordingHooks();
@@ -147,7 +144,7 @@ export async function get(shard: ShardState, key: string, database = 0): Promise
   return head === null ? null : Buffer.from(head.value).toString('latin1');
 }
 
-/** Everything of one database, by pages of `count`. */
+/** Scans one database in pages of `count` keys. */
 export async function scanAll(
   shard: ShardState,
   options: {
@@ -185,8 +182,8 @@ export async function scanAll(
 }
 
 /**
- * A store whose process can die: from then on nothing is written any more. `kill` resolves when
- * the write that was under way has ended: a dead process's write lands before the next one starts.
+ * Wraps a store to simulate a crash: writes after `kill` never complete. `kill` waits for the
+ * in-flight write, which would land before a restart.
  */
 export function mortal(store: OrderedStore): { store: OrderedStore; kill: () => Promise<void> } {
   let dead = false;
@@ -219,7 +216,7 @@ export function mortal(store: OrderedStore): { store: OrderedStore; kill: () => 
   };
 }
 
-/** Rewrites one stored row in place, as rot would. */
+/** Rewrites or deletes the selected records to simulate corruption. Returns their number. */
 export async function damage(
   store: OrderedStore,
   pick: (key: Buffer, value: Buffer) => boolean,
@@ -245,7 +242,7 @@ export async function damage(
   return changed;
 }
 
-/** How many rows each space of replicas has in the store. */
+/** Counts the stored records under each storage prefix. */
 export async function rowsBySpace(store: OrderedStore): Promise<Map<number, number>> {
   const spaces = new Map<number, number>();
   const iterator = store.iterate({ gte: Buffer.from([0, 0, 0, 1]), lt: Buffer.alloc(8, 0xff) });
@@ -261,7 +258,7 @@ export async function rowsBySpace(store: OrderedStore): Promise<Map<number, numb
   return spaces;
 }
 
-/** A store whose writes wait until they are let go. */
+/** Wraps a store so that writes block until `open` is called. */
 export function gated(store: OrderedStore): { store: OrderedStore; open: () => void } {
   let open = (): void => undefined;
   const gate = new Promise<void>((resolve) => {

@@ -1,4 +1,4 @@
-/** Rot and loss below us: whatever is changed in the store, no wrong value is ever answered. */
+/** Corruption or data loss in the storage engine must never produce a wrong reply. */
 import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,8 +41,8 @@ async function written(): Promise<OrderedStore> {
   return store;
 }
 
-describe('a bit that flips in a stored row', () => {
-  it('is met by the next read of the key, whichever bit it is', async () => {
+describe('a flipped bit in a stored record', () => {
+  it('is detected by the next read of the key', async () => {
     const store = await written();
     const { bucket } = placeOf('a');
     const pick = (key: Buffer) => isHead(key) && bucketOfKey(key) === bucket;
@@ -58,7 +58,7 @@ describe('a bit that flips in a stored row', () => {
     }
   });
 
-  it('is met by the same read when it goes through the thread pool', async () => {
+  it('is detected by an asynchronous read', async () => {
     const store = await written();
     await damage(store, isHead, flip(100));
     const { state } = await openState({ store, syncReadBudgetMs: 0 });
@@ -79,17 +79,17 @@ describe('a bit that flips in a stored row', () => {
     }
   });
 
-  it('in a deadline leaves the node open and names the replica to fence', async () => {
+  it('in the expiry index marks only that replica as corrupt', async () => {
     const store = await written();
     await damage(store, (key) => tableOfKey(key) === TABLE_CODES.x, flip(1));
     const { state } = await openState({ store });
     expect(state.damage).toBeNull();
-    expect(state.corrupt.get(GROUP)).toMatch(/deadline/);
+    expect(state.corrupt.get(GROUP)).toMatch(/expiry index/);
     expect(state.descriptors.has(GROUP)).toBe(true);
     await state.close();
   });
 
-  it('in session rows refuses the opening of them', async () => {
+  it('in a session record fails loading the sessions', async () => {
     const store = await written();
     await damage(store, (key) => tableOfKey(key) === TABLE_CODES.s, flip(9));
     const { state } = await openState({ store });
@@ -100,7 +100,7 @@ describe('a bit that flips in a stored row', () => {
     await state.close();
   });
 
-  it('in any row of the node itself is damage of the whole', async () => {
+  it('in a node-level record marks the entire store as damaged', async () => {
     const clean = await openState({ store: await written() });
     expect(clean.state.lostBatch).toBe(false);
     await clean.state.close();
@@ -116,8 +116,8 @@ describe('a bit that flips in a stored row', () => {
   });
 });
 
-describe('a row that is lost', () => {
-  it('is found by the scrub: a head, and a deadline alone', async () => {
+describe('a lost record', () => {
+  it('is detected by the scrubber in the key table and the expiry index', async () => {
     for (const table of [TABLE_CODES.d, TABLE_CODES.x]) {
       const store = await written();
       let first = true;
@@ -129,12 +129,14 @@ describe('a row that is lost', () => {
       expect(await damage(store, pick, () => null)).toBe(1);
       const { state } = await openState({ store });
       const result = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
-      expect(result.problem).toMatch(table === TABLE_CODES.d ? /bucket \d+/ : /deadlines/);
+      expect(result.problem).toMatch(
+        table === TABLE_CODES.d ? /bucket \d+/ : /expiry index does not match/,
+      );
       await state.close();
     }
   });
 
-  it('or is an older one is met when its header is still known', async () => {
+  it('is detected on read if the key metadata is cached', async () => {
     const { state, shard, store, hooks } = await openShard();
     await put(shard, 'a', 'old');
     await state.flush();
@@ -148,7 +150,7 @@ describe('a row that is lost', () => {
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await damage(store, isHead, () => old as Buffer);
     await expect(get(shard, 'a')).rejects.toMatchObject({ code: 'CORRUPT' });
-    expect(hooks.corrupt[0]?.what).toMatch(/older/);
+    expect(hooks.corrupt[0]?.what).toMatch(/stale record/);
     await state.close();
   });
 });
@@ -157,7 +159,7 @@ describe('a batch that is lost', () => {
   const isNumber = (n: number) => (key: Buffer) =>
     prefixOfKey(key) === 0 && key[4] === 0x62 && key.readBigUInt64BE(5) === BigInt(n);
 
-  it('is found by its number, whichever it was', async () => {
+  it('is detected by a gap in the sequence numbers', async () => {
     for (let lost = 1; lost <= 4; lost++) {
       const { state, shard, store } = await openShard();
       for (let i = 0; i < 5; i++) {
@@ -173,7 +175,7 @@ describe('a batch that is lost', () => {
     }
   });
 
-  it('is none when old numbers have gone as they should', async () => {
+  it('is not reported when old sequence numbers were pruned', async () => {
     const { state, shard, store } = await openShard({ numberedBytes: 2000 });
     for (let i = 0; i < 20; i++) {
       await put(shard, `k${i}`, Buffer.alloc(300));
@@ -201,7 +203,7 @@ describe('a batch that is lost', () => {
     await third.state.close();
   });
 
-  it('is told when all numbers have gone', async () => {
+  it('is reported when all sequence numbers are missing', async () => {
     const store = await written();
     await damage(
       store,
@@ -209,13 +211,13 @@ describe('a batch that is lost', () => {
       () => null,
     );
     const { state } = await openState({ store });
-    expect(state.damage).toMatch(/all batches/);
+    expect(state.damage).toMatch(/all batch sequence numbers/);
     await state.close();
   });
 });
 
 describe('a write that fails', () => {
-  it('is fatal once, tells its code, and nothing after it is written or said to be durable', async () => {
+  it('is reported once as fatal and blocks all later writes', async () => {
     const base = await openMemoryStore();
     let full = false;
     const store: OrderedStore = {
@@ -260,7 +262,7 @@ describe('on LevelDB', () => {
   });
   afterEach(() => rm(dir, { recursive: true, force: true }));
 
-  it('keeps rows, counts, digest and position over a restart', async () => {
+  it('preserves records, counters, digest and applied index across a restart', async () => {
     const first = await openLevelStore(dir);
     const one = await openShard({ store: first });
     for (let i = 0; i < 500; i++) await put(one.shard, `key${i}`, `value${i}`, i + 1);
@@ -283,7 +285,7 @@ describe('on LevelDB', () => {
     await second.close();
   });
 
-  it('never believes a store whose own log has rotted: found by number, or an exact prefix', async () => {
+  it('detects a corrupt LevelDB log or recovers an exact prefix', async () => {
     const live = join(dir, 'live');
     const store = await openLevelStore(live);
     const { state, shard } = await openShard({ store });

@@ -1,4 +1,3 @@
-/** What the keys of a range have in common, held against every key of a small alphabet. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
@@ -18,8 +17,8 @@ const partsOf = (from: string, to: string | null): string | null => {
   return parts === null ? null : Buffer.from(parts).toString('latin1');
 };
 
-describe('the parts that all keys of a range begin with', () => {
-  it('are those of its prefix, whatever page of it is asked for', () => {
+describe('commonIndexedPrefix', () => {
+  it('finds the scan prefix on any page', () => {
     expect(partsOf('user:42:', 'user:42;')).toBe('user:42:');
     expect(partsOf('user:42:name\0', 'user:42;')).toBe('user:42:');
     expect(partsOf('user:4', 'user:5')).toBe('user:');
@@ -29,11 +28,11 @@ describe('the parts that all keys of a range begin with', () => {
     expect(partsOf('user:', null)).toBeNull();
   });
 
-  it('are at most so many as the filter knows', () => {
+  it('stops at the last indexed delimiter', () => {
     expect(partsOf('a:b:c:d:e:f', 'a:b:c:d:e:g')).toBe('a:b:c:d:');
   });
 
-  it('are begun by every key of any range', () => {
+  it('is a prefix of every key in the range', () => {
     const any = fc.constantFrom(...KEYS);
     fc.assert(
       fc.property(any, any, (one, other) => {

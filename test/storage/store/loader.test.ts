@@ -1,4 +1,4 @@
-/** How much a load brings into memory at once. */
+/** Limits on how much a prefetch loads at once. */
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
@@ -17,7 +17,7 @@ const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
 const wantsOf = (keys: readonly string[], need: PrefetchRequest['need']): PrefetchRequest[] =>
   keys.map((key) => ({ ...placeOf(key), need }));
 
-/** A store whose reads are counted: how many rows each was for. */
+/** A store that records the number of keys in each `getMany` call. */
 async function counting() {
   const store = await openMemoryStore();
   const slices: number[] = [];
@@ -29,7 +29,7 @@ async function counting() {
 }
 
 describe('a load', () => {
-  it('brings values as far as there is room, and headers of all', async () => {
+  it('loads all key metadata, and values up to the budget', async () => {
     for (const syncReadBudgetMs of [0, 1000]) {
       const { state, shard } = await openShard({ syncReadBudgetMs });
       for (const name of names) await put(shard, name, Buffer.alloc(SIZE, name));
@@ -47,7 +47,7 @@ describe('a load', () => {
     }
   });
 
-  it('brings of elements what has room, and of the others enough to delete them', async () => {
+  it('truncates elements that exceed the budget', async () => {
     for (const syncReadBudgetMs of [0, 1000]) {
       const { state, shard } = await openShard({ syncReadBudgetMs });
       const rows = names.map((name) => [name, name.repeat(SIZE).slice(0, SIZE)] as const);
@@ -72,7 +72,7 @@ describe('a load', () => {
     }
   });
 
-  it('of very many keys lets others have their turn, though all are in memory', async () => {
+  it('yields to the event loop for many keys, even if all are cached', async () => {
     let turns = 0;
     const defer = (run: () => void): void => {
       turns++;
@@ -92,7 +92,7 @@ describe('a load', () => {
     await state.close();
   });
 
-  it('reads few rows at once where they are large', async () => {
+  it('uses smaller slices for large records', async () => {
     for (const [size, expected] of [
       [10, [16, 64, 20]],
       [1_100_000, [16, 2, 2]],
@@ -111,7 +111,7 @@ describe('a load', () => {
     }
   });
 
-  it('asks the store for no key that is new, also when it has to wait for others', async () => {
+  it('skips store reads for new keys during a background load', async () => {
     const { store, slices } = await counting();
     const { state, shard } = await openShard({ store, syncReadBudgetMs: 0 });
     await put(shard, 'old', LARGE);
@@ -126,7 +126,7 @@ describe('a load', () => {
   });
 });
 
-it('an entry comes to the same whatever was read ahead for it', async () => {
+it('applies an entry identically regardless of the prefetch budget', async () => {
   const results = [];
   for (const room of [0, 3 * SIZE, Infinity]) {
     const { state } = await openState();

@@ -1,6 +1,6 @@
 /**
- * Loads that wait for the store while the node goes on: nothing older than what was applied is ever
- * taken for the truth, and what has come is kept, so that a long load ends on a busy node.
+ * Prefetches that run concurrently with writes and flushes must never cache stale data, and must
+ * finish on a busy node.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -15,7 +15,7 @@ import { descriptorOf, GROUP, newHead, openState, placeOf, put } from './helpers
 
 const turn = () => new Promise((next) => setImmediate(next));
 
-/** What was found when it was asked for comes when `wait`, which begins then, has ended too. */
+/** Performs each read immediately, but withholds its result until `wait` resolves. */
 function slow(inner: OrderedStore, wait: () => Promise<void>): OrderedStore {
   const late = async <T>(answer: Promise<T>): Promise<T> => {
     const [found] = await Promise.all([answer, wait()]);
@@ -45,7 +45,7 @@ const STRINGS = ['a', 'b'];
 const HASHES = ['c', 'd', 'e'];
 const KEYS = [...STRINGS, ...HASHES];
 const FIELDS = ['f', 'g', 'h'];
-/** With these in front the fields are read in two slices. */
+/** Padding that forces the fields to be read in several slices. */
 const ABSENT = Array.from({ length: 998 }, (_, i) => `absent${i}`);
 const CUT = [...KEYS].map((key) => placeOf(key).bucket).sort((a, b) => a - b)[2] as number;
 
@@ -69,23 +69,23 @@ const step = fc.oneof(
     weight: 6,
     arbitrary: fc.record({
       kind: fc.constant('load' as const),
-      of: fc.constantFrom('heads', 'fields', 'fields', 'many fields', 'whole', 'whole'),
-      /** How long nothing else begins. */
+      of: fc.constantFrom('keys', 'fields', 'fields', 'many fields', 'whole', 'whole'),
+      /** Event-loop iterations to wait before the next step. */
       turns: fc.constantFrom(0, 0, 10),
     }),
   },
-  { weight: 4, arbitrary: fc.record({ kind: fc.constantFrom('flush', 'settle') }) },
+  { weight: 4, arbitrary: fc.record({ kind: fc.constantFrom('flush', 'awaitFlush') }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom('wipe', 'split', 'merge') }) },
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
 class World {
   readonly node: Awaited<ReturnType<typeof openState>>['state'];
-  /** What was applied. A string has its value under no name. */
+  /** The applied state. A key's own value is stored under the empty name. */
   readonly model = new Map<string, Fields>();
   readonly loads: Promise<void>[] = [];
   checked = 0;
-  /** Apply is quick, so that much happens while others wait. */
+  /** Set during apply, so that many writes overtake the delayed reads. */
   hurries = false;
   private writes = 0;
   private children = 1;
@@ -125,7 +125,7 @@ class World {
       case 'flush':
         void this.node.flush();
         return turn().then(() => undefined);
-      case 'settle':
+      case 'awaitFlush':
         return this.settle();
       case 'wipe':
         for (const shard of this.shards.slice(0, 1)) this.wipe(shard);
@@ -137,7 +137,6 @@ class World {
     }
   }
 
-  /** All is on the disk, and no run keeps it in memory. */
   private async settle(): Promise<void> {
     await this.node.flush();
     for (let i = 0; i < 3; i++) {
@@ -153,7 +152,7 @@ class World {
     return this.shards.find(owns) as ShardState;
   }
 
-  /** `names` null: the key goes; `gone`: these fields do. Apply, too, loads what it changes. */
+  /** Deletes the key if `names` is null. Otherwise puts the fields, or deletes them if `gone`. */
   private async write(key: string, names: readonly string[] | null, gone = false): Promise<void> {
     const place = placeOf(key);
     const shard = this.ownerOf(key);
@@ -161,7 +160,7 @@ class World {
     this.hurries = true;
     await shard.load([{ ...place, need: 'meta', elements: isHash ? (names ?? []) : [] }]);
     this.hurries = false;
-    // No promise from here on: whoever looks sees both, or neither.
+    // No await from here on, so the shard and the model change atomically.
     const next = (shard.descriptor.revision + 1) as Revision;
     const old = shard.meta(place) ?? null;
     const value = `${++this.writes}`;
@@ -196,14 +195,14 @@ class World {
   private async load(shard: ShardState, of: string): Promise<void> {
     const wants = KEYS.filter((key) => this.ownerOf(key) === shard).map((key): PrefetchRequest => {
       const want = { ...placeOf(key), need: 'value' as const };
-      if (of === 'heads' || STRINGS.includes(key)) return want;
+      if (of === 'keys' || STRINGS.includes(key)) return want;
       if (of === 'whole') return { ...want, allElements: true };
       return { ...want, elements: of === 'fields' ? FIELDS : [...ABSENT, ...FIELDS] };
     });
     try {
       await shard.load(wants);
     } catch (error) {
-      // Taken over by another shard meanwhile.
+      // The shard was merged away during the load.
       expect(error).toMatchObject({ code: 'NOT_READY' });
       return;
     }
@@ -211,7 +210,7 @@ class World {
   }
 
   private compare(shard: ShardState, want: PrefetchRequest): void {
-    // Its bucket may have left, or have come back without it.
+    // The bucket may have moved to another shard.
     if (this.ownerOf(want.key) !== shard) return;
     const head = shard.keyRecord(want);
     const applied = this.model.get(want.key);
@@ -248,14 +247,14 @@ class World {
 }
 
 describe('a load that waits for the store', () => {
-  it('never brings an older row than was applied, whatever happens meanwhile', async () => {
+  it('never caches a stale record', async () => {
     const waits = fc.array(fc.constantFrom(0, 0, 0, 1, 50), { minLength: 1, maxLength: 9 });
     let checked = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), waits, async (steps, turns) => {
         const world = await World.open(turns);
         for (const key of KEYS) await world.run({ kind: 'write', key, fields: ['f'], gone: false });
-        await world.run({ kind: 'settle' });
+        await world.run({ kind: 'awaitFlush' });
         for (const one of steps) await world.run(one);
         await Promise.all(world.loads);
         await world.node.flush();
@@ -270,8 +269,8 @@ describe('a load that waits for the store', () => {
     expect(checked).toBeGreaterThan(1_000);
   });
 
-  it.each([{ elements: ['g'] }, { whole: true }])(
-    'does not undo what was written beside it and has left memory again: %o',
+  it.each([{ elements: ['g'] }, { allElements: true }])(
+    'does not overwrite a concurrent write that was flushed and evicted: %o',
     async (wanted) => {
       let answer = (): void => undefined;
       let held: Promise<void> | null = null;
@@ -291,7 +290,7 @@ describe('a load that waits for the store', () => {
         answer = resolve;
       });
       const waiting = shard.load([{ ...place, need: 'meta', ...wanted }]);
-      // All of it is known now: that g is absent needs no row in memory, nor any pin.
+      // Once the collection is fully cached, the absence of g needs no cached element or pin.
       await shard.load([{ ...place, need: 'meta', allElements: true }]);
       await change(shard, 'c', { g: 'new' });
       await state.flush();
@@ -304,8 +303,8 @@ describe('a load that waits for the store', () => {
   );
 });
 
-describe('freshness', () => {
-  it('goes with the rows that change hands while they are flushed', () => {
+describe('ReadValidator', () => {
+  it('tracks a running flush across a split', () => {
     const [parent, child] = [new ReadValidator(), new ReadValidator()];
     parent.onSealed(7);
     child.inheritFrom(parent);
@@ -323,10 +322,10 @@ describe('a long load', () => {
   const wants = {
     keys: NAMES.map(want),
     fields: [{ ...want('hash'), elements: NAMES }],
-    whole: [{ ...want('hash'), whole: true }],
+    whole: [{ ...want('hash'), allElements: true }],
   };
 
-  /** A node of two shards, cold; `meanwhile` happens during every read of the store. */
+  /** Opens two shards with cold caches. Every store read runs `duringRead` and a flush. */
   async function busy(meanwhile: (mine: ShardState, other: ShardState) => void) {
     let reads = 0;
     let during = async (): Promise<void> => undefined;
@@ -351,7 +350,7 @@ describe('a long load', () => {
   }
 
   it.each(['keys', 'fields', 'whole'] as const)(
-    'of %s ends while others are flushed',
+    'of %s finishes while other shards flush',
     async (what) => {
       const { state, mine, reads } = await busy((_, other) => other.update({}));
       await mine.load(wants[what]);
@@ -361,7 +360,7 @@ describe('a long load', () => {
   );
 
   it.each(['keys', 'fields', 'whole'] as const)(
-    'of %s keeps what has come over flushes and runs',
+    'of %s keeps its progress across flushes and pin epochs',
     async (what) => {
       let times = 0;
       const { state, mine, reads } = await busy((own) => {

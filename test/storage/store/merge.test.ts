@@ -1,6 +1,6 @@
 /**
- * A merge of two replicas' rows: whatever was put, flushed or was being flushed when it came, on
- * either side, the rows of both are whole in one, counted there, and on the disk in one batch.
+ * A merge must preserve both replicas' data and counters and persist them atomically, regardless of
+ * flush timing.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ import { plain } from '../../rpc/codec/entry/arbitraries.js';
 import { placeOf, scanAll } from './helpers.js';
 import { FEW_SESSIONS, type ReshardedNode, Resharding } from './resharded.js';
 
-/** Buckets of the keys, so that a cut has some on both sides. */
+/** Split points that leave keys on both sides. */
 const CUTS = [...new Set(KEYS.map((key) => placeOf(key).bucket))]
   .filter((at) => at > 0)
   .sort((a, b) => a - b);
@@ -39,7 +39,7 @@ const step = fc.oneof(
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-/** Commands of all keys name the range they believe in. */
+/** Sets each command's range epoch to the shard's current one. */
 function believing(node: ReshardedNode, group: GroupId, one: EntryPayload): EntryPayload {
   if (one.kind !== 'commands') return one;
   const { rangeEpoch } = node.machine(group).state.descriptor;
@@ -56,7 +56,7 @@ async function upset(node: ReshardedNode, what: string): Promise<void> {
   if (what === 'flush') await node.node.flush();
   if (what.startsWith('begin')) {
     node.node.flush();
-    // Up to the write.
+    // Let the flush run until it writes its batch.
     for (let i = 0; i < 20; i++) await undefined;
   }
   if (what === 'wait') await new Promise((resolve) => setImmediate(resolve));
@@ -71,7 +71,7 @@ async function mustBeWhole({ node }: ReshardedNode): Promise<void> {
 }
 
 describe('the merge of two replicas', () => {
-  it('gives every replica the same one, over any flushes, crashes and splits', async () => {
+  it('is deterministic across flushes, crashes and splits', async () => {
     const story = fc.array(fc.tuple(mishap, step, mishap), { minLength: 3, maxLength: 30 });
     await fc.assert(
       fc.asyncProperty(story, async (steps) => {
@@ -186,26 +186,26 @@ describe('a merge that is not on the disk yet', () => {
   });
 });
 
-describe('requests that a merge comes between', () => {
-  it('are known where the source was asked before, bucket by bucket', async () => {
+describe('requests retried across a merge', () => {
+  it('are deduplicated per bucket', async () => {
     const { world, all, send } = await twoShards(1);
     expect(await send(HIGH, 20, 'flush')).toBe('2');
     await send(HIGH, 21, 'set', 'a', 'later');
     await world.bind(LOW, HIGH);
     await world.takeOver(LOW, HIGH);
     expect(await send(LOW, 9, 'incr', '{a}1', 1)).toBe('1');
-    // The same request for the other shard's part has not run yet.
+    // This request has not yet run on the target's original buckets.
     expect(await send(LOW, 20, 'flush', 'FIRST', 128, 'LAST', 255)).toBe('2');
     expect(await send(LOW, 20, 'flush', 'FIRST', 0, 'LAST', 127)).toBe('3');
     expect(await keysOf(all[0] as ReshardedNode)).toEqual([['a', 'later']]);
-    // Asked for all at once: what each bucket had, and nothing is deleted again.
+    // A retry over the entire range sums the stored replies and deletes nothing.
     expect(await send(LOW, 20, 'flush')).toBe('5');
     expect(await keysOf(all[0] as ReshardedNode)).toEqual([['a', 'later']]);
     expect(await send(LOW, 22, 'flush', 'FIRST', 9, 'LAST', 3)).toBe('moved');
     for (const { node } of all) await node.close();
   });
 
-  it('stay settled after a split and a start, when only the other shard had heard that they are', async () => {
+  it('stay acknowledged after a split and restart if only the source saw the ack watermark', async () => {
     const { world, all } = await twoShards(2);
     const ask = async (group: GroupId, one: EntryPayload): Promise<string[]> => {
       const applied = await world.append(group, believing(all[0] as ReshardedNode, group, one));
@@ -220,7 +220,7 @@ describe('requests that a merge comes between', () => {
     await world.split(LOW, 128);
     await all[1]?.node.flush();
     await all[1]?.restart();
-    // A very late copy, of a request that its sender gave up.
+    // A delayed duplicate of a request that the client abandoned.
     expect(await ask(LOW, write(10, 'incr', '{b}1', 1))).toEqual(['settled', 'settled']);
     for (const { node } of all) await node.close();
   });

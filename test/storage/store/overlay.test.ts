@@ -1,6 +1,6 @@
 /**
- * The overlay against a model: whatever is put, deleted and flushed, and whenever the process dies,
- * what is found afterwards is the exact state of some applied index, and no flushed one is lost.
+ * Overlay tests. After any writes, flushes and crashes, the state must match some applied index no
+ * older than the last flush.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -25,7 +25,7 @@ import {
   scanAll,
 } from './helpers.js';
 
-describe('rows of a replica', () => {
+describe('overlay', () => {
   it('reads what was put, before, while and after it is flushed', async () => {
     const { state, shard } = await openShard();
     await put(shard, 'a', 'one');
@@ -41,7 +41,7 @@ describe('rows of a replica', () => {
     await state.close();
   });
 
-  it('keeps the header of a flushed key in memory, and reads its value again', async () => {
+  it('caches the metadata of a flushed key and rereads its value', async () => {
     const { state, shard } = await openShard();
     await put(shard, 'a', 'one');
     await state.flush();
@@ -54,13 +54,13 @@ describe('rows of a replica', () => {
     await state.close();
   });
 
-  it('asserts that the old header is known before a key is written', async () => {
+  it('requires key metadata to be loaded before a write', async () => {
     const { state, shard } = await openShard();
-    expect(() => shard.putKey(placeOf('new'), newHead('v', 1))).toThrow(/old header/);
+    expect(() => shard.putKey(placeOf('new'), newHead('v', 1))).toThrow(/prefetched metadata/);
     await state.close();
   });
 
-  it('forgets cold headers when the bound is reached, never pinned or dirty ones', async () => {
+  it('evicts cold metadata at the size limit, but never pinned or dirty keys', async () => {
     const { state, shard } = await openShard({ headerCacheBytes: 4000 });
     for (let i = 0; i < 50; i++) await put(shard, `k${i}`, 'v');
     await state.flush();
@@ -79,7 +79,7 @@ describe('rows of a replica', () => {
     await state.close();
   });
 
-  it('writes nothing for a row that is put and deleted before a flush', async () => {
+  it('writes nothing for a record that is put and deleted before a flush', async () => {
     const { state, shard, store } = await openShard();
     await state.flush();
     const rows = async () => [...(await rowsBySpace(store)).values()];
@@ -94,7 +94,7 @@ describe('rows of a replica', () => {
     await state.close();
   });
 
-  it('lists rows of a table in key order, overlay included', async () => {
+  it('lists a table in key order, including the overlay', async () => {
     const { state, shard } = await openShard();
     shard.putRecord('s', 9, 'b', Buffer.from('1'), true);
     shard.putRecord('s', 2, 'z', Buffer.from('2'), true);
@@ -115,7 +115,7 @@ describe('rows of a replica', () => {
     await state.close();
   });
 
-  it('asks collectors right before a flush is sealed, and flushes what they put', async () => {
+  it('runs beforeSeal hooks and flushes their writes', async () => {
     const { state, shard } = await openShard();
     let asked = 0;
     shard.beforeSeal(() => {
@@ -142,7 +142,7 @@ describe('rows of a replica', () => {
     await state.close();
   });
 
-  it('flushes by age and by size on its own, and tells how far', async () => {
+  it('flushes by age and by size, and reports the flushed index', async () => {
     const { state, shard, hooks } = await openShard({ flushAgeMs: 1 });
     await put(shard, 'a', '1');
     await waitFor(() => hooks.flushed.length > 0);
@@ -157,7 +157,7 @@ describe('rows of a replica', () => {
     await big.state.close();
   });
 
-  it('is saturated while a flush runs and the next one is full, then says drained', async () => {
+  it('applies back-pressure when the overlay fills during a flush', async () => {
     const { store, open } = gated(await openMemoryStore());
     const { state, shard, hooks } = await openShard({
       store,
@@ -188,7 +188,7 @@ type Step =
   | { kind: 'put'; key: number; value: string; deadline: number | undefined }
   | { kind: 'del'; key: number }
   | { kind: 'flush' }
-  | { kind: 'settle' }
+  | { kind: 'awaitFlush' }
   | { kind: 'turn' }
   | { kind: 'crash' };
 
@@ -205,13 +205,13 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 4, arbitrary: fc.record({ kind: fc.constant('del' as const), key: fc.nat(12) }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('flush' as const) }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant('turn' as const) }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant('settle' as const) }) },
+  { weight: 1, arbitrary: fc.record({ kind: fc.constant('awaitFlush' as const) }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('crash' as const) }) },
 );
 
 type Model = Map<string, { value: string; deadline: number | undefined }>;
 
-/** One life of the process over a store that outlives it. */
+/** One run of the process, from start to crash. */
 class Life {
   readonly kill: () => void;
   readonly state: NodeState & Awaited<ReturnType<typeof openState>>['state'];
@@ -276,7 +276,7 @@ describe('overlay, flush and crash against a model', () => {
           } else if (at.kind === 'turn') {
             await new Promise((resolve) => setImmediate(resolve));
             shard.advancePinEpoch();
-          } else if (at.kind === 'settle') {
+          } else if (at.kind === 'awaitFlush') {
             await state.flush();
             settled = shard.descriptor.applied.index;
           } else {
@@ -301,7 +301,7 @@ describe('overlay, flush and crash against a model', () => {
     );
   });
 
-  it('two replicas have one digest at one index, however they were flushed', async () => {
+  it('produces the same digest regardless of flush timing', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
         const one = await openShard();

@@ -1,9 +1,8 @@
-/** Rows that leave memory when no run has asked for them any more. */
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
 import { openShard, placeOf } from './helpers.js';
 
-it('lets the rows of one large run go over many turns', async () => {
+it('releases many expired pins over several event-loop iterations', async () => {
   const turns: (() => void)[] = [];
   const clock = { ...systemClock, defer: (run: () => void) => void turns.push(run) };
   const { state, shard } = await openShard({ clock, headerCacheBytes: 0 });

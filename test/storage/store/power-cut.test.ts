@@ -1,6 +1,6 @@
 /**
- * What the store holds after the power went, over a model of LevelDB that loses what was not
- * synced, also from before what was (docs/simulation.md).
+ * Power failure tests, using a model of LevelDB that can lose any unsynced batch, even one that
+ * precedes a synced batch.
  */
 import { expect, it } from 'vitest';
 import { must } from '../../../src/common/assert.js';
@@ -32,7 +32,7 @@ async function sender(values = 8) {
 }
 
 it.each([1, 8])(
-  '%i values received whole before a power cut are whole after it',
+  'a fully received snapshot of %i values survives a power failure',
   async (values) => {
     const from = await sender(values);
     const rows = await scanAll(from.shard);
@@ -61,7 +61,7 @@ it.each([1, 8])(
   },
 );
 
-/** How a node that receives a snapshot can end, and what may be found then. */
+/** Ways in which a snapshot receiver can fail, and the outcomes allowed for each. */
 const ENDS = [
   {
     end: 'a power cut',
@@ -69,7 +69,7 @@ const ENDS = [
     outcomes: ['nothing', 'whole'],
   },
   {
-    end: "a crash, with a record of LevelDB's log rotten",
+    end: 'a crash with a corrupt LevelDB log record',
     run: (disk: ModelDisk) => {
       disk.crashProcess();
       disk.loseRecord();
@@ -78,59 +78,56 @@ const ENDS = [
   },
 ];
 
-it.each(ENDS)(
-  'a snapshot is whole or nothing after $end, and the next one comes whole',
-  async (row) => {
-    const from = await sender();
-    const snapshot = await from.state.snapshot(GROUP);
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
-    const chunks: Buffer[] = [];
-    for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
-    /** All of it, or so many chunks. */
-    const receive = async (state: NodeState, until = chunks.length + 1) => {
-      const incoming = state.receive(GROUP, replicaId(2), encoded);
-      for (const chunk of chunks.slice(0, until)) await incoming.chunk(chunk);
-      return until > chunks.length ? incoming.finish(snapshot.summary()) : null;
-    };
-    const outcomes = new Set<string>();
-    for (let seed = 0; seed < 40; seed++) {
-      const later = (run: () => void): void => void setImmediate(run);
-      const disk = createModelDisk(createPrng(seed), later, { batchesPerLog: 2 });
-      const before = await openState({ store: disk.open() });
-      const descriptor = await receive(before.state, 1 + (seed % (chunks.length + 1)));
-      before.state.create(descriptorOf(before.state.allocatePrefix(), { shard: groupId(2) }));
-      await before.state.flush();
-      row.run(disk);
-      const { state, store } = await openState({ store: disk.open() });
-      if (state.damage !== null) {
-        outcomes.add('damage');
-        continue;
-      }
-      const used = Math.max(0, ...(await rowsBySpace(store)).keys());
-      expect(state.allocatePrefix()).toBeGreaterThan(used);
-      const found = descriptor && (await installed(state, descriptor));
-      outcomes.add(found === null ? 'nothing' : 'whole');
-      const shard = found ?? (await installed(state, must(await receive(state), 'a snapshot')));
-      expect(shard?.digest(), `seed ${seed}`).toBe(from.shard.digest());
-      await state.sweep();
-      expect((await rowsBySpace(store)).size, `seed ${seed}`).toBe(1);
-      expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-      await state.close();
+it.each(ENDS)('a snapshot is all or nothing after $end, and a retry succeeds', async (row) => {
+  const from = await sender();
+  const snapshot = await from.state.snapshot(GROUP);
+  const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+  const chunks: Buffer[] = [];
+  for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
+  /** Receives `until` chunks, or by default the entire snapshot. */
+  const receive = async (state: NodeState, until = chunks.length + 1) => {
+    const incoming = state.receive(GROUP, replicaId(2), encoded);
+    for (const chunk of chunks.slice(0, until)) await incoming.chunk(chunk);
+    return until > chunks.length ? incoming.finish(snapshot.summary()) : null;
+  };
+  const outcomes = new Set<string>();
+  for (let seed = 0; seed < 40; seed++) {
+    const later = (run: () => void): void => void setImmediate(run);
+    const disk = createModelDisk(createPrng(seed), later, { batchesPerLog: 2 });
+    const before = await openState({ store: disk.open() });
+    const descriptor = await receive(before.state, 1 + (seed % (chunks.length + 1)));
+    before.state.create(descriptorOf(before.state.allocatePrefix(), { shard: groupId(2) }));
+    await before.state.flush();
+    row.run(disk);
+    const { state, store } = await openState({ store: disk.open() });
+    if (state.damage !== null) {
+      outcomes.add('damage');
+      continue;
     }
-    expect([...outcomes].sort()).toEqual(row.outcomes);
-    await snapshot.close();
-    await from.state.close();
-  },
-);
+    const used = Math.max(0, ...(await rowsBySpace(store)).keys());
+    expect(state.allocatePrefix()).toBeGreaterThan(used);
+    const found = descriptor && (await installed(state, descriptor));
+    outcomes.add(found === null ? 'nothing' : 'whole');
+    const shard = found ?? (await installed(state, must(await receive(state), 'a snapshot')));
+    expect(shard?.digest(), `seed ${seed}`).toBe(from.shard.digest());
+    await state.sweep();
+    expect((await rowsBySpace(store)).size, `seed ${seed}`).toBe(1);
+    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
+    await state.close();
+  }
+  expect([...outcomes].sort()).toEqual(row.outcomes);
+  await snapshot.close();
+  await from.state.close();
+});
 
-/** Null when the store says that the snapshot is not whole. */
+/** Returns null if the snapshot is incomplete. */
 const installed = (state: NodeState, descriptor: Descriptor): Promise<ShardState | null> =>
   state.install(GROUP, descriptor).catch((error: RkvError) => {
     expect(error.code).toBe('CORRUPT');
     return null;
   });
 
-/** The process dies when so many batches are written: the next never completes. */
+/** Simulates a crash after the given number of batches. */
 function dyingAfter(
   store: OrderedStore,
   batches: number,
@@ -159,7 +156,7 @@ function dyingAfter(
   return { store: { ...store, batch: batchOf }, dead };
 }
 
-it('rows and applied index are of one moment, whichever batch was the last', async () => {
+it('keeps data consistent with the applied index after a crash at any batch', async () => {
   for (let batches = 2; batches <= 8; batches++) {
     const whole = await openMemoryStore();
     const { store, dead } = dyingAfter(whole, batches);
@@ -181,7 +178,7 @@ it('rows and applied index are of one moment, whichever batch was the last', asy
   }
 });
 
-it('collections are whole or gone after a power cut, and what went is cleaned up', async () => {
+it('keeps collections consistent and resumes GC after a power failure', async () => {
   for (let seed = 1; seed <= 12; seed++) {
     const random = createPrng(seed);
     const disk = createModelDisk(createPrng(seed), (run) => setImmediate(run), {

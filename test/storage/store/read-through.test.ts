@@ -1,4 +1,3 @@
-/** A read of one key that memory does not have: straight from the store, and nothing stays. */
 import { describe, expect, it } from 'vitest';
 import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
@@ -11,7 +10,7 @@ function read(shard: ShardState, key: string): string | null | undefined {
   return head && Buffer.from(head.value).toString('latin1');
 }
 
-/** Flushed, and no run keeps its rows in memory any more. */
+/** Opens a shard whose only key is flushed and evicted. */
 async function cold(options: Parameters<typeof openShard>[0] = {}) {
   const opened = await openShard({ syncReadBudgetMs: 1_000, ...options });
   await put(opened.shard, 'a', 'one');
@@ -20,8 +19,8 @@ async function cold(options: Parameters<typeof openShard>[0] = {}) {
   return opened;
 }
 
-describe('a read through memory', () => {
-  it('is that of memory while a change is there, and that of the store after it', async () => {
+describe('readKeyRecord', () => {
+  it('reads the overlay first, then the store, without caching', async () => {
     const { state, shard } = await cold();
     expect(state.stats().recordsInMemory).toBe(0);
     expect(read(shard, 'a')).toBe('one');
@@ -37,14 +36,14 @@ describe('a read through memory', () => {
     await state.close();
   });
 
-  it('knows no key that was wiped and is not cleaned up yet', async () => {
+  it('hides a key that awaits GC after FLUSHDB', async () => {
     const { state, shard } = await cold();
     shard.clearDatabase(0, (shard.descriptor.revision + 1) as never);
     expect(read(shard, 'a')).toBeNull();
     await state.close();
   });
 
-  it('gives no row that has rotted, nor an older one than was written', async () => {
+  it('rejects a stale or missing record', async () => {
     const { state, shard, store, hooks } = await cold();
     let old: Buffer | undefined;
     await damage(store, isHead, (value) => {
@@ -55,24 +54,24 @@ describe('a read through memory', () => {
     await state.flush();
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await damage(store, isHead, () => old as Buffer);
-    expect(() => read(shard, 'a')).toThrow(/older/);
+    expect(() => read(shard, 'a')).toThrow(/stale record/);
     await damage(store, isHead, () => null);
-    expect(() => read(shard, 'a')).toThrow(/older/);
+    expect(() => read(shard, 'a')).toThrow(/stale record/);
     expect(hooks.corrupt).toHaveLength(2);
     await state.close();
   });
 
-  it('gives no row that fails its check', async () => {
+  it('rejects a record with a checksum mismatch', async () => {
     const { state, shard, store } = await cold();
     await damage(store, isHead, (value) => {
       value[20] = (value[20] as number) ^ 1;
       return value;
     });
-    expect(() => read(shard, 'a')).toThrow(/fails its check/);
+    expect(() => read(shard, 'a')).toThrow(/checksum mismatch/);
     await state.close();
   });
 
-  it('is left to a load when the budget of the turn is spent', async () => {
+  it('returns undefined when the read budget is exhausted', async () => {
     const { state, shard } = await cold({ syncReadBudgetMs: 0 });
     expect(read(shard, 'a')).toBeUndefined();
     await shard.load([{ ...placeOf('a'), need: 'value' }]);

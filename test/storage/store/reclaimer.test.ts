@@ -1,4 +1,3 @@
-/** Disk space of what was deleted comes back: who asks the store to compact, and when. */
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { revision, storagePrefix } from '../../../src/common/ids.js';
@@ -16,7 +15,7 @@ import { del, descriptorOf, GROUP, openShard, put } from './helpers.js';
 const MIB = 1024 * 1024;
 const VALUE = 'x'.repeat(MIB);
 
-/** A store, and what it was asked to compact. */
+/** A store that records its compaction requests. */
 async function watched() {
   const base = await openMemoryStore();
   const compacted: StoreRange[] = [];
@@ -24,7 +23,7 @@ async function watched() {
   const store = {
     ...base,
     compact: async (range: StoreRange) => {
-      // Asked for nothing a store only deletes the files that it has replaced.
+      // Compacting an empty range only deletes obsolete files.
       if (Buffer.compare(range.gte, range.lt) === 0) tidied.push(compacted.length);
       else compacted.push(range);
     },
@@ -32,7 +31,7 @@ async function watched() {
   return { store, compacted, tidied };
 }
 
-/** A shard with so many keys of 1 MiB in its store, and what the store was asked to compact. */
+/** Opens a shard holding `keys` flushed values of 1 MiB. */
 async function filled(keys: number) {
   const { store, ...asked } = await watched();
   const opened = await openShard({ store });
@@ -45,7 +44,7 @@ async function remove(shard: ShardState, from: number, to: number): Promise<void
   for (let i = from; i < to; i++) await del(shard, `k${i}`);
 }
 
-/** Every bucket once, in order, in slices. */
+/** Expects the ranges to cover every bucket exactly once, in order. */
 function expectWhole(compacted: readonly StoreRange[], shard: ShardState): void {
   const { storagePrefix: space } = shard.descriptor.spans[0] ?? expect.fail('a piece');
   let next = 0;
@@ -56,8 +55,8 @@ function expectWhole(compacted: readonly StoreRange[], shard: ShardState): void 
   expect(next).toBe(256);
 }
 
-describe('a store that has lost much', () => {
-  it('is compacted once half of a shard is deleted, and not again for the same', async () => {
+describe('Reclaimer', () => {
+  it('compacts once when half of a shard is deleted', async () => {
     const { state, shard, compacted } = await filled(40);
     await remove(shard, 0, 15);
     await state.flush();
@@ -73,7 +72,7 @@ describe('a store that has lost much', () => {
     await state.close();
   });
 
-  it('is compacted for less while the disk is nearly full', async () => {
+  it('compacts sooner when disk space is low', async () => {
     const { state, shard, compacted } = await filled(60);
     await remove(shard, 0, 20);
     await state.flush();
@@ -84,7 +83,7 @@ describe('a store that has lost much', () => {
     await state.close();
   });
 
-  it('is compacted once nobody reads what was deleted', async () => {
+  it('waits for open readers to close', async () => {
     const { state, shard, compacted } = await filled(20);
     const reader = await state.snapshot(GROUP);
     await remove(shard, 0, 20);
@@ -96,7 +95,7 @@ describe('a store that has lost much', () => {
     await state.close();
   });
 
-  it('is compacted when the deletes are in it, however early somebody looks', async () => {
+  it('flushes deletes before compacting', async () => {
     const { state, shard, store, compacted } = await filled(20);
     const reader = await state.snapshot(GROUP);
     await remove(shard, 0, 20);
@@ -108,7 +107,7 @@ describe('a store that has lost much', () => {
     await state.close();
   });
 
-  it('is compacted when nobody reads it as it was before the deletes were in it', async () => {
+  it('waits for a reader opened during the flush', async () => {
     const { store, compacted } = await watched();
     let write = (): void => undefined;
     const written = new Promise<void>((resolve) => {
@@ -132,7 +131,7 @@ describe('a store that has lost much', () => {
     await expect.poll(() => compacted.length).toBe(1);
   });
 
-  it('is compacted for many small keys: who iterates walks over each that was deleted', async () => {
+  it('counts per-key overhead when many small keys are deleted', async () => {
     const { store, compacted } = await watched();
     const counters = new BucketCounters();
     const shard = { counters, descriptor: descriptorOf(storagePrefix(1)) } as ShardStore;
@@ -152,7 +151,7 @@ describe('a store that has lost much', () => {
     await expect.poll(() => compacted.length).toBe(1);
   });
 
-  it('is compacted behind a flush of all keys, when their rows are gone', async () => {
+  it('compacts after FLUSHALL once GC has finished', async () => {
     const { state, shard, store, compacted } = await filled(20);
     const at = revision(shard.descriptor.revision + 1);
     shard.clearDatabase(null, at);
@@ -164,7 +163,7 @@ describe('a store that has lost much', () => {
     await state.close();
   });
 
-  it('is tidied again when those are gone who read it meanwhile', async () => {
+  it('deletes obsolete files after readers close', async () => {
     const { state, shard, compacted, tidied } = await filled(20);
     await remove(shard, 0, 20);
     await state.flush();
@@ -179,7 +178,7 @@ describe('a store that has lost much', () => {
     await state.close();
   });
 
-  it('is compacted behind a replica that has left, in slices', async () => {
+  it('compacts a dropped replica in slices', async () => {
     const { state, shard, compacted } = await filled(130);
     state.drop(GROUP);
     await expect.poll(() => compacted.length).toBeGreaterThan(1);
@@ -188,7 +187,7 @@ describe('a store that has lost much', () => {
     expectWhole(compacted, shard);
   });
 
-  it('is left alone for little', async () => {
+  it('ignores small deletions', async () => {
     const { state, shard, compacted } = await filled(10);
     await remove(shard, 0, 10);
     await state.flush();

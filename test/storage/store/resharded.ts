@@ -1,6 +1,6 @@
 /**
- * Shards of one node that split and merge, each with a log of its own. What was not durable when
- * the process died is applied again from the logs, in an order that the shards could have had.
+ * A harness for shards that split and merge, each with its own log. After a crash it replays
+ * unflushed entries in a valid order.
  */
 import { type GroupId, groupId, type LogIndex, type Term } from '../../../src/common/ids.js';
 import {
@@ -22,12 +22,12 @@ import { descriptorOf, mortal, openState, placeOf } from './helpers.js';
 
 export const FEW_SESSIONS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
 const BORN_AT = 10;
-/** Small: a node is opened often. */
+/** Kept small because the tests reopen nodes often. */
 const CACHE = 64 * 1024;
 
 export type Logs = Map<GroupId, EntryPayload[]>;
 
-/** A store whose next writes take so many turns of the event loop. */
+/** Delays each write by the given number of event-loop iterations. */
 function lagging(store: OrderedStore, turns: () => number): OrderedStore {
   const write = async (batch: ReturnType<OrderedStore['batch']>): Promise<void> => {
     for (let left = turns(); left > 0; left--) await new Promise((next) => setImmediate(next));
@@ -48,13 +48,13 @@ function lagging(store: OrderedStore, turns: () => number): OrderedStore {
   return { ...store, batch: batchOf };
 }
 
-/** The node that writes the logs has no second life and no flush: what others are held against. */
+/** One node's shards. Tests compare a node under faults with one that never flushes or restarts. */
 export class ReshardedNode {
   readonly machines = new Map<GroupId, ShardStateMachine>();
   readonly logs: Logs;
   readonly limits: SessionLimits;
   node: Awaited<ReturnType<typeof openState>>['state'];
-  /** Turns that a write of the store takes. */
+  /** Event-loop iterations that each store write takes. */
   lag = 0;
   private readonly store: OrderedStore;
   private life: ReturnType<typeof mortal>;
@@ -73,7 +73,7 @@ export class ReshardedNode {
     this.node = node;
   }
 
-  /** `borders`: first buckets of the shards but for the first one. */
+  /** @param borders - The first bucket of every shard except the first. */
   static async open(
     logs: Logs,
     borders: readonly number[],
@@ -127,7 +127,7 @@ export class ReshardedNode {
     return applied;
   }
 
-  /** The process dies, with whatever it was writing, and another one starts. */
+  /** Crashes and restarts the node. */
   async restart(): Promise<void> {
     await this.life.kill();
     this.life = mortal(this.store);
@@ -163,7 +163,7 @@ export class ReshardedNode {
     }
   }
 
-  /** What each log has that can be applied now; false: nothing. */
+  /** Applies every entry that is ready. Returns false if there was none. */
   private async replaySome(): Promise<boolean> {
     let some = false;
     for (const group of [...this.machines.keys()]) {
@@ -186,7 +186,7 @@ export class ReshardedNode {
   }
 }
 
-/** Writes the logs, and applies each entry on all nodes as soon as it is there. */
+/** Appends log entries and immediately applies them on all nodes. */
 export class Resharding {
   readonly logs: Logs = new Map();
   private readonly nodes: ReshardedNode[] = [];
@@ -203,7 +203,7 @@ export class Resharding {
     return this.nodes[0] as ReshardedNode;
   }
 
-  /** One shard by any number. */
+  /** Maps an arbitrary number to a shard. */
   pick(number: number): GroupId {
     const { groups } = this.first;
     return groups[number % groups.length] as GroupId;
@@ -242,12 +242,12 @@ export class Resharding {
     await pact(source, 'freeze', target);
   }
 
-  /** The source is frozen for the target. */
+  /** Requires `prepareMerge` to have frozen the source. */
   async takeOver(target: GroupId, source: GroupId): Promise<AppliedEntry[]> {
     const [held, frozen] = [target, source].map((group) => this.first.machine(group).state);
     if (held === undefined || frozen === undefined) throw new Error('two shards');
     const request = createCommitMergeRequest({ ...frozen.descriptor, id: source });
-    if (!canCommitMerge(held.descriptor, request)) throw new Error('no such takeover');
+    if (!canCommitMerge(held.descriptor, request)) throw new Error('the merge cannot be committed');
     return this.append(target, { kind: 'commitMerge', timestamp: 0 as never, request });
   }
 }

@@ -1,4 +1,3 @@
-/** Runs against a plain list, whatever the size of pages and the order they are asked for in. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
@@ -30,8 +29,8 @@ function counting(iterator: StoreIterator): StoreIterator & { reads: number } {
 
 const ALL = { gte: bytes(0), lt: bytes(255) };
 
-describe('a reader of runs', () => {
-  it('gives every row of a run, in ascending runs or any other', async () => {
+describe('PrefixReader', () => {
+  it('returns every record of a prefix, for any page size and prefix order', async () => {
     const row = fc.tuple(fc.nat(5), fc.nat(3));
     const runs = fc.array(fc.nat(6), { maxLength: 12 });
     await fc.assert(
@@ -64,7 +63,7 @@ describe('a reader of runs', () => {
     );
   });
 
-  it('reads a page once, however many empty runs are asked for', async () => {
+  it('reuses one page across many empty prefixes', async () => {
     const store = await filled([bytes(3, 1), bytes(90, 1), bytes(90, 2), bytes(200, 7)]);
     const iterator = counting(store.iterate(ALL));
     const reader = new PrefixReader(iterator, 100);

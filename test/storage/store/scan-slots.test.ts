@@ -4,7 +4,7 @@ import type { MonoMs } from '../../../src/common/ids.js';
 import { ScanLimiter } from '../../../src/storage/store/scan/scan-limiter.js';
 import { openShard, put, scanAll } from './helpers.js';
 
-/** Pages that end by hand, and what became of each. */
+/** Submits scans that the test completes manually, and logs their outcomes. */
 function crowd(slots: ScanLimiter) {
   const ends = new Map<string, () => void>();
   const log: string[] = [];
@@ -25,8 +25,8 @@ function crowd(slots: ScanLimiter) {
   };
 }
 
-describe('slots of scans', () => {
-  it('let so many read at once; the others follow in order', async () => {
+describe('ScanLimiter', () => {
+  it('limits concurrency and queues in FIFO order', async () => {
     const { log, ask, end } = crowd(new ScanLimiter(systemClock, { permits: 2, maxWaiters: 9 }));
     for (const name of ['a', 'b', 'c', 'd']) ask(name);
     expect(log).toEqual(['a begins', 'b begins']);
@@ -38,7 +38,7 @@ describe('slots of scans', () => {
     expect(log.at(-1)).toBe('e begins');
   });
 
-  it('refuse what is too much, what nobody waits for any more, and all at the end', async () => {
+  it('rejects on overflow, on timeout and on close', async () => {
     let now = 0;
     const clock = { ...systemClock, monotonic: () => now as MonoMs };
     const slots = new ScanLimiter(clock, { permits: 1, maxWaiters: 2 });
@@ -58,14 +58,14 @@ describe('slots of scans', () => {
     expect(log.at(-1)).toBe('f NOT_READY');
   });
 
-  it('give back their slot when a page fails', async () => {
+  it('releases the slot when a page fails', async () => {
     const slots = new ScanLimiter(systemClock, { permits: 1, maxWaiters: 9 });
     const failing = slots.run(null, () => Promise.reject(new Error('no')));
     await expect(failing).rejects.toThrow('no');
     expect(await slots.run(null, async () => 'page')).toBe('page');
   });
 
-  it('take many waiting pages in turn', async () => {
+  it('holds the limit with a long queue', async () => {
     const slots = new ScanLimiter(systemClock, { permits: 3, maxWaiters: 500 });
     let most = 0;
     let running = 0;
@@ -79,7 +79,7 @@ describe('slots of scans', () => {
     expect(most).toBe(3);
   });
 
-  it('are those of the store: every scan of a node goes through them', async () => {
+  it('completes many concurrent scans of a shard', async () => {
     const { state, shard } = await openShard();
     for (let i = 0; i < 50; i++) await put(shard, `k${i}`, 'v');
     const scans = Array.from({ length: 30 }, () => scanAll(shard, { reverse: false, count: 7 }));

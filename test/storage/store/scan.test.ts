@@ -1,4 +1,3 @@
-/** Scans against a sorted model, both ways, by pages, while flushes and changes go on. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
@@ -58,7 +57,7 @@ describe('scan', () => {
     );
   });
 
-  it('shows the instant it was asked for, whatever is flushed or changed meanwhile', async () => {
+  it('is isolated from concurrent writes and flushes', async () => {
     const { state, shard } = await openShard({ flushAgeMs: 1_000_000 });
     const model = new Map<string, string>();
     for (let i = 0; i < 300; i++) {
@@ -77,7 +76,7 @@ describe('scan', () => {
     await state.close();
   });
 
-  it('reads the buckets alone that have keys of the prefix, also after a restart', async () => {
+  it('reads only buckets that contain the prefix, including after a restart and scrub', async () => {
     const memory = await openMemoryStore();
     let reads = 0;
     const store: OrderedStore = {
@@ -106,7 +105,7 @@ describe('scan', () => {
       expect(found.map(([name]) => name)).toEqual([292, 42, 542, 792].map((i) => `user:42:${i}`));
       return reads - before;
     };
-    // Two reads of a bucket at most: one shows its keys, the next its end.
+    // At most two reads per bucket: one for its keys and one to find the end.
     expect(await ofOne(opened.shard)).toBeLessThan(12);
     await opened.state.close();
 
@@ -144,7 +143,7 @@ describe('scan', () => {
     await state.close();
   });
 
-  it('reads each database the same from both ends, whatever the others hold', async () => {
+  it('returns the same keys in both directions, regardless of other databases', async () => {
     const names = fc.constantFrom('', '\0', 'a', 'b', '\xff');
     const databases = fc.constantFrom(0, 1, 2, 254, 255);
     await fc.assert(
@@ -173,7 +172,7 @@ describe('scan', () => {
     );
   });
 
-  it('shows every key backwards when the next database has an empty one', async () => {
+  it('scans in reverse when the next database contains the empty key', async () => {
     const { state, shard } = await openShard();
     const bucket = placeOf('').bucket;
     const keys = Array.from({ length: 3000 }, (_, i) => `k${i}`);
@@ -187,7 +186,7 @@ describe('scan', () => {
     await state.close();
   });
 
-  it('ends a page by bytes and by time, and always gets on', async () => {
+  it('limits a page by bytes and time, but always makes progress', async () => {
     const { state, shard } = await openShard();
     const large = Buffer.alloc(100_000, 'x');
     for (let i = 0; i < 8; i++) await put(shard, `k${i}`, large);

@@ -1,4 +1,3 @@
-/** The scrub in runs of buckets: few reads of a small replica, every row of a large one. */
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
@@ -19,7 +18,7 @@ function watched(store: OrderedStore): OrderedStore & { snapshots: number } {
 }
 
 describe('the scrub', () => {
-  it('looks at the buckets of its replica alone, and at small ones together', async () => {
+  it('reads only owned buckets and groups small ones into one step', async () => {
     const store = watched(await openMemoryStore());
     const { state } = await openState({ store });
     const range = { first: 64, last: 127 };
@@ -28,13 +27,13 @@ describe('the scrub', () => {
     await state.flush();
     store.snapshots = 0;
     const result = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
-    expect(result).toMatchObject({ buckets: 64, rows: 0, wrong: null });
-    // One run, and one look for a further bucket.
+    expect(result).toMatchObject({ buckets: 64, records: 0, problem: null });
+    // One step, plus one check for further buckets.
     expect(store.snapshots).toBeLessThanOrEqual(2);
     await state.close();
   });
 
-  it('reads all of a replica that takes many runs, and finds the one row that is wrong', async () => {
+  it('finds a single corrupt record in a replica that takes many steps', async () => {
     const store = await openMemoryStore();
     const { state, shard } = await openShard({ store });
     for (let i = 0; i < 60; i++) await put(shard, `key ${i}`, Buffer.alloc(30_000, i));
@@ -49,12 +48,12 @@ describe('the scrub', () => {
       };
       const clean = await openState({ store });
       const whole = await clean.state.scrub(GROUP, { bytesPerSecond: 1e9 });
-      expect(whole).toMatchObject({ buckets: 256, rows: 60, wrong: null });
+      expect(whole).toMatchObject({ buckets: 256, records: 60, problem: null });
       await clean.state.close();
       expect(await damage(store, pick, flip)).toBe(1);
       const { state: spoiled } = await openState({ store });
       const result = await spoiled.scrub(GROUP, { bytesPerSecond: 1e9 });
-      expect(result.problem).toMatch(/fails its check/);
+      expect(result.problem).toMatch(/checksum mismatch/);
       expect(result.records).toBe(target + 1);
       await spoiled.close();
       at = 0;
@@ -62,23 +61,23 @@ describe('the scrub', () => {
     }
   });
 
-  it('lets go of a large bucket when the disk runs full, and reads nothing while it is', async () => {
+  it('stops while disk space is low', async () => {
     const store = await openMemoryStore();
     const { state, shard } = await openShard({ store });
     for (let i = 0; i < 60; i++) await put(shard, `{one}:${i}`, Buffer.alloc(30_000, i));
-    // All of it would take a minute.
+    // A full scrub would take a minute at this rate.
     const reading = state.scrub(GROUP, { bytesPerSecond: 30_000 });
     await state.flush();
     await endOfTurn();
     state.setDiskLow(true);
-    expect(await reading).toMatchObject({ wrong: null });
+    expect(await reading).toMatchObject({ problem: null });
     expect((await reading).records).toBeLessThan(60);
     expect(await state.scrub(GROUP, { bytesPerSecond: 1e9 })).toMatchObject({
       buckets: 0,
-      rows: 0,
+      records: 0,
     });
     state.setDiskLow(false);
-    expect(await state.scrub(GROUP, { bytesPerSecond: 1e9 })).toMatchObject({ rows: 60 });
+    expect(await state.scrub(GROUP, { bytesPerSecond: 1e9 })).toMatchObject({ records: 60 });
     await state.close();
   });
 });

@@ -1,4 +1,3 @@
-/** A replica from one node to another: all of it, or nothing that can be seen. */
 import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../../src/common/checksum.js';
 import { replicaId } from '../../../src/common/ids.js';
@@ -46,7 +45,7 @@ async function rowsIn(state: NodeState, store: OrderedStore): Promise<Map<number
 }
 
 describe('snapshots', () => {
-  it('carry everything: rows, sessions, deadlines, counts, digest, position', async () => {
+  it('transfer keys, sessions, expiries, counters, digest and applied index', async () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
     // What is applied later is not part of it.
@@ -81,7 +80,7 @@ describe('snapshots', () => {
     await from.state.close();
   });
 
-  it('leave nothing when the process ended between the last chunk and the record of it', async () => {
+  it('are swept if the process crashed before recording them in the WAL', async () => {
     const from = await sender();
     const store = await openMemoryStore();
     const receive = async (state: NodeState): Promise<Descriptor> => {
@@ -106,7 +105,7 @@ describe('snapshots', () => {
     await receive((await openState({ store })).state);
     expect(await rows()).toBe(1);
     const { state } = await openState({ store });
-    // One that is whole by now, and about to be installed, stays.
+    // The sweep must keep a snapshot that this process is about to install.
     const descriptor = await receive(state);
     await state.sweep();
     expect(await rows()).toBe(1);
@@ -118,7 +117,7 @@ describe('snapshots', () => {
     await from.state.close();
   });
 
-  it('carry when keys were last removed, which no row tells', async () => {
+  it('transfer last-removal revisions', async () => {
     const from = await sender(3);
     const before = from.shard.lastRemovalRevision(placeOf('k1'));
     await del(from.shard, 'k1');
@@ -133,7 +132,7 @@ describe('snapshots', () => {
       return incoming.finish({ ...snapshot.summary(), removals });
     };
     const to = await openState();
-    await expect(receive(to.state, Buffer.alloc(7))).rejects.toThrow('removals');
+    await expect(receive(to.state, Buffer.alloc(7))).rejects.toThrow('last-removal revisions');
     const { removals } = snapshot.summary();
     const shard = await to.state.install(GROUP, await receive(to.state, removals));
     expect(shard.lastRemovalRevision(placeOf('k1'))).toBe(removed);
@@ -162,7 +161,7 @@ describe('snapshots', () => {
     await to.state.close();
   });
 
-  it('are refused with a flipped bit, a chunk missing, doubled or out of order, or another sum', async () => {
+  it('are rejected for corrupt, missing, duplicate or reordered chunks, or a wrong summary', async () => {
     const from = await sender(40, 100_000);
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await chunksOf(snapshot);
@@ -203,7 +202,7 @@ describe('snapshots', () => {
     await to.state.close();
   });
 
-  it('broken off while chunks are on their way leave nothing', async () => {
+  it('leave no data when aborted mid-transfer', async () => {
     const from = await sender(40, 100_000);
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await chunksOf(snapshot);
@@ -211,12 +210,12 @@ describe('snapshots', () => {
     const { store, open } = gated(await openMemoryStore());
     const to = await openState({ store });
     const incoming = to.state.receive(GROUP, replicaId(2), encoded);
-    // Taken while it is written; the next one waits for that.
+    // The first chunk is accepted while its write is pending. The second waits for that write.
     await incoming.chunk(chunks[0] as Uint8Array);
     const waiting = incoming.chunk(chunks[1] as Uint8Array);
     const aborted = incoming.abort();
     open();
-    await expect(waiting).rejects.toThrow('broken off');
+    await expect(waiting).rejects.toThrow('aborted');
     await aborted;
     expect(await rowsIn(to.state, store)).toEqual(new Map());
     await snapshot.close();
@@ -224,7 +223,7 @@ describe('snapshots', () => {
     await to.state.close();
   });
 
-  it('believe no length that a chunk claims', async () => {
+  it('validate record lengths in a chunk', async () => {
     const from = await sender(1);
     const snapshot = await from.state.snapshot(GROUP);
     await chunksOf(snapshot);
@@ -242,7 +241,7 @@ describe('snapshots', () => {
     await to.state.close();
   });
 
-  it('never go out of a store that has lost a row', async () => {
+  it('fail on the sender if its store has lost a record', async () => {
     const from = await sender();
     await from.state.flush();
     let once = true;
@@ -259,7 +258,7 @@ describe('snapshots', () => {
     await from.state.close();
   });
 
-  it('replace a replica and delete its old space; installing twice is once', async () => {
+  it('replace a replica idempotently and delete its old data', async () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await chunksOf(snapshot);
@@ -288,7 +287,7 @@ describe('snapshots', () => {
     await from.state.close();
   });
 
-  it('whose rows rot before they are opened are replaced by the next one, and nothing stays', async () => {
+  it('that are corrupted before installation are replaced by the next one', async () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await chunksOf(snapshot);
@@ -314,7 +313,7 @@ describe('snapshots', () => {
     await from.state.close();
   });
 
-  it('received whole before a crash are installed after it; what no descriptor lists is swept', async () => {
+  it('are installed after a crash if complete, and swept otherwise', async () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await chunksOf(snapshot);
@@ -339,7 +338,7 @@ describe('snapshots', () => {
     await from.state.close();
   });
 
-  it('leave with a dropped replica: its rows and its descriptor go', async () => {
+  it('leave no data or descriptor after the replica is dropped', async () => {
     const { state, store } = await sender(2500, 1);
     await state.flush();
     state.drop(GROUP);

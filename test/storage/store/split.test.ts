@@ -1,6 +1,6 @@
 /**
- * A split of a replica's rows: whatever was put, flushed or was being flushed when it came, each
- * bucket's rows are whole on one side, counted there, and on the disk in the same batch.
+ * A split must assign each bucket's data and counters to one side and persist both sides
+ * atomically, regardless of flush timing.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -86,13 +86,13 @@ class Pair {
     this.child = (this.split.split?.stateMachine as ShardStateMachine | null) ?? null;
   }
 
-  /** From its rows: must be what the split has made. */
+  /** Reopens the child from its stored state. */
   async openChild(): Promise<void> {
     if (!this.node.descriptors.has(CHILD)) return;
     this.child = await createStateMachine({ state: this.node.shard(CHILD), sessions: LIMITS });
   }
 
-  /** The process dies, with whatever it was writing, and another one starts. */
+  /** Crashes and restarts the node. */
   async restart(): Promise<void> {
     await this.life.kill();
     this.life = mortal(this.store);
@@ -124,7 +124,7 @@ async function mustBeWhole(node: OpenState): Promise<void> {
   }
 }
 
-/** Buckets of the keys, so that a cut has some on both sides. */
+/** Split points that leave keys on both sides. */
 const CUTS = [...new Set(KEYS.map((key) => placeOf(key).bucket))].filter((at) => at > 0);
 const event = fc.constantFrom('nothing', 'nothing', 'nothing', 'flush', 'begin a flush', 'crash');
 const story = fc.record({
@@ -142,13 +142,13 @@ const set = (key: string): EntryPayload => {
 };
 
 describe('the split of a replica', () => {
-  it('gives every replica the same two, over any flushes and crashes', async () => {
+  it('is deterministic across flushes and crashes', async () => {
     await fc.assert(
       fc.asyncProperty(story, async ({ before, at, split, after }) => {
         const calm = await Pair.open();
         const wild = await Pair.open();
         const log: (EntryPayload | 'split')[] = [];
-        /** What is not durable is applied again, each shard by its own log. */
+        /** Each shard replays its unflushed entries from its own log. */
         const crash = async (): Promise<void> => {
           await wild.restart();
           const { index } = wild.parent.state.descriptor.applied;
@@ -199,7 +199,7 @@ describe('the split of a replica', () => {
     );
   }, 120_000);
 
-  it('only narrows the parent where nobody expects the child; its rows go', async () => {
+  it('only shrinks the parent if no child is expected on this node', async () => {
     const pair = await Pair.open();
     for (const key of NAMES.slice(0, 3)) await pair.both(set(key));
     await pair.node.flush();
@@ -216,7 +216,7 @@ describe('the split of a replica', () => {
     await pair.node.close();
   });
 
-  /** Each makes the child give up the rows it got from its parent. */
+  /** Ways for the child to discard the data inherited from its parent. */
   const leavings: Record<string, (pair: Pair) => unknown> = {
     'is dropped': ({ node }) => node.drop(CHILD),
     'takes a snapshot': async ({ node }) => {
@@ -232,7 +232,7 @@ describe('the split of a replica', () => {
   };
 
   it.each(Object.keys(leavings))(
-    'is on the disk before rows of a child go that %s',
+    'is durable before deleting the data of a child that %s',
     async (name) => {
       const pair = await Pair.open();
       for (const key of NAMES) await pair.both(set(key));
@@ -252,7 +252,7 @@ describe('the split of a replica', () => {
     },
   );
 
-  it('leaves a child on the disk when its parent goes before the next flush', async () => {
+  it('persists the child if the parent is dropped before the next flush', async () => {
     const pair = await Pair.open();
     for (const key of NAMES) await pair.both(set(key));
     await pair.node.flush();

@@ -1,4 +1,4 @@
-/** What MEMORY USAGE says is what the rows of the key really come to. */
+/** MEMORY USAGE must equal the actual size of a key's records. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { storedBytes } from '../../../src/storage/store/encoding/stored-bytes.js';
@@ -25,7 +25,7 @@ async function check(make: (shard: Shard) => Promise<void>, key: string): Promis
 
 type Shard = Awaited<ReturnType<typeof openShard>>['shard'];
 
-it('counts a string with its deadline', async () => {
+it('counts a string and its expiry record', async () => {
   await fc.assert(
     fc.asyncProperty(text, text, deadline, (key, value, at) =>
       check((shard) => put(shard, key, value, at), key),

@@ -1,4 +1,3 @@
-/** What the store surely has not got: a "no" is never wrong, whatever became of it before. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId, storagePrefix } from '../../../src/common/ids.js';
@@ -13,7 +12,7 @@ import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } fro
 const OLD = storagePrefix(4);
 const OWN = storagePrefix(5);
 
-/** A store that counts what is asked of it by key. */
+/** A store that counts point lookups. */
 function watched(store: OrderedStore): OrderedStore & { asked: number } {
   const seen: OrderedStore & { asked: number } = {
     ...store,
@@ -30,15 +29,15 @@ function watched(store: OrderedStore): OrderedStore & { asked: number } {
   return seen;
 }
 
-/** How many look-ups it costs to find that these keys are not there, then that those are. */
+/** Returns the number of store lookups needed to read these keys. */
 async function cost(store: { asked: number }, shard: ShardState, keys: readonly string[]) {
   const before = store.asked;
   for (const key of keys) await get(shard, key);
   return store.asked - before;
 }
 
-describe('the filter of stored keys', () => {
-  it('never denies a key that was added, and denies nearly all others of its own spaces', () => {
+describe('KeyFilter', () => {
+  it('has no false negatives and few false positives', () => {
     const keys = fc.uniqueArray(fc.string({ unit: 'binary-ascii', maxLength: 40 }), {
       minLength: 1,
       maxLength: 200,
@@ -59,7 +58,7 @@ describe('the filter of stored keys', () => {
     expect(mistaken).toBeLessThan(500);
   });
 
-  it('knows what keys begin with, up to the first cuts of each', () => {
+  it('indexes key prefixes up to the first few delimiters', () => {
     const unit = fc.constantFrom('a', 'b', ':', '/');
     const keys = fc.array(fc.string({ unit, maxLength: 12 }), { minLength: 1, maxLength: 50 });
     fc.assert(
@@ -78,7 +77,7 @@ describe('the filter of stored keys', () => {
     );
   });
 
-  it('says no of an older space only where it was read', () => {
+  it('rules out keys under an older storage prefix only in scanned buckets', () => {
     const filter = new KeyFilter(1000, OWN);
     const keyIn = (bucket: number) => dataKey(OLD, bucket, 0, 'a');
     expect(filter.mayContain(keyIn(3))).toBe(true);
@@ -91,7 +90,7 @@ describe('the filter of stored keys', () => {
     ]);
   });
 
-  it('takes rows of other tables for no keys', () => {
+  it('ignores records of other tables', () => {
     const filter = new KeyFilter(4, OWN);
     for (let i = 0; i < 100; i++) filter.add(recordKey(OWN, 0, 's', `row ${i}`));
     expect(filter.mayContain(dataKey(OWN, 0, 0, 'a'))).toBe(false);
@@ -101,7 +100,7 @@ describe('the filter of stored keys', () => {
 describe('a key that is written for the first time', () => {
   const absent = ['x', 'y', 'z'];
 
-  it('costs no look-up in a store that is new', async () => {
+  it('needs no lookup in a new store', async () => {
     const store = watched(await openMemoryStore());
     const { state, shard } = await openShard({ store });
     await put(shard, 'a', 'one');
@@ -112,7 +111,7 @@ describe('a key that is written for the first time', () => {
     await state.close();
   });
 
-  it('costs one after a restart, until the scrub has read its bucket', async () => {
+  it('needs a lookup after a restart until its bucket is scrubbed', async () => {
     const memory = await openMemoryStore();
     const before = await openShard({ store: memory });
     for (const key of ['a', 'b']) await put(before.shard, key, 'one');
@@ -123,7 +122,7 @@ describe('a key that is written for the first time', () => {
     const shard = state.shard(GROUP);
     expect(await cost(store, shard, absent)).toBe(3);
     for (let run = 0; run < 4; run++) shard.advancePinEpoch();
-    // Written between the start and the scrub, and gone from memory again.
+    // This key is written before the scrub and then evicted.
     await put(shard, 'late', 'two');
     expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     for (let run = 0; run < 4; run++) shard.advancePinEpoch();
@@ -133,7 +132,7 @@ describe('a key that is written for the first time', () => {
     await state.close();
   });
 
-  it('is none of the keys that a snapshot brought', async () => {
+  it('is distinguished from keys received in a snapshot', async () => {
     const from = await openShard();
     for (const key of ['a', 'b']) await put(from.shard, key, 'one');
     const sent = await from.state.snapshot(GROUP);
@@ -155,7 +154,7 @@ describe('a key that is written for the first time', () => {
     await from.state.close();
   });
 
-  it('keeps counts, digests and deadlines right through deletes, wipes and restarts', async () => {
+  it('keeps counters, digests and expiries correct across deletes, FLUSHDB and restarts', async () => {
     const step = fc.record({
       act: fc.constantFrom('put', 'put', 'put', 'del', 'wipe', 'flush', 'scrub', 'restart'),
       key: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),
@@ -164,7 +163,7 @@ describe('a key that is written for the first time', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
         const store = await openMemoryStore();
-        // One set of the table and no room in the filter: keys are forgotten all the time.
+        // One cache set and a tiny filter, to force constant eviction.
         const options = { store, headerCacheBytes: 600 };
         let { state } = await openState(options);
         let shard = state.create(descriptorOf(state.allocatePrefix()));
@@ -194,7 +193,7 @@ describe('a key that is written for the first time', () => {
           expect(await get(shard, key)).toBe(model.get(key) ?? null);
         }
         expect(shard.counts().keys).toBe(model.size);
-        // A snapshot waits for the clean-up behind wipes, and counts all rows again.
+        // A snapshot waits for FLUSHDB GC and verifies all counters.
         const sent = await state.snapshot(GROUP);
         for await (const _ of sent.chunks);
         await sent.close();
@@ -206,7 +205,7 @@ describe('a key that is written for the first time', () => {
   });
 });
 
-it('a place is known by what the store calls it', () => {
+it('distinguishes keys by storage prefix and database', () => {
   const filter = new KeyFilter(1000, OWN);
   const { bucket, key } = placeOf('a');
   filter.add(dataKey(OWN, bucket, 0, key));

@@ -1,4 +1,4 @@
-/** What an earlier run deleted and did not compact: found after a start, and nothing else is. */
+/** Tests for the startup check that finds uncompacted deletes. */
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
@@ -12,8 +12,8 @@ const KEYS = 24;
 type Opened = Awaited<ReturnType<typeof openShard>>;
 
 /**
- * Opens a filled store once more, after `before` and a death; every range with buckets of the
- * first space takes so many bytes on the disk.
+ * Fills a store, runs `before`, and reopens it. `size` fakes the disk usage of every range under
+ * the first storage prefix.
  */
 async function reopened(
   size: (compacted: number) => number,
@@ -40,13 +40,13 @@ const removals: Record<string, (first: Opened) => Promise<void>> = {
   'most keys were deleted': async ({ shard }) => {
     for (let i = 1; i < KEYS; i++) await del(shard, `k${i}`);
   },
-  'the replica has left': async ({ state, store }) => {
+  'the replica was dropped': async ({ state, store }) => {
     state.drop(GROUP);
     await expect.poll(async () => (await rowsBySpace(store)).size).toBe(0);
   },
 };
 
-it.each(Object.entries(removals))('a store is compacted when %s before', async (_, remove) => {
+it.each(Object.entries(removals))('compacts if %s before the restart', async (_, remove) => {
   const { state, compacted } = await reopened((done) => (done > 0 ? 0 : KEYS * MIB), remove);
   await state.sweep();
   await expect.poll(() => compacted.length).toBe(1);
@@ -54,14 +54,14 @@ it.each(Object.entries(removals))('a store is compacted when %s before', async (
   await state.close();
 });
 
-it('a store that takes about what is counted is left alone', async () => {
+it('does not compact a store whose size matches its counters', async () => {
   const { state, compacted } = await reopened(() => 1.5 * KEYS * MIB);
   await state.sweep();
   await state.close();
   expect(compacted).toEqual([]);
 });
 
-it('rows that take more than is counted of them are not rewritten: one slice tells', async () => {
+it('stops after the first slice that does not shrink', async () => {
   const { state, compacted } = await reopened(() => 100 * KEYS * MIB);
   await state.sweep();
   await expect.poll(() => compacted.length).toBe(1);
@@ -69,7 +69,7 @@ it('rows that take more than is counted of them are not rewritten: one slice tel
   expect(compacted.length).toBe(1);
 });
 
-it('waits until nobody reads what was deleted', async () => {
+it('waits for open readers to close', async () => {
   const { state, compacted } = await reopened((done) => (100 * KEYS * MIB) / 3 ** done);
   const reader = await state.snapshot(GROUP);
   await state.sweep();

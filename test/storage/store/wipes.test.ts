@@ -1,6 +1,6 @@
 /**
- * FLUSHDB and FLUSHALL in the store: gone at once for whoever reads, whatever the store still has;
- * cleaned up behind, over crashes; digests, scrub and snapshots never see the difference.
+ * FLUSHDB and FLUSHALL hide keys immediately and delete them in the background, across crashes,
+ * without affecting digests, scrubs or snapshots.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -42,11 +42,11 @@ async function until(condition: () => Promise<boolean>): Promise<void> {
     if (await condition()) return;
     await new Promise((resolve) => setImmediate(resolve));
   }
-  throw new Error('it never came');
+  throw new Error('timed out waiting for the condition');
 }
 
-describe('wiping', () => {
-  it('is at once, for rows in memory and in the store, of one database or of all', async () => {
+describe('clearDatabase', () => {
+  it('immediately hides cached and stored keys of one or all databases', async () => {
     const { state, shard, store } = await openShard();
     for (let i = 0; i < 50; i++) await put(shard, `k${i}`, 'stored', i % 3 === 0 ? 1e6 : undefined);
     await put(shard, 'other', 'kept', undefined, 3);
@@ -74,7 +74,7 @@ describe('wiping', () => {
     await state.close();
   });
 
-  it('goes on after a crash at any moment, and comes to nothing', async () => {
+  it('resumes GC after a crash', async () => {
     for (const stop of ['before', 'flushed', 'cleaning'] as const) {
       const store = await openMemoryStore();
       const dying = mortal(store);
@@ -106,7 +106,7 @@ describe('wiping', () => {
     }
   });
 
-  it('takes the elements of collections along', async () => {
+  it('deletes collection elements', async () => {
     const { state, shard, store } = await openShard();
     await change(shard, 'stored', { a: '1', b: '2' });
     await change(shard, 'again', { a: '1' });
@@ -126,7 +126,7 @@ describe('wiping', () => {
     await state.close();
   });
 
-  it('fences when a row cannot be read, rather than forget that it is gone', async () => {
+  it('reports a corrupt record instead of skipping it', async () => {
     const first = await openShard();
     await put(first.shard, 'k', 'stored');
     await first.state.close();
@@ -139,7 +139,7 @@ describe('wiping', () => {
     await state.close();
   });
 
-  it('is over before a snapshot goes out', async () => {
+  it('finishes GC before a snapshot is sent', async () => {
     const { state, shard } = await openShard();
     for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'v');
     await state.flush();
@@ -152,7 +152,7 @@ describe('wiping', () => {
     await state.close();
   });
 
-  it('keeps what is packed, also of older builds', () => {
+  it('encodes its watermarks with the counters', () => {
     const counts = new BucketCounters();
     counts.add(3, 5, 10, 77);
     counts.add(255, 0, 10, 78);
@@ -169,7 +169,7 @@ describe('wiping', () => {
     expect(read.cleared.size).toBe(0);
   });
 
-  it('gives the same digests as a state that deletes key by key, whatever is flushed when', async () => {
+  it('produces the same digest as deleting each key, regardless of flush timing', async () => {
     const key = fc.integer({ min: 0, max: 12 }).map((n) => `k${n}`);
     const step = fc.oneof(
       { weight: 5, arbitrary: fc.record({ put: key, value: fc.string({ maxLength: 4 }) }) },

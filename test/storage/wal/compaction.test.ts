@@ -1,7 +1,3 @@
-/**
- * Old segments go, oldest first; what they still hold alive is carried, and followers are thought
- * of.
- */
 import { expect, test } from 'vitest';
 import { segmentName } from '../../../src/storage/wal/segment.js';
 import { dumpWal } from '../../../src/tools/wal-dump.js';
@@ -36,7 +32,7 @@ async function appendMany(opened: Opened, from: number, to: number, group = 1): 
   }
 }
 
-test('without a release nothing goes, whatever it costs', async () => {
+test('never discards unreleased entries', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, OPTIONS);
   await appendMany(opened, 1, 200);
@@ -46,7 +42,7 @@ test('without a release nothing goes, whatever it costs', async () => {
   expect(read?.length).toBe(200);
 });
 
-test('with releases the number of segments stays bounded, and the rest is all there', async () => {
+test('bounds the segment count as entries are released', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, OPTIONS);
   const { log, clock } = opened;
@@ -66,7 +62,7 @@ test('with releases the number of segments stays bounded, and the rest is all th
   expect(read?.length).toBe(300 - floor);
 });
 
-test('on a nearly full disk no segment stays for slow followers', async () => {
+test('retains no segments for slow followers when disk space is low', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, OPTIONS);
   const { log, clock } = opened;
@@ -82,7 +78,7 @@ test('on a nearly full disk no segment stays for slow followers', async () => {
   await ticking(clock, log.close());
 });
 
-test('who reads segments of an earlier run gets them, though they go meanwhile', async () => {
+test('completes a read whose segments are removed concurrently', async () => {
   const files = new CrashFs();
   const before = await openOn(files, OPTIONS);
   await appendMany(before, 1, 80);
@@ -108,7 +104,7 @@ test('who reads segments of an earlier run gets them, though they go meanwhile',
   await ticking(clock, log.close());
 });
 
-test('a group that stands still is carried: entries as copies, state, floor, snapshot, tombstone', async () => {
+test('relocates the entries, hard state, floor, snapshot and tombstone of an idle group', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, OPTIONS);
   const { log, clock } = opened;
@@ -149,14 +145,14 @@ test('a group that stands still is carried: entries as copies, state, floor, sna
   expect(holds.groups['3']).toMatchObject({ floor: { index: 10, term: 5 }, entries: [] });
   expect(holds.groups['4']).toMatchObject({
     floor: { index: 50, term: 6 },
-    snapshot: { index: 50, space: 7, keepsAbove: false, descriptor: 'descriptor 50' },
+    snapshot: { index: 50, storagePrefix: 7, keepsAbove: false, descriptor: 'descriptor 50' },
     entries: ['51/6/normal/above the snapshot'],
   });
   expect(holds.groups['5']).toMatchObject({ floor: { index: 20, term: 3 }, snapshot: null });
   expect(holds.tombstones).toEqual([[6, 8]]);
 });
 
-test('an entry overwritten while its copy is on the way does not come back', async () => {
+test('does not resurrect an entry overwritten during its relocation', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, OPTIONS);
   const { log, clock } = opened;
@@ -176,7 +172,7 @@ test('an entry overwritten while its copy is on the way does not come back', asy
   expect(files.names()).not.toContain(`${DIR}/${segmentName(1)}`);
 });
 
-test('a group over its bytes lets released entries go, not others', async () => {
+test('discards only released entries when a group exceeds its size limit', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, { ...OPTIONS, maxLogBytesPerGroup: 1000 });
   const { log } = opened;
@@ -189,7 +185,7 @@ test('a group over its bytes lets released entries go, not others', async () => 
   expect(log.liveBytes(G(1))).toBe(1000);
 });
 
-test('while a snapshot is on its way, what is above it stays, up to a bound', async () => {
+test('retains held entries up to maxHeldBytes', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, {
     ...OPTIONS,
@@ -216,7 +212,7 @@ test('while a snapshot is on its way, what is above it stays, up to a bound', as
   expect(log.liveBytes(G(1))).toBeLessThanOrEqual(1000);
 });
 
-test('held entries of just over half a segment are not copied on and on', async () => {
+test('does not endlessly relocate held entries of just over half a segment', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, OPTIONS);
   await ticking(clock, written(log, [append(1, [entry(1, 1, 'first')])]));
@@ -236,7 +232,7 @@ test('held entries of just over half a segment are not copied on and on', async 
   expect(await passed()).toBe(await passed());
 });
 
-test('a dead replica leaves its tombstone and nothing else; a newer one begins afresh', async () => {
+test('keeps only the tombstone of a removed replica and starts a newer one empty', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, OPTIONS);
   await ticking(clock, written(log, [append(1, [entry(1, 1, 'old')], 4), hardState(1, 3, 1, 4)]));

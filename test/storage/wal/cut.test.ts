@@ -1,12 +1,11 @@
 /**
- * The torn tail of a log that holds no good frame yet: nothing can be repeated in the next segment,
- * so only the cut tells a later start that the bytes were torn and not rotten.
+ * If the first frame is torn, there is no valid frame to repeat in the next segment. Only durable
+ * truncation then keeps a later startup from reporting corruption.
  */
 import { expect, test } from 'vitest';
 import { CrashFs } from './support/crash-fs.js';
 import { append, entry, G, openOn, written } from './support/harness.js';
 
-/** A log whose very first frame was being written when the power went: some sectors of it. */
 async function tornAtBirth(): Promise<CrashFs> {
   const files = new CrashFs();
   await openOn(files);
@@ -18,7 +17,7 @@ async function tornAtBirth(): Promise<CrashFs> {
   return torn;
 }
 
-test('a start stopped before each of its steps can be done again, and what it then took stays', async () => {
+test('recovers from a crash at any startup step and keeps later writes', async () => {
   const torn = await tornAtBirth();
   const trial = torn.clone();
   const { log } = await openOn(trial);

@@ -1,4 +1,4 @@
-/** The file log while it runs: frames, syncs, completions, seals, failures. */
+/** Runtime behavior of the on-disk WAL: group commit, sealing and I/O failures. */
 import { expect, test } from 'vitest';
 import { LogFailure } from '../../../src/storage/wal/errors.js';
 import { scanLog } from '../../../src/storage/wal/scan.js';
@@ -28,7 +28,7 @@ async function kinds(files: CrashFs): Promise<string[]> {
   return seen;
 }
 
-test('writes of one turn share one frame and one sync, in order', async () => {
+test('consecutive writes share one frame and one sync, in order', async () => {
   const files = new CrashFs();
   const { log } = await openOn(files);
   const before = log.stats();
@@ -45,7 +45,7 @@ test('writes of one turn share one frame and one sync, in order', async () => {
   expect(log.busy).toBe(false);
 });
 
-test('what is written while a frame is on its way gathers into the next', async () => {
+test('writes made while a frame is in flight are batched into the next', async () => {
   const files = new CrashFs();
   const { log } = await openOn(files);
   const before = log.stats().frames;
@@ -58,7 +58,7 @@ test('what is written while a frame is on its way gathers into the next', async 
   expect(log.stats().frames - before).toBe(2);
 });
 
-test('at most one write is under way, and nobody is told before its sync', async () => {
+test('at most one frame is in flight, and writes complete only after its sync', async () => {
   const files = new CrashFs(false);
   const { log } = await openOn(files);
   let writing = 0;
@@ -86,7 +86,7 @@ test('at most one write is under way, and nobody is told before its sync', async
   expect(writing).toBe(synced);
 });
 
-test('a write without sync rides with the next frame, or goes alone after 100 ms', async () => {
+test('an unsynced write joins the next frame, or is written after 100 ms', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files);
   const done: string[] = [];
@@ -114,7 +114,7 @@ test('the tail is sealed after 100 ms and at close, never twice', async () => {
   const frames = log.stats().frames;
   await until(() => log.stats().frames === frames + 1);
   expect(await kinds(files)).toEqual(['1 append', '2 seal']);
-  // Who held back beside it must not wait for somebody else's frame.
+  // The listener must fire for a seal frame too, or proposals waiting on `busy` would stall.
   await until(() => told === 1);
   clock.advance(1000);
   await written(log, [append(1, [entry(2, 1, 'b')])]);
@@ -136,11 +136,11 @@ test('short writes are continued at their position', async () => {
   }
 });
 
-test('a write that takes no byte at all is a failure', async () => {
+test('a zero-byte write is a failure', async () => {
   const files = new CrashFs();
   const { log, fatal } = await openOn(files);
   files.faults = { write: () => 0 };
-  log.write([append(1, [entry(1, 1, 'a')])], true, () => expect.fail('told'));
+  log.write([append(1, [entry(1, 1, 'a')])], true, () => expect.fail('completed'));
   await until(() => fatal.length === 1);
 });
 
@@ -148,7 +148,7 @@ test.each([
   ['EIO', true],
   ['ENOSPC', true],
   ['EIO', false],
-])('a failed write (%s) is final: told once, nothing completes after it', async (code, durable) => {
+])('a failed write (%s) is reported once and no later write completes', async (code, durable) => {
   const files = new CrashFs(durable);
   const { log, fatal, clock } = await openOn(files);
   await written(log, [append(1, [entry(1, 1, 'kept')])]);
@@ -171,7 +171,7 @@ test.each([
   expect(fatal[0]).toMatchObject({ file: file(1), systemCode: code });
 });
 
-test('a sync that fails once and would work again is final too', async () => {
+test('a transient sync failure is fatal', async () => {
   const files = new CrashFs(false);
   const { log, fatal } = await openOn(files);
   let failures = 1;
@@ -186,7 +186,7 @@ test('a sync that fails once and would work again is final too', async () => {
   expect(told).toEqual([]);
 });
 
-test('frames have at most their bytes; one larger entry goes alone', async () => {
+test('frames respect maxFrameBytes, except for a single oversized entry', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { maxFrameBytes: 2048, segmentBytes: 16_384 });
   const sizes = [10, 1900, 300, 5000, 20, 20_000, 1, 700, 700, 700, 0];
@@ -220,7 +220,7 @@ test('one shard cannot hold up another by more than a frame', async () => {
   expect(done).toEqual(['bulk', 'vote']);
 });
 
-test('recent gives what is in memory, entries what is on disk, both cut at their bytes', async () => {
+test('cachedEntries reads from memory and entries from disk, both up to maxBytes', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { cacheBytes: 2000 });
   for (let i = 1; i <= 20; i++) await written(log, [append(1, [entry(i, 1, `${i}`.repeat(150))])]);
@@ -240,7 +240,7 @@ test('recent gives what is in memory, entries what is on disk, both cut at their
   expect(log.cachedEntries(G(1), I(21), I(21), 1)?.length).toBe(1);
 });
 
-test('bytes that rot on the disk while the node runs are refused when read back', async () => {
+test('corruption that occurs at runtime is detected on read', async () => {
   const files = new CrashFs();
   const { log, clock, fatal } = await openOn(files, { cacheBytes: 100 });
   for (let i = 1; i <= 5; i++) await written(log, [append(1, [entry(i, 1, 'abc'.repeat(90))])]);
@@ -252,26 +252,26 @@ test('bytes that rot on the disk while the node runs are refused when read back'
   expect(fatal.length).toBe(1);
 });
 
-test('frameAgeMs tells how long the frame under way has taken', async () => {
+test('frameAgeMs reports the age of the in-flight frame', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files);
   expect(log.frameAgeMs()).toBe(0);
   files.faults = { write: () => 'hang' };
-  log.write([append(1, [entry(1, 1, 'a')])], true, () => expect.fail('told'));
+  log.write([append(1, [entry(1, 1, 'a')])], true, () => expect.fail('completed'));
   await Promise.resolve();
   clock.advance(1234);
   expect(log.frameAgeMs()).toBe(1234);
 });
 
 test.each([true, false])(
-  'what only the page cache held is on the disk when a restarted log opens (honest sync: %s)',
+  'opening makes data from the page cache durable (reliable sync: %s)',
   async (honest) => {
     const files = new CrashFs(false);
     const { log } = await openOn(files);
     await written(log, [append(1, [entry(1, 1, 'synced')])]);
     files.faults = { sync: () => systemError('EIO') };
     log.write([append(1, [entry(2, 1, 'page cache '.repeat(99))])], true, () =>
-      expect.fail('told'),
+      expect.fail('completed'),
     );
     for (let i = 0; i < 10; i++) await turnOfLoop();
     const killed = files.kill();
@@ -289,7 +289,7 @@ test.each([true, false])(
   },
 );
 
-test('a unit over several frames survives the loss of any one that only the page cache held', async () => {
+test('a batch spanning frames stays atomic if an unsynced frame is lost', async () => {
   for (let synced = 0; synced < 4; synced++) {
     const files = new CrashFs(false);
     const options = { maxFrameBytes: 512 };
@@ -315,7 +315,7 @@ test('a unit over several frames survives the loss of any one that only the page
   }
 });
 
-test('opened and closed many times: nothing changes, old segments stay small and go', async () => {
+test('repeated restarts preserve the contents and old segments are removed', async () => {
   const files = new CrashFs();
   let opened = await openOn(files);
   await written(opened.log, [append(1, [entry(1, 1, 'a'), entry(2, 1, 'b')]), hardState(1, 1, 2)]);
@@ -344,16 +344,16 @@ test('opened and closed many times: nothing changes, old segments stay small and
   }
 });
 
-test('a closed log takes nothing, and closing twice is one close', async () => {
+test('close is idempotent and later writes are ignored', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files);
   const last: string[] = [];
-  log.write([append(1, [entry(1, 1, 'a')])], false, () => last.push('told'));
+  log.write([append(1, [entry(1, 1, 'a')])], false, () => last.push('completed'));
   await ticking(clock, Promise.all([log.close(), log.close()]));
-  expect(last).toEqual(['told']);
+  expect(last).toEqual(['completed']);
   log.write([append(1, [entry(2, 1, 'b')])], true, () => last.push('late'));
   for (let i = 0; i < 20; i++) await turnOfLoop();
-  expect(last).toEqual(['told']);
+  expect(last).toEqual(['completed']);
   expect(clock.pendingTimers).toBe(0);
   expect(files.names()).toEqual([file(1)]);
 });

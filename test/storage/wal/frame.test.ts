@@ -22,7 +22,7 @@ function frame(payload: string, offset = 0, sequence = 7): Buffer {
   return bytes;
 }
 
-test('a frame is read back at its own place only', () => {
+test('a frame is valid only at its own offset and segment', () => {
   const bytes = frame('payload', 4096);
   const found = readFrame(bytes, 0, key, 4096);
   expect(found?.sequence).toBe(7);
@@ -41,14 +41,14 @@ test('any flipped bit makes a frame bad', () => {
   }
 });
 
-test('a length is never believed beyond the bytes there are', () => {
+test('a truncated frame is rejected', () => {
   const bytes = frame('twelve bytes', 0);
   for (let length = 0; length < bytes.length; length++) {
     expect(readFrame(bytes.subarray(0, length), 0, key, 0)).toBeNull();
   }
 });
 
-test('the search finds a frame behind garbage, and none among copies of frames elsewhere', () => {
+test('searchFrame skips garbage and misplaced copies of frames', () => {
   const good = frame('good', 500, 9);
   const copies = Buffer.concat([frame('good', 0), frame('good', 77), Buffer.alloc(50, 0xf5)]);
   const segment = Buffer.alloc(1000);
@@ -59,7 +59,7 @@ test('the search finds a frame behind garbage, and none among copies of frames e
   expect(searchFrame(segment, 501, key)).toBeNull();
 });
 
-test('zeros to the end are told from a last byte that is none', () => {
+test('isZeroFrom detects a nonzero final byte', () => {
   const bytes = Buffer.alloc(200_000);
   expect(isZeroFrom(bytes, 0)).toBe(true);
   expect(isZeroFrom(bytes, bytes.length)).toBe(true);

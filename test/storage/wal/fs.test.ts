@@ -1,6 +1,6 @@
 /**
- * The real file system under the log: what it asks of the kernel. That a sync reaches the disk no
- * test inside this process can see; that it is asked for, and waited for, one can.
+ * An in-process test cannot see whether data reaches the disk, so these check that syncs are
+ * requested and awaited.
  */
 import fs from 'node:fs';
 import fsp from 'node:fs/promises';
@@ -27,7 +27,7 @@ const written = (fd: number, bytes: Buffer, position: number): Promise<void> =>
     );
   });
 
-/** Tells the files that were synced so far; a sync counts when the kernel has answered. */
+/** Records each fsync when it completes. */
 function watchSyncs(): () => string[] {
   const synced: string[] = [];
   const real = fs.fsync;
@@ -43,7 +43,7 @@ function watchSyncs(): () => string[] {
 
 const onLinux = test.runIf(process.platform === 'linux');
 
-onLinux('a durable write is on disk when it completes: the kernel was asked for it', async () => {
+onLinux('durable files are opened with O_DSYNC', async () => {
   const file = path.join(dir, 'segment');
   await nodeLogFs.close(await nodeLogFs.open(file, 'fill'));
   const fd = await nodeLogFs.open(file, 'durable');
@@ -55,13 +55,13 @@ onLinux('a durable write is on disk when it completes: the kernel was asked for 
   expect(await fsp.readFile(file, 'latin1')).toBe('\0\0\0frame');
 });
 
-onLinux('a directory is synced before its change counts', async () => {
+onLinux('dirsync waits for fsync of the directory', async () => {
   const syncs = watchSyncs();
   await nodeLogFs.dirsync(dir);
   expect(syncs()).toEqual([expect.stringMatching(`^${path.basename(dir)} of `)]);
 });
 
-onLinux('a cut is on disk before anything follows it', async () => {
+onLinux('truncate waits for fsync of the file', async () => {
   const file = path.join(dir, 'tail');
   await fsp.writeFile(file, 'good frames, torn tail');
   const syncs = watchSyncs();

@@ -1,11 +1,10 @@
-/** What must stay of a group is counted as it changes, not when somebody asks. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { GroupLog } from '../../../src/storage/wal/group-log.js';
 import { pendingRef } from '../../../src/storage/wal/refs.js';
 import { entry, G, I, R, T } from './support/harness.js';
 
-/** The same, by its definition. */
+/** Recomputes `bytesToKeep` from scratch. */
 function toKeep(log: GroupLog): number {
   let bytes = 0;
   for (const { index, size } of log.refs()) {
@@ -20,13 +19,13 @@ const move = fc.record({
   size: fc.nat(9),
 });
 
-test('bytes to keep are those of the entries that are not released, or held', () => {
+test('bytesToKeep equals the size of unreleased or held entries', () => {
   const property = fc.property(fc.array(move, { maxLength: 40 }), (moves) => {
     const log = new GroupLog(G(1), R(1));
     for (const { kind, at, size } of moves) {
       const index = log.floor.index + at;
       const record = { group: G(1), replica: R(1), index: I(index), term: T(1) };
-      const ref = { record: { kind: 'floor', ...record }, carried: false, frame: null } as const;
+      const ref = { record: { kind: 'floor', ...record }, relocated: false, frame: null } as const;
       if (kind === 'append') {
         const from = Math.min(index, log.last) + 1;
         log.append([0, 1, 2].map((i) => pendingRef(entry(from + i, 1, 'x'.repeat(size + i)))));
@@ -35,7 +34,7 @@ test('bytes to keep are those of the entries that are not released, or held', ()
       else if (kind === 'unhold') log.hold(null);
       else if (kind === 'floor') log.raiseFloor({ index: I(index), term: T(1) }, ref);
       else {
-        const more = { space: 1 as never, keepsAbove: false, descriptor: Buffer.alloc(0) };
+        const more = { storagePrefix: 1 as never, keepsAbove: false, descriptor: Buffer.alloc(0) };
         log.installSnapshot({ kind: 'snapshot', ...record, ...more }, ref);
       }
       expect(log.bytesToKeep).toBe(toKeep(log));

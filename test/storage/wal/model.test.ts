@@ -1,8 +1,7 @@
 /**
- * Random life of a log against the model: appends, overwrites, releases, snapshots, replicas that
- * come and go, clean restarts, kills and power cuts at any moment, tiny segments so that rotation
- * and compaction never rest. Whatever was acknowledged is there; what is there was written, in
- * order.
+ * Model-based WAL test: random appends, overwrites, releases, snapshots, replica changes, restarts,
+ * kills and power failures. Tiny segments force constant rotation and compaction. The recovered
+ * state must be a prefix of the writes that includes every acknowledged one.
  */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -36,7 +35,7 @@ const OPTIONS = {
   cacheBytes: 1024,
 };
 
-/** One node's life: what was written, how much of it was acknowledged, what was released. */
+/** Generates random operations and tracks what was written, acknowledged and released. */
 class Life {
   files = new CrashFs();
   opened!: Opened;
@@ -76,7 +75,7 @@ class Life {
     });
   }
 
-  /** The zeros of a segment are there before its frames: none may be longer than what is left. */
+  /** Segments are preallocated, so no frame may extend past the end of its file. */
   #watchEnds(): void {
     const { files } = this;
     files.faults = {
@@ -89,7 +88,7 @@ class Life {
     };
   }
 
-  /** A random write that makes sense for the group as it is. */
+  /** Performs a random operation that is valid for the group's current state. */
   step(): void {
     const below = (bound: number) => this.#prng.below(bound);
     const model = Model.of(this.writes);
@@ -122,18 +121,18 @@ class Life {
   #bytes(size: number): string {
     this.#text += 1;
     if (size === 0) return '';
-    // Now and then one that is larger than a frame.
+    // Occasionally exceed the frame size.
     const large = this.#text % 3 === 0 ? 400 : 60;
     return `${this.#text}-`.repeat(1 + (size === 5 ? large : size * 4));
   }
 
-  /** A snapshot of the group leaves, or has arrived. */
+  /** Simulates the start or end of a snapshot transfer. */
   #hold(id: number, floor: number, last: number): void {
     const above = floor + this.#prng.below(last - floor + 1);
     this.opened.log.hold(G(id), this.#prng.below(2) === 0 ? null : I(above));
   }
 
-  /** What is released is committed: it is never overwritten. */
+  /** Released entries are committed and must not be overwritten. */
   #above(id: number, replica: number): number {
     return (this.released.get(`${id}.${replica}`) ?? 0) + 1;
   }
@@ -177,7 +176,7 @@ async function live(seed: number): Promise<void> {
   await ticking(life.opened.clock, life.opened.log.close());
 }
 
-test('a random life matches the model', async () => {
+test('a random workload matches the model', async () => {
   await fc.assert(fc.asyncProperty(fc.nat(), live), {
     numRuns: Number(process.env.RKV_TEST_RUNS ?? 20),
   });

@@ -1,4 +1,3 @@
-/** What a frame takes of what waits, and that the room it was given is enough. */
 import { expect, test } from 'vitest';
 import { ByteWriter } from '../../../src/storage/wal/bytes.js';
 import { FrameQueue } from '../../../src/storage/wal/queue.js';
@@ -9,7 +8,7 @@ const MAX_PAYLOAD = 1000;
 const OWNER = { group: G(1), replica: R(1) };
 const frame = { payload: null } as unknown as FrameRef;
 
-/** Fills the next frame; gives its room and how much of it was used. */
+/** Fills the next frame and returns its capacity and the bytes used. */
 function next(queue: FrameQueue): { room: number; used: number } {
   const capacity = queue.nextCapacity();
   const out = new ByteWriter(Buffer.alloc(capacity), 0);
@@ -17,7 +16,7 @@ function next(queue: FrameQueue): { room: number; used: number } {
   return { room: capacity, used: out.offset };
 }
 
-test('an entry larger than a frame waits for one of its own when the copies before it are dead', () => {
+test('an oversized entry waits for its own frame when preceding copies are skipped', () => {
   const queue = new FrameQueue(MAX_PAYLOAD);
   const copied = pendingRef(entry(1, 1, 'held'));
   const copy = { kind: 'copy', owner: OWNER, refs: [copied], bytes: Buffer.alloc(4) } as const;

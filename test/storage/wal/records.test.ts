@@ -1,4 +1,3 @@
-/** Every record comes back from a payload as it went in, whatever its numbers. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../../src/storage/wal/bytes.js';
@@ -54,7 +53,7 @@ const record = fc.oneof(
     ...owner,
     index: safe,
     term: safe,
-    space: small.map((value) => Math.max(1, value)),
+    storagePrefix: small.map((value) => Math.max(1, value)),
     keepsAbove: fc.boolean(),
     descriptor: bytes,
   }),
@@ -63,7 +62,7 @@ const record = fc.oneof(
 );
 type Drawn = typeof record extends fc.Arbitrary<infer T> ? T : never;
 
-/** The drawn numbers as the branded record they stand for. */
+/** Converts generated values to a branded record. */
 function asRecord(drawn: Drawn): LogRecord {
   if (drawn.kind !== 'append') return drawn as unknown as LogRecord;
   const { kind, group, replica, first, list } = drawn;
@@ -76,7 +75,7 @@ const asItem = (it: LogRecord): BatchItem =>
     ? { kind: 'append', owner: it, refs: it.entries.map(pendingRef) }
     : { kind: 'meta', ref: { record: it, relocated: false, frame: null } };
 
-/** Payloads of all frames the units need. */
+/** Packs the batches into frames and returns the payloads. */
 function frames(units: readonly (readonly LogRecord[])[], maxPayload: number): Buffer[] {
   const queue = new FrameQueue(maxPayload);
   for (const records of units) queue.push({ items: records.map(asItem), onDurable: null });
@@ -92,7 +91,7 @@ function frames(units: readonly (readonly LogRecord[])[], maxPayload: number): B
   return payloads;
 }
 
-/** Units as a replay would see them, appends that were split joined again. */
+/** Decodes batches as replay would, rejoining appends that were split across frames. */
 function decodeUnits(payloads: readonly Buffer[]): LogRecord[][] {
   const units: LogRecord[][] = [];
   let unit: LogRecord[] = [];
@@ -123,7 +122,7 @@ function join(unit: LogRecord[], it: DecodedRecord, payload: Buffer): void {
   } else unit.push({ kind: 'append', group: it.group, replica: it.replica, entries });
 }
 
-test('records come back from frames of any size, units whole and in order', () => {
+test('batches round-trip in order through frames of any size', () => {
   const unit = fc.array(record, { minLength: 1, maxLength: 4 });
   fc.assert(
     fc.property(fc.array(unit, { minLength: 1, maxLength: 6 }), fc.nat(2000), (drawn, max) => {
@@ -137,7 +136,7 @@ test('records come back from frames of any size, units whole and in order', () =
   );
 });
 
-test('one record comes back exactly', () => {
+test('a single record round-trips', () => {
   fc.assert(
     fc.property(record.map(asRecord), (it) => {
       expect(decodeUnits(frames([[it]], 1e6))).toEqual([[it]]);
@@ -145,7 +144,7 @@ test('one record comes back exactly', () => {
   );
 });
 
-test('the bound of a record is above what it takes', () => {
+test('maxMetaBytes is an upper bound on the encoded size', () => {
   fc.assert(
     fc.property(record.map(asRecord), (it) => {
       if (it.kind === 'append') return;
@@ -155,7 +154,7 @@ test('the bound of a record is above what it takes', () => {
   );
 });
 
-test('a payload cut anywhere inside a record is malformed', () => {
+test('a truncated record is malformed', () => {
   const it = asRecord({ kind: 'floor', group: 300, replica: 70_000, index: 2 ** 40, term: 9 });
   const [payload] = frames([[it]], 1e6);
   for (let length = 2; length < (payload?.length ?? 0); length++) {
@@ -165,7 +164,7 @@ test('a payload cut anywhere inside a record is malformed', () => {
   }
 });
 
-test('unknown flags, kinds and endless numbers are malformed', () => {
+test('unknown flags, unknown kinds and overlong varints are malformed', () => {
   expect(() => decodePayload(Buffer.from([4]), () => {})).toThrow(MalformedRecord);
   expect(() => decodePayload(Buffer.from([0, 9, 1, 1]), () => {})).toThrow(MalformedRecord);
   expect(() => decodePayload(Buffer.from([0, 0, 1, 0]), () => {})).toThrow(MalformedRecord);

@@ -1,6 +1,6 @@
 /**
- * The power goes, or the process dies, before each single step of making segments, of compaction
- * and of a start. Whatever was acknowledged is there afterwards, in the order it was written.
+ * Crashes or cuts the power before each file operation of rotation, compaction and startup.
+ * Acknowledged writes must survive, in order.
  */
 import { expect, test } from 'vitest';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
@@ -78,7 +78,7 @@ async function mustHold(files: CrashFs, made: Run, where: string): Promise<void>
 }
 
 test.each([true, false])(
-  'stopped before each step (O_DSYNC: %s)',
+  'recovers from a crash before each step (O_DSYNC: %s)',
   async (durable) => {
     const whole = new CrashFs(durable);
     const made = await run(whole);
@@ -101,7 +101,7 @@ test.each([true, false])(
   120_000,
 );
 
-test('a start stopped before each of its steps can be done again', async () => {
+test('recovers from a crash at any startup step', async () => {
   const source = new CrashFs();
   const first = await openOn(source, OPTIONS);
   const writes: LogRecord[][] = [];
@@ -132,7 +132,7 @@ test('a start stopped before each of its steps can be done again', async () => {
 }, 60_000);
 
 test.each(['ENOSPC', 'EDQUOT'])(
-  'no room while the next segment is filled only delays (%s)',
+  'a full disk during preallocation only delays writes (%s)',
   async (code) => {
     const files = new CrashFs();
     const { log, clock, fatal, lines } = await openOn(files, OPTIONS);
@@ -162,7 +162,7 @@ test.each(['ENOSPC', 'EDQUOT'])(
   },
 );
 
-test('a log that finds no file descriptor waits for one, wherever it needs it', async () => {
+test('retries every open that fails for lack of file descriptors', async () => {
   const files = new CrashFs();
   const first = await openOn(files, OPTIONS);
   const text = 'x'.repeat(100);
@@ -190,7 +190,9 @@ test('a log that finds no file descriptor waits for one, wherever it needs it', 
   expect([...refused.keys()]).toEqual(
     expect.arrayContaining([DIR, file(1), `${DIR}/${SPARE_NAME}`]),
   );
-  expect(lines).toContain('no file descriptor is left for the write-ahead log: waiting');
+  expect(lines).toContain(
+    'write-ahead log is waiting for a free file descriptor; consider raising ulimit -n',
+  );
   expect(fatal).toEqual([]);
 });
 
@@ -228,7 +230,7 @@ test.each([
 test('a log that waits for space for an entry larger than a segment closes each file once', async () => {
   const files = new CrashFs();
   const { log, clock, fatal, lines } = await openOn(files, OPTIONS);
-  // The spare of the usual size is there; the larger one in its place does not fit.
+  // The regular spare is ready, but its larger replacement will not fit.
   const spares = () => files.trail.filter((step) => step === `open-durable ${SPARE_NAME}`).length;
   await until(() => spares() === 2, clock);
   files.faults = {
@@ -240,7 +242,7 @@ test('a log that waits for space for an entry larger than a segment closes each 
   expect(fatal).toEqual([]);
 });
 
-test('any other failure while a segment is made is final', async () => {
+test('any other preallocation failure is fatal', async () => {
   const files = new CrashFs();
   const { log, clock, fatal } = await openOn(files, OPTIONS);
   files.faults = { sync: (path) => (path.endsWith(SPARE_NAME) ? systemError('EIO') : null) };
@@ -255,7 +257,7 @@ test('any other failure while a segment is made is final', async () => {
   expect(fatal[0]).toMatchObject({ name: 'LogFailure', systemCode: 'EIO' });
 });
 
-test('the next segment has its zeros on the disk before it gets its name', async () => {
+test('a segment is zero-filled and synced before it is renamed', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, OPTIONS);
   for (let i = 1; i <= 20; i++) {
@@ -277,7 +279,7 @@ test('the next segment has its zeros on the disk before it gets its name', async
   expect(files.bytes(file(2)).length).toBe(1024);
 });
 
-test('a start that finds no room for its first segment ends, so that the next can make some', async () => {
+test('startup fails if there is no space for the first segment', async () => {
   const files = new CrashFs();
   files.faults = {
     write: (path) => (path.endsWith(SPARE_NAME) ? systemError('ENOSPC') : null),

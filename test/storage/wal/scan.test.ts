@@ -1,8 +1,4 @@
-/**
- * Damage to a log at rest: what a start does when bytes are cut, flipped, zeroed, swapped or put
- * back from elsewhere. It opens with what was written, or refuses and names the file; never
- * anything between.
- */
+/** Startup on a damaged WAL must either recover what was written or fail and name the file. */
 import fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { LogCorruption, LogMismatch } from '../../../src/storage/wal/errors.js';
@@ -28,7 +24,7 @@ import {
 const OPTIONS = { segmentBytes: 4096 };
 const file = (number: number): string => `${DIR}/${segmentName(number)}`;
 
-/** A log of one segment, its content after each of its frames, and where they lie. */
+/** A single-segment log, with its contents after each frame and each frame's position. */
 let disk: CrashFs;
 const states: unknown[] = [];
 const frames: { offset: number; end: number }[] = [];
@@ -75,7 +71,7 @@ beforeAll(async () => {
 /** How many frames lie wholly before `offset`. */
 const framesBefore = (offset: number): number => frames.filter(({ end }) => end <= offset).length;
 
-test('cut at every byte: what lay in whole frames before the cut is there', async () => {
+test('truncation at any byte preserves the complete frames before it', async () => {
   const whole = disk.bytes(file(1));
   const from = frames.at(-20)?.offset ?? SEGMENT_HEADER_BYTES;
   const to = (frames.at(-1)?.end ?? 0) + 4;
@@ -95,14 +91,14 @@ test('cut at every byte: what lay in whole frames before the cut is there', asyn
   }
 }, 120_000);
 
-/** Zeros put behind a cut may be the very bytes that were cut. */
+/** Zero padding may restore bytes that were zero before the truncation. */
 function skipZeros(bytes: Buffer, from: number): number {
   let at = from;
   while (bytes[at] === 0) at += 1;
   return at;
 }
 
-test('a torn tail is cut for good: the next start finds nothing of it', async () => {
+test('a torn tail is truncated permanently', async () => {
   const files = disk.clone();
   const last = frames.at(-1);
   files.put(file(1), disk.bytes(file(1)).subarray(0, (last?.end ?? 0) - 3));
@@ -111,14 +107,14 @@ test('a torn tail is cut for good: the next start finds nothing of it', async ()
     segment: segmentName(1),
     offset: last?.offset,
   });
-  expect(first.opened.lines.join()).toContain('torn tail cut');
+  expect(first.opened.lines.join()).toContain('truncated torn tail');
   await ticking(first.opened.clock, first.opened.log.close());
   const second = await reopened(files);
   expect(second.opened.log.restored.tornTail).toBeNull();
   expect(second.holds).toEqual(first.holds);
 });
 
-test('any flipped bit is refused, or cut when it is in the last frame or behind it', async () => {
+test('a flipped bit is corruption, or a torn tail if in or after the last frame', async () => {
   const bytes = disk.bytes(file(1));
   const last = frames.at(-1);
   const end = (last?.end ?? 0) + 40;
@@ -141,7 +137,7 @@ test('any flipped bit is refused, or cut when it is in the last frame or behind 
   }
 }, 120_000);
 
-test('the refusal names the offset of the bad frame', async () => {
+test('the error reports the offset of the invalid frame', async () => {
   const files = disk.clone();
   const bad = disk.bytes(file(1));
   const { offset } = frames[7] ?? { offset: 0 };
@@ -150,7 +146,7 @@ test('the refusal names the offset of the bad frame', async () => {
   await expect(openOn(files, OPTIONS)).rejects.toMatchObject({ file: file(1), offset });
 });
 
-test('sectors of the un-synced last frame kept or lost in any pattern: cut, or whole', async () => {
+test('the last frame is all or nothing for any pattern of lost sectors', async () => {
   const first = new CrashFs();
   const { log, clock } = await openOn(first, { segmentBytes: 32_768 });
   await ticking(clock, written(log, [append(1, [entry(1, 1, 'kept')])]));
@@ -180,7 +176,7 @@ test('sectors of the un-synced last frame kept or lost in any pattern: cut, or w
   );
 });
 
-test('a good frame copied to another place is refused as what belongs there', async () => {
+test('a valid frame copied to another offset is rejected', async () => {
   const bytes = disk.bytes(file(1));
   const [, one, two] = frames;
   const copy = bytes.subarray(one?.offset, one?.end);
@@ -196,7 +192,7 @@ test('a good frame copied to another place is refused as what belongs there', as
   expect(holds).toEqual(states.at(-1));
 });
 
-test('frames of another segment, or of an older copy of this one, are no frames here', async () => {
+test('frames from another segment are rejected', async () => {
   const other = new CrashFs();
   const { log, clock } = await openOn(other, OPTIONS);
   for (let i = 1; i < 4; i++) await ticking(clock, written(log, [append(1, [entry(i, 1, 'own')])]));
@@ -233,7 +229,7 @@ test('a missing, swapped or foreign segment is refused', async () => {
   expect(foreign.trail.filter((it) => /^(truncate|write|rename)/.test(it))).toEqual([]);
 });
 
-test('a bad byte in an old segment is corruption even behind its last frame', async () => {
+test('a stray byte after the last frame of an old segment is corruption', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { segmentBytes: 1024 });
   for (let i = 1; i < 20; i++) {

@@ -17,7 +17,7 @@ const place = { number: 12, firstSequence: 99, repeats: true };
 const header = newHeader(identity, place);
 const file = `/wal/${segmentName(12)}`;
 
-test('a header comes back as it was written', () => {
+test('a header round-trips', () => {
   expect(decodeSegmentHeader(encodeSegmentHeader(header), file)).toEqual(header);
 });
 
@@ -31,7 +31,7 @@ test('any flipped bit of a header is corruption that names the file', () => {
   }
 });
 
-test('a header under another name, or cut short, is corruption', () => {
+test('a renamed segment or truncated header is corruption', () => {
   const bytes = encodeSegmentHeader(header);
   expect(() => decodeSegmentHeader(bytes, `/wal/${segmentName(13)}`)).toThrow(LogCorruption);
   expect(() => decodeSegmentHeader(bytes.subarray(0, 127), file)).toThrow(LogCorruption);
@@ -44,11 +44,11 @@ test('another cluster, node or version is a mismatch, not corruption', () => {
   expect(() => decodeSegmentHeader(newer, file)).toThrow(LogMismatch);
 });
 
-test('two segments of one number never share a key', () => {
+test('segments with the same number have different checksum seeds', () => {
   expect(segmentKey(newHeader(identity, place)).seed).not.toBe(segmentKey(header).seed);
 });
 
-test('names and numbers', () => {
+test('validates segment names and cluster IDs', () => {
   expect(segmentNumber(segmentName(42))).toBe(42);
   expect(segmentNumber('next.spare')).toBeNull();
   expect(segmentNumber('42.wal')).toBeNull();

@@ -70,7 +70,7 @@ async function watched(free = 1000 * MIB): Promise<Watched> {
   return { watch, disk, clock, levels, lines };
 }
 
-test('levels fall at the reserve and a quarter of it, and come back with room to spare', () => {
+test('levels drop at the reserve and a quarter of it, and recover with hysteresis', () => {
   const level = (free: number, now: DiskSpaceLevel, held = 0, reserve = 256) =>
     levelFor(free * MIB, reserve * MIB, now, held * MIB);
   expect(level(256, 'ok')).toBe('ok');
@@ -82,7 +82,7 @@ test('levels fall at the reserve and a quarter of it, and come back with room to
   expect(level(270, 'low')).toBe('low');
   expect(level(300, 'low')).toBe('ok');
   expect(level(300, 'critical')).toBe('ok');
-  // A ballast does not hide that little is left beside it; merges are large for a small reserve.
+  // The critical threshold excludes the ballast, and is relatively higher for a small reserve.
   expect(level(96, 'ok', 32)).toBe('low');
   expect(level(95, 'ok', 32)).toBe('critical');
   expect(level(32, 'ok', 0, 64)).toBe('low');
@@ -91,7 +91,7 @@ test('levels fall at the reserve and a quarter of it, and come back with room to
   expect(level(47, 'ok', 32, 64)).toBe('critical');
 });
 
-test('a change is told once, and the node comes back unaided', async () => {
+test('reports each level change once and recovers automatically', async () => {
   const { watch, disk, clock, levels } = await watched();
   const look = async (free: number, level: DiskSpaceLevel) => {
     disk.free = free;
@@ -108,7 +108,7 @@ test('a change is told once, and the node comes back unaided', async () => {
   expect(clock.pendingTimers).toBe(0);
 });
 
-test('a start on a full disk knows it at once', async () => {
+test('detects a full disk at startup', async () => {
   const { watch, levels } = await watched(10 * MIB);
   expect(watch.level).toBe('critical');
   expect(levels).toEqual(['critical']);
@@ -126,20 +126,20 @@ test('the ballast is part of the reserve: holding it changes no level', async ()
   expect(disk.sizes.size).toBe(0);
 });
 
-test('what is spare is told as of now, without the ballast, and the level stays', async () => {
+test('headroomBytes measures afresh, excludes the ballast and leaves the level unchanged', async () => {
   const { watch, disk } = await watched(300 * MIB);
   await watch.createBallast();
   expect(await watch.headroomBytes()).toBe((300 - 32 - 64) * MIB);
   disk.free = 8 * MIB;
   expect(await watch.headroomBytes()).toBe((8 - 64) * MIB);
-  // For what makes room there is more.
+  // Writes that shrink the data get more headroom.
   expect(await watch.headroomBytes(true)).toBe((8 - 16) * MIB);
   expect(watch.level).toBe('ok');
   disk.failure = systemError('EIO');
   expect(await watch.headroomBytes()).toBe((300 - 32 - 64) * MIB);
 });
 
-test('without room the ballast waits until there is', async () => {
+test('defers the ballast until there is space', async () => {
   const { watch, disk } = await watched(100 * MIB);
   await watch.createBallast();
   expect(disk.sizes.size).toBe(0);
@@ -148,7 +148,7 @@ test('without room the ballast waits until there is', async () => {
   expect(disk.sizes.get(path.join('/data', BALLAST_NAME))).toBe(32 * MIB);
 });
 
-test('a look that fails changes nothing and is told once', async () => {
+test('a failed check keeps the level and is logged once', async () => {
   const { watch, disk, levels, lines } = await watched();
   disk.failure = systemError('EIO');
   await watch.check();
@@ -171,7 +171,7 @@ test('on a real disk', async () => {
   expect(await nodeDiskSpaceFs.fileSize(file)).toBe(0);
   await nodeDiskSpaceFs.fill(file, 3 * MIB + 5);
   expect(await nodeDiskSpaceFs.fileSize(file)).toBe(3 * MIB + 5);
-  // It holds its room also where files are compressed, or equal blocks are stored once.
+  // The ballast must resist compression and deduplication.
   const bytes = await fs.readFile(file);
   expect(deflateSync(bytes).length).toBeGreaterThan(3 * MIB);
   expect(bytes.subarray(0, MIB).equals(bytes.subarray(MIB, 2 * MIB))).toBe(false);

@@ -18,7 +18,7 @@ orderedStoreConformance(
   'LevelDB',
   () => openLevelStore(join(dir, String(++opened))),
   async (store) => {
-    // At worst the power takes LevelDB's own logs whole.
+    // In the worst case, a power failure loses all of LevelDB's log files.
     const after = join(dir, `${opened} after`);
     const filter = (path: string): boolean => !path.endsWith('.log');
     await cp(join(dir, String(opened)), after, { recursive: true, filter });

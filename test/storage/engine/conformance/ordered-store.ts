@@ -1,7 +1,6 @@
 /**
- * What every adapter of the OrderedStore port must do. An adapter's test file calls this with a way
- * to open an empty store and, where there is a disk, with one to lose the power: the store that is
- * found afterwards.
+ * Conformance suite for `OrderedStore`. Disk-backed engines also pass `losePower`, which simulates
+ * a power failure and reopens the store.
  */
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -41,7 +40,7 @@ export function orderedStoreConformance(
     });
     afterEach(() => store.close());
 
-    it('reads what a batch wrote, synchronously and many at once', async () => {
+    it('reads a written batch with getSync and getMany', async () => {
       await fill(store, { a: '1', b: '2' });
       expect(store.getSync(bytes('a'))).toEqual(bytes('1'));
       expect(store.getSync(bytes('c'))).toBeUndefined();
@@ -52,7 +51,7 @@ export function orderedStoreConformance(
       ]);
     });
 
-    it('shows a batch only when it is written, and never when it is abandoned', async () => {
+    it('does not expose an unwritten or abandoned batch', async () => {
       const batch = store.batch();
       batch.put(bytes('k'), bytes('v'));
       expect(batch.length).toBe(1);
@@ -91,7 +90,7 @@ export function orderedStoreConformance(
       expect(await keys(store.iterate({ ...range, reverse: true }))).toEqual(['a\x80', 'ab', 'a']);
     });
 
-    it('seeks to the first key not below, backwards to the last not above, again and again', async () => {
+    it('seeks repeatedly in both directions', async () => {
       await fill(store, { a: '1', c: '2', e: '3' });
       const first = async (it: StoreIterator) =>
         (await it.next(1)).map(([key]) => Buffer.from(key).toString('latin1'));
@@ -113,7 +112,7 @@ export function orderedStoreConformance(
       await down.close();
     });
 
-    it('a snapshot shows the moment it was taken', async () => {
+    it('isolates a snapshot from later writes', async () => {
       await fill(store, { a: '1' });
       const snapshot = store.snapshot();
       await fill(store, { a: '2', b: '3' });
@@ -123,7 +122,7 @@ export function orderedStoreConformance(
       expect(store.getSync(bytes('a'))).toEqual(bytes('2'));
     });
 
-    it('holds the same after a range was compacted', async () => {
+    it('preserves data across a range compaction', async () => {
       await fill(store, { a: '1', b: '2' });
       const batch = store.batch();
       batch.del(bytes('a'));
@@ -133,7 +132,7 @@ export function orderedStoreConformance(
       expect(await drain(store.iterate(EVERYTHING))).toEqual([['b', '2']]);
     });
 
-    it('settles whenever it is asked to, also while others write', async () => {
+    it('supports makeDurable concurrently with writes', async () => {
       await store.makeDurable();
       await fill(store, { a: '1' });
       await Promise.all([store.makeDurable(), fill(store, { b: '2' }), store.makeDurable()]);
@@ -143,17 +142,20 @@ export function orderedStoreConformance(
       ]);
     });
 
-    it.runIf(losePower)('has all that was settled when the power goes, synced or not', async () => {
-      for (let i = 0; i < 9; i++) {
-        const batch = store.batch();
-        batch.put(bytes(`k${i}`), bytes('v'));
-        await batch.write({ sync: i % 4 === 0 });
-      }
-      await store.makeDurable();
-      store = (await losePower?.(store)) ?? store;
-      const keys = (await drain(store.iterate(EVERYTHING))).map(([key]) => key);
-      expect(keys).toEqual(Array.from({ length: 9 }, (_, i) => `k${i}`));
-    });
+    it.runIf(losePower)(
+      'keeps unsynced batches across a power failure after makeDurable',
+      async () => {
+        for (let i = 0; i < 9; i++) {
+          const batch = store.batch();
+          batch.put(bytes(`k${i}`), bytes('v'));
+          await batch.write({ sync: i % 4 === 0 });
+        }
+        await store.makeDurable();
+        store = (await losePower?.(store)) ?? store;
+        const keys = (await drain(store.iterate(EVERYTHING))).map(([key]) => key);
+        expect(keys).toEqual(Array.from({ length: 9 }, (_, i) => `k${i}`));
+      },
+    );
 
     it('equals a sorted map after any batches', async () => {
       const key = fc.uint8Array({ minLength: 1, maxLength: 3 });

@@ -8,7 +8,10 @@ import type { Log } from '../../../../src/storage/wal/log.js';
 import { createMemoryDisk, openMemoryLog } from '../../../../src/storage/wal/memory-log.js';
 import { type LogHarness, logConformance } from './log.js';
 
-/** On a real disk; a crash leaves the old log running without anybody listening, on a copy. */
+/**
+ * Uses a real disk. A crash is simulated by opening a copy of the directory without closing the
+ * log.
+ */
 function fileHarness(durableWrites: boolean): LogHarness {
   const logs: Log[] = [];
   const roots: string[] = [];

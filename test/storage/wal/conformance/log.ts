@@ -1,7 +1,6 @@
 /**
- * What every adapter of the `Log` port promises; run by the file and the memory adapter. An adapter
- * brings a harness that opens a log, opens what is left of it after a clean stop, and after a crash
- * in which only what was acknowledged is sure to be there.
+ * Conformance suite for `Log`. Each implementation provides a harness that opens a log and reopens
+ * it after a clean shutdown or a crash.
  */
 import { afterEach, expect, test } from 'vitest';
 import type { Log } from '../../../../src/storage/wal/log.js';
@@ -22,7 +21,7 @@ import {
 } from '../support/harness.js';
 
 export interface LogHarness {
-  /** A log over nothing yet. */
+  /** Opens an empty log. */
   open(): Promise<Log>;
   /** Closes the log and opens it again. */
   reopen(): Promise<Log>;
@@ -60,7 +59,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(log.cachedEntries(G(1), I(1), I(5), 100)).toBeNull();
   });
 
-  test(`${name}: completions come in order, never inside the call`, async () => {
+  test(`${name}: writes complete asynchronously and in order`, async () => {
     const log = await begin().open();
     const done: number[] = [];
     const all = new Promise<void>((resolve) => {
@@ -90,7 +89,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     await written(log, []);
   });
 
-  test(`${name}: what was acknowledged is there after a stop and after a crash`, async () => {
+  test(`${name}: acknowledged writes survive a restart and a crash`, async () => {
     const it = begin();
     let log = await it.open();
     await written(log, [
@@ -125,7 +124,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(await held(log)).toEqual(expected);
   });
 
-  test(`${name}: an append drops what was there from its first entry on`, async () => {
+  test(`${name}: an append truncates the log from its first index`, async () => {
     const it = begin();
     let log = await it.open();
     await written(log, [
@@ -146,7 +145,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     ]);
   });
 
-  test(`${name}: entries are cut at their bytes, at least one is given`, async () => {
+  test(`${name}: reads respect maxBytes but return at least one entry`, async () => {
     const log = await begin().open();
     await written(log, [
       append(
@@ -174,7 +173,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(Buffer.from(read?.[0]?.bytes ?? []).toString()).toBe('before');
   });
 
-  test(`${name}: a group may be born above a floor`, async () => {
+  test(`${name}: a group can start at a nonzero floor`, async () => {
     const it = begin();
     let log = await it.open();
     await written(log, [floorRecord(4, 10, 5), hardState(4, 5, 10)]);
@@ -188,7 +187,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(await log.entries(G(4), I(10), I(11), 100)).toBeNull();
   });
 
-  test(`${name}: a snapshot record sets the floor and says what stays above`, async () => {
+  test(`${name}: a snapshot record sets the floor and optionally keeps later entries`, async () => {
     const it = begin();
     let log = await it.open();
     const five = [1, 2, 3, 4, 5].map((i) => entry(i, 1, `${i}`));
@@ -214,7 +213,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(holds.groups[2]?.snapshot).not.toBeNull();
   });
 
-  test(`${name}: a newer replica begins afresh, an older one is not heard again`, async () => {
+  test(`${name}: a newer replica starts empty and records of older ones are ignored`, async () => {
     const it = begin();
     let log = await it.open();
     await written(log, [append(1, [entry(1, 1, 'of 3')], 3), hardState(1, 1, 1, 3)]);
@@ -228,7 +227,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     });
   });
 
-  test(`${name}: a tombstone stays for good`, async () => {
+  test(`${name}: a tombstone is permanent`, async () => {
     const it = begin();
     let log = await it.open();
     await written(log, [append(1, [entry(1, 1, 'a')], 3)]);
@@ -249,7 +248,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(holds.tombstones.length).toBe(2);
   });
 
-  test(`${name}: a release is a permission; a hold takes it back for a while`, async () => {
+  test(`${name}: release allows compaction and hold defers it`, async () => {
     const log = await begin().open();
     const big = 'x'.repeat(1 << 20);
     for (let i = 1; i <= 20; i++) await written(log, [append(1, [entry(i, 1, big)])]);
@@ -264,7 +263,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect((await log.entries(G(1), I(5), I(20), 1e9))?.length).toBe(16);
   });
 
-  test(`${name}: after each frame, its writers first, it is told that others may go`, async () => {
+  test(`${name}: the frame listener runs after the write callbacks`, async () => {
     const log = await begin().open();
     const told: string[] = [];
     log.setFrameListener(() => void told.push('frame'));
@@ -275,7 +274,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(told).toEqual(['writer 1', 'frame', 'writer 2', 'frame']);
   });
 
-  test(`${name}: after close nothing is taken`, async () => {
+  test(`${name}: writes after close are ignored`, async () => {
     const log = await begin().open();
     let told = false;
     const last = written(log, [append(1, [entry(1, 1, 'a')])]);

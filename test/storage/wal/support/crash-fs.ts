@@ -1,8 +1,8 @@
 /**
- * A disk in memory that behaves as badly as a disk may: what was not synced can be lost sector by
- * sector when the power goes, renames and removals are lost without a directory sync, writes come
- * short or fail when told to. `powerCut` and `kill` give the disk a restarted process would find;
- * the old one goes silent, as a dead process does.
+ * An in-memory file system with worst-case crash behavior. A power failure loses arbitrary unsynced
+ * sectors and unsynced directory changes, and tests can inject short or failed writes. `powerCut`
+ * and `kill` return the disk that a restarted process would see; operations on the old instance
+ * never complete.
  */
 import path from 'node:path';
 import { createPrng, type Prng } from '../../../../src/common/prng.js';
@@ -35,7 +35,7 @@ interface OpenFile {
   readonly mode: OpenMode;
 }
 
-/** What a test may do to an operation: an error to fail it, a count to make a write short. */
+/** Fault hooks. Return an error to fail the operation, or a byte count for a short write. */
 export interface Faults {
   write?: (
     path: string,
@@ -43,10 +43,10 @@ export interface Faults {
     length: number,
   ) => Error | number | 'hang' | null | undefined;
   sync?: (path: string) => Error | null | undefined;
-  /** Of a file, or of a directory to sync it. */
+  /** Also called when a directory is opened for syncing. */
   open?: (path: string) => Error | null | undefined;
   /**
-   * Called before every operation; true cuts the power here: it and what follows never completes.
+   * Called before every operation. If it returns true, neither this nor any later one completes.
    */
   stopBefore?: (operation: string, path: string) => boolean;
 }
@@ -58,8 +58,8 @@ export class CrashFs implements LogFs {
   readonly durableWrites: boolean;
   faults: Faults = {};
   /**
-   * False: a sync at a cut reaches nothing that was written before, as after a failed sync that
-   * left the page cache clean and the disk without the bytes.
+   * If false, the sync in `truncate` does not persist earlier writes. This models a failed fsync
+   * that marked the pages clean without writing them.
    */
   honest = true;
   /** Syncs of files: durable writes and datasyncs. */
@@ -205,7 +205,7 @@ export class CrashFs implements LogFs {
     this.#nameChanges = [];
   }
 
-  /** The power goes: any part of what was not synced is lost. */
+  /** Simulates a power failure, losing a random subset of unsynced changes. */
   powerCut(seed: number): CrashFs {
     this.#dead = true;
     const prng = createPrng(seed);
@@ -245,7 +245,7 @@ export class CrashFs implements LogFs {
     this.#durableNames = new Map(this.#names);
   }
 
-  /** Bits of a byte flip under a running process. */
+  /** Corrupts a byte while the process is running. */
   rot(name: string, at: number, bits: number): void {
     const { current } = this.#inode(name);
     current[at] = (current[at] ?? 0) ^ bits;
@@ -322,7 +322,7 @@ function settle(inode: Inode, writes: readonly PendingWrite[]): void {
   inode.pending = inode.pending.filter((it) => !writes.includes(it));
 }
 
-/** Each sector of a write that was not synced is there or not, on its own. */
+/** Each sector of an unsynced write independently survives or is lost. */
 function torn(inode: Inode, prng: Prng): Buffer {
   let bytes: Buffer = Buffer.from(inode.durable);
   for (const { position, bytes: written } of inode.pending) {

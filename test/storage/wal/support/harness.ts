@@ -1,4 +1,4 @@
-/** Opening logs on a CrashFs, their clock, and short ways to write records. */
+/** Helpers for opening a WAL on a `CrashFs` and building records. */
 import { systemClock } from '../../../../src/common/clock.js';
 import type {
   GroupId,
@@ -16,7 +16,7 @@ import type { CrashFs } from './crash-fs.js';
 
 export const DIR = '/wal';
 
-/** Time is turned by hand; turns end by themselves, as the files of a CrashFs need it. */
+/** Timers advance manually, but deferred callbacks use the real event loop, as `CrashFs` does. */
 export const logClock = (): ManualClock => manualClock(undefined, systemClock.defer);
 
 export interface Opened {
@@ -45,7 +45,7 @@ export async function openOn(files: CrashFs, more: Partial<FileLogOptions> = {})
   return { log: await ticking(clock, opening, () => !files.dead), clock, fatal, lines, files };
 }
 
-/** Lets time pass while something is awaited that may need timers; rejects when its disk dies. */
+/** Advances the clock until the promise settles. Rejects if `alive` returns false. */
 export async function ticking<T>(
   clock: ManualClock,
   awaited: Promise<T>,
@@ -58,7 +58,7 @@ export async function ticking<T>(
   awaited.then(mark, mark);
   for (let turn = 0; !settled; turn++) {
     if (!alive()) throw new Error('the disk is dead');
-    if (turn > 100_000) throw new Error('nothing happens any more');
+    if (turn > 100_000) throw new Error('timed out waiting for the promise');
     await turnOfLoop();
     if (turn % 4 === 3) clock.advance(5);
   }
@@ -150,7 +150,7 @@ type Writable = Pick<Log, 'write'>;
 export const written = (log: Writable, records: readonly LogRecord[]): Promise<void> =>
   new Promise((resolve) => log.write(records, true, resolve));
 
-/** All a log holds, as plain data to compare: per group its records and entry texts. */
+/** The log's restored contents as plain data, for comparisons. */
 export async function contents(log: Log): Promise<unknown> {
   const { groups, tombstones } = log.restored;
   const shown: Record<string, unknown> = {};

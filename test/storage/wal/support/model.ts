@@ -1,6 +1,6 @@
 /**
- * What a log should hold, told a second time and as simply as possible: a list of writes, replayed
- * from the beginning into plain maps. No frames, no segments, no compaction.
+ * A reference model of the WAL: writes are replayed into plain maps, with no frames, segments or
+ * compaction.
  */
 
 import type { Log, LogRecord, RestoredLog } from '../../../../src/storage/wal/log.js';
@@ -97,7 +97,7 @@ function applyTo(group: ModelGroup, record: LogRecord): void {
   }
 }
 
-/** What `restored` and `entries` give, in the model's words. */
+/** Reads a real log's restored state into a model. */
 export async function observe(log: Log): Promise<Model> {
   const seen = new Model();
   const restored: RestoredLog = log.restored;
@@ -126,8 +126,8 @@ export async function observe(log: Log): Promise<Model> {
 }
 
 /**
- * Why `seen` is not what the model says; null when it is. The log may have raised floors over what
- * was released: `released` says how far, by group and replica (`3.1`).
+ * Describes how `seen` differs from `expected`, or returns null. Floors may have advanced up to the
+ * indexes in `released`, which is keyed by group and replica (`3.1`).
  */
 export function difference(
   expected: Model,
