@@ -15,7 +15,7 @@ import {
 import type { PageItem } from '../../src/common/reply.js';
 import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
 import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
-import { descriptorOf, openState, placeOf, put } from '../storage/store/helpers.js';
+import { descriptorAt, openState, put, refFor } from '../storage/store/helpers.js';
 import { type Arg, at, bytes, command, Driver } from './driver.js';
 
 interface Page {
@@ -189,7 +189,7 @@ describe('a bucket scan', () => {
   it('pages through flushed and unflushed keys on the real store', async () => {
     const { state } = await openState();
     const shard = state.create({
-      ...descriptorOf(state.allocatePrefix()),
+      ...descriptorAt(state.allocatePrefix()),
       applied: { index: 0, term: 0 } as never,
     });
     const machine = await createStateMachine({ state: shard });
@@ -200,7 +200,7 @@ describe('a bucket scan', () => {
       await put(shard, name, 'v');
       if (i === 200) await state.flush();
     }
-    expect(shard.keyCount(placeOf('{one}').bucket, 0)).toBeGreaterThanOrEqual(150);
+    expect(shard.keyCount(refFor('{one}').bucket, 0)).toBeGreaterThanOrEqual(150);
     const seen: string[] = [];
     let next: Uint8Array | null = position(0);
     while (next !== null) {

@@ -12,7 +12,7 @@ import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
 import type { NodeState, ShardState } from '../../src/storage/store/types.js';
 import { plain } from '../rpc/codec/entry/arbitraries.js';
-import { descriptorOf, GROUP, openState } from '../storage/store/helpers.js';
+import { descriptorAt, GROUP, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
 import { payload } from './arbitraries.js';
 import { Driver } from './driver.js';
@@ -78,7 +78,7 @@ describe('determinism', () => {
           const store = await openMemoryStore();
           let node: NodeState = (await openState({ store })).state;
           let shard: ShardState = node.create({
-            ...descriptorOf(node.allocatePrefix()),
+            ...descriptorAt(node.allocatePrefix()),
             applied: descriptorWith().applied,
           });
           await node.flush();

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import { descriptorOf, openState } from '../storage/store/helpers.js';
+import { descriptorAt, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
 import { command, session } from './driver.js';
 
@@ -14,7 +14,7 @@ async function machineWith(name: string, ...args: string[]) {
   // Disable synchronous reads, so that all loads complete together.
   const { state } = await openState({ syncReadBudgetMs: 0 });
   const { applied } = descriptorWith();
-  const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
+  const shard = state.create({ ...descriptorAt(state.allocatePrefix()), applied });
   const machine = await createStateMachine({ state: shard });
   const commands = Array.from({ length: KEYS }, (_, i) => ({
     command: command(name, `k${i}`, ...args),

@@ -8,7 +8,7 @@ import type { Command } from '../../src/common/request.js';
 import { prefixEnd } from '../../src/kv/scan.js';
 import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import { descriptorOf, openState } from '../storage/store/helpers.js';
+import { descriptorAt, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
 import { at, bytes, command, session } from './driver.js';
 
@@ -63,7 +63,7 @@ describe('scan', () => {
 
   it('reports the type of non-string keys, with and without values', async () => {
     const { state: node } = await openState();
-    const descriptor = descriptorOf(node.allocatePrefix());
+    const descriptor = descriptorAt(node.allocatePrefix());
     const state = node.create({ ...descriptor, applied: descriptorWith().applied });
     const machine = await createStateMachine({ state });
     await set(machine, [bytes('a'), bytes('c')]);
@@ -93,7 +93,7 @@ describe('scan', () => {
         scanOptions,
         async (flushed, fresh, { from, to, prefix, reverse, limit }) => {
           const { state: node } = await openState();
-          const descriptor = descriptorOf(node.allocatePrefix());
+          const descriptor = descriptorAt(node.allocatePrefix());
           const state = node.create({ ...descriptor, applied: descriptorWith().applied });
           const machine = await createStateMachine({ state });
           await set(machine, flushed);

@@ -6,6 +6,7 @@ import { verifyWal } from '../../src/tools/wal-verify.js';
 import { CrashFs } from '../storage/wal/support/crash-fs.js';
 import {
   append,
+  awaitWithClock,
   DIR,
   entry,
   floorRecord,
@@ -13,9 +14,8 @@ import {
   installed,
   openOn,
   snapshot,
-  ticking,
   tombstone,
-  written,
+  writeDurably,
 } from '../storage/wal/support/harness.js';
 
 const file = (number: number): string => `${DIR}/${segmentName(number)}`;
@@ -23,21 +23,21 @@ const file = (number: number): string => `${DIR}/${segmentName(number)}`;
 async function sample(): Promise<CrashFs> {
   const files = new CrashFs();
   const { log, clock } = await openOn(files);
-  const write = (...records: Parameters<typeof written>[1]) =>
-    ticking(clock, written(log, records));
+  const write = (...records: Parameters<typeof writeDurably>[1]) =>
+    awaitWithClock(clock, writeDurably(log, records));
   await write(floorRecord(2, 10, 5), hardState(2, 5, 10));
   await write(append(2, [entry(11, 6, ''), entry(12, 6, 'secret value')]), hardState(2, 6, 11));
   await write(append(2, [entry(12, 7, 'another')]));
   await write(snapshot(3, 40, 2, false), installed(3, 39));
   await write(tombstone(4, 9));
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   const copy = files.clone();
-  copy.trail.length = 0;
+  copy.operations.length = 0;
   return copy;
 }
 
 const changes = (files: CrashFs): readonly string[] =>
-  files.trail.filter((step) => !/^(read|open-read|size|list)/.test(step));
+  files.operations.filter((step) => !/^(read|open-read|size|list)/.test(step));
 
 async function dumped(files: CrashFs): Promise<string[]> {
   const lines: string[] = [];
@@ -107,7 +107,7 @@ test('reports a torn tail without truncating it', async () => {
   const bytes = files.bytes(file(1));
   bytes.write('garbage', (await verifyWal(DIR, files)).segments[0]?.usedBytes ?? 0);
   files.put(file(1), bytes);
-  files.trail.length = 0;
+  files.operations.length = 0;
   const report = await verifyWal(DIR, files);
   expect(report.problems).toEqual([]);
   expect(report.tornTail).toEqual({
@@ -139,7 +139,7 @@ test('treats a bad last frame as corruption if another segment follows', async (
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { segmentBytes: 1024 });
   for (let i = 1; i < 40; i++) {
-    await ticking(clock, written(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
   }
   const before: string[] = [];
   for await (const line of dumpWal(DIR, files)) {
@@ -163,7 +163,7 @@ test('reports a gap in a group and a missing segment', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { segmentBytes: 1024 });
   for (let i = 1; i < 40; i++) {
-    await ticking(clock, written(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
   }
   const missingFirst = files.clone();
   missingFirst.remove(file(1));

@@ -7,7 +7,7 @@ import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { prefixOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { descriptorOf, openState } from '../../storage/store/helpers.js';
+import { descriptorAt, openState } from '../../storage/store/helpers.js';
 import { descriptorWith } from '../../support/descriptor.js';
 import { command, outcome, session, show } from '../driver.js';
 
@@ -67,7 +67,7 @@ async function measureCosts(size: number): Promise<Record<string, Partial<Cost>>
   const { store, cost } = countingStore(await openMemoryStore());
   const { state } = await openState({ store });
   const { applied } = descriptorWith();
-  const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
+  const shard = state.create({ ...descriptorAt(state.allocatePrefix()), applied });
   const machine = await createStateMachine({ state: shard });
   let sequence = 0;
   const write = async (cmd: Command): Promise<string> => {

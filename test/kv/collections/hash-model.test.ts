@@ -18,7 +18,7 @@ import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import type { OpenedNodeState } from '../../../src/storage/store/node-state.js';
 import type { NodeState } from '../../../src/storage/store/types.js';
-import { descriptorOf, GROUP, mortal, openState } from '../../storage/store/helpers.js';
+import { descriptorAt, GROUP, killable, openState } from '../../storage/store/helpers.js';
 import { descriptorWith } from '../../support/descriptor.js';
 import { command, outcome, session, show } from '../driver.js';
 
@@ -114,10 +114,10 @@ class Node {
   }
 
   static async open(base: OrderedStore): Promise<Node> {
-    const { store, kill } = mortal(base);
+    const { store, kill } = killable(base);
     const { state } = await openState({ store });
     const { applied } = descriptorWith();
-    const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
+    const shard = state.create({ ...descriptorAt(state.allocatePrefix()), applied });
     await state.flush();
     return new Node(base, kill, state, await createStateMachine({ state: shard }));
   }
@@ -135,7 +135,7 @@ class Node {
   /** Crashes without flushing, then replays the log. */
   async crash(entries: readonly CommittedEntry[]): Promise<void> {
     await this.kill();
-    const { store, kill } = mortal(this.store);
+    const { store, kill } = killable(this.store);
     this.kill = kill;
     const { state } = await openState({ store });
     expect(state.damage).toBeNull();

@@ -9,8 +9,8 @@ import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { TABLE_CODES } from '../../../src/storage/store/encoding/keys.js';
 import type { OpenedNodeState } from '../../../src/storage/store/node-state.js';
-import { rowsOf, until } from '../../storage/store/collection-helpers.js';
-import { descriptorOf, GROUP, mortal, openState } from '../../storage/store/helpers.js';
+import { countRecords, until } from '../../storage/store/collection-helpers.js';
+import { descriptorAt, GROUP, killable, openState } from '../../storage/store/helpers.js';
 import { descriptorWith } from '../../support/descriptor.js';
 import { command, outcome, session, show } from '../driver.js';
 
@@ -31,7 +31,7 @@ class Node {
     const node = new Node();
     await node.#open((state) => {
       const { applied } = descriptorWith();
-      state.create({ ...descriptorOf(state.allocatePrefix()), applied });
+      state.create({ ...descriptorAt(state.allocatePrefix()), applied });
     });
     await node.state.flush();
     return node;
@@ -46,7 +46,7 @@ class Node {
   }
 
   async #open(begin: (state: OpenedNodeState) => void = () => {}): Promise<void> {
-    const { store, kill } = mortal(await this.store);
+    const { store, kill } = killable(await this.store);
     this.#kill = kill;
     const { state } = await openState({ store });
     begin(state);
@@ -96,9 +96,9 @@ class Node {
   async collectGarbage(): Promise<number> {
     await this.state.flush();
     const store = await this.store;
-    await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
+    await until(async () => (await countRecords(store, TABLE_CODES.b)) === 0);
     expect((await this.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-    return rowsOf(store, TABLE_CODES.c);
+    return countRecords(store, TABLE_CODES.c);
   }
 }
 
@@ -157,7 +157,7 @@ it('is flushed with its new database, not its old one', async () => {
   await node.crash();
   const hasElements = async (count: number): Promise<boolean> => {
     await node.state.flush();
-    return (await rowsOf(await node.store, TABLE_CODES.c)) === count;
+    return (await countRecords(await node.store, TABLE_CODES.c)) === count;
   };
   await node.write('flush');
   await until(() => hasElements(1));
@@ -184,7 +184,7 @@ it('preserves field expiries', async () => {
   expect(await node.read('hlen', '{h}new')).toBe('2');
   expect(await node.read('hpttl', '{h}new', 'b', 'c')).toBe('[100, -1]');
   expect(await node.collectGarbage()).toBe(3);
-  expect(await rowsOf(await node.store, TABLE_CODES.x)).toBe(1);
+  expect(await countRecords(await node.store, TABLE_CODES.x)).toBe(1);
 });
 
 it('changes the watch revision of both keys', async () => {

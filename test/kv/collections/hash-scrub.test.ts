@@ -7,7 +7,7 @@ import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { descriptorOf, GROUP, openState } from '../../storage/store/helpers.js';
+import { descriptorAt, GROUP, openState } from '../../storage/store/helpers.js';
 import { descriptorWith } from '../../support/descriptor.js';
 import { command, session } from '../driver.js';
 
@@ -42,7 +42,7 @@ it('passes the scrub with expiring fields and random flushes', async () => {
     const store = slow(await openMemoryStore(), () => random.below(4));
     const { state } = await openState({ store, syncReadBudgetMs: random.below(2) });
     const { applied } = descriptorWith();
-    const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
+    const shard = state.create({ ...descriptorAt(state.allocatePrefix()), applied });
     const machine = await createStateMachine({ state: shard });
     let time = 1_000_000;
     let sequence = 0;

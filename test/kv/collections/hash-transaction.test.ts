@@ -9,7 +9,7 @@ import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js'
 import type { Command } from '../../../src/common/request.js';
 import { createStateMachine } from '../../../src/kv/state-machine.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
-import { descriptorOf, openState } from '../../storage/store/helpers.js';
+import { descriptorAt, openState } from '../../storage/store/helpers.js';
 import { descriptorWith } from '../../support/descriptor.js';
 import { command, outcome, session } from '../driver.js';
 
@@ -21,7 +21,7 @@ const exec = (commands: readonly Command[]): Command => encodeExec({ watched: []
 async function open() {
   const { state } = await openState();
   const { applied } = descriptorWith();
-  const shard = state.create({ ...descriptorOf(state.allocatePrefix()), applied });
+  const shard = state.create({ ...descriptorAt(state.allocatePrefix()), applied });
   const machine = await createStateMachine({ state: shard });
   let sequence = 0;
   const send = async (cmd: Command): Promise<string> => {

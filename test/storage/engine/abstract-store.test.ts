@@ -6,27 +6,27 @@ import {
 import { createReadSlots } from '../../../src/storage/engine/read-slots.js';
 
 it('requests a sync for each batch and waits for it', async () => {
-  const asked: unknown[] = [];
-  let answer = (): void => undefined;
+  const writeOptions: unknown[] = [];
+  let completeWrite = (): void => undefined;
   const database = {
     batch: () => ({
       length: 1,
       put: () => undefined,
       del: () => undefined,
       write: (options: unknown) => {
-        asked.push(options);
+        writeOptions.push(options);
         return new Promise<void>((resolve) => {
-          answer = resolve;
+          completeWrite = resolve;
         });
       },
       close: async () => undefined,
     }),
   } as unknown as LevelDatabase;
-  const nothing = async (): Promise<void> => undefined;
+  const noop = async (): Promise<void> => undefined;
   const store = wrapLevelDatabase(database, createReadSlots(2), {
-    makeDurable: nothing,
+    makeDurable: noop,
     size: async () => 0,
-    compact: nothing,
+    compact: noop,
   });
   const batch = store.batch();
   batch.put(Buffer.from('key'), Buffer.from('value'));
@@ -35,8 +35,8 @@ it('requests a sync for each batch and waits for it', async () => {
     done = true;
   });
   await Promise.resolve();
-  expect(asked).toEqual([{ sync: true }]);
+  expect(writeOptions).toEqual([{ sync: true }]);
   expect(done).toBe(false);
-  answer();
+  completeWrite();
   await writing;
 });

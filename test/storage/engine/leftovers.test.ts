@@ -13,14 +13,14 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
-const keyOf = (i: number) => Buffer.from(`key ${i}`);
+const keyAt = (i: number) => Buffer.from(`key ${i}`);
 const ALL = { gte: Buffer.from('a'), lt: Buffer.from('z') };
 
 /** Writes each batch to its own SSTable. LevelDB then compacts some of them. */
 async function fill(store: OrderedStore, tables: number): Promise<void> {
   for (let i = 0; i < tables; i++) {
     const batch = store.batch();
-    batch.put(keyOf(i), Buffer.alloc(1000, i));
+    batch.put(keyAt(i), Buffer.alloc(1000, i));
     batch.put(Buffer.from('in each'), Buffer.alloc(1000, i));
     await batch.write();
     await store.makeDurable();
@@ -63,7 +63,7 @@ it('deletes only orphan tables', async () => {
   expect(deleteOrphanTables(dir)).toBeGreaterThanOrEqual(2);
   expect(deleteOrphanTables(dir)).toBe(0);
   const store = await openLevelStore(dir);
-  for (let i = 0; i < 12; i++) expect(store.getSync(keyOf(i))?.[0]).toBe(i);
+  for (let i = 0; i < 12; i++) expect(store.getSync(keyAt(i))?.[0]).toBe(i);
   await store.close();
 });
 

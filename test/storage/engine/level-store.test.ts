@@ -120,12 +120,12 @@ describe('read slots', () => {
   it('limits concurrency in FIFO order and releases a slot on failure', async () => {
     const slots = createReadSlots(2);
     let running = 0;
-    let most = 0;
+    let peak = 0;
     const order: number[] = [];
     const gates: (() => void)[] = [];
     const read = (n: number) =>
       slots.run(async () => {
-        most = Math.max(most, ++running);
+        peak = Math.max(peak, ++running);
         await new Promise<void>((resolve) => gates.push(resolve));
         running--;
         order.push(n);
@@ -142,7 +142,7 @@ describe('read slots', () => {
       'fulfilled',
       'fulfilled',
     ]);
-    expect(most).toBe(2);
+    expect(peak).toBe(2);
     expect(order).toEqual([0, 1, 2, 3]);
   });
 });

@@ -7,7 +7,7 @@ import { openLevelStore } from '../../../src/storage/engine/level-store.js';
 import type { OrderedStore, StoreSnapshot } from '../../../src/storage/engine/ordered-store.js';
 
 const KEYS = 150;
-const ROWS_A_BATCH = 50;
+const RECORDS_PER_BATCH = 50;
 
 let folder: string;
 let store: OrderedStore;
@@ -23,45 +23,45 @@ afterEach(async () => {
   await rm(folder, { recursive: true });
 });
 
-const keyOf = (i: number): Buffer => Buffer.from(`k${String(i).padStart(6, '0')}`);
+const keyAt = (i: number): Buffer => Buffer.from(`k${String(i).padStart(6, '0')}`);
 
 it('never resurrects an old value when compacting with open snapshots', async () => {
-  let drawn = 7;
+  let seed = 7;
   const below = (n: number): number => {
-    drawn = (drawn * 48_271) % 2_147_483_647;
-    return drawn % n;
+    seed = (seed * 48_271) % 2_147_483_647;
+    return seed % n;
   };
-  const rows = new Map<number, string>();
-  const views: StoreSnapshot[] = [];
-  for (let written = 0; written < 16_000; written += ROWS_A_BATCH) {
+  const records = new Map<number, string>();
+  const snapshots: StoreSnapshot[] = [];
+  for (let written = 0; written < 16_000; written += RECORDS_PER_BATCH) {
     const batch = store.batch();
-    for (let n = 0; n < ROWS_A_BATCH; n++) {
+    for (let n = 0; n < RECORDS_PER_BATCH; n++) {
       const i = below(KEYS);
       if (below(3) === 0) {
-        rows.delete(i);
-        batch.del(keyOf(i));
+        records.delete(i);
+        batch.del(keyAt(i));
       } else {
         const value = `${written + n}:`.padEnd(800 + below(2500), 'x');
-        rows.set(i, value);
-        batch.put(keyOf(i), Buffer.from(value));
+        records.set(i, value);
+        batch.put(keyAt(i), Buffer.from(value));
       }
     }
     await batch.write({ sync: false });
     if (written % 2500 === 0) {
       const first = below(KEYS);
-      await store.compact({ gte: keyOf(first), lt: keyOf(first + below(30)) });
+      await store.compact({ gte: keyAt(first), lt: keyAt(first + below(30)) });
     }
-    if (below(4) === 0) views.push(store.snapshot());
-    if (views.length > 10) await views.splice(below(10), 1)[0]?.close();
+    if (below(4) === 0) snapshots.push(store.snapshot());
+    if (snapshots.length > 10) await snapshots.splice(below(10), 1)[0]?.close();
     if (written % 1000 !== 0) continue;
     for (let i = 0; i < KEYS; i++) {
-      const found = store.getSync(keyOf(i));
+      const found = store.getSync(keyAt(i));
       expect(found && Buffer.from(found).toString().replace(/x+$/, '')).toBe(
-        rows.get(i)?.replace(/x+$/, ''),
+        records.get(i)?.replace(/x+$/, ''),
       );
     }
   }
-  for (const view of views) await view.close();
+  for (const snapshot of snapshots) await snapshot.close();
 });
 
 it('serves a consistent snapshot to late and interleaved readers', async () => {
@@ -69,36 +69,38 @@ it('serves a consistent snapshot to late and interleaved readers', async () => {
     const batch = store.batch();
     for (let i = 0; i < KEYS; i++) {
       const value = Buffer.from(`${round}`.padEnd(5_000, 'x'));
-      if (round > 0 && i % 5 === 0) batch.del(keyOf(i));
-      else batch.put(keyOf(i), value);
+      if (round > 0 && i % 5 === 0) batch.del(keyAt(i));
+      else batch.put(keyAt(i), value);
     }
     await batch.write({ sync: false });
   };
-  const shown = (rows: readonly (readonly [Uint8Array, Uint8Array])[]): string[] =>
-    rows.map(([key, value]) => `${Buffer.from(key)} ${Buffer.from(value).toString().slice(0, 2)}`);
+  const format = (records: readonly (readonly [Uint8Array, Uint8Array])[]): string[] =>
+    records.map(
+      ([key, value]) => `${Buffer.from(key)} ${Buffer.from(value).toString().slice(0, 2)}`,
+    );
   const expected = (first: number, count: number): string[] =>
-    Array.from({ length: count }, (_, n) => `${keyOf(first + n)} 0x`);
+    Array.from({ length: count }, (_, n) => `${keyAt(first + n)} 0x`);
   await write(0);
-  const view = store.snapshot();
-  const backwards = view.iterate({ gte: keyOf(0), lt: keyOf(KEYS), reverse: true });
+  const snapshot = store.snapshot();
+  const backwards = snapshot.iterate({ gte: keyAt(0), lt: keyAt(KEYS), reverse: true });
   for (let round = 1; round < 4; round++) {
     await write(round);
     await store.makeDurable();
-    await store.compact({ gte: keyOf(0), lt: keyOf(KEYS) });
+    await store.compact({ gte: keyAt(0), lt: keyAt(KEYS) });
   }
-  const left = view.iterate({ gte: keyOf(10), lt: keyOf(14) });
-  const right = view.iterate({ gte: keyOf(100), lt: keyOf(KEYS) });
-  expect(shown(await left.next(3))).toEqual(expected(10, 3));
-  expect(shown(await right.next(2))).toEqual(expected(100, 2));
-  expect(shown(await left.next(3))).toEqual(expected(13, 1));
+  const left = snapshot.iterate({ gte: keyAt(10), lt: keyAt(14) });
+  const right = snapshot.iterate({ gte: keyAt(100), lt: keyAt(KEYS) });
+  expect(format(await left.next(3))).toEqual(expected(10, 3));
+  expect(format(await right.next(2))).toEqual(expected(100, 2));
+  expect(format(await left.next(3))).toEqual(expected(13, 1));
   expect(await left.next(3)).toEqual([]);
-  right.seek(keyOf(120));
-  expect(shown(await right.next(2))).toEqual(expected(120, 2));
-  expect(shown(await right.next(2))).toEqual(expected(122, 2));
-  const [found, absent] = await view.getMany([keyOf(5), keyOf(KEYS)]);
+  right.seek(keyAt(120));
+  expect(format(await right.next(2))).toEqual(expected(120, 2));
+  expect(format(await right.next(2))).toEqual(expected(122, 2));
+  const [found, absent] = await snapshot.getMany([keyAt(5), keyAt(KEYS)]);
   expect(found?.[0]).toBe('0'.charCodeAt(0));
   expect(absent).toBeUndefined();
-  expect(shown(await backwards.next(2))).toEqual(expected(KEYS - 2, 2).reverse());
-  for (const open of [left, right, backwards, view]) await open.close();
-  expect(store.getSync(keyOf(5))).toBeUndefined();
+  expect(format(await backwards.next(2))).toEqual(expected(KEYS - 2, 2).reverse());
+  for (const open of [left, right, backwards, snapshot]) await open.close();
+  expect(store.getSync(keyAt(5))).toBeUndefined();
 });

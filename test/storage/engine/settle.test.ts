@@ -11,16 +11,16 @@ beforeEach(async () => {
 });
 afterEach(() => rm(dir, { recursive: true, force: true }));
 
-const complain = async (): Promise<void> => undefined;
+const checkWritable = async (): Promise<void> => undefined;
 
 it('does not wait for a running compaction', async () => {
   let end = (): void => undefined;
-  let asked = 0;
-  const settle = createMemtableFlusher({
+  let compactions = 0;
+  const flushMemtable = createMemtableFlusher({
     dir,
-    checkWritable: complain,
+    checkWritable,
     async compactEmptyRange() {
-      asked++;
+      compactions++;
       // Like LevelDB, create the new log before deleting the old one.
       await writeFile(join(dir, '000009.log'), '');
       await rm(join(dir, '000007.log'), { force: true });
@@ -29,23 +29,23 @@ it('does not wait for a running compaction', async () => {
       });
     },
   });
-  await settle();
+  await flushMemtable();
   // A second flush must not occupy another thread.
-  const next = settle();
+  const next = flushMemtable();
   await new Promise((resolve) => setImmediate(resolve));
-  expect(asked).toBe(1);
+  expect(compactions).toBe(1);
   end();
-  await expect.poll(() => asked).toBe(2);
+  await expect.poll(() => compactions).toBe(2);
   await rm(join(dir, '000009.log'));
   await next;
   end();
 });
 
 it('fails if the log is never flushed', async () => {
-  const settle = createMemtableFlusher({
+  const flushMemtable = createMemtableFlusher({
     dir,
-    checkWritable: complain,
+    checkWritable,
     compactEmptyRange: async () => undefined,
   });
-  await expect(settle()).rejects.toThrow('LevelDB did not flush 000007.log to an SSTable');
+  await expect(flushMemtable()).rejects.toThrow('LevelDB did not flush 000007.log to an SSTable');
 });

@@ -25,17 +25,17 @@ import {
   statsLength,
 } from '../../../src/storage/store/encoding/records.js';
 import type { CollectionStats } from '../../../src/storage/store/types.js';
-import { descriptorOf } from './helpers.js';
+import { descriptorAt } from './helpers.js';
 
-const space = (n: number): StoragePrefix => n as StoragePrefix;
+const prefix = (n: number): StoragePrefix => n as StoragePrefix;
 const safe = fc.maxSafeNat();
 const bytes = fc.uint8Array({ maxLength: 40 });
-const place = fc.record({
+const ref = fc.record({
   bucket: fc.nat(255),
   database: fc.nat(255),
   key: bytes.map((key) => toByteKey(key)),
 });
-const facts: fc.Arbitrary<CollectionStats> = fc.record(
+const stats: fc.Arbitrary<CollectionStats> = fc.record(
   {
     records: safe,
     bytes: safe,
@@ -45,7 +45,7 @@ const facts: fc.Arbitrary<CollectionStats> = fc.record(
   },
   { requiredKeys: ['records', 'bytes', 'digest', 'nextElementExpiry'] },
 );
-const head = fc.record({
+const keyRecord = fc.record({
   type: fc.nat(255),
   flags: fc.nat(255),
   revision: safe.map((n) => n as Revision),
@@ -58,36 +58,36 @@ const head = fc.record({
 describe('key records', () => {
   it('round-trip under any storage prefix', () => {
     fc.assert(
-      fc.property(place, head, facts, fc.nat(1000), (at, put, anyFacts, in_) => {
-        const own = put.generation === 0 ? null : anyFacts;
-        const { record, meta } = encodeKeyRecord(space(in_), at, put, own);
-        const keyLength = dataKeyLength(at.key.length);
+      fc.property(ref, keyRecord, stats, fc.nat(1000), (keyRef, put, anyStats, prefixId) => {
+        const keyStats = put.generation === 0 ? null : anyStats;
+        const { record, meta } = encodeKeyRecord(prefix(prefixId), keyRef, put, keyStats);
+        const keyLength = dataKeyLength(keyRef.key.length);
         const stored = record.subarray(keyLength);
         expect(record.subarray(0, keyLength)).toEqual(
-          dataKey(space(in_), at.bucket, at.database, at.key),
+          dataKey(prefix(prefixId), keyRef.bucket, keyRef.database, keyRef.key),
         );
-        const elsewhere = dataKey(space(7), at.bucket, at.database, at.key);
+        const elsewhere = dataKey(prefix(7), keyRef.bucket, keyRef.database, keyRef.key);
         expect(decodeKeyMeta(elsewhere, stored)).toEqual(meta);
         expect(keyRecordValue(stored)).toEqual(put.value);
         const { value, ...fields } = put;
-        const size = value.length + (own === null ? 0 : statsLength(own));
-        expect(meta).toEqual({ ...fields, size, crc: meta.crc, stats: own });
+        const size = value.length + (keyStats === null ? 0 : statsLength(keyStats));
+        expect(meta).toEqual({ ...fields, size, crc: meta.crc, stats: keyStats });
       }),
     );
   });
 
   it('are rejected if any bit after the storage prefix is flipped', () => {
     fc.assert(
-      fc.property(place, head, facts, fc.nat(), (at, put, anyFacts, where) => {
+      fc.property(ref, keyRecord, stats, fc.nat(), (keyRef, put, anyStats, where) => {
         const { record } = encodeKeyRecord(
-          space(1),
-          at,
+          prefix(1),
+          keyRef,
           put,
-          put.generation === 0 ? null : anyFacts,
+          put.generation === 0 ? null : anyStats,
         );
         const bit = 32 + (where % ((record.length - 4) * 8));
         record[bit >> 3] = (record[bit >> 3] as number) ^ (1 << (bit & 7));
-        const keyLength = dataKeyLength(at.key.length);
+        const keyLength = dataKeyLength(keyRef.key.length);
         expect(decodeKeyMeta(record.subarray(0, keyLength), record.subarray(keyLength))).toBeNull();
       }),
       { numRuns: 500 },
@@ -95,8 +95,8 @@ describe('key records', () => {
   });
 
   it('are rejected if truncated', () => {
-    const at = { bucket: 1, database: 0, key: 'key' };
-    const { record } = encodeKeyRecord(space(1), at, {
+    const keyRef = { bucket: 1, database: 0, key: 'key' };
+    const { record } = encodeKeyRecord(prefix(1), keyRef, {
       type: 1,
       flags: 0,
       revision: 1 as Revision,
@@ -136,12 +136,12 @@ describe('keys', () => {
   it('sort by bucket, then by expiry time', () => {
     fc.assert(
       fc.property(safe, safe, fc.nat(254), (a, b, bucket) => {
-        const x = expiryKey(space(1), bucket, a, 0, 'k');
-        const y = expiryKey(space(1), bucket, b, 0, 'k');
+        const x = expiryKey(prefix(1), bucket, a, 0, 'k');
+        const y = expiryKey(prefix(1), bucket, b, 0, 'k');
         expect(Math.sign(x.compare(y))).toBe(Math.sign(a - b));
         expect(decodeExpiryKey(x)).toEqual({ expiresAt: a, database: 0, key: 'k' });
-        expect(x.compare(bucketStart(space(1), bucket))).toBe(1);
-        expect(x.compare(bucketStart(space(1), bucket + 1))).toBe(-1);
+        expect(x.compare(bucketStart(prefix(1), bucket))).toBe(1);
+        expect(x.compare(bucketStart(prefix(1), bucket + 1))).toBe(-1);
       }),
     );
   });
@@ -244,15 +244,15 @@ describe('descriptors', () => {
 
   it('round-trip', () => {
     fc.assert(
-      fc.property(descriptor, (one) => {
-        const value = one as unknown as Descriptor;
+      fc.property(descriptor, (generated) => {
+        const value = generated as unknown as Descriptor;
         expect(decodeDescriptor(encodeDescriptor(value))).toEqual(value);
       }),
     );
   });
 
   it('are rejected if truncated, extended or of another version', () => {
-    const encoded = encodeDescriptor(descriptorOf(space(1)));
+    const encoded = encodeDescriptor(descriptorAt(prefix(1)));
     for (let end = 0; end < encoded.length; end++) {
       expect(() => decodeDescriptor(encoded.subarray(0, end))).toThrow(
         /cannot decode a replica descriptor: .*; another version of rkv may have written it$/,

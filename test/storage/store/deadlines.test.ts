@@ -74,14 +74,14 @@ describe('expiry index', () => {
 
   it('bounds its reads regardless of how many keys have expired', async () => {
     const base = await openMemoryStore();
-    let rows = 0;
+    let records = 0;
     const snapshot = (): StoreSnapshot => {
       const view = base.snapshot();
       const iterate = (range: StoreRange): StoreIterator => {
         const iterator = view.iterate(range);
         const next = async (count: number) => {
           const pairs = await iterator.next(count);
-          rows += pairs.length;
+          records += pairs.length;
           return pairs;
         };
         return { next, seek: (key) => iterator.seek(key), close: () => iterator.close() };
@@ -92,10 +92,10 @@ describe('expiry index', () => {
     for (let i = 0; i < 1200; i++) await put(shard, `{${i % 20}}${i}`, 'v', 1000 + i);
     await state.flush();
     for (let from = 0; from < 1200; from += 300) {
-      rows = 0;
+      records = 0;
       const found = await shard.findExpired(at(9999), 300);
       expect(found.map(({ expiresAt }) => expiresAt - 1000 - from)).toEqual([...Array(300).keys()]);
-      expect(rows).toBeLessThan(20 * 128 + 1);
+      expect(records).toBeLessThan(20 * 128 + 1);
       for (const { ref } of found) await del(shard, ref.key);
     }
     await state.close();

@@ -2,16 +2,16 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, replicaId } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { descriptorOf, GROUP, gated, get, mortal, openShard, openState, put } from './helpers.js';
+import { descriptorAt, GROUP, gated, get, killable, openShard, openState, put } from './helpers.js';
 
 describe('a replica dropped during a flush', () => {
   it('is flushed atomically, along with the other replicas', async () => {
     const base = await openMemoryStore();
     const { store, open } = gated(base);
-    const life = mortal(store);
-    const { state, shard } = await openShard({ store: life.store });
+    const instance = killable(store);
+    const { state, shard } = await openShard({ store: instance.store });
     const second = groupId(2);
-    const other = state.create(descriptorOf(state.allocatePrefix(), { shard: second }));
+    const other = state.create(descriptorAt(state.allocatePrefix(), { shard: second }));
     for (let i = 0; i < 200; i++) {
       await put(shard, `k${i}`, 'first');
       await put(other, `k${i}`, 'second');
@@ -22,7 +22,7 @@ describe('a replica dropped during a flush', () => {
     open();
     await flush;
     await state.flush();
-    await life.kill();
+    await instance.kill();
     const again = await openState({ store: base });
     expect(again.state.damage).toBeNull();
     for (const group of again.state.descriptors.keys()) {
@@ -39,7 +39,7 @@ describe('a replica dropped during a flush', () => {
     const chunks: Uint8Array[] = [];
     for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
     const { state, shard, store } = await openShard();
-    const other = state.create(descriptorOf(state.allocatePrefix(), { shard: groupId(2) }));
+    const other = state.create(descriptorAt(state.allocatePrefix(), { shard: groupId(2) }));
     await put(shard, 'k', 'old');
     await state.flush();
     const encoded = state.encodeDescriptor(snapshot.descriptor);
@@ -63,9 +63,9 @@ describe('a replica dropped during a flush', () => {
   it('rejects a new replica that overlaps an existing one', async () => {
     const { state, shard } = await openShard();
     const { spans } = shard.descriptor;
-    const child = descriptorOf(spans[0]!.storagePrefix, { shard: groupId(2) });
+    const child = descriptorAt(spans[0]!.storagePrefix, { shard: groupId(2) });
     expect(() => state.create(child)).toThrow(/must not overlap/);
-    expect(() => state.create(descriptorOf(state.allocatePrefix()))).toThrow(/already exists/);
+    expect(() => state.create(descriptorAt(state.allocatePrefix()))).toThrow(/already exists/);
     await state.close();
   });
 });

@@ -9,8 +9,17 @@ import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { TABLE_CODES } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
-import { change, read, rowsOf, until } from './collection-helpers.js';
-import { del, descriptorOf, GROUP, mortal, openShard, openState, placeOf, put } from './helpers.js';
+import { countRecords, readCollection, until, updateCollection } from './collection-helpers.js';
+import {
+  del,
+  descriptorAt,
+  GROUP,
+  killable,
+  openShard,
+  openState,
+  put,
+  refFor,
+} from './helpers.js';
 
 type Model = Map<string, Record<string, string>>;
 
@@ -26,9 +35,9 @@ const changes = fc
     maxLength: 4,
   })
   .map((pairs) => {
-    const made: Record<string, string | null> = Object.create(null);
-    for (const [name, value] of pairs) made[name] = value;
-    return made;
+    const result: Record<string, string | null> = Object.create(null);
+    for (const [name, value] of pairs) result[name] = value;
+    return result;
   });
 const key = fc.nat(3);
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -44,7 +53,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 const KEYS = ['{k}', '{k}\0', '{k}\0\xff', '{k}\x01'];
 const NAMES = ['a', 'b', 'c', 'd', '', '\0', '\xff', '__proto__'];
 
-function changed(model: Model, name: string, changes: Record<string, string | null>): Model {
+function applyToModel(model: Model, name: string, changes: Record<string, string | null>): Model {
   const next = new Map(model);
   const fields: Record<string, string> = Object.assign(Object.create(null), model.get(name));
   for (const [field, value] of Object.entries(changes)) {
@@ -61,18 +70,18 @@ const plain = (fields: Record<string, string> | null | undefined) =>
 
 async function expectEqual(shard: ShardState, model: Model): Promise<void> {
   for (const name of KEYS) {
-    expect(plain(await read(shard, name))).toEqual(plain(model.get(name)));
-    expect(plain(await read(shard, name, NAMES))).toEqual(plain(model.get(name)));
+    expect(plain(await readCollection(shard, name))).toEqual(plain(model.get(name)));
+    expect(plain(await readCollection(shard, name, NAMES))).toEqual(plain(model.get(name)));
   }
 }
 
-async function born(base: OrderedStore, syncReadBudgetMs: number) {
-  const { store, kill } = mortal(base);
+async function startNode(base: OrderedStore, syncReadBudgetMs: number) {
+  const { store, kill } = killable(base);
   const { state } = await openState({ store, headerCacheBytes: 1500, syncReadBudgetMs });
   expect(state.damage).toBeNull();
   const shard = state.descriptors.has(GROUP)
     ? state.shard(GROUP)
-    : state.create(descriptorOf(state.allocatePrefix()));
+    : state.create(descriptorAt(state.allocatePrefix()));
   return { kill, state, shard };
 }
 
@@ -81,16 +90,16 @@ describe('elements, flush and crash against a model', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 50 }), fc.nat(1), async (steps, budget) => {
         const base = await openMemoryStore();
-        let life = await born(base, budget);
+        let instance = await startNode(base, budget);
         const history = new Map<number, Model>([[10, new Map()]]);
         let model: Model = new Map();
-        let settled = 10;
+        let durableIndex = 10;
         for (const at of steps) {
-          const { shard, state } = life;
+          const { shard, state } = instance;
           if (at.kind === 'change') {
             const name = KEYS[at.key] as string;
-            await change(shard, name, at.changes);
-            model = changed(model, name, at.changes);
+            await updateCollection(shard, name, at.changes);
+            model = applyToModel(model, name, at.changes);
           } else if (at.kind === 'del') {
             await del(shard, KEYS[at.key] as string);
             model = new Map(model);
@@ -106,30 +115,30 @@ describe('elements, flush and crash against a model', () => {
             shard.advancePinEpoch();
           } else if (at.kind === 'awaitFlush') {
             await state.flush();
-            settled = shard.descriptor.applied.index;
+            durableIndex = shard.descriptor.applied.index;
           } else {
-            settled = Math.max(settled, state.flushed(GROUP).index);
-            await life.kill();
-            life = await born(base, budget);
-            const { index } = life.shard.descriptor.applied;
-            expect(index).toBeGreaterThanOrEqual(settled);
+            durableIndex = Math.max(durableIndex, state.flushed(GROUP).index);
+            await instance.kill();
+            instance = await startNode(base, budget);
+            const { index } = instance.shard.descriptor.applied;
+            expect(index).toBeGreaterThanOrEqual(durableIndex);
             model = history.get(index) as Model;
-            await expectEqual(life.shard, model);
+            await expectEqual(instance.shard, model);
           }
-          history.set(life.shard.descriptor.applied.index, model);
+          history.set(instance.shard.descriptor.applied.index, model);
         }
-        await expectEqual(life.shard, model);
-        await life.state.flush();
-        await expectEqual(life.shard, model);
-        const scrub = await life.state.scrub(GROUP, { bytesPerSecond: 1e9 });
+        await expectEqual(instance.shard, model);
+        await instance.state.flush();
+        await expectEqual(instance.shard, model);
+        const scrub = await instance.state.scrub(GROUP, { bytesPerSecond: 1e9 });
         expect(scrub.problem).toBeNull();
         // GC must remove all deleted elements.
-        await until(() => life.state.stats().pendingGcMarkers === 0);
-        await life.state.flush();
+        await until(() => instance.state.stats().pendingGcMarkers === 0);
+        await instance.state.flush();
         const alive = [...model.values()].reduce((n, of) => n + Object.keys(of).length, 0);
-        expect(await rowsOf(base, TABLE_CODES.c)).toBe(alive);
-        expect(await rowsOf(base, TABLE_CODES.b)).toBe(0);
-        await life.state.close();
+        expect(await countRecords(base, TABLE_CODES.c)).toBe(alive);
+        expect(await countRecords(base, TABLE_CODES.b)).toBe(0);
+        await instance.state.close();
         await base.close();
       }),
       { numRuns: 150 },
@@ -139,20 +148,21 @@ describe('elements, flush and crash against a model', () => {
   it('produce the same digest regardless of flush timing', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
-        const one = await openShard();
-        const two = await openShard();
+        const first = await openShard();
+        const second = await openShard();
         for (const at of steps) {
-          for (const { shard } of [one, two]) {
-            if (at.kind === 'change') await change(shard, KEYS[at.key] as string, at.changes);
+          for (const { shard } of [first, second]) {
+            if (at.kind === 'change')
+              await updateCollection(shard, KEYS[at.key] as string, at.changes);
             if (at.kind === 'del') await del(shard, KEYS[at.key] as string);
           }
-          if (at.kind === 'awaitFlush') await one.state.flush();
-          if (at.kind === 'turn') one.shard.advancePinEpoch();
-          expect(one.shard.digest()).toBe(two.shard.digest());
-          expect(one.shard.counts()).toEqual(two.shard.counts());
+          if (at.kind === 'awaitFlush') await first.state.flush();
+          if (at.kind === 'turn') first.shard.advancePinEpoch();
+          expect(first.shard.digest()).toBe(second.shard.digest());
+          expect(first.shard.counts()).toEqual(second.shard.counts());
         }
-        await one.state.close();
-        await two.state.close();
+        await first.state.close();
+        await second.state.close();
       }),
       { numRuns: 40 },
     );
@@ -162,30 +172,32 @@ describe('elements, flush and crash against a model', () => {
 describe('a collection', () => {
   it('requires a key update in the same entry as an element change', async () => {
     const { state, shard } = await openShard();
-    await change(shard, 'h', { a: '1' });
-    const place = placeOf('h');
-    shard.putElement(place, shard.meta(place)?.generation as number, 'b', Buffer.from('2'));
+    await updateCollection(shard, 'h', { a: '1' });
+    const ref = refFor('h');
+    shard.putElement(ref, shard.meta(ref)?.generation as number, 'b', Buffer.from('2'));
     expect(() => shard.update({})).toThrow(/without an update of its key/);
-    expect(() => shard.putElement(place, 1, 'unseen', Buffer.of(1))).not.toThrow();
-    shard.deleteKey(place, revision(9));
+    expect(() => shard.putElement(ref, 1, 'unseen', Buffer.of(1))).not.toThrow();
+    shard.deleteKey(ref, revision(9));
     shard.update({});
     await state.close();
   });
 
   it('keeps its elements and stats when only its expiry changes', async () => {
     const { state, shard } = await openShard();
-    await change(shard, 'h', { a: '1', bc: '23' }, 77);
+    await updateCollection(shard, 'h', { a: '1', bc: '23' }, 77);
     await state.flush();
-    const place = placeOf('h');
-    await shard.load([{ ...place, need: 'value' }]);
-    const head = shard.keyRecord(place);
-    expect(head?.stats).toMatchObject({ records: 2, bytes: 6, nextElementExpiry: 77 });
-    const { type, flags, revision, created, generation, value } = head as NonNullable<typeof head>;
+    const ref = refFor('h');
+    await shard.load([{ ...ref, need: 'value' }]);
+    const keyRecord = shard.keyRecord(ref);
+    expect(keyRecord?.stats).toMatchObject({ records: 2, bytes: 6, nextElementExpiry: 77 });
+    const { type, flags, revision, created, generation, value } = keyRecord as NonNullable<
+      typeof keyRecord
+    >;
     const again = { type, flags, revision, created, generation, value, expiresAt: 99 as never };
-    expect(shard.putKey(place, again).stats).toEqual(head?.stats);
+    expect(shard.putKey(ref, again).stats).toEqual(keyRecord?.stats);
     expect(shard.nextExpiry()).toBe(77);
     await state.flush();
-    expect(plain(await read(shard, 'h'))).toEqual([
+    expect(plain(await readCollection(shard, 'h'))).toEqual([
       ['a', '1'],
       ['bc', '23'],
     ]);
@@ -195,26 +207,26 @@ describe('a collection', () => {
 
   it('is loaded entirely on request unless it is too large', async () => {
     const { state, shard } = await openShard();
-    await change(shard, 'h', { a: '1', b: '2', c: '3' });
+    await updateCollection(shard, 'h', { a: '1', b: '2', c: '3' });
     await state.flush();
     for (let i = 0; i < 3; i++) shard.advancePinEpoch();
-    const place = placeOf('h');
-    await shard.load([{ ...place, need: 'meta', allElements: true }]);
-    const generation = shard.meta(place)?.generation as number;
+    const ref = refFor('h');
+    await shard.load([{ ...ref, need: 'meta', allElements: true }]);
+    const generation = shard.meta(ref)?.generation as number;
     const texts = () =>
-      shard.allElements(place, generation)?.map(({ name, value }) => `${name}=${value}`);
+      shard.allElements(ref, generation)?.map(({ name, value }) => `${name}=${value}`);
     expect(texts()).toEqual(['a=1', 'b=2', 'c=3']);
-    await change(shard, 'h', { b: null, d: '4' });
+    await updateCollection(shard, 'h', { b: null, d: '4' });
     expect(texts()).toEqual(['a=1', 'c=3', 'd=4']);
     await state.flush();
     for (let i = 0; i < 3; i++) shard.advancePinEpoch();
-    await shard.load([{ ...place, need: 'meta' }]);
-    expect(shard.allElements(place, generation)).toBeNull();
+    await shard.load([{ ...ref, need: 'meta' }]);
+    expect(shard.allElements(ref, generation)).toBeNull();
     const big = 'x'.repeat(5_000_000);
-    await change(shard, 'big', { a: big, b: big });
+    await updateCollection(shard, 'big', { a: big, b: big });
     await state.flush();
     for (let i = 0; i < 3; i++) shard.advancePinEpoch();
-    const at = placeOf('big');
+    const at = refFor('big');
     await shard.load([{ ...at, need: 'meta', allElements: true }]);
     expect(shard.allElements(at, shard.meta(at)?.generation as number)).toBeNull();
     await state.close();

@@ -4,8 +4,8 @@ import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
-import { applied } from './collection-helpers.js';
-import { del, descriptorOf, GROUP, openState, put } from './helpers.js';
+import { advanceApplied } from './collection-helpers.js';
+import { del, descriptorAt, GROUP, openState, put } from './helpers.js';
 
 const KEYS = ['a', 'b', 'c', '{a}1', 'd', 'e'];
 
@@ -21,10 +21,10 @@ const step = fc.oneof(
   fc.record({ kind: fc.constantFrom('flush' as const, 'crash' as const) }),
 );
 
-function wipe(shard: ShardState, database: number): void {
+function clearDatabase(shard: ShardState, database: number): void {
   const next = shard.descriptor.revision + 1;
   shard.clearDatabase(database, next as never);
-  applied(shard, next);
+  advanceApplied(shard, next);
 }
 
 it('counts expiring keys across flushes and crashes', async () => {
@@ -32,24 +32,24 @@ it('counts expiring keys across flushes and crashes', async () => {
     fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
       const store = await openMemoryStore();
       let { state } = await openState({ store });
-      let shard = state.create(descriptorOf(state.allocatePrefix()));
+      let shard = state.create(descriptorAt(state.allocatePrefix()));
       await state.flush();
       let live = new Map<string, boolean>();
       let durable = new Map(live);
-      for (const one of steps) {
-        switch (one.kind) {
+      for (const action of steps) {
+        switch (action.kind) {
           case 'put':
-            await put(shard, one.key, 'v', one.deadline, one.database);
-            live.set(`${one.database}${one.key}`, one.deadline !== undefined);
+            await put(shard, action.key, 'v', action.deadline, action.database);
+            live.set(`${action.database}${action.key}`, action.deadline !== undefined);
             break;
           case 'del':
-            await del(shard, one.key);
-            live.delete(`0${one.key}`);
+            await del(shard, action.key);
+            live.delete(`0${action.key}`);
             break;
           case 'wipe':
-            wipe(shard, one.database);
+            clearDatabase(shard, action.database);
             for (const name of [...live.keys()]) {
-              if (name.startsWith(`${one.database}`)) live.delete(name);
+              if (name.startsWith(`${action.database}`)) live.delete(name);
             }
             break;
           case 'flush':
@@ -63,8 +63,8 @@ it('counts expiring keys across flushes and crashes', async () => {
             break;
         }
         for (const database of [0, 1]) {
-          const due = [...live].filter(([name, has]) => has && name.startsWith(`${database}`));
-          expect(shard.expiringKeyCount(database)).toBe(due.length);
+          const expiring = [...live].filter(([name, has]) => has && name.startsWith(`${database}`));
+          expect(shard.expiringKeyCount(database)).toBe(expiring.length);
         }
       }
       await state.close();
@@ -75,7 +75,7 @@ it('counts expiring keys across flushes and crashes', async () => {
 
 it('restores the count from a snapshot', async () => {
   const from = await openState();
-  const shard = from.state.create(descriptorOf(from.state.allocatePrefix()));
+  const shard = from.state.create(descriptorAt(from.state.allocatePrefix()));
   await put(shard, 'a', 'v', 5_000);
   await put(shard, 'b', 'v');
   await put(shard, 'c', 'v', 6_000);

@@ -13,8 +13,8 @@ import { openLevelStore } from '../../../src/storage/engine/level-store.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { change, read, rowsOf, until } from './collection-helpers.js';
-import { damage, del, GROUP, openShard, openState, placeOf, put } from './helpers.js';
+import { countRecords, readCollection, until, updateCollection } from './collection-helpers.js';
+import { damage, del, GROUP, openShard, openState, put, refFor } from './helpers.js';
 
 const fields = (count: number, value = 'v'): Record<string, string> =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`f${i}`, `${value}${i}`]));
@@ -22,16 +22,16 @@ const fields = (count: number, value = 'v'): Record<string, string> =>
 type Ops = Record<string, number>;
 
 /** Counts each batch's puts and deletes by table, ignoring node-level records. */
-function counted(store: OrderedStore): { store: OrderedStore; batches: Ops[] } {
+function countOperations(store: OrderedStore): { store: OrderedStore; batches: Ops[] } {
   const batches: Ops[] = [];
   const counting: OrderedStore = {
     ...store,
     batch() {
       const batch = store.batch();
       const ops: Ops = {};
-      const count = (what: string, key: Uint8Array): void => {
+      const count = (operation: string, key: Uint8Array): void => {
         if (prefixOfKey(key) === 0) return;
-        const name = `${what} ${String.fromCharCode(tableOfKey(key))}`;
+        const name = `${operation} ${String.fromCharCode(tableOfKey(key))}`;
         ops[name] = (ops[name] ?? 0) + 1;
       };
       return {
@@ -63,9 +63,9 @@ const SLICE = 1000;
 describe('a deleted collection', () => {
   it('costs two store operations to flush, regardless of size', async () => {
     for (const size of [10, 20_000]) {
-      const { store, batches } = counted(await openMemoryStore());
+      const { store, batches } = countOperations(await openMemoryStore());
       const { state, shard } = await openShard({ store });
-      await change(shard, 'h', fields(size));
+      await updateCollection(shard, 'h', fields(size));
       await state.flush();
       batches.length = 0;
       await del(shard, 'h');
@@ -74,19 +74,19 @@ describe('a deleted collection', () => {
       await until(() => state.stats().pendingGcMarkers === 0);
       expect(batches.reduce((sum, ops) => sum + (ops['del c'] ?? 0), 0)).toBe(size);
       expect(Math.max(...batches.map((ops) => ops['del c'] ?? 0))).toBeLessThanOrEqual(SLICE);
-      expect(await rowsOf(store, TABLE_CODES.c)).toBe(0);
-      expect(await rowsOf(store, TABLE_CODES.b)).toBe(0);
+      expect(await countRecords(store, TABLE_CODES.c)).toBe(0);
+      expect(await countRecords(store, TABLE_CODES.b)).toBe(0);
       expect(shard.counts()).toEqual({ keys: 0, bytes: 0 });
       await state.close();
     }
   });
 
   it('leaves no GC marker if it was never flushed', async () => {
-    const { store, batches } = counted(await openMemoryStore());
+    const { store, batches } = countOperations(await openMemoryStore());
     const { state, shard } = await openShard({ store });
-    await change(shard, 'h', fields(50));
+    await updateCollection(shard, 'h', fields(50));
     await del(shard, 'h');
-    await change(shard, 'g', fields(5));
+    await updateCollection(shard, 'g', fields(5));
     await put(shard, 'g', 'a string');
     await state.flush();
     expect(batches).toEqual([{ 'put d': 1 }]);
@@ -95,16 +95,16 @@ describe('a deleted collection', () => {
 
   it('is removed by the next flush if deleted during a flush', async () => {
     const { state, shard, store } = await openShard();
-    await change(shard, 'h', fields(20));
+    await updateCollection(shard, 'h', fields(20));
     const first = state.flush();
     await Promise.resolve();
     await del(shard, 'h');
-    await change(shard, 'h', { other: 'one' });
+    await updateCollection(shard, 'h', { other: 'one' });
     await first;
-    expect(await read(shard, 'h')).toEqual({ other: 'one' });
+    expect(await readCollection(shard, 'h')).toEqual({ other: 'one' });
     await state.flush();
     await until(() => state.stats().pendingGcMarkers === 0);
-    expect(await rowsOf(store, TABLE_CODES.c)).toBe(1);
+    expect(await countRecords(store, TABLE_CODES.c)).toBe(1);
     expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await state.close();
   });
@@ -115,25 +115,25 @@ describe('GC markers', () => {
     const base = await openMemoryStore();
     const deleted: Buffer[] = [];
     const batch = () => {
-      const one = base.batch();
+      const inner = base.batch();
       const del = (key: Uint8Array): void => {
         if (prefixOfKey(key) !== 0 && tableOfKey(key) === TABLE_CODES.c)
           deleted.push(asBuffer(key));
-        one.del(key);
+        inner.del(key);
       };
       return {
-        put: (key: Uint8Array, value: Uint8Array) => one.put(key, value),
+        put: (key: Uint8Array, value: Uint8Array) => inner.put(key, value),
         del,
         get length() {
-          return one.length;
+          return inner.length;
         },
-        write: () => one.write(),
-        abandon: () => one.abandon(),
+        write: () => inner.write(),
+        abandon: () => inner.abandon(),
       };
     };
     const { state, shard } = await openShard({ store: { ...base, batch } });
     const names = Array.from({ length: 50 }, (_, i) => `h${i}`);
-    for (const name of names) await change(shard, name, fields(3));
+    for (const name of names) await updateCollection(shard, name, fields(3));
     await state.flush();
     for (const name of names.reverse()) await del(shard, name);
     await state.flush();
@@ -164,21 +164,21 @@ describe('GC markers', () => {
         },
       };
       const { state, shard } = await openShard({ store });
-      await change(shard, 'h', fields(3 * SLICE));
-      await change(shard, 'stays', fields(10));
+      await updateCollection(shard, 'h', fields(3 * SLICE));
+      await updateCollection(shard, 'stays', fields(10));
       await state.flush();
       await del(shard, 'h');
       // Crash after the flush and one GC batch.
       left = 2;
       await state.flush();
       await until(() => left < 0);
-      const some = await rowsOf(base, TABLE_CODES.c);
+      const some = await countRecords(base, TABLE_CODES.c);
       expect(some).toBe(2 * SLICE + 10);
-      expect(await rowsOf(base, TABLE_CODES.b)).toBe(1);
+      expect(await countRecords(base, TABLE_CODES.b)).toBe(1);
       const again = await openState({ store: base });
-      await until(async () => (await rowsOf(base, TABLE_CODES.b)) === 0);
-      expect(await rowsOf(base, TABLE_CODES.c)).toBe(10);
-      expect(await read(again.state.shard(GROUP), 'stays')).toEqual(fields(10));
+      await until(async () => (await countRecords(base, TABLE_CODES.b)) === 0);
+      expect(await countRecords(base, TABLE_CODES.c)).toBe(10);
+      expect(await readCollection(again.state.shard(GROUP), 'stays')).toEqual(fields(10));
       expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
       await again.state.close();
       await base.close();
@@ -189,8 +189,8 @@ describe('GC markers', () => {
   it('are included in a snapshot and processed by the receiver', async () => {
     const base = await openMemoryStore();
     const { state, shard } = await openShard({ store: base });
-    await change(shard, 'h', fields(300), 44);
-    await change(shard, 'gone', fields(2 * SLICE));
+    await updateCollection(shard, 'h', fields(300), 44);
+    await updateCollection(shard, 'gone', fields(2 * SLICE));
     await state.flush();
     await del(shard, 'gone');
     const snapshot = await state.snapshot(GROUP);
@@ -205,10 +205,10 @@ describe('GC markers', () => {
     const received = await to.state.install(GROUP, await incoming.finish(summary));
     expect(received.digest()).toBe(shard.digest());
     expect(received.nextExpiry()).toBe(44);
-    expect(await read(received, 'h')).toEqual(fields(300));
-    expect(await read(received, 'gone')).toBeNull();
-    await until(async () => (await rowsOf(to.store, TABLE_CODES.b)) === 0);
-    expect(await rowsOf(to.store, TABLE_CODES.c)).toBe(300);
+    expect(await readCollection(received, 'h')).toEqual(fields(300));
+    expect(await readCollection(received, 'gone')).toBeNull();
+    await until(async () => (await countRecords(to.store, TABLE_CODES.b)) === 0);
+    expect(await countRecords(to.store, TABLE_CODES.c)).toBe(300);
     expect((await to.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await snapshot.close();
     await to.state.close();
@@ -217,9 +217,9 @@ describe('GC markers', () => {
 
   it('are skipped while their bucket has no owner, and resumed when it has one', async () => {
     const { state, shard, store } = await openShard();
-    await change(shard, 'h', fields(30));
+    await updateCollection(shard, 'h', fields(30));
     await state.flush();
-    const { bucket } = placeOf('h');
+    const { bucket } = refFor('h');
     await del(shard, 'h');
     const { spans, range } = shard.descriptor;
     const { storagePrefix } = spans[0] as (typeof spans)[number];
@@ -232,10 +232,10 @@ describe('GC markers', () => {
     shard.update({ spans: halves });
     await flushed;
     await until(() => state.stats().pendingGcMarkers === 0);
-    expect(await rowsOf(store, TABLE_CODES.c)).toBe(30);
+    expect(await countRecords(store, TABLE_CODES.c)).toBe(30);
     shard.update({ spans: [{ range, storagePrefix }] });
-    await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
-    expect(await rowsOf(store, TABLE_CODES.c)).toBe(0);
+    await until(async () => (await countRecords(store, TABLE_CODES.b)) === 0);
+    expect(await countRecords(store, TABLE_CODES.c)).toBe(0);
     await state.close();
   });
 });
@@ -244,9 +244,9 @@ describe('a stored element', () => {
   const isElement = (key: Buffer): boolean =>
     prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.c;
 
-  async function written(): Promise<OrderedStore> {
+  async function populatedStore(): Promise<OrderedStore> {
     const { state, shard, store } = await openShard();
-    await change(shard, 'h', { a: 'value a', b: 'value b' });
+    await updateCollection(shard, 'h', { a: 'value a', b: 'value b' });
     await put(shard, 'plain', 'v');
     await state.flush();
     await state.close();
@@ -254,7 +254,7 @@ describe('a stored element', () => {
   }
 
   it('is reported as corrupt by every read path if a bit is flipped', async () => {
-    const store = await written();
+    const store = await populatedStore();
     for (let bit = 0; bit < 8 * 12; bit += 5) {
       const flip = (value: Buffer) => {
         value[bit >> 3] = (value[bit >> 3] as number) ^ (1 << (bit & 7));
@@ -263,18 +263,18 @@ describe('a stored element', () => {
       const pick = (key: Buffer) => isElement(key) && key.toString('latin1').endsWith('a');
       expect(await damage(store, pick, flip)).toBe(1);
       const reads = [
-        (shard: Parameters<typeof read>[0]) => read(shard, 'h', ['a']),
-        (shard: Parameters<typeof read>[0]) => read(shard, 'h'),
-        (shard: Parameters<typeof read>[0]) =>
-          shard.load([{ ...placeOf('h'), need: 'meta', allElements: true }]) ??
+        (shard: Parameters<typeof readCollection>[0]) => readCollection(shard, 'h', ['a']),
+        (shard: Parameters<typeof readCollection>[0]) => readCollection(shard, 'h'),
+        (shard: Parameters<typeof readCollection>[0]) =>
+          shard.load([{ ...refFor('h'), need: 'meta', allElements: true }]) ??
           Promise.resolve(null),
       ];
-      for (const one of reads) {
+      for (const readOnce of reads) {
         for (const syncReadBudgetMs of [0, 3]) {
           const { state, hooks } = await openState({ store, syncReadBudgetMs });
-          await expect(one(state.shard(GROUP))).rejects.toMatchObject({ code: 'CORRUPT' });
+          await expect(readOnce(state.shard(GROUP))).rejects.toMatchObject({ code: 'CORRUPT' });
           expect(hooks.corrupt[0]?.group).toBe(GROUP);
-          expect(await read(state.shard(GROUP), 'h', ['b'])).toEqual({ b: 'value b' });
+          expect(await readCollection(state.shard(GROUP), 'h', ['b'])).toEqual({ b: 'value b' });
           await state.close();
         }
       }
@@ -283,7 +283,7 @@ describe('a stored element', () => {
   });
 
   it('that is lost is found by scrub and snapshot', async () => {
-    const store = await written();
+    const store = await populatedStore();
     let once = true;
     const first = (key: Buffer) => {
       const hit = once && isElement(key);

@@ -4,12 +4,12 @@ import { replicaId } from '../../../src/common/ids.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { KeyMetaCache, SLOT_BYTES } from '../../../src/storage/store/read/key-meta-cache.js';
 import type { KeyMeta, KeyRef, ShardState } from '../../../src/storage/store/types.js';
-import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
+import { del, descriptorAt, GROUP, get, openShard, openState, put, refFor } from './helpers.js';
 
 const SET_BYTES = 8 * SLOT_BYTES;
 
 const number53 = fc.maxSafeNat();
-const anyHeader: fc.Arbitrary<KeyMeta | null> = fc.option(
+const anyMeta: fc.Arbitrary<KeyMeta | null> = fc.option(
   fc.record({
     type: fc.nat(255),
     flags: fc.nat(255),
@@ -22,21 +22,21 @@ const anyHeader: fc.Arbitrary<KeyMeta | null> = fc.option(
     stats: fc.constant(null),
   }),
 ) as never;
-const anyPlace: fc.Arbitrary<KeyRef> = fc.record({
+const anyRef: fc.Arbitrary<KeyRef> = fc.record({
   bucket: fc.constantFrom(0, 1, 255),
   database: fc.constantFrom(0, 15),
   key: fc.constantFrom('', '\0', '\0\0', 'a', 'b', 'ab', 'ba', '\xff', 'a\xff', 'x'.repeat(99)),
 });
-const nameOf = (salt: number, { bucket, database, key }: KeyRef): string =>
+const modelKey = (salt: number, { bucket, database, key }: KeyRef): string =>
   `${salt}/${bucket}/${database}/${key}`;
 
 describe('KeyMetaCache', () => {
   it('returns what was put last, or nothing, and removes what it returns', () => {
     const step = fc.record({
       salt: fc.integer({ min: 1, max: 2 }),
-      place: anyPlace,
+      ref: anyRef,
       isPut: fc.boolean(),
-      header: anyHeader,
+      meta: anyMeta,
     });
     fc.assert(
       fc.property(
@@ -44,24 +44,24 @@ describe('KeyMetaCache', () => {
         fc.integer({ min: 0, max: 4 }),
         number53,
         (steps, sets, seed) => {
-          const table = new KeyMetaCache(sets * SET_BYTES, seed);
+          const cache = new KeyMetaCache(sets * SET_BYTES, seed);
           const model = new Map<string, KeyMeta | null>();
-          for (const { salt, place, isPut, header } of steps) {
-            const name = nameOf(salt, place);
+          for (const { salt, ref, isPut, meta } of steps) {
+            const name = modelKey(salt, ref);
             if (isPut) {
-              table.put(salt, place, header);
-              model.set(name, header);
+              cache.put(salt, ref, meta);
+              model.set(name, meta);
               if (sets > 0) {
-                expect(table.take(salt, place)).toEqual(header);
-                table.put(salt, place, header);
+                expect(cache.take(salt, ref)).toEqual(meta);
+                cache.put(salt, ref, meta);
               }
             } else {
-              const found = table.take(salt, place);
+              const found = cache.take(salt, ref);
               if (found !== undefined) expect(found).toEqual(model.get(name));
               model.delete(name);
-              expect(table.take(salt, place)).toBeUndefined();
+              expect(cache.take(salt, ref)).toBeUndefined();
             }
-            expect(table.size).toBeLessThanOrEqual(Math.min(model.size, sets * 8));
+            expect(cache.size).toBeLessThanOrEqual(Math.min(model.size, sets * 8));
           }
         },
       ),
@@ -69,38 +69,38 @@ describe('KeyMetaCache', () => {
   });
 
   it('evicts only from full sets and reaches nearly full occupancy', () => {
-    const table = new KeyMetaCache(1000 * SET_BYTES, 7);
-    const header: KeyMeta = { type: 1, flags: 0, size: 5, crc: 9, generation: 0 } as never;
-    const full = { ...header, revision: 3, created: 2, expiresAt: null } as KeyMeta;
-    for (let i = 0; i < 2000; i++) table.put(1, { bucket: 0, database: 0, key: `key${i}` }, full);
+    const cache = new KeyMetaCache(1000 * SET_BYTES, 7);
+    const meta: KeyMeta = { type: 1, flags: 0, size: 5, crc: 9, generation: 0 } as never;
+    const full = { ...meta, revision: 3, created: 2, expiresAt: null } as KeyMeta;
+    for (let i = 0; i < 2000; i++) cache.put(1, { bucket: 0, database: 0, key: `key${i}` }, full);
     // Two of eight slots taken on average: a set with nine keys is about one in five thousand.
-    expect(table.size).toBeGreaterThan(1990);
+    expect(cache.size).toBeGreaterThan(1990);
     for (let i = 2000; i < 30_000; i++) {
-      table.put(1, { bucket: 0, database: 0, key: `key${i}` }, full);
+      cache.put(1, { bucket: 0, database: 0, key: `key${i}` }, full);
     }
-    expect(table.size).toBeGreaterThan(7950);
-    expect(table.size).toBeLessThanOrEqual(8000);
+    expect(cache.size).toBeGreaterThan(7950);
+    expect(cache.size).toBeLessThanOrEqual(8000);
   });
 
   it('stores nothing if its budget is below one set', () => {
-    const table = new KeyMetaCache(SET_BYTES - 1, 7);
-    table.put(1, placeOf('a'), null);
-    expect(table.take(1, placeOf('a'))).toBeUndefined();
+    const cache = new KeyMetaCache(SET_BYTES - 1, 7);
+    cache.put(1, refFor('a'), null);
+    expect(cache.take(1, refFor('a'))).toBeUndefined();
   });
 });
 
 /** A cache of only a few sets, to force frequent evictions. */
 const TINY = { headerCacheBytes: 5 * SET_BYTES, syncReadBudgetMs: 1 };
 
-async function expectHeader(
+async function expectMeta(
   shard: ShardState,
   key: string,
   expected: { readonly size: number; readonly expiresAt: number | null } | null,
 ): Promise<void> {
-  await shard.load([{ ...placeOf(key), need: 'meta' }]);
-  const header = shard.meta(placeOf(key));
-  if (expected === null) expect(header).toBeNull();
-  else expect(header).toMatchObject(expected);
+  await shard.load([{ ...refFor(key), need: 'meta' }]);
+  const meta = shard.meta(refFor(key));
+  if (expected === null) expect(meta).toBeNull();
+  else expect(meta).toMatchObject(expected);
 }
 
 describe('cached key metadata', () => {
@@ -130,20 +130,21 @@ describe('cached key metadata', () => {
           } else if (kind === 'turn') {
             shard.advancePinEpoch();
           } else if (kind === 'readMeta') {
-            await expectHeader(shard, key, model.get(key) ?? null);
+            await expectMeta(shard, key, model.get(key) ?? null);
           } else {
             const value = await get(shard, key);
             expect(value?.length).toBe(model.get(key)?.size);
           }
         }
-        for (let i = 0; i <= 40; i++)
-          await expectHeader(shard, `k${i}`, model.get(`k${i}`) ?? null);
+        for (let i = 0; i <= 40; i++) await expectMeta(shard, `k${i}`, model.get(`k${i}`) ?? null);
         const bytes = [...model].reduce((sum, [key, { size }]) => sum + key.length + size, 0);
         expect(shard.counts()).toEqual({ keys: model.size, bytes });
         expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-        const due = await shard.findExpired(100 as never, 1000);
-        const dated = [...model].filter(([, { expiresAt }]) => expiresAt !== null);
-        expect(due.map(({ ref }) => ref.key).sort()).toEqual(dated.map(([key]) => key).sort());
+        const expired = await shard.findExpired(100 as never, 1000);
+        const expiring = [...model].filter(([, { expiresAt }]) => expiresAt !== null);
+        expect(expired.map(({ ref }) => ref.key).sort()).toEqual(
+          expiring.map(([key]) => key).sort(),
+        );
         await state.close();
       }),
       { numRuns: 60 },
@@ -172,13 +173,13 @@ describe('cached key metadata', () => {
     const { state } = await openState({ store, headerCacheBytes: 73 * SET_BYTES });
     const shard = state.shard(GROUP);
     for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'v');
-    await shard.load([{ ...placeOf('absent'), need: 'meta' }]);
+    await shard.load([{ ...refFor('absent'), need: 'meta' }]);
     expect(reads).toBe(101);
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await state.flush();
     for (let round = 0; round < 3; round++) {
       for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'w');
-      await expectHeader(shard, 'absent', null);
+      await expectMeta(shard, 'absent', null);
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       await state.flush();
     }
@@ -205,14 +206,14 @@ describe('cached key metadata', () => {
     const installed = await state.install(GROUP, await incoming.finish(outgoing.summary()));
     await outgoing.close();
     for (let i = 0; i < 60; i++) {
-      await expectHeader(installed, `k${i}`, i === 1 ? { size: 17, expiresAt: null } : null);
+      await expectMeta(installed, `k${i}`, i === 1 ? { size: 17, expiresAt: null } : null);
     }
 
     for (let i = 0; i < 4; i++) installed.advancePinEpoch();
     for (let i = 60; i < 90; i++) await get(installed, `k${i}`);
     state.drop(GROUP);
-    const anew = state.create(descriptorOf(state.allocatePrefix()));
-    for (let i = 0; i < 60; i++) await expectHeader(anew, `k${i}`, null);
+    const recreated = state.create(descriptorAt(state.allocatePrefix()));
+    for (let i = 0; i < 60; i++) await expectMeta(recreated, `k${i}`, null);
     await state.close();
     await source.state.close();
   });

@@ -29,7 +29,7 @@ import { descriptorWith } from '../../support/descriptor.js';
 export const GROUP = groupId(1);
 
 /** A descriptor with a single span under the given storage prefix. */
-export function descriptorOf(
+export function descriptorAt(
   storagePrefix: StoragePrefix,
   change: Partial<Descriptor> = {},
 ): Descriptor {
@@ -43,20 +43,20 @@ export function descriptorOf(
   });
 }
 
-export const placeOf = (key: string | Uint8Array, database = 0): KeyRef => {
+export const refFor = (key: string | Uint8Array, database = 0): KeyRef => {
   const bytes = typeof key === 'string' ? Buffer.from(key, 'latin1') : key;
   return { bucket: keyBucket(bytes), database, key: toByteKey(bytes) as ByteKey };
 };
 
-export const newHead = (
+export const newKeyRecord = (
   value: string | Uint8Array,
-  at: number,
+  atRevision: number,
   deadline?: number,
 ): NewKeyRecord => ({
   type: 1,
   flags: 0,
-  revision: at as Revision,
-  created: at as Revision,
+  revision: atRevision as Revision,
+  created: atRevision as Revision,
   expiresAt: deadline === undefined ? null : (deadline as EpochMs),
   generation: 0,
   value: typeof value === 'string' ? Buffer.from(value, 'latin1') : value,
@@ -65,7 +65,7 @@ export const newHead = (
 export interface RecordingHooks extends NodeStateHooks {
   readonly flushed: { group: GroupId; index: number }[];
   readonly fatal: unknown[];
-  readonly corrupt: { group: GroupId; what: string }[];
+  readonly corrupt: { group: GroupId; reason: string }[];
   drained: number;
 }
 
@@ -78,7 +78,7 @@ export function recordingHooks(): RecordingHooks {
     onFlushed: (groups) => hooks.flushed.push(...groups),
     onFatal: (error) => hooks.fatal.push(error),
     onDrained: () => hooks.drained++,
-    onCorrupt: (group, what) => hooks.corrupt.push({ group, what }),
+    onCorrupt: (group, reason) => hooks.corrupt.push({ group, reason }),
   };
   return hooks;
 }
@@ -101,7 +101,7 @@ export async function openState(options: Partial<NodeStateOptions> = {}) {
 /** A state with one empty shard of all buckets. */
 export async function openShard(options: Partial<NodeStateOptions> = {}) {
   const opened = await openState(options);
-  const shard = opened.state.create(descriptorOf(opened.state.allocatePrefix()));
+  const shard = opened.state.create(descriptorAt(opened.state.allocatePrefix()));
   return { ...opened, shard };
 }
 
@@ -112,10 +112,10 @@ export async function put(
   deadline?: number,
   database = 0,
 ): Promise<void> {
-  const place = placeOf(key, database);
-  await shard.load([{ ...place, need: 'meta' }]);
+  const ref = refFor(key, database);
+  await shard.load([{ ...ref, need: 'meta' }]);
   const next = shard.descriptor.revision + 1;
-  shard.putKey(place, newHead(value, next, deadline));
+  shard.putKey(ref, newKeyRecord(value, next, deadline));
   shard.update({
     revision: revision(next),
     applied: { index: logIndex(shard.descriptor.applied.index + 1), term: term(5) },
@@ -127,9 +127,9 @@ export async function del(
   key: string,
   next: number = shard.descriptor.revision + 1,
 ): Promise<void> {
-  const place = placeOf(key);
-  await shard.load([{ ...place, need: 'meta' }]);
-  shard.deleteKey(place, revision(next));
+  const ref = refFor(key);
+  await shard.load([{ ...ref, need: 'meta' }]);
+  shard.deleteKey(ref, revision(next));
   shard.update({
     revision: revision(next),
     applied: { index: logIndex(shard.descriptor.applied.index + 1), term: term(5) },
@@ -137,11 +137,11 @@ export async function del(
 }
 
 export async function get(shard: ShardState, key: string, database = 0): Promise<string | null> {
-  const place = placeOf(key, database);
-  await shard.load([{ ...place, need: 'value' }]);
-  const head = shard.keyRecord(place) as KeyRecord | null;
+  const ref = refFor(key, database);
+  await shard.load([{ ...ref, need: 'value' }]);
+  const keyRecord = shard.keyRecord(ref) as KeyRecord | null;
   shard.advancePinEpoch();
-  return head === null ? null : Buffer.from(head.value).toString('latin1');
+  return keyRecord === null ? null : Buffer.from(keyRecord.value).toString('latin1');
 }
 
 /** Scans one database in pages of `count` keys. */
@@ -156,7 +156,7 @@ export async function scanAll(
     database?: number;
   } = {},
 ): Promise<[string, string][]> {
-  const rows: [string, string][] = [];
+  const records: [string, string][] = [];
   let from = Buffer.from(options.from ?? '', 'latin1');
   let to = options.to === undefined ? null : Buffer.from(options.to, 'latin1');
   for (;;) {
@@ -172,9 +172,9 @@ export async function scanAll(
     });
     for (const { key, value } of page.items) {
       const text = value === null ? '' : Buffer.from(value).toString('latin1');
-      rows.push([Buffer.from(key).toString('latin1'), text]);
+      records.push([Buffer.from(key).toString('latin1'), text]);
     }
-    if (page.done) return rows;
+    if (page.done) return records;
     const last = Buffer.from(page.items.at(-1)?.key as Uint8Array);
     if (options.reverse) to = last;
     else from = Buffer.concat([last, Buffer.alloc(1)]);
@@ -185,7 +185,7 @@ export async function scanAll(
  * Wraps a store to simulate a crash: writes after `kill` never complete. `kill` waits for the
  * in-flight write, which would land before a restart.
  */
-export function mortal(store: OrderedStore): { store: OrderedStore; kill: () => Promise<void> } {
+export function killable(store: OrderedStore): { store: OrderedStore; kill: () => Promise<void> } {
   let dead = false;
   let writing: Promise<void> = Promise.resolve();
   return {
@@ -243,19 +243,19 @@ export async function damage(
 }
 
 /** Counts the stored records under each storage prefix. */
-export async function rowsBySpace(store: OrderedStore): Promise<Map<number, number>> {
-  const spaces = new Map<number, number>();
+export async function countByPrefix(store: OrderedStore): Promise<Map<number, number>> {
+  const counts = new Map<number, number>();
   const iterator = store.iterate({ gte: Buffer.from([0, 0, 0, 1]), lt: Buffer.alloc(8, 0xff) });
   for (;;) {
     const pairs = await iterator.next(1000);
     if (pairs.length === 0) break;
     for (const [key] of pairs) {
-      const space = Buffer.from(key).readUInt32BE(0);
-      spaces.set(space, (spaces.get(space) ?? 0) + 1);
+      const prefix = Buffer.from(key).readUInt32BE(0);
+      counts.set(prefix, (counts.get(prefix) ?? 0) + 1);
     }
   }
   await iterator.close();
-  return spaces;
+  return counts;
 }
 
 /** Wraps a store so that writes block until `open` is called. */
@@ -264,7 +264,7 @@ export function gated(store: OrderedStore): { store: OrderedStore; open: () => v
   const gate = new Promise<void>((resolve) => {
     open = resolve;
   });
-  const batchOf = (): ReturnType<OrderedStore['batch']> => {
+  const createBatch = (): ReturnType<OrderedStore['batch']> => {
     const batch = store.batch();
     return {
       put: (key, value) => batch.put(key, value),
@@ -276,5 +276,5 @@ export function gated(store: OrderedStore): { store: OrderedStore; open: () => v
       abandon: () => batch.abandon(),
     };
   };
-  return { store: { ...store, batch: batchOf }, open };
+  return { store: { ...store, batch: createBatch }, open };
 }

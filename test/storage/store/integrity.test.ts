@@ -19,9 +19,9 @@ import {
   get,
   openShard,
   openState,
-  placeOf,
   put,
   recordingHooks,
+  refFor,
   scanAll,
 } from './helpers.js';
 
@@ -29,10 +29,11 @@ const flip = (bit: number) => (value: Buffer) => {
   value[bit >> 3] = (value[bit >> 3] as number) ^ (1 << (bit & 7));
   return value;
 };
-const isHead = (key: Buffer): boolean => prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+const isKeyRecord = (key: Buffer): boolean =>
+  prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
 
 /** A store with three keys, flushed and closed. */
-async function written(): Promise<OrderedStore> {
+async function populatedStore(): Promise<OrderedStore> {
   const { state, shard, store } = await openShard();
   for (const key of ['a', 'b', 'c']) await put(shard, key, `value of ${key}`, 5000);
   shard.putRecord('s', 7, 'session', Buffer.from('reply'), true);
@@ -43,9 +44,9 @@ async function written(): Promise<OrderedStore> {
 
 describe('a flipped bit in a stored record', () => {
   it('is detected by the next read of the key', async () => {
-    const store = await written();
-    const { bucket } = placeOf('a');
-    const pick = (key: Buffer) => isHead(key) && bucketOfKey(key) === bucket;
+    const store = await populatedStore();
+    const { bucket } = refFor('a');
+    const pick = (key: Buffer) => isKeyRecord(key) && bucketOfKey(key) === bucket;
     for (let bit = 0; bit < 8 * 40; bit += 7) {
       await damage(store, pick, flip(bit));
       const { state, hooks } = await openState({ store });
@@ -59,8 +60,8 @@ describe('a flipped bit in a stored record', () => {
   });
 
   it('is detected by an asynchronous read', async () => {
-    const store = await written();
-    await damage(store, isHead, flip(100));
+    const store = await populatedStore();
+    await damage(store, isKeyRecord, flip(100));
     const { state } = await openState({ store, syncReadBudgetMs: 0 });
     await expect(get(state.shard(GROUP), 'a')).rejects.toMatchObject({ code: 'CORRUPT' });
     await state.close();
@@ -68,7 +69,7 @@ describe('a flipped bit in a stored record', () => {
 
   it('is found by the scrub in any table', async () => {
     for (const table of [TABLE_CODES.d, TABLE_CODES.x, TABLE_CODES.s]) {
-      const store = await written();
+      const store = await populatedStore();
       const pick = (key: Buffer) => prefixOfKey(key) > 0 && tableOfKey(key) === table;
       expect(await damage(store, pick, flip(3))).toBeGreaterThan(0);
       const { state, hooks } = await openState({ store });
@@ -80,7 +81,7 @@ describe('a flipped bit in a stored record', () => {
   });
 
   it('in the expiry index marks only that replica as corrupt', async () => {
-    const store = await written();
+    const store = await populatedStore();
     await damage(store, (key) => tableOfKey(key) === TABLE_CODES.x, flip(1));
     const { state } = await openState({ store });
     expect(state.damage).toBeNull();
@@ -90,7 +91,7 @@ describe('a flipped bit in a stored record', () => {
   });
 
   it('in a session record fails loading the sessions', async () => {
-    const store = await written();
+    const store = await populatedStore();
     await damage(store, (key) => tableOfKey(key) === TABLE_CODES.s, flip(9));
     const { state } = await openState({ store });
     const read = async () => {
@@ -101,11 +102,11 @@ describe('a flipped bit in a stored record', () => {
   });
 
   it('in a node-level record marks the entire store as damaged', async () => {
-    const clean = await openState({ store: await written() });
+    const clean = await openState({ store: await populatedStore() });
     expect(clean.state.lostBatch).toBe(false);
     await clean.state.close();
     for (const kind of 'bpnr') {
-      const store = await written();
+      const store = await populatedStore();
       const pick = (key: Buffer) => prefixOfKey(key) === 0 && key[4] === kind.charCodeAt(0);
       expect(await damage(store, pick, flip(12))).toBeGreaterThan(0);
       const { state } = await openState({ store });
@@ -119,7 +120,7 @@ describe('a flipped bit in a stored record', () => {
 describe('a lost record', () => {
   it('is detected by the scrubber in the key table and the expiry index', async () => {
     for (const table of [TABLE_CODES.d, TABLE_CODES.x]) {
-      const store = await written();
+      const store = await populatedStore();
       let first = true;
       const pick = (key: Buffer) => {
         const hit = first && prefixOfKey(key) > 0 && tableOfKey(key) === table;
@@ -141,16 +142,16 @@ describe('a lost record', () => {
     await put(shard, 'a', 'old');
     await state.flush();
     let old: Buffer | undefined;
-    await damage(store, isHead, (value) => {
+    await damage(store, isKeyRecord, (value) => {
       old = Buffer.from(value);
       return value;
     });
     await put(shard, 'a', 'new');
     await state.flush();
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-    await damage(store, isHead, () => old as Buffer);
+    await damage(store, isKeyRecord, () => old as Buffer);
     await expect(get(shard, 'a')).rejects.toMatchObject({ code: 'CORRUPT' });
-    expect(hooks.corrupt[0]?.what).toMatch(/stale record/);
+    expect(hooks.corrupt[0]?.reason).toMatch(/stale record/);
     await state.close();
   });
 });
@@ -204,7 +205,7 @@ describe('a batch that is lost', () => {
   });
 
   it('is reported when all sequence numbers are missing', async () => {
-    const store = await written();
+    const store = await populatedStore();
     await damage(
       store,
       (key) => prefixOfKey(key) === 0 && key[4] === 0x62,
@@ -264,10 +265,10 @@ describe('on LevelDB', () => {
 
   it('preserves records, counters, digest and applied index across a restart', async () => {
     const first = await openLevelStore(dir);
-    const one = await openShard({ store: first });
-    for (let i = 0; i < 500; i++) await put(one.shard, `key${i}`, `value${i}`, i + 1);
-    const before = { digest: one.shard.digest(), counts: one.shard.counts() };
-    await one.state.close();
+    const initial = await openShard({ store: first });
+    for (let i = 0; i < 500; i++) await put(initial.shard, `key${i}`, `value${i}`, i + 1);
+    const before = { digest: initial.shard.digest(), counts: initial.shard.counts() };
+    await initial.state.close();
     await first.close();
     const second = await openLevelStore(dir);
     const { state, hooks } = await openState({ store: second, syncReadBudgetMs: 0 });
@@ -306,8 +307,8 @@ describe('on LevelDB', () => {
       const bytes = await readFile(join(copy, log));
       bytes[at] = (bytes[at] as number) ^ 16;
       await writeFile(join(copy, log), bytes);
-      const rotten = await openLevelStore(copy);
-      const opened = await openState({ store: rotten });
+      const corrupted = await openLevelStore(copy);
+      const opened = await openState({ store: corrupted });
       if (opened.state.lostBatch) {
         lost++;
       } else if (opened.state.descriptors.size > 0) {
@@ -315,7 +316,7 @@ describe('on LevelDB', () => {
         expect(await scanAll(found)).toEqual(history.get(found.descriptor.applied.index));
       }
       await opened.state.close();
-      await rotten.close();
+      await corrupted.close();
     }
     expect(lost).toBeGreaterThan(3);
   });

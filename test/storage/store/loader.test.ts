@@ -7,15 +7,15 @@ import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { PrefetchRequest } from '../../../src/storage/store/types.js';
 import { command, session } from '../../kv/driver.js';
-import { change } from './collection-helpers.js';
-import { descriptorOf, openShard, openState, placeOf, put } from './helpers.js';
+import { updateCollection } from './collection-helpers.js';
+import { descriptorAt, openShard, openState, put, refFor } from './helpers.js';
 
 const NOW = 1_000_000 as EpochMs;
 const SIZE = 1000;
 const LARGE = Buffer.alloc(SIZE, 'x');
 const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
-const wantsOf = (keys: readonly string[], need: PrefetchRequest['need']): PrefetchRequest[] =>
-  keys.map((key) => ({ ...placeOf(key), need }));
+const requestsFor = (keys: readonly string[], need: PrefetchRequest['need']): PrefetchRequest[] =>
+  keys.map((key) => ({ ...refFor(key), need }));
 
 /** A store that records the number of keys in each `getMany` call. */
 async function counting() {
@@ -35,14 +35,14 @@ describe('a load', () => {
       for (const name of names) await put(shard, name, Buffer.alloc(SIZE, name));
       await state.flush();
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-      await shard.load(wantsOf(names, 'value'), 5 * SIZE);
-      const places = names.map((name) => placeOf(name));
-      expect(places.filter((place) => shard.keyRecord(place) !== undefined)).toHaveLength(5);
-      for (const place of places) {
-        expect(shard.meta(place)?.size).toBe(SIZE);
-        expect(shard.readValue(place)?.value).toEqual(Buffer.alloc(SIZE, place.key));
+      await shard.load(requestsFor(names, 'value'), 5 * SIZE);
+      const refs = names.map((name) => refFor(name));
+      expect(refs.filter((ref) => shard.keyRecord(ref) !== undefined)).toHaveLength(5);
+      for (const ref of refs) {
+        expect(shard.meta(ref)?.size).toBe(SIZE);
+        expect(shard.readValue(ref)?.value).toEqual(Buffer.alloc(SIZE, ref.key));
       }
-      expect(shard.readValue(placeOf('another'))).toBeUndefined();
+      expect(shard.readValue(refFor('another'))).toBeUndefined();
       await state.close();
     }
   });
@@ -50,24 +50,24 @@ describe('a load', () => {
   it('truncates elements that exceed the budget', async () => {
     for (const syncReadBudgetMs of [0, 1000]) {
       const { state, shard } = await openShard({ syncReadBudgetMs });
-      const rows = names.map((name) => [name, name.repeat(SIZE).slice(0, SIZE)] as const);
-      await change(shard, 'h', Object.fromEntries(rows));
+      const records = names.map((name) => [name, name.repeat(SIZE).slice(0, SIZE)] as const);
+      await updateCollection(shard, 'h', Object.fromEntries(records));
       await state.flush();
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-      const place = placeOf('h');
-      const want: PrefetchRequest = { ...place, need: 'value', elements: names };
-      await shard.load([want], 5 * SIZE + 100);
-      const generation = shard.meta(place)?.generation as number;
-      const there = () => names.filter((name) => shard.element(place, generation, name));
-      expect(there()).toHaveLength(5);
-      for (const [name, value] of rows) {
-        const start = Buffer.from(shard.element(place, generation, name, 'start') ?? []);
+      const ref = refFor('h');
+      const request: PrefetchRequest = { ...ref, need: 'value', elements: names };
+      await shard.load([request], 5 * SIZE + 100);
+      const generation = shard.meta(ref)?.generation as number;
+      const loadedNames = () => names.filter((name) => shard.element(ref, generation, name));
+      expect(loadedNames()).toHaveLength(5);
+      for (const [name, value] of records) {
+        const start = Buffer.from(shard.element(ref, generation, name, 'start') ?? []);
         expect(value.startsWith(start.toString()) && start.length >= 16).toBe(true);
       }
-      const last = rows.at(-1) as (typeof rows)[number];
-      expect(`${shard.readElement(place, generation, last[0])}`).toBe(last[1]);
-      await shard.load([want]);
-      expect(there()).toEqual(names);
+      const last = records.at(-1) as (typeof records)[number];
+      expect(`${shard.readElement(ref, generation, last[0])}`).toBe(last[1]);
+      await shard.load([request]);
+      expect(loadedNames()).toEqual(names);
       await state.close();
     }
   });
@@ -79,15 +79,15 @@ describe('a load', () => {
       systemClock.defer(run);
     };
     const { state, shard } = await openShard({ clock: { ...systemClock, defer } });
-    const wants = wantsOf(
+    const requests = requestsFor(
       Array.from({ length: 10_000 }, (_, i) => `k${i}`),
       'value',
     );
-    await shard.load(wants);
+    await shard.load(requests);
     turns = 0;
-    expect(shard.load(wants.slice(0, 4_000))).toBeUndefined();
+    expect(shard.load(requests.slice(0, 4_000))).toBeUndefined();
     expect(turns).toBe(0);
-    await shard.load(wants);
+    await shard.load(requests);
     expect(turns).toBeGreaterThanOrEqual(10);
     await state.close();
   });
@@ -105,7 +105,7 @@ describe('a load', () => {
       await state.flush();
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
       slices.length = 0;
-      await shard.load(wantsOf(keys, 'meta'));
+      await shard.load(requestsFor(keys, 'meta'));
       expect(slices).toEqual(expected);
       await state.close();
     }
@@ -119,21 +119,21 @@ describe('a load', () => {
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     slices.length = 0;
     const keys = ['old', ...Array.from({ length: 3000 }, (_, i) => `new${i}`)];
-    await shard.load(wantsOf(keys, 'value'));
-    expect(slices.reduce((sum, rows) => sum + rows, 0)).toBeLessThan(10);
-    expect(keys.every((key) => shard.keyRecord(placeOf(key)) !== undefined)).toBe(true);
+    await shard.load(requestsFor(keys, 'value'));
+    expect(slices.reduce((sum, records) => sum + records, 0)).toBeLessThan(10);
+    expect(keys.every((key) => shard.keyRecord(refFor(key)) !== undefined)).toBe(true);
     await state.close();
   });
 });
 
 it('applies an entry identically regardless of the prefetch budget', async () => {
   const results = [];
-  for (const room of [0, 3 * SIZE, Infinity]) {
+  for (const maxValueBytes of [0, 3 * SIZE, Infinity]) {
     const { state } = await openState();
     const applied = { index: 0 as LogIndex, term: 0 as Term };
-    const shard = state.create(descriptorOf(state.allocatePrefix(), { applied }));
+    const shard = state.create(descriptorAt(state.allocatePrefix(), { applied }));
     const load = shard.load.bind(shard);
-    shard.load = (wants) => load(wants, room);
+    shard.load = (requests) => load(requests, maxValueBytes);
     const machine = await createStateMachine({ state: shard });
     const replies = [];
     let sequence = 0;

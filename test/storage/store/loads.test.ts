@@ -10,15 +10,15 @@ import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore, StoreIterator } from '../../../src/storage/engine/ordered-store.js';
 import { ReadValidator } from '../../../src/storage/store/read/read-validator.js';
 import type { PrefetchRequest, ShardState } from '../../../src/storage/store/types.js';
-import { applied, COLLECTION, change } from './collection-helpers.js';
-import { descriptorOf, GROUP, newHead, openState, placeOf, put } from './helpers.js';
+import { advanceApplied, COLLECTION, updateCollection } from './collection-helpers.js';
+import { descriptorAt, GROUP, newKeyRecord, openState, put, refFor } from './helpers.js';
 
-const turn = () => new Promise((next) => setImmediate(next));
+const nextIteration = () => new Promise((next) => setImmediate(next));
 
 /** Performs each read immediately, but withholds its result until `wait` resolves. */
-function slow(inner: OrderedStore, wait: () => Promise<void>): OrderedStore {
-  const late = async <T>(answer: Promise<T>): Promise<T> => {
-    const [found] = await Promise.all([answer, wait()]);
+function withReadDelay(inner: OrderedStore, wait: () => Promise<void>): OrderedStore {
+  const late = async <T>(result: Promise<T>): Promise<T> => {
+    const [found] = await Promise.all([result, wait()]);
     return found;
   };
   const delayed = (iterator: StoreIterator): StoreIterator =>
@@ -47,7 +47,7 @@ const KEYS = [...STRINGS, ...HASHES];
 const FIELDS = ['f', 'g', 'h'];
 /** Padding that forces the fields to be read in several slices. */
 const ABSENT = Array.from({ length: 998 }, (_, i) => `absent${i}`);
-const CUT = [...KEYS].map((key) => placeOf(key).bucket).sort((a, b) => a - b)[2] as number;
+const SPLIT_BUCKET = [...KEYS].map((key) => refFor(key).bucket).sort((a, b) => a - b)[2] as number;
 
 type Fields = Readonly<Record<string, string>>;
 
@@ -79,56 +79,57 @@ const step = fc.oneof(
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-class World {
+class Harness {
   readonly node: Awaited<ReturnType<typeof openState>>['state'];
   /** The applied state. A key's own value is stored under the empty name. */
   readonly model = new Map<string, Fields>();
   readonly loads: Promise<void>[] = [];
   checked = 0;
   /** Set during apply, so that many writes overtake the delayed reads. */
-  hurries = false;
+  skipDelays = false;
   private writes = 0;
   private children = 1;
 
-  constructor(node: World['node']) {
+  constructor(node: Harness['node']) {
     this.node = node;
   }
 
-  static async open(waits: readonly number[]): Promise<World> {
+  static async open(waits: readonly number[]): Promise<Harness> {
     let reads = 0;
-    let world: World | null = null;
+    let harness: Harness | null = null;
     const wait = async (): Promise<void> => {
-      if (world?.hurries) return;
-      for (let left = waits[reads++ % waits.length] as number; left > 0; left--) await turn();
+      if (harness?.skipDelays) return;
+      for (let left = waits[reads++ % waits.length] as number; left > 0; left--)
+        await nextIteration();
     };
-    const store = slow(await openMemoryStore(), wait);
+    const store = withReadDelay(await openMemoryStore(), wait);
     const { state } = await openState({ store, syncReadBudgetMs: 0, headerCacheBytes: 4_000 });
-    state.create(descriptorOf(state.allocatePrefix()));
-    world = new World(state);
-    return world;
+    state.create(descriptorAt(state.allocatePrefix()));
+    harness = new Harness(state);
+    return harness;
   }
 
   get shards(): ShardState[] {
     return [...this.node.descriptors.keys()].map((group) => this.node.shard(group));
   }
 
-  async run(one: Step): Promise<void> {
-    switch (one.kind) {
+  async run(action: Step): Promise<void> {
+    switch (action.kind) {
       case 'write':
-        return this.write(one.key, one.fields, one.gone);
+        return this.write(action.key, action.fields, action.gone);
       case 'delete':
-        return this.write(one.key, null);
+        return this.write(action.key, null);
       case 'load':
-        for (const shard of this.shards) this.loads.push(this.load(shard, one.of));
-        for (let left = one.turns; left > 0; left--) await turn();
+        for (const shard of this.shards) this.loads.push(this.load(shard, action.of));
+        for (let left = action.turns; left > 0; left--) await nextIteration();
         return;
       case 'flush':
         void this.node.flush();
-        return turn().then(() => undefined);
+        return nextIteration().then(() => undefined);
       case 'awaitFlush':
-        return this.settle();
+        return this.flushAndEvict();
       case 'wipe':
-        for (const shard of this.shards.slice(0, 1)) this.wipe(shard);
+        for (const shard of this.shards.slice(0, 1)) this.clearDatabase(shard);
         return;
       case 'split':
         return this.split();
@@ -137,16 +138,16 @@ class World {
     }
   }
 
-  private async settle(): Promise<void> {
+  private async flushAndEvict(): Promise<void> {
     await this.node.flush();
     for (let i = 0; i < 3; i++) {
       for (const shard of this.shards) shard.advancePinEpoch();
-      await turn();
+      await nextIteration();
     }
   }
 
   private ownerOf(key: string): ShardState {
-    const { bucket } = placeOf(key);
+    const { bucket } = refFor(key);
     const owns = ({ descriptor: { range } }: ShardState) =>
       range.first <= bucket && bucket <= range.last;
     return this.shards.find(owns) as ShardState;
@@ -154,71 +155,73 @@ class World {
 
   /** Deletes the key if `names` is null. Otherwise puts the fields, or deletes them if `gone`. */
   private async write(key: string, names: readonly string[] | null, gone = false): Promise<void> {
-    const place = placeOf(key);
+    const ref = refFor(key);
     const shard = this.ownerOf(key);
     const isHash = HASHES.includes(key);
-    this.hurries = true;
-    await shard.load([{ ...place, need: 'meta', elements: isHash ? (names ?? []) : [] }]);
-    this.hurries = false;
+    this.skipDelays = true;
+    await shard.load([{ ...ref, need: 'meta', elements: isHash ? (names ?? []) : [] }]);
+    this.skipDelays = false;
     // No await from here on, so the shard and the model change atomically.
     const next = (shard.descriptor.revision + 1) as Revision;
-    const old = shard.meta(place) ?? null;
+    const old = shard.meta(ref) ?? null;
     const value = `${++this.writes}`;
     if (names === null) {
-      shard.deleteKey(place, next);
+      shard.deleteKey(ref, next);
       this.model.delete(key);
     } else if (!isHash) {
-      shard.putKey(place, newHead(value, next));
+      shard.putKey(ref, newKeyRecord(value, next));
       this.model.set(key, { '': value });
     } else {
       const generation = old?.generation ?? next;
       const fields: Record<string, string> = { ...this.model.get(key), '': value };
       for (const name of names) {
-        if (!gone) shard.putElement(place, generation, name, Buffer.from(value));
-        else if (old !== null) shard.deleteElement(place, generation, name);
+        if (!gone) shard.putElement(ref, generation, name, Buffer.from(value));
+        else if (old !== null) shard.deleteElement(ref, generation, name);
         if (gone) delete fields[name];
         else fields[name] = value;
       }
-      shard.putKey(place, { ...newHead(value, next), type: COLLECTION, generation });
+      shard.putKey(ref, { ...newKeyRecord(value, next), type: COLLECTION, generation });
       this.model.set(key, fields);
     }
-    applied(shard, next);
+    advanceApplied(shard, next);
   }
 
-  private wipe(shard: ShardState): void {
+  private clearDatabase(shard: ShardState): void {
     const next = shard.descriptor.revision + 1;
     shard.clearDatabase(0, next as Revision);
-    applied(shard, next);
+    advanceApplied(shard, next);
     for (const key of KEYS) if (this.ownerOf(key) === shard) this.model.delete(key);
   }
 
   private async load(shard: ShardState, of: string): Promise<void> {
-    const wants = KEYS.filter((key) => this.ownerOf(key) === shard).map((key): PrefetchRequest => {
-      const want = { ...placeOf(key), need: 'value' as const };
-      if (of === 'keys' || STRINGS.includes(key)) return want;
-      if (of === 'whole') return { ...want, allElements: true };
-      return { ...want, elements: of === 'fields' ? FIELDS : [...ABSENT, ...FIELDS] };
-    });
+    const requests = KEYS.filter((key) => this.ownerOf(key) === shard).map(
+      (key): PrefetchRequest => {
+        const request = { ...refFor(key), need: 'value' as const };
+        if (of === 'keys' || STRINGS.includes(key)) return request;
+        if (of === 'whole') return { ...request, allElements: true };
+        return { ...request, elements: of === 'fields' ? FIELDS : [...ABSENT, ...FIELDS] };
+      },
+    );
     try {
-      await shard.load(wants);
+      await shard.load(requests);
     } catch (error) {
       // The shard was merged away during the load.
       expect(error).toMatchObject({ code: 'NOT_READY' });
       return;
     }
-    for (const want of wants) this.compare(shard, want);
+    for (const request of requests) this.compare(shard, request);
   }
 
-  private compare(shard: ShardState, want: PrefetchRequest): void {
+  private compare(shard: ShardState, request: PrefetchRequest): void {
     // The bucket may have moved to another shard.
-    if (this.ownerOf(want.key) !== shard) return;
-    const head = shard.keyRecord(want);
-    const applied = this.model.get(want.key);
-    expect(head && Buffer.from(head.value).toString()).toBe(applied?.[''] ?? null);
+    if (this.ownerOf(request.key) !== shard) return;
+    const keyRecord = shard.keyRecord(request);
+    const applied = this.model.get(request.key);
+    expect(keyRecord && Buffer.from(keyRecord.value).toString()).toBe(applied?.[''] ?? null);
     this.checked++;
-    if (!head || head.generation === 0) return;
-    for (const name of want.allElements || want.elements ? FIELDS : []) {
-      const value = shard.element(want, head.generation, name);
+    if (!keyRecord || keyRecord.generation === 0) return;
+    for (const name of request.allElements || request.elements ? FIELDS : []) {
+      const value = shard.element(request, keyRecord.generation, name);
       expect(value && Buffer.from(value).toString()).toBe(applied?.[name] ?? null);
     }
   }
@@ -227,8 +230,8 @@ class World {
     if (this.shards.length > 1) return;
     const parent = this.node.shard(GROUP);
     const child = groupId(++this.children);
-    const order = createSplitRequest(parent.descriptor, CUT, child);
-    const plan = order && planSplit(parent.descriptor, order);
+    const splitRequest = createSplitRequest(parent.descriptor, SPLIT_BUCKET, child);
+    const plan = splitRequest && planSplit(parent.descriptor, splitRequest);
     if (!plan) throw new Error('no such split');
     this.node.expectSplitChild(child);
     const { clusterTime, sessionHorizon, revision: last } = parent.descriptor;
@@ -252,17 +255,18 @@ describe('a load that waits for the store', () => {
     let checked = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), waits, async (steps, turns) => {
-        const world = await World.open(turns);
-        for (const key of KEYS) await world.run({ kind: 'write', key, fields: ['f'], gone: false });
-        await world.run({ kind: 'awaitFlush' });
-        for (const one of steps) await world.run(one);
-        await Promise.all(world.loads);
-        await world.node.flush();
-        for (const group of world.node.descriptors.keys()) {
-          expect((await world.node.scrub(group, { bytesPerSecond: 1e9 })).problem).toBeNull();
+        const harness = await Harness.open(turns);
+        for (const key of KEYS)
+          await harness.run({ kind: 'write', key, fields: ['f'], gone: false });
+        await harness.run({ kind: 'awaitFlush' });
+        for (const action of steps) await harness.run(action);
+        await Promise.all(harness.loads);
+        await harness.node.flush();
+        for (const group of harness.node.descriptors.keys()) {
+          expect((await harness.node.scrub(group, { bytesPerSecond: 1e9 })).problem).toBeNull();
         }
-        await world.node.close();
-        checked += world.checked;
+        await harness.node.close();
+        checked += harness.checked;
       }),
       { numRuns: 200 },
     );
@@ -272,32 +276,32 @@ describe('a load that waits for the store', () => {
   it.each([{ elements: ['g'] }, { allElements: true }])(
     'does not overwrite a concurrent write that was flushed and evicted: %o',
     async (wanted) => {
-      let answer = (): void => undefined;
+      let resumeRead = (): void => undefined;
       let held: Promise<void> | null = null;
-      const store = slow(await openMemoryStore(), async () => {
+      const store = withReadDelay(await openMemoryStore(), async () => {
         const mine = held;
         held = null;
         await mine;
       });
       const { state } = await openState({ store, syncReadBudgetMs: 0 });
-      const shard = state.create(descriptorOf(state.allocatePrefix()));
-      await change(shard, 'c', { f: 'old' });
+      const shard = state.create(descriptorAt(state.allocatePrefix()));
+      await updateCollection(shard, 'c', { f: 'old' });
       await state.flush();
       for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-      const place = placeOf('c');
-      await shard.load([{ ...place, need: 'meta' }]);
+      const ref = refFor('c');
+      await shard.load([{ ...ref, need: 'meta' }]);
       held = new Promise((resolve) => {
-        answer = resolve;
+        resumeRead = resolve;
       });
-      const waiting = shard.load([{ ...place, need: 'meta', ...wanted }]);
+      const waiting = shard.load([{ ...ref, need: 'meta', ...wanted }]);
       // Once the collection is fully cached, the absence of g needs no cached element or pin.
-      await shard.load([{ ...place, need: 'meta', allElements: true }]);
-      await change(shard, 'c', { g: 'new' });
+      await shard.load([{ ...ref, need: 'meta', allElements: true }]);
+      await updateCollection(shard, 'c', { g: 'new' });
       await state.flush();
-      answer();
+      resumeRead();
       await waiting;
-      const { generation } = shard.meta(place) as NonNullable<ReturnType<typeof shard.meta>>;
-      expect(Buffer.from(shard.element(place, generation, 'g') ?? []).toString()).toBe('new');
+      const { generation } = shard.meta(ref) as NonNullable<ReturnType<typeof shard.meta>>;
+      expect(Buffer.from(shard.element(ref, generation, 'g') ?? []).toString()).toBe('new');
       await state.close();
     },
   );
@@ -318,31 +322,31 @@ describe('ReadValidator', () => {
 
 describe('a long load', () => {
   const NAMES = Array.from({ length: 3_000 }, (_, i) => `n${i}`);
-  const want = (key: string): PrefetchRequest => ({ ...placeOf(key), need: 'value' });
-  const wants = {
-    keys: NAMES.map(want),
-    fields: [{ ...want('hash'), elements: NAMES }],
-    whole: [{ ...want('hash'), allElements: true }],
+  const request = (key: string): PrefetchRequest => ({ ...refFor(key), need: 'value' });
+  const requests = {
+    keys: NAMES.map(request),
+    fields: [{ ...request('hash'), elements: NAMES }],
+    whole: [{ ...request('hash'), allElements: true }],
   };
 
   /** Opens two shards with cold caches. Every store read runs `duringRead` and a flush. */
-  async function busy(meanwhile: (mine: ShardState, other: ShardState) => void) {
+  async function openBusyNode(duringRead: (mine: ShardState, other: ShardState) => void) {
     let reads = 0;
     let during = async (): Promise<void> => undefined;
-    const store = slow(await openMemoryStore(), async () => {
+    const store = withReadDelay(await openMemoryStore(), async () => {
       if (++reads > 50) throw new Error('the load does not end');
       await during();
     });
     const { state } = await openState({ store, syncReadBudgetMs: 0, headerCacheBytes: 0 });
-    const mine = state.create(descriptorOf(state.allocatePrefix()));
+    const mine = state.create(descriptorAt(state.allocatePrefix()));
     const space = state.allocatePrefix();
-    const other = state.create(descriptorOf(space, { shard: groupId(2) }));
+    const other = state.create(descriptorAt(space, { shard: groupId(2) }));
     for (const name of NAMES) await put(mine, name, name);
-    await change(mine, 'hash', Object.fromEntries(NAMES.map((name) => [name, name])));
+    await updateCollection(mine, 'hash', Object.fromEntries(NAMES.map((name) => [name, name])));
     await state.flush();
     for (let i = 0; i < 4; i++) mine.advancePinEpoch();
     during = async () => {
-      meanwhile(mine, other);
+      duringRead(mine, other);
       await state.flush();
     };
     reads = 0;
@@ -351,9 +355,9 @@ describe('a long load', () => {
 
   it.each(['keys', 'fields', 'whole'] as const)(
     'of %s finishes while other shards flush',
-    async (what) => {
-      const { state, mine, reads } = await busy((_, other) => other.update({}));
-      await mine.load(wants[what]);
+    async (kind) => {
+      const { state, mine, reads } = await openBusyNode((_, other) => other.update({}));
+      await mine.load(requests[kind]);
       expect(reads()).toBeLessThan(10);
       await state.close();
     },
@@ -361,13 +365,13 @@ describe('a long load', () => {
 
   it.each(['keys', 'fields', 'whole'] as const)(
     'of %s keeps its progress across flushes and pin epochs',
-    async (what) => {
+    async (kind) => {
       let times = 0;
-      const { state, mine, reads } = await busy((own) => {
+      const { state, mine, reads } = await openBusyNode((own) => {
         for (let i = 0; i < 3; i++) own.advancePinEpoch();
         if (times++ % 2 === 0) own.update({});
       });
-      await mine.load(wants[what]);
+      await mine.load(requests[kind]);
       expect(reads()).toBeLessThan(15);
       for (let i = 0; i < 20; i++) mine.advancePinEpoch();
       expect(state.stats().recordsInMemory).toBe(0);

@@ -10,18 +10,18 @@ import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js'
 import { SLOT_BYTES } from '../../../src/storage/store/read/key-meta-cache.js';
 import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
 import {
+  countByPrefix,
   del,
-  descriptorOf,
+  descriptorAt,
   GROUP,
   gated,
   get,
-  mortal,
-  newHead,
+  killable,
+  newKeyRecord,
   openShard,
   openState,
-  placeOf,
   put,
-  rowsBySpace,
+  refFor,
   scanAll,
 } from './helpers.js';
 
@@ -48,15 +48,15 @@ describe('overlay', () => {
     shard.advancePinEpoch();
     shard.advancePinEpoch();
     shard.advancePinEpoch();
-    expect(shard.meta(placeOf('a'))).toMatchObject({ size: 3, revision: 1 });
-    expect(shard.keyRecord(placeOf('a'))).toBeUndefined();
+    expect(shard.meta(refFor('a'))).toMatchObject({ size: 3, revision: 1 });
+    expect(shard.keyRecord(refFor('a'))).toBeUndefined();
     expect(await get(shard, 'a')).toBe('one');
     await state.close();
   });
 
   it('requires key metadata to be loaded before a write', async () => {
     const { state, shard } = await openShard();
-    expect(() => shard.putKey(placeOf('new'), newHead('v', 1))).toThrow(/prefetched metadata/);
+    expect(() => shard.putKey(refFor('new'), newKeyRecord('v', 1))).toThrow(/prefetched metadata/);
     await state.close();
   });
 
@@ -66,31 +66,31 @@ describe('overlay', () => {
     await state.flush();
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
     await put(shard, 'dirty', 'v');
-    await shard.load([{ ...placeOf('pinned'), need: 'meta' }]);
+    await shard.load([{ ...refFor('pinned'), need: 'meta' }]);
     for (let i = 50; i < 100; i++) await get(shard, `k${i}`);
     expect(state.stats().recordsInMemory).toBeLessThan(20);
     expect(state.stats().metaCacheEntries).toBeLessThanOrEqual(4000 / SLOT_BYTES);
-    const known = Array.from({ length: 100 }, (_, i) => shard.meta(placeOf(`k${i}`)));
-    const forgotten = known.filter((header) => header === undefined);
+    const known = Array.from({ length: 100 }, (_, i) => shard.meta(refFor(`k${i}`)));
+    const forgotten = known.filter((meta) => meta === undefined);
     expect(forgotten.length).toBeGreaterThan(30);
     expect(forgotten.length).toBeLessThan(90);
-    expect(shard.meta(placeOf('dirty'))).toMatchObject({ size: 1 });
-    expect(shard.meta(placeOf('pinned'))).toBeNull();
+    expect(shard.meta(refFor('dirty'))).toMatchObject({ size: 1 });
+    expect(shard.meta(refFor('pinned'))).toBeNull();
     await state.close();
   });
 
   it('writes nothing for a record that is put and deleted before a flush', async () => {
     const { state, shard, store } = await openShard();
     await state.flush();
-    const rows = async () => [...(await rowsBySpace(store)).values()];
+    const records = async () => [...(await countByPrefix(store)).values()];
     shard.putRecord('s', 3, 'gone', Buffer.from('x'), true);
     shard.putRecord('s', 3, 'stays', Buffer.from('y'), true);
     shard.deleteRecord('s', 3, 'gone');
     await state.flush();
-    expect(await rows()).toEqual([1]);
+    expect(await records()).toEqual([1]);
     shard.deleteRecord('s', 3, 'stays');
     await state.flush();
-    expect(await rows()).toEqual([]);
+    expect(await records()).toEqual([]);
     await state.close();
   });
 
@@ -117,15 +117,15 @@ describe('overlay', () => {
 
   it('runs beforeSeal hooks and flushes their writes', async () => {
     const { state, shard } = await openShard();
-    let asked = 0;
+    let calls = 0;
     shard.beforeSeal(() => {
-      asked++;
-      shard.putRecord('s', 1, `record${asked}`, Buffer.from('r'), false);
+      calls++;
+      shard.putRecord('s', 1, `record${calls}`, Buffer.from('r'), false);
     });
     await put(shard, 'a', '1');
     await state.flush();
     await state.flush();
-    expect(asked).toBe(1);
+    expect(calls).toBe(1);
     const keys: string[] = [];
     for await (const { key } of shard.records('s')) keys.push(key);
     expect(keys).toEqual(['record1']);
@@ -212,25 +212,25 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 type Model = Map<string, { value: string; deadline: number | undefined }>;
 
 /** One run of the process, from start to crash. */
-class Life {
+class RunningNode {
   readonly kill: () => void;
   readonly state: NodeState & Awaited<ReturnType<typeof openState>>['state'];
   readonly shard: ShardState;
-  constructor(kill: () => void, state: Life['state'], shard: ShardState) {
+  constructor(kill: () => void, state: RunningNode['state'], shard: ShardState) {
     this.kill = kill;
     this.state = state;
     this.shard = shard;
   }
 }
 
-async function born(base: OrderedStore, syncReadBudgetMs: number): Promise<Life> {
-  const { store, kill } = mortal(base);
+async function startNode(base: OrderedStore, syncReadBudgetMs: number): Promise<RunningNode> {
+  const { store, kill } = killable(base);
   const { state } = await openState({ store, headerCacheBytes: 1500, syncReadBudgetMs });
   expect(state.damage).toBeNull();
   const shard = state.descriptors.has(GROUP)
     ? state.shard(GROUP)
-    : state.create(descriptorOf(state.allocatePrefix()));
-  return new Life(kill, state, shard);
+    : state.create(descriptorAt(state.allocatePrefix()));
+  return new RunningNode(kill, state, shard);
 }
 
 async function expectEqual(shard: ShardState, model: Model): Promise<void> {
@@ -240,11 +240,11 @@ async function expectEqual(shard: ShardState, model: Model): Promise<void> {
   );
   const bytes = sorted.reduce((sum, [key, { value }]) => sum + key.length + value.length, 0);
   expect(shard.counts()).toEqual({ keys: model.size, bytes });
-  const due = await shard.findExpired(100 as never, 1000);
+  const expired = await shard.findExpired(100 as never, 1000);
   const expected = sorted.flatMap(([key, { deadline }]) =>
     deadline === undefined ? [] : [`${deadline} ${key}`],
   );
-  expect(due.map(({ ref, expiresAt }) => `${expiresAt} ${ref.key}`).sort()).toEqual(
+  expect(expired.map(({ ref, expiresAt }) => `${expiresAt} ${ref.key}`).sort()).toEqual(
     expected.sort(),
   );
 }
@@ -254,47 +254,47 @@ describe('overlay, flush and crash against a model', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 60 }), fc.nat(1), async (steps, budget) => {
         const base = await openMemoryStore();
-        let life = await born(base, budget);
+        let instance = await startNode(base, budget);
         const history = new Map<number, Model>([[10, new Map()]]);
         let model: Model = new Map();
-        let settled = 10;
-        for (const at of steps) {
-          const { shard, state } = life;
-          if (at.kind === 'put' || at.kind === 'del') {
-            const key = `k${at.key}`;
+        let durableIndex = 10;
+        for (const action of steps) {
+          const { shard, state } = instance;
+          if (action.kind === 'put' || action.kind === 'del') {
+            const key = `k${action.key}`;
             model = new Map(model);
-            if (at.kind === 'put') {
-              await put(shard, key, at.value, at.deadline);
-              model.set(key, { value: at.value, deadline: at.deadline });
+            if (action.kind === 'put') {
+              await put(shard, key, action.value, action.deadline);
+              model.set(key, { value: action.value, deadline: action.deadline });
             } else {
               await del(shard, key);
               model.delete(key);
             }
             history.set(shard.descriptor.applied.index, model);
-          } else if (at.kind === 'flush') {
+          } else if (action.kind === 'flush') {
             void state.flush();
-          } else if (at.kind === 'turn') {
+          } else if (action.kind === 'turn') {
             await new Promise((resolve) => setImmediate(resolve));
             shard.advancePinEpoch();
-          } else if (at.kind === 'awaitFlush') {
+          } else if (action.kind === 'awaitFlush') {
             await state.flush();
-            settled = shard.descriptor.applied.index;
+            durableIndex = shard.descriptor.applied.index;
           } else {
-            settled = Math.max(settled, state.flushed(GROUP).index);
-            await life.kill();
-            life = await born(base, budget);
-            const { index } = life.shard.descriptor.applied;
-            expect(index).toBeGreaterThanOrEqual(settled);
+            durableIndex = Math.max(durableIndex, state.flushed(GROUP).index);
+            await instance.kill();
+            instance = await startNode(base, budget);
+            const { index } = instance.shard.descriptor.applied;
+            expect(index).toBeGreaterThanOrEqual(durableIndex);
             model = history.get(index) as Model;
-            await expectEqual(life.shard, model);
+            await expectEqual(instance.shard, model);
           }
         }
-        await expectEqual(life.shard, model);
-        await life.state.flush();
-        await expectEqual(life.shard, model);
-        const scrub = await life.state.scrub(GROUP, { bytesPerSecond: 1e9 });
+        await expectEqual(instance.shard, model);
+        await instance.state.flush();
+        await expectEqual(instance.shard, model);
+        const scrub = await instance.state.scrub(GROUP, { bytesPerSecond: 1e9 });
         expect(scrub.problem).toBeNull();
-        await life.state.close();
+        await instance.state.close();
         await base.close();
       }),
       { numRuns: 100 },
@@ -304,23 +304,24 @@ describe('overlay, flush and crash against a model', () => {
   it('produces the same digest regardless of flush timing', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
-        const one = await openShard();
-        const two = await openShard();
-        for (const at of steps) {
-          for (const { shard } of [one, two]) {
-            if (at.kind === 'put') await put(shard, `k${at.key}`, at.value, at.deadline);
-            if (at.kind === 'del') await del(shard, `k${at.key}`);
+        const first = await openShard();
+        const second = await openShard();
+        for (const action of steps) {
+          for (const { shard } of [first, second]) {
+            if (action.kind === 'put')
+              await put(shard, `k${action.key}`, action.value, action.deadline);
+            if (action.kind === 'del') await del(shard, `k${action.key}`);
           }
-          if (at.kind === 'flush') await one.state.flush();
-          expect(one.shard.digest()).toBe(two.shard.digest());
+          if (action.kind === 'flush') await first.state.flush();
+          expect(first.shard.digest()).toBe(second.shard.digest());
         }
-        two.shard.update({
+        second.shard.update({
           revision: revision(99),
           applied: { index: logIndex(99), term: term(9) },
         });
-        expect(one.shard.digest()).not.toBe(two.shard.digest());
-        await one.state.close();
-        await two.state.close();
+        expect(first.shard.digest()).not.toBe(second.shard.digest());
+        await first.state.close();
+        await second.state.close();
       }),
       { numRuns: 40 },
     );

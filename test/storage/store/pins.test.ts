@@ -1,17 +1,17 @@
 import { expect, it } from 'vitest';
 import { systemClock } from '../../../src/common/clock.js';
-import { openShard, placeOf } from './helpers.js';
+import { openShard, refFor } from './helpers.js';
 
 it('releases many expired pins over several event-loop iterations', async () => {
   const turns: (() => void)[] = [];
   const clock = { ...systemClock, defer: (run: () => void) => void turns.push(run) };
   const { state, shard } = await openShard({ clock, headerCacheBytes: 0 });
-  const wants = Array.from({ length: 900 }, (_, i) => ({
-    ...placeOf(`k${i}`),
+  const requests = Array.from({ length: 900 }, (_, i) => ({
+    ...refFor(`k${i}`),
     need: 'value' as const,
   }));
   for (let part = 0; part < 100; part++) {
-    await shard.load(wants.map((want) => ({ ...want, database: part })));
+    await shard.load(requests.map((request) => ({ ...request, database: part })));
   }
   const left = () => state.stats().recordsInMemory;
   expect(left()).toBe(90_000);

@@ -13,15 +13,15 @@ import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js'
 import { TABLE_CODES } from '../../../src/storage/store/encoding/keys.js';
 import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
 import { createModelDisk, type ModelDisk } from '../../sim/model-store/model-disk.js';
-import { change, read, rowsOf, until } from './collection-helpers.js';
+import { countRecords, readCollection, until, updateCollection } from './collection-helpers.js';
 import {
+  countByPrefix,
   del,
-  descriptorOf,
+  descriptorAt,
   GROUP,
   openShard,
   openState,
   put,
-  rowsBySpace,
   scanAll,
 } from './helpers.js';
 
@@ -35,7 +35,7 @@ it.each([1, 8])(
   'a fully received snapshot of %i values survives a power failure',
   async (values) => {
     const from = await sender(values);
-    const rows = await scanAll(from.shard);
+    const records = await scanAll(from.shard);
     for (let seed = 1; seed <= 4; seed++) {
       const disk = createModelDisk(createPrng(seed), (run) => setImmediate(run), {
         batchesPerLog: 2,
@@ -52,7 +52,7 @@ it.each([1, 8])(
       expect(again.state.damage, `seed ${seed}`).toBeNull();
       const shard = await again.state.install(GROUP, descriptor);
       expect(shard.digest()).toBe(from.shard.digest());
-      expect((await scanAll(shard)).length).toBe(rows.length);
+      expect((await scanAll(shard)).length).toBe(records.length);
       const scrubbed = await again.state.scrub(GROUP, { bytesPerSecond: 1e9 });
       expect(scrubbed.problem, `seed ${seed}`).toBeNull();
       await again.state.close();
@@ -62,7 +62,7 @@ it.each([1, 8])(
 );
 
 /** Ways in which a snapshot receiver can fail, and the outcomes allowed for each. */
-const ENDS = [
+const FAILURES = [
   {
     end: 'a power cut',
     run: (disk: ModelDisk) => disk.cutPower(),
@@ -78,47 +78,50 @@ const ENDS = [
   },
 ];
 
-it.each(ENDS)('a snapshot is all or nothing after $end, and a retry succeeds', async (row) => {
-  const from = await sender();
-  const snapshot = await from.state.snapshot(GROUP);
-  const encoded = from.state.encodeDescriptor(snapshot.descriptor);
-  const chunks: Buffer[] = [];
-  for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
-  /** Receives `until` chunks, or by default the entire snapshot. */
-  const receive = async (state: NodeState, until = chunks.length + 1) => {
-    const incoming = state.receive(GROUP, replicaId(2), encoded);
-    for (const chunk of chunks.slice(0, until)) await incoming.chunk(chunk);
-    return until > chunks.length ? incoming.finish(snapshot.summary()) : null;
-  };
-  const outcomes = new Set<string>();
-  for (let seed = 0; seed < 40; seed++) {
-    const later = (run: () => void): void => void setImmediate(run);
-    const disk = createModelDisk(createPrng(seed), later, { batchesPerLog: 2 });
-    const before = await openState({ store: disk.open() });
-    const descriptor = await receive(before.state, 1 + (seed % (chunks.length + 1)));
-    before.state.create(descriptorOf(before.state.allocatePrefix(), { shard: groupId(2) }));
-    await before.state.flush();
-    row.run(disk);
-    const { state, store } = await openState({ store: disk.open() });
-    if (state.damage !== null) {
-      outcomes.add('damage');
-      continue;
+it.each(FAILURES)(
+  'a snapshot is all or nothing after $end, and a retry succeeds',
+  async (failure) => {
+    const from = await sender();
+    const snapshot = await from.state.snapshot(GROUP);
+    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
+    const chunks: Buffer[] = [];
+    for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
+    /** Receives `until` chunks, or by default the entire snapshot. */
+    const receive = async (state: NodeState, until = chunks.length + 1) => {
+      const incoming = state.receive(GROUP, replicaId(2), encoded);
+      for (const chunk of chunks.slice(0, until)) await incoming.chunk(chunk);
+      return until > chunks.length ? incoming.finish(snapshot.summary()) : null;
+    };
+    const outcomes = new Set<string>();
+    for (let seed = 0; seed < 40; seed++) {
+      const later = (run: () => void): void => void setImmediate(run);
+      const disk = createModelDisk(createPrng(seed), later, { batchesPerLog: 2 });
+      const before = await openState({ store: disk.open() });
+      const descriptor = await receive(before.state, 1 + (seed % (chunks.length + 1)));
+      before.state.create(descriptorAt(before.state.allocatePrefix(), { shard: groupId(2) }));
+      await before.state.flush();
+      failure.run(disk);
+      const { state, store } = await openState({ store: disk.open() });
+      if (state.damage !== null) {
+        outcomes.add('damage');
+        continue;
+      }
+      const used = Math.max(0, ...(await countByPrefix(store)).keys());
+      expect(state.allocatePrefix()).toBeGreaterThan(used);
+      const found = descriptor && (await installed(state, descriptor));
+      outcomes.add(found === null ? 'nothing' : 'whole');
+      const shard = found ?? (await installed(state, must(await receive(state), 'a snapshot')));
+      expect(shard?.digest(), `seed ${seed}`).toBe(from.shard.digest());
+      await state.sweep();
+      expect((await countByPrefix(store)).size, `seed ${seed}`).toBe(1);
+      expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
+      await state.close();
     }
-    const used = Math.max(0, ...(await rowsBySpace(store)).keys());
-    expect(state.allocatePrefix()).toBeGreaterThan(used);
-    const found = descriptor && (await installed(state, descriptor));
-    outcomes.add(found === null ? 'nothing' : 'whole');
-    const shard = found ?? (await installed(state, must(await receive(state), 'a snapshot')));
-    expect(shard?.digest(), `seed ${seed}`).toBe(from.shard.digest());
-    await state.sweep();
-    expect((await rowsBySpace(store)).size, `seed ${seed}`).toBe(1);
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-    await state.close();
-  }
-  expect([...outcomes].sort()).toEqual(row.outcomes);
-  await snapshot.close();
-  await from.state.close();
-});
+    expect([...outcomes].sort()).toEqual(failure.outcomes);
+    await snapshot.close();
+    await from.state.close();
+  },
+);
 
 /** Returns null if the snapshot is incomplete. */
 const installed = (state: NodeState, descriptor: Descriptor): Promise<ShardState | null> =>
@@ -128,7 +131,7 @@ const installed = (state: NodeState, descriptor: Descriptor): Promise<ShardState
   });
 
 /** Simulates a crash after the given number of batches. */
-function dyingAfter(
+function crashAfter(
   store: OrderedStore,
   batches: number,
 ): { store: OrderedStore; dead: Promise<void> } {
@@ -137,7 +140,7 @@ function dyingAfter(
   const dead = new Promise<void>((resolve) => {
     die = resolve;
   });
-  const batchOf: OrderedStore['batch'] = () => {
+  const createBatch: OrderedStore['batch'] = () => {
     const batch = store.batch();
     return {
       put: (key, value) => batch.put(key, value),
@@ -153,27 +156,27 @@ function dyingAfter(
       abandon: () => batch.abandon(),
     };
   };
-  return { store: { ...store, batch: batchOf }, dead };
+  return { store: { ...store, batch: createBatch }, dead };
 }
 
 it('keeps data consistent with the applied index after a crash at any batch', async () => {
   for (let batches = 2; batches <= 8; batches++) {
     const whole = await openMemoryStore();
-    const { store, dead } = dyingAfter(whole, batches);
+    const { store, dead } = crashAfter(whole, batches);
     const { state, shard } = await openShard({ store });
-    const born = shard.descriptor.applied.index;
-    let over = false;
+    const initialIndex = shard.descriptor.applied.index;
+    let crashed = false;
     const end = dead.then(() => {
-      over = true;
+      crashed = true;
     });
-    for (let i = 1; !over; i++) {
+    for (let i = 1; !crashed; i++) {
       await put(shard, `k${i}`, 'v');
       if (i % 3 === 0) await Promise.race([state.flush(), end]);
     }
     const again = await openState({ store: whole });
     const found = again.state.shard(GROUP);
     const { index } = found.descriptor.applied;
-    expect((await scanAll(found)).length, `after ${batches} batches`).toBe(index - born);
+    expect((await scanAll(found)).length, `after ${batches} batches`).toBe(index - initialIndex);
     await again.state.close();
   }
 });
@@ -197,7 +200,7 @@ it('keeps collections consistent and resumes GC after a power failure', async ()
       } else {
         const fields: Record<string, string> = {};
         for (let i = 0; i < 20; i++) fields[`f${random.below(100)}`] = `${step}`;
-        await change(shard, key, fields);
+        await updateCollection(shard, key, fields);
         model = { ...model, [key]: { ...model[key], ...fields } };
       }
       history.set(shard.descriptor.applied.index, model);
@@ -211,12 +214,12 @@ it('keeps collections consistent and resumes GC after a power failure', async ()
     const found = again.shard(GROUP);
     const expected = history.get(found.descriptor.applied.index) ?? {};
     for (const key of ['h0', 'h1', 'h2']) {
-      expect(await read(found, key), `seed ${seed}`).toEqual(expected[key] ?? null);
+      expect(await readCollection(found, key), `seed ${seed}`).toEqual(expected[key] ?? null);
     }
     expect((await again.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-    await until(async () => (await rowsOf(store, TABLE_CODES.b)) === 0);
+    await until(async () => (await countRecords(store, TABLE_CODES.b)) === 0);
     const alive = Object.values(expected).reduce((n, of) => n + Object.keys(of).length, 0);
-    expect(await rowsOf(store, TABLE_CODES.c), `seed ${seed}`).toBe(alive);
+    expect(await countRecords(store, TABLE_CODES.c), `seed ${seed}`).toBe(alive);
     await again.close();
   }
 });

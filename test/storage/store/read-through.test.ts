@@ -1,13 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
-import { damage, del, openShard, placeOf, put } from './helpers.js';
+import { damage, del, openShard, put, refFor } from './helpers.js';
 
-const isHead = (key: Buffer): boolean => prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+const isKeyRecord = (key: Buffer): boolean =>
+  prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
 
 function read(shard: ShardState, key: string): string | null | undefined {
-  const head = shard.readKeyRecord(placeOf(key));
-  return head && Buffer.from(head.value).toString('latin1');
+  const keyRecord = shard.readKeyRecord(refFor(key));
+  return keyRecord && Buffer.from(keyRecord.value).toString('latin1');
 }
 
 /** Opens a shard whose only key is flushed and evicted. */
@@ -46,16 +47,16 @@ describe('readKeyRecord', () => {
   it('rejects a stale or missing record', async () => {
     const { state, shard, store, hooks } = await cold();
     let old: Buffer | undefined;
-    await damage(store, isHead, (value) => {
+    await damage(store, isKeyRecord, (value) => {
       old = Buffer.from(value);
       return value;
     });
     await put(shard, 'a', 'two');
     await state.flush();
     for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-    await damage(store, isHead, () => old as Buffer);
+    await damage(store, isKeyRecord, () => old as Buffer);
     expect(() => read(shard, 'a')).toThrow(/stale record/);
-    await damage(store, isHead, () => null);
+    await damage(store, isKeyRecord, () => null);
     expect(() => read(shard, 'a')).toThrow(/stale record/);
     expect(hooks.corrupt).toHaveLength(2);
     await state.close();
@@ -63,7 +64,7 @@ describe('readKeyRecord', () => {
 
   it('rejects a record with a checksum mismatch', async () => {
     const { state, shard, store } = await cold();
-    await damage(store, isHead, (value) => {
+    await damage(store, isKeyRecord, (value) => {
       value[20] = (value[20] as number) ^ 1;
       return value;
     });
@@ -74,7 +75,7 @@ describe('readKeyRecord', () => {
   it('returns undefined when the read budget is exhausted', async () => {
     const { state, shard } = await cold({ syncReadBudgetMs: 0 });
     expect(read(shard, 'a')).toBeUndefined();
-    await shard.load([{ ...placeOf('a'), need: 'value' }]);
+    await shard.load([{ ...refFor('a'), need: 'value' }]);
     expect(read(shard, 'a')).toBe('one');
     await state.close();
   });

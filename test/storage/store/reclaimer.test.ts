@@ -10,34 +10,34 @@ import { Reclaimer } from '../../../src/storage/store/gc/reclaimer.js';
 import type { ShardStore } from '../../../src/storage/store/shard-store.js';
 import { fullSpan } from '../../../src/storage/store/spans.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
-import { del, descriptorOf, GROUP, openShard, put } from './helpers.js';
+import { del, descriptorAt, GROUP, openShard, put } from './helpers.js';
 
 const MIB = 1024 * 1024;
 const VALUE = 'x'.repeat(MIB);
 
 /** A store that records its compaction requests. */
-async function watched() {
+async function spyStore() {
   const base = await openMemoryStore();
   const compacted: StoreRange[] = [];
-  const tidied: number[] = [];
+  const fileCleanups: number[] = [];
   const store = {
     ...base,
     compact: async (range: StoreRange) => {
       // Compacting an empty range only deletes obsolete files.
-      if (Buffer.compare(range.gte, range.lt) === 0) tidied.push(compacted.length);
+      if (Buffer.compare(range.gte, range.lt) === 0) fileCleanups.push(compacted.length);
       else compacted.push(range);
     },
   };
-  return { store, compacted, tidied };
+  return { store, compacted, tidied: fileCleanups };
 }
 
 /** Opens a shard holding `keys` flushed values of 1 MiB. */
 async function filled(keys: number) {
-  const { store, ...asked } = await watched();
+  const { store, ...calls } = await spyStore();
   const opened = await openShard({ store });
   for (let i = 0; i < keys; i++) await put(opened.shard, `k${i}`, VALUE);
   await opened.state.flush();
-  return { ...opened, ...asked };
+  return { ...opened, ...calls };
 }
 
 async function remove(shard: ShardState, from: number, to: number): Promise<void> {
@@ -45,7 +45,7 @@ async function remove(shard: ShardState, from: number, to: number): Promise<void
 }
 
 /** Expects the ranges to cover every bucket exactly once, in order. */
-function expectWhole(compacted: readonly StoreRange[], shard: ShardState): void {
+function expectFullyCompacted(compacted: readonly StoreRange[], shard: ShardState): void {
   const { storagePrefix: space } = shard.descriptor.spans[0] ?? expect.fail('a piece');
   let next = 0;
   for (const { gte, lt } of compacted) {
@@ -64,7 +64,7 @@ describe('Reclaimer', () => {
     await remove(shard, 15, 21);
     await state.flush();
     await expect.poll(() => compacted.length).toBeGreaterThan(0);
-    expectWhole(compacted, shard);
+    expectFullyCompacted(compacted, shard);
     compacted.length = 0;
     await put(shard, 'new', 'value');
     await state.flush();
@@ -79,7 +79,7 @@ describe('Reclaimer', () => {
     expect(compacted).toEqual([]);
     state.setDiskLow(true);
     await expect.poll(() => compacted.length).toBeGreaterThan(0);
-    expectWhole(compacted, shard);
+    expectFullyCompacted(compacted, shard);
     await state.close();
   });
 
@@ -91,7 +91,7 @@ describe('Reclaimer', () => {
     expect(compacted).toEqual([]);
     await reader.close();
     await expect.poll(() => compacted.length).toBeGreaterThan(0);
-    expectWhole(compacted, shard);
+    expectFullyCompacted(compacted, shard);
     await state.close();
   });
 
@@ -101,21 +101,23 @@ describe('Reclaimer', () => {
     await remove(shard, 0, 20);
     await reader.close();
     await expect.poll(() => compacted.length).toBeGreaterThan(0);
-    const rows = await store.iterate({ gte: compacted[0]!.gte, lt: compacted.at(-1)!.lt }).next(9);
-    expect(rows).toEqual([]);
-    expectWhole(compacted, shard);
+    const records = await store
+      .iterate({ gte: compacted[0]!.gte, lt: compacted.at(-1)!.lt })
+      .next(9);
+    expect(records).toEqual([]);
+    expectFullyCompacted(compacted, shard);
     await state.close();
   });
 
   it('waits for a reader opened during the flush', async () => {
-    const { store, compacted } = await watched();
+    const { store, compacted } = await spyStore();
     let write = (): void => undefined;
     const written = new Promise<void>((resolve) => {
       write = resolve;
     });
-    const views = new ReaderTracker(store, () => reclaimer.maybeCompact());
+    const readers = new ReaderTracker(store, () => reclaimer.maybeCompact());
     const reclaimer = new Reclaimer({
-      readers: () => views,
+      readers: () => readers,
       shards: () => [],
       isCollectionGcPending: () => false,
       flush: () => written,
@@ -123,7 +125,7 @@ describe('Reclaimer', () => {
       runInBackground: (work) => void work(),
     });
     reclaimer.compact([fullSpan(storagePrefix(1))], 20 * MIB);
-    const reader = views.store.snapshot();
+    const reader = readers.store.snapshot();
     write();
     await endOfTurn();
     expect(compacted).toEqual([]);
@@ -132,12 +134,12 @@ describe('Reclaimer', () => {
   });
 
   it('counts per-key overhead when many small keys are deleted', async () => {
-    const { store, compacted } = await watched();
+    const { store, compacted } = await spyStore();
     const counters = new BucketCounters();
-    const shard = { counters, descriptor: descriptorOf(storagePrefix(1)) } as ShardStore;
-    const views = new ReaderTracker(store, () => undefined);
+    const shard = { counters, descriptor: descriptorAt(storagePrefix(1)) } as ShardStore;
+    const readers = new ReaderTracker(store, () => undefined);
     const reclaimer = new Reclaimer({
-      readers: () => views,
+      readers: () => readers,
       shards: () => [shard],
       isCollectionGcPending: () => false,
       flush: async () => undefined,
@@ -157,24 +159,26 @@ describe('Reclaimer', () => {
     shard.clearDatabase(null, at);
     shard.update({ revision: at });
     await expect.poll(() => compacted.length).toBeGreaterThan(0);
-    const rows = await store.iterate({ gte: compacted[0]!.gte, lt: compacted.at(-1)!.lt }).next(9);
-    expect(rows).toEqual([]);
-    expectWhole(compacted, shard);
+    const records = await store
+      .iterate({ gte: compacted[0]!.gte, lt: compacted.at(-1)!.lt })
+      .next(9);
+    expect(records).toEqual([]);
+    expectFullyCompacted(compacted, shard);
     await state.close();
   });
 
   it('deletes obsolete files after readers close', async () => {
-    const { state, shard, compacted, tidied } = await filled(20);
+    const { state, shard, compacted, tidied: fileCleanups } = await filled(20);
     await remove(shard, 0, 20);
     await state.flush();
-    await expect.poll(() => tidied.length).toBe(1);
-    expectWhole(compacted, shard);
+    await expect.poll(() => fileCleanups.length).toBe(1);
+    expectFullyCompacted(compacted, shard);
     const reader = await state.snapshot(GROUP);
     state.setDiskLow(true);
     await state.flush();
-    expect(tidied.length).toBe(1);
+    expect(fileCleanups.length).toBe(1);
     await reader.close();
-    await expect.poll(() => tidied.length).toBe(2);
+    await expect.poll(() => fileCleanups.length).toBe(2);
     await state.close();
   });
 
@@ -184,7 +188,7 @@ describe('Reclaimer', () => {
     await expect.poll(() => compacted.length).toBeGreaterThan(1);
     await state.close();
     expect(compacted.length).toBeLessThan(5);
-    expectWhole(compacted, shard);
+    expectFullyCompacted(compacted, shard);
   });
 
   it('ignores small deletions', async () => {

@@ -18,12 +18,12 @@ import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { KEYS } from '../../kv/arbitraries.js';
-import { descriptorOf, mortal, openState, placeOf } from './helpers.js';
+import { descriptorAt, killable, openState, refFor } from './helpers.js';
 
 export const FEW_SESSIONS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
-const BORN_AT = 10;
+const INITIAL_INDEX = 10;
 /** Kept small because the tests reopen nodes often. */
-const CACHE = 64 * 1024;
+const CACHE_BYTES = 64 * 1024;
 
 export type Logs = Map<GroupId, EntryPayload[]>;
 
@@ -33,7 +33,7 @@ function lagging(store: OrderedStore, turns: () => number): OrderedStore {
     for (let left = turns(); left > 0; left--) await new Promise((next) => setImmediate(next));
     await batch.write();
   };
-  const batchOf = (): ReturnType<OrderedStore['batch']> => {
+  const createBatch = (): ReturnType<OrderedStore['batch']> => {
     const batch = store.batch();
     return {
       put: (key, value) => batch.put(key, value),
@@ -45,7 +45,7 @@ function lagging(store: OrderedStore, turns: () => number): OrderedStore {
       abandon: () => batch.abandon(),
     };
   };
-  return { ...store, batch: batchOf };
+  return { ...store, batch: createBatch };
 }
 
 /** One node's shards. Tests compare a node under faults with one that never flushes or restarts. */
@@ -57,19 +57,19 @@ export class ReshardedNode {
   /** Event-loop iterations that each store write takes. */
   lag = 0;
   private readonly store: OrderedStore;
-  private life: ReturnType<typeof mortal>;
+  private instance: ReturnType<typeof killable>;
 
   private constructor(
     logs: Logs,
     limits: SessionLimits,
     store: OrderedStore,
-    life: ReturnType<typeof mortal>,
+    instance: ReturnType<typeof killable>,
     node: ReshardedNode['node'],
   ) {
     this.logs = logs;
     this.limits = limits;
     this.store = store;
-    this.life = life;
+    this.instance = instance;
     this.node = node;
   }
 
@@ -79,19 +79,19 @@ export class ReshardedNode {
     borders: readonly number[],
     limits: SessionLimits,
   ): Promise<ReshardedNode> {
-    let all: ReshardedNode | null = null;
+    let instance: ReshardedNode | null = null;
     const disk = await openMemoryStore();
-    const store = lagging(disk, () => all?.lag ?? 0);
-    const life = mortal(store);
-    const { state } = await openState({ store: life.store, headerCacheBytes: CACHE });
+    const store = lagging(disk, () => instance?.lag ?? 0);
+    const life = killable(store);
+    const { state } = await openState({ store: life.store, headerCacheBytes: CACHE_BYTES });
     for (const [i, first] of [0, ...borders].entries()) {
       const range = { first, last: (borders[i] ?? 256) - 1 };
-      state.create(descriptorOf(state.allocatePrefix(), { shard: groupId(i + 1), range }));
+      state.create(descriptorAt(state.allocatePrefix(), { shard: groupId(i + 1), range }));
     }
     await state.flush();
-    all = new ReshardedNode(logs, limits, store, life, state);
-    await all.openMachines();
-    return all;
+    instance = new ReshardedNode(logs, limits, store, life, state);
+    await instance.openMachines();
+    return instance;
   }
 
   machine(group: GroupId): ShardStateMachine {
@@ -110,7 +110,7 @@ export class ReshardedNode {
   async next(group: GroupId): Promise<AppliedEntry> {
     const machine = this.machine(group);
     const { index } = machine.state.descriptor.applied;
-    const payload = this.logs.get(group)?.[index - BORN_AT] as EntryPayload;
+    const payload = this.logs.get(group)?.[index - INITIAL_INDEX] as EntryPayload;
     if (payload.kind === 'split') this.node.expectSplitChild(payload.request.child);
     const entry = {
       index: (index + 1) as LogIndex,
@@ -129,16 +129,18 @@ export class ReshardedNode {
 
   /** Crashes and restarts the node. */
   async restart(): Promise<void> {
-    await this.life.kill();
-    this.life = mortal(this.store);
-    this.node = (await openState({ store: this.life.store, headerCacheBytes: CACHE })).state;
+    await this.instance.kill();
+    this.instance = killable(this.store);
+    this.node = (
+      await openState({ store: this.instance.store, headerCacheBytes: CACHE_BYTES })
+    ).state;
     if (this.node.damage !== null) throw new Error(this.node.damage);
     this.machines.clear();
     await this.openMachines();
     while (await this.replaySome());
   }
 
-  facts(): unknown {
+  summary(): unknown {
     return this.groups.map((group) => {
       const { state, sessions } = this.machine(group);
       return {
@@ -146,7 +148,7 @@ export class ReshardedNode {
         descriptor: { ...state.descriptor, spans: null },
         sessions: sessions.counts,
         expiring: state.expiringKeyCount(0),
-        removed: KEYS.map((key) => state.lastRemovalRevision(placeOf(key))),
+        removed: KEYS.map((key) => state.lastRemovalRevision(refFor(key))),
       };
     });
   }
@@ -165,20 +167,20 @@ export class ReshardedNode {
 
   /** Applies every entry that is ready. Returns false if there was none. */
   private async replaySome(): Promise<boolean> {
-    let some = false;
+    let progressed = false;
     for (const group of [...this.machines.keys()]) {
       while (this.mayApplyNext(group)) {
         await this.next(group);
-        some = true;
+        progressed = true;
       }
     }
-    return some;
+    return progressed;
   }
 
   private mayApplyNext(group: GroupId): boolean {
     const descriptor = this.machines.get(group)?.state.descriptor;
     if (descriptor === undefined) return false;
-    const next = this.logs.get(group)?.[descriptor.applied.index - BORN_AT];
+    const next = this.logs.get(group)?.[descriptor.applied.index - INITIAL_INDEX];
     if (next?.kind !== 'commitMerge' || !canCommitMerge(descriptor, next.request))
       return next !== undefined;
     const { mergeState } = this.machine(next.request.source).state.descriptor;
@@ -227,9 +229,9 @@ export class Resharding {
     return true;
   }
 
-  async bind(target: GroupId, source: GroupId): Promise<void> {
+  async prepareMerge(target: GroupId, source: GroupId): Promise<void> {
     const attempt = ++this.attempts;
-    const pact = async (group: GroupId, step: 'hold' | 'freeze', partner: GroupId) => {
+    const appendStep = async (group: GroupId, step: 'hold' | 'freeze', partner: GroupId) => {
       const { descriptor } = this.first.machine(group).state;
       const request = createPrepareMergeRequest(descriptor, {
         step,
@@ -238,12 +240,12 @@ export class Resharding {
       }) as MergeStepRequest;
       await this.append(group, { kind: 'mergeStep', timestamp: 0 as never, request });
     };
-    await pact(target, 'hold', source);
-    await pact(source, 'freeze', target);
+    await appendStep(target, 'hold', source);
+    await appendStep(source, 'freeze', target);
   }
 
   /** Requires `prepareMerge` to have frozen the source. */
-  async takeOver(target: GroupId, source: GroupId): Promise<AppliedEntry[]> {
+  async commitMerge(target: GroupId, source: GroupId): Promise<AppliedEntry[]> {
     const [held, frozen] = [target, source].map((group) => this.first.machine(group).state);
     if (held === undefined || frozen === undefined) throw new Error('two shards');
     const request = createCommitMergeRequest({ ...frozen.descriptor, id: source });

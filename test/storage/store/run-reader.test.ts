@@ -31,28 +31,28 @@ const ALL = { gte: bytes(0), lt: bytes(255) };
 
 describe('PrefixReader', () => {
   it('returns every record of a prefix, for any page size and prefix order', async () => {
-    const row = fc.tuple(fc.nat(5), fc.nat(3));
-    const runs = fc.array(fc.nat(6), { maxLength: 12 });
+    const pair = fc.tuple(fc.nat(5), fc.nat(3));
+    const prefixes = fc.array(fc.nat(6), { maxLength: 12 });
     await fc.assert(
       fc.asyncProperty(
-        fc.uniqueArray(row, { maxLength: 20, selector: String }),
-        runs,
+        fc.uniqueArray(pair, { maxLength: 20, selector: String }),
+        prefixes,
         fc.integer({ min: 1, max: 5 }),
-        async (rows, asked, count) => {
-          const store = await filled(rows.map(([run, at]) => bytes(run, at)));
+        async (records, requested, count) => {
+          const store = await filled(records.map(([prefix, at]) => bytes(prefix, at)));
           const iterator = store.iterate(ALL);
           const reader = new PrefixReader(iterator, count);
-          for (const run of asked) {
-            const expected = rows
-              .filter(([of]) => of === run)
+          for (const prefix of requested) {
+            const expected = records
+              .filter(([of]) => of === prefix)
               .map(([, at]) => at)
               .sort((a, b) => a - b);
-            if (run % 2 === 0) {
-              const first = await reader.first(bytes(run));
+            if (prefix % 2 === 0) {
+              const first = await reader.first(bytes(prefix));
               expect(first?.[0][1] ?? null).toBe(expected[0] ?? null);
             }
             const found: number[] = [];
-            await reader.read(bytes(run), (key) => void found.push(key[1] as number));
+            await reader.read(bytes(prefix), (key) => void found.push(key[1] as number));
             expect(found).toEqual(expected);
           }
           await iterator.close();
@@ -68,8 +68,8 @@ describe('PrefixReader', () => {
     const iterator = counting(store.iterate(ALL));
     const reader = new PrefixReader(iterator, 100);
     const found: string[] = [];
-    for (let run = 0; run < 255; run++) {
-      await reader.read(bytes(run), (key) => void found.push(key.toString('hex')));
+    for (let prefix = 0; prefix < 255; prefix++) {
+      await reader.read(bytes(prefix), (key) => void found.push(key.toString('hex')));
     }
     expect(found).toEqual(['0301', '5a01', '5a02', 'c807']);
     expect(iterator.reads).toBe(2);

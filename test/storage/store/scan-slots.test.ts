@@ -5,18 +5,18 @@ import { ScanLimiter } from '../../../src/storage/store/scan/scan-limiter.js';
 import { openShard, put, scanAll } from './helpers.js';
 
 /** Submits scans that the test completes manually, and logs their outcomes. */
-function crowd(slots: ScanLimiter) {
+function manualScans(limiter: ScanLimiter) {
   const ends = new Map<string, () => void>();
   const log: string[] = [];
   return {
     log,
-    ask: (name: string, deadline: number | null = null) => {
+    submit: (name: string, deadline: number | null = null) => {
       const page = async () => {
         log.push(`${name} begins`);
         await new Promise<void>((resolve) => ends.set(name, resolve));
       };
-      const asked = slots.run(deadline as MonoMs | null, page);
-      asked.catch((error: { code: string }) => log.push(`${name} ${error.code}`));
+      const pending = limiter.run(deadline as MonoMs | null, page);
+      pending.catch((error: { code: string }) => log.push(`${name} ${error.code}`));
     },
     end: async (name: string) => {
       ends.get(name)?.();
@@ -27,56 +27,58 @@ function crowd(slots: ScanLimiter) {
 
 describe('ScanLimiter', () => {
   it('limits concurrency and queues in FIFO order', async () => {
-    const { log, ask, end } = crowd(new ScanLimiter(systemClock, { permits: 2, maxWaiters: 9 }));
-    for (const name of ['a', 'b', 'c', 'd']) ask(name);
+    const { log, submit, end } = manualScans(
+      new ScanLimiter(systemClock, { permits: 2, maxWaiters: 9 }),
+    );
+    for (const name of ['a', 'b', 'c', 'd']) submit(name);
     expect(log).toEqual(['a begins', 'b begins']);
     await end('b');
     await end('a');
     expect(log).toEqual(['a begins', 'b begins', 'c begins', 'd begins']);
     for (const name of ['c', 'd']) await end(name);
-    ask('e');
+    submit('e');
     expect(log.at(-1)).toBe('e begins');
   });
 
   it('rejects on overflow, on timeout and on close', async () => {
     let now = 0;
     const clock = { ...systemClock, monotonic: () => now as MonoMs };
-    const slots = new ScanLimiter(clock, { permits: 1, maxWaiters: 2 });
-    const { log, ask, end } = crowd(slots);
-    ask('a');
-    ask('b', 10);
-    ask('c', 30);
-    ask('d');
+    const limiter = new ScanLimiter(clock, { permits: 1, maxWaiters: 2 });
+    const { log, submit, end } = manualScans(limiter);
+    submit('a');
+    submit('b', 10);
+    submit('c', 30);
+    submit('d');
     await end('');
     expect(log).toEqual(['a begins', 'd OVERLOADED']);
     now = 20;
     await end('a');
     expect(log.slice(2).sort()).toEqual(['b TIMEOUT', 'c begins']);
-    ask('f');
-    slots.close();
+    submit('f');
+    limiter.close();
     await end('');
     expect(log.at(-1)).toBe('f NOT_READY');
   });
 
   it('releases the slot when a page fails', async () => {
-    const slots = new ScanLimiter(systemClock, { permits: 1, maxWaiters: 9 });
-    const failing = slots.run(null, () => Promise.reject(new Error('no')));
+    const limiter = new ScanLimiter(systemClock, { permits: 1, maxWaiters: 9 });
+    const failing = limiter.run(null, () => Promise.reject(new Error('no')));
     await expect(failing).rejects.toThrow('no');
-    expect(await slots.run(null, async () => 'page')).toBe('page');
+    expect(await limiter.run(null, async () => 'page')).toBe('page');
   });
 
   it('holds the limit with a long queue', async () => {
-    const slots = new ScanLimiter(systemClock, { permits: 3, maxWaiters: 500 });
-    let most = 0;
+    const limiter = new ScanLimiter(systemClock, { permits: 3, maxWaiters: 500 });
+    let peak = 0;
     let running = 0;
     const page = async (): Promise<void> => {
       running += 1;
-      most = Math.max(most, running);
+      peak = Math.max(peak, running);
       await new Promise((resolve) => setImmediate(resolve));
       running -= 1;
     };
-    await Promise.all(Array.from({ length: 400 }, () => slots.run(null, page)));
-    expect(most).toBe(3);
+    await Promise.all(Array.from({ length: 400 }, () => limiter.run(null, page)));
+    expect(peak).toBe(3);
   });
 
   it('completes many concurrent scans of a shard', async () => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
-import { del, GROUP, openShard, openState, placeOf, put, scanAll } from './helpers.js';
+import { del, GROUP, openShard, openState, put, refFor, scanAll } from './helpers.js';
 
 const key = fc.string({
   minLength: 1,
@@ -99,21 +99,21 @@ describe('scan', () => {
     const opened = await openShard({ store });
     for (let i = 0; i < 1000; i++) await put(opened.shard, `user:${i % 250}:${i}`, 'v');
     await opened.state.flush();
-    const ofOne = async (shard: ShardState): Promise<number> => {
+    const countPrefixScanReads = async (shard: ShardState): Promise<number> => {
       const before = reads;
       const found = await scanAll(shard, { from: 'user:42:', to: 'user:42;' });
       expect(found.map(([name]) => name)).toEqual([292, 42, 542, 792].map((i) => `user:42:${i}`));
       return reads - before;
     };
     // At most two reads per bucket: one for its keys and one to find the end.
-    expect(await ofOne(opened.shard)).toBeLessThan(12);
+    expect(await countPrefixScanReads(opened.shard)).toBeLessThan(12);
     await opened.state.close();
 
     const { state } = await openState({ store });
     const shard = state.shard(GROUP);
-    expect(await ofOne(shard)).toBeGreaterThan(100);
+    expect(await countPrefixScanReads(shard)).toBeGreaterThan(100);
     expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-    expect(await ofOne(shard)).toBeLessThan(12);
+    expect(await countPrefixScanReads(shard)).toBeLessThan(12);
     await state.close();
   });
 
@@ -159,7 +159,9 @@ describe('scan', () => {
           for (const [database, name] of keys) await put(shard, name, 'v', undefined, database);
           await state.flush();
           for (const database of [0, 1, 2, 254, 255]) {
-            const wanted = keys.filter(([one]) => one === database).map(([, name]) => name);
+            const wanted = keys
+              .filter(([keyDatabase]) => keyDatabase === database)
+              .map(([, name]) => name);
             const forward = await scanAll(shard, { database, count });
             expect(forward.map(([name]) => name)).toEqual(wanted.sort());
             const backward = await scanAll(shard, { database, count, reverse: true });
@@ -174,15 +176,15 @@ describe('scan', () => {
 
   it('scans in reverse when the next database contains the empty key', async () => {
     const { state, shard } = await openShard();
-    const bucket = placeOf('').bucket;
+    const bucket = refFor('').bucket;
     const keys = Array.from({ length: 3000 }, (_, i) => `k${i}`);
-    const beside = keys.filter((name) => placeOf(name).bucket === bucket);
-    expect(beside.length).toBeGreaterThan(1);
-    for (const name of beside) await put(shard, name, 'v');
+    const sameBucket = keys.filter((name) => refFor(name).bucket === bucket);
+    expect(sameBucket.length).toBeGreaterThan(1);
+    for (const name of sameBucket) await put(shard, name, 'v');
     await put(shard, '', 'v', undefined, 1);
     await state.flush();
     const backward = await scanAll(shard, { reverse: true, count: 1 });
-    expect(backward.map(([name]) => name)).toEqual(beside.sort().reverse());
+    expect(backward.map(([name]) => name)).toEqual(sameBucket.sort().reverse());
     await state.close();
   });
 
@@ -191,7 +193,7 @@ describe('scan', () => {
     const large = Buffer.alloc(100_000, 'x');
     for (let i = 0; i < 8; i++) await put(shard, `k${i}`, large);
     await state.flush();
-    const ask = (bytes: number, budgetMs: number) =>
+    const scanPage = (bytes: number, budgetMs: number) =>
       shard.scan({
         database: 0,
         from: Buffer.alloc(0),
@@ -202,11 +204,11 @@ describe('scan', () => {
         budgetMs,
         keysOnly: false,
       });
-    expect((await ask(250_000, 1000)).items.length).toBe(2);
-    expect((await ask(1, 1000)).items.length).toBe(1);
-    const hurried = await ask(1e9, 0);
-    expect(hurried.items.length).toBeGreaterThan(0);
-    const all = await ask(1e9, 1000);
+    expect((await scanPage(250_000, 1000)).items.length).toBe(2);
+    expect((await scanPage(1, 1000)).items.length).toBe(1);
+    const timeLimited = await scanPage(1e9, 0);
+    expect(timeLimited.items.length).toBeGreaterThan(0);
+    const all = await scanPage(1e9, 1000);
     expect(all.items.map(({ value }) => value?.length)).toEqual(Array(8).fill(100_000));
     expect(all.done).toBe(true);
     await state.close();

@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { damage, descriptorOf, GROUP, openShard, openState, put } from './helpers.js';
+import { damage, descriptorAt, GROUP, openShard, openState, put } from './helpers.js';
 
 /** A store that counts the snapshots taken of it. */
-function watched(store: OrderedStore): OrderedStore & { snapshots: number } {
+function spyStore(store: OrderedStore): OrderedStore & { snapshots: number } {
   return {
     ...store,
     snapshots: 0,
@@ -19,10 +19,10 @@ function watched(store: OrderedStore): OrderedStore & { snapshots: number } {
 
 describe('the scrub', () => {
   it('reads only owned buckets and groups small ones into one step', async () => {
-    const store = watched(await openMemoryStore());
+    const store = spyStore(await openMemoryStore());
     const { state } = await openState({ store });
     const range = { first: 64, last: 127 };
-    const shard = state.create(descriptorOf(state.allocatePrefix(), { range }));
+    const shard = state.create(descriptorAt(state.allocatePrefix(), { range }));
     expect(shard.descriptor.range).toEqual(range);
     await state.flush();
     store.snapshots = 0;
@@ -38,10 +38,10 @@ describe('the scrub', () => {
     const { state, shard } = await openShard({ store });
     for (let i = 0; i < 60; i++) await put(shard, `key ${i}`, Buffer.alloc(30_000, i));
     await state.close();
-    const isHead = (key: Buffer) => prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+    const isKeyRecord = (key: Buffer) => prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
     for (const target of [0, 29, 59]) {
       let at = 0;
-      const pick = (key: Buffer) => isHead(key) && at++ === target;
+      const pick = (key: Buffer) => isKeyRecord(key) && at++ === target;
       const flip = (value: Buffer) => {
         value[20_000] = (value[20_000] as number) ^ 1;
         return value;

@@ -13,6 +13,7 @@ import {
 } from '../../../src/storage/store/encoding/keys.js';
 import type { NodeState, OutgoingSnapshot } from '../../../src/storage/store/types.js';
 import {
+  countByPrefix,
   damage,
   del,
   GROUP,
@@ -20,9 +21,8 @@ import {
   get,
   openShard,
   openState,
-  placeOf,
   put,
-  rowsBySpace,
+  refFor,
   scanAll,
 } from './helpers.js';
 
@@ -33,15 +33,15 @@ async function sender(values = 50, size = 30) {
   return opened;
 }
 
-async function chunksOf(snapshot: OutgoingSnapshot): Promise<Uint8Array[]> {
+async function readChunks(snapshot: OutgoingSnapshot): Promise<Uint8Array[]> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));
   return chunks;
 }
 
-async function rowsIn(state: NodeState, store: OrderedStore): Promise<Map<number, number>> {
+async function flushAndCount(state: NodeState, store: OrderedStore): Promise<Map<number, number>> {
   await state.flush();
-  return rowsBySpace(store);
+  return countByPrefix(store);
 }
 
 describe('snapshots', () => {
@@ -50,7 +50,7 @@ describe('snapshots', () => {
     const snapshot = await from.state.snapshot(GROUP);
     // What is applied later is not part of it.
     await put(from.shard, 'later', 'x');
-    const chunks = await chunksOf(snapshot);
+    const chunks = await readChunks(snapshot);
     const to = await openState();
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
     const incoming = to.state.receive(GROUP, replicaId(9), encoded);
@@ -87,12 +87,12 @@ describe('snapshots', () => {
       const snapshot = await from.state.snapshot(GROUP);
       const encoded = state.encodeDescriptor(snapshot.descriptor);
       const incoming = state.receive(GROUP, replicaId(9), encoded);
-      for (const chunk of await chunksOf(snapshot)) await incoming.chunk(chunk);
+      for (const chunk of await readChunks(snapshot)) await incoming.chunk(chunk);
       const received = await incoming.finish(snapshot.summary());
       await snapshot.close();
       return received;
     };
-    const rows = async (): Promise<number> => {
+    const records = async (): Promise<number> => {
       const range = {
         gte: nodeKey(NODE_RECORDS.incoming, 0),
         lt: nodeKey(NODE_RECORDS.incoming + 1, 0),
@@ -103,15 +103,15 @@ describe('snapshots', () => {
       return found.length;
     };
     await receive((await openState({ store })).state);
-    expect(await rows()).toBe(1);
+    expect(await records()).toBe(1);
     const { state } = await openState({ store });
     // The sweep must keep a snapshot that this process is about to install.
     const descriptor = await receive(state);
     await state.sweep();
-    expect(await rows()).toBe(1);
-    expect((await rowsBySpace(store)).size).toBe(1);
+    expect(await records()).toBe(1);
+    expect((await countByPrefix(store)).size).toBe(1);
     const shard = await state.install(GROUP, descriptor);
-    expect(await rows()).toBe(0);
+    expect(await records()).toBe(0);
     expect(shard.digest()).toBe(from.shard.digest());
     await state.close();
     await from.state.close();
@@ -119,12 +119,12 @@ describe('snapshots', () => {
 
   it('transfer last-removal revisions', async () => {
     const from = await sender(3);
-    const before = from.shard.lastRemovalRevision(placeOf('k1'));
+    const before = from.shard.lastRemovalRevision(refFor('k1'));
     await del(from.shard, 'k1');
-    const removed = from.shard.lastRemovalRevision(placeOf('k1'));
+    const removed = from.shard.lastRemovalRevision(refFor('k1'));
     expect([before, removed]).toEqual([0, from.shard.descriptor.revision]);
     const snapshot = await from.state.snapshot(GROUP);
-    const chunks = await chunksOf(snapshot);
+    const chunks = await readChunks(snapshot);
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
     const receive = async (state: NodeState, removals: Uint8Array) => {
       const incoming = state.receive(GROUP, replicaId(9), encoded);
@@ -135,20 +135,20 @@ describe('snapshots', () => {
     await expect(receive(to.state, Buffer.alloc(7))).rejects.toThrow('last-removal revisions');
     const { removals } = snapshot.summary();
     const shard = await to.state.install(GROUP, await receive(to.state, removals));
-    expect(shard.lastRemovalRevision(placeOf('k1'))).toBe(removed);
+    expect(shard.lastRemovalRevision(refFor('k1'))).toBe(removed);
     expect(shard.digest()).toBe(from.shard.digest());
     await snapshot.close();
     await from.state.close();
     await to.state.close();
     const again = await openState({ store: to.store });
-    expect(again.state.shard(GROUP).lastRemovalRevision(placeOf('k1'))).toBe(removed);
+    expect(again.state.shard(GROUP).lastRemovalRevision(refFor('k1'))).toBe(removed);
     await again.state.close();
   });
 
   it('cut values larger than a chunk into chunks of at most 1 MiB', async () => {
     const from = await sender(3, 3_000_000);
     const snapshot = await from.state.snapshot(GROUP);
-    const chunks = await chunksOf(snapshot);
+    const chunks = await readChunks(snapshot);
     expect(Math.max(...chunks.map((chunk) => chunk.length))).toBeLessThanOrEqual(1024 * 1024);
     const to = await openState();
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
@@ -164,16 +164,16 @@ describe('snapshots', () => {
   it('are rejected for corrupt, missing, duplicate or reordered chunks, or a wrong summary', async () => {
     const from = await sender(40, 100_000);
     const snapshot = await from.state.snapshot(GROUP);
-    const chunks = await chunksOf(snapshot);
+    const chunks = await readChunks(snapshot);
     const summary = snapshot.summary();
     expect(chunks.length).toBeGreaterThan(3);
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
     const to = await openState();
-    const attempt = async (sent: Uint8Array[], told = summary) => {
+    const attempt = async (sent: Uint8Array[], sentSummary = summary) => {
       const incoming = to.state.receive(GROUP, replicaId(2), encoded);
       try {
         for (const chunk of sent) await incoming.chunk(chunk);
-        await incoming.finish(told);
+        await incoming.finish(sentSummary);
       } finally {
         await incoming.abort();
       }
@@ -181,7 +181,7 @@ describe('snapshots', () => {
     const [first, second, ...others] = chunks as [Uint8Array, Uint8Array, ...Uint8Array[]];
     const flipped = Buffer.from(second);
     flipped[5000] = (flipped[5000] as number) ^ 4;
-    const wrong: [string, Uint8Array[], typeof summary][] = [
+    const cases: [string, Uint8Array[], typeof summary][] = [
       ['flipped', [first, flipped, ...others], summary],
       ['missing in the middle', [first, ...others], summary],
       ['missing at the end', chunks.slice(0, -1), summary],
@@ -192,11 +192,11 @@ describe('snapshots', () => {
       ['digest', chunks, { ...summary, digest: summary.digest + 1 }],
       ['chunks', chunks, { ...summary, chunks: summary.chunks + 1 }],
     ];
-    for (const [name, sent, told] of wrong) {
-      await expect(attempt(sent, told), name).rejects.toMatchObject({ code: 'CORRUPT' });
+    for (const [name, sent, sentSummary] of cases) {
+      await expect(attempt(sent, sentSummary), name).rejects.toMatchObject({ code: 'CORRUPT' });
     }
     expect(to.state.descriptors.size).toBe(0);
-    expect(await rowsIn(to.state, to.store)).toEqual(new Map());
+    expect(await flushAndCount(to.state, to.store)).toEqual(new Map());
     await snapshot.close();
     await from.state.close();
     await to.state.close();
@@ -205,7 +205,7 @@ describe('snapshots', () => {
   it('leave no data when aborted mid-transfer', async () => {
     const from = await sender(40, 100_000);
     const snapshot = await from.state.snapshot(GROUP);
-    const chunks = await chunksOf(snapshot);
+    const chunks = await readChunks(snapshot);
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
     const { store, open } = gated(await openMemoryStore());
     const to = await openState({ store });
@@ -217,7 +217,7 @@ describe('snapshots', () => {
     open();
     await expect(waiting).rejects.toThrow('aborted');
     await aborted;
-    expect(await rowsIn(to.state, store)).toEqual(new Map());
+    expect(await flushAndCount(to.state, store)).toEqual(new Map());
     await snapshot.close();
     await from.state.close();
     await to.state.close();
@@ -226,7 +226,7 @@ describe('snapshots', () => {
   it('validate record lengths in a chunk', async () => {
     const from = await sender(1);
     const snapshot = await from.state.snapshot(GROUP);
-    await chunksOf(snapshot);
+    await readChunks(snapshot);
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
     const to = await openState();
     const incoming = to.state.receive(GROUP, replicaId(2), encoded);
@@ -252,7 +252,7 @@ describe('snapshots', () => {
     };
     await damage(from.store, pick, () => null);
     const snapshot = await from.state.snapshot(GROUP);
-    await expect(chunksOf(snapshot)).rejects.toMatchObject({ code: 'CORRUPT' });
+    await expect(readChunks(snapshot)).rejects.toMatchObject({ code: 'CORRUPT' });
     expect(from.hooks.corrupt.length).toBe(1);
     await snapshot.close();
     await from.state.close();
@@ -261,7 +261,7 @@ describe('snapshots', () => {
   it('replace a replica idempotently and delete its old data', async () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
-    const chunks = await chunksOf(snapshot);
+    const chunks = await readChunks(snapshot);
     const to = await sender(5);
     await to.state.flush();
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
@@ -276,7 +276,7 @@ describe('snapshots', () => {
     expect(shard.digest()).toBe(from.shard.digest());
     expect(() => to.shard.update({})).toThrow(/replaced/);
     await put(shard, 'new', 'v');
-    await until(async () => (await rowsIn(to.state, to.store)).size === 1);
+    await until(async () => (await flushAndCount(to.state, to.store)).size === 1);
     await to.state.close();
     const again = await openState({ store: to.store });
     expect(await get(again.state.shard(GROUP), 'new')).toBe('v');
@@ -290,7 +290,7 @@ describe('snapshots', () => {
   it('that are corrupted before installation are replaced by the next one', async () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
-    const chunks = await chunksOf(snapshot);
+    const chunks = await readChunks(snapshot);
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
     const to = await sender(5);
     await to.state.flush();
@@ -299,15 +299,15 @@ describe('snapshots', () => {
       for (const chunk of chunks) await incoming.chunk(chunk);
       return incoming.finish(snapshot.summary());
     };
-    const rotten = await receive();
-    const space = rotten.spans[0]?.storagePrefix;
-    const isDeadline = (key: Buffer): boolean =>
+    const corrupted = await receive();
+    const space = corrupted.spans[0]?.storagePrefix;
+    const isExpiryRecord = (key: Buffer): boolean =>
       prefixOfKey(key) === space && tableOfKey(key) === TABLE_CODES.x;
-    await damage(to.store, isDeadline, (value) => Buffer.from(value.map((byte) => byte ^ 1)));
-    await expect(to.state.install(GROUP, rotten)).rejects.toMatchObject({ code: 'CORRUPT' });
+    await damage(to.store, isExpiryRecord, (value) => Buffer.from(value.map((byte) => byte ^ 1)));
+    await expect(to.state.install(GROUP, corrupted)).rejects.toMatchObject({ code: 'CORRUPT' });
     const shard = await to.state.install(GROUP, await receive());
     expect(shard.digest()).toBe(from.shard.digest());
-    await until(async () => (await rowsIn(to.state, to.store)).size === 1);
+    await until(async () => (await flushAndCount(to.state, to.store)).size === 1);
     await to.state.close();
     await snapshot.close();
     await from.state.close();
@@ -316,7 +316,7 @@ describe('snapshots', () => {
   it('are installed after a crash if complete, and swept otherwise', async () => {
     const from = await sender();
     const snapshot = await from.state.snapshot(GROUP);
-    const chunks = await chunksOf(snapshot);
+    const chunks = await readChunks(snapshot);
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
     const to = await openState();
     const half = to.state.receive(GROUP, replicaId(2), encoded);
@@ -331,7 +331,7 @@ describe('snapshots', () => {
     expect(state.allocatePrefix()).toBeGreaterThan(whole.storagePrefix);
     const shard = await state.install(GROUP, descriptor);
     await state.sweep();
-    expect([...(await rowsIn(state, store)).keys()]).toEqual([whole.storagePrefix]);
+    expect([...(await flushAndCount(state, store)).keys()]).toEqual([whole.storagePrefix]);
     expect(shard.digest()).toBe(from.shard.digest());
     await state.close();
     await snapshot.close();
@@ -343,7 +343,7 @@ describe('snapshots', () => {
     await state.flush();
     state.drop(GROUP);
     expect(state.descriptors.size).toBe(0);
-    await until(async () => (await rowsIn(state, store)).size === 0);
+    await until(async () => (await flushAndCount(state, store)).size === 0);
     await state.close();
     const again = await openState({ store });
     expect(again.state.descriptors.size).toBe(0);

@@ -23,12 +23,12 @@ import { command, session } from '../../kv/driver.js';
 import { plain } from '../../rpc/codec/entry/arbitraries.js';
 import { until } from './collection-helpers.js';
 import {
-  descriptorOf,
+  countByPrefix,
+  descriptorAt,
   GROUP,
-  mortal,
+  killable,
   openState,
-  placeOf,
-  rowsBySpace,
+  refFor,
   scanAll,
 } from './helpers.js';
 
@@ -44,41 +44,41 @@ class Pair {
   split: AppliedEntry | null = null;
 
   readonly store: OrderedStore;
-  private life: ReturnType<typeof mortal>;
+  private instance: ReturnType<typeof killable>;
 
-  private constructor(store: OrderedStore, life: ReturnType<typeof mortal>, node: OpenState) {
+  private constructor(store: OrderedStore, instance: ReturnType<typeof killable>, node: OpenState) {
     this.store = store;
-    this.life = life;
+    this.instance = instance;
     this.node = node;
     this.parent = null as never;
   }
 
   static async open(): Promise<Pair> {
     const store = await openMemoryStore();
-    const life = mortal(store);
-    const { state } = await openState({ store: life.store });
-    const rows = state.create(descriptorOf(state.allocatePrefix()));
+    const instance = killable(store);
+    const { state } = await openState({ store: instance.store });
+    const records = state.create(descriptorAt(state.allocatePrefix()));
     await state.flush();
-    const pair = new Pair(store, life, state);
-    pair.parent = await createStateMachine({ state: rows, sessions: LIMITS });
+    const pair = new Pair(store, instance, state);
+    pair.parent = await createStateMachine({ state: records, sessions: LIMITS });
     return pair;
   }
 
-  async apply(machine: ShardStateMachine, one: EntryPayload): Promise<AppliedEntry> {
+  async apply(machine: ShardStateMachine, item: EntryPayload): Promise<AppliedEntry> {
     const index = (machine.state.descriptor.applied.index + 1) as LogIndex;
-    const bytes = encodeEntry(one);
+    const bytes = encodeEntry(item);
     const entry = { index, term: 5 as Term, kind: 'normal' as const, bytes };
     await machine.prefetch(entry);
     return machine.apply(entry);
   }
 
-  async both(one: EntryPayload): Promise<unknown> {
-    const replies = [plain((await this.apply(this.parent, one)).outcomes)];
-    if (this.child !== null) replies.push(plain((await this.apply(this.child, one)).outcomes));
+  async applyToBoth(item: EntryPayload): Promise<unknown> {
+    const replies = [plain((await this.apply(this.parent, item)).outcomes)];
+    if (this.child !== null) replies.push(plain((await this.apply(this.child, item)).outcomes));
     return replies;
   }
 
-  async cut(at: number, expected = true): Promise<void> {
+  async splitAt(at: number, expected = true): Promise<void> {
     const request = createSplitRequest(this.parent.state.descriptor, at, CHILD);
     if (request === null) throw new Error('no such split');
     if (expected) this.node.expectSplitChild(CHILD);
@@ -94,9 +94,9 @@ class Pair {
 
   /** Crashes and restarts the node. */
   async restart(): Promise<void> {
-    await this.life.kill();
-    this.life = mortal(this.store);
-    this.node = (await openState({ store: this.life.store })).state;
+    await this.instance.kill();
+    this.instance = killable(this.store);
+    this.node = (await openState({ store: this.instance.store })).state;
     this.parent = await createStateMachine({ state: this.node.shard(GROUP), sessions: LIMITS });
     this.child = null;
     await this.openChild();
@@ -106,18 +106,18 @@ class Pair {
     return this.child === null ? [this.parent] : [this.parent, this.child];
   }
 
-  facts(): unknown {
+  summary(): unknown {
     return this.all.map(({ state, sessions }) => ({
       digest: state.digest(),
       descriptor: { ...state.descriptor, spans: null },
       sessions: sessions.counts,
       expiring: state.expiringKeyCount(0),
-      removed: KEYS.map((key) => state.lastRemovalRevision(placeOf(key))),
+      removed: KEYS.map((key) => state.lastRemovalRevision(refFor(key))),
     }));
   }
 }
 
-async function mustBeWhole(node: OpenState): Promise<void> {
+async function expectCleanScrub(node: OpenState): Promise<void> {
   for (const group of node.descriptors.keys()) {
     const { problem } = await node.scrub(group, { bytesPerSecond: 1e9 });
     expect(problem).toBeNull();
@@ -125,13 +125,13 @@ async function mustBeWhole(node: OpenState): Promise<void> {
 }
 
 /** Split points that leave keys on both sides. */
-const CUTS = [...new Set(KEYS.map((key) => placeOf(key).bucket))].filter((at) => at > 0);
-const event = fc.constantFrom('nothing', 'nothing', 'nothing', 'flush', 'begin a flush', 'crash');
-const story = fc.record({
-  before: fc.array(fc.tuple(payload, event), { minLength: 1, maxLength: 20 }),
-  at: fc.constantFrom(...CUTS),
-  split: event,
-  after: fc.array(fc.tuple(payload, event), { maxLength: 20 }),
+const SPLIT_POINTS = [...new Set(KEYS.map((key) => refFor(key).bucket))].filter((at) => at > 0);
+const fault = fc.constantFrom('nothing', 'nothing', 'nothing', 'flush', 'begin a flush', 'crash');
+const scenario = fc.record({
+  before: fc.array(fc.tuple(payload, fault), { minLength: 1, maxLength: 20 }),
+  at: fc.constantFrom(...SPLIT_POINTS),
+  split: fault,
+  after: fc.array(fc.tuple(payload, fault), { maxLength: 20 }),
 });
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f'];
@@ -144,56 +144,56 @@ const set = (key: string): EntryPayload => {
 describe('the split of a replica', () => {
   it('is deterministic across flushes and crashes', async () => {
     await fc.assert(
-      fc.asyncProperty(story, async ({ before, at, split, after }) => {
-        const calm = await Pair.open();
-        const wild = await Pair.open();
+      fc.asyncProperty(scenario, async ({ before, at, split, after }) => {
+        const reference = await Pair.open();
+        const faulty = await Pair.open();
         const log: (EntryPayload | 'split')[] = [];
         /** Each shard replays its unflushed entries from its own log. */
         const crash = async (): Promise<void> => {
-          await wild.restart();
-          const { index } = wild.parent.state.descriptor.applied;
-          const done = wild.child?.state.descriptor.applied.index ?? 10;
-          const cutAt = log.indexOf('split');
-          for (const one of log.slice(index - 10)) {
-            if (one === 'split') await wild.cut(at);
-            else await wild.apply(wild.parent, one);
+          await faulty.restart();
+          const { index } = faulty.parent.state.descriptor.applied;
+          const done = faulty.child?.state.descriptor.applied.index ?? 10;
+          const splitIndex = log.indexOf('split');
+          for (const item of log.slice(index - 10)) {
+            if (item === 'split') await faulty.splitAt(at);
+            else await faulty.apply(faulty.parent, item);
           }
-          if (wild.child === null) return;
-          for (const one of log.slice(cutAt + 1 + done - 10)) {
-            await wild.apply(wild.child, one as EntryPayload);
+          if (faulty.child === null) return;
+          for (const item of log.slice(splitIndex + 1 + done - 10)) {
+            await faulty.apply(faulty.child, item as EntryPayload);
           }
         };
-        const upset = async (what: string): Promise<void> => {
-          if (what === 'flush') await wild.node.flush();
-          if (what === 'begin a flush') wild.node.flush();
-          if (what === 'crash') await crash();
+        const injectFault = async (faultKind: string): Promise<void> => {
+          if (faultKind === 'flush') await faulty.node.flush();
+          if (faultKind === 'begin a flush') faulty.node.flush();
+          if (faultKind === 'crash') await crash();
         };
-        for (const [one, what] of before) {
-          await upset(what);
-          log.push(one);
-          expect(await wild.both(one)).toEqual(await calm.both(one));
+        for (const [item, faultKind] of before) {
+          await injectFault(faultKind);
+          log.push(item);
+          expect(await faulty.applyToBoth(item)).toEqual(await reference.applyToBoth(item));
         }
-        await upset(split);
-        const keys = (await scanAll(calm.parent.state)).length;
-        await calm.cut(at);
-        await wild.cut(at);
+        await injectFault(split);
+        const keys = (await scanAll(reference.parent.state)).length;
+        await reference.splitAt(at);
+        await faulty.splitAt(at);
         log.push('split');
-        const parts = await Promise.all(calm.all.map(({ state }) => scanAll(state)));
+        const parts = await Promise.all(reference.all.map(({ state }) => scanAll(state)));
         expect(parts.flat().length).toBe(keys);
-        expect(wild.facts()).toEqual(calm.facts());
-        for (const [one, what] of after) {
-          await upset(what);
-          log.push(one);
-          expect(await wild.both(one)).toEqual(await calm.both(one));
+        expect(faulty.summary()).toEqual(reference.summary());
+        for (const [item, faultKind] of after) {
+          await injectFault(faultKind);
+          log.push(item);
+          expect(await faulty.applyToBoth(item)).toEqual(await reference.applyToBoth(item));
         }
-        expect(wild.facts()).toEqual(calm.facts());
-        await mustBeWhole(wild.node);
-        await mustBeWhole(calm.node);
-        const facts = wild.facts();
-        await wild.restart();
-        expect(wild.facts()).toEqual(facts);
-        await calm.node.close();
-        await wild.node.close();
+        expect(faulty.summary()).toEqual(reference.summary());
+        await expectCleanScrub(faulty.node);
+        await expectCleanScrub(reference.node);
+        const summary = faulty.summary();
+        await faulty.restart();
+        expect(faulty.summary()).toEqual(summary);
+        await reference.node.close();
+        await faulty.node.close();
       }),
       { numRuns: 60 },
     );
@@ -201,27 +201,27 @@ describe('the split of a replica', () => {
 
   it('only shrinks the parent if no child is expected on this node', async () => {
     const pair = await Pair.open();
-    for (const key of NAMES.slice(0, 3)) await pair.both(set(key));
+    for (const key of NAMES.slice(0, 3)) await pair.applyToBoth(set(key));
     await pair.node.flush();
-    for (const key of NAMES.slice(3)) await pair.both(set(key));
-    await pair.cut(128, false);
+    for (const key of NAMES.slice(3)) await pair.applyToBoth(set(key));
+    await pair.splitAt(128, false);
     expect(pair.split?.split?.stateMachine).toBeNull();
     const left = (await scanAll(pair.parent.state)).map(([key]) => key);
-    expect(left).toEqual(NAMES.filter((key) => placeOf(key).bucket < 128));
+    expect(left).toEqual(NAMES.filter((key) => refFor(key).bucket < 128));
     await pair.node.close();
     await pair.restart();
     await pair.node.sweep();
-    await mustBeWhole(pair.node);
+    await expectCleanScrub(pair.node);
     expect((await scanAll(pair.parent.state)).map(([key]) => key)).toEqual(left);
     await pair.node.close();
   });
 
   /** Ways for the child to discard the data inherited from its parent. */
-  const leavings: Record<string, (pair: Pair) => unknown> = {
+  const childRemovals: Record<string, (pair: Pair) => unknown> = {
     'is dropped': ({ node }) => node.drop(CHILD),
     'takes a snapshot': async ({ node }) => {
       const other = await Pair.open();
-      await other.cut(128);
+      await other.splitAt(128);
       const { descriptor, chunks, summary, close } = await other.node.snapshot(CHILD);
       const incoming = node.receive(CHILD, replicaId(1), node.encodeDescriptor(descriptor));
       for await (const chunk of chunks) await incoming.chunk(Buffer.from(chunk));
@@ -231,38 +231,38 @@ describe('the split of a replica', () => {
     },
   };
 
-  it.each(Object.keys(leavings))(
+  it.each(Object.keys(childRemovals))(
     'is durable before deleting the data of a child that %s',
     async (name) => {
       const pair = await Pair.open();
-      for (const key of NAMES) await pair.both(set(key));
+      for (const key of NAMES) await pair.applyToBoth(set(key));
       await pair.node.flush();
-      await pair.cut(128);
+      await pair.splitAt(128);
       const { storagePrefix } = pair.parent.state.descriptor.spans[0]!;
-      const rows = async () => (await rowsBySpace(pair.store)).get(storagePrefix);
-      const before = await rows();
-      const stay = NAMES.filter((key) => placeOf(key).bucket < 128);
-      await leavings[name]?.(pair);
-      await until(async () => (await rows()) !== before);
+      const records = async () => (await countByPrefix(pair.store)).get(storagePrefix);
+      const before = await records();
+      const stay = NAMES.filter((key) => refFor(key).bucket < 128);
+      await childRemovals[name]?.(pair);
+      await until(async () => (await records()) !== before);
       await pair.restart();
       expect(pair.parent.state.descriptor.range.last).toBe(127);
       expect((await scanAll(pair.parent.state)).map(([key]) => key)).toEqual(stay);
-      await mustBeWhole(pair.node);
+      await expectCleanScrub(pair.node);
       await pair.node.close();
     },
   );
 
   it('persists the child if the parent is dropped before the next flush', async () => {
     const pair = await Pair.open();
-    for (const key of NAMES) await pair.both(set(key));
+    for (const key of NAMES) await pair.applyToBoth(set(key));
     await pair.node.flush();
-    await pair.cut(128);
+    await pair.splitAt(128);
     pair.node.drop(GROUP);
     await until(async () => !(await openState({ store: pair.store })).state.descriptors.has(GROUP));
     const { state } = await openState({ store: pair.store });
     const left = (await scanAll(state.shard(CHILD))).map(([key]) => key);
-    expect(left).toEqual(NAMES.filter((key) => placeOf(key).bucket >= 128));
-    await mustBeWhole(state);
+    expect(left).toEqual(NAMES.filter((key) => refFor(key).bucket >= 128));
+    await expectCleanScrub(state);
     await state.close();
     await pair.node.close();
   });

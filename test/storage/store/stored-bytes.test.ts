@@ -3,8 +3,8 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { storedBytes } from '../../../src/storage/store/encoding/stored-bytes.js';
 import type { KeyMeta } from '../../../src/storage/store/types.js';
-import { change } from './collection-helpers.js';
-import { openShard, placeOf, put } from './helpers.js';
+import { updateCollection } from './collection-helpers.js';
+import { openShard, put, refFor } from './helpers.js';
 
 const text = fc.string({ unit: 'binary-ascii', maxLength: 20 });
 const deadline = fc.option(fc.nat({ max: 2 ** 40 }), { nil: undefined });
@@ -14,12 +14,12 @@ async function check(make: (shard: Shard) => Promise<void>, key: string): Promis
   await make(shard);
   await state.flush();
   let bytes = 0;
-  const rows = store.iterate({ gte: Buffer.of(0, 0, 0, 1), lt: Buffer.of(0xff) });
-  for (const [name, value] of await rows.next(1000)) bytes += name.length + value.length;
-  await rows.close();
-  const place = placeOf(key);
-  await shard.load([{ ...place, need: 'meta' }]);
-  expect(storedBytes(place, shard.meta(place) as KeyMeta)).toBe(bytes);
+  const records = store.iterate({ gte: Buffer.of(0, 0, 0, 1), lt: Buffer.of(0xff) });
+  for (const [name, value] of await records.next(1000)) bytes += name.length + value.length;
+  await records.close();
+  const ref = refFor(key);
+  await shard.load([{ ...ref, need: 'meta' }]);
+  expect(storedBytes(ref, shard.meta(ref) as KeyMeta)).toBe(bytes);
   await state.close();
 }
 
@@ -37,8 +37,8 @@ it('counts a string and its expiry record', async () => {
 it('counts a collection with all elements', async () => {
   const elements = fc.dictionary(text, text, { minKeys: 1, maxKeys: 8, noNullPrototype: true });
   await fc.assert(
-    fc.asyncProperty(text, elements, deadline, (key, changes, wake) =>
-      check((shard) => change(shard, key, changes, wake ?? null), key),
+    fc.asyncProperty(text, elements, deadline, (key, changes, nextElementExpiry) =>
+      check((shard) => updateCollection(shard, key, changes, nextElementExpiry ?? null), key),
     ),
     { numRuns: 50 },
   );

@@ -7,22 +7,22 @@ import { dataKey, recordKey } from '../../../src/storage/store/encoding/keys.js'
 import { KeyFilter } from '../../../src/storage/store/read/key-filter.js';
 import { MAX_INDEXED_PREFIXES } from '../../../src/storage/store/read/key-prefixes.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
-import { del, descriptorOf, GROUP, get, openShard, openState, placeOf, put } from './helpers.js';
+import { del, descriptorAt, GROUP, get, openShard, openState, put, refFor } from './helpers.js';
 
 const OLD = storagePrefix(4);
 const OWN = storagePrefix(5);
 
 /** A store that counts point lookups. */
-function watched(store: OrderedStore): OrderedStore & { asked: number } {
-  const seen: OrderedStore & { asked: number } = {
+function spyStore(store: OrderedStore): OrderedStore & { lookups: number } {
+  const seen: OrderedStore & { lookups: number } = {
     ...store,
-    asked: 0,
+    lookups: 0,
     getSync(key) {
-      seen.asked++;
+      seen.lookups++;
       return store.getSync(key);
     },
     getMany(keys) {
-      seen.asked += keys.length;
+      seen.lookups += keys.length;
       return store.getMany(keys);
     },
   };
@@ -30,10 +30,14 @@ function watched(store: OrderedStore): OrderedStore & { asked: number } {
 }
 
 /** Returns the number of store lookups needed to read these keys. */
-async function cost(store: { asked: number }, shard: ShardState, keys: readonly string[]) {
-  const before = store.asked;
+async function countLookups(
+  store: { lookups: number },
+  shard: ShardState,
+  keys: readonly string[],
+) {
+  const before = store.lookups;
   for (const key of keys) await get(shard, key);
-  return store.asked - before;
+  return store.lookups - before;
 }
 
 describe('KeyFilter', () => {
@@ -53,9 +57,9 @@ describe('KeyFilter', () => {
     const filter = new KeyFilter(2 ** 21, OWN);
     const keyOf = (i: number) => dataKey(OWN, i % 256, 0, `bench:${String(i).padStart(12, '0')}`);
     for (let i = 0; i < 100_000; i++) filter.add(keyOf(i));
-    let mistaken = 0;
-    for (let i = 100_000; i < 200_000; i++) if (filter.mayContain(keyOf(i))) mistaken++;
-    expect(mistaken).toBeLessThan(500);
+    let falsePositives = 0;
+    for (let i = 100_000; i < 200_000; i++) if (filter.mayContain(keyOf(i))) falsePositives++;
+    expect(falsePositives).toBeLessThan(500);
   });
 
   it('indexes key prefixes up to the first few delimiters', () => {
@@ -66,10 +70,10 @@ describe('KeyFilter', () => {
         const filter = new KeyFilter(2 ** 16, OWN);
         for (const name of names) filter.add(dataKey(OWN, 3, 0, name));
         for (const name of names) {
-          const cuts = [...name.matchAll(/[:/]/g)].slice(0, MAX_INDEXED_PREFIXES);
-          for (const { index } of cuts) {
-            const beginning = dataKey(OWN, 3, 0, name.slice(0, index + 1));
-            expect(filter.mayContain(beginning)).toBe(true);
+          const delimiters = [...name.matchAll(/[:/]/g)].slice(0, MAX_INDEXED_PREFIXES);
+          for (const { index } of delimiters) {
+            const keyPrefix = dataKey(OWN, 3, 0, name.slice(0, index + 1));
+            expect(filter.mayContain(keyPrefix)).toBe(true);
           }
         }
         expect(filter.mayContain(dataKey(OWN, 3, 0, 'c:'))).toBe(false);
@@ -101,12 +105,12 @@ describe('a key that is written for the first time', () => {
   const absent = ['x', 'y', 'z'];
 
   it('needs no lookup in a new store', async () => {
-    const store = watched(await openMemoryStore());
+    const store = spyStore(await openMemoryStore());
     const { state, shard } = await openShard({ store });
     await put(shard, 'a', 'one');
     await state.flush();
     for (const key of ['b', 'c', 'd']) await put(shard, key, 'two');
-    expect(store.asked).toBe(0);
+    expect(store.lookups).toBe(0);
     expect(shard.counts().keys).toBe(4);
     await state.close();
   });
@@ -117,16 +121,16 @@ describe('a key that is written for the first time', () => {
     for (const key of ['a', 'b']) await put(before.shard, key, 'one');
     await before.state.close();
 
-    const store = watched(memory);
+    const store = spyStore(memory);
     const { state } = await openState({ store });
     const shard = state.shard(GROUP);
-    expect(await cost(store, shard, absent)).toBe(3);
+    expect(await countLookups(store, shard, absent)).toBe(3);
     for (let run = 0; run < 4; run++) shard.advancePinEpoch();
     // This key is written before the scrub and then evicted.
     await put(shard, 'late', 'two');
     expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     for (let run = 0; run < 4; run++) shard.advancePinEpoch();
-    expect(await cost(store, shard, ['p', 'q', 'r'])).toBe(0);
+    expect(await countLookups(store, shard, ['p', 'q', 'r'])).toBe(0);
     expect(await get(shard, 'a')).toBe('one');
     expect(await get(shard, 'late')).toBe('two');
     await state.close();
@@ -137,7 +141,7 @@ describe('a key that is written for the first time', () => {
     for (const key of ['a', 'b']) await put(from.shard, key, 'one');
     const sent = await from.state.snapshot(GROUP);
 
-    const store = watched(await openMemoryStore());
+    const store = spyStore(await openMemoryStore());
     const { state } = await openState({ store });
     const encoded = state.encodeDescriptor(sent.descriptor);
     const incoming = state.receive(GROUP, replicaId(9), encoded);
@@ -145,7 +149,7 @@ describe('a key that is written for the first time', () => {
     const installed = await incoming.finish(sent.summary());
     const shard = await state.install(GROUP, installed);
     await sent.close();
-    expect(await cost(store, shard, absent)).toBe(0);
+    expect(await countLookups(store, shard, absent)).toBe(0);
     expect(await get(shard, 'a')).toBe('one');
     await put(shard, 'b', 'two');
     await state.flush();
@@ -166,7 +170,7 @@ describe('a key that is written for the first time', () => {
         // One cache set and a tiny filter, to force constant eviction.
         const options = { store, headerCacheBytes: 600 };
         let { state } = await openState(options);
-        let shard = state.create(descriptorOf(state.allocatePrefix()));
+        let shard = state.create(descriptorAt(state.allocatePrefix()));
         const model = new Map<string, string>();
         for (const [at, { act, key, deadline }] of steps.entries()) {
           if (act === 'put') {
@@ -207,7 +211,7 @@ describe('a key that is written for the first time', () => {
 
 it('distinguishes keys by storage prefix and database', () => {
   const filter = new KeyFilter(1000, OWN);
-  const { bucket, key } = placeOf('a');
+  const { bucket, key } = refFor('a');
   filter.add(dataKey(OWN, bucket, 0, key));
   expect(filter.mayContain(dataKey(OWN, bucket, 0, key))).toBe(true);
   expect(filter.mayContain(dataKey(OWN, bucket, 1, key))).toBe(false);

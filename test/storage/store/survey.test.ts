@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { StoreRange } from '../../../src/storage/engine/ordered-store.js';
 import { bucketOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { del, GROUP, openShard, openState, put, rowsBySpace } from './helpers.js';
+import { countByPrefix, del, GROUP, openShard, openState, put } from './helpers.js';
 
 const MIB = 1024 * 1024;
 const KEYS = 24;
@@ -42,7 +42,7 @@ const removals: Record<string, (first: Opened) => Promise<void>> = {
   },
   'the replica was dropped': async ({ state, store }) => {
     state.drop(GROUP);
-    await expect.poll(async () => (await rowsBySpace(store)).size).toBe(0);
+    await expect.poll(async () => (await countByPrefix(store)).size).toBe(0);
   },
 };
 

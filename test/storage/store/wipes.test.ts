@@ -9,23 +9,23 @@ import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
 import { TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
-import { change, read, rowsOf } from './collection-helpers.js';
+import { countRecords, readCollection, updateCollection } from './collection-helpers.js';
 import {
+  countByPrefix,
   damage,
   del,
   GROUP,
   get,
-  mortal,
+  killable,
   openShard,
   openState,
   put,
-  rowsBySpace,
   scanAll,
 } from './helpers.js';
 
 const next = (shard: ShardState): Revision => revision(shard.descriptor.revision + 1);
 
-function wipe(shard: ShardState, database: number | null = 0): void {
+function clearDatabase(shard: ShardState, database: number | null = 0): void {
   const at = next(shard);
   shard.clearDatabase(database, at);
   shard.update({
@@ -34,8 +34,8 @@ function wipe(shard: ShardState, database: number | null = 0): void {
   });
 }
 
-const rowsLeft = async (store: Parameters<typeof rowsBySpace>[0]): Promise<number> =>
-  [...(await rowsBySpace(store)).values()].reduce((sum, rows) => sum + rows, 0);
+const totalRecords = async (store: Parameters<typeof countByPrefix>[0]): Promise<number> =>
+  [...(await countByPrefix(store)).values()].reduce((sum, records) => sum + records, 0);
 
 async function until(condition: () => Promise<boolean>): Promise<void> {
   for (let i = 0; i < 2000; i++) {
@@ -53,7 +53,7 @@ describe('clearDatabase', () => {
     await put(shard, 'probe', 'kept', undefined, 255);
     await state.flush();
     for (let i = 40; i < 60; i++) await put(shard, `k${i}`, 'dirty');
-    wipe(shard);
+    clearDatabase(shard);
     expect(shard.counts(0)).toEqual({ keys: 0, bytes: 0 });
     expect(await scanAll(shard)).toEqual([]);
     for (const key of ['k0', 'k45', 'k59']) expect(await get(shard, key)).toBeNull();
@@ -61,13 +61,13 @@ describe('clearDatabase', () => {
     expect(await get(shard, 'k1')).toBe('again');
     expect(await scanAll(shard)).toEqual([['k1', 'again']]);
     expect(await get(shard, 'other', 3)).toBe('kept');
-    wipe(shard, null);
+    clearDatabase(shard, null);
     expect(await get(shard, 'other', 3)).toBeNull();
     expect(await get(shard, 'probe', 255)).toBe('kept');
     expect(shard.counts().keys).toBe(0);
     await until(async () => {
       await state.flush();
-      return (await rowsLeft(store)) === 1;
+      return (await totalRecords(store)) === 1;
     });
     expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     expect(await shard.findExpired(9e6 as never, 100)).toEqual([]);
@@ -77,27 +77,27 @@ describe('clearDatabase', () => {
   it('resumes GC after a crash', async () => {
     for (const stop of ['before', 'flushed', 'cleaning'] as const) {
       const store = await openMemoryStore();
-      const dying = mortal(store);
-      const { state, shard } = await openShard({ store: dying.store });
+      const crashable = killable(store);
+      const { state, shard } = await openShard({ store: crashable.store });
       for (let i = 0; i < 300; i++) await put(shard, `k${i}`, 'v', i % 2 === 0 ? 1e6 : undefined);
       await state.flush();
-      wipe(shard);
+      clearDatabase(shard);
       if (stop !== 'before') await state.flush();
       if (stop === 'cleaning') await new Promise((resolve) => setImmediate(resolve));
-      await dying.kill();
+      await crashable.kill();
       const again = await openState({ store });
       const reopened = again.state.shard(GROUP);
       if (stop === 'before') {
         expect(reopened.counts(0).keys).toBe(300);
-        wipe(reopened);
+        clearDatabase(reopened);
       }
       expect(reopened.counts(0).keys).toBe(0);
       expect(await scanAll(reopened)).toEqual([]);
       expect(await get(reopened, 'k7')).toBeNull();
       await put(reopened, 'k7', 'new');
-      await until(async () => (await rowsLeft(store)) <= 1);
+      await until(async () => (await totalRecords(store)) <= 1);
       await again.state.flush();
-      expect(await rowsLeft(store)).toBe(1);
+      expect(await totalRecords(store)).toBe(1);
       expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
       await again.state.close();
       const third = await openState({ store });
@@ -108,20 +108,20 @@ describe('clearDatabase', () => {
 
   it('deletes collection elements', async () => {
     const { state, shard, store } = await openShard();
-    await change(shard, 'stored', { a: '1', b: '2' });
-    await change(shard, 'again', { a: '1' });
+    await updateCollection(shard, 'stored', { a: '1', b: '2' });
+    await updateCollection(shard, 'again', { a: '1' });
     await state.flush();
-    await change(shard, 'dirty', { a: '1' });
-    wipe(shard);
-    expect(await read(shard, 'stored')).toBeNull();
-    await change(shard, 'again', { c: '3' });
-    expect(await read(shard, 'again')).toEqual({ c: '3' });
+    await updateCollection(shard, 'dirty', { a: '1' });
+    clearDatabase(shard);
+    expect(await readCollection(shard, 'stored')).toBeNull();
+    await updateCollection(shard, 'again', { c: '3' });
+    expect(await readCollection(shard, 'again')).toEqual({ c: '3' });
     await until(async () => {
       await state.flush();
-      const elements = await rowsOf(store, TABLE_CODES.c);
-      return elements === 1 && (await rowsOf(store, TABLE_CODES.b)) === 0;
+      const elements = await countRecords(store, TABLE_CODES.c);
+      return elements === 1 && (await countRecords(store, TABLE_CODES.b)) === 0;
     });
-    expect(await read(shard, 'again')).toEqual({ c: '3' });
+    expect(await readCollection(shard, 'again')).toEqual({ c: '3' });
     expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await state.close();
   });
@@ -131,10 +131,10 @@ describe('clearDatabase', () => {
     await put(first.shard, 'k', 'stored');
     await first.state.close();
     const { store } = first;
-    const isHead = (key: Buffer): boolean => tableOfKey(key) === TABLE_CODES.d;
-    await damage(store, isHead, (value) => Buffer.from(value.map((byte) => byte ^ 1)));
+    const isKeyRecord = (key: Buffer): boolean => tableOfKey(key) === TABLE_CODES.d;
+    await damage(store, isKeyRecord, (value) => Buffer.from(value.map((byte) => byte ^ 1)));
     const { state, hooks } = await openState({ store });
-    wipe(state.shard(GROUP));
+    clearDatabase(state.shard(GROUP));
     await until(async () => hooks.corrupt.length > 0);
     await state.close();
   });
@@ -143,7 +143,7 @@ describe('clearDatabase', () => {
     const { state, shard } = await openShard();
     for (let i = 0; i < 100; i++) await put(shard, `k${i}`, 'v');
     await state.flush();
-    wipe(shard);
+    clearDatabase(shard);
     await put(shard, 'kept', 'v');
     const snapshot = await state.snapshot(GROUP);
     for await (const _chunk of snapshot.chunks);
@@ -179,30 +179,31 @@ describe('clearDatabase', () => {
       { weight: 1, arbitrary: fc.constant({ turn: true }) },
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (story) => {
+      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (scenario) => {
         const { state, shard } = await openShard();
-        const plain = await openShard();
+        const reference = await openShard();
         const model = new Map<string, string>();
-        for (const one of story) {
-          if ('put' in one) {
-            const deadline = one.value.length === 2 ? 1e6 + one.value.charCodeAt(0) : undefined;
-            await put(shard, one.put, one.value, deadline);
-            await put(plain.shard, one.put, one.value, deadline);
-            model.set(one.put, Buffer.from(one.value).toString('utf8'));
-          } else if ('del' in one) {
-            if (!model.delete(one.del)) continue;
-            await del(shard, one.del);
-            await del(plain.shard, one.del);
-          } else if ('wipe' in one) {
-            wipe(shard);
+        for (const action of scenario) {
+          if ('put' in action) {
+            const deadline =
+              action.value.length === 2 ? 1e6 + action.value.charCodeAt(0) : undefined;
+            await put(shard, action.put, action.value, deadline);
+            await put(reference.shard, action.put, action.value, deadline);
+            model.set(action.put, Buffer.from(action.value).toString('utf8'));
+          } else if ('del' in action) {
+            if (!model.delete(action.del)) continue;
+            await del(shard, action.del);
+            await del(reference.shard, action.del);
+          } else if ('wipe' in action) {
+            clearDatabase(shard);
             const at = shard.descriptor.revision;
-            for (const name of model.keys()) await del(plain.shard, name, at);
-            plain.shard.update({ revision: at });
+            for (const name of model.keys()) await del(reference.shard, name, at);
+            reference.shard.update({ revision: at });
             model.clear();
-          } else if ('flush' in one) await state.flush();
+          } else if ('flush' in action) await state.flush();
           else await new Promise((resolve) => setImmediate(resolve));
-          expect(shard.digest()).toBe(plain.shard.digest());
-          expect(shard.counts(0)).toEqual(plain.shard.counts(0));
+          expect(shard.digest()).toBe(reference.shard.digest());
+          expect(shard.counts(0)).toEqual(reference.shard.counts(0));
         }
         expect((await scanAll(shard)).map(([name]) => name)).toEqual([...model.keys()].sort());
         for (let i = 0; i <= 12; i++) {
@@ -214,7 +215,7 @@ describe('clearDatabase', () => {
         );
         expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
         await state.close();
-        await plain.state.close();
+        await reference.state.close();
       }),
       { numRuns: 60 },
     );

@@ -4,6 +4,7 @@ import { dumpWal } from '../../../src/tools/wal-dump.js';
 import { CrashFs } from './support/crash-fs.js';
 import {
   append,
+  awaitWithClock,
   contents,
   DIR,
   entry,
@@ -12,15 +13,14 @@ import {
   hardState,
   I,
   installed,
+  nextIteration,
   type Opened,
   openOn,
   snapshot,
   T,
-  ticking,
   tombstone,
-  turnOfLoop,
   until,
-  written,
+  writeDurably,
 } from './support/harness.js';
 
 const OPTIONS = { segmentBytes: 2048, maxFrameBytes: 1024, keepSegments: 3, cacheBytes: 500 };
@@ -28,7 +28,7 @@ const OPTIONS = { segmentBytes: 2048, maxFrameBytes: 1024, keepSegments: 3, cach
 async function appendMany(opened: Opened, from: number, to: number, group = 1): Promise<void> {
   for (let i = from; i <= to; i++) {
     const records = [append(group, [entry(i, 1, `${i}:`.padEnd(100, 'x'))])];
-    await ticking(opened.clock, written(opened.log, records));
+    await awaitWithClock(opened.clock, writeDurably(opened.log, records));
   }
 }
 
@@ -38,7 +38,7 @@ test('never discards unreleased entries', async () => {
   await appendMany(opened, 1, 200);
   expect(opened.log.floor(G(1))?.index).toBe(0);
   expect(opened.log.stats().segments).toBeGreaterThan(10);
-  const read = await ticking(opened.clock, opened.log.entries(G(1), I(1), I(200), 1e9));
+  const read = await awaitWithClock(opened.clock, opened.log.entries(G(1), I(1), I(200), 1e9));
   expect(read?.length).toBe(200);
 });
 
@@ -56,9 +56,12 @@ test('bounds the segment count as entries are released', async () => {
   expect(floor).toBeGreaterThan(200);
   expect(floor).toBeLessThanOrEqual(291);
   expect(await log.entries(G(1), I(floor), I(300), 1)).toBeNull();
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   const again = await openOn(files, OPTIONS);
-  const read = await ticking(again.clock, again.log.entries(G(1), I(floor + 1), I(300), 1e9));
+  const read = await awaitWithClock(
+    again.clock,
+    again.log.entries(G(1), I(floor + 1), I(300), 1e9),
+  );
   expect(read?.length).toBe(300 - floor);
 });
 
@@ -75,19 +78,19 @@ test('retains no segments for slow followers when disk space is low', async () =
   await appendMany(opened, 41, 80);
   log.release(G(1), I(80), T(1));
   await until(() => log.stats().segments === 3, clock);
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
 });
 
 test('completes a read whose segments are removed concurrently', async () => {
   const files = new CrashFs();
   const before = await openOn(files, OPTIONS);
   await appendMany(before, 1, 80);
-  await ticking(before.clock, before.log.close());
+  await awaitWithClock(before.clock, before.log.close());
   const { log, clock, fatal } = await openOn(files, OPTIONS);
   const read = files.read.bind(files);
-  let goOn = (): void => undefined;
+  let resume = (): void => undefined;
   const held = new Promise<void>((resolve) => {
-    goOn = resolve;
+    resume = resolve;
   });
   files.read = async (...part) => {
     files.read = read;
@@ -98,19 +101,19 @@ test('completes a read whose segments are removed concurrently', async () => {
   log.release(G(1), I(80), T(1));
   log.setDiskLow(true);
   await until(() => !files.names().includes(`${DIR}/${segmentName(3)}`), clock);
-  goOn();
-  expect((await ticking(clock, reading))?.length).toBe(60);
+  resume();
+  expect((await awaitWithClock(clock, reading))?.length).toBe(60);
   expect(fatal).toEqual([]);
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
 });
 
 test('relocates the entries, hard state, floor, snapshot and tombstone of an idle group', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, OPTIONS);
   const { log, clock } = opened;
-  await ticking(
+  await awaitWithClock(
     clock,
-    written(log, [
+    writeDurably(log, [
       append(2, [entry(1, 1, 'old'), entry(2, 1, 'dropped'), entry(3, 1, 'dropped too')]),
       append(2, [entry(2, 2, 'newer')]),
       hardState(2, 2, 1),
@@ -131,32 +134,35 @@ test('relocates the entries, hard state, floor, snapshot and tombstone of an idl
   const kinds = new Set<string>();
   for await (const line of dumpWal(DIR, files.clone())) if (line.group === 2) kinds.add(line.kind);
   expect([...kinds].sort()).toEqual(['copy', 'hard-state']);
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   const again = await openOn(files, OPTIONS);
-  const holds = (await ticking(again.clock, contents(again.log))) as {
+  const recovered = (await awaitWithClock(again.clock, contents(again.log))) as {
     groups: Record<string, unknown>;
     tombstones: unknown;
   };
-  expect(holds.groups['2']).toMatchObject({
+  expect(recovered.groups['2']).toMatchObject({
     hard: { term: 2, commit: 1 },
     floor: { index: 0, term: 0 },
     entries: ['1/1/normal/old', '2/2/normal/newer'],
   });
-  expect(holds.groups['3']).toMatchObject({ floor: { index: 10, term: 5 }, entries: [] });
-  expect(holds.groups['4']).toMatchObject({
+  expect(recovered.groups['3']).toMatchObject({ floor: { index: 10, term: 5 }, entries: [] });
+  expect(recovered.groups['4']).toMatchObject({
     floor: { index: 50, term: 6 },
     snapshot: { index: 50, storagePrefix: 7, keepsAbove: false, descriptor: 'descriptor 50' },
     entries: ['51/6/normal/above the snapshot'],
   });
-  expect(holds.groups['5']).toMatchObject({ floor: { index: 20, term: 3 }, snapshot: null });
-  expect(holds.tombstones).toEqual([[6, 8]]);
+  expect(recovered.groups['5']).toMatchObject({ floor: { index: 20, term: 3 }, snapshot: null });
+  expect(recovered.tombstones).toEqual([[6, 8]]);
 });
 
 test('does not resurrect an entry overwritten during its relocation', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, OPTIONS);
   const { log, clock } = opened;
-  await ticking(clock, written(log, [append(2, [entry(1, 1, 'one'), entry(2, 1, 'two')])]));
+  await awaitWithClock(
+    clock,
+    writeDurably(log, [append(2, [entry(1, 1, 'one'), entry(2, 1, 'two')])]),
+  );
   for (let i = 1; i <= 300; i += 5) {
     await appendMany(opened, i, i + 4);
     log.release(G(1), I(i), T(1));
@@ -164,11 +170,11 @@ test('does not resurrect an entry overwritten during its relocation', async () =
     log.write([append(2, [entry(2, 1 + i, text), entry(3, 1 + i, 'three')])], false, () => {});
     if (i % 2 === 0) log.write([append(2, [entry(2, 2 + i, text)])], false, () => {});
   }
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   const again = await openOn(files, OPTIONS);
-  const holds = JSON.stringify(await ticking(again.clock, contents(again.log)));
-  expect(holds).toContain('1/1/normal/one');
-  expect(holds).toContain('two, version 296');
+  const recovered = JSON.stringify(await awaitWithClock(again.clock, contents(again.log)));
+  expect(recovered).toContain('1/1/normal/one');
+  expect(recovered).toContain('two, version 296');
   expect(files.names()).not.toContain(`${DIR}/${segmentName(1)}`);
 });
 
@@ -200,7 +206,7 @@ test('retains held entries up to maxHeldBytes', async () => {
     log.release(G(1), I(i + 9), T(1));
   }
   expect(log.floor(G(1))?.index).toBe(5);
-  const read = await ticking(clock, log.entries(G(1), I(6), I(100), 1e9));
+  const read = await awaitWithClock(clock, log.entries(G(1), I(6), I(100), 1e9));
   expect(read?.length).toBe(95);
   for (let i = 101; i <= 200; i += 10) {
     await appendMany(opened, i, i + 9);
@@ -215,35 +221,41 @@ test('retains held entries up to maxHeldBytes', async () => {
 test('does not endlessly relocate held entries of just over half a segment', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, OPTIONS);
-  await ticking(clock, written(log, [append(1, [entry(1, 1, 'first')])]));
+  await awaitWithClock(clock, writeDurably(log, [append(1, [entry(1, 1, 'first')])]));
   log.hold(G(1), I(1));
   for (let i = 2; i <= 40; i++) {
-    await ticking(clock, written(log, [append(1, [entry(i, 1, 'x'.repeat(1100))])]));
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, 'x'.repeat(1100))])]));
   }
   log.release(G(1), I(40), T(1));
-  const passed = async () => {
+  const framesAfterWaiting = async () => {
     for (let turn = 0; turn < 400; turn++) {
-      await turnOfLoop();
+      await nextIteration();
       clock.advance(5);
     }
     return log.stats().frames;
   };
-  await passed();
-  expect(await passed()).toBe(await passed());
+  await framesAfterWaiting();
+  expect(await framesAfterWaiting()).toBe(await framesAfterWaiting());
 });
 
 test('keeps only the tombstone of a removed replica and starts a newer one empty', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, OPTIONS);
-  await ticking(clock, written(log, [append(1, [entry(1, 1, 'old')], 4), hardState(1, 3, 1, 4)]));
-  await ticking(clock, written(log, [tombstone(1, 4)]));
+  await awaitWithClock(
+    clock,
+    writeDurably(log, [append(1, [entry(1, 1, 'old')], 4), hardState(1, 3, 1, 4)]),
+  );
+  await awaitWithClock(clock, writeDurably(log, [tombstone(1, 4)]));
   expect(log.floor(G(1))).toBeNull();
-  await ticking(clock, written(log, [append(1, [entry(1, 1, 'late')], 4), hardState(1, 9, 1, 3)]));
+  await awaitWithClock(
+    clock,
+    writeDurably(log, [append(1, [entry(1, 1, 'late')], 4), hardState(1, 9, 1, 3)]),
+  );
   expect(log.floor(G(1))).toBeNull();
-  await ticking(clock, written(log, [append(1, [entry(1, 7, 'new')], 5)]));
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, writeDurably(log, [append(1, [entry(1, 7, 'new')], 5)]));
+  await awaitWithClock(clock, log.close());
   const again = await openOn(files, OPTIONS);
-  expect(await ticking(again.clock, contents(again.log))).toEqual({
+  expect(await awaitWithClock(again.clock, contents(again.log))).toEqual({
     groups: {
       1: {
         replica: 5,

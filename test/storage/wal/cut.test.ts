@@ -4,9 +4,9 @@
  */
 import { expect, test } from 'vitest';
 import { CrashFs } from './support/crash-fs.js';
-import { append, entry, G, openOn, written } from './support/harness.js';
+import { append, entry, G, openOn, writeDurably } from './support/harness.js';
 
-async function tornAtBirth(): Promise<CrashFs> {
+async function diskWithTornFirstFrame(): Promise<CrashFs> {
   const files = new CrashFs();
   await openOn(files);
   const torn = files.clone();
@@ -18,17 +18,17 @@ async function tornAtBirth(): Promise<CrashFs> {
 }
 
 test('recovers from a crash at any startup step and keeps later writes', async () => {
-  const torn = await tornAtBirth();
+  const torn = await diskWithTornFirstFrame();
   const trial = torn.clone();
   const { log } = await openOn(trial);
   expect(log.restored.tornTail).not.toBeNull();
-  for (let at = 0; at <= trial.trail.length; at++) {
+  for (let at = 0; at <= trial.operations.length; at++) {
     const files = torn.clone();
     let step = 0;
     files.faults = { stopBefore: () => step++ === at };
     await openOn(files).catch(() => {});
     const again = await openOn(files.powerCut(at));
-    await written(again.log, [append(1, [entry(1, 1, 'kept')])]);
+    await writeDurably(again.log, [append(1, [entry(1, 1, 'kept')])]);
     const last = await openOn(again.files.powerCut(at));
     expect(last.log.restored.groups.get(G(1))?.entries.length, `before step ${at}`).toBe(1);
   }

@@ -7,17 +7,17 @@ import { dumpWal } from '../../../src/tools/wal-dump.js';
 import { CrashFs, systemError } from './support/crash-fs.js';
 import {
   append,
+  awaitWithClock,
   contents,
   DIR,
   entry,
   G,
   hardState,
   I,
+  nextIteration,
   openOn,
-  ticking,
-  turnOfLoop,
   until,
-  written,
+  writeDurably,
 } from './support/harness.js';
 
 const file = (number: number): string => `${DIR}/${segmentName(number)}`;
@@ -73,16 +73,16 @@ test('at most one frame is in flight, and writes complete only after its sync', 
       return null;
     },
   };
-  let told = 0;
+  let completed = 0;
   for (let i = 1; i <= 50; i++) {
     const number = i;
     log.write([append(1, [entry(i, 1, 'x')])], true, () => {
-      expect(++told).toBe(number);
+      expect(++completed).toBe(number);
       expect(synced).toBeGreaterThan(0);
     });
-    if (i % 3 === 0) await turnOfLoop();
+    if (i % 3 === 0) await nextIteration();
   }
-  await until(() => told === 50);
+  await until(() => completed === 50);
   expect(writing).toBe(synced);
 });
 
@@ -91,7 +91,7 @@ test('an unsynced write joins the next frame, or is written after 100 ms', async
   const { log, clock } = await openOn(files);
   const done: string[] = [];
   log.write([hardState(1, 1, 0)], false, () => done.push('alone'));
-  for (let i = 0; i < 20; i++) await turnOfLoop();
+  for (let i = 0; i < 20; i++) await nextIteration();
   expect(done).toEqual([]);
   clock.advance(100);
   await until(() => done.length === 1);
@@ -104,21 +104,21 @@ test('an unsynced write joins the next frame, or is written after 100 ms', async
 test('the tail is sealed after 100 ms and at close, never twice', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files);
-  await written(log, [append(1, [entry(1, 1, 'a')])]);
+  await writeDurably(log, [append(1, [entry(1, 1, 'a')])]);
   clock.advance(99);
-  for (let i = 0; i < 10; i++) await turnOfLoop();
+  for (let i = 0; i < 10; i++) await nextIteration();
   expect(await kinds(files)).toEqual(['1 append']);
   clock.advance(1);
-  let told = 0;
-  log.setFrameListener(() => void told++);
+  let completed = 0;
+  log.setFrameListener(() => void completed++);
   const frames = log.stats().frames;
   await until(() => log.stats().frames === frames + 1);
   expect(await kinds(files)).toEqual(['1 append', '2 seal']);
   // The listener must fire for a seal frame too, or proposals waiting on `busy` would stall.
-  await until(() => told === 1);
+  await until(() => completed === 1);
   clock.advance(1000);
-  await written(log, [append(1, [entry(2, 1, 'b')])]);
-  await ticking(clock, log.close());
+  await writeDurably(log, [append(1, [entry(2, 1, 'b')])]);
+  await awaitWithClock(clock, log.close());
   expect(await kinds(files)).toEqual(['1 append', '2 seal', '3 append', '4 seal']);
 });
 
@@ -128,9 +128,9 @@ test('short writes are continued at their position', async () => {
     const { log, clock } = await openOn(files);
     files.faults = { write: (_, __, length) => (length > 3 ? Math.ceil(length / 3) : null) };
     for (let i = 1; i <= 10; i++) {
-      await written(log, [append(1, [entry(i, 1, `text ${i}`.repeat(i))])]);
+      await writeDurably(log, [append(1, [entry(i, 1, `text ${i}`.repeat(i))])]);
     }
-    await ticking(clock, log.close());
+    await awaitWithClock(clock, log.close());
     const again = await openOn(files);
     expect(again.log.restored.groups.get(G(1))?.entries.length).toBe(10);
   }
@@ -151,21 +151,21 @@ test.each([
 ])('a failed write (%s) is reported once and no later write completes', async (code, durable) => {
   const files = new CrashFs(durable);
   const { log, fatal, clock } = await openOn(files);
-  await written(log, [append(1, [entry(1, 1, 'kept')])]);
+  await writeDurably(log, [append(1, [entry(1, 1, 'kept')])]);
   let failures = 1;
   files.faults = {
     write: (path) => (path === file(1) && failures-- > 0 ? systemError(code) : null),
   };
-  const told: number[] = [];
-  log.write([append(1, [entry(2, 1, 'lost')])], true, () => told.push(2));
-  log.write([append(1, [entry(3, 1, 'lost')])], true, () => told.push(3));
+  const completed: number[] = [];
+  log.write([append(1, [entry(2, 1, 'lost')])], true, () => completed.push(2));
+  log.write([append(1, [entry(3, 1, 'lost')])], true, () => completed.push(3));
   await until(() => fatal.length > 0);
-  log.write([append(1, [entry(4, 1, 'never')])], true, () => told.push(4));
-  for (let i = 0; i < 50; i++) await turnOfLoop();
+  log.write([append(1, [entry(4, 1, 'never')])], true, () => completed.push(4));
+  for (let i = 0; i < 50; i++) await nextIteration();
   clock.advance(1000);
-  for (let i = 0; i < 50; i++) await turnOfLoop();
-  await ticking(clock, log.close());
-  expect(told).toEqual([]);
+  for (let i = 0; i < 50; i++) await nextIteration();
+  await awaitWithClock(clock, log.close());
+  expect(completed).toEqual([]);
   expect(fatal.length).toBe(1);
   expect(fatal[0]).toBeInstanceOf(LogFailure);
   expect(fatal[0]).toMatchObject({ file: file(1), systemCode: code });
@@ -178,12 +178,12 @@ test('a transient sync failure is fatal', async () => {
   files.faults = {
     sync: (path) => (path === file(1) && failures-- > 0 ? systemError('EIO') : null),
   };
-  const told: number[] = [];
-  log.write([append(1, [entry(1, 1, 'a')])], true, () => told.push(1));
+  const completed: number[] = [];
+  log.write([append(1, [entry(1, 1, 'a')])], true, () => completed.push(1));
   await until(() => fatal.length === 1);
-  log.write([append(1, [entry(2, 1, 'b')])], true, () => told.push(2));
-  for (let i = 0; i < 50; i++) await turnOfLoop();
-  expect(told).toEqual([]);
+  log.write([append(1, [entry(2, 1, 'b')])], true, () => completed.push(2));
+  for (let i = 0; i < 50; i++) await nextIteration();
+  expect(completed).toEqual([]);
 });
 
 test('frames respect maxFrameBytes, except for a single oversized entry', async () => {
@@ -191,8 +191,8 @@ test('frames respect maxFrameBytes, except for a single oversized entry', async 
   const { log, clock } = await openOn(files, { maxFrameBytes: 2048, segmentBytes: 16_384 });
   const sizes = [10, 1900, 300, 5000, 20, 20_000, 1, 700, 700, 700, 0];
   const entries = sizes.map((size, i) => entry(i + 1, 1, 'z'.repeat(size)));
-  await ticking(clock, written(log, [append(1, entries), hardState(1, 1, 3)]));
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, writeDurably(log, [append(1, entries), hardState(1, 1, 3)]));
+  await awaitWithClock(clock, log.close());
   const found: number[] = [];
   for (const number of [1, 2, 3, 4]) {
     if (!files.names().includes(file(number))) continue;
@@ -223,16 +223,17 @@ test('one shard cannot hold up another by more than a frame', async () => {
 test('cachedEntries reads from memory and entries from disk, both up to maxBytes', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { cacheBytes: 2000 });
-  for (let i = 1; i <= 20; i++) await written(log, [append(1, [entry(i, 1, `${i}`.repeat(150))])]);
+  for (let i = 1; i <= 20; i++)
+    await writeDurably(log, [append(1, [entry(i, 1, `${i}`.repeat(150))])]);
   expect(log.cachedEntries(G(1), I(20), I(20), 1e6)?.map((it) => it.index)).toEqual([20]);
   expect(log.cachedEntries(G(1), I(1), I(20), 1e6)).toBeNull();
-  const all = await ticking(clock, log.entries(G(1), I(1), I(20), 1e6));
+  const all = await awaitWithClock(clock, log.entries(G(1), I(1), I(20), 1e6));
   expect(all?.map((it) => Buffer.from(it.bytes).toString())).toEqual(
     Array.from({ length: 20 }, (_, i) => `${i + 1}`.repeat(150)),
   );
-  const some = await ticking(clock, log.entries(G(1), I(3), I(20), 400));
+  const some = await awaitWithClock(clock, log.entries(G(1), I(3), I(20), 400));
   expect(some?.map((it) => it.index)).toEqual([3, 4]);
-  const one = await ticking(clock, log.entries(G(1), I(12), I(20), 1));
+  const one = await awaitWithClock(clock, log.entries(G(1), I(12), I(20), 1));
   expect(one?.map((it) => it.index)).toEqual([12]);
   expect(await log.entries(G(1), I(21), I(30), 1)).toEqual([]);
   expect(await log.entries(G(9), I(1), I(1), 1)).toBeNull();
@@ -243,9 +244,10 @@ test('cachedEntries reads from memory and entries from disk, both up to maxBytes
 test('corruption that occurs at runtime is detected on read', async () => {
   const files = new CrashFs();
   const { log, clock, fatal } = await openOn(files, { cacheBytes: 100 });
-  for (let i = 1; i <= 5; i++) await written(log, [append(1, [entry(i, 1, 'abc'.repeat(90))])]);
-  files.rot(file(1), 300, 4);
-  await expect(ticking(clock, log.entries(G(1), I(1), I(2), 1e6))).rejects.toMatchObject({
+  for (let i = 1; i <= 5; i++)
+    await writeDurably(log, [append(1, [entry(i, 1, 'abc'.repeat(90))])]);
+  files.flipBits(file(1), 300, 4);
+  await expect(awaitWithClock(clock, log.entries(G(1), I(1), I(2), 1e6))).rejects.toMatchObject({
     name: 'LogCorruption',
     file: file(1),
   });
@@ -265,24 +267,24 @@ test('frameAgeMs reports the age of the in-flight frame', async () => {
 
 test.each([true, false])(
   'opening makes data from the page cache durable (reliable sync: %s)',
-  async (honest) => {
+  async (reliableSync) => {
     const files = new CrashFs(false);
     const { log } = await openOn(files);
-    await written(log, [append(1, [entry(1, 1, 'synced')])]);
+    await writeDurably(log, [append(1, [entry(1, 1, 'synced')])]);
     files.faults = { sync: () => systemError('EIO') };
     log.write([append(1, [entry(2, 1, 'page cache '.repeat(99))])], true, () =>
       expect.fail('completed'),
     );
-    for (let i = 0; i < 10; i++) await turnOfLoop();
+    for (let i = 0; i < 10; i++) await nextIteration();
     const killed = files.kill();
-    killed.honest = honest;
+    killed.reliableSync = reliableSync;
     const second = await openOn(killed);
-    const promised = await ticking(second.clock, contents(second.log));
-    expect(JSON.stringify(promised)).toContain('page cache');
+    const restored = await awaitWithClock(second.clock, contents(second.log));
+    expect(JSON.stringify(restored)).toContain('page cache');
     for (let seed = 0; seed < 16; seed++) {
       const cut = await openOn(killed.powerCut(seed));
-      expect(await ticking(cut.clock, contents(cut.log))).toEqual(promised);
-      await written(cut.log, [append(1, [entry(3, 1, 'goes on')])]);
+      expect(await awaitWithClock(cut.clock, contents(cut.log))).toEqual(restored);
+      await writeDurably(cut.log, [append(1, [entry(3, 1, 'goes on')])]);
       const third = await openOn(cut.files.kill());
       expect(third.log.restored.groups.get(G(1))?.entries.length).toBe(3);
     }
@@ -294,23 +296,23 @@ test('a batch spanning frames stays atomic if an unsynced frame is lost', async 
     const files = new CrashFs(false);
     const options = { maxFrameBytes: 512 };
     const { log } = await openOn(files, options);
-    await written(log, [hardState(1, 1, 0)]);
+    await writeDurably(log, [hardState(1, 1, 0)]);
     let left = synced;
     files.faults = {
       sync: (path) => (path !== file(1) || left-- > 0 ? null : systemError('EIO')),
     };
     const entries = [1, 2, 3, 4].map((i) => entry(i, 1, `${i}`.repeat(400)));
     log.write([append(1, entries)], true, () => expect(synced).toBe(4));
-    for (let i = 0; i < 40; i++) await turnOfLoop();
+    for (let i = 0; i < 40; i++) await nextIteration();
     const killed = files.kill();
-    killed.honest = false;
+    killed.reliableSync = false;
     const second = await openOn(killed, options);
-    const promised = await ticking(second.clock, contents(second.log));
+    const restored = await awaitWithClock(second.clock, contents(second.log));
     const whole = synced === 3;
     expect(second.log.restored.groups.get(G(1))?.entries.length).toBe(whole ? 4 : 0);
     for (let seed = 0; seed < 8; seed++) {
       const cut = await openOn(killed.powerCut(seed), options);
-      expect(await ticking(cut.clock, contents(cut.log))).toEqual(promised);
+      expect(await awaitWithClock(cut.clock, contents(cut.log))).toEqual(restored);
     }
   }
 });
@@ -318,11 +320,14 @@ test('a batch spanning frames stays atomic if an unsynced frame is lost', async 
 test('repeated restarts preserve the contents and old segments are removed', async () => {
   const files = new CrashFs();
   let opened = await openOn(files);
-  await written(opened.log, [append(1, [entry(1, 1, 'a'), entry(2, 1, 'b')]), hardState(1, 1, 2)]);
-  const holds = JSON.stringify((await reread()).holds);
+  await writeDurably(opened.log, [
+    append(1, [entry(1, 1, 'a'), entry(2, 1, 'b')]),
+    hardState(1, 1, 2),
+  ]);
+  const recovered = JSON.stringify((await reread()).recovered);
   for (let i = 0; i < 40; i++) {
-    const { holds: now } = await reread();
-    expect(JSON.stringify(now)).toBe(holds);
+    const { recovered: now } = await reread();
+    expect(JSON.stringify(now)).toBe(recovered);
     opened.log.release(
       G(1),
       I(1),
@@ -334,10 +339,10 @@ test('repeated restarts preserve the contents and old segments are removed', asy
   }
   expect(opened.log.floor(G(1))?.index).toBe(1);
 
-  async function reread(): Promise<{ holds: unknown }> {
-    await ticking(opened.clock, opened.log.close());
+  async function reread(): Promise<{ recovered: unknown }> {
+    await awaitWithClock(opened.clock, opened.log.close());
     opened = await openOn(files);
-    return { holds: await ticking(opened.clock, contents(opened.log)) };
+    return { recovered: await awaitWithClock(opened.clock, contents(opened.log)) };
   }
   function fail(): never {
     throw new Error('the entry is gone');
@@ -349,10 +354,10 @@ test('close is idempotent and later writes are ignored', async () => {
   const { log, clock } = await openOn(files);
   const last: string[] = [];
   log.write([append(1, [entry(1, 1, 'a')])], false, () => last.push('completed'));
-  await ticking(clock, Promise.all([log.close(), log.close()]));
+  await awaitWithClock(clock, Promise.all([log.close(), log.close()]));
   expect(last).toEqual(['completed']);
   log.write([append(1, [entry(2, 1, 'b')])], true, () => last.push('late'));
-  for (let i = 0; i < 20; i++) await turnOfLoop();
+  for (let i = 0; i < 20; i++) await nextIteration();
   expect(last).toEqual(['completed']);
   expect(clock.pendingTimers).toBe(0);
   expect(files.names()).toEqual([file(1)]);

@@ -11,19 +11,19 @@ import { SPARE_NAME } from '../../../src/storage/wal/segment.js';
 import { CrashFs } from './support/crash-fs.js';
 import {
   append,
+  awaitWithClock,
   entry,
   floorRecord,
   G,
   hardState,
   I,
   installed,
+  nextIteration,
   type Opened,
   openOn,
   snapshot,
   T,
-  ticking,
   tombstone,
-  turnOfLoop,
 } from './support/harness.js';
 import { difference, Model, observe } from './support/model.js';
 
@@ -36,7 +36,7 @@ const OPTIONS = {
 };
 
 /** Generates random operations and tracks what was written, acknowledged and released. */
-class Life {
+class Workload {
   files = new CrashFs();
   opened!: Opened;
   writes: LogRecord[][] = [];
@@ -52,17 +52,17 @@ class Life {
 
   async start(): Promise<void> {
     this.opened = await openOn(this.files, OPTIONS);
-    this.#watchEnds();
-    const seen = await ticking(this.opened.clock, observe(this.opened.log));
+    this.#detectOverruns();
+    const seen = await awaitWithClock(this.opened.clock, observe(this.opened.log));
     const reasons: string[] = [];
     for (let k = this.acked; k <= this.writes.length; k++) {
-      const why = difference(Model.of(this.writes.slice(0, k)), seen, this.released);
-      if (why === null) {
+      const mismatch = difference(Model.of(this.writes.slice(0, k)), seen, this.released);
+      if (mismatch === null) {
         this.writes.length = k;
         this.acked = k;
         return;
       }
-      reasons.push(why);
+      reasons.push(mismatch);
     }
     expect.fail(`no prefix of the writes fits: ${reasons.join(' | ')}`);
   }
@@ -76,7 +76,7 @@ class Life {
   }
 
   /** Segments are preallocated, so no frame may extend past the end of its file. */
-  #watchEnds(): void {
+  #detectOverruns(): void {
     const { files } = this;
     files.faults = {
       write: (path, position, length) => {
@@ -98,14 +98,15 @@ class Life {
     const floor = group?.floor.index ?? 0;
     const last = floor + (group?.entries.size ?? 0);
     const term = 1 + Math.floor(this.writes.length / 10);
-    const some = (from: number, count: number) =>
+    const makeEntries = (from: number, count: number) =>
       Array.from({ length: count }, (_, i) => entry(from + i, term, this.#bytes(below(6))));
     if (below(12) === 0) this.#hold(id, floor, last);
     const dice = below(40);
-    if (dice < 22) this.write([append(id, some(last + 1, 1 + below(4)), replica)], below(3) > 0);
+    if (dice < 22)
+      this.write([append(id, makeEntries(last + 1, 1 + below(4)), replica)], below(3) > 0);
     else if (dice < 26) {
-      const from = Math.max(floor + 1, this.#above(id, replica), last - below(4));
-      const records = [append(id, some(from, 1 + below(3)), replica)];
+      const from = Math.max(floor + 1, this.#firstUnreleased(id, replica), last - below(4));
+      const records = [append(id, makeEntries(from, 1 + below(3)), replica)];
       this.write([...records, hardState(id, term, floor, replica)], true);
     } else if (dice < 31) this.write([hardState(id, term, last, replica)], below(2) > 0);
     else if (dice < 36) this.#release(model, id, floor, last);
@@ -133,7 +134,7 @@ class Life {
   }
 
   /** Released entries are committed and must not be overwritten. */
-  #above(id: number, replica: number): number {
+  #firstUnreleased(id: number, replica: number): number {
     return (this.released.get(`${id}.${replica}`) ?? 0) + 1;
   }
 
@@ -150,34 +151,34 @@ class Life {
   }
 }
 
-async function live(seed: number): Promise<void> {
+async function runWorkload(seed: number): Promise<void> {
   const prng = createPrng(seed);
-  const life = new Life(prng);
-  await life.start();
+  const workload = new Workload(prng);
+  await workload.start();
   for (let step = 0; step < 300; step++) {
-    life.step();
-    for (let turns = prng.below(4); turns > 0; turns--) await turnOfLoop();
-    if (prng.below(6) === 0) life.opened.clock.advance(30);
-    expect([...life.opened.fatal, ...life.overruns]).toEqual([]);
+    workload.step();
+    for (let turns = prng.below(4); turns > 0; turns--) await nextIteration();
+    if (prng.below(6) === 0) workload.opened.clock.advance(30);
+    expect([...workload.opened.fatal, ...workload.overruns]).toEqual([]);
     const end = prng.below(60);
     if (end === 0) {
-      await ticking(life.opened.clock, life.opened.log.close());
-      expect(life.acked).toBe(life.writes.length);
-      await life.start();
+      await awaitWithClock(workload.opened.clock, workload.opened.log.close());
+      expect(workload.acked).toBe(workload.writes.length);
+      await workload.start();
     } else if (end === 1) {
-      life.files = life.files.kill();
-      life.files.honest = prng.below(2) === 0;
-      await life.start();
+      workload.files = workload.files.kill();
+      workload.files.reliableSync = prng.below(2) === 0;
+      await workload.start();
     } else if (end === 2) {
-      life.files = life.files.powerCut(prng.below(1_000_000));
-      await life.start();
+      workload.files = workload.files.powerCut(prng.below(1_000_000));
+      await workload.start();
     }
   }
-  await ticking(life.opened.clock, life.opened.log.close());
+  await awaitWithClock(workload.opened.clock, workload.opened.log.close());
 }
 
 test('a random workload matches the model', async () => {
-  await fc.assert(fc.asyncProperty(fc.nat(), live), {
+  await fc.assert(fc.asyncProperty(fc.nat(), runWorkload), {
     numRuns: Number(process.env.RKV_TEST_RUNS ?? 20),
   });
 }, 300_000);

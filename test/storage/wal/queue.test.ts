@@ -9,11 +9,11 @@ const OWNER = { group: G(1), replica: R(1) };
 const frame = { payload: null } as unknown as FrameRef;
 
 /** Fills the next frame and returns its capacity and the bytes used. */
-function next(queue: FrameQueue): { room: number; used: number } {
+function next(queue: FrameQueue): { capacity: number; used: number } {
   const capacity = queue.nextCapacity();
   const out = new ByteWriter(Buffer.alloc(capacity), 0);
   queue.fill({ out, start: 0, capacity, frame }, []);
-  return { room: capacity, used: out.offset };
+  return { capacity, used: out.offset };
 }
 
 test('an oversized entry waits for its own frame when preceding copies are skipped', () => {
@@ -26,8 +26,8 @@ test('an oversized entry waits for its own frame when preceding copies are skipp
 
   expect(next(queue).used).toBe(0);
   expect(queue.length).toBe(1);
-  const { room, used } = next(queue);
+  const { capacity, used } = next(queue);
   expect(used).toBeGreaterThan(3 * MAX_PAYLOAD);
-  expect(used).toBeLessThanOrEqual(room);
+  expect(used).toBeLessThanOrEqual(capacity);
   expect([queue.empty, queue.bytes]).toEqual([true, 0]);
 });

@@ -60,12 +60,12 @@ const record = fc.oneof(
   fc.record({ kind: fc.constant('installed' as const), ...owner, index: safe }),
   fc.record({ kind: fc.constant('tombstone' as const), ...owner }),
 );
-type Drawn = typeof record extends fc.Arbitrary<infer T> ? T : never;
+type Generated = typeof record extends fc.Arbitrary<infer T> ? T : never;
 
 /** Converts generated values to a branded record. */
-function asRecord(drawn: Drawn): LogRecord {
-  if (drawn.kind !== 'append') return drawn as unknown as LogRecord;
-  const { kind, group, replica, first, list } = drawn;
+function asRecord(generated: Generated): LogRecord {
+  if (generated.kind !== 'append') return generated as unknown as LogRecord;
+  const { kind, group, replica, first, list } = generated;
   const entries = list.map((it, i) => ({ ...it, index: first + i }));
   return { kind, group, replica, entries } as unknown as LogRecord;
 }
@@ -76,9 +76,9 @@ const asItem = (it: LogRecord): BatchItem =>
     : { kind: 'meta', ref: { record: it, relocated: false, frame: null } };
 
 /** Packs the batches into frames and returns the payloads. */
-function frames(units: readonly (readonly LogRecord[])[], maxPayload: number): Buffer[] {
+function frames(batches: readonly (readonly LogRecord[])[], maxPayload: number): Buffer[] {
   const queue = new FrameQueue(maxPayload);
-  for (const records of units) queue.push({ items: records.map(asItem), onDurable: null });
+  for (const records of batches) queue.push({ items: records.map(asItem), onDurable: null });
   const payloads: Buffer[] = [];
   while (!queue.empty) {
     const capacity = queue.nextCapacity();
@@ -92,46 +92,46 @@ function frames(units: readonly (readonly LogRecord[])[], maxPayload: number): B
 }
 
 /** Decodes batches as replay would, rejoining appends that were split across frames. */
-function decodeUnits(payloads: readonly Buffer[]): LogRecord[][] {
-  const units: LogRecord[][] = [];
-  let unit: LogRecord[] = [];
+function decodeBatches(payloads: readonly Buffer[]): LogRecord[][] {
+  const batches: LogRecord[][] = [];
+  let batch: LogRecord[] = [];
   for (const payload of payloads) {
-    expect(isContinuation(payload)).toBe(unit.length > 0);
+    expect(isContinuation(payload)).toBe(batch.length > 0);
     decodePayload(payload, (it, last) => {
-      join(unit, it, payload);
-      if (last) units.push(unit);
-      if (last) unit = [];
+      join(batch, it, payload);
+      if (last) batches.push(batch);
+      if (last) batch = [];
     });
   }
-  expect(unit).toEqual([]);
-  return units;
+  expect(batch).toEqual([]);
+  return batches;
 }
 
-function join(unit: LogRecord[], it: DecodedRecord, payload: Buffer): void {
-  if (it.kind === 'meta') unit.push(it.record);
+function join(batch: LogRecord[], it: DecodedRecord, payload: Buffer): void {
+  if (it.kind === 'meta') batch.push(it.record);
   if (it.kind !== 'append') return;
   const entries = it.entries.map(({ position, size, ...meta }) => ({
     ...meta,
     bytes: payload.subarray(position, position + size),
   }));
-  const before = unit.at(-1);
+  const before = batch.at(-1);
   const first = entries[0]?.index;
   if (before?.kind === 'append' && (before.entries.at(-1)?.index ?? 0) + 1 === first) {
-    unit.pop();
-    unit.push({ ...before, entries: [...before.entries, ...entries] });
-  } else unit.push({ kind: 'append', group: it.group, replica: it.replica, entries });
+    batch.pop();
+    batch.push({ ...before, entries: [...before.entries, ...entries] });
+  } else batch.push({ kind: 'append', group: it.group, replica: it.replica, entries });
 }
 
 test('batches round-trip in order through frames of any size', () => {
-  const unit = fc.array(record, { minLength: 1, maxLength: 4 });
+  const batch = fc.array(record, { minLength: 1, maxLength: 4 });
   fc.assert(
-    fc.property(fc.array(unit, { minLength: 1, maxLength: 6 }), fc.nat(2000), (drawn, max) => {
-      const units = drawn.map((records) => records.map(asRecord));
-      const payloads = frames(units, 100 + max);
-      const whole = frames(units, 1e6);
+    fc.property(fc.array(batch, { minLength: 1, maxLength: 6 }), fc.nat(2000), (generated, max) => {
+      const batches = generated.map((records) => records.map(asRecord));
+      const payloads = frames(batches, 100 + max);
+      const whole = frames(batches, 1e6);
       expect(whole.length).toBe(1);
-      expect(decodeUnits(payloads)).toEqual(decodeUnits(whole));
-      expect(decodeUnits(whole).length).toBe(units.length);
+      expect(decodeBatches(payloads)).toEqual(decodeBatches(whole));
+      expect(decodeBatches(whole).length).toBe(batches.length);
     }),
   );
 });
@@ -139,7 +139,7 @@ test('batches round-trip in order through frames of any size', () => {
 test('a single record round-trips', () => {
   fc.assert(
     fc.property(record.map(asRecord), (it) => {
-      expect(decodeUnits(frames([[it]], 1e6))).toEqual([[it]]);
+      expect(decodeBatches(frames([[it]], 1e6))).toEqual([[it]]);
     }),
   );
 });

@@ -8,17 +8,17 @@ import { SPARE_NAME, segmentName } from '../../../src/storage/wal/segment.js';
 import { CrashFs, systemError } from './support/crash-fs.js';
 import {
   append,
+  awaitWithClock,
   DIR,
   entry,
   G,
   hardState,
   I,
+  nextIteration,
   openOn,
   T,
-  ticking,
-  turnOfLoop,
   until,
-  written,
+  writeDurably,
 } from './support/harness.js';
 import { difference, Model, observe } from './support/model.js';
 
@@ -35,59 +35,59 @@ interface Run {
  * Appends, overwrites and releases over several rotations and compactions; ends when the disk dies.
  */
 async function run(files: CrashFs): Promise<Run> {
-  const made: Run = { writes: [], acked: 0, released: 0 };
+  const history: Run = { writes: [], acked: 0, released: 0 };
   const opened = await openOn(files, OPTIONS).catch(() => null);
-  if (opened === null) return made;
+  if (opened === null) return history;
   const { log, clock } = opened;
   const write = (records: LogRecord[]) => {
-    const number = made.writes.push(records);
+    const number = history.writes.push(records);
     log.write(records, true, () => {
-      made.acked = number;
+      history.acked = number;
     });
   };
   write([hardState(2, 1, 0)]);
   for (let i = 1; i <= 40 && !files.dead; i++) {
     write([append(1, [entry(i, 1, `entry ${i} `.repeat(9))]), hardState(1, 1, i)]);
     if (i % 10 === 5) write([append(1, [entry(i - 1, 1, 'over'), entry(i, 1, 'written')])]);
-    const number = made.writes.length;
-    for (let turn = 0; made.acked < number && !files.dead && turn < 1000; turn++) {
-      await turnOfLoop();
+    const number = history.writes.length;
+    for (let turn = 0; history.acked < number && !files.dead && turn < 1000; turn++) {
+      await nextIteration();
       clock.advance(1);
     }
     if (i > 8 && !files.dead) {
-      made.released = i - 8;
+      history.released = i - 8;
       log.release(G(1), I(i - 8), T(1));
     }
     clock.advance(100);
   }
   const alive = () => !files.dead;
-  if (alive()) await ticking(clock, log.close(), alive).catch(() => {});
-  return made;
+  if (alive()) await awaitWithClock(clock, log.close(), alive).catch(() => {});
+  return history;
 }
 
-async function mustHold(files: CrashFs, made: Run, where: string): Promise<void> {
+async function expectRecovered(files: CrashFs, history: Run, where: string): Promise<void> {
   const { log, clock } = await openOn(files, OPTIONS);
-  const seen = await ticking(clock, observe(log));
-  const released = new Map([['1.1', made.released]]);
+  const seen = await awaitWithClock(clock, observe(log));
+  const released = new Map([['1.1', history.released]]);
   const reasons: (string | null)[] = [];
-  for (let k = made.acked; k <= made.writes.length; k++) {
-    reasons.push(difference(Model.of(made.writes.slice(0, k)), seen, released));
+  for (let k = history.acked; k <= history.writes.length; k++) {
+    reasons.push(difference(Model.of(history.writes.slice(0, k)), seen, released));
   }
   expect(reasons, where).toContain(null);
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
 }
 
 test.each([true, false])(
   'recovers from a crash before each step (O_DSYNC: %s)',
   async (durable) => {
     const whole = new CrashFs(durable);
-    const made = await run(whole);
-    expect(made.acked).toBe(made.writes.length);
-    const steps = [...whole.trail];
-    for (const what of ['rename', 'dirsync', 'unlink', 'open-fill', 'open-durable']) {
-      expect(steps.some((step) => step.startsWith(what))).toBe(true);
+    const history = await run(whole);
+    expect(history.acked).toBe(history.writes.length);
+    const steps = [...whole.operations];
+    for (const operation of ['rename', 'dirsync', 'unlink', 'open-fill', 'open-durable']) {
+      expect(steps.some((step) => step.startsWith(operation))).toBe(true);
     }
-    await mustHold(whole.clone(), made, 'whole');
+    await expectRecovered(whole.clone(), history, 'whole');
     for (let at = 0; at < steps.length; at += 1 + (at % 2)) {
       const files = new CrashFs(durable);
       let step = 0;
@@ -95,7 +95,7 @@ test.each([true, false])(
       const part = await run(files);
       const where = `before step ${at}, ${steps[at]}`;
       const after = at % 3 === 0 ? files.kill() : files.powerCut(at);
-      await mustHold(after, part, where);
+      await expectRecovered(after, part, where);
     }
   },
   120_000,
@@ -108,7 +108,7 @@ test('recovers from a crash at any startup step', async () => {
   for (let i = 1; i < 12; i++) {
     const records = [append(1, [entry(i, 1, `entry ${i} `.repeat(7))])];
     writes.push(records);
-    await ticking(first.clock, written(first.log, records));
+    await awaitWithClock(first.clock, writeDurably(first.log, records));
   }
   const torn = source.clone();
   const last =
@@ -118,16 +118,20 @@ test('recovers from a crash at any startup step', async () => {
       .at(-1) ?? '';
   const end = torn.bytes(last).lastIndexOf(0x20);
   torn.put(last, Buffer.concat([torn.bytes(last).subarray(0, end - 4), Buffer.alloc(400)]));
-  const made: Run = { writes, acked: writes.length - 1, released: 0 };
+  const history: Run = { writes, acked: writes.length - 1, released: 0 };
   const trial = torn.clone();
   const started = await openOn(trial, OPTIONS);
   expect(started.log.restored.tornTail).not.toBeNull();
-  for (let at = 0; at < trial.trail.length; at++) {
+  for (let at = 0; at < trial.operations.length; at++) {
     const files = torn.clone();
     let step = 0;
     files.faults = { stopBefore: () => step++ === at };
     await openOn(files, OPTIONS).catch(() => {});
-    await mustHold(files.powerCut(at), made, `before step ${at}, ${trial.trail[at]}`);
+    await expectRecovered(
+      files.powerCut(at),
+      history,
+      `before step ${at}, ${trial.operations[at]}`,
+    );
   }
 }, 60_000);
 
@@ -145,11 +149,11 @@ test.each(['ENOSPC', 'EDQUOT'])(
       log.write([append(1, [entry(i, 1, 'x'.repeat(100))])], true, () => {
         acked = i;
       });
-      for (let turn = 0; turn < 5; turn++) await turnOfLoop();
+      for (let turn = 0; turn < 5; turn++) await nextIteration();
     }
     for (let i = 0; i < 50; i++) {
       clock.advance(100);
-      await turnOfLoop();
+      await nextIteration();
     }
     expect(acked).toBeGreaterThan(0);
     expect(acked).toBeLessThan(30);
@@ -167,9 +171,9 @@ test('retries every open that fails for lack of file descriptors', async () => {
   const first = await openOn(files, OPTIONS);
   const text = 'x'.repeat(100);
   for (let i = 1; i <= 20; i++) {
-    await ticking(first.clock, written(first.log, [append(1, [entry(i, 1, text)])]));
+    await awaitWithClock(first.clock, writeDurably(first.log, [append(1, [entry(i, 1, text)])]));
   }
-  await ticking(first.clock, first.log.close());
+  await awaitWithClock(first.clock, first.log.close());
   const { log, clock, fatal, lines } = await openOn(files, OPTIONS);
   const refused = new Map<string, number>();
   files.faults = {
@@ -179,14 +183,14 @@ test('retries every open that fails for lack of file descriptors', async () => {
       return times % 3 === 0 ? null : systemError(times % 3 === 1 ? 'EMFILE' : 'ENFILE');
     },
   };
-  const read = await ticking(clock, log.entries(G(1), I(1), I(20), 1e9));
+  const read = await awaitWithClock(clock, log.entries(G(1), I(1), I(20), 1e9));
   expect(read?.length).toBe(20);
   for (let i = 21; i <= 60; i++) {
-    await ticking(clock, written(log, [append(1, [entry(i, 1, text)])]));
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, text)])]));
   }
   log.release(G(1), I(60), T(1));
   await until(() => !files.names().includes(file(1)), clock);
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   expect([...refused.keys()]).toEqual(
     expect.arrayContaining([DIR, file(1), `${DIR}/${SPARE_NAME}`]),
   );
@@ -204,7 +208,7 @@ test('a log waiting for space can still be closed', async () => {
   };
   for (let i = 1; i <= 30; i++)
     log.write([append(1, [entry(i, 1, 'x'.repeat(100))])], true, () => {});
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   expect(fatal).toEqual([]);
   expect(files.names()).not.toContain(`${DIR}/${SPARE_NAME}`);
   const again = await openOn(files.clone(), OPTIONS);
@@ -221,7 +225,7 @@ test.each([
   for (let i = 1; i <= 30; i++)
     log.write([append(1, [entry(i, 1, 'x'.repeat(100))])], true, () => {});
   await until(() => lines.length > 0, clock);
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   expect([fatal, clock.pendingTimers]).toEqual([[], 0]);
   const again = await openOn(files.clone(), OPTIONS);
   expect(again.log.restored.groups.get(G(1))?.entries.length).toBeGreaterThan(0);
@@ -231,14 +235,15 @@ test('a log that waits for space for an entry larger than a segment closes each 
   const files = new CrashFs();
   const { log, clock, fatal, lines } = await openOn(files, OPTIONS);
   // The regular spare is ready, but its larger replacement will not fit.
-  const spares = () => files.trail.filter((step) => step === `open-durable ${SPARE_NAME}`).length;
+  const spares = () =>
+    files.operations.filter((step) => step === `open-durable ${SPARE_NAME}`).length;
   await until(() => spares() === 2, clock);
   files.faults = {
     write: (path) => (path.endsWith(SPARE_NAME) ? systemError('ENOSPC') : null),
   };
   log.write([append(1, [entry(1, 1, 'x'.repeat(2000))])], true, () => expect.fail('no room'));
   await until(() => lines.some((line) => line.includes('no space')), clock);
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   expect(fatal).toEqual([]);
 });
 
@@ -261,20 +266,20 @@ test('a segment is zero-filled and synced before it is renamed', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, OPTIONS);
   for (let i = 1; i <= 20; i++) {
-    await ticking(clock, written(log, [append(1, [entry(i, 1, 'x'.repeat(100))])]));
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, 'x'.repeat(100))])]));
   }
-  const { trail } = files;
-  const renamed = trail.flatMap((step, at) => (step.startsWith('rename') ? [at] : []));
+  const { operations } = files;
+  const renamed = operations.flatMap((step, at) => (step.startsWith('rename') ? [at] : []));
   expect(renamed.length).toBeGreaterThan(2);
   for (const at of renamed) {
-    const before = trail.slice(0, at);
+    const before = operations.slice(0, at);
     const lastSync = before.lastIndexOf(`datasync ${SPARE_NAME}`);
     const opened = before.lastIndexOf(`open-durable ${SPARE_NAME}`);
     const header = before.lastIndexOf(`write ${SPARE_NAME}`);
     expect(lastSync).toBeGreaterThan(before.lastIndexOf(`open-fill ${SPARE_NAME}`));
     expect(opened).toBeGreaterThan(lastSync);
     expect(header).toBeGreaterThan(opened);
-    expect(trail.slice(at + 1).find((step) => !step.startsWith('read'))).toMatch(/^dirsync/);
+    expect(operations.slice(at + 1).find((step) => !step.startsWith('read'))).toMatch(/^dirsync/);
   }
   expect(files.bytes(file(2)).length).toBe(1024);
 });

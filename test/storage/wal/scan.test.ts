@@ -8,6 +8,7 @@ import { SEGMENT_HEADER_BYTES, segmentName } from '../../../src/storage/wal/segm
 import { CrashFs } from './support/crash-fs.js';
 import {
   append,
+  awaitWithClock,
   contents,
   DIR,
   entry,
@@ -16,9 +17,8 @@ import {
   type Opened,
   openOn,
   snapshot,
-  ticking,
   tombstone,
-  written,
+  writeDurably,
 } from './support/harness.js';
 
 const OPTIONS = { segmentBytes: 4096 };
@@ -29,12 +29,12 @@ let disk: CrashFs;
 const states: unknown[] = [];
 const frames: { offset: number; end: number }[] = [];
 
-async function reopened(files: CrashFs): Promise<{ opened: Opened; holds: unknown }> {
+async function reopened(files: CrashFs): Promise<{ opened: Opened; recovered: unknown }> {
   const opened = await openOn(files, OPTIONS);
-  return { opened, holds: await ticking(opened.clock, contents(opened.log)) };
+  return { opened, recovered: await awaitWithClock(opened.clock, contents(opened.log)) };
 }
 
-async function framesOf(files: CrashFs, number: number): Promise<typeof frames> {
+async function listFrames(files: CrashFs, number: number): Promise<typeof frames> {
   const found: typeof frames = [];
   await scanLog(files, [number], file, null, (_, { offset, payload }) => {
     found.push({ offset, end: offset + FRAME_HEADER_BYTES + payload.length });
@@ -47,11 +47,11 @@ beforeAll(async () => {
   const { log, clock } = await openOn(files, OPTIONS);
   const remember = async () => {
     const copy = await reopened(files.clone());
-    states.push(copy.holds);
-    await ticking(copy.opened.clock, copy.opened.log.close());
+    states.push(copy.recovered);
+    await awaitWithClock(copy.opened.clock, copy.opened.log.close());
   };
-  const write = async (...records: Parameters<typeof written>[1]) => {
-    await ticking(clock, written(log, records));
+  const write = async (...records: Parameters<typeof writeDurably>[1]) => {
+    await awaitWithClock(clock, writeDurably(log, records));
     await remember();
   };
   await remember();
@@ -64,7 +64,7 @@ beforeAll(async () => {
   await write(append(1, [entry(22, 7, 'the last one')]));
   disk = files.clone();
   disk.remove(`${DIR}/next.spare`);
-  frames.push(...(await framesOf(disk, 1)));
+  frames.push(...(await listFrames(disk, 1)));
   expect(frames.length + 1).toBe(states.length);
 }, 60_000);
 
@@ -79,14 +79,14 @@ test('truncation at any byte preserves the complete frames before it', async () 
     for (const zeros of [0, 700]) {
       const files = disk.clone();
       files.put(file(1), Buffer.concat([whole.subarray(0, cut), Buffer.alloc(zeros)]));
-      const { opened, holds } = await reopened(files);
+      const { opened, recovered } = await reopened(files);
       const kept = zeros > 0 ? skipZeros(whole, cut) : cut;
       const count = framesBefore(kept);
-      expect(holds, `cut at ${cut}`).toEqual(states[count]);
+      expect(recovered, `cut at ${cut}`).toEqual(states[count]);
       const behind = whole.subarray(frames[count - 1]?.end ?? SEGMENT_HEADER_BYTES, cut);
       const clean = behind.every((byte) => byte === 0);
       expect(opened.log.restored.tornTail === null, `cut at ${cut}`).toBe(clean);
-      await ticking(opened.clock, opened.log.close());
+      await awaitWithClock(opened.clock, opened.log.close());
     }
   }
 }, 120_000);
@@ -108,10 +108,10 @@ test('a torn tail is truncated permanently', async () => {
     offset: last?.offset,
   });
   expect(first.opened.lines.join()).toContain('truncated torn tail');
-  await ticking(first.opened.clock, first.opened.log.close());
+  await awaitWithClock(first.opened.clock, first.opened.log.close());
   const second = await reopened(files);
   expect(second.opened.log.restored.tornTail).toBeNull();
-  expect(second.holds).toEqual(first.holds);
+  expect(second.recovered).toEqual(first.recovered);
 });
 
 test('a flipped bit is corruption, or a torn tail if in or after the last frame', async () => {
@@ -129,9 +129,9 @@ test('a flipped bit is corruption, or a torn tail if in or after the last frame'
       await expect(opening, `byte ${at}`).rejects.toBeInstanceOf(LogCorruption);
       await expect(opening).rejects.toMatchObject({ file: file(1) });
     } else {
-      const { holds, opened } = await reopened(files);
+      const { recovered, opened } = await reopened(files);
       const expected = at < (last?.end ?? 0) ? states.at(-2) : states.at(-1);
-      expect(holds, `byte ${at}`).toEqual(expected);
+      expect(recovered, `byte ${at}`).toEqual(expected);
       expect(opened.log.restored.tornTail).not.toBeNull();
     }
   }
@@ -149,22 +149,22 @@ test('the error reports the offset of the invalid frame', async () => {
 test('the last frame is all or nothing for any pattern of lost sectors', async () => {
   const first = new CrashFs();
   const { log, clock } = await openOn(first, { segmentBytes: 32_768 });
-  await ticking(clock, written(log, [append(1, [entry(1, 1, 'kept')])]));
-  await ticking(clock, written(log, [append(1, [entry(2, 1, 'x'.repeat(9000))])]));
+  await awaitWithClock(clock, writeDurably(log, [append(1, [entry(1, 1, 'kept')])]));
+  await awaitWithClock(clock, writeDurably(log, [append(1, [entry(2, 1, 'x'.repeat(9000))])]));
   const whole = first.bytes(file(1));
-  const [, big] = await framesOf(first, 1);
+  const [, big] = await listFrames(first, 1);
   const sectors = 1 + Math.floor((big?.end ?? 0) / 512);
-  const what = fc.array(fc.constantFrom('keep', 'zero', 'garbage'), {
+  const patterns = fc.array(fc.constantFrom('keep', 'zero', 'garbage'), {
     minLength: sectors,
     maxLength: sectors,
   });
   await fc.assert(
-    fc.asyncProperty(what, async (pattern) => {
+    fc.asyncProperty(patterns, async (pattern) => {
       const bytes = Buffer.from(whole);
-      pattern.forEach((how, i) => {
+      pattern.forEach((action, i) => {
         const from = Math.max(i * 512, big?.offset ?? 0);
         const to = Math.min((i + 1) * 512, big?.end ?? 0);
-        if (from < to && how !== 'keep') bytes.fill(how === 'zero' ? 0 : 0xa5, from, to);
+        if (from < to && action !== 'keep') bytes.fill(action === 'zero' ? 0 : 0xa5, from, to);
       });
       const files = first.clone();
       files.put(file(1), bytes);
@@ -188,14 +188,15 @@ test('a valid frame copied to another offset is rejected', async () => {
   const behind = Buffer.from(bytes);
   copy.copy(behind, frames.at(-1)?.end);
   files.put(file(1), behind);
-  const { holds } = await reopened(files);
-  expect(holds).toEqual(states.at(-1));
+  const { recovered } = await reopened(files);
+  expect(recovered).toEqual(states.at(-1));
 });
 
 test('frames from another segment are rejected', async () => {
   const other = new CrashFs();
   const { log, clock } = await openOn(other, OPTIONS);
-  for (let i = 1; i < 4; i++) await ticking(clock, written(log, [append(1, [entry(i, 1, 'own')])]));
+  for (let i = 1; i < 4; i++)
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, 'own')])]));
   const theirs = other.bytes(file(1));
   const files = disk.clone();
   const mixed = disk.bytes(file(1));
@@ -203,17 +204,17 @@ test('frames from another segment are rejected', async () => {
   theirs.copy(mixed, at, at);
   theirs.copy(mixed, at, SEGMENT_HEADER_BYTES, SEGMENT_HEADER_BYTES + 300);
   files.put(file(1), mixed);
-  const { holds } = await reopened(files);
-  expect(holds).toEqual(states.at(-2));
+  const { recovered } = await reopened(files);
+  expect(recovered).toEqual(states.at(-2));
 });
 
 test('a missing, swapped or foreign segment is refused', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { segmentBytes: 1024 });
   for (let i = 1; i < 40; i++) {
-    await ticking(clock, written(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
   }
-  await ticking(clock, log.close());
+  await awaitWithClock(clock, log.close());
   const lost = files.clone();
   lost.remove(file(2));
   await expect(openOn(lost)).rejects.toThrow('segment 2 is missing');
@@ -226,14 +227,14 @@ test('a missing, swapped or foreign segment is refused', async () => {
   const foreign = files.clone();
   await expect(openOn(foreign, { clusterId: 'other' })).rejects.toBeInstanceOf(LogMismatch);
   await expect(openOn(foreign, { nodeId: 2 })).rejects.toBeInstanceOf(LogMismatch);
-  expect(foreign.trail.filter((it) => /^(truncate|write|rename)/.test(it))).toEqual([]);
+  expect(foreign.operations.filter((it) => /^(truncate|write|rename)/.test(it))).toEqual([]);
 });
 
 test('a stray byte after the last frame of an old segment is corruption', async () => {
   const files = new CrashFs();
   const { log, clock } = await openOn(files, { segmentBytes: 1024 });
   for (let i = 1; i < 20; i++) {
-    await ticking(clock, written(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
+    await awaitWithClock(clock, writeDurably(log, [append(1, [entry(i, 1, 'y'.repeat(90))])]));
   }
   const bytes = files.bytes(file(1));
   bytes[bytes.length - 1] = 1;

@@ -13,8 +13,8 @@ import {
 } from '../../../src/storage/wal/segment.js';
 
 const identity = { clusterId: 'a-cluster', nodeId: 3 };
-const place = { number: 12, firstSequence: 99, repeats: true };
-const header = newHeader(identity, place);
+const position = { number: 12, firstSequence: 99, repeats: true };
+const header = newHeader(identity, position);
 const file = `/wal/${segmentName(12)}`;
 
 test('a header round-trips', () => {
@@ -45,7 +45,7 @@ test('another cluster, node or version is a mismatch, not corruption', () => {
 });
 
 test('segments with the same number have different checksum seeds', () => {
-  expect(segmentKey(newHeader(identity, place)).seed).not.toBe(segmentKey(header).seed);
+  expect(segmentKey(newHeader(identity, position)).seed).not.toBe(segmentKey(header).seed);
 });
 
 test('validates segment names and cluster IDs', () => {

@@ -44,21 +44,21 @@ class FakeDisk implements DiskSpaceFs {
   }
 }
 
-interface Watched {
-  readonly watch: DiskSpaceMonitor;
+interface Fixture {
+  readonly monitor: DiskSpaceMonitor;
   readonly disk: FakeDisk;
   readonly clock: ManualClock;
   readonly levels: DiskSpaceLevel[];
   readonly lines: string[];
 }
 
-async function watched(free = 1000 * MIB): Promise<Watched> {
+async function createMonitor(free = 1000 * MIB): Promise<Fixture> {
   const disk = new FakeDisk();
   disk.free = free;
   const clock = logClock();
   const levels: DiskSpaceLevel[] = [];
   const lines: string[] = [];
-  const watch = await monitorDiskSpace({
+  const monitor = await monitorDiskSpace({
     dir: '/data',
     reserveBytes: 256 * MIB,
     ballastBytes: 32 * MIB,
@@ -67,12 +67,12 @@ async function watched(free = 1000 * MIB): Promise<Watched> {
     onChange: (level) => levels.push(level),
     logger: (line) => lines.push(line),
   });
-  return { watch, disk, clock, levels, lines };
+  return { monitor, disk, clock, levels, lines };
 }
 
 test('levels drop at the reserve and a quarter of it, and recover with hysteresis', () => {
-  const level = (free: number, now: DiskSpaceLevel, held = 0, reserve = 256) =>
-    levelFor(free * MIB, reserve * MIB, now, held * MIB);
+  const level = (free: number, now: DiskSpaceLevel, ballast = 0, reserve = 256) =>
+    levelFor(free * MIB, reserve * MIB, now, ballast * MIB);
   expect(level(256, 'ok')).toBe('ok');
   expect(level(255, 'ok')).toBe('low');
   expect(level(64, 'ok')).toBe('low');
@@ -92,68 +92,68 @@ test('levels drop at the reserve and a quarter of it, and recover with hysteresi
 });
 
 test('reports each level change once and recovers automatically', async () => {
-  const { watch, disk, clock, levels } = await watched();
-  const look = async (free: number, level: DiskSpaceLevel) => {
+  const { monitor, disk, clock, levels } = await createMonitor();
+  const expectLevelAt = async (free: number, level: DiskSpaceLevel) => {
     disk.free = free;
     clock.advance(1000);
-    await until(() => watch.level === level && clock.pendingTimers === 1);
+    await until(() => monitor.level === level && clock.pendingTimers === 1);
   };
-  expect(watch.level).toBe('ok');
-  await look(100 * MIB, 'low');
-  await look(90 * MIB, 'low');
-  await look(10 * MIB, 'critical');
-  await look(500 * MIB, 'ok');
+  expect(monitor.level).toBe('ok');
+  await expectLevelAt(100 * MIB, 'low');
+  await expectLevelAt(90 * MIB, 'low');
+  await expectLevelAt(10 * MIB, 'critical');
+  await expectLevelAt(500 * MIB, 'ok');
   expect(levels).toEqual(['low', 'critical', 'ok']);
-  watch.stop();
+  monitor.stop();
   expect(clock.pendingTimers).toBe(0);
 });
 
 test('detects a full disk at startup', async () => {
-  const { watch, levels } = await watched(10 * MIB);
-  expect(watch.level).toBe('critical');
+  const { monitor, levels } = await createMonitor(10 * MIB);
+  expect(monitor.level).toBe('critical');
   expect(levels).toEqual(['critical']);
 });
 
 test('the ballast is part of the reserve: holding it changes no level', async () => {
-  const { watch, disk } = await watched(270 * MIB);
-  await watch.createBallast();
+  const { monitor, disk } = await createMonitor(270 * MIB);
+  await monitor.createBallast();
   expect(disk.free).toBe(238 * MIB);
-  expect(await watch.check()).toBe('ok');
-  expect(watch.freeBytes).toBe(270 * MIB);
-  await watch.dropBallast();
+  expect(await monitor.check()).toBe('ok');
+  expect(monitor.freeBytes).toBe(270 * MIB);
+  await monitor.dropBallast();
   expect(disk.free).toBe(270 * MIB);
-  await watch.check();
+  await monitor.check();
   expect(disk.sizes.size).toBe(0);
 });
 
 test('headroomBytes measures afresh, excludes the ballast and leaves the level unchanged', async () => {
-  const { watch, disk } = await watched(300 * MIB);
-  await watch.createBallast();
-  expect(await watch.headroomBytes()).toBe((300 - 32 - 64) * MIB);
+  const { monitor, disk } = await createMonitor(300 * MIB);
+  await monitor.createBallast();
+  expect(await monitor.headroomBytes()).toBe((300 - 32 - 64) * MIB);
   disk.free = 8 * MIB;
-  expect(await watch.headroomBytes()).toBe((8 - 64) * MIB);
+  expect(await monitor.headroomBytes()).toBe((8 - 64) * MIB);
   // Writes that shrink the data get more headroom.
-  expect(await watch.headroomBytes(true)).toBe((8 - 16) * MIB);
-  expect(watch.level).toBe('ok');
+  expect(await monitor.headroomBytes(true)).toBe((8 - 16) * MIB);
+  expect(monitor.level).toBe('ok');
   disk.failure = systemError('EIO');
-  expect(await watch.headroomBytes()).toBe((300 - 32 - 64) * MIB);
+  expect(await monitor.headroomBytes()).toBe((300 - 32 - 64) * MIB);
 });
 
 test('defers the ballast until there is space', async () => {
-  const { watch, disk } = await watched(100 * MIB);
-  await watch.createBallast();
+  const { monitor, disk } = await createMonitor(100 * MIB);
+  await monitor.createBallast();
   expect(disk.sizes.size).toBe(0);
   disk.free = 400 * MIB;
-  await watch.check();
+  await monitor.check();
   expect(disk.sizes.get(path.join('/data', BALLAST_NAME))).toBe(32 * MIB);
 });
 
 test('a failed check keeps the level and is logged once', async () => {
-  const { watch, disk, levels, lines } = await watched();
+  const { monitor, disk, levels, lines } = await createMonitor();
   disk.failure = systemError('EIO');
-  await watch.check();
-  await watch.check();
-  expect(watch.level).toBe('ok');
+  await monitor.check();
+  await monitor.check();
+  expect(monitor.level).toBe('ok');
   expect(levels).toEqual([]);
   expect(lines.length).toBe(1);
 });

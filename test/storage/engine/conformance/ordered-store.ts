@@ -22,9 +22,9 @@ async function drain(iterator: StoreIterator, page = 3): Promise<[string, string
   return all;
 }
 
-async function fill(store: OrderedStore, rows: Record<string, string>): Promise<void> {
+async function fill(store: OrderedStore, records: Record<string, string>): Promise<void> {
   const batch = store.batch();
-  for (const [key, value] of Object.entries(rows)) batch.put(bytes(key), bytes(value));
+  for (const [key, value] of Object.entries(records)) batch.put(bytes(key), bytes(value));
   await batch.write();
 }
 

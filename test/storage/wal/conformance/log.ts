@@ -17,7 +17,7 @@ import {
   T,
   tombstone,
   until,
-  written,
+  writeDurably,
 } from '../support/harness.js';
 
 export interface LogHarness {
@@ -30,7 +30,7 @@ export interface LogHarness {
   cleanUp(): Promise<void>;
 }
 
-interface Holds {
+interface LogContents {
   readonly groups: Record<string, Record<string, unknown>>;
   readonly tombstones: readonly (readonly [number, number])[];
 }
@@ -41,7 +41,8 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     harness = makeHarness();
     return harness;
   };
-  const held = async (log: Log): Promise<Holds> => (await contents(log)) as Holds;
+  const readContents = async (log: Log): Promise<LogContents> =>
+    (await contents(log)) as LogContents;
   afterEach(async () => {
     await harness?.cleanUp();
     harness = null;
@@ -49,7 +50,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
 
   test(`${name}: a new log holds nothing`, async () => {
     const log = await begin().open();
-    expect(await held(log)).toEqual({ groups: {}, tombstones: [] });
+    expect(await readContents(log)).toEqual({ groups: {}, tombstones: [] });
     expect(log.restored.tornTail).toBeNull();
     expect(log.busy).toBe(false);
     expect(log.frameAgeMs()).toBe(0);
@@ -86,13 +87,13 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
       });
     });
     expect(done).toEqual(['first', 'empty']);
-    await written(log, []);
+    await writeDurably(log, []);
   });
 
   test(`${name}: acknowledged writes survive a restart and a crash`, async () => {
-    const it = begin();
-    let log = await it.open();
-    await written(log, [
+    const fixture = begin();
+    let log = await fixture.open();
+    await writeDurably(log, [
       append(1, [entry(1, 1, ''), entry(2, 1, 'two'), entry(3, 1, 'three')]),
       hardState(1, 1, 2),
       append(7, [entry(1, 4, 'elsewhere')], 12),
@@ -116,29 +117,29 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
       },
       tombstones: [],
     };
-    log = await it.crash();
-    expect(await held(log)).toEqual(expected);
-    log = await it.reopen();
-    expect(await held(log)).toEqual(expected);
-    log = await it.reopen();
-    expect(await held(log)).toEqual(expected);
+    log = await fixture.crash();
+    expect(await readContents(log)).toEqual(expected);
+    log = await fixture.reopen();
+    expect(await readContents(log)).toEqual(expected);
+    log = await fixture.reopen();
+    expect(await readContents(log)).toEqual(expected);
   });
 
   test(`${name}: an append truncates the log from its first index`, async () => {
-    const it = begin();
-    let log = await it.open();
-    await written(log, [
+    const fixture = begin();
+    let log = await fixture.open();
+    await writeDurably(log, [
       append(
         1,
         [1, 2, 3, 4, 5].map((i) => entry(i, 1, `old ${i}`)),
       ),
     ]);
-    await written(log, [append(1, [entry(3, 2, 'new 3')])]);
+    await writeDurably(log, [append(1, [entry(3, 2, 'new 3')])]);
     expect(await log.entries(G(1), I(4), I(5), 1e6)).toEqual([]);
     expect(log.liveBytes(G(1))).toBe(15);
-    log = await it.crash();
-    const holds = await held(log);
-    expect(holds.groups[1]?.entries).toEqual([
+    log = await fixture.crash();
+    const recovered = await readContents(log);
+    expect(recovered.groups[1]?.entries).toEqual([
       '1/1/normal/old 1',
       '2/1/normal/old 2',
       '3/2/normal/new 3',
@@ -147,7 +148,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
 
   test(`${name}: reads respect maxBytes but return at least one entry`, async () => {
     const log = await begin().open();
-    await written(log, [
+    await writeDurably(log, [
       append(
         1,
         [1, 2, 3, 4].map((i) => entry(i, 1, 'ten bytes!')),
@@ -157,9 +158,9 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
       (from: number, max: number) => log.entries(G(1), I(from), I(4), max),
       async (from: number, max: number) => log.cachedEntries(G(1), I(from), I(4), max),
     ]) {
-      expect((await read(1, 1e6))?.map((one) => one.index)).toEqual([1, 2, 3, 4]);
-      expect((await read(2, 20))?.map((one) => one.index)).toEqual([2, 3]);
-      expect((await read(3, 0))?.map((one) => one.index)).toEqual([3]);
+      expect((await read(1, 1e6))?.map((item) => item.index)).toEqual([1, 2, 3, 4]);
+      expect((await read(2, 20))?.map((item) => item.index)).toEqual([2, 3]);
+      expect((await read(3, 0))?.map((item) => item.index)).toEqual([3]);
       expect(await read(5, 100)).toEqual([]);
     }
   });
@@ -167,20 +168,20 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
   test(`${name}: bytes given to write may be changed once it is durable`, async () => {
     const log = await begin().open();
     const bytes = Buffer.from('before');
-    await written(log, [append(1, [{ ...entry(1, 1, ''), kind: 'normal', bytes }])]);
+    await writeDurably(log, [append(1, [{ ...entry(1, 1, ''), kind: 'normal', bytes }])]);
     bytes.fill(0);
     const read = await log.entries(G(1), I(1), I(1), 100);
     expect(Buffer.from(read?.[0]?.bytes ?? []).toString()).toBe('before');
   });
 
   test(`${name}: a group can start at a nonzero floor`, async () => {
-    const it = begin();
-    let log = await it.open();
-    await written(log, [floorRecord(4, 10, 5), hardState(4, 5, 10)]);
-    await written(log, [append(4, [entry(11, 6, 'first')])]);
+    const fixture = begin();
+    let log = await fixture.open();
+    await writeDurably(log, [floorRecord(4, 10, 5), hardState(4, 5, 10)]);
+    await writeDurably(log, [append(4, [entry(11, 6, 'first')])]);
     expect(log.floor(G(4))).toEqual({ index: 10, term: 5 });
-    log = await it.reopen();
-    expect((await held(log)).groups[4]).toMatchObject({
+    log = await fixture.reopen();
+    expect((await readContents(log)).groups[4]).toMatchObject({
       floor: { index: 10, term: 5 },
       entries: ['11/6/normal/first'],
     });
@@ -188,39 +189,39 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
   });
 
   test(`${name}: a snapshot record sets the floor and optionally keeps later entries`, async () => {
-    const it = begin();
-    let log = await it.open();
+    const fixture = begin();
+    let log = await fixture.open();
     const five = [1, 2, 3, 4, 5].map((i) => entry(i, 1, `${i}`));
-    await written(log, [append(1, five), append(2, five)]);
-    await written(log, [snapshot(1, 3, 1, true), snapshot(2, 3, 1, false)]);
-    await written(log, [append(2, [entry(4, 9, 'after')])]);
-    log = await it.crash();
-    let holds = await held(log);
-    expect(holds.groups[1]).toMatchObject({
+    await writeDurably(log, [append(1, five), append(2, five)]);
+    await writeDurably(log, [snapshot(1, 3, 1, true), snapshot(2, 3, 1, false)]);
+    await writeDurably(log, [append(2, [entry(4, 9, 'after')])]);
+    log = await fixture.crash();
+    let recovered = await readContents(log);
+    expect(recovered.groups[1]).toMatchObject({
       floor: { index: 3, term: 1 },
       entries: ['4/1/normal/4', '5/1/normal/5'],
       snapshot: { index: 3, keepsAbove: true, descriptor: 'descriptor 3' },
     });
-    expect(holds.groups[2]).toMatchObject({
+    expect(recovered.groups[2]).toMatchObject({
       floor: { index: 3, term: 1 },
       entries: ['4/9/normal/after'],
       snapshot: { index: 3, keepsAbove: false },
     });
-    await written(log, [installed(1, 3), installed(2, 2)]);
-    log = await it.reopen();
-    holds = await held(log);
-    expect(holds.groups[1]?.snapshot).toBeNull();
-    expect(holds.groups[2]?.snapshot).not.toBeNull();
+    await writeDurably(log, [installed(1, 3), installed(2, 2)]);
+    log = await fixture.reopen();
+    recovered = await readContents(log);
+    expect(recovered.groups[1]?.snapshot).toBeNull();
+    expect(recovered.groups[2]?.snapshot).not.toBeNull();
   });
 
   test(`${name}: a newer replica starts empty and records of older ones are ignored`, async () => {
-    const it = begin();
-    let log = await it.open();
-    await written(log, [append(1, [entry(1, 1, 'of 3')], 3), hardState(1, 1, 1, 3)]);
-    await written(log, [append(1, [entry(1, 5, 'of 8')], 8)]);
-    await written(log, [append(1, [entry(2, 1, 'of 3')], 3), hardState(1, 9, 1, 3)]);
-    log = await it.reopen();
-    expect((await held(log)).groups[1]).toMatchObject({
+    const fixture = begin();
+    let log = await fixture.open();
+    await writeDurably(log, [append(1, [entry(1, 1, 'of 3')], 3), hardState(1, 1, 1, 3)]);
+    await writeDurably(log, [append(1, [entry(1, 5, 'of 8')], 8)]);
+    await writeDurably(log, [append(1, [entry(2, 1, 'of 3')], 3), hardState(1, 9, 1, 3)]);
+    log = await fixture.reopen();
+    expect((await readContents(log)).groups[1]).toMatchObject({
       replica: 8,
       hard: { term: 0, vote: null, commit: 0 },
       entries: ['1/5/normal/of 8'],
@@ -228,30 +229,30 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
   });
 
   test(`${name}: a tombstone is permanent`, async () => {
-    const it = begin();
-    let log = await it.open();
-    await written(log, [append(1, [entry(1, 1, 'a')], 3)]);
-    await written(log, [tombstone(1, 3), tombstone(2, 5), tombstone(2, 4)]);
-    await written(log, [append(2, [entry(1, 1, 'dead')], 5)]);
-    log = await it.crash();
-    expect(await held(log)).toEqual({
+    const fixture = begin();
+    let log = await fixture.open();
+    await writeDurably(log, [append(1, [entry(1, 1, 'a')], 3)]);
+    await writeDurably(log, [tombstone(1, 3), tombstone(2, 5), tombstone(2, 4)]);
+    await writeDurably(log, [append(2, [entry(1, 1, 'dead')], 5)]);
+    log = await fixture.crash();
+    expect(await readContents(log)).toEqual({
       groups: {},
       tombstones: [
         [1, 3],
         [2, 5],
       ],
     });
-    await written(log, [append(1, [entry(1, 1, 'b')], 4)]);
-    log = await it.reopen();
-    const holds = await held(log);
-    expect(Object.keys(holds.groups)).toEqual(['1']);
-    expect(holds.tombstones.length).toBe(2);
+    await writeDurably(log, [append(1, [entry(1, 1, 'b')], 4)]);
+    log = await fixture.reopen();
+    const recovered = await readContents(log);
+    expect(Object.keys(recovered.groups)).toEqual(['1']);
+    expect(recovered.tombstones.length).toBe(2);
   });
 
   test(`${name}: release allows compaction and hold defers it`, async () => {
     const log = await begin().open();
     const big = 'x'.repeat(1 << 20);
-    for (let i = 1; i <= 20; i++) await written(log, [append(1, [entry(i, 1, big)])]);
+    for (let i = 1; i <= 20; i++) await writeDurably(log, [append(1, [entry(i, 1, big)])]);
     log.hold(G(1), I(2));
     log.release(G(1), I(20), T(1));
     expect(log.floor(G(1))).toEqual({ index: 2, term: 1 });
@@ -265,26 +266,26 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
 
   test(`${name}: the frame listener runs after the write callbacks`, async () => {
     const log = await begin().open();
-    const told: string[] = [];
-    log.setFrameListener(() => void told.push('frame'));
+    const completed: string[] = [];
+    log.setFrameListener(() => void completed.push('frame'));
     for (const index of [1, 2]) {
-      log.write([append(1, [entry(index, 1, 'a')])], true, () => told.push(`writer ${index}`));
-      await until(() => told.length === 2 * index);
+      log.write([append(1, [entry(index, 1, 'a')])], true, () => completed.push(`writer ${index}`));
+      await until(() => completed.length === 2 * index);
     }
-    expect(told).toEqual(['writer 1', 'frame', 'writer 2', 'frame']);
+    expect(completed).toEqual(['writer 1', 'frame', 'writer 2', 'frame']);
   });
 
   test(`${name}: writes after close are ignored`, async () => {
     const log = await begin().open();
-    let told = false;
-    const last = written(log, [append(1, [entry(1, 1, 'a')])]);
+    let completed = false;
+    const last = writeDurably(log, [append(1, [entry(1, 1, 'a')])]);
     await Promise.all([last, log.close()]);
     log.write([append(1, [entry(2, 1, 'b')])], true, () => {
-      told = true;
+      completed = true;
     });
     log.release(G(1), I(1), T(1));
     await new Promise((resolve) => setImmediate(resolve));
     await log.close();
-    expect(told).toBe(false);
+    expect(completed).toBe(false);
   });
 }

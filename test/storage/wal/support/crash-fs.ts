@@ -61,11 +61,11 @@ export class CrashFs implements LogFs {
    * If false, the sync in `truncate` does not persist earlier writes. This models a failed fsync
    * that marked the pages clean without writing them.
    */
-  honest = true;
+  reliableSync = true;
   /** Syncs of files: durable writes and datasyncs. */
   syncs = 0;
   /** Names of all operations so far, for tests that stop at each. */
-  readonly trail: string[] = [];
+  readonly operations: string[] = [];
   #names: Names = new Map();
   #durableNames: Names = new Map();
   #nameChanges: NameChange[] = [];
@@ -105,7 +105,7 @@ export class CrashFs implements LogFs {
     this.#later('write', file.path, () => {
       if (synced) {
         this.syncs += 1;
-        settle(file.inode, [pending]);
+        persist(file.inode, [pending]);
       }
       done(null, taken);
     });
@@ -118,7 +118,7 @@ export class CrashFs implements LogFs {
       const fault = this.faults.sync?.(file.path);
       if (fault) return done(fault);
       this.syncs += 1;
-      settle(file.inode, covered);
+      persist(file.inode, covered);
       return done(null);
     });
   }
@@ -166,10 +166,10 @@ export class CrashFs implements LogFs {
     const inode = this.#inode(name);
     inode.current = Buffer.from(inode.current.subarray(0, size));
     inode.durable = Buffer.from(inode.durable.subarray(0, size));
-    if (this.honest) settle(inode, inode.pending);
+    if (this.reliableSync) persist(inode, inode.pending);
     inode.current = Buffer.from(inode.current.subarray(0, size));
     inode.durable = Buffer.from(inode.durable.subarray(0, size));
-    inode.pending = this.honest ? [] : inode.pending;
+    inode.pending = this.reliableSync ? [] : inode.pending;
     this.syncs += 1;
   }
 
@@ -214,7 +214,7 @@ export class CrashFs implements LogFs {
     for (const change of this.#nameChanges.slice(0, kept)) change(names);
     const after = new CrashFs(this.durableWrites);
     for (const [name, inode] of names) {
-      const bytes = torn(inode, prng);
+      const bytes = applyTornWrites(inode, prng);
       const copy = { current: bytes, durable: Buffer.from(bytes), pending: [] };
       after.#names.set(name, copy);
     }
@@ -226,7 +226,7 @@ export class CrashFs implements LogFs {
   kill(): CrashFs {
     this.#dead = true;
     const after = new CrashFs(this.durableWrites);
-    after.honest = this.honest;
+    after.reliableSync = this.reliableSync;
     after.#names = this.#names;
     after.#durableNames = this.#durableNames;
     after.#nameChanges = this.#nameChanges;
@@ -246,7 +246,7 @@ export class CrashFs implements LogFs {
   }
 
   /** Corrupts a byte while the process is running. */
-  rot(name: string, at: number, bits: number): void {
+  flipBits(name: string, at: number, bits: number): void {
     const { current } = this.#inode(name);
     current[at] = (current[at] ?? 0) ^ bits;
   }
@@ -290,7 +290,7 @@ export class CrashFs implements LogFs {
 
   #begins(operation: string, name: string): boolean {
     if (this.#dead) return false;
-    this.trail.push(`${operation} ${base(name)}`);
+    this.operations.push(`${operation} ${base(name)}`);
     if (this.faults.stopBefore?.(operation, name)) this.#dead = true;
     return !this.#dead;
   }
@@ -317,13 +317,13 @@ function overlay(bytes: Buffer, write: PendingWrite): Buffer {
   return into;
 }
 
-function settle(inode: Inode, writes: readonly PendingWrite[]): void {
+function persist(inode: Inode, writes: readonly PendingWrite[]): void {
   for (const write of writes) inode.durable = overlay(inode.durable, write);
   inode.pending = inode.pending.filter((it) => !writes.includes(it));
 }
 
 /** Each sector of an unsynced write independently survives or is lost. */
-function torn(inode: Inode, prng: Prng): Buffer {
+function applyTornWrites(inode: Inode, prng: Prng): Buffer {
   let bytes: Buffer = Buffer.from(inode.durable);
   for (const { position, bytes: written } of inode.pending) {
     for (let at = 0; at < written.length; ) {
@@ -331,8 +331,8 @@ function torn(inode: Inode, prng: Prng): Buffer {
         written.length,
         SECTOR * (1 + Math.floor((position + at) / SECTOR)) - position,
       );
-      const piece = { position: position + at, bytes: written.subarray(at, end) };
-      if (prng.below(2) === 0) bytes = overlay(bytes, piece);
+      const sector = { position: position + at, bytes: written.subarray(at, end) };
+      if (prng.below(2) === 0) bytes = overlay(bytes, sector);
       at = end;
     }
   }

@@ -27,7 +27,10 @@ export interface Opened {
   readonly files: CrashFs;
 }
 
-export async function openOn(files: CrashFs, more: Partial<FileLogOptions> = {}): Promise<Opened> {
+export async function openOn(
+  files: CrashFs,
+  overrides: Partial<FileLogOptions> = {},
+): Promise<Opened> {
   const clock = logClock();
   const fatal: LogError[] = [];
   const lines: string[] = [];
@@ -40,13 +43,19 @@ export async function openOn(files: CrashFs, more: Partial<FileLogOptions> = {})
     onFatal: (error) => fatal.push(error),
     logger: (line) => lines.push(line),
     files,
-    ...more,
+    ...overrides,
   });
-  return { log: await ticking(clock, opening, () => !files.dead), clock, fatal, lines, files };
+  return {
+    log: await awaitWithClock(clock, opening, () => !files.dead),
+    clock,
+    fatal,
+    lines,
+    files,
+  };
 }
 
 /** Advances the clock until the promise settles. Rejects if `alive` returns false. */
-export async function ticking<T>(
+export async function awaitWithClock<T>(
   clock: ManualClock,
   awaited: Promise<T>,
   alive: () => boolean = () => true,
@@ -59,18 +68,18 @@ export async function ticking<T>(
   for (let turn = 0; !settled; turn++) {
     if (!alive()) throw new Error('the disk is dead');
     if (turn > 100_000) throw new Error('timed out waiting for the promise');
-    await turnOfLoop();
+    await nextIteration();
     if (turn % 4 === 3) clock.advance(5);
   }
   return awaited;
 }
 
-export const turnOfLoop = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+export const nextIteration = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 export async function until(condition: () => boolean, clock?: ManualClock): Promise<void> {
   for (let turn = 0; !condition(); turn++) {
     if (turn > 100_000) throw new Error(`never came true: ${condition}`);
-    await turnOfLoop();
+    await nextIteration();
     if (clock !== undefined && turn % 4 === 3) clock.advance(5);
   }
 }
@@ -147,27 +156,27 @@ export const tombstone = (group: number, replica: number): LogRecord => ({
 type Writable = Pick<Log, 'write'>;
 
 /** Writes and waits until it is durable. */
-export const written = (log: Writable, records: readonly LogRecord[]): Promise<void> =>
+export const writeDurably = (log: Writable, records: readonly LogRecord[]): Promise<void> =>
   new Promise((resolve) => log.write(records, true, resolve));
 
 /** The log's restored contents as plain data, for comparisons. */
 export async function contents(log: Log): Promise<unknown> {
   const { groups, tombstones } = log.restored;
-  const shown: Record<string, unknown> = {};
+  const byGroup: Record<string, unknown> = {};
   for (const [group, it] of [...groups].sort((a, b) => a[0] - b[0])) {
     const { replica, hardState: hard, floor, entries, snapshot: snap } = it;
     const first = entries[0];
     const last = entries.at(-1);
     const read = first && last ? await log.entries(group, first.index, last.index, 1e9) : [];
-    shown[group] = {
+    byGroup[group] = {
       replica,
       hard,
       floor: { ...floor },
       snapshot: snap === null ? null : { ...snap, descriptor: text(snap.descriptor) },
-      entries: read?.map((one) => `${one.index}/${one.term}/${one.kind}/${text(one.bytes)}`),
+      entries: read?.map((item) => `${item.index}/${item.term}/${item.kind}/${text(item.bytes)}`),
     };
   }
-  return { groups: shown, tombstones: [...tombstones].sort((a, b) => a[0] - b[0]) };
+  return { groups: byGroup, tombstones: [...tombstones].sort((a, b) => a[0] - b[0]) };
 }
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

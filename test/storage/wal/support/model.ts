@@ -42,7 +42,7 @@ export class Model {
     if (group?.replica === replica) return group;
     if (replica <= (this.tombstones.get(id) ?? 0)) return null;
     if (group !== undefined && group.replica > replica) return null;
-    const born: ModelGroup = {
+    const created: ModelGroup = {
       replica,
       hard: '0 null 0',
       floor: { index: 0, term: 0 },
@@ -50,8 +50,8 @@ export class Model {
       snapshotIndex: 0,
       entries: new Map(),
     };
-    this.groups.set(id, born);
-    return born;
+    this.groups.set(id, created);
+    return created;
   }
 }
 
@@ -107,9 +107,9 @@ export async function observe(log: Log): Promise<Model> {
     const first = it.entries[0]?.index;
     const last = it.entries.at(-1)?.index;
     if (first !== undefined && last !== undefined) {
-      for (const one of (await log.entries(id, first, last, 1e9)) ?? []) {
-        const text = `${one.index}/${one.term}/${one.kind}/${Buffer.from(one.bytes)}`;
-        entries.set(one.index, text);
+      for (const entry of (await log.entries(id, first, last, 1e9)) ?? []) {
+        const text = `${entry.index}/${entry.term}/${entry.kind}/${Buffer.from(entry.bytes)}`;
+        entries.set(entry.index, text);
       }
     }
     const snap = it.snapshot;
@@ -140,10 +140,10 @@ export function difference(
   if (ids(expected) !== ids(seen)) return `groups ${ids(seen)}, not ${ids(expected)}`;
   for (const [id, want] of expected.groups) {
     const got = seen.groups.get(id);
-    const why = got
+    const mismatch = got
       ? groupDifference(want, got, released.get(`${id}.${got.replica}`) ?? 0)
       : 'missing';
-    if (why !== null) return `group ${id}: ${why}`;
+    if (mismatch !== null) return `group ${id}: ${mismatch}`;
   }
   return null;
 }
