@@ -140,7 +140,10 @@ export const LOG_MUTANTS = [
     ],
     caughtBy: [
       { file: 'test/sim/scenarios/wal.test.ts', test: 'starts, and keeps what it then takes' },
-      { file: 'test/storage/wal/cut.test.ts', test: 'a start stopped before each of its steps' },
+      {
+        file: 'test/storage/wal/torn-first-frame.test.ts',
+        test: 'a start stopped before each of its steps',
+      },
     ],
   },
 ];

@@ -10,7 +10,7 @@ import { KEYS, payload } from '../../kv/arbitraries.js';
 import { type Arg, command, outcome, session } from '../../kv/driver.js';
 import { plain } from '../../rpc/codec/entry/arbitraries.js';
 import { refFor, scanAll } from './helpers.js';
-import { FEW_SESSIONS, type ReshardedNode, Resharding } from './resharded.js';
+import { FEW_SESSIONS, type ReshardedNode, Resharding } from './resharding-harness.js';
 
 /** Split points that leave keys on both sides. */
 const SPLIT_POINTS = [...new Set(KEYS.map((key) => refFor(key).bucket))]

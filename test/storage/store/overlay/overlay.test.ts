@@ -4,11 +4,11 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { logIndex, revision, term } from '../../../src/common/ids.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { SLOT_BYTES } from '../../../src/storage/store/read/key-meta-cache.js';
-import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
+import { logIndex, revision, term } from '../../../../src/common/ids.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import { SLOT_BYTES } from '../../../../src/storage/store/read/key-meta-cache.js';
+import type { NodeState, ShardState } from '../../../../src/storage/store/types.js';
 import {
   countByPrefix,
   del,
@@ -23,7 +23,7 @@ import {
   put,
   refFor,
   scanAll,
-} from './helpers.js';
+} from '../helpers.js';
 
 describe('overlay', () => {
   it('reads what was put, before, while and after it is flushed', async () => {

@@ -1,10 +1,10 @@
 /** Tests for the startup check that finds uncompacted deletes. */
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { StoreRange } from '../../../src/storage/engine/ordered-store.js';
-import { bucketOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { countByPrefix, del, GROUP, openShard, openState, put } from './helpers.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { StoreRange } from '../../../../src/storage/engine/ordered-store.js';
+import { bucketOfKey } from '../../../../src/storage/store/encoding/keys.js';
+import { countByPrefix, del, GROUP, openShard, openState, put } from '../helpers.js';
 
 const MIB = 1024 * 1024;
 const KEYS = 24;

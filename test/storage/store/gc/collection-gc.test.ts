@@ -7,14 +7,18 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { asBuffer } from '../../../src/common/bytes.js';
-import { replicaId } from '../../../src/common/ids.js';
-import { openLevelStore } from '../../../src/storage/engine/level-store.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { countRecords, readCollection, until, updateCollection } from './collection-helpers.js';
-import { damage, del, GROUP, openShard, openState, put, refFor } from './helpers.js';
+import { asBuffer } from '../../../../src/common/bytes.js';
+import { replicaId } from '../../../../src/common/ids.js';
+import { openLevelStore } from '../../../../src/storage/engine/level-store.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import {
+  prefixOfKey,
+  TABLE_CODES,
+  tableOfKey,
+} from '../../../../src/storage/store/encoding/keys.js';
+import { countRecords, readCollection, until, updateCollection } from '../collection-helpers.js';
+import { damage, del, GROUP, openShard, openState, put, refFor } from '../helpers.js';
 
 const fields = (count: number, value = 'v'): Record<string, string> =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`f${i}`, `${value}${i}`]));

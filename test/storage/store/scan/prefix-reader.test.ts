@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { StoreIterator } from '../../../src/storage/engine/ordered-store.js';
-import { PrefixReader } from '../../../src/storage/store/scan/prefix-reader.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { StoreIterator } from '../../../../src/storage/engine/ordered-store.js';
+import { PrefixReader } from '../../../../src/storage/store/scan/prefix-reader.js';
 
 const bytes = (...values: number[]): Buffer => Buffer.from(values);
 

@@ -1,14 +1,14 @@
 /** Limits on how much a prefetch loads at once. */
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../../../src/common/clock.js';
-import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js';
-import { createStateMachine } from '../../../src/kv/state-machine.js';
-import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { PrefetchRequest } from '../../../src/storage/store/types.js';
-import { command, session } from '../../kv/driver.js';
-import { updateCollection } from './collection-helpers.js';
-import { descriptorAt, openShard, openState, put, refFor } from './helpers.js';
+import { systemClock } from '../../../../src/common/clock.js';
+import type { Epoch, EpochMs, LogIndex, Term } from '../../../../src/common/ids.js';
+import { createStateMachine } from '../../../../src/kv/state-machine.js';
+import { encodeEntry } from '../../../../src/rpc/codec/entry/codec.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { PrefetchRequest } from '../../../../src/storage/store/types.js';
+import { command, session } from '../../../kv/driver.js';
+import { updateCollection } from '../collection-helpers.js';
+import { descriptorAt, openShard, openState, put, refFor } from '../helpers.js';
 
 const NOW = 1_000_000 as EpochMs;
 const SIZE = 1000;

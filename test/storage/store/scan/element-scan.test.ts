@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../src/common/clock.js';
-import type { MonoMs } from '../../../src/common/ids.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { updateCollection } from './collection-helpers.js';
-import { openShard, refFor } from './helpers.js';
+import { systemClock } from '../../../../src/common/clock.js';
+import type { MonoMs } from '../../../../src/common/ids.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import { updateCollection } from '../collection-helpers.js';
+import { openShard, refFor } from '../helpers.js';
 
 it('stops reading a collection when the request deadline passes', async () => {
   let now = 0;

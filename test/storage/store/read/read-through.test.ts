@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
-import type { ShardState } from '../../../src/storage/store/types.js';
-import { damage, del, openShard, put, refFor } from './helpers.js';
+import {
+  prefixOfKey,
+  TABLE_CODES,
+  tableOfKey,
+} from '../../../../src/storage/store/encoding/keys.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
+import { damage, del, openShard, put, refFor } from '../helpers.js';
 
 const isKeyRecord = (key: Buffer): boolean =>
   prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;

@@ -4,12 +4,12 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Revision, revision } from '../../../src/common/ids.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
-import { TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
-import type { ShardState } from '../../../src/storage/store/types.js';
-import { countRecords, readCollection, updateCollection } from './collection-helpers.js';
+import { type Revision, revision } from '../../../../src/common/ids.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import { BucketCounters, decodeCounts } from '../../../../src/storage/store/counters.js';
+import { TABLE_CODES, tableOfKey } from '../../../../src/storage/store/encoding/keys.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
+import { countRecords, readCollection, updateCollection } from '../collection-helpers.js';
 import {
   countByPrefix,
   damage,
@@ -21,7 +21,7 @@ import {
   openState,
   put,
   scanAll,
-} from './helpers.js';
+} from '../helpers.js';
 
 const next = (shard: ShardState): Revision => revision(shard.descriptor.revision + 1);
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import type { ShardState } from '../../../src/storage/store/types.js';
-import { del, GROUP, openShard, openState, put, refFor, scanAll } from './helpers.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
+import { del, GROUP, openShard, openState, put, refFor, scanAll } from '../helpers.js';
 
 const key = fc.string({
   minLength: 1,

@@ -1,16 +1,16 @@
 import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import { revision, storagePrefix } from '../../../src/common/ids.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { StoreRange } from '../../../src/storage/engine/ordered-store.js';
-import { BucketCounters } from '../../../src/storage/store/counters.js';
-import { bucketOfKey, prefixOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { ReaderTracker } from '../../../src/storage/store/gc/reader-tracker.js';
-import { Reclaimer } from '../../../src/storage/store/gc/reclaimer.js';
-import type { ShardStore } from '../../../src/storage/store/shard-store.js';
-import { fullSpan } from '../../../src/storage/store/spans.js';
-import type { ShardState } from '../../../src/storage/store/types.js';
-import { del, descriptorAt, GROUP, openShard, put } from './helpers.js';
+import { revision, storagePrefix } from '../../../../src/common/ids.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { StoreRange } from '../../../../src/storage/engine/ordered-store.js';
+import { BucketCounters } from '../../../../src/storage/store/counters.js';
+import { bucketOfKey, prefixOfKey } from '../../../../src/storage/store/encoding/keys.js';
+import { ReaderTracker } from '../../../../src/storage/store/gc/reader-tracker.js';
+import { Reclaimer } from '../../../../src/storage/store/gc/reclaimer.js';
+import type { ShardStore } from '../../../../src/storage/store/shard-store.js';
+import { fullSpan } from '../../../../src/storage/store/spans.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
+import { del, descriptorAt, GROUP, openShard, put } from '../helpers.js';
 
 const MIB = 1024 * 1024;
 const VALUE = 'x'.repeat(MIB);

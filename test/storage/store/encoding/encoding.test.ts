@@ -1,20 +1,20 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { toByteKey } from '../../../src/common/bytes.js';
-import type { EpochMs, Revision, StoragePrefix } from '../../../src/common/ids.js';
-import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../../src/common/integers.js';
-import type { Descriptor } from '../../../src/common/shard/descriptor.js';
-import { BucketCounters, decodeCounts } from '../../../src/storage/store/counters.js';
+import { toByteKey } from '../../../../src/common/bytes.js';
+import type { EpochMs, Revision, StoragePrefix } from '../../../../src/common/ids.js';
+import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../../../src/common/integers.js';
+import type { Descriptor } from '../../../../src/common/shard/descriptor.js';
+import { BucketCounters, decodeCounts } from '../../../../src/storage/store/counters.js';
 import {
   decodeDescriptor,
   encodeDescriptor,
-} from '../../../src/storage/store/encoding/descriptor.js';
+} from '../../../../src/storage/store/encoding/descriptor.js';
 import {
   bucketStart,
   dataKey,
   decodeExpiryKey,
   expiryKey,
-} from '../../../src/storage/store/encoding/keys.js';
+} from '../../../../src/storage/store/encoding/keys.js';
 import {
   dataKeyLength,
   decodeKeyMeta,
@@ -23,9 +23,9 @@ import {
   encodeRecord,
   keyRecordValue,
   statsLength,
-} from '../../../src/storage/store/encoding/records.js';
-import type { CollectionStats } from '../../../src/storage/store/types.js';
-import { descriptorAt } from './helpers.js';
+} from '../../../../src/storage/store/encoding/records.js';
+import type { CollectionStats } from '../../../../src/storage/store/types.js';
+import { descriptorAt } from '../helpers.js';
 
 const prefix = (n: number): StoragePrefix => n as StoragePrefix;
 const safe = fc.maxSafeNat();

@@ -4,14 +4,14 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type GroupId, groupId, type Revision, revision } from '../../../src/common/ids.js';
-import { createSplitRequest, planSplit } from '../../../src/common/shard/split.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { OrderedStore, StoreIterator } from '../../../src/storage/engine/ordered-store.js';
-import { ReadValidator } from '../../../src/storage/store/read/read-validator.js';
-import type { PrefetchRequest, ShardState } from '../../../src/storage/store/types.js';
-import { advanceApplied, COLLECTION, updateCollection } from './collection-helpers.js';
-import { descriptorAt, GROUP, newKeyRecord, openState, put, refFor } from './helpers.js';
+import { type GroupId, groupId, type Revision, revision } from '../../../../src/common/ids.js';
+import { createSplitRequest, planSplit } from '../../../../src/common/shard/split.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { OrderedStore, StoreIterator } from '../../../../src/storage/engine/ordered-store.js';
+import { ReadValidator } from '../../../../src/storage/store/read/read-validator.js';
+import type { PrefetchRequest, ShardState } from '../../../../src/storage/store/types.js';
+import { advanceApplied, COLLECTION, updateCollection } from '../collection-helpers.js';
+import { descriptorAt, GROUP, newKeyRecord, openState, put, refFor } from '../helpers.js';
 
 const nextIteration = () => new Promise((next) => setImmediate(next));
 

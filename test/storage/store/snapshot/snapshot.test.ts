@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import { crc32 } from '../../../src/common/checksum.js';
-import { replicaId } from '../../../src/common/ids.js';
-import type { Descriptor } from '../../../src/common/shard/descriptor.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { crc32 } from '../../../../src/common/checksum.js';
+import { replicaId } from '../../../../src/common/ids.js';
+import type { Descriptor } from '../../../../src/common/shard/descriptor.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
 import {
   NODE_RECORDS,
   nodeKey,
   prefixOfKey,
   TABLE_CODES,
   tableOfKey,
-} from '../../../src/storage/store/encoding/keys.js';
-import type { NodeState, OutgoingSnapshot } from '../../../src/storage/store/types.js';
+} from '../../../../src/storage/store/encoding/keys.js';
+import type { NodeState, OutgoingSnapshot } from '../../../../src/storage/store/types.js';
 import {
   countByPrefix,
   damage,
@@ -24,7 +24,7 @@ import {
   put,
   refFor,
   scanAll,
-} from './helpers.js';
+} from '../helpers.js';
 
 async function sender(values = 50, size = 30) {
   const opened = await openShard();

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { systemClock } from '../../../src/common/clock.js';
-import { openShard, refFor } from './helpers.js';
+import { systemClock } from '../../../../src/common/clock.js';
+import { openShard, refFor } from '../helpers.js';
 
 it('releases many expired pins over several event-loop iterations', async () => {
   const turns: (() => void)[] = [];

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../../../src/common/clock.js';
-import type { MonoMs } from '../../../src/common/ids.js';
-import { ScanLimiter } from '../../../src/storage/store/scan/scan-limiter.js';
-import { openShard, put, scanAll } from './helpers.js';
+import { systemClock } from '../../../../src/common/clock.js';
+import type { MonoMs } from '../../../../src/common/ids.js';
+import { ScanLimiter } from '../../../../src/storage/store/scan/scan-limiter.js';
+import { openShard, put, scanAll } from '../helpers.js';
 
 /** Submits scans that the test completes manually, and logs their outcomes. */
 function manualScans(limiter: ScanLimiter) {

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { replicaId, storagePrefix } from '../../../src/common/ids.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { dataKey, recordKey } from '../../../src/storage/store/encoding/keys.js';
-import { KeyFilter } from '../../../src/storage/store/read/key-filter.js';
-import { MAX_INDEXED_PREFIXES } from '../../../src/storage/store/read/key-prefixes.js';
-import type { ShardState } from '../../../src/storage/store/types.js';
-import { del, descriptorAt, GROUP, get, openShard, openState, put, refFor } from './helpers.js';
+import { replicaId, storagePrefix } from '../../../../src/common/ids.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import { dataKey, recordKey } from '../../../../src/storage/store/encoding/keys.js';
+import { KeyFilter } from '../../../../src/storage/store/read/key-filter.js';
+import { MAX_INDEXED_PREFIXES } from '../../../../src/storage/store/read/key-prefixes.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
+import { del, descriptorAt, GROUP, get, openShard, openState, put, refFor } from '../helpers.js';
 
 const OLD = storagePrefix(4);
 const OWN = storagePrefix(5);

@@ -1,10 +1,10 @@
 /** MEMORY USAGE must equal the actual size of a key's records. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { storedBytes } from '../../../src/storage/store/encoding/stored-bytes.js';
-import type { KeyMeta } from '../../../src/storage/store/types.js';
-import { updateCollection } from './collection-helpers.js';
-import { openShard, put, refFor } from './helpers.js';
+import { storedBytes } from '../../../../src/storage/store/encoding/stored-bytes.js';
+import type { KeyMeta } from '../../../../src/storage/store/types.js';
+import { updateCollection } from '../collection-helpers.js';
+import { openShard, put, refFor } from '../helpers.js';
 
 const text = fc.string({ unit: 'binary-ascii', maxLength: 20 });
 const deadline = fc.option(fc.nat({ max: 2 ** 40 }), { nil: undefined });

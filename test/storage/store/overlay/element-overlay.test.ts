@@ -4,12 +4,12 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { revision } from '../../../src/common/ids.js';
-import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { TABLE_CODES } from '../../../src/storage/store/encoding/keys.js';
-import type { ShardState } from '../../../src/storage/store/types.js';
-import { countRecords, readCollection, until, updateCollection } from './collection-helpers.js';
+import { revision } from '../../../../src/common/ids.js';
+import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import { TABLE_CODES } from '../../../../src/storage/store/encoding/keys.js';
+import type { ShardState } from '../../../../src/storage/store/types.js';
+import { countRecords, readCollection, until, updateCollection } from '../collection-helpers.js';
 import {
   del,
   descriptorAt,
@@ -19,7 +19,7 @@ import {
   openState,
   put,
   refFor,
-} from './helpers.js';
+} from '../helpers.js';
 
 type Model = Map<string, Record<string, string>>;
 
