@@ -96,7 +96,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     ]);
     const request = {
       cluster: this.cluster,
-      asked: FAULT_KINDS.filter((name) => flags[name] === true),
+      requestedKinds: FAULT_KINDS.filter((name) => flags[name] === true),
       rates: new Map((flags.rate ?? []).map(parseRate)),
       reshard: flags.reshard,
       via: flags.via,
@@ -109,7 +109,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
       verify: flags.verify,
       record: flags.record ?? null,
       keep: flags.keep,
-      say: process.stderr.isTTY ? (line: string) => this.note(line) : () => undefined,
+      log: process.stderr.isTTY ? (line: string) => this.note(line) : () => undefined,
     };
     const { result, code } = await runUntilSignal((signal) => runChaos({ ...request, signal }));
     // Print text even when piped: scripts read the verdict from the last line.

@@ -10,7 +10,7 @@ export type Focus =
   | 'reads'
   | 'clocks'
   | 'snapshots'
-  | 'moments'
+  | 'triggers'
   | 'hashes'
   | 'transactions'
   | 'moves';
@@ -18,7 +18,7 @@ const FOCUS_AREAS = [
   'reads',
   'clocks',
   'snapshots',
-  'moments',
+  'triggers',
   'hashes',
   'transactions',
   'moves',

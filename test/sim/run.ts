@@ -234,7 +234,7 @@ export class Run {
     const alive = this.cluster.nodes.filter(({ retired }) => retired === null);
     return alive.map((node) => ({
       id: node.id,
-      host: node.serving ? (node.running?.raftStore ?? null) : null,
+      raftStore: node.serving ? (node.running?.raftStore ?? null) : null,
     }));
   }
 

@@ -33,7 +33,7 @@ const DELETIONS_IN_FLIGHT = 4;
 const BALANCE_TIMEOUT_MS = 10_000;
 const BALANCE_POLL_MS = 200;
 
-export interface BenchOptions extends Omit<LoadOptions, 'lastId' | 'word'> {
+export interface BenchOptions extends Omit<LoadOptions, 'lastId' | 'runId'> {
   readonly read: ReadMode;
   readonly timeoutMs: number;
   /** Allows a non-default cluster configuration. */
@@ -192,7 +192,7 @@ class Bench {
 
   load(lastId: number): Promise<LoadResult> {
     const observe: Observer = (operation) => this.#record(operation);
-    const options = { ...this.#options, lastId, word: this.#runId };
+    const options = { ...this.#options, lastId, runId: this.#runId };
     return new LoadRun(this.#target, options, observe, this.#nowUs).run(this.#signal);
   }
 
@@ -257,7 +257,7 @@ class Bench {
       }
       return args.length === 0 ? undefined : { code: mdel, database: 0, args };
     };
-    const bulk = { next, take: () => undefined, inFlight: DELETIONS_IN_FLIGHT };
+    const bulk = { next, onReply: () => undefined, inFlight: DELETIONS_IN_FLIGHT };
     return this.#bulk(bulk).then(
       () => null,
       (error: unknown) => toRkvError(error).message,

@@ -165,7 +165,7 @@ function recoveryEntry(assessment: Assessment, { descriptor }: SurvivingReplica)
   );
   const command = {
     op: 'recover',
-    recovery: { lost, shards: shardInfos, kept, nextShard },
+    recovery: { lost, shards: shardInfos, forced: kept, nextShard },
   } as const;
   return {
     kind: 'meta',

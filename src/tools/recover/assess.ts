@@ -193,7 +193,9 @@ function splitStaleReplica(
   );
   const splits = unclaimed.flatMap((part, i): readonly ForcedSplit[] => {
     const recreated = children[i - 1];
-    const childSplits = recreated ? [{ at: part.first, child: recreated.shard, lives: true }] : [];
+    const childSplits = recreated
+      ? [{ at: part.first, child: recreated.shard, keepChild: true }]
+      : [];
     const isLast = part.last === range.last;
     return isLast
       ? childSplits

@@ -42,7 +42,7 @@ interface ForcedEntries {
 export function forceSingleMember({
   copy,
   splits,
-}: Pick<SurvivingGroup, 'copy' | 'cuts'>): ForcedEntries {
+}: Pick<SurvivingGroup, 'copy' | 'splits'>): ForcedEntries {
   let { descriptor } = copy;
   const { replica: self, nextReplica, mergeState, clusterTime: timestamp } = descriptor;
   const payloads: EntryPayload[] = [];

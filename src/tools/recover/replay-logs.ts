@@ -35,11 +35,11 @@ export interface ReplayRequest {
 
 export async function replayLogs(request: ReplayRequest): Promise<void> {
   const { dir, identity } = request.survivor;
-  const captured: { host: RaftStore | null } = { host: null };
+  const captured: { raftStore: RaftStore | null } = { raftStore: null };
   const witness: NodeObserver = {
     trace: () => undefined,
-    raftStore(host) {
-      captured.host = host;
+    raftStore(raftStore) {
+      captured.raftStore = raftStore;
     },
     log: (log) => withForcedCommit(log, request.hasQuorum),
     machine: (_, machine) => machine,
@@ -52,8 +52,8 @@ export async function replayLogs(request: ReplayRequest): Promise<void> {
   );
   try {
     const failed = node.failed.then((error) => Promise.reject(error));
-    if (captured.host !== null)
-      await Promise.race([waitUntilApplied(captured.host, request.hasQuorum), failed]);
+    if (captured.raftStore !== null)
+      await Promise.race([waitUntilApplied(captured.raftStore, request.hasQuorum), failed]);
   } finally {
     await node.stop();
   }
@@ -68,7 +68,7 @@ function isolatedEnvironment(
   const { startRespServer: _, ...base } = systemEnvironment;
   const { clusterId, nodeId: node, immutableOptions } = identity;
   const { clusterName } = metadata;
-  const member = { clusterId, clusterName, node, hard: immutableOptions, metadata, former: 0 };
+  const member = { clusterId, clusterName, node, immutableOptions, metadata, former: 0 };
   return {
     ...base,
     observer,
@@ -112,20 +112,20 @@ function withForcedCommit(log: Log, hasQuorum: ReplayRequest['hasQuorum']): Log 
 
 /** Waits until every replica, including children of replayed splits, has applied its log. */
 async function waitUntilApplied(
-  host: RaftStore,
+  raftStore: RaftStore,
   hasQuorum: ReplayRequest['hasQuorum'],
 ): Promise<void> {
   const targetIndexes = new Map<GroupId, number>();
   let before = '';
   for (let remainingMs = STALL_TIMEOUT_MS; remainingMs > 0; remainingMs -= POLL_MS) {
-    const progress = [...host.replicas].map(([group, replica]) => {
+    const progress = [...raftStore.replicas].map(([group, replica]) => {
       const { lastIndex, commit } = replica.view();
       if (!targetIndexes.has(group))
         targetIndexes.set(group, hasQuorum(group) ? commit : lastIndex);
       return [group, replica.applied] as const;
     });
     const behind = progress.filter(([group, index]) => {
-      const replica = host.replicas.get(group);
+      const replica = raftStore.replicas.get(group);
       return (
         replica?.machine !== null &&
         !replica?.quarantined &&

@@ -43,7 +43,7 @@ export async function replayMetadata(
 
 async function readMetadata(store: ShardState): Promise<ClusterMetadata | null> {
   for await (const { key, value } of store.records('m')) {
-    if (key === 'catalogue') return decodeMetadata(value);
+    if (key === 'metadata') return decodeMetadata(value);
   }
   return null;
 }

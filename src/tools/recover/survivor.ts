@@ -67,6 +67,6 @@ export function inspectSurvivor(dir: string): Promise<Survivor> {
       });
     }
     const boots = await readPeerBoots(dir);
-    return { dir, identity, metadata: meta?.metadata ?? null, copies: replicas, boots };
+    return { dir, identity, metadata: meta?.metadata ?? null, replicas, boots };
   });
 }

@@ -231,8 +231,8 @@ export function formatHistoryLine(op: HistoryOp): string {
 }
 
 const INTEGER = /^(0|-?[1-9]\d{0,18})$/;
-const INT64_MIN = -(2n ** 63n);
-const INT64_MAX = 2n ** 63n - 1n;
+export const INT64_MIN = -(2n ** 63n);
+export const INT64_MAX = 2n ** 63n - 1n;
 
 /** Parses a value as INCR does (absent is 0). Returns null if it is not a 64-bit integer. */
 export function parseCounter(text: string | null): bigint | null {

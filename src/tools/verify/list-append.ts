@@ -239,7 +239,7 @@ function cycleAnomaly(
     from: history[from] as ListTransaction,
     to: history[to] as ListTransaction,
     kind,
-    why: reason,
+    reason,
   }));
   return { kind: 'cycle', name, realTime, edges };
 }

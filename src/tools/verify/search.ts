@@ -252,7 +252,7 @@ export class KeySearch {
     const remaining = {
       required: this.#isRequiredAvailable,
       optional: this.#isOptionalAvailable,
-      tails: this.#remainingAppendBytes,
+      appendBytes: this.#remainingAppendBytes,
     };
     for (const index of candidates) {
       const { effect, source } = this.#transitions[index] as Transition;

@@ -9,7 +9,7 @@ import type { DoneCallback, LogFs, OpenMode, WriteCallback } from '../../../src/
 import type { Coverage } from '../coverage.js';
 import type { Process } from '../world/process.js';
 import type { Rng } from '../world/rng.js';
-import type { SimFile } from './file.js';
+import { SimFile } from './file.js';
 
 export type Directory = Map<string, SimFile>;
 type DirectoryChange = (names: Directory) => void;

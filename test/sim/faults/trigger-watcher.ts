@@ -1,10 +1,10 @@
+/** Detects the critical node events at which triggered faults fire. */
 import { commandCode } from '../../../src/common/commands/table.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
 import type { GcStep } from '../node/gc-tracker.js';
 import type { Applied, Watcher } from '../node/observer.js';
-/** Detects the critical node events at which triggered faults fire. */
 
 export type Trigger =
   | 'vote-granted'
@@ -64,7 +64,7 @@ export class TriggerWatcher implements Watcher {
   onTrace(node: NodeId, _group: GroupId, event: TraceEvent): void {
     if (event.kind === 'vote' && event.granted && !event.pre) this.#fire('vote-granted', node);
     else if (event.kind === 'config') this.#fire('conf-changed', node);
-    else if (event.kind === 'transfer' && event.step === 'handed') {
+    else if (event.kind === 'transfer' && event.step === 'timeout-now-sent') {
       this.#fire('timeout-now-sent', node);
     } else if (event.kind === 'role' && event.role === 'candidate') {
       this.#fire('election-started', node);

@@ -98,7 +98,7 @@ export const TRIGGERED_FAULTS: readonly Fault[] = [
   {
     kind: 'failure at a critical event',
     weight: 6,
-    focus: 'moments',
+    focus: 'triggers',
     durationMs: [1_500, 6_000],
     inject: (cluster, rng, { triggers }) =>
       injectOnTrigger(cluster, rng, triggers, GENERAL_TRIGGERS, FAILURE_MODES),

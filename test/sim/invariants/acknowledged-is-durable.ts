@@ -98,10 +98,10 @@ export class AcknowledgedIsDurable implements Invariant {
       this.#entries.delete(key);
   }
 
-  onOutcome({ result, stamp, client }: Pick<Outcome, 'result' | 'requestId' | 'client'>): void {
-    if (result !== 'ok' || stamp === null) return;
+  onOutcome({ result, requestId, client }: Pick<Outcome, 'result' | 'requestId' | 'client'>): void {
+    if (result !== 'ok' || requestId === null) return;
     const sampled = this.#acknowledged++ % SAMPLE_INTERVAL === 0;
-    for (const entry of this.#entries.get(requestKey(stamp)) ?? []) {
+    for (const entry of this.#entries.get(requestKey(requestId)) ?? []) {
       this.checks++;
       const { group, index, voters } = entry;
       const voting = this.#voting.at(group, index) ?? { voters, outgoing: [] };
@@ -109,7 +109,7 @@ export class AcknowledgedIsDurable implements Invariant {
       assertInvariant(this.name, isQuorum(voting, holds), () => {
         const allVoters = [...new Set([...voting.voters, ...voting.outgoing])];
         const outgoing = voting.outgoing.length > 0 ? ` and [${voting.outgoing}]` : '';
-        return `request ${stamp.sequence} of client ${client} was acknowledged (group ${group}, index ${index}), but only nodes [${allVoters.filter(holds)}] of [${voting.voters}]${outgoing} hold it`;
+        return `request ${requestId.sequence} of client ${client} was acknowledged (group ${group}, index ${index}), but only nodes [${allVoters.filter(holds)}] of [${voting.voters}]${outgoing} hold it`;
       });
     }
   }

@@ -98,7 +98,7 @@ const applied = (
         },
       },
     },
-    host: null,
+    raftStore: null,
   }) as unknown as Applied;
 
 const incrResult = (sequence: number, value: bigint): Partial<Applied['result']> =>
@@ -324,7 +324,7 @@ describe('client-visible invariants detect', () => {
       'progress after healing',
     );
     const node = (spaceLow: boolean): Survivor =>
-      ({ id: 1, host: { health: { diskSpaceLow: spaceLow }, replicas: new Map() } }) as never;
+      ({ id: 1, raftStore: { health: { diskSpaceLow: spaceLow }, replicas: new Map() } }) as never;
     expect(convergenceProblem(0, [node(false)], 0)).toBeNull();
     // The node correctly rejects writes until its next disk space check.
     expect(convergenceProblem(0, [node(true)], 0)).toBe('node 1 still reports low disk space');
@@ -333,7 +333,7 @@ describe('client-visible invariants detect', () => {
   it('a cluster that stays unbalanced', () => {
     const replica = (group: number) => [groupId(group), { group: groupId(group), isLeader: true }];
     const node = (...groups: readonly number[]): Survivor =>
-      ({ id: 1, host: { replicas: new Map(groups.map(replica) as never) } }) as never;
+      ({ id: 1, raftStore: { replicas: new Map(groups.map(replica) as never) } }) as never;
     const check = (...nodes: Survivor[]) => violatedBy(() => assertBalanced(findImbalance(nodes)));
     expect(check(node(0, 1, 2), node(0, 3))).toBe('');
     expect(check(node(0, 1, 2), node(0))).toBe('the cluster is balanced');

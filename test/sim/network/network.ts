@@ -4,10 +4,11 @@
  * duplicate or reorder individual messages, which Raft must tolerate.
  */
 import type { NodeId } from '../../../src/common/ids.js';
+import type { GrpcTransportOptions } from '../../../src/rpc/transport/types.js';
 import type { Coverage } from '../coverage.js';
+import type { Process } from '../world/process.js';
 import type { Rng } from '../world/rng.js';
 import type { Timeline } from '../world/timeline.js';
-import type { SimTransport } from './transport.js';
 
 /** One direction between two nodes. */
 export interface Wire {
@@ -47,6 +48,16 @@ interface WireState {
   cuts: number;
 }
 
+/** A node's transport, as the network sees it. */
+interface Endpoint {
+  readonly self: NodeId;
+  readonly process: Process;
+  readonly options: GrpcTransportOptions;
+  /** Returns the current connection to a peer, for identity comparison only. */
+  linkTo(node: NodeId): object | null;
+  disconnect(node: NodeId, reason: string): void;
+}
+
 export class Network {
   readonly timeline: Timeline;
   readonly coverage: Coverage;
@@ -54,7 +65,7 @@ export class Network {
   /** Fault hook, called at the receiver for each step of a snapshot transfer. */
   onSnapshotStep: ((sender: NodeId, receiver: NodeId) => void) | null = null;
   readonly #wires = new Map<number, WireState>();
-  readonly #transports = new Map<NodeId, SimTransport>();
+  readonly #transports = new Map<NodeId, Endpoint>();
 
   constructor(timeline: Timeline, rng: Rng, coverage: Coverage) {
     this.timeline = timeline;
@@ -142,16 +153,16 @@ export class Network {
 
   // Transport registry.
 
-  find(node: NodeId): SimTransport | undefined {
+  find(node: NodeId): Endpoint | undefined {
     return this.#transports.get(node);
   }
 
-  add(transport: SimTransport): void {
+  add(transport: Endpoint): void {
     this.#transports.set(transport.self, transport);
   }
 
   /** With `socketsClosed`, peers notice immediately rather than at the keepalive timeout. */
-  remove(transport: SimTransport, socketsClosed: boolean): void {
+  remove(transport: Endpoint, socketsClosed: boolean): void {
     if (this.#transports.get(transport.self) !== transport) return;
     this.#transports.delete(transport.self);
     for (const other of this.#transports.values()) {

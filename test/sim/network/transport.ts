@@ -160,7 +160,11 @@ export class SimTransport implements GrpcTransport {
   #dial(node: NodeId, peer: PeerState): void {
     const { network, process } = this;
     const other = network.find(node);
-    if (other === undefined || !other.process.alive || !network.isReachable(this.self, node)) {
+    if (
+      !(other instanceof SimTransport) ||
+      !other.process.alive ||
+      !network.isReachable(this.self, node)
+    ) {
       this.#redial(node, peer);
       return;
     }
@@ -412,7 +416,7 @@ export class Link {
       this.#deliverLate(from, to, message);
       return false;
     });
-    if (!('beat' in frame)) return { ...frame, messages };
+    if (!('heartbeat' in frame)) return { ...frame, messages };
     const heartbeat =
       frame.heartbeat !== null && this.#shouldDrop(from, wire, 'node heartbeat')
         ? null

@@ -82,12 +82,13 @@ export class Observer {
   }
 
   onGc(node: NodeId, step: GcStep): void {
-    this.#notify('onCleanUp', (watcher) => watcher.onGc?.(node, step));
+    this.#notify('onGc', (watcher) => watcher.onGc?.(node, step));
   }
 
   onLog(_node: NodeId, text: string, fields: Readonly<Record<string, unknown>>): void {
     this.#deps.coverage.hit(`logged: ${text.split(/[:,]/)[0]}`);
-    if (text === 'disk space') this.#deps.coverage.hit(`disk space: ${String(fields.level)}`);
+    if (text === 'disk space level changed')
+      this.#deps.coverage.hit(`disk space: ${String(fields.level)}`);
     if (text === 'balancing') this.#deps.coverage.hit(`balancer: ${String(fields.do)}`);
   }
 
@@ -161,7 +162,7 @@ export class Observer {
         if (running.process.alive) {
           for (const { kind } of result.outcomes) coverage.hitKind('machine', kind);
           if (result.payload !== null) coverage.hitKind('entry', result.payload.kind);
-          const applied = { entry, result, machine, host: running.raftStore };
+          const applied = { entry, result, machine, raftStore: running.raftStore };
           this.#notify('onApplied', (watcher) => watcher.onApplied?.(node, group, applied));
         }
         return result;
@@ -234,8 +235,8 @@ function coverageKey(event: TraceEvent): readonly [category: string, kind: strin
       return ['transfer', event.step];
     case 'config':
       return ['members', event.members.outgoing.length > 0 ? 'joint' : 'simple'];
-    case 'rest':
-      return ['quiesce', event.resting ? 'begins' : 'ends'];
+    case 'quiesce':
+      return ['quiesce', event.quiesced ? 'begins' : 'ends'];
     default:
       return ['raft', event.kind];
   }

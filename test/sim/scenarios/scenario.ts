@@ -161,7 +161,7 @@ export class Scenario {
 
   #acknowledged(requestId: RequestId): void {
     this.cluster.guard(() =>
-      this.#invariants.onAcknowledged({ result: 'ok', stamp: requestId, client: CLIENT_ID }),
+      this.#invariants.onAcknowledged({ result: 'ok', requestId, client: CLIENT_ID }),
     );
     if (this.cluster.violation !== null) throw this.cluster.violation;
   }
@@ -222,9 +222,9 @@ export class Scenario {
     const handler = node.running?.transport?.options.handler;
     if (handler === undefined) throw new Error(`node ${id} has no transport`);
     const { onHeartbeat } = handler;
-    Object.assign(handler, { onBeat: () => undefined });
+    Object.assign(handler, { onHeartbeat: () => undefined });
     await this.until(`node ${id} follows`, () => (node.running?.raftStore?.replicas.size ?? 0) > 0);
-    return () => void Object.assign(handler, { onBeat: onHeartbeat });
+    return () => void Object.assign(handler, { onHeartbeat });
   }
 
   /** Returns the group's leader, or null. */
@@ -282,7 +282,7 @@ export class Scenario {
     const converged = (): boolean => {
       const survivors = cluster.nodes.map((node) => ({
         id: node.id,
-        host: node.serving ? (node.running?.raftStore ?? null) : null,
+        raftStore: node.serving ? (node.running?.raftStore ?? null) : null,
       }));
       problem = convergenceProblem(cluster.groups, survivors, 0, cluster.merged);
       return problem === null;

@@ -19,8 +19,9 @@ import type { Plan } from '../plan.js';
 import type { Rng } from '../world/rng.js';
 import type { SimEvent, Timeline } from '../world/timeline.js';
 import { leadersForKey } from './leaders.js';
+import { finalOperations, mixForFocus } from './mixes.js';
 import type { Operation } from './operation.js';
-import { Workload } from './workload.js';
+import { type Mix, Workload } from './workload.js';
 
 export interface ClientDeps {
   /** Network address; greater than every node ID. */
@@ -81,6 +82,7 @@ export class Client {
   readonly id: number;
   readonly #deps: ClientDeps;
   readonly #workload: Workload;
+  readonly #mix: Mix;
   readonly #session: string;
   readonly #sessionless: boolean;
   readonly #sequences = new ClientSession();
@@ -95,6 +97,7 @@ export class Client {
     this.id = deps.id;
     this.#deps = deps;
     this.#workload = new Workload(deps.id, deps.rng.fork(), deps.focus);
+    this.#mix = mixForFocus(deps.focus, this.#workload.readOnly);
     this.#session = deps.rng.bytes(16).toString('latin1');
     this.#sessionless = deps.rng.below(SESSIONLESS_ONE_IN) === 0;
     this.#target = deps.rng.pick(deps.nodes);
@@ -115,7 +118,7 @@ export class Client {
 
   /** Runs the final operations after healing: writes to every shard and reads every key. */
   finish(shards: readonly BucketRange[]): void {
-    this.#finalOperations = this.#workload.last(shards);
+    this.#finalOperations = finalOperations(this.id, this.#workload, shards);
     if (this.#inFlight.size === 0) this.#scheduleBatch();
   }
 
@@ -183,7 +186,7 @@ export class Client {
       if (this.#inFlight.size > 0) return;
       const operations = this.#stopped
         ? this.#finalOperations.splice(0, count)
-        : Array.from({ length: count }, () => this.#workload.next(timeline.now));
+        : Array.from({ length: count }, () => this.#workload.next(this.#mix, timeline.now));
       const [first] = operations;
       if (first === undefined) return;
       if (focus === 'reads') this.#targetLeader(first);

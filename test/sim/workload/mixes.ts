@@ -1,10 +1,13 @@
 /** The operation mix for each seed focus, and the final operations of a run. */
+
+import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Focus } from '../plan.js';
-import { conditions } from './conditions.js';
+import { conditions, readAllPairs } from './conditions.js';
 import { expiringHashes } from './expiring-hashes.js';
 import { expiringStrings } from './expiring-strings.js';
-import { hashes } from './hashes.js';
-import { renames } from './renames.js';
+import { hashes, readAllHashes } from './hashes.js';
+import type { Operation } from './operation.js';
+import { locateAllRenamed, renames } from './renames.js';
 import { scans } from './scans.js';
 import {
   append,
@@ -15,15 +18,17 @@ import {
   incr,
   mget,
   mset,
+  readAllStrings,
   readList,
   readRegister,
   scan,
   set,
+  writeToEveryShard,
 } from './strings.js';
-import { transactions } from './transactions.js';
-import type { Mix } from './workload.js';
+import { readAllTransactionKeys, transactions } from './transactions.js';
+import type { Mix, Workload } from './workload.js';
 
-export const READ_ONLY_MIX: Mix = [
+const READ_ONLY_MIX: Mix = [
   [96, readRegister],
   [98, mget],
   [100, readList],
@@ -90,7 +95,8 @@ const DEFAULT_MIX: Mix = [
   [100, transactions],
 ];
 
-export function mixForFocus(focus: Focus | null): Mix {
+export function mixForFocus(focus: Focus | null, readOnly: boolean): Mix {
+  if (readOnly) return READ_ONLY_MIX;
   switch (focus) {
     case 'reads':
       return HOT_KEY_MIX;
@@ -103,4 +109,23 @@ export function mixForFocus(focus: Focus | null): Mix {
     default:
       return DEFAULT_MIX;
   }
+}
+
+const FULL_READ_BACK_ONE_IN = 4;
+
+/** Every client reads back the strings; some also write to each shard and read all other keys. */
+export function finalOperations(
+  client: number,
+  workload: Workload,
+  shards: readonly BucketRange[],
+): Operation[] {
+  const strings = readAllStrings();
+  if (client % FULL_READ_BACK_ONE_IN !== 0) return strings;
+  const others = [
+    ...readAllHashes(),
+    ...readAllTransactionKeys(),
+    ...locateAllRenamed(),
+    ...readAllPairs(),
+  ];
+  return [writeToEveryShard(workload, shards), ...strings, ...others];
 }

@@ -1,17 +1,16 @@
 /** One client's workload state: chooses its next operation and remembers what it has observed. */
-import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { Focus } from '../plan.js';
 import type { Rng } from '../world/rng.js';
-import { readAllPairs } from './conditions.js';
-import { readAllHashes } from './hashes.js';
-import { mixForFocus, READ_ONLY_MIX } from './mixes.js';
 import type { Operation } from './operation.js';
-import { locateAllRenamed } from './renames.js';
-import { get, readAllStrings, writeToEveryShard } from './strings.js';
-import { readAllTransactionKeys } from './transactions.js';
 
-export type OperationGenerator = (client: Workload) => Operation;
+export type OperationGenerator = (workload: Workload) => Operation;
+
+/** Operation generators with cumulative percentages, ending at 100. */
+export type Mix = readonly (readonly [number, OperationGenerator])[];
+
+/** Number of keys in each family. */
+export const KEYS = 12;
 
 /** A key and the time at which its writer expects it to expire. */
 interface TrackedExpiry {
@@ -26,16 +25,10 @@ const READER_PERCENT = 40;
 const HOT_KEY_PERCENT = { reader: 90, other: 80 };
 /** Maximum value padding in bytes. Large values trigger WAL compaction and store flushes. */
 const MAX_PADDING = 1200;
-/**
- * All clients read back the string keys; one in this many also writes to each shard and reads the
- * other keys.
- */
-const LAST_READERS = 4;
 
 export class Workload {
-  readonly reads: boolean;
+  readonly readOnly: boolean;
   readonly #rng: Rng;
-  readonly #mix: Mix;
   readonly #hot: number;
   readonly #expiries: TrackedExpiry[] = [];
   /** Keys and fields that this client knows to exist and that are never deleted. */
@@ -51,41 +44,28 @@ export class Workload {
   constructor(client: number, rng: Rng, focus: Focus | null) {
     this.#client = client;
     this.#rng = rng;
-    this.reads = focus === 'reads' && rng.below(100) < READER_PERCENT;
-    this.#mix = this.reads ? READ_ONLY_MIX : mixForFocus(focus);
+    this.readOnly = focus === 'reads' && rng.below(100) < READER_PERCENT;
     this.#hot =
-      focus === 'reads' ? (this.reads ? HOT_KEY_PERCENT.reader : HOT_KEY_PERCENT.other) : 0;
+      focus === 'reads' ? (this.readOnly ? HOT_KEY_PERCENT.reader : HOT_KEY_PERCENT.other) : 0;
   }
 
-  next(now: number): Operation {
+  next(mix: Mix, now: number): Operation {
     this.#now = now;
     const followUp = this.#followUp;
     this.#followUp = null;
-    return followUp === null ? this.sample(this.#mix) : followUp(this);
+    return followUp === null ? this.sample(mix) : followUp(this);
   }
 
   /** Generates a random operation from the mix. */
   sample(mix: Mix): Operation {
     const roll = this.#rng.below(100);
     for (const [threshold, generate] of mix) if (roll < threshold) return generate(this);
-    return get(this);
+    throw new RangeError('the percentages of a mix must end at 100');
   }
 
   /** Overrides the next operation. */
   setFollowUp(generate: OperationGenerator): void {
     this.#followUp = generate;
-  }
-
-  last(shards: readonly BucketRange[]): Operation[] {
-    const strings = readAllStrings();
-    if (this.#client % LAST_READERS !== 0) return strings;
-    const others = [
-      ...readAllHashes(),
-      ...readAllTransactionKeys(),
-      ...locateAllRenamed(),
-      ...readAllPairs(),
-    ];
-    return [writeToEveryShard(this, shards), ...strings, ...others];
   }
 
   key(family: string): string {
@@ -142,8 +122,3 @@ export class Workload {
     if (typeof out?.value === 'string') this.#seen.set(key, out.value);
   }
 }
-
-/** Operation generators with cumulative percentages, ending at 100. */
-export type Mix = readonly (readonly [number, OperationGenerator])[];
-
-export const KEYS = 12;

@@ -56,7 +56,12 @@ async function bootstrap(survivors: readonly number[], nodes: number): Promise<v
 /** Records that `node` has seen a later boot of `other`. */
 async function recordRestart(node: number, other: number): Promise<void> {
   const fingerprint = immutableOptions(defaultOptions({ shards: 3 }));
-  const request = { dir: nodeDir(node), nodeId: nodeId(node), clusterId: 'c', fingerprint };
+  const request = {
+    dir: nodeDir(node),
+    nodeId: nodeId(node),
+    clusterId: 'c',
+    immutableOptions: fingerprint,
+  };
   const opened = await openDataDir(request);
   const boot = { count: 2, bootId: 'its second start', diskId: 'its disk' };
   await opened.recordPeerBoot(nodeId(other), boot);
