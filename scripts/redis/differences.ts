@@ -236,7 +236,7 @@ export const DIFFERENCES: readonly Difference[] = [
       ...['cluster|set-config-epoch', 'cluster|setslot'],
     ],
     description: 'Always returns an error that names the rkv command to use instead.',
-    covers: ({ ours }) => isError(ours) && /not for rkv.* see rkv|wrong number/.test(ours),
+    covers: ({ ours }) => isError(ours) && /not supported.* use rkv|wrong number/.test(ours),
   },
 ];
 

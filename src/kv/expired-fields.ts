@@ -70,7 +70,7 @@ async function scanExpiryIndex(
     next: next === undefined ? null : expiryIndexTime(next.name),
     fields: expired.map(({ name }) => ({
       field: fromByteKey(expiryIndexMember(name)),
-      deadline: expiryIndexTime(name),
+      expiresAt: expiryIndexTime(name),
     })),
   };
 }

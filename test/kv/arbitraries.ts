@@ -89,10 +89,10 @@ function dumpedHash(): fc.Arbitrary<Buffer> {
     .uniqueArray(item, { minLength: 1, maxLength: 3, selector: ([name]) => name })
     .map((list) =>
       dumpHash(
-        list.map(([name, text, deadline]) => ({
+        list.map(([name, text, expiresAt]) => ({
           field: bytes(name),
           value: bytes(text),
-          deadline: deadline as EpochMs | null,
+          expiresAt: expiresAt as EpochMs | null,
         })),
       ),
     );
@@ -123,14 +123,14 @@ const write: fc.Arbitrary<ShardWrite> = fc.record({
     anyWrite,
     transaction(fc.oneof(stringCommand, anyWrite, anyRead)),
   ),
-  stamp: requestId,
+  requestId,
   rangeEpoch: fc.constant(1 as Epoch),
 });
 
 const expiredKey: fc.Arbitrary<ExpiredKey> = fc.record({
   database: fc.constant(0),
   key: key.map(bytes),
-  deadline: time as unknown as fc.Arbitrary<EpochMs>,
+  expiresAt: time as unknown as fc.Arbitrary<EpochMs>,
 });
 
 const expiredFields: fc.Arbitrary<ExpiredFields> = fc.record({
@@ -142,7 +142,7 @@ const expiredFields: fc.Arbitrary<ExpiredFields> = fc.record({
   fields: fc.array(
     fc.record({
       field: field.map(bytes),
-      deadline: time as unknown as fc.Arbitrary<EpochMs>,
+      expiresAt: time as unknown as fc.Arbitrary<EpochMs>,
     }),
     { maxLength: 3 },
   ),
@@ -152,27 +152,27 @@ const effect: fc.Arbitrary<Effect> = fc.record({
   database: fc.constant(0),
   key: key.map(bytes),
   value: fc.option(value.map(bytes), { nil: null }),
-  deadline: fc.option(time as unknown as fc.Arbitrary<EpochMs>, { nil: null }),
+  expiresAt: fc.option(time as unknown as fc.Arbitrary<EpochMs>, { nil: null }),
 });
 
 export const payload: fc.Arbitrary<EntryPayload> = time.chain((ms) => {
   const at = fc.constant(ms as EpochMs);
   return fc.oneof(
     { weight: 6, arbitrary: commands(at) },
-    { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom('time', 'digest'), stamp: at }) },
+    { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom('time', 'digest'), timestamp: at }) },
     {
       weight: 1,
       arbitrary: fc.record({
         kind: fc.constant('expire'),
-        stamp: at,
-        due: fc.array(expiredKey, { maxLength: 3 }),
+        timestamp: at,
+        expired: fc.array(expiredKey, { maxLength: 3 }),
       }),
     },
     {
       weight: 1,
       arbitrary: fc.record({
         kind: fc.constant('expireFields'),
-        stamp: at,
+        timestamp: at,
         hashes: fc.array(expiredFields, { maxLength: 3 }),
       }),
     },
@@ -183,7 +183,7 @@ export const payload: fc.Arbitrary<EntryPayload> = time.chain((ms) => {
 function commands(at: fc.Arbitrary<EpochMs>) {
   const all = {
     kind: fc.constant('commands'),
-    stamp: at,
+    timestamp: at,
     commands: fc.array(write, { maxLength: 5 }),
   };
   return fc.record(all);
@@ -192,9 +192,9 @@ function commands(at: fc.Arbitrary<EpochMs>) {
 function effects(at: fc.Arbitrary<EpochMs>) {
   return fc.record({
     kind: fc.constant('effects'),
-    stamp: at,
-    proposer: fc.constantFrom(1, 2) as unknown as fc.Arbitrary<Term>,
-    session: requestId,
+    timestamp: at,
+    proposerTerm: fc.constantFrom(1, 2) as unknown as fc.Arbitrary<Term>,
+    requestId,
     reads: fc.array(
       fc.record({
         database: fc.constant(0),

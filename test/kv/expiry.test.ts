@@ -47,8 +47,8 @@ describe('expiry', () => {
     const expiryEntry = await driver.machine.nextExpiryEntry(at(driver.time), 10);
     expect(expiryEntry).toEqual({
       kind: 'expire',
-      stamp: driver.time,
-      due: [{ database: 0, key: bytes('a'), deadline: driver.time }],
+      timestamp: driver.time,
+      expired: [{ database: 0, key: bytes('a'), expiresAt: driver.time }],
     });
     if (expiryEntry === null) throw new Error('nothing due');
     await driver.apply(expiryEntry);
@@ -60,12 +60,12 @@ describe('expiry', () => {
 
   it('ignores an expiry entry if the expiry changed or has not passed', async () => {
     const driver = await Driver.open();
-    const deadline = at(driver.time + 10);
-    await driver.write('set', 'a', 1, 'PXAT', deadline);
+    const expiresAt = at(driver.time + 10);
+    await driver.write('set', 'a', 1, 'PXAT', expiresAt);
     const entry = {
       kind: 'expire' as const,
-      stamp: at(driver.time + 5),
-      due: [{ database: 0, key: bytes('a'), deadline }],
+      timestamp: at(driver.time + 5),
+      expired: [{ database: 0, key: bytes('a'), expiresAt }],
     };
     await driver.apply(entry);
     expect(driver.state.counts().keys).toBe(1);
@@ -79,7 +79,7 @@ describe('expiry', () => {
 
   it('leaves keys alone that have left the range', async () => {
     const driver = await Driver.open({ descriptor: { range: { first: 0, last: 0 } } });
-    const expired = [{ database: 0, key: bytes('foo'), deadline: at(5) }];
+    const expired = [{ database: 0, key: bytes('foo'), expiresAt: at(5) }];
     await driver.apply({ kind: 'expire', timestamp: at(driver.time), expired });
     expect(driver.state.descriptor.revision).toBe(0);
   });

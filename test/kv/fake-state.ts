@@ -300,21 +300,21 @@ export class FakeState implements ShardState {
   async scan(range: ScanRange): Promise<ScanPage> {
     const matches = [...this.#keyRecords.values()]
       .map(({ keyRef, keyRecord }) => ({
-        place: keyRef,
+        keyRef,
         key: fromByteKey(keyRef.key),
-        head: keyRecord,
+        keyRecord,
       }))
-      .filter(({ place: keyRef }) => keyRef.database === range.database)
-      .filter(({ place: keyRef }) => isIn(keyRef.bucket, range.buckets))
+      .filter(({ keyRef }) => keyRef.database === range.database)
+      .filter(({ keyRef }) => isIn(keyRef.bucket, range.buckets))
       .filter(({ key }) => key.compare(asBuffer(range.from)) >= 0)
       .filter(({ key }) => range.to === null || key.compare(asBuffer(range.to)) < 0)
       .sort((a, b) => (range.reverse ? -1 : 1) * a.key.compare(b.key));
     const stop = this.nextScanLimit ?? matches.length;
     this.nextScanLimit = null;
     const seen = matches.slice(0, Math.min(range.count, stop));
-    const items = seen.map(({ key, head: keyRecord }) => ({
+    const items = seen.map(({ key, keyRecord }) => ({
       key,
-      header: keyRecord as KeyMeta,
+      meta: keyRecord as KeyMeta,
       value: range.keysOnly ? null : keyRecord.value,
     }));
     return { items, done: seen.length === matches.length };
@@ -322,8 +322,8 @@ export class FakeState implements ShardState {
 
   async findExpired(until: EpochMs, count: number) {
     return [...this.#keyRecords.values()]
-      .map(({ keyRef, keyRecord }) => ({ place: keyRef, deadline: earliestExpiry(keyRecord) }))
-      .filter((item): item is ExpiredKey => item.deadline !== null)
+      .map(({ keyRef, keyRecord }) => ({ keyRef, expiresAt: earliestExpiry(keyRecord) }))
+      .filter((item): item is ExpiredKey => item.expiresAt !== null)
       .filter(({ expiresAt }) => expiresAt <= until)
       .sort((a, b) => a.expiresAt - b.expiresAt)
       .slice(0, count);

@@ -75,7 +75,7 @@ describe('apply', () => {
 
   it('uses a pre-decoded payload without reading the bytes', async () => {
     const driver = await Driver.open();
-    const payload = { kind: 'time' as const, stamp: at(driver.time) };
+    const payload = { kind: 'time' as const, timestamp: at(driver.time) };
     const entry = { ...driver.entry(payload), bytes: bytes('not looked at'), payload };
     expect((await driver.applyEntry(entry)).payload).toBe(payload);
   });

@@ -152,11 +152,11 @@ export function splitByBucket(call: Call): readonly BucketCall[] | null {
   const bucketAt = (_key: Uint8Array, position: number): number =>
     (prefetches[position] as PrefetchRequest).bucket;
   return splitCommand(spec, call.command, bucketAt).map(({ command, positions }) => ({
-    row: spec,
+    spec,
     command,
     options,
     positions,
-    wants: (positions ?? []).map((position) => prefetches[position] as PrefetchRequest),
+    prefetches: (positions ?? []).map((position) => prefetches[position] as PrefetchRequest),
   }));
 }
 

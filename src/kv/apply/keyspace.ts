@@ -213,10 +213,10 @@ export class Keyspace {
       flags,
       revision,
       created,
-      deadline: expiresAt,
+      expiresAt,
       generation,
       value,
-      wake: nextFieldExpiry,
+      nextElementExpiry: nextFieldExpiry,
     };
     this.#state.putKey(keyRef, keyMeta);
     return revision;
@@ -242,10 +242,10 @@ export class Keyspace {
       flags,
       revision,
       created,
-      deadline: expiresAt,
+      expiresAt,
       generation,
       value,
-      wake: nextFieldExpiry,
+      nextElementExpiry: nextFieldExpiry,
     };
     this.#state.putKey(
       keyRef,
@@ -263,7 +263,7 @@ export class Keyspace {
     return value;
   }
 
-  get elements(): Pick<ShardState, 'knowElement' | 'putElement' | 'deleteElement'> {
+  get elements(): Pick<ShardState, 'cacheElement' | 'putElement' | 'deleteElement'> {
     return this.#state;
   }
 

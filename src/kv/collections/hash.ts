@@ -20,7 +20,7 @@ import {
   type Field,
 } from './field-codec.js';
 
-type FieldExpiry = Pick<Field, 'deadline'>;
+type FieldExpiry = Pick<Field, 'expiresAt'>;
 
 /** Metadata carried over from the key's previous value. */
 interface InheritedMeta {
@@ -51,7 +51,7 @@ export class Hash implements DirtyCollection {
     this.#created = inherited.created ?? next;
     this.#expiresAt = inherited.expiresAt;
     const hashMeta =
-      keyMeta === null ? { count: 0, dueRevision: next } : decodeHashMeta(keyMeta.value);
+      keyMeta === null ? { count: 0, expiryRevision: next } : decodeHashMeta(keyMeta.value);
     this.#generation = keyMeta === null ? next : keyMeta.generation;
     this.#count = hashMeta.count;
     this.#expiryRevision = hashMeta.expiryRevision;

@@ -130,7 +130,7 @@ export function dumpReply(fields: readonly NamedField[]): Reply {
   const named = fields.map(({ name, value, expiresAt }) => ({
     field: decodeMember(name),
     value,
-    deadline: expiresAt,
+    expiresAt,
   }));
   return { kind: 'bytes', bytes: dumpHash(named) };
 }

@@ -111,7 +111,7 @@ class SessionManager {
       socket.destroy();
       return false;
     }
-    const connection = { socket, brokenFrames: 0 };
+    const connection = { socket, malformedFrames: 0 };
     this.#connections.set(peer, connection);
     socket.on('close', () => {
       // A new connection may have reused the remote port.

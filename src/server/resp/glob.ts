@@ -121,7 +121,7 @@ export function glob(pattern: Uint8Array, ignoreCase = false): (text: string) =>
   const latin1 = toByteKey(pattern);
   const elements = compile(ignoreCase ? latin1.toLowerCase() : latin1);
   if (elements.length > MAX_ELEMENTS) return () => false;
-  const steps = { left: MAX_STEPS };
+  const steps = { remaining: MAX_STEPS };
   return (text) => matches(elements, ignoreCase ? text.toLowerCase() : text, steps);
 }
 

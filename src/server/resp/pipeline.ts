@@ -110,7 +110,7 @@ export class Pipeline {
     }
     const entry = resolveCommand(registry, parsed);
     if (typeof entry === 'string') {
-      if (speaksHttp(parsed)) {
+      if (looksLikeHttp(parsed)) {
         this.#context.clientLog.warn(client.address, { client: client.address }, HTTP_REFUSED);
         client.control.destroy();
         return;
@@ -409,5 +409,5 @@ const HTTP_TOKENS: ReadonlySet<string> = new Set(['post', 'host:']);
 const HTTP_REFUSED =
   'closed a Redis connection that sent HTTP: possible cross-protocol scripting attack';
 
-const looksLikeHttp = (parsed: Command): boolean =>
+const looksLikeHttp = (parsed: Parsed): boolean =>
   parsed.length(0) <= 5 && HTTP_TOKENS.has(parsed.latin1(0).toLowerCase());

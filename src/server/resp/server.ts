@@ -91,7 +91,7 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
   const listeners = [standalone, cluster];
   const close = async (graceMs: number): Promise<void> => {
     const { clock } = options;
-    context.ending = true;
+    context.draining = true;
     context.idle.stop();
     context.pause.end();
     for (const listener of listeners) listener.stopListening();
@@ -106,7 +106,7 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
     for (const listener of listeners) {
       for (const connection of listener.connections) connection.destroy();
     }
-    context.strangers.flush();
+    context.clientLog.flush();
   };
   const { listen, listenCluster } = options;
   try {
@@ -159,7 +159,7 @@ function createContext(options: RespServerOptions): RespContext {
     execute: (command, scope) =>
       new Promise((resolve) => {
         const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
-        const request = { command, stamp: null, read: LINEARIZABLE, deadline, ...scope };
+        const request = { command, requestId: null, read: LINEARIZABLE, deadline, ...scope };
         router.execute(request, resolve);
       }),
     checkRedirect: (client, entry, args) => checkRedirect(node, client, entry, args),

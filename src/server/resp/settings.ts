@@ -123,7 +123,7 @@ export class Settings {
       seen.add(name);
       if (setting.validate === undefined) return `${errorPrefix} - can't set immutable config`;
       const result = setting.validate(rawValue);
-      if ('why' in result) return `${errorPrefix} - ${result.error}`;
+      if ('error' in result) return `${errorPrefix} - ${result.error}`;
       changes.push([setting, result.value]);
     }
     for (const [setting, value] of changes) setting.value = value;

@@ -14,14 +14,14 @@ const times = <T>(count: number, make: (i: number) => T): T[] =>
   Array.from({ length: count }, (_, i) => make(i));
 
 async function applyAsOneEntry(driver: Driver, writes: readonly ShardWrite[]): Promise<string[]> {
-  const entry = { kind: 'commands', stamp: driver.time as never, commands: writes } as const;
+  const entry = { kind: 'commands', timestamp: driver.time as never, commands: writes } as const;
   return (await driver.apply(entry)).outcomes.map(outcome);
 }
 
 const toWrites = (driver: Driver, commands: readonly Command[]): ShardWrite[] =>
   commands.map((cmd) => ({
     command: cmd,
-    stamp: driver.nextRequestId({ ackWatermark: 1 }),
+    requestId: driver.nextRequestId({ ackWatermark: 1 }),
     rangeEpoch: 1 as Epoch,
   }));
 

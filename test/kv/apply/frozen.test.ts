@@ -39,7 +39,7 @@ describe('a frozen shard', () => {
     const { digest } = await driver.apply({ kind: 'digest', timestamp: at(driver.time) });
 
     driver.time += 3_600_000;
-    const due = { database: 0, key: bytes('k'), deadline: (1_000_000 + 5000) as EpochMs };
+    const due = { database: 0, key: bytes('k'), expiresAt: (1_000_000 + 5000) as EpochMs };
     expect(await driver.write('set', 'k', 'w')).toBe('moved');
     expect((await driver.apply(effects(driver))).outcomes).toEqual([{ kind: 'moved' }]);
     await driver.apply({ kind: 'expire', timestamp: at(driver.time), expired: [due] });

@@ -79,7 +79,7 @@ async function measureCosts(size: number): Promise<Record<string, Partial<Cost>>
       ackWatermark: sequence,
       firstAttempt: time,
     };
-    const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
+    const commands = [{ command: cmd, requestId, rangeEpoch: 1 as Epoch }];
     const entry = {
       index: (shard.descriptor.applied.index + 1) as LogIndex,
       term: 1 as Term,

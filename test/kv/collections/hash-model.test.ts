@@ -218,7 +218,7 @@ describe('hashes on two stores', () => {
                 ackWatermark: sequence,
                 firstAttempt,
               };
-              return { command: each, stamp: requestId, rangeEpoch: 1 as Epoch };
+              return { command: each, requestId, rangeEpoch: 1 as Epoch };
             });
             const entry: CommittedEntry = {
               index: (entries.length + 1) as LogIndex,

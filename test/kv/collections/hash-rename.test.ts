@@ -75,7 +75,7 @@ class Node {
       ackWatermark: sequence,
       firstAttempt: this.time,
     };
-    const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
+    const commands = [{ command: cmd, requestId, rangeEpoch: 1 as Epoch }];
     return this.apply({ kind: 'commands', timestamp: this.time, commands });
   }
 

@@ -64,9 +64,7 @@ it('passes the scrub with expiring fields and random flushes', async () => {
         ackWatermark: sequence,
         firstAttempt: time as EpochMs,
       };
-      const commands = [
-        { command: command(name, ...args), stamp: requestId, rangeEpoch: 1 as Epoch },
-      ];
+      const commands = [{ command: command(name, ...args), requestId, rangeEpoch: 1 as Epoch }];
       return apply({ kind: 'commands', timestamp: time as EpochMs, commands });
     };
     for (let step = 0; step < 80; step++) {

@@ -32,7 +32,7 @@ async function open() {
       ackWatermark: sequence,
       firstAttempt: NOW,
     };
-    const commands = [{ command: cmd, stamp: requestId, rangeEpoch: 1 as Epoch }];
+    const commands = [{ command: cmd, requestId, rangeEpoch: 1 as Epoch }];
     const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });
     const index = (shard.descriptor.applied.index + 1) as LogIndex;
     const entry = { index, term: 1 as Term, kind: 'normal' as const, bytes };
@@ -46,7 +46,7 @@ async function open() {
 
 it('writes the key metadata once for consecutive commands on a hash', async () => {
   const { state, shard, send } = await open();
-  const putKey = vi.spyOn(shard, 'putHead');
+  const putKey = vi.spyOn(shard, 'putKey');
   const queued = Array.from({ length: 300 }, (_, i) => command('hset', 'h', `f${i}`, 'v'));
   await send(exec(queued));
   expect(putKey).toHaveBeenCalledTimes(1);
@@ -58,14 +58,14 @@ it('writes the key metadata once for consecutive commands on a hash', async () =
 
 const key = fc.constantFrom('a', 'a', 'a', '{a}b');
 const field = fc.constantFrom('f', 'g');
-const deadline = fc.constantFrom(NOW - 1, NOW + 5, NOW + 9);
+const expiresAt = fc.constantFrom(NOW - 1, NOW + 5, NOW + 9);
 const hashCommand: fc.Arbitrary<Command> = fc.oneof(
   { weight: 4, arbitrary: fc.tuple(key, field).map(([k, f]) => command('hset', k, f, 1, 'h', 2)) },
   { weight: 4, arbitrary: fc.tuple(key, field).map(([k, f]) => command('hdel', k, f, 'h')) },
   fc.tuple(key, field).map(([k, f]) => command('hincrby', k, f, 1)),
   fc.tuple(key, field).map(([k, f]) => command('hgetdel', k, f)),
-  fc.tuple(key, field, deadline).map(([k, f, at]) => command('hgetex', k, 'PXAT', at, f)),
-  fc.tuple(key, deadline).map(([k, at]) => command('expire', k, 'PXAT', at)),
+  fc.tuple(key, field, expiresAt).map(([k, f, at]) => command('hgetex', k, 'PXAT', at, f)),
+  fc.tuple(key, expiresAt).map(([k, at]) => command('expire', k, 'PXAT', at)),
   fc.tuple(fc.constantFrom('hlen', 'type', 'rev', 'hgetall', 'del'), key).map(([name, k]) => {
     return command(name, k);
   }),

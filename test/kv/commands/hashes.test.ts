@@ -184,7 +184,7 @@ describe('a whole hash', () => {
     await driver.write('hset', 'fields', 'a', '1');
     const { state } = driver;
     const head = state.keyRecord.bind(state);
-    vi.spyOn(state, 'value').mockImplementation((keyRef) => {
+    vi.spyOn(state, 'keyRecord').mockImplementation((keyRef) => {
       const found = head(keyRef);
       if (!found || keyRef.key !== 'fields') return found;
       return { ...found, value: encodeHashMeta({ count: 250_001, expiryRevision: revision(0) }) };
@@ -270,7 +270,7 @@ describe('field expiries', () => {
     expect(driver.state.nextExpiry()).toBe(now + 300);
     driver.time = now + 300;
     const due = await driver.machine.nextExpiryEntry(driver.time as never, 10);
-    expect(due).toMatchObject({ hashes: [{ next: null, fields: [{ deadline: now + 300 }] }] });
+    expect(due).toMatchObject({ hashes: [{ next: null, fields: [{ expiresAt: now + 300 }] }] });
     await driver.apply(due as never);
     expect(await driver.read('hlen', 'h')).toBe('2');
     expect(driver.state.nextExpiry()).toBeNull();

@@ -78,10 +78,10 @@ describe.each([false, true])('value commands (async loads: %s)', (slow) => {
     const many = Array.from({ length: MAX_MATERIALIZED_BYTES / 64 }, (_, i) => ({
       field: bytes(i),
       value: bytes(''),
-      deadline: null,
+      expiresAt: null,
     }));
     expect(await driver.write('restore', 'new', dumpHash(many))).toBe('TOO_LARGE');
-    const long = [{ field: Buffer.alloc(32 * 1024 + 1), value: bytes(''), deadline: null }];
+    const long = [{ field: Buffer.alloc(32 * 1024 + 1), value: bytes(''), expiresAt: null }];
     expect(await driver.write('restore', 'new', dumpHash(long))).toBe('TOO_LARGE');
     expect(await driver.read('exists', 'new')).toBe('0');
   });
@@ -132,7 +132,7 @@ const anyField: fc.Arbitrary<DumpedField> = fc.record({
     fc.uint8Array({ maxLength: 300 }),
     fc.integer().map((number) => bytes(number)),
   ),
-  deadline: fc.option(fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })) as fc.Arbitrary<
+  expiresAt: fc.option(fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })) as fc.Arbitrary<
     DumpedField['expiresAt']
   >,
 });

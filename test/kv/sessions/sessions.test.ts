@@ -319,11 +319,11 @@ describe('effects', () => {
     key: bytes(key),
     revision: revision as never,
   });
-  const put = (key: string, value: string | null, deadline: number | null = null) => ({
+  const put = (key: string, value: string | null, expiresAt: number | null = null) => ({
     database: 0,
     key: bytes(key),
     value: value === null ? null : bytes(value),
-    deadline: deadline as EpochMs | null,
+    expiresAt: expiresAt as EpochMs | null,
   });
   const apply = async (driver: Driver, payload: EntryPayload): Promise<string> => {
     const { outcomes } = await driver.apply(payload);
@@ -353,7 +353,7 @@ describe('effects', () => {
     const entry = effects({ reads: [read('a', 1)], effects: [put('a', 'x')] });
     driver.term = 2 as Term;
     expect(await apply(driver, entry)).toBe('conflict');
-    const own = { ...entry, proposer: 2 as Term };
+    const own = { ...entry, proposerTerm: 2 as Term };
     await driver.write('set', 'a', 2);
     expect(await apply(driver, own)).toBe('conflict');
     expect(await driver.read('get', 'a')).toBe('2 r2 forever');
@@ -388,7 +388,7 @@ describe('entries of many commands', () => {
     const driver = await Driver.open();
     const commands = [1, 2, 3].map((sequence) => ({
       command: incr,
-      stamp: makeId(sequence === 3 ? 1 : sequence, 1),
+      requestId: makeId(sequence === 3 ? 1 : sequence, 1),
       rangeEpoch: 1 as Epoch,
     }));
     const { outcomes } = await driver.apply({

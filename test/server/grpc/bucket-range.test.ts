@@ -6,9 +6,9 @@ import { extractBucketRange } from '../../../src/server/grpc/bucket-range.js';
 
 const request = (name: string, ...args: string[]) => ({
   command: { code: commandCode(name), database: 0, args: args.map((word) => Buffer.from(word)) },
-  stamp: null,
+  requestId: null,
   read: LINEARIZABLE,
-  deadline: 1 as MonoMs,
+  expiresAt: 1 as MonoMs,
 });
 
 describe('extractBucketRange', () => {

@@ -298,7 +298,7 @@ async function serverDeps({ router }: FakeServer) {
   const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };
   return {
     router,
-    gate: createValidator(),
+    validator: createValidator(),
     clock: systemClock,
     logger: quiet,
     node: {} as never,

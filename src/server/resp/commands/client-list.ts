@@ -19,7 +19,10 @@ function parsePositiveInteger(arg: Uint8Array | undefined): number | null {
 
 export function formatClients(call: LocalCall, clients: readonly Client[]): Buffer {
   const now = call.context.clock.monotonic();
-  return Buffer.from(clients.map((client) => `${clientLine(client, now)}\n`).join(''), 'latin1');
+  return Buffer.from(
+    clients.map((client) => `${formatClientLine(client, now)}\n`).join(''),
+    'latin1',
+  );
 }
 
 const TOO_MANY_LINES = 'ERR the client list exceeds 16 MiB; use CLIENT LIST ID';

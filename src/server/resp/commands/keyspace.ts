@@ -49,8 +49,8 @@ const LOCAL = {
   kind: 'local',
   group: 'generic',
   since: '1.0.0',
-  waits: true,
-  walks: true,
+  isBarrier: true,
+  isKeyspaceWide: true,
 } as const;
 const READ_ACL = ['@keyspace', '@read', '@slow'];
 

@@ -30,7 +30,7 @@ async function openSlow() {
   cleanups.push(() => server.close(0));
   const client = await RespClient.connect(address);
   cleanups.push(() => client.close());
-  return { client, turns: yields };
+  return { client, yields };
 }
 
 const ABORTED = '-EXECABORT Transaction discarded because of previous errors.';
@@ -185,7 +185,7 @@ describe('in a transaction', () => {
 
 describe('EXEC', () => {
   it('yields while running many local commands', async () => {
-    const { client, turns: yields } = await openSlow();
+    const { client, yields } = await openSlow();
     await client.pipeline([['MULTI'], ...Array.from({ length: 20 }, () => ['PING'])]);
     const before = yields();
     expect(await client.call('EXEC')).toEqual(Array.from({ length: 20 }, () => '+PONG'));

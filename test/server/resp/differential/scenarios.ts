@@ -96,7 +96,7 @@ function wrongArity(names: readonly string[]): fc.Arbitrary<Step> {
     const count = (more && arity > 0) || minArgs === 0 ? minArgs + 1 + less : tooFew;
     const wrong = count > minArgs ? arity > 0 : count < minArgs;
     const rest = Array.from({ length: wrong ? count : minArgs + 1 }, () => 'a');
-    return { on: 0, name: wrong ? name : 'get', words: wrong ? named(name, 0, rest) : ['get'] };
+    return { on: 0, name: wrong ? name : 'get', tokens: wrong ? named(name, 0, rest) : ['get'] };
   });
 }
 
@@ -199,7 +199,7 @@ async function exchange(
   const tookMs = performance.now() - begin;
   return steps.map(({ name, tokens }, i) => ({
     name,
-    words: tokens,
+    tokens,
     protocol,
     ours: ours[i] as string,
     theirs: theirs[i] as string,

@@ -26,7 +26,7 @@ const HASH_DUMP = dumpHash(
   ['f', 'g', '10'].map((name) => ({
     field: Buffer.from(name),
     value: Buffer.from(`${name}-7`),
-    deadline: null,
+    expiresAt: null,
   })),
 ).toString('latin1');
 const DAMAGED = `${HASH_DUMP.slice(0, 3)}x${HASH_DUMP.slice(4)}`;
