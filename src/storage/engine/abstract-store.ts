@@ -113,7 +113,7 @@ export function wrapLevelDatabase(
         close: () => snapshot.close(),
       };
     },
-    makeDurable: () => wrapErrors('flush its memtable', () => maintenance.settle()),
+    makeDurable: () => wrapErrors('flush its memtable', () => maintenance.makeDurable()),
     size: (range) =>
       slots.run(() => wrapErrors('estimate a range size', () => maintenance.size(range))),
     compact: (range) => wrapErrors('compact', () => maintenance.compact(range)),

@@ -29,7 +29,7 @@ import { Prefetcher } from './read/prefetcher.js';
 import { ReadValidator } from './read/read-validator.js';
 import { readElementsIfCurrent } from './scan/element-scan.js';
 import { scanShard } from './scan/key-scan.js';
-import { streamTable, type TableRecord } from './scan/table-scan.js';
+import { streamTable } from './scan/table-scan.js';
 import { prefixesByBucket } from './spans.js';
 import type {
   ElementPage,
@@ -44,6 +44,7 @@ import type {
   ScanRange,
   ShardState,
   Table,
+  TableRecord,
 } from './types.js';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };

@@ -46,7 +46,7 @@ export interface KeyRecord extends KeyMeta {
 }
 
 /** Input to `putKey`. The store computes the size, CRC and collection stats. */
-export interface NewKeyRecord extends Omit<KeyRecord, 'size' | 'crc' | 'facts'> {
+export interface NewKeyRecord extends Omit<KeyRecord, 'size' | 'crc' | 'stats'> {
   /** Lower bound on a collection's element expiry times. Unchanged if omitted. */
   readonly nextElementExpiry?: EpochMs | null;
   /**
@@ -201,9 +201,7 @@ export interface ShardState {
   /**
    * Streams an auxiliary table in key order, including the overlay. Used when opening a replica.
    */
-  records(
-    table: Table,
-  ): AsyncIterable<{ readonly bucket: number; readonly key: ByteKey; readonly value: Uint8Array }>;
+  records(table: Table): AsyncIterable<TableRecord>;
 
   /**
    * Reads a consistent page of one database's keys, in order across the shard's buckets. The page
@@ -232,6 +230,13 @@ export interface ShardState {
 export interface ExpiredKey {
   readonly ref: KeyRef;
   readonly expiresAt: EpochMs;
+}
+
+/** A record of an auxiliary table. */
+export interface TableRecord {
+  readonly bucket: number;
+  readonly key: ByteKey;
+  readonly value: Uint8Array;
 }
 
 export interface ScanRange {

@@ -82,14 +82,14 @@ export class ReshardedNode {
     let instance: ReshardedNode | null = null;
     const disk = await openMemoryStore();
     const store = lagging(disk, () => instance?.lag ?? 0);
-    const life = killable(store);
-    const { state } = await openState({ store: life.store, headerCacheBytes: CACHE_BYTES });
+    const crashable = killable(store);
+    const { state } = await openState({ store: crashable.store, headerCacheBytes: CACHE_BYTES });
     for (const [i, first] of [0, ...borders].entries()) {
       const range = { first, last: (borders[i] ?? 256) - 1 };
       state.create(descriptorAt(state.allocatePrefix(), { shard: groupId(i + 1), range }));
     }
     await state.flush();
-    instance = new ReshardedNode(logs, limits, store, life, state);
+    instance = new ReshardedNode(logs, limits, store, crashable, state);
     await instance.openMachines();
     return instance;
   }

@@ -136,8 +136,13 @@ const scenario = fc.record({
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f'];
 const set = (key: string): EntryPayload => {
-  const stamp = { session: session('one'), sequence: 0, ackWatermark: 0, firstAttempt: 0 as never };
-  const write = { command: command('set', key, 'v'), rangeEpoch: 1 as Epoch, stamp };
+  const requestId = {
+    session: session('one'),
+    sequence: 0,
+    ackWatermark: 0,
+    firstAttempt: 0 as never,
+  };
+  const write = { command: command('set', key, 'v'), rangeEpoch: 1 as Epoch, requestId };
   return { kind: 'commands', timestamp: 0 as never, commands: [write] };
 };
 

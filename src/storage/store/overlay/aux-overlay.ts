@@ -11,8 +11,7 @@ import type { Overlay } from '../context.js';
 import type { BucketCounters } from '../counters.js';
 import { putRecordKey, recordKey, recordKeyLength, TABLE_CODES } from '../encoding/keys.js';
 import { crcOfStored, encodeRecord, fillRecord, recordLength } from '../encoding/records.js';
-import type { TableRecord } from '../scan/table-scan.js';
-import type { Table } from '../types.js';
+import type { Table, TableRecord } from '../types.js';
 import { AuxRecord, CANCELED } from './cached-records.js';
 
 const RECORD_OVERHEAD_BYTES = 120;

@@ -7,20 +7,18 @@ import type { ShardAccess } from '../context.js';
 import { reportCorruption } from '../context.js';
 import { TABLE_CODES, TABLE_PREFIX_BYTES, tableStart } from '../encoding/keys.js';
 import { decodeRecord } from '../encoding/records.js';
+import type { AuxOverlay } from '../overlay/aux-overlay.js';
 import { iterateShard, ownedBuckets } from '../spans.js';
-import type { Table } from '../types.js';
+import type { Table, TableRecord } from '../types.js';
 import { PrefixReader } from './prefix-reader.js';
-
-export interface TableRecord {
-  readonly bucket: number;
-  readonly key: ByteKey;
-  readonly value: Uint8Array;
-}
 
 const PAGE_SIZE = 500;
 const READ_AHEAD_BYTES = 256 * 1024;
 
-export async function* streamTable(shard: ShardAccess, table: Table): AsyncGenerator<TableRecord> {
+export async function* streamTable(
+  shard: ShardAccess & { readonly aux: AuxOverlay },
+  table: Table,
+): AsyncGenerator<TableRecord> {
   const buckets = ownedBuckets(shard.descriptor);
   const overlay = new Map(buckets.map((bucket) => [bucket, shard.aux.dirtyStates(table, bucket)]));
   const snapshot = shard.context.store.snapshot();
