@@ -46,7 +46,7 @@ const pickCount = integerFlag('pick', 1);
 const workers = integerFlag('workers', 1) ?? availableParallelism();
 
 async function replay(simulator: typeof Simulator, seed: number): Promise<number> {
-  const result = await simulator.runWatched(seed, (line) => console.log(line));
+  const result = await simulator.runSeedGuarded(seed, (line) => console.log(line));
   console.log(`seed ${seed}: trace ${result.hash}, ${result.events} events`);
   if (result.violation === null) return 0;
   console.log(formatFailure(result));
@@ -54,7 +54,7 @@ async function replay(simulator: typeof Simulator, seed: number): Promise<number
 }
 
 async function runBatch(simulator: typeof Simulator, bundlePath: string): Promise<number> {
-  const report = new Report(simulator.REQUIRED_ROWS);
+  const report = new Report(simulator.REQUIRED_COVERAGE);
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {
     seeds: Array.from({ length: seedCount }, (_, i) => firstSeed + i * step),

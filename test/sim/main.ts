@@ -6,7 +6,7 @@ import { realpathSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { type Result, runSeed } from './run.js';
 
-export { REQUIRED_ROWS } from './required-coverage.js';
+export { REQUIRED_COVERAGE } from './required-coverage.js';
 
 /** The first unhandled rejection, which would have crashed a real node. */
 let unhandled: unknown = null;
@@ -15,7 +15,7 @@ process.on('unhandledRejection', (error) => {
 });
 
 /** Runs a seed, reporting an unhandled rejection as a violation. */
-export async function runWatched(
+export async function runSeedGuarded(
   seed: number,
   echo: ((line: string) => void) | null,
 ): Promise<Result> {
@@ -34,7 +34,7 @@ function runWorker(): void {
       return;
     }
     const startUsage = process.cpuUsage();
-    runWatched(message.seed, null).then(
+    runSeedGuarded(message.seed, null).then(
       (result) => {
         const { user, system } = process.cpuUsage(startUsage);
         const cpuMs = (user + system) / 1000;

@@ -106,7 +106,7 @@ const INVARIANTS = [
   'clients are served',
 ];
 
-export const REQUIRED_ROWS: readonly string[] = [
+export const REQUIRED_COVERAGE: readonly string[] = [
   ...ALL_FAULTS.map(({ kind }) => `fault: ${kind}`),
   ...INVARIANTS.map((name) => `checked: ${name}`),
   'fault: process killed',

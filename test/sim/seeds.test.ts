@@ -1,6 +1,6 @@
 /**
- * The seeds of every change: a fixed set, and some drawn from the hash of the commit, so that each
- * commit looks somewhere else. Every seed that found a bug stays in FOUND.
+ * Runs the regression seeds, the fixed seeds, and seeds derived from the commit hash, so that every
+ * commit explores new schedules.
  */
 import { execFileSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
@@ -10,25 +10,28 @@ import { bundleSimulator } from '../../scripts/sim/bundle.js';
 import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from '../../scripts/sim/report.js';
 import { runSeeds } from '../../scripts/sim/workers.js';
 import { FIXED_SEEDS } from './fixed-seeds.js';
-import { REQUIRED_ROWS } from './required-coverage.js';
+import { REQUIRED_COVERAGE } from './required-coverage.js';
 
-/**
- * What they found: 4, a cut-off clock that set itself; 123, a lagging clock; 148, an installed
- * snapshot that was deleted; 1011, a deadline from a clock that nobody trusted; 15, a write refused
- * though an earlier try of it was applied; 31, a snapshot that rotted before it was installed;
- * 26001688, a voter that needed the vote of one who had lost it, and got none; 86005415, a shard
- * that a split had made while its node still opened the others, and that was then opened once more;
- * 87000749, a leader with a new disk that was refused by who had not heard of that disk; 93001149,
- * a new shard that was never opened, as its parent had left the node.
- */
-const FOUND = [4, 15, 31, 123, 148, 1011, 26_001_688, 86_005_415, 87_000_749, 93_001_149];
+/** Seeds that once found a bug. Add every new one. */
+const FOUND = [
+  4, // An isolated node adjusted cluster time on its own.
+  15, // A write was rejected although an earlier attempt had been applied.
+  31, // A snapshot was corrupted before installation.
+  123, // A lagging clock.
+  148, // An installed snapshot was deleted.
+  1011, // An expiry time came from an untrusted clock.
+  26_001_688, // A candidate needed the vote of a demoted replica and did not get it.
+  86_005_415, // A split child created during node startup was opened twice.
+  87_000_749, // A leader with a new disk was rejected by a peer unaware of the replacement.
+  93_001_149, // A split child was never opened because its parent had left the node.
+];
 const DRAWN = 50;
 const SEEDS_OF_COMMITS = 1_000_000;
-/** A slow machine does fewer and says so, but never fewer than this. */
+/** A slow machine stops after this time, but always runs at least `MIN_SEEDS`. */
 const BUDGET_MS = 115_000;
 const LEAST = 12;
 
-/** The commit that is checked; a copy without its history has fixed seeds only. */
+/** Derives seeds from HEAD. Returns none outside a git checkout. */
 function drawnSeeds(): number[] {
   let hash: string;
   try {
@@ -40,7 +43,7 @@ function drawnSeeds(): number[] {
   return Array.from({ length: DRAWN }, (_, at) => first + at);
 }
 
-/** Found ones first, then one that this commit has drawn for every three fixed ones. */
+/** Regression seeds first, then one commit seed for every three fixed seeds. */
 function inTurn(): number[] {
   const drawn = drawnSeeds();
   const step = Math.floor(FIXED_SEEDS.length / DRAWN);
@@ -57,11 +60,11 @@ beforeAll(async () => {
 afterAll(() => rm(file, { force: true }));
 
 describe('the simulator', () => {
-  it('finds nothing wrong in its fixed seeds and those of this commit', async () => {
+  it('finds no violation in the regression, fixed and per-commit seeds', async () => {
     const began = performance.now();
     const seeds = inTurn();
     const failed: string[] = [];
-    const report = new Report(REQUIRED_ROWS);
+    const report = new Report(REQUIRED_COVERAGE);
     const died = await runSeeds(file, {
       seeds,
       workers: availableParallelism(),

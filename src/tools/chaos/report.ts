@@ -67,7 +67,7 @@ export function formatChaosReport(report: ChaosReport): string {
   return lines.join('\n');
 }
 
-/** Converts the report to its `--json` form. */
+/** Converts the report to its `--json` form, whose field names must stay stable. */
 export function chaosReportToJson(report: ChaosReport): object {
   const { ok } = report.operations;
   return {

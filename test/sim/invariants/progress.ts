@@ -3,7 +3,7 @@
  * completes and all replicas converge. Source: TigerBeetle's VOPR.
  */
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
-import { assertInvariant, type Violation } from './invariant.js';
+import { assertInvariant } from './invariant.js';
 
 export const NAME = 'progress after healing';
 export const ELECTION_TIMEOUTS = 10;
@@ -66,5 +66,3 @@ export function convergenceProblem(
 export function assertConverged(problem: string | null): asserts problem is null {
   assertInvariant(NAME, problem === null, () => `after ten election timeouts ${problem}`);
 }
-
-export type { Violation };
