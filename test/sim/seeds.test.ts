@@ -13,7 +13,7 @@ import { FIXED_SEEDS } from './fixed-seeds.js';
 import { REQUIRED_COVERAGE } from './required-coverage.js';
 
 /** Seeds that once found a bug. Add every new one. */
-const FOUND = [
+const REGRESSION_SEEDS = [
   4, // An isolated node adjusted cluster time on its own.
   15, // A write was rejected although an earlier attempt had been applied.
   31, // A snapshot was corrupted before installation.
@@ -25,32 +25,32 @@ const FOUND = [
   87_000_749, // A leader with a new disk was rejected by a peer unaware of the replacement.
   93_001_149, // A split child was never opened because its parent had left the node.
 ];
-const DRAWN = 50;
-const SEEDS_OF_COMMITS = 1_000_000;
+const COMMIT_SEED_COUNT = 50;
+const COMMIT_SEED_BASE = 1_000_000;
 /** A slow machine stops after this time, but always runs at least `MIN_SEEDS`. */
 const BUDGET_MS = 115_000;
-const LEAST = 12;
+const MIN_SEEDS = 12;
 
 /** Derives seeds from HEAD. Returns none outside a git checkout. */
-function drawnSeeds(): number[] {
+function commitSeeds(): number[] {
   let hash: string;
   try {
     hash = execFileSync('git', ['rev-parse', 'HEAD'], { encoding: 'utf8', stdio: 'pipe' });
   } catch {
     return [];
   }
-  const first = SEEDS_OF_COMMITS + Number.parseInt(hash.slice(0, 7), 16);
-  return Array.from({ length: DRAWN }, (_, at) => first + at);
+  const first = COMMIT_SEED_BASE + Number.parseInt(hash.slice(0, 7), 16);
+  return Array.from({ length: COMMIT_SEED_COUNT }, (_, at) => first + at);
 }
 
 /** Regression seeds first, then one commit seed for every three fixed seeds. */
-function inTurn(): number[] {
-  const drawn = drawnSeeds();
-  const step = Math.floor(FIXED_SEEDS.length / DRAWN);
+function orderedSeeds(): number[] {
+  const perCommit = commitSeeds();
+  const step = Math.floor(FIXED_SEEDS.length / COMMIT_SEED_COUNT);
   const mixed = FIXED_SEEDS.flatMap((seed, at) =>
-    at % step === 0 ? [seed, ...drawn.splice(0, 1)] : [seed],
+    at % step === 0 ? [seed, ...perCommit.splice(0, 1)] : [seed],
   );
-  return [...new Set([...FOUND, ...mixed, ...drawn])];
+  return [...new Set([...REGRESSION_SEEDS, ...mixed, ...perCommit])];
 }
 
 let file = '';
@@ -61,27 +61,29 @@ afterAll(() => rm(file, { force: true }));
 
 describe('the simulator', () => {
   it('finds no violation in the regression, fixed and per-commit seeds', async () => {
-    const began = performance.now();
-    const seeds = inTurn();
+    const startedAt = performance.now();
+    const seeds = orderedSeeds();
     const failed: string[] = [];
     const report = new Report(REQUIRED_COVERAGE);
-    const died = await runSeeds(file, {
+    const crash = await runSeeds(file, {
       seeds,
       workers: availableParallelism(),
-      shouldStop: () => report.seeds >= LEAST && performance.now() - began > BUDGET_MS,
+      shouldStop: () => report.seeds >= MIN_SEEDS && performance.now() - startedAt > BUDGET_MS,
       onResult(result) {
         report.add(result);
         if (result.violation !== null) failed.push(formatFailure(result));
       },
     });
-    const seconds = ((performance.now() - began) / 1000).toFixed(0);
+    const seconds = ((performance.now() - startedAt) / 1000).toFixed(0);
     console.info(`${report.seeds} of ${seeds.length} seeds in ${seconds} s`);
     expect(failed.join('\n\n')).toBe('');
-    expect(died).toBeNull();
-    const whole = report.seeds >= MIN_SEEDS_FOR_COVERAGE;
-    expect(report.missing.filter((row: string) => whole || row.startsWith('checked: '))).toEqual(
-      [],
-    );
-    expect(report.seeds).toBeGreaterThanOrEqual(LEAST);
+    expect(crash).toBeNull();
+    const expectFullCoverage = report.seeds >= MIN_SEEDS_FOR_COVERAGE;
+    expect(
+      report.missing.filter(
+        (counter: string) => expectFullCoverage || counter.startsWith('checked: '),
+      ),
+    ).toEqual([]);
+    expect(report.seeds).toBeGreaterThanOrEqual(MIN_SEEDS);
   }, 300_000);
 });

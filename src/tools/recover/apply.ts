@@ -160,12 +160,12 @@ function recoveryEntry(assessment: Assessment, { descriptor }: SurvivingReplica)
       },
     ];
   });
-  const kept = shards.flatMap((outcome) =>
+  const forced = shards.flatMap((outcome) =>
     outcome.kind === 'kept' ? [outcome.copy.descriptor.shard] : [],
   );
   const command = {
     op: 'recover',
-    recovery: { lost, shards: shardInfos, forced: kept, nextShard },
+    recovery: { lost, shards: shardInfos, forced, nextShard },
   } as const;
   return {
     kind: 'meta',

@@ -36,7 +36,7 @@ export interface ReplayRequest {
 export async function replayLogs(request: ReplayRequest): Promise<void> {
   const { dir, identity } = request.survivor;
   const captured: { raftStore: RaftStore | null } = { raftStore: null };
-  const witness: NodeObserver = {
+  const observer: NodeObserver = {
     trace: () => undefined,
     raftStore(raftStore) {
       captured.raftStore = raftStore;
@@ -48,7 +48,7 @@ export async function replayLogs(request: ReplayRequest): Promise<void> {
   const node = await startNode(
     { options, bootstrap: null, join: null, labels: {} },
     silentLogger,
-    isolatedEnvironment(witness, identity, request.metadata),
+    isolatedEnvironment(observer, identity, request.metadata),
   );
   try {
     const failed = node.failed.then((error) => Promise.reject(error));
@@ -93,12 +93,12 @@ function withForcedCommit(log: Log, hasQuorum: ReplayRequest['hasQuorum']): Log 
     return { ...restoredGroup, hardState: { ...restoredGroup.hardState, commit } };
   };
   const { restored } = log;
-  const groups = new Map([...restored.groups].map(([group, held]) => [group, forceCommit(held)]));
+  const groups = new Map([...restored.groups].map(([group, state]) => [group, forceCommit(state)]));
   const overrides: Partial<Log> = {
     restored: { ...restored, groups },
     groupState(group) {
-      const held = log.groupState(group);
-      return held && forceCommit(held);
+      const state = log.groupState(group);
+      return state && forceCommit(state);
     },
   };
   return new Proxy(log, {

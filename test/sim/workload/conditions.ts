@@ -76,7 +76,11 @@ const dump: OperationGenerator = (workload) => {
   const [from, to] = [workload.key('r'), workload.pick(COPIES)];
   const restore = (value: string, payload: Uint8Array): Operation => {
     const { code, args, database } = buildCommand('restore', [to, '', 'REPLACE']);
-    const command = { code, database, args: args.map((arg, at) => (at === 1 ? payload : arg)) };
+    const command = {
+      code,
+      database,
+      args: args.map((arg, index) => (index === 1 ? payload : arg)),
+    };
     const lines = [{ op: 'set', key: to, args: [value], out: () => ({ applied: true }) }];
     return write('restore', command, { lines });
   };
@@ -95,7 +99,7 @@ const dump: OperationGenerator = (workload) => {
 // Pairs of registers in the same shard.
 
 const TAGS = 3;
-const keyPair = (at: number): string[] => [`{u${at}}a`, `{u${at}}b`];
+const keyPair = (index: number): string[] => [`{u${index}}a`, `{u${index}}b`];
 
 /** A no-op reply does not reveal which of the two keys existed. */
 const msetnx: OperationGenerator = (workload) => {
@@ -133,5 +137,5 @@ export const conditions: OperationGenerator = (workload: Workload) =>
 
 export const readAllPairs = (): Operation[] => [
   buildMget(COPIES),
-  ...Array.from({ length: TAGS }, (_, at) => buildMget(keyPair(at))),
+  ...Array.from({ length: TAGS }, (_, index) => buildMget(keyPair(index))),
 ];

@@ -203,10 +203,13 @@ export const expiringHashes: OperationGenerator = (workload) => workload.sample(
 
 /** The deletes that a flush implies for the hashes with these numbers. */
 export const flushEvents = (numbers: readonly number[]): ExpiryEvent[] =>
-  numbers.flatMap((at) => [
-    writeEvent(`y${at}`, null, 0),
-    ...FIELDS.map((field) => writeEvent(`x${at}/${field}`, null, 0)),
+  numbers.flatMap((index) => [
+    writeEvent(`y${index}`, null, 0),
+    ...FIELDS.map((field) => writeEvent(`x${index}/${field}`, null, 0)),
   ]);
 
 export const readAllExpiringHashes = (): Operation[] =>
-  Array.from({ length: HASHES }, (_, at) => [readAllFields(`x${at}`), readHash(`y${at}`)]).flat();
+  Array.from({ length: HASHES }, (_, index) => [
+    readAllFields(`x${index}`),
+    readHash(`y${index}`),
+  ]).flat();

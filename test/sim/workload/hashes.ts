@@ -33,7 +33,7 @@ const VALUES = ['f0', 'f1', 'f2', 'f3', 'f4'];
 const NUMBERS = ['n0', 'n1'];
 const FIELDS = [...VALUES, ...NUMBERS];
 /** Fields of `w` hashes. */
-const WHOLE_FIELDS = Array.from({ length: 9 }, (_, at) => `w${at}`);
+const WHOLE_FIELDS = Array.from({ length: 9 }, (_, index) => `w${index}`);
 
 /** The last character of a hash's name is its number. */
 export const databaseForKey = (key: string): number => Number(key.slice(-1)) % 2;
@@ -136,8 +136,8 @@ const hget: OperationGenerator = (workload) => {
 const hmget: OperationGenerator = (workload) => {
   const key = randomHashKey(workload, 'h');
   const fields = randomFields(workload, FIELDS);
-  const lines = fields.map((field, at) =>
-    readLine(key, field, (reply) => replyValue(replyAt(reply, at))),
+  const lines = fields.map((field, index) =>
+    readLine(key, field, (reply) => replyValue(replyAt(reply, index))),
   );
   return read('hmget', hashCommand('hmget', key, ...fields), { lines });
 };
@@ -174,8 +174,8 @@ const hdel: OperationGenerator = (workload) => {
 const hgetdel: OperationGenerator = (workload) => {
   const key = randomHashKey(workload, 'h');
   const fields = randomFields(workload, FIELDS);
-  const lines = fields.flatMap((field, at): Line[] => {
-    const seen = (reply: Reply) => replyValue(replyAt(reply, at));
+  const lines = fields.flatMap((field, index): Line[] => {
+    const seen = (reply: Reply) => replyValue(replyAt(reply, index));
     const out = (reply: Reply): HistoryOut => ({ applied: seen(reply) !== null });
     return [readLine(key, field, seen), { op: 'del', key: `${key}/${field}`, args: [], out }];
   });
@@ -341,15 +341,15 @@ const watchWhole: OperationGenerator = (workload) => {
 
 // Whole-database operations.
 
-const ODD = Array.from({ length: HASHES }, (_, at) => at).filter(
-  (at) => at % 2 === FLUSHED_DATABASE,
+const ODD = Array.from({ length: HASHES }, (_, index) => index).filter(
+  (index) => index % 2 === FLUSHED_DATABASE,
 );
 
 const flush: OperationGenerator = () => {
   const none = (): HistoryOut => ({});
-  const lines = ODD.flatMap((at) => [
-    wholeLine(`w${at}`, 'del', [], none),
-    ...FIELDS.map((field) => wholeLine(`h${at}/${field}`, 'del', [], none)),
+  const lines = ODD.flatMap((index) => [
+    wholeLine(`w${index}`, 'del', [], none),
+    ...FIELDS.map((field) => wholeLine(`h${index}/${field}`, 'del', [], none)),
   ]);
   const expiryEvents = flushEvents(ODD);
   return write('flush', buildCommand('flush', [], FLUSHED_DATABASE), {
@@ -384,7 +384,7 @@ const HASH_MIX: Mix = [
 export const hashes: OperationGenerator = (workload) => workload.sample(HASH_MIX);
 
 export const readAllHashes = (): Operation[] => [
-  ...Array.from({ length: HASHES }, (_, at) => readAllFields(`h${at}`)),
-  ...Array.from({ length: HASHES }, (_, at) => readWhole(`w${at}`)),
+  ...Array.from({ length: HASHES }, (_, index) => readAllFields(`h${index}`)),
+  ...Array.from({ length: HASHES }, (_, index) => readWhole(`w${index}`)),
   ...readAllExpiringHashes(),
 ];

@@ -167,16 +167,19 @@ export function replyValue(reply: Reply | undefined): string | null | undefined 
 }
 
 /** Returns an item of a list reply. */
-export const replyAt = (reply: Reply, at: number): Reply | undefined =>
-  reply.kind === 'list' ? reply.items[at] : undefined;
+export const replyAt = (reply: Reply, index: number): Reply | undefined =>
+  reply.kind === 'list' ? reply.items[index] : undefined;
 
 /**
  * Applies `out` to one reply within an EXEC. Returns null if the EXEC aborted or that command
  * failed.
  */
-export function inExec<T>(at: number, out: (reply: Reply) => T | null): (reply: Reply) => T | null {
+export function inExec<T>(
+  index: number,
+  out: (reply: Reply) => T | null,
+): (reply: Reply) => T | null {
   return (reply) => {
-    const item = replyAt(reply, at);
+    const item = replyAt(reply, index);
     return item === undefined || item.kind === 'failed' ? null : out(item);
   };
 }
@@ -188,8 +191,8 @@ export const replyCount = (reply: Reply | undefined): number | null =>
 export function replyFields(reply: Reply | undefined): ReadonlyMap<string, string> | null {
   if (reply?.kind !== 'list') return null;
   const fields = new Map<string, string>();
-  for (let at = 0; at + 1 < reply.items.length; at += 2) {
-    const [name, value] = [replyValue(reply.items[at]), replyValue(reply.items[at + 1])];
+  for (let index = 0; index + 1 < reply.items.length; index += 2) {
+    const [name, value] = [replyValue(reply.items[index]), replyValue(reply.items[index + 1])];
     if (typeof name === 'string' && typeof value === 'string') fields.set(name, value);
   }
   return fields;

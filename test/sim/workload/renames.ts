@@ -20,7 +20,7 @@ import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 const TAGS = 3;
 const KEYS = ['p', 'q', 'r'];
-const FIELDS = Array.from({ length: 7 }, (_, at) => `m${at}`);
+const FIELDS = Array.from({ length: 7 }, (_, index) => `m${index}`);
 
 const randomTag = (workload: Workload): string => `{m${workload.below(TAGS)}}`;
 const line = (key: string, op: string, args: readonly string[], out: Line['out']): Line => ({
@@ -100,23 +100,26 @@ const remove: OperationGenerator = (workload) => {
 
 /** Extracts the hash's location, and any atomicity violation, from the reply. */
 function parseLocation(reply: Reply): {
-  readonly at: string | null;
+  readonly location: string | null;
   readonly problem: string | null;
 } {
-  const found = KEYS.map((key, at) => [key, replyFields(replyAt(reply, at))] as const).filter(
-    ([, fields]) => fields !== null && fields.size > 0,
-  );
+  const found = KEYS.map(
+    (key, location) => [key, replyFields(replyAt(reply, location))] as const,
+  ).filter(([, fields]) => fields !== null && fields.size > 0);
   const isIntact = found.every(
     ([, fields]) => fields?.size === FIELDS.length && new Set(fields.values()).size === 1,
   );
   const description = found.map(([key, fields]) => `${fields?.size} fields at ${key}`).join(', ');
-  return { at: found[0]?.[0] ?? null, problem: found.length > 1 || !isIntact ? description : null };
+  return {
+    location: found[0]?.[0] ?? null,
+    problem: found.length > 1 || !isIntact ? description : null,
+  };
 }
 
 const locate = (hashTag: string): Operation => {
   const commands = KEYS.map((key) => buildCommand('hgetall', [hashTag + key]));
   const out = (reply: Reply): HistoryOut | null =>
-    reply.kind === 'list' ? { value: parseLocation(reply).at } : null;
+    reply.kind === 'list' ? { value: parseLocation(reply).location } : null;
   return write('exec of hgetall', buildExec(commands), {
     lines: [line(hashTag, 'get', [], out)],
     checkAtomic: (reply) => (reply.kind === 'list' ? parseLocation(reply).problem : null),
@@ -135,4 +138,4 @@ const RENAME_MIX: Mix = [
 export const renames: OperationGenerator = (workload) => workload.sample(RENAME_MIX);
 
 export const locateAllRenamed = (): Operation[] =>
-  Array.from({ length: TAGS }, (_, at) => locate(`{m${at}}`));
+  Array.from({ length: TAGS }, (_, index) => locate(`{m${index}}`));

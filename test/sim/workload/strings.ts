@@ -70,12 +70,12 @@ function randomKeys(workload: Workload): string[] {
 export const mget: OperationGenerator = (workload) => buildMget(randomKeys(workload));
 
 export function buildMget(keys: readonly string[]): Operation {
-  const lines = keys.map((key, at) => ({
+  const lines = keys.map((key, index) => ({
     op: 'get',
     key,
     args: [],
     out: (reply: Reply) => {
-      const item = reply.kind === 'list' ? reply.items[at] : undefined;
+      const item = reply.kind === 'list' ? reply.items[index] : undefined;
       return item === undefined ? {} : itemOut(item);
     },
   }));
@@ -99,9 +99,9 @@ function buildMset(name: string, pairs: readonly (readonly [string, string])[]):
 }
 
 function keyIn({ first, last }: BucketRange): string {
-  for (let at = 0; ; at++) {
-    const bucket = keyBucket(latin1(`l${at}`));
-    if (bucket >= first && bucket <= last) return `l${at}`;
+  for (let index = 0; ; index++) {
+    const bucket = keyBucket(latin1(`l${index}`));
+    if (bucket >= first && bucket <= last) return `l${index}`;
   }
 }
 
@@ -118,7 +118,7 @@ export const scan: OperationGenerator = () => {
     const item = reply.items.find((candidate: PageItem) => toText(candidate.key) === key);
     return { value: item === undefined ? null : toText(item.value) };
   };
-  const lines = Array.from({ length: KEYS }, (_, at) => `r${at}`).map((key) => ({
+  const lines = Array.from({ length: KEYS }, (_, index) => `r${index}`).map((key) => ({
     op: 'get',
     key,
     args: [],
@@ -129,5 +129,5 @@ export const scan: OperationGenerator = () => {
 
 export const readAllStrings = (): Operation[] =>
   ['r', 'n', 'a'].flatMap((family) =>
-    Array.from({ length: KEYS }, (_, at) => singleKeyOp('get', family + at, [], itemOut)),
+    Array.from({ length: KEYS }, (_, index) => singleKeyOp('get', family + index, [], itemOut)),
   );

@@ -68,7 +68,9 @@ const observeExec =
   (reply: Reply | null): ListObservation => ({
     steps: [
       ...before,
-      ...listCommands.map(({ step }, at) => step(reply === null ? undefined : replyAt(reply, at))),
+      ...listCommands.map(({ step }, index) =>
+        step(reply === null ? undefined : replyAt(reply, index)),
+      ),
     ],
     aborted: reply?.kind === 'null',
   });
@@ -150,12 +152,12 @@ function findMismatch(values: readonly (string | null | undefined)[]): string | 
 
 const counterLine = (
   hashTag: string,
-  at: number,
+  index: number,
   op: string,
   args: string[],
   out: Line['out'],
 ): Line => {
-  const [hash, field] = COUNTERS[at] as (typeof COUNTERS)[number];
+  const [hash, field] = COUNTERS[index] as (typeof COUNTERS)[number];
   return { op, key: `${hashTag}${hash}/${field}`, args, out };
 };
 
@@ -164,22 +166,22 @@ const add: OperationGenerator = (workload) => {
   const commands = COUNTERS.map(([hash, field]) =>
     buildCommand('hincrby', [hashTag + hash, field, by]),
   );
-  const lines = COUNTERS.map((_, at) =>
-    counterLine(hashTag, at, 'incr', [by], inExec(at, numberOut)),
+  const lines = COUNTERS.map((_, index) =>
+    counterLine(hashTag, index, 'incr', [by], inExec(index, numberOut)),
   );
   const checkAtomic = (reply: Reply): string | null =>
-    findMismatch(COUNTERS.map((_, at) => replyCount(replyAt(reply, at))?.toString()));
+    findMismatch(COUNTERS.map((_, index) => replyCount(replyAt(reply, index))?.toString()));
   return write('exec of hincrby', buildExec(commands), { lines, checkAtomic: checkAtomic });
 };
 
 const remove: OperationGenerator = (workload) => {
   const hashTag = randomTag(workload);
   const commands = [buildCommand('del', [`${hashTag}h`]), buildCommand('del', [`${hashTag}i`])];
-  const lines = [0, 0, 1].map((replyIndex, at) =>
-    counterLine(hashTag, at, 'del', [], inExec(replyIndex, deletedOut)),
+  const lines = [0, 0, 1].map((replyIndex, index) =>
+    counterLine(hashTag, index, 'del', [], inExec(replyIndex, deletedOut)),
   );
   const checkAtomic = (reply: Reply): string | null =>
-    findMismatch([0, 1].map((at) => replyCount(replyAt(reply, at))?.toString()));
+    findMismatch([0, 1].map((index) => replyCount(replyAt(reply, index))?.toString()));
   return write('exec of del', buildExec(commands), { lines, checkAtomic: checkAtomic });
 };
 
@@ -189,17 +191,17 @@ const valueOut = (value: string | null | undefined): HistoryOut =>
 const readBothHashes: OperationGenerator = (workload) => {
   const hashTag = randomTag(workload);
   const commands = COUNTERS.map(([hash, field]) => buildCommand('hget', [hashTag + hash, field]));
-  const lines = COUNTERS.map((_, at) =>
+  const lines = COUNTERS.map((_, index) =>
     counterLine(
       hashTag,
-      at,
+      index,
       'get',
       [],
-      inExec(at, (reply) => valueOut(replyValue(reply))),
+      inExec(index, (reply) => valueOut(replyValue(reply))),
     ),
   );
   const checkAtomic = (reply: Reply): string | null =>
-    findMismatch(COUNTERS.map((_, at) => replyValue(replyAt(reply, at))));
+    findMismatch(COUNTERS.map((_, index) => replyValue(replyAt(reply, index))));
   return write('exec of hget', buildExec(commands), { lines, checkAtomic: checkAtomic });
 };
 
@@ -208,8 +210,8 @@ const readFirstHash = (hashTag: string): Operation => {
     const found = replyFields(reply);
     return found === null ? undefined : (found.get(field) ?? null);
   };
-  const lines = ['x', 'y'].map((field, at) =>
-    counterLine(hashTag, at, 'get', [], (reply) => valueOut(fieldValue(reply, field))),
+  const lines = ['x', 'y'].map((field, index) =>
+    counterLine(hashTag, index, 'get', [], (reply) => valueOut(fieldValue(reply, field))),
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch([fieldValue(reply, 'x'), fieldValue(reply, 'y')]);
@@ -233,7 +235,7 @@ const TRANSACTION_MIX: Mix = [
 export const transactions: OperationGenerator = (workload) => workload.sample(TRANSACTION_MIX);
 
 export const readAllTransactionKeys = (): Operation[] =>
-  Array.from({ length: TAGS }, (_, at) => `{g${at}}`).flatMap((hashTag) => [
+  Array.from({ length: TAGS }, (_, index) => `{g${index}}`).flatMap((hashTag) => [
     ...LISTS.map((name) => readList(hashTag + name)),
     readFirstHash(hashTag),
   ]);

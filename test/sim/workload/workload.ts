@@ -15,7 +15,7 @@ export const KEYS = 12;
 /** A key and the time at which its writer expects it to expire. */
 interface TrackedExpiry {
   readonly key: string;
-  readonly at: number;
+  readonly expiresAt: number;
 }
 
 const MAX_TRACKED_EXPIRIES = 8;
@@ -79,13 +79,13 @@ export class Workload {
   }
 
   trackExpiry(key: string, ttlMs: number): void {
-    this.#expiries.push({ key, at: this.#now + ttlMs });
+    this.#expiries.push({ key, expiresAt: this.#now + ttlMs });
     if (this.#expiries.length > MAX_TRACKED_EXPIRIES) this.#expiries.shift();
   }
 
   /** Returns the key or field whose expiry, past or future, is closest to now. */
   nearestExpiry(family: string): string | null {
-    const distance = ({ at }: TrackedExpiry): number => Math.abs(at - this.#now);
+    const distance = ({ expiresAt: index }: TrackedExpiry): number => Math.abs(index - this.#now);
     const nearest = this.#expiries
       .filter(({ key }) => key.startsWith(family))
       .reduce<TrackedExpiry | null>(
