@@ -145,7 +145,7 @@ export class ShardStateMachine implements StateMachine {
     if (next === null || next > now) return null;
     const candidates = await this.state.findExpired(now, count);
     if (candidates.length === 0) return null;
-    // The header shows whether the key or only some fields expired. Apply needs it next anyway.
+    // The metadata shows whether the key or only some fields expired. Apply needs it next anyway.
     await this.state.load(candidates.map(({ ref }) => ({ ...ref, need: 'meta' })));
     const expiredKeys: ExpiredKey[] = [];
     const hashRefs: KeyRef[] = [];

@@ -30,7 +30,7 @@ export type Outcome =
    */
   | { readonly kind: 'moved' }
   /** A late duplicate of a request below the session's ack watermark. */
-  | { readonly kind: 'settled' }
+  | { readonly kind: 'acknowledged' }
   /** Older than the session horizon; not executed. */
   | { readonly kind: 'expired' }
   /** The effects were evaluated against state that has since changed. */

@@ -137,7 +137,7 @@ const expiredFields: fc.Arbitrary<ExpiredFields> = fc.record({
   database: fc.constant(0),
   key: key.map(bytes),
   generation: fc.integer({ min: 1, max: 20 }),
-  seen: fc.integer({ min: 1, max: 20 }) as unknown as fc.Arbitrary<Revision>,
+  expiryRevision: fc.integer({ min: 1, max: 20 }) as unknown as fc.Arbitrary<Revision>,
   next: fc.option(time as unknown as fc.Arbitrary<EpochMs>, { nil: null }),
   fields: fc.array(
     fc.record({

@@ -322,7 +322,7 @@ export class FakeState implements ShardState {
 
   async findExpired(until: EpochMs, count: number) {
     return [...this.#keyRecords.values()]
-      .map(({ keyRef, keyRecord }) => ({ keyRef, expiresAt: earliestExpiry(keyRecord) }))
+      .map(({ keyRef, keyRecord }) => ({ ref: keyRef, expiresAt: earliestExpiry(keyRecord) }))
       .filter((item): item is ExpiredKey => item.expiresAt !== null)
       .filter(({ expiresAt }) => expiresAt <= until)
       .sort((a, b) => a.expiresAt - b.expiresAt)

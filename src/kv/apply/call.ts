@@ -160,5 +160,7 @@ export function splitByBucket(call: Call): readonly BucketCall[] | null {
   }));
 }
 
-/** Synchronous and deterministic; all rows of the call are in memory. */
+/**
+ * Executes a command synchronously and deterministically. Its records must have been prefetched.
+ */
 export type Handler = (keyspace: Keyspace, call: Call) => Reply;

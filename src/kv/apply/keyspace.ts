@@ -109,7 +109,7 @@ export class Keyspace {
   header(keyRef: KeyRef): KeyMeta | null {
     this.#flushDirty();
     const header = keyRef === this.#cachedRef ? this.#cachedMeta : this.#state.meta(keyRef);
-    assert(header !== undefined, 'key header was not prefetched');
+    assert(header !== undefined, 'key metadata was not prefetched');
     return header === null || this.isExpired(header) ? null : header;
   }
 
@@ -121,7 +121,7 @@ export class Keyspace {
   watchRevision(keyRef: KeyRef): number {
     this.#flushDirty();
     const header = this.#state.meta(keyRef);
-    assert(header !== undefined, 'key header was not prefetched');
+    assert(header !== undefined, 'key metadata was not prefetched');
     if (header === null) return this.#state.lastRemovalRevision(keyRef);
     return this.isExpired(header) ? Number.MAX_SAFE_INTEGER - header.revision : header.revision;
   }
@@ -159,11 +159,11 @@ export class Keyspace {
   /** Returns the key's expiry even if it has passed; null if the key is missing or persistent. */
   storedExpiry(keyRef: KeyRef): EpochMs | null {
     const header = this.#state.meta(keyRef);
-    assert(header !== undefined, 'key header was not prefetched');
+    assert(header !== undefined, 'key metadata was not prefetched');
     return header === null ? null : header.expiresAt;
   }
 
-  /** Writes a string. `old` is the key's current header, or null to create the key. */
+  /** Writes a string. `old` is the key's current metadata, or null to create the key. */
   putString(keyRef: KeyRef, old: KeyMeta | null, { value, expiresAt }: NewString): Revision {
     const revision = this.#nextRevision();
     this.#state.putKey(keyRef, {

@@ -102,7 +102,7 @@ export function prepareEntry(entry: CommittedEntry): PreparedEntry {
       if (wholeCollections.length === 0)
         return { payload, calls, keyRefs: elements, wholeCollections };
       // A collection that is read in full may be a renamed one under its new key.
-      const whole = renamed.map((prefetch) => ({ ...prefetch, whole: true }));
+      const whole = renamed.map((prefetch) => ({ ...prefetch, allElements: true }));
       return {
         payload,
         calls,

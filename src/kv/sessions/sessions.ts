@@ -112,7 +112,7 @@ export class Sessions {
    * attempt more than one window ahead of log time is also `expired`, since its record could not be
    * evicted in time.
    */
-  admit(requestId: RequestId, time: EpochMs): Session | 'settled' | 'expired' {
+  admit(requestId: RequestId, time: EpochMs): Session | 'acknowledged' | 'expired' {
     const { firstAttempt, ackWatermark } = requestId;
     if (firstAttempt < this.#horizon || firstAttempt > time + SESSION_WINDOW_MS) return 'expired';
     const table = this.#table;
@@ -125,7 +125,7 @@ export class Sessions {
     } else if (ackWatermark > session.watermark) {
       this.#raiseWatermark(session, ackWatermark, firstAttempt);
     }
-    return requestId.sequence < session.watermark ? 'settled' : session;
+    return requestId.sequence < session.watermark ? 'acknowledged' : session;
   }
 
   /** Records one bucket's reply. Call `finishRequest` after the last bucket. */

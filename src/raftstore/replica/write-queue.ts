@@ -151,7 +151,7 @@ function toShardResult(outcome: Outcome): ShardResult {
     case 'reply':
     case 'moved':
       return outcome;
-    case 'settled':
+    case 'acknowledged':
       return { kind: 'refused', code: 'SETTLED' };
     case 'expired':
       return { kind: 'refused', code: 'EXPIRED' };

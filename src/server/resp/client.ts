@@ -50,7 +50,6 @@ export class Client {
   noTouch = false;
   isMonitor = false;
   readonlyReads = false;
-  commands = 0;
 
   constructor(init: {
     readonly id: number;

@@ -100,7 +100,7 @@ export class Pipeline {
     const client = this.#client;
     const { stats, registry } = this.#context;
     stats.commands++;
-    client.commands++;
+
     client.lastActiveAt = arrivedAt;
     const off = client.reply === 'off';
     let silent = off;

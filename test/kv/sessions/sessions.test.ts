@@ -41,10 +41,10 @@ describe('sessions', () => {
     expect(driver.machine.sessions.counts.records).toBe(5);
     expect(await driver.send(incr, makeId(6, 5))).toBe('6');
     expect(driver.machine.sessions.counts.records).toBe(2);
-    expect(await driver.send(incr, makeId(4, 1))).toBe('settled');
+    expect(await driver.send(incr, makeId(4, 1))).toBe('acknowledged');
     expect(await driver.send(incr, makeId(5, 1))).toBe('5');
     expect(await driver.send(incr, makeId(7, 1))).toBe('7');
-    expect(await driver.send(incr, makeId(4, 2))).toBe('settled');
+    expect(await driver.send(incr, makeId(4, 2))).toBe('acknowledged');
   });
 
   it('handle a huge watermark jump without iterating over it', async () => {
@@ -73,7 +73,7 @@ describe('sessions', () => {
     expect(await driver.send(incr, makeId(3, 3))).toBe('3');
     driver = await driver.restart();
     expect(await driver.send(incr, makeId(3, 3))).toBe('3');
-    expect(await driver.send(incr, makeId(2, 1))).toBe('settled');
+    expect(await driver.send(incr, makeId(2, 1))).toBe('acknowledged');
     expect(driver.machine.sessions.counts).toMatchObject({ sessions: 1, records: 1 });
   });
 
@@ -138,7 +138,7 @@ describe('session horizon', () => {
     driver.time += SESSION_WINDOW_MS - 5_000;
     await driver.send(incr, makeId(9, 9, driver.time));
     driver.time += 10_000;
-    expect(await driver.send(incr, makeId(7, 1, driver.time))).toBe('settled');
+    expect(await driver.send(incr, makeId(7, 1, driver.time))).toBe('acknowledged');
     driver.time += SESSION_WINDOW_MS;
     await driver.advance();
     expect(driver.machine.sessions.counts.sessions).toBe(0);
@@ -261,7 +261,7 @@ describe('sessions and buckets', () => {
     }
     driver.state.update({ range: { first: 0, last: 255 } });
     const merged = await driver.restart();
-    expect(await merged.send(command('set', key, 2), makeId(4, 2))).toBe('settled');
+    expect(await merged.send(command('set', key, 2), makeId(4, 2))).toBe('acknowledged');
     expect(merged.machine.sessions.counts.records).toBe(1);
     await merged.send(command('set', key, 2), makeId(10, 10));
     merged.state.flush();
@@ -287,7 +287,7 @@ describe('sessions under retries', () => {
         for (const { sequence, lag, crash } of steps) {
           if (crash) driver = await driver.restart();
           const watermark = Math.max(1, sequence - lag);
-          const expected = sequence < top ? 'settled' : replies.get(sequence);
+          const expected = sequence < top ? 'acknowledged' : replies.get(sequence);
           top = Math.max(top, watermark);
           const reply = await driver.send(incr, makeId(sequence, watermark));
           if (expected !== undefined) expect(reply).toBe(expected);
@@ -375,7 +375,7 @@ describe('effects', () => {
     expect(
       await apply(driver, effects({ effects: [put('a', 'x')], requestId: makeId(3, 3) })),
     ).toBe('done');
-    expect(await apply(driver, effects({ requestId: makeId(2, 3) }))).toBe('settled');
+    expect(await apply(driver, effects({ requestId: makeId(2, 3) }))).toBe('acknowledged');
     expect(await apply(driver, effects({ requestId: makeId(9, 3) }))).toBe('done');
     driver.time += 2 * SESSION_WINDOW_MS;
     await driver.advance();

@@ -228,7 +228,10 @@ describe('requests retried across a merge', () => {
     await all[1]?.node.flush();
     await all[1]?.restart();
     // A delayed duplicate of a request that the client abandoned.
-    expect(await appendOnAll(LOW, write(10, 'incr', '{b}1', 1))).toEqual(['settled', 'settled']);
+    expect(await appendOnAll(LOW, write(10, 'incr', '{b}1', 1))).toEqual([
+      'acknowledged',
+      'acknowledged',
+    ]);
     for (const { node } of all) await node.close();
   });
 });

@@ -40,7 +40,7 @@ export type EntryPayload =
       readonly kind: 'commands';
       readonly timestamp: EpochMs;
       readonly commands: readonly ShardWrite[];
-      /** The apply version to execute the commands with. Defaults to 1. */
+      /** The apply version to execute the commands with. Defaults to `MIN_ENTRY_VERSION`. */
       readonly applyVersion?: number;
     }
   /** Advances log time, on behalf of a read that found an expired key. */
