@@ -61,10 +61,10 @@ class StaleKeyMetaError extends Error {}
 export async function readHash(
   state: ShardState,
   call: Call,
-  keyMeta: KeyRecord,
+  keyRecord: KeyRecord,
   time: ReadTime,
 ): Promise<ReadResult | null> {
-  const reader = new HashReader(state, call.prefetches[0] as KeyRef, keyMeta, time);
+  const reader = new HashReader(state, call.prefetches[0] as KeyRef, keyRecord, time);
   try {
     return { kind: 'reply', reply: await reader.execute(call) };
   } catch (error) {
@@ -77,13 +77,13 @@ export async function readHash(
 class HashReader {
   readonly #state: ShardState;
   readonly #keyRef: KeyRef;
-  readonly #keyMeta: KeyRecord;
+  readonly #keyRecord: KeyRecord;
   readonly #time: ReadTime;
 
-  constructor(state: ShardState, keyRef: KeyRef, keyMeta: KeyRecord, time: ReadTime) {
+  constructor(state: ShardState, keyRef: KeyRef, keyRecord: KeyRecord, time: ReadTime) {
     this.#state = state;
     this.#keyRef = keyRef;
-    this.#keyMeta = keyMeta;
+    this.#keyRecord = keyRecord;
     this.#time = time;
   }
 
@@ -101,7 +101,7 @@ class HashReader {
 
   /** Refuses to dump a hash that is too large for RESTORE to apply in one entry. */
   async #dump(): Promise<Reply> {
-    if (this.#keyMeta.stats === null || !fitsInMemory(this.#keyMeta.stats)) return TOO_LARGE;
+    if (this.#keyRecord.stats === null || !fitsInMemory(this.#keyRecord.stats)) return TOO_LARGE;
     const fields = await this.#readAllFields();
     return fields === null ? TOO_LARGE : dumpReply(fields);
   }
@@ -124,7 +124,7 @@ class HashReader {
 
   async #random(request: SampleRequest): Promise<Reply> {
     if (request.repeats && request.count > MAX_REPLY_ELEMENTS) return TOO_LARGE;
-    const { count } = decodeHashMeta(this.#keyMeta.value);
+    const { count } = decodeHashMeta(this.#keyRecord.value);
     const isSmallSample = request.count <= MAX_SEEKS && request.count * SAMPLE_WINDOW <= count;
     if (count > MAX_FIELDS_TO_LOAD && isSmallSample) return this.#sampleBySeeking(request);
     const fields = await this.#readAllFields();
@@ -159,7 +159,7 @@ class HashReader {
 
   /** Returns null if the fields do not fit in a reply. */
   async #readAllFields(): Promise<readonly NamedField[] | null> {
-    if (exceedsReplyLimit(this.#keyMeta)) return null;
+    if (exceedsReplyLimit(this.#keyRecord)) return null;
     const limits = { count: MAX_REPLY_ELEMENTS, bytes: MAX_REPLY_BYTES };
     const { fields, done } = await this.#read({ from: MEMBERS_FROM, ...limits });
     return done ? fields : null;
@@ -170,7 +170,7 @@ class HashReader {
   ): Promise<FieldPage> {
     const { now, logTimeSynced, deadline } = this.#time;
     const range = { to: MEMBERS_TO, ...bounds, ...(deadline === undefined ? {} : { deadline }) };
-    const page = await this.#state.elements(this.#keyRef, this.#keyMeta.generation, range);
+    const page = await this.#state.elements(this.#keyRef, this.#keyRecord.generation, range);
     if (page === null) throw new StaleKeyMetaError();
     const all = namedFields(page.items);
     const fields = all.filter((field) => field.expiresAt === null || field.expiresAt > page.time);

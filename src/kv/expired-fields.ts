@@ -31,9 +31,9 @@ export async function findExpiredFields(
   for (const keyRef of keyRefs) {
     if (remaining <= 0 || bytes <= 0) break;
     await state.load([{ ...keyRef, need: 'value' }]);
-    const keyMeta = state.keyRecord(keyRef);
-    const found = keyMeta
-      ? await scanExpiryIndex(state, keyRef, keyMeta, now, remaining, bytes)
+    const keyRecord = state.keyRecord(keyRef);
+    const found = keyRecord
+      ? await scanExpiryIndex(state, keyRef, keyRecord, now, remaining, bytes)
       : null;
     if (found === null) continue;
     hashes.push(found);
@@ -48,14 +48,14 @@ export async function findExpiredFields(
 async function scanExpiryIndex(
   state: ShardState,
   keyRef: KeyRef,
-  keyMeta: KeyRecord,
+  keyRecord: KeyRecord,
   now: EpochMs,
   count: number,
   bytes: number,
 ): Promise<ExpiredFields | null> {
-  if (keyMeta.type !== HASH) return null;
+  if (keyRecord.type !== HASH) return null;
   const range = { from: EXPIRY_INDEX_FROM, to: EXPIRY_INDEX_TO, count: count + 1, bytes };
-  const page = await state.elements(keyRef, keyMeta.generation, range);
+  const page = await state.elements(keyRef, keyRecord.generation, range);
   if (page === null) return null;
   const expired = page.items.slice(0, count).filter(({ name }) => expiryIndexTime(name) <= now);
   const following = page.items[expired.length];
@@ -65,8 +65,8 @@ async function scanExpiryIndex(
   return {
     database: keyRef.database,
     key: fromByteKey(keyRef.key),
-    generation: keyMeta.generation,
-    expiryRevision: decodeHashMeta(keyMeta.value).expiryRevision,
+    generation: keyRecord.generation,
+    expiryRevision: decodeHashMeta(keyRecord.value).expiryRevision,
     next: next === undefined ? null : expiryIndexTime(next.name),
     fields: expired.map(({ name }) => ({
       field: fromByteKey(expiryIndexMember(name)),

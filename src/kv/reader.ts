@@ -119,21 +119,21 @@ export class Reader {
     const prefetch = call.prefetches[0] as PrefetchRequest;
     for (let i = 0; i < MAX_LOADS; i++) {
       if (!contains(this.#state.descriptor.range, prefetch.bucket)) return MOVED;
-      let keyMeta = this.#state.keyRecord(prefetch);
-      if (keyMeta === undefined) {
+      let keyRecord = this.#state.keyRecord(prefetch);
+      if (keyRecord === undefined) {
         await this.#state.load(call.prefetches);
-        keyMeta = this.#state.keyRecord(prefetch);
-        if (keyMeta === undefined) continue;
+        keyRecord = this.#state.keyRecord(prefetch);
+        if (keyRecord === undefined) continue;
       }
-      if (keyMeta !== null && !time.logTimeSynced && this.#isExpiryPending(keyMeta, time.now))
+      if (keyRecord !== null && !time.logTimeSynced && this.#isExpiryPending(keyRecord, time.now))
         return NEEDS_TIME;
-      if (keyMeta === null || this.#keyspace.isExpired(keyMeta)) {
+      if (keyRecord === null || this.#keyspace.isExpired(keyRecord)) {
         return { kind: 'reply', reply: missingKeyReply(call) };
       }
       // Other types have no elements, so the regular handler can reply.
-      if (keyMeta.type !== HASH)
+      if (keyRecord.type !== HASH)
         return { kind: 'reply', reply: getHandler(call)(this.#keyspace, call) };
-      const reading = readHash(this.#state, call, keyMeta, time);
+      const reading = readHash(this.#state, call, keyRecord, time);
       this.#release();
       const result = await reading;
       if (result !== null) return result;
@@ -149,15 +149,11 @@ export class Reader {
     const isSingleKey = call.prefetches.length === 1;
     for (const prefetch of call.prefetches) {
       if (!contains(range, prefetch.bucket)) return MOVED;
-      const header = this.#peek(prefetch, isSingleKey);
-      if (header === undefined) return null;
-      if (header === null) continue;
-      if (!logTimeSynced && this.#isExpiryPending(header, now)) return NEEDS_TIME;
-      const expiryPending = this.#hasPendingFieldExpiry(
-        prefetch,
-        header,
-        logTimeSynced ? null : now,
-      );
+      const meta = this.#peek(prefetch, isSingleKey);
+      if (meta === undefined) return null;
+      if (meta === null) continue;
+      if (!logTimeSynced && this.#isExpiryPending(meta, now)) return NEEDS_TIME;
+      const expiryPending = this.#hasPendingFieldExpiry(prefetch, meta, logTimeSynced ? null : now);
       if (expiryPending === undefined) return null;
       if (expiryPending) return NEEDS_TIME;
     }
@@ -171,23 +167,23 @@ export class Reader {
   #peek(prefetch: PrefetchRequest, isSingleKey: boolean): KeyMeta | null | undefined {
     if (prefetch.need === 'meta') return this.#state.meta(prefetch);
     const bypassCache = isSingleKey && prefetch.elements === undefined;
-    const keyMeta = bypassCache
+    const keyRecord = bypassCache
       ? this.#state.readKeyRecord(prefetch)
       : this.#state.keyRecord(prefetch);
-    if (keyMeta !== undefined) this.#keyspace.cacheLookup(prefetch, keyMeta);
-    return keyMeta;
+    if (keyRecord !== undefined) this.#keyspace.cacheLookup(prefetch, keyRecord);
+    return keyRecord;
   }
 
   /** Whether a requested field has expired ahead of log time; undefined if it is not in memory. */
   #hasPendingFieldExpiry(
     prefetch: PrefetchRequest,
-    header: KeyMeta,
+    meta: KeyMeta,
     now: EpochMs | null,
   ): boolean | undefined {
-    if (prefetch.elements === undefined || header.type !== HASH) return false;
+    if (prefetch.elements === undefined || meta.type !== HASH) return false;
     let expiryPending = false;
     for (const name of prefetch.elements) {
-      const payload = this.#state.element(prefetch, header.generation, name);
+      const payload = this.#state.element(prefetch, meta.generation, name);
       if (payload === undefined) return undefined;
       if (payload === null || now === null) continue;
       const { expiresAt } = decodeField(payload);
@@ -196,9 +192,7 @@ export class Reader {
     return expiryPending;
   }
 
-  #isExpiryPending(header: KeyMeta, now: EpochMs): boolean {
-    return (
-      header.expiresAt !== null && header.expiresAt <= now && !this.#keyspace.isExpired(header)
-    );
+  #isExpiryPending(meta: KeyMeta, now: EpochMs): boolean {
+    return meta.expiresAt !== null && meta.expiresAt <= now && !this.#keyspace.isExpired(meta);
   }
 }

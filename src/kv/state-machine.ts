@@ -151,9 +151,9 @@ export class ShardStateMachine implements StateMachine {
     const hashRefs: KeyRef[] = [];
     let keysFirst = false;
     for (const { ref } of candidates) {
-      const header = this.state.meta(ref);
-      if (!header) continue;
-      const { expiresAt } = header;
+      const keyMeta = this.state.meta(ref);
+      if (!keyMeta) continue;
+      const { expiresAt } = keyMeta;
       // Key expiry takes precedence: apply cannot see the fields of an expired hash.
       if (expiresAt !== null && expiresAt <= now) {
         keysFirst ||= hashRefs.length === 0;

@@ -22,32 +22,32 @@ export function applyEffects(
   term: Term,
 ): Outcome {
   const { keyspace, sessions, range } = shard;
-  const { reads, effects, requestId: stamp, reply } = payload;
+  const { reads, effects, requestId, reply } = payload;
   assert(
     keyRefs.length === reads.length + effects.length,
     'expected one key reference per read and effect',
   );
   for (const keyRef of keyRefs) if (!contains(range, keyRef.bucket)) return MOVED;
-  const admitted = admit(sessions, stamp, keyspace.time);
+  const admitted = admit(sessions, requestId, keyspace.time);
   if ('refusal' in admitted) return admitted.refusal;
   const { session } = admitted;
-  const recorded = session.get(stamp.sequence);
+  const recorded = session.get(requestId.sequence);
   if (recorded !== undefined) return { kind: 'reply', reply: recorded.reply };
   if (payload.proposerTerm !== term) return CONFLICT;
   const keyRef = (i: number): PrefetchRequest => keyRefs[i] as PrefetchRequest;
   const stale = reads.some(
-    (read, i) => (keyspace.header(keyRef(i))?.revision ?? 0) !== read.revision,
+    (read, i) => (keyspace.meta(keyRef(i))?.revision ?? 0) !== read.revision,
   );
   if (stale) return CONFLICT;
   effects.forEach(({ value, expiresAt }, i) => {
     const target = keyRef(reads.length + i);
-    const old = keyspace.header(target);
+    const old = keyspace.meta(target);
     if (value !== null) keyspace.putString(target, old, { value, expiresAt });
     else if (old !== null) keyspace.remove(target);
   });
   const buckets = new Set(keyRefs.map(({ bucket }) => bucket));
   if (buckets.size === 0) buckets.add(range.first);
-  for (const bucket of buckets) sessions.record(session, stamp, bucket, reply);
+  for (const bucket of buckets) sessions.record(session, requestId, bucket, reply);
   sessions.finishRequest();
   return { kind: 'reply', reply };
 }
@@ -81,8 +81,8 @@ export function applyExpireFields(
   payload.hashes.forEach(({ generation, expiryRevision, next, fields }, i) => {
     const keyRef = keyRefs[i] as PrefetchRequest;
     if (!contains(range, keyRef.bucket)) return;
-    const header = keyspace.header(keyRef);
-    if (header?.generation !== generation) return;
+    const meta = keyspace.meta(keyRef);
+    if (meta?.generation !== generation) return;
     const hash = Hash.open(keyspace, keyRef);
     if (hash === null) return;
     for (const { field, expiresAt } of fields) {

@@ -31,7 +31,7 @@ export interface NewString {
 /** A collection whose elements have changed and whose key metadata must be rewritten. */
 export interface DirtyCollection {
   readonly keyRef: KeyRef;
-  buildMeta(revision: Revision): NewKeyRecord;
+  buildKeyRecord(revision: Revision): NewKeyRecord;
 }
 
 /** Smaller values are not charged to the read budget; an entry cannot hold enough to matter. */
@@ -48,7 +48,7 @@ export class Keyspace {
   #revision: number;
   readonly #tooLarge = new Set<string>();
   #cachedRef: KeyRef | null = null;
-  #cachedMeta: KeyRecord | null = null;
+  #cachedRecord: KeyRecord | null = null;
   #inTransaction = false;
   /**
    * The last modified collection. Its metadata write is deferred, as the next command often reuses
@@ -101,16 +101,16 @@ export class Keyspace {
     this.#now = this.#time;
   }
 
-  isExpired(header: KeyMeta): boolean {
-    return header.expiresAt !== null && header.expiresAt <= this.#time;
+  isExpired(meta: KeyMeta): boolean {
+    return meta.expiresAt !== null && meta.expiresAt <= this.#time;
   }
 
   /** Returns null if the key is missing or expired. */
-  header(keyRef: KeyRef): KeyMeta | null {
+  meta(keyRef: KeyRef): KeyMeta | null {
     this.#flushDirty();
-    const header = keyRef === this.#cachedRef ? this.#cachedMeta : this.#state.meta(keyRef);
-    assert(header !== undefined, 'key metadata was not prefetched');
-    return header === null || this.isExpired(header) ? null : header;
+    const meta = keyRef === this.#cachedRef ? this.#cachedRecord : this.#state.meta(keyRef);
+    assert(meta !== undefined, 'key metadata was not prefetched');
+    return meta === null || this.isExpired(meta) ? null : meta;
   }
 
   /**
@@ -120,25 +120,25 @@ export class Keyspace {
    */
   watchRevision(keyRef: KeyRef): number {
     this.#flushDirty();
-    const header = this.#state.meta(keyRef);
-    assert(header !== undefined, 'key metadata was not prefetched');
-    if (header === null) return this.#state.lastRemovalRevision(keyRef);
-    return this.isExpired(header) ? Number.MAX_SAFE_INTEGER - header.revision : header.revision;
+    const meta = this.#state.meta(keyRef);
+    assert(meta !== undefined, 'key metadata was not prefetched');
+    if (meta === null) return this.#state.lastRemovalRevision(keyRef);
+    return this.isExpired(meta) ? Number.MAX_SAFE_INTEGER - meta.revision : meta.revision;
   }
 
   /** Caches one lookup, matched by the identity of the key reference. Pass null to clear it. */
-  cacheLookup(keyRef: KeyRef | null, keyMeta: KeyRecord | null): void {
+  cacheLookup(keyRef: KeyRef | null, keyRecord: KeyRecord | null): void {
     this.#cachedRef = keyRef;
-    this.#cachedMeta = keyMeta;
+    this.#cachedRecord = keyRecord;
   }
 
-  keyMeta(keyRef: KeyRef): KeyRecord | null {
+  keyRecord(keyRef: KeyRef): KeyRecord | null {
     this.#flushDirty();
-    let keyMeta = keyRef === this.#cachedRef ? this.#cachedMeta : this.#state.keyRecord(keyRef);
+    let keyRecord = keyRef === this.#cachedRef ? this.#cachedRecord : this.#state.keyRecord(keyRef);
     // The entry exceeded the prefetch limit, so read synchronously.
-    if (keyMeta === undefined) keyMeta = this.#state.readValue(keyRef);
-    assert(keyMeta !== undefined, 'value was not prefetched');
-    return keyMeta === null || this.isExpired(keyMeta) ? null : keyMeta;
+    if (keyRecord === undefined) keyRecord = this.#state.readValue(keyRef);
+    assert(keyRecord !== undefined, 'value was not prefetched');
+    return keyRecord === null || this.isExpired(keyRecord) ? null : keyRecord;
   }
 
   /**
@@ -158,9 +158,9 @@ export class Keyspace {
 
   /** Returns the key's expiry even if it has passed; null if the key is missing or persistent. */
   storedExpiry(keyRef: KeyRef): EpochMs | null {
-    const header = this.#state.meta(keyRef);
-    assert(header !== undefined, 'key metadata was not prefetched');
-    return header === null ? null : header.expiresAt;
+    const meta = this.#state.meta(keyRef);
+    assert(meta !== undefined, 'key metadata was not prefetched');
+    return meta === null ? null : meta.expiresAt;
   }
 
   /** Writes a string. `old` is the key's current metadata, or null to create the key. */
@@ -205,10 +205,10 @@ export class Keyspace {
     const { type, flags, expiresAt, value } = from;
     const created = old === null ? revision : old.created;
     const generation = from.generation === 0 ? 0 : revision;
-    const nextFieldExpiry = from.stats?.nextElementExpiry ?? null;
+    const nextElementExpiry = from.stats?.nextElementExpiry ?? null;
     for (const element of elements)
       this.#state.putElement(keyRef, generation, element.name, element.value);
-    const keyMeta = {
+    const keyRecord = {
       type,
       flags,
       revision,
@@ -216,9 +216,9 @@ export class Keyspace {
       expiresAt,
       generation,
       value,
-      nextElementExpiry: nextFieldExpiry,
+      nextElementExpiry,
     };
-    this.#state.putKey(keyRef, keyMeta);
+    this.#state.putKey(keyRef, keyRecord);
     return revision;
   }
 
@@ -236,8 +236,8 @@ export class Keyspace {
     const revision = this.#nextRevision();
     const { type, flags, expiresAt, generation, value } = from;
     const created = old === null ? revision : old.created;
-    const nextFieldExpiry = from.stats?.nextElementExpiry ?? null;
-    const keyMeta = {
+    const nextElementExpiry = from.stats?.nextElementExpiry ?? null;
+    const keyRecord = {
       type,
       flags,
       revision,
@@ -245,11 +245,11 @@ export class Keyspace {
       expiresAt,
       generation,
       value,
-      nextElementExpiry: nextFieldExpiry,
+      nextElementExpiry,
     };
     this.#state.putKey(
       keyRef,
-      generation === 0 ? keyMeta : { ...keyMeta, moveElementsFrom: sourceRef },
+      generation === 0 ? keyRecord : { ...keyRecord, moveElementsFrom: sourceRef },
     );
     return revision;
   }
@@ -300,7 +300,7 @@ export class Keyspace {
     if (this.#dirty === null) return;
     const { collection, revision } = this.#dirty;
     this.#dirty = null;
-    this.#state.putKey(collection.keyRef, collection.buildMeta(revision));
+    this.#state.putKey(collection.keyRef, collection.buildKeyRecord(revision));
   }
 
   /**
@@ -311,9 +311,9 @@ export class Keyspace {
     this.budget.beginEntry(this.#revision);
     if (this.#tooLarge.size > 0) this.#tooLarge.clear();
     for (const prefetch of prefetches) {
-      const header = prefetch.allElements === true ? this.#state.meta(prefetch) : null;
-      if (!header?.stats || fitsInMemory(header.stats)) continue;
-      this.#tooLarge.add(collectionId(prefetch, header.generation));
+      const meta = prefetch.allElements === true ? this.#state.meta(prefetch) : null;
+      if (!meta?.stats || fitsInMemory(meta.stats)) continue;
+      this.#tooLarge.add(collectionId(prefetch, meta.generation));
     }
   }
 
@@ -334,7 +334,7 @@ export class Keyspace {
    * Deletes all keys of one database (all user databases if null) in these buckets. Returns the
    * number deleted, including expired keys.
    */
-  wipe(database: number | null, buckets: BucketRange): number {
+  clearDatabase(database: number | null, buckets: BucketRange): number {
     const { keys } = this.#state.counts(database ?? undefined, buckets);
     this.#state.clearDatabase(database, this.#nextRevision(), buckets);
     return keys;

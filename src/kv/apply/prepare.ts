@@ -111,7 +111,9 @@ export function prepareEntry(entry: CommittedEntry): PreparedEntry {
       };
     }
     case 'expire': {
-      const keyRefs = payload.expired.map((due) => prefetchKey(due.database, due.key, 'meta'));
+      const keyRefs = payload.expired.map((expired) =>
+        prefetchKey(expired.database, expired.key, 'meta'),
+      );
       return { payload, calls: EMPTY, keyRefs, wholeCollections: EMPTY };
     }
     case 'expireFields': {

@@ -21,7 +21,7 @@ import { type Call, splitByBucket } from './call.js';
 import type { Keyspace } from './keyspace.js';
 
 export const MOVED: Outcome = { kind: 'moved' };
-export const SETTLED: Outcome = { kind: 'acknowledged' };
+export const ACKNOWLEDGED: Outcome = { kind: 'acknowledged' };
 export const EXPIRED: Outcome = { kind: 'expired' };
 export const CONFLICT: Outcome = { kind: 'conflict' };
 
@@ -101,7 +101,7 @@ export function admit(
   time: EpochMs,
 ): { session: Session } | { refusal: Outcome } {
   const session = sessions.admit(requestId, time);
-  if (session === 'acknowledged') return { refusal: SETTLED };
+  if (session === 'acknowledged') return { refusal: ACKNOWLEDGED };
   if (session === 'expired') return { refusal: EXPIRED };
   return { session };
 }

@@ -42,7 +42,7 @@ export class Hash implements DirtyCollection {
   private constructor(
     keyspace: Keyspace,
     keyRef: KeyRef,
-    keyMeta: KeyRecord | null,
+    keyRecord: KeyRecord | null,
     inherited: InheritedMeta,
   ) {
     this.keyRef = keyRef;
@@ -51,21 +51,21 @@ export class Hash implements DirtyCollection {
     this.#created = inherited.created ?? next;
     this.#expiresAt = inherited.expiresAt;
     const hashMeta =
-      keyMeta === null ? { count: 0, expiryRevision: next } : decodeHashMeta(keyMeta.value);
-    this.#generation = keyMeta === null ? next : keyMeta.generation;
+      keyRecord === null ? { count: 0, expiryRevision: next } : decodeHashMeta(keyRecord.value);
+    this.#generation = keyRecord === null ? next : keyRecord.generation;
     this.#count = hashMeta.count;
     this.#expiryRevision = hashMeta.expiryRevision;
-    this.#nextFieldExpiry = keyMeta?.stats?.nextElementExpiry ?? null;
+    this.#nextFieldExpiry = keyRecord?.stats?.nextElementExpiry ?? null;
   }
 
   /** Returns null if the key holds another type. */
   static open(keyspace: Keyspace, keyRef: KeyRef): Hash | null {
     const dirty = keyspace.dirtyCollection(keyRef);
     if (dirty instanceof Hash && !dirty.isExpired({ expiresAt: dirty.#expiresAt })) return dirty;
-    const keyMeta = keyspace.keyMeta(keyRef);
-    if (keyMeta !== null && keyMeta.type !== HASH) return null;
-    const { created = null, expiresAt = null } = keyMeta ?? {};
-    return new Hash(keyspace, keyRef, keyMeta, { created, expiresAt });
+    const keyRecord = keyspace.keyRecord(keyRef);
+    if (keyRecord !== null && keyRecord.type !== HASH) return null;
+    const { created = null, expiresAt = null } = keyRecord ?? {};
+    return new Hash(keyspace, keyRef, keyRecord, { created, expiresAt });
   }
 
   /** Creates an empty hash that replaces `old` on commit. */
@@ -163,7 +163,7 @@ export class Hash implements DirtyCollection {
     else this.#keyspace.putCollection(this);
   }
 
-  buildMeta(revision: Revision): NewKeyRecord {
+  buildKeyRecord(revision: Revision): NewKeyRecord {
     return {
       type: HASH,
       flags: 0,

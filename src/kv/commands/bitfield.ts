@@ -76,7 +76,7 @@ export function bitfieldro(keyspace: Keyspace, call: Call): Reply {
   if (!mayRun(keyspace, call)) return failed('TOO_LARGE');
   const ops = parseBitfield(call.command.args.slice(1));
   if (typeof ops === 'string' || ops.some((op) => op.kind !== 'get')) return failed('SYNTAX');
-  const value = stringOf(keyspace.keyMeta(call.prefetches[0] as KeyRef));
+  const value = stringOf(keyspace.keyRecord(call.prefetches[0] as KeyRef));
   return value === null ? failed('WRONG_TYPE') : read(value, ops);
 }
 
@@ -86,7 +86,7 @@ export function bitfield(keyspace: Keyspace, call: Call): Reply {
   const keyRef = call.prefetches[0] as KeyRef;
   const ops = parseBitfield(call.command.args.slice(1));
   if (typeof ops === 'string') return failed('SYNTAX');
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   const before = stringOf(old);
   if (before === null) return failed('WRONG_TYPE');
   let bits = 0;

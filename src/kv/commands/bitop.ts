@@ -110,12 +110,12 @@ export function bitop(keyspace: Keyspace, call: Call): Reply {
   if (target === undefined || !fits(operation, keyRefs.length)) return failed('SYNTAX');
   const sources: Uint8Array[] = [];
   for (const keyRef of keyRefs) {
-    const source = stringOf(keyspace.keyMeta(keyRef));
+    const source = stringOf(keyspace.keyRecord(keyRef));
     if (source === null) return failed('WRONG_TYPE');
     sources.push(source);
   }
   const length = sources.reduce((most, source) => Math.max(most, source.length), 0);
-  const old = keyspace.header(target);
+  const old = keyspace.meta(target);
   if (length === 0) {
     if (old !== null) keyspace.remove(target);
     return ZERO;

@@ -29,9 +29,9 @@ function bitArg(call: Call, at: number): 0 | 1 | null {
 }
 
 /** The string, empty when the key is not there; null for another type. */
-export function stringOf(keyMeta: KeyRecord | null): Uint8Array | null {
-  if (keyMeta === null) return EMPTY_BYTES;
-  return keyMeta.type === STRING ? keyMeta.value : null;
+export function stringOf(keyRecord: KeyRecord | null): Uint8Array | null {
+  if (keyRecord === null) return EMPTY_BYTES;
+  return keyRecord.type === STRING ? keyRecord.value : null;
 }
 
 /** A copy of at least so many bytes, zeros behind what was there. */
@@ -46,7 +46,7 @@ export function setbit(keyspace: Keyspace, call: Call): Reply {
   const offset = bitOffset(call.command.args[1] as Uint8Array);
   const bit = bitArg(call, 2);
   if (offset === null || bit === null) return failed('OUT_OF_RANGE');
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   const before = stringOf(old);
   if (before === null) return failed('WRONG_TYPE');
   const at = Math.floor(offset / 8);
@@ -64,7 +64,7 @@ export function setbit(keyspace: Keyspace, call: Call): Reply {
 export function getbit(keyspace: Keyspace, call: Call): Reply {
   const offset = bitOffset(call.command.args[1] as Uint8Array);
   if (offset === null) return failed('OUT_OF_RANGE');
-  const value = stringOf(keyspace.keyMeta(keyOf(call)));
+  const value = stringOf(keyspace.keyRecord(keyOf(call)));
   if (value === null) return failed('WRONG_TYPE');
   const byte = value[Math.floor(offset / 8)] ?? 0;
   return (byte & (0x80 >> (offset % 8))) === 0 ? ZERO : ONE;
@@ -99,7 +99,7 @@ function maskOf(at: number, from: number, to: number): number {
 }
 
 export function bitcount(keyspace: Keyspace, call: Call): Reply {
-  const value = stringOf(keyspace.keyMeta(keyOf(call)));
+  const value = stringOf(keyspace.keyRecord(keyOf(call)));
   if (value === null) return failed('WRONG_TYPE');
   const range = endsCrossed(call) ? null : bitRange(call, value.length);
   if (range === null) return ZERO;
@@ -119,9 +119,9 @@ export function bitcount(keyspace: Keyspace, call: Call): Reply {
 export function bitpos(keyspace: Keyspace, call: Call): Reply {
   const bit = bitArg(call, 1);
   if (bit === null) return failed('OUT_OF_RANGE');
-  const keyMeta = keyspace.keyMeta(keyOf(call));
-  if (keyMeta === null) return bit === 1 ? MINUS_ONE : ZERO;
-  const value = stringOf(keyMeta);
+  const keyRecord = keyspace.keyRecord(keyOf(call));
+  if (keyRecord === null) return bit === 1 ? MINUS_ONE : ZERO;
+  const value = stringOf(keyRecord);
   if (value === null) return failed('WRONG_TYPE');
   const range = bitRange(call, value.length);
   if (range === null) return MINUS_ONE;

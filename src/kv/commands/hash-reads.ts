@@ -151,10 +151,10 @@ export function missingKeyReply(call: Call): Reply {
 function inMemory(answer: (call: Call, fields: readonly NamedField[]) => Reply): Handler {
   return (keyspace: Keyspace, call: Call): Reply => {
     const keyRef = call.prefetches[0] as KeyRef;
-    const header = keyspace.header(keyRef);
-    if (header === null) return missingKeyReply(call);
-    if (header.type !== HASH) return failed('WRONG_TYPE');
-    const items = keyspace.allElements(keyRef, header.generation);
+    const meta = keyspace.meta(keyRef);
+    if (meta === null) return missingKeyReply(call);
+    if (meta.type !== HASH) return failed('WRONG_TYPE');
+    const items = keyspace.allElements(keyRef, meta.generation);
     if (items === null || !keyspace.budget.reserveSteps(items.length * STEPS_PER_FIELD)) {
       return failed('REPLY_TOO_LARGE');
     }

@@ -25,18 +25,18 @@ const STEPS_OF_A_SOURCE = REGISTERS;
 const STEPS_OF_A_MERGE = 4 * REGISTERS;
 
 /** What is wrong with what a key holds; null: it is a HyperLogLog. */
-function problemOf(keyMeta: KeyRecord): FailureCode | null {
-  if (keyMeta.type !== STRING) return 'WRONG_TYPE';
-  return isHyperLogLog(keyMeta.value) ? null : 'NOT_HLL';
+function problemOf(keyRecord: KeyRecord): FailureCode | null {
+  if (keyRecord.type !== STRING) return 'WRONG_TYPE';
+  return isHyperLogLog(keyRecord.value) ? null : 'NOT_HLL';
 }
 
 /** A copy that may be changed in place. */
-const own = (keyMeta: KeyRecord | null): Buffer =>
-  keyMeta === null ? emptyHyperLogLog() : Buffer.from(keyMeta.value);
+const own = (keyRecord: KeyRecord | null): Buffer =>
+  keyRecord === null ? emptyHyperLogLog() : Buffer.from(keyRecord.value);
 
 export function pfadd(keyspace: Keyspace, call: Call): Reply {
   const keyRef = call.prefetches[0] as KeyRef;
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   const problem = old === null ? null : problemOf(old);
   if (problem !== null) return failed(problem);
   const elements = call.command.args.slice(1);
@@ -62,11 +62,11 @@ export function pfadd(keyspace: Keyspace, call: Call): Reply {
 function union(keyspace: Keyspace, keyRefs: readonly KeyRef[]): Uint8Array | FailureCode {
   const largest = new Uint8Array(REGISTERS);
   for (const keyRef of keyRefs) {
-    const keyMeta = keyspace.keyMeta(keyRef);
-    if (keyMeta === null) continue;
-    const problem = problemOf(keyMeta);
+    const keyRecord = keyspace.keyRecord(keyRef);
+    if (keyRecord === null) continue;
+    const problem = problemOf(keyRecord);
     if (problem !== null) return problem;
-    const registers = decodeRegisters(keyMeta.value);
+    const registers = decodeRegisters(keyRecord.value);
     if (registers === null) return 'CORRUPT_HLL';
     for (let i = 0; i < REGISTERS; i++) {
       if ((registers[i] as number) > (largest[i] as number)) largest[i] = registers[i] as number;
@@ -86,13 +86,13 @@ export function pfmerge(keyspace: Keyspace, call: Call): Reply {
   const target = call.prefetches[0] as KeyRef;
   const steps = call.prefetches.length * STEPS_OF_A_SOURCE + STEPS_OF_A_MERGE;
   if (!keyspace.budget.reserveSteps(steps)) return failed('TOO_LARGE');
-  if (!keyspace.budget.reserveValueBytes(keyspace.header(target), REGISTERS))
+  if (!keyspace.budget.reserveValueBytes(keyspace.meta(target), REGISTERS))
     return failed('TOO_LARGE');
   const registers = union(keyspace, call.prefetches);
   if (typeof registers === 'string') return failed(registers);
-  const heads = call.prefetches.map((keyRef) => keyspace.keyMeta(keyRef));
+  const heads = call.prefetches.map((keyRef) => keyspace.keyRecord(keyRef));
   const anyDense = heads.some(
-    (keyMeta) => keyMeta !== null && keyMeta.value[FORM_AT] === DENSE_FORM,
+    (keyRecord) => keyRecord !== null && keyRecord.value[FORM_AT] === DENSE_FORM,
   );
   const old = heads[0] ?? null;
   let value = own(old);

@@ -17,7 +17,7 @@ const keyOf = (call: Call): KeyRef => call.prefetches[0] as KeyRef;
 /** An expired key counts as not there; its row is left to the `expire` entry that names it. */
 export function del(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  if (keyspace.header(keyRef) === null) return ZERO;
+  if (keyspace.meta(keyRef) === null) return ZERO;
   keyspace.remove(keyRef);
   return ONE;
 }
@@ -25,7 +25,7 @@ export function del(keyspace: Keyspace, call: Call): Reply {
 export function mdel(keyspace: Keyspace, call: Call): Reply {
   let count = 0;
   for (const keyRef of call.prefetches) {
-    if (keyspace.header(keyRef) === null) continue;
+    if (keyspace.meta(keyRef) === null) continue;
     keyspace.remove(keyRef);
     count++;
   }
@@ -34,7 +34,7 @@ export function mdel(keyspace: Keyspace, call: Call): Reply {
 
 export function exists(keyspace: Keyspace, call: Call): Reply {
   let count = 0;
-  for (const keyRef of call.prefetches) if (keyspace.header(keyRef) !== null) count++;
+  for (const keyRef of call.prefetches) if (keyspace.meta(keyRef) !== null) count++;
   return integer(count);
 }
 
@@ -49,7 +49,7 @@ function mayExpire({ options }: Call, before: EpochMs | null, wanted: EpochMs): 
 /** A deadline that has passed already makes the key absent from here on. */
 export function expire(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (old === null) return ZERO;
   const wanted = integerOption(call.options, 'PXAT') as EpochMs;
   if (!mayExpire(call, old.expiresAt, wanted)) return ZERO;
@@ -60,7 +60,7 @@ export function expire(keyspace: Keyspace, call: Call): Reply {
 
 export function persist(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (old === null || old.expiresAt === null) return ZERO;
   if (!keyspace.budget.reserveValueBytes(old, old.size)) return failed('TOO_LARGE');
   keyspace.putExpiry(keyRef, old, null);
@@ -69,20 +69,20 @@ export function persist(keyspace: Keyspace, call: Call): Reply {
 
 /** Counted from the reader's clock; a key that is still there has at least a millisecond. */
 export function ttl(keyspace: Keyspace, call: Call): Reply {
-  const header = keyspace.header(keyOf(call));
-  if (header === null) return ABSENT;
-  return header.expiresAt === null ? NEVER : integer(Math.max(header.expiresAt - keyspace.now, 1));
+  const meta = keyspace.meta(keyOf(call));
+  if (meta === null) return ABSENT;
+  return meta.expiresAt === null ? NEVER : integer(Math.max(meta.expiresAt - keyspace.now, 1));
 }
 
 export function expiretime(keyspace: Keyspace, call: Call): Reply {
-  const header = keyspace.header(keyOf(call));
-  if (header === null) return ABSENT;
-  return header.expiresAt === null ? NEVER : integer(header.expiresAt);
+  const meta = keyspace.meta(keyOf(call));
+  if (meta === null) return ABSENT;
+  return meta.expiresAt === null ? NEVER : integer(meta.expiresAt);
 }
 
 export function type(keyspace: Keyspace, call: Call): Reply {
-  const header = keyspace.header(keyOf(call));
-  return { kind: 'bytes', bytes: Buffer.from(header === null ? 'none' : typeName(header.type)) };
+  const meta = keyspace.meta(keyOf(call));
+  return { kind: 'bytes', bytes: Buffer.from(meta === null ? 'none' : typeName(meta.type)) };
 }
 
 export function rev(keyspace: Keyspace, call: Call): Reply {
@@ -101,13 +101,13 @@ const twoKeys = ({ prefetches }: Call): [KeyRef, KeyRef] => [
 function moveValue(
   keyspace: Keyspace,
   call: Call,
-  keyMeta: KeyRecord,
+  keyRecord: KeyRecord,
   old: KeyMeta | null,
 ): boolean {
   const [from, to] = twoKeys(call);
   const revision = call.reusesElements
-    ? keyspace.putRenamed(to, old, keyMeta, from)
-    : keyspace.putCopy(to, old, keyMeta, from);
+    ? keyspace.putRenamed(to, old, keyRecord, from)
+    : keyspace.putCopy(to, old, keyRecord, from);
   if (revision === null) return false;
   keyspace.remove(from);
   return true;
@@ -116,28 +116,28 @@ function moveValue(
 /** To its own name: it stays as it is. */
 export function rename(keyspace: Keyspace, call: Call): Reply {
   const [from, to] = twoKeys(call);
-  const keyMeta = keyspace.keyMeta(from);
-  if (keyMeta === null) return failed('NO_SUCH_KEY');
-  const old = keyspace.header(to);
+  const keyRecord = keyspace.keyRecord(from);
+  if (keyRecord === null) return failed('NO_SUCH_KEY');
+  const old = keyspace.meta(to);
   if (call.options.has('NX') && old !== null) return ZERO;
   if (from.key === to.key) return ONE;
-  return moveValue(keyspace, call, keyMeta, old) ? ONE : failed('TOO_LARGE');
+  return moveValue(keyspace, call, keyRecord, old) ? ONE : failed('TOO_LARGE');
 }
 
 /** Neither there nor gone from here when the other key is there. */
 export function move(keyspace: Keyspace, call: Call): Reply {
   const [from, to] = twoKeys(call);
-  const keyMeta = keyspace.keyMeta(from);
-  if (keyMeta === null || keyspace.header(to) !== null) return ZERO;
-  return moveValue(keyspace, call, keyMeta, null) ? ONE : failed('TOO_LARGE');
+  const keyRecord = keyspace.keyRecord(from);
+  if (keyRecord === null || keyspace.meta(to) !== null) return ZERO;
+  return moveValue(keyspace, call, keyRecord, null) ? ONE : failed('TOO_LARGE');
 }
 
 /** Copying a key onto itself returns 0; the RESP server rejects it earlier. */
 export function copy(keyspace: Keyspace, call: Call): Reply {
   const [from, to] = twoKeys(call);
-  const keyMeta = keyspace.keyMeta(from);
-  if (keyMeta === null || (from.key === to.key && from.database === to.database)) return ZERO;
-  const old = keyspace.header(to);
+  const keyRecord = keyspace.keyRecord(from);
+  if (keyRecord === null || (from.key === to.key && from.database === to.database)) return ZERO;
+  const old = keyspace.meta(to);
   if (old !== null && !call.options.has('REPLACE')) return ZERO;
-  return keyspace.putCopy(to, old, keyMeta, from) === null ? failed('TOO_LARGE') : ONE;
+  return keyspace.putCopy(to, old, keyRecord, from) === null ? failed('TOO_LARGE') : ONE;
 }

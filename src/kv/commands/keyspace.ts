@@ -8,6 +8,9 @@ import { integer } from './replies.js';
 export function flush(keyspace: Keyspace, call: Call): Reply {
   const database = call.options.has('ALL') ? null : call.command.database;
   return integer(
-    keyspace.wipe(database, requestedBuckets(call.options, keyspace.range) ?? keyspace.range),
+    keyspace.clearDatabase(
+      database,
+      requestedBuckets(call.options, keyspace.range) ?? keyspace.range,
+    ),
   );
 }

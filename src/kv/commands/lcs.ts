@@ -79,10 +79,10 @@ function shapeOf({ a, b }: Match): Reply {
  * of its place in both and its length, and of the length of the whole.
  */
 export function lcs(keyspace: Keyspace, call: Call): Reply {
-  const heads = call.prefetches.map((keyRef: KeyRef) => keyspace.keyMeta(keyRef));
-  if (heads.some((keyMeta) => keyMeta !== null && keyMeta.type !== STRING))
+  const heads = call.prefetches.map((keyRef: KeyRef) => keyspace.keyRecord(keyRef));
+  if (heads.some((keyRecord) => keyRecord !== null && keyRecord.type !== STRING))
     return failed('WRONG_TYPE');
-  const [a, b] = heads.map((keyMeta) => keyMeta?.value ?? new Uint8Array(0)) as [
+  const [a, b] = heads.map((keyRecord) => keyRecord?.value ?? new Uint8Array(0)) as [
     Uint8Array,
     Uint8Array,
   ];

@@ -34,9 +34,9 @@ export const unchanged = (revision: Revision, previous: Uint8Array | null = null
   previous,
 });
 
-export const item = (keyMeta: KeyRecord): Reply => ({
+export const item = (keyRecord: KeyRecord): Reply => ({
   kind: 'item',
-  value: keyMeta.value,
-  revision: keyMeta.revision,
-  expiresAt: keyMeta.expiresAt,
+  value: keyRecord.value,
+  revision: keyRecord.revision,
+  expiresAt: keyRecord.expiresAt,
 });

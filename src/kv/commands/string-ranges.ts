@@ -14,9 +14,9 @@ const integerArg = (call: Call, at: number): number =>
   Number(parseInteger(call.command.args[at] as Uint8Array) ?? 0n);
 
 export function getrange(keyspace: Keyspace, call: Call): Reply {
-  const keyMeta = keyspace.keyMeta(call.prefetches[0] as KeyRef);
-  if (keyMeta !== null && keyMeta.type !== STRING) return failed('WRONG_TYPE');
-  const value = keyMeta?.value ?? EMPTY_BYTES;
+  const keyRecord = keyspace.keyRecord(call.prefetches[0] as KeyRef);
+  if (keyRecord !== null && keyRecord.type !== STRING) return failed('WRONG_TYPE');
+  const value = keyRecord?.value ?? EMPTY_BYTES;
   const { length } = value;
   let start = integerArg(call, 1);
   let end = integerArg(call, 2);
@@ -35,7 +35,7 @@ export function setrange(keyspace: Keyspace, call: Call): Reply {
   const offset = integerArg(call, 1);
   const text = call.command.args[2] as Uint8Array;
   if (offset < 0) return failed('OUT_OF_RANGE');
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (old !== null && old.type !== STRING) return failed('WRONG_TYPE');
   const before = old?.value ?? EMPTY_BYTES;
   if (text.length === 0) return old === null ? ZERO : integer(before.length);

@@ -27,26 +27,27 @@ const ABSENT = 0 as Revision;
 
 const keyOf = (call: Call): KeyRef => call.prefetches[0] as KeyRef;
 const arg = (call: Call, at: number): Uint8Array => call.command.args[at] as Uint8Array;
-const isOther = (keyMeta: KeyMeta | null): boolean => keyMeta !== null && keyMeta.type !== STRING;
+const isOther = (keyRecord: KeyMeta | null): boolean =>
+  keyRecord !== null && keyRecord.type !== STRING;
 
 export function get(keyspace: Keyspace, call: Call): Reply {
-  const keyMeta = keyspace.keyMeta(keyOf(call));
-  if (keyMeta === null) return NULL;
-  return keyMeta.type === STRING ? item(keyMeta) : failed('WRONG_TYPE');
+  const keyRecord = keyspace.keyRecord(keyOf(call));
+  if (keyRecord === null) return NULL;
+  return keyRecord.type === STRING ? item(keyRecord) : failed('WRONG_TYPE');
 }
 
 /** A key of another type counts as not there, as in Redis. */
 export function mget(keyspace: Keyspace, call: Call): Reply {
   const items = call.prefetches.map((keyRef) => {
-    const keyMeta = keyspace.keyMeta(keyRef);
-    return keyMeta === null || keyMeta.type !== STRING ? NULL : item(keyMeta);
+    const keyRecord = keyspace.keyRecord(keyRef);
+    return keyRecord === null || keyRecord.type !== STRING ? NULL : item(keyRecord);
   });
   return { kind: 'list', items };
 }
 
 interface Comparison {
   /** What the value must be, or must not be. */
-  readonly holds: (keyMeta: KeyRecord, wanted: Uint8Array) => boolean;
+  readonly holds: (keyRecord: KeyRecord, wanted: Uint8Array) => boolean;
   readonly prefetches: boolean;
 }
 
@@ -84,17 +85,17 @@ export function set(keyspace: Keyspace, call: Call): Reply {
   const { options } = call;
   if (options.size === 0) {
     const value = arg(call, 1);
-    return written(keyspace.putString(keyRef, keyspace.header(keyRef), { value, expiresAt: null }));
+    return written(keyspace.putString(keyRef, keyspace.meta(keyRef), { value, expiresAt: null }));
   }
   const needsValue = options.has('GET') || COMPARISONS.some(([word]) => options.has(word));
-  const keyMeta: KeyRecord | null = needsValue ? keyspace.keyMeta(keyRef) : null;
-  if (isOther(keyMeta)) return failed('WRONG_TYPE');
-  const old = keyMeta ?? keyspace.header(keyRef);
-  const previous = keyMeta === null || !options.has('GET') ? null : keyMeta.value;
+  const keyRecord: KeyRecord | null = needsValue ? keyspace.keyRecord(keyRef) : null;
+  if (isOther(keyRecord)) return failed('WRONG_TYPE');
+  const old = keyRecord ?? keyspace.meta(keyRef);
+  const previous = keyRecord === null || !options.has('GET') ? null : keyRecord.value;
   if (previous !== null && !keyspace.budget.hasReplyCapacity(previous.length))
     return failed('REPLY_TOO_LARGE');
-  if (!mayCompare(keyspace, call, keyMeta)) return failed('TOO_LARGE');
-  if (!mayWrite(call, old) || !compares(call, keyMeta)) {
+  if (!mayCompare(keyspace, call, keyRecord)) return failed('TOO_LARGE');
+  if (!mayWrite(call, old) || !compares(call, keyRecord)) {
     return unchanged(old?.revision ?? ABSENT, previous);
   }
   const kept = options.has('KEEPTTL') && old !== null ? old.expiresAt : null;
@@ -104,7 +105,7 @@ export function set(keyspace: Keyspace, call: Call): Reply {
 
 export function mset(keyspace: Keyspace, call: Call): Reply {
   call.prefetches.forEach((keyRef, i) => {
-    keyspace.putString(keyRef, keyspace.header(keyRef), {
+    keyspace.putString(keyRef, keyspace.meta(keyRef), {
       value: arg(call, 2 * i + 1),
       expiresAt: null,
     });
@@ -114,7 +115,7 @@ export function mset(keyspace: Keyspace, call: Call): Reply {
 
 export function incr(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (isOther(old)) return failed('WRONG_TYPE');
   const by = parseInteger(arg(call, 1));
   const before = old === null ? 0n : parseInteger(old.value);
@@ -130,7 +131,7 @@ export function incr(keyspace: Keyspace, call: Call): Reply {
 
 export function append(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (isOther(old)) return failed('WRONG_TYPE');
   const tail = arg(call, 1);
   const length = (old === null ? 0 : old.value.length) + tail.length;
@@ -141,8 +142,8 @@ export function append(keyspace: Keyspace, call: Call): Reply {
   return integer(length);
 }
 
-function holds(keyMeta: KeyRecord, value: Uint8Array): boolean {
-  return asBuffer(keyMeta.value).equals(value);
+function holds(keyRecord: KeyRecord, value: Uint8Array): boolean {
+  return asBuffer(keyRecord.value).equals(value);
 }
 
 const DIGEST_DIGITS = 16;
@@ -152,22 +153,22 @@ const HASHED_BYTES_OF_A_STEP = 4;
 const digestOf = (value: Uint8Array): string =>
   xxh3(value).toString(16).padStart(DIGEST_DIGITS, '0');
 
-const mayHash = (keyspace: Keyspace, keyMeta: KeyRecord): boolean =>
-  keyspace.budget.reserveSteps(keyMeta.value.length / HASHED_BYTES_OF_A_STEP);
+const mayHash = (keyspace: Keyspace, keyRecord: KeyRecord): boolean =>
+  keyspace.budget.reserveSteps(keyRecord.value.length / HASHED_BYTES_OF_A_STEP);
 
 /** Whether there is time for the comparison, if it is one by digest. */
 const mayCompare = (keyspace: Keyspace, { options }: Call, old: KeyRecord | null): boolean =>
   old === null || !(options.has('IFDEQ') || options.has('IFDNE')) || mayHash(keyspace, old);
 
 /** Case-insensitive. A digest of the wrong length never matches. */
-function hasDigest(keyMeta: KeyRecord, digest: Uint8Array): boolean {
+function hasDigest(keyRecord: KeyRecord, digest: Uint8Array): boolean {
   if (digest.length !== DIGEST_DIGITS) return false;
-  return digestOf(keyMeta.value) === toByteKey(digest).toLowerCase();
+  return digestOf(keyRecord.value) === toByteKey(digest).toLowerCase();
 }
 
 export function cas(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (isOther(old)) return failed('WRONG_TYPE');
   if (old === null || !holds(old, arg(call, 1))) return unchanged(old?.revision ?? ABSENT);
   return written(
@@ -177,7 +178,7 @@ export function cas(keyspace: Keyspace, call: Call): Reply {
 
 export function cad(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (isOther(old)) return failed('WRONG_TYPE');
   if (old === null || !holds(old, arg(call, 1))) return unchanged(old?.revision ?? ABSENT);
   return written(keyspace.remove(keyRef));
@@ -185,7 +186,7 @@ export function cad(keyspace: Keyspace, call: Call): Reply {
 
 export function getdel(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (old === null) return NULL;
   if (isOther(old)) return failed('WRONG_TYPE');
   if (!keyspace.budget.hasReplyCapacity(old.value.length)) return failed('REPLY_TOO_LARGE');
@@ -196,7 +197,7 @@ export function getdel(keyspace: Keyspace, call: Call): Reply {
 /** A deadline that has passed already makes the key absent from here on. */
 export function getex(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (old === null) return NULL;
   if (isOther(old)) return failed('WRONG_TYPE');
   const expiresAt = (integerOption(call.options, 'PXAT') ?? null) as EpochMs | null;
@@ -208,14 +209,14 @@ export function getex(keyspace: Keyspace, call: Call): Reply {
 }
 
 export function strlen(keyspace: Keyspace, call: Call): Reply {
-  const header = keyspace.header(keyOf(call));
-  if (header === null) return ZERO;
-  return header.type === STRING ? integer(header.size) : failed('WRONG_TYPE');
+  const meta = keyspace.meta(keyOf(call));
+  if (meta === null) return ZERO;
+  return meta.type === STRING ? integer(meta.size) : failed('WRONG_TYPE');
 }
 
 export function incrfloat(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.keyMeta(keyRef);
+  const old = keyspace.keyRecord(keyRef);
   if (isOther(old)) return failed('WRONG_TYPE');
   const by = parseLongDouble(arg(call, 1));
   const before = old === null ? LONG_DOUBLE_ZERO : parseLongDouble(old.value);
@@ -228,16 +229,16 @@ export function incrfloat(keyspace: Keyspace, call: Call): Reply {
 }
 
 export function digest(keyspace: Keyspace, call: Call): Reply {
-  const keyMeta = keyspace.keyMeta(keyOf(call));
-  if (keyMeta === null) return NULL;
-  if (isOther(keyMeta)) return failed('WRONG_TYPE');
-  if (!mayHash(keyspace, keyMeta)) return failed('TOO_LARGE');
-  return { kind: 'bytes', bytes: Buffer.from(digestOf(keyMeta.value), 'latin1') };
+  const keyRecord = keyspace.keyRecord(keyOf(call));
+  if (keyRecord === null) return NULL;
+  if (isOther(keyRecord)) return failed('WRONG_TYPE');
+  if (!mayHash(keyspace, keyRecord)) return failed('TOO_LARGE');
+  return { kind: 'bytes', bytes: Buffer.from(digestOf(keyRecord.value), 'latin1') };
 }
 
 /** A key named twice gets its last value, as in Redis. */
 export function msetnx(keyspace: Keyspace, call: Call): Reply {
-  if (call.prefetches.some((keyRef) => keyspace.header(keyRef) !== null)) return ZERO;
+  if (call.prefetches.some((keyRef) => keyspace.meta(keyRef) !== null)) return ZERO;
   mset(keyspace, call);
   return ONE;
 }
@@ -245,9 +246,9 @@ export function msetnx(keyspace: Keyspace, call: Call): Reply {
 export function delex(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
   if (call.options.size === 0) {
-    if (keyspace.header(keyRef) === null) return ZERO;
+    if (keyspace.meta(keyRef) === null) return ZERO;
   } else {
-    const old = keyspace.keyMeta(keyRef);
+    const old = keyspace.keyRecord(keyRef);
     if (old === null) return ZERO;
     if (isOther(old)) return failed('WRONG_TYPE');
     if (!mayCompare(keyspace, call, old)) return failed('TOO_LARGE');

@@ -29,17 +29,17 @@ const keyOf = (call: Call): KeyRef => call.prefetches[0] as KeyRef;
 const text = (value: string): Reply => ({ kind: 'bytes', bytes: Buffer.from(value, 'latin1') });
 
 export function dump(keyspace: Keyspace, call: Call): Reply {
-  const keyMeta = keyspace.keyMeta(keyOf(call));
-  if (keyMeta === null) return NULL;
-  if (keyMeta.type !== STRING) return dumpWhole(keyspace, call);
-  const steps = keyMeta.value.length / DUMPED_BYTES_OF_A_STEP;
+  const keyRecord = keyspace.keyRecord(keyOf(call));
+  if (keyRecord === null) return NULL;
+  if (keyRecord.type !== STRING) return dumpWhole(keyspace, call);
+  const steps = keyRecord.value.length / DUMPED_BYTES_OF_A_STEP;
   if (!keyspace.budget.reserveSteps(steps)) return failed('REPLY_TOO_LARGE');
-  return { kind: 'bytes', bytes: dumpString(keyMeta.value) };
+  return { kind: 'bytes', bytes: dumpString(keyRecord.value) };
 }
 
 export function restore(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const old = keyspace.header(keyRef);
+  const old = keyspace.meta(keyRef);
   if (old !== null && !call.options.has('REPLACE')) return failed('BUSY_KEY');
   const payload = call.command.args[1] as Uint8Array;
   if (!keyspace.budget.reserveSteps(payload.length / DUMPED_BYTES_OF_A_STEP))
@@ -68,11 +68,11 @@ function putHash(keyspace: Keyspace, hash: Hash, fields: readonly DumpedField[])
 }
 
 /** As Redis would keep such a value when it is set as a whole. */
-function encodingOf(keyMeta: KeyRecord): string {
-  if (keyMeta.type === HASH) {
-    return decodeHashMeta(keyMeta.value).count <= PACKED_ENTRIES ? 'listpack' : 'hashtable';
+function encodingOf(keyRecord: KeyRecord): string {
+  if (keyRecord.type === HASH) {
+    return decodeHashMeta(keyRecord.value).count <= PACKED_ENTRIES ? 'listpack' : 'hashtable';
   }
-  const { value } = keyMeta;
+  const { value } = keyRecord;
   if (value.length <= LONGEST_INTEGER && parseInteger(value) !== null) return 'int';
   return value.length <= EMBEDDED_BYTES ? 'embstr' : 'raw';
 }
@@ -80,22 +80,25 @@ function encodingOf(keyMeta: KeyRecord): string {
 /** Type, encoding, bytes of the value with its elements, bytes of all its rows. */
 export function object(keyspace: Keyspace, call: Call): Reply {
   const keyRef = keyOf(call);
-  const keyMeta = keyspace.keyMeta(keyRef);
-  if (keyMeta === null) return NULL;
-  const bytes = keyMeta.size + (keyMeta.stats?.bytes ?? 0);
-  const kinds = [text(typeName(keyMeta.type)), text(encodingOf(keyMeta))];
-  return { kind: 'list', items: [...kinds, integer(bytes), integer(storedBytes(keyRef, keyMeta))] };
+  const keyRecord = keyspace.keyRecord(keyRef);
+  if (keyRecord === null) return NULL;
+  const bytes = keyRecord.size + (keyRecord.stats?.bytes ?? 0);
+  const kinds = [text(typeName(keyRecord.type)), text(encodingOf(keyRecord))];
+  return {
+    kind: 'list',
+    items: [...kinds, integer(bytes), integer(storedBytes(keyRef, keyRecord))],
+  };
 }
 
 /** Lists and sets are not there yet, so nothing but nothing can be sorted. */
 export function sort(keyspace: Keyspace, call: Call): Reply {
-  return keyspace.header(keyOf(call)) === null ? { kind: 'list', items: [] } : failed('WRONG_TYPE');
+  return keyspace.meta(keyOf(call)) === null ? { kind: 'list', items: [] } : failed('WRONG_TYPE');
 }
 
 /** Nothing sorted is stored: the target goes. */
 export function sortstore(keyspace: Keyspace, call: Call): Reply {
-  if (keyspace.header(keyOf(call)) !== null) return failed('WRONG_TYPE');
+  if (keyspace.meta(keyOf(call)) !== null) return failed('WRONG_TYPE');
   const target = call.prefetches[1] as KeyRef;
-  if (keyspace.header(target) !== null) keyspace.remove(target);
+  if (keyspace.meta(target) !== null) keyspace.remove(target);
   return ZERO;
 }

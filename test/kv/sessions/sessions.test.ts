@@ -245,7 +245,7 @@ describe('sessions and buckets', () => {
     await driver.send(command('set', 'foo', 2), makeId(9, 8));
     driver.state.flush();
     const [record, watermark] = driver.state.sessionRecords();
-    expect([record, watermark].map((row) => row?.split(' ')[0]).sort()).toEqual([
+    expect([record, watermark].map((stored) => stored?.split(' ')[0]).sort()).toEqual([
       String(keyBucket(bytes('foo'))),
       '5',
     ]);
@@ -256,8 +256,8 @@ describe('sessions and buckets', () => {
     ) as string;
     await other.send(command('set', key, 1), makeId(4, 2));
     other.state.flush();
-    for await (const row of other.state.records('s')) {
-      driver.state.putRecord('s', row.bucket, row.key, row.value);
+    for await (const stored of other.state.records('s')) {
+      driver.state.putRecord('s', stored.bucket, stored.key, stored.value);
     }
     driver.state.update({ range: { first: 0, last: 255 } });
     const merged = await driver.restart();
@@ -267,8 +267,8 @@ describe('sessions and buckets', () => {
     merged.state.flush();
     const watermarks = merged.state
       .sessionRecords()
-      .filter((row) => row.split(' ')[1]?.length === 16);
-    expect(watermarks.map((row) => row.split(' ')[0])).toEqual(['0']);
+      .filter((stored) => stored.split(' ')[1]?.length === 16);
+    expect(watermarks.map((stored) => stored.split(' ')[0])).toEqual(['0']);
   });
 });
 
