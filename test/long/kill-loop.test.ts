@@ -1,4 +1,4 @@
-/** A minute of the kill-loop; three minutes are its own default. */
+/** Runs the kill-loop fault scenario for one minute. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -8,12 +8,12 @@ const sandbox = useSandbox('each');
 
 it('loses nothing while nodes are killed', async () => {
   const outcome = await new Promise<{ code: unknown; output: string }>((done) => {
-    const args = [join(PROJECT, 'scripts', 'kill-loop.mjs'), '--minutes', '1'];
+    const args = ['--import', 'tsx', join(PROJECT, 'scripts', 'faults.ts'), '--only', 'kill-loop'];
     const env = { ...process.env, TMPDIR: sandbox.temp };
     execFile(process.execPath, args, { env }, (error, stdout, stderr) => {
       done({ code: error === null ? 0 : (error.code ?? error.signal), output: stdout + stderr });
     });
   });
   expect(outcome.code, outcome.output).toBe(0);
-  expect(outcome.output).toContain('nothing was lost');
+  expect(outcome.output).toContain('none lost');
 });

@@ -1,0 +1,101 @@
+/**
+ * `npm run bench`: runs benchmark scenarios on fresh clusters and prints the medians as Markdown.
+ * Progress goes to standard error. Linux only.
+ *
+ * Absolute results on a shared machine vary several-fold, so compare ratios from a single run.
+ * `--against REF` builds a git commit and alternates between it and the working tree. Otherwise,
+ * scenarios that have reference systems (Redis, etcd) alternate with those.
+ */
+import { availableParallelism, totalmem } from 'node:os';
+import { execa } from 'execa';
+import { interleave, Results } from './bench/compare.js';
+import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
+import { RESHARDING_SCENARIOS } from './bench/resharding.js';
+import type { Scenario } from './bench/scenario.js';
+import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
+import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
+import { ROOT } from './lib/paths.js';
+import { isInstalled } from './lib/process.js';
+import { runMain, type Scope } from './lib/scope.js';
+
+const SCENARIOS = [...THROUGHPUT_SCENARIOS, ...FOOTPRINT_SCENARIOS, ...RESHARDING_SCENARIOS];
+const USAGE =
+  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--rounds N] [--quick] [--list]';
+const flags = parseOptions(USAGE, {
+  only: { type: 'string', default: 'redis,grpc' },
+  all: { type: 'boolean' },
+  against: { type: 'string' },
+  rounds: { type: 'string' },
+  quick: { type: 'boolean', default: false },
+  list: { type: 'boolean' },
+});
+const selected = flags.all ? SCENARIOS : selectByName(USAGE, SCENARIOS, flags.only);
+const rounds = parseInteger(USAGE, 'rounds', flags.rounds ?? (flags.quick ? '1' : '3'), 1);
+
+interface Baseline {
+  readonly commit: string;
+  readonly root: string;
+}
+
+/** Builds a commit, with its own dependencies, in a temporary directory. */
+async function buildBaseline(scope: Scope, ref: string): Promise<Baseline> {
+  const inRepo = execa({ cwd: ROOT });
+  const { stdout: commit } = await inRepo`git rev-parse --short --verify ${ref}^{commit}`.catch(
+    () => exitWithUsage(USAGE, `--against: '${ref}' is not a commit in this repository.`),
+  );
+  console.error(`Building ${commit}...`);
+  const root = scope.tempDir('baseline');
+  await inRepo`git archive ${commit}`.pipe`tar -x -C ${root}`;
+  await execa({ cwd: root })`npm ci --include=dev --ignore-scripts --prefer-offline --no-audit`;
+  await execa({ cwd: root })`npm run build`;
+  return { commit, root };
+}
+
+async function runScenario(
+  parent: Scope,
+  scenario: Scenario,
+  baseline?: Baseline,
+): Promise<string> {
+  const systems = [{ name: baseline ? 'current' : 'rkv', root: ROOT, run: scenario.run }];
+  if (baseline) systems.push({ name: baseline.commit, root: baseline.root, run: scenario.run });
+  else systems.push(...(scenario.references ?? []).map((system) => ({ ...system, root: ROOT })));
+
+  const results = new Results(systems.map(({ name }) => name));
+  for (let round = 1; round <= rounds; round++) {
+    await parent.nested(async (scope) => {
+      const runs = new Map(
+        systems.map(({ name, root, run }) => [name, run({ scope, root, quick: flags.quick })]),
+      );
+      for await (const [system, sample] of interleave(runs)) {
+        results.add(system, sample);
+        console.error(`[${scenario.name} ${round}/${rounds}] ${system}: ${sample.workload}`);
+      }
+    });
+    // Cancel out any advantage of running first.
+    systems.reverse();
+  }
+  return results.toMarkdown();
+}
+
+await runMain(async (scope) => {
+  if (flags.list) {
+    for (const { name, description } of SCENARIOS) console.log(`${name}: ${description}`);
+    return 0;
+  }
+  const baseline =
+    flags.against === undefined ? undefined : await buildBaseline(scope, flags.against);
+  const machine = `${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GiB`;
+  console.log(`Medians of ${rounds} round(s) on ${machine}, Node ${process.versions.node}.`);
+  let completed = 0;
+  for (const scenario of selected) {
+    console.log(`\n## ${scenario.name}: ${scenario.description}\n`);
+    const missing = scenario.requires?.find((program) => !isInstalled(program));
+    if (missing !== undefined) {
+      console.log(`Skipped: install ${missing} to run this scenario.`);
+      continue;
+    }
+    console.log(await runScenario(scope, scenario, baseline));
+    completed += 1;
+  }
+  return completed > 0 ? 0 : 1;
+});

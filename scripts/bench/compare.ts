@@ -1,0 +1,67 @@
+/** Interleaves the systems under comparison and summarizes their samples. */
+import { markdownTable } from '../lib/markdown.js';
+import type { Sample } from './scenario.js';
+
+/** Advances the iterators round-robin, one at a time, until all are exhausted. */
+export async function* interleave<T>(
+  iterators: ReadonlyMap<string, AsyncIterator<T>>,
+): AsyncGenerator<[name: string, value: T]> {
+  const active = new Map(iterators);
+  while (active.size > 0) {
+    for (const [name, iterator] of active) {
+      const next = await iterator.next();
+      if (next.done) active.delete(name);
+      else yield [name, next.value];
+    }
+  }
+}
+
+/** Returns NaN for an empty list. */
+export function median(values: readonly number[]): number {
+  if (values.length === 0) return Number.NaN;
+  const sorted = values.toSorted((a, b) => a - b);
+  const middle = (sorted.length - 1) / 2;
+  return (sorted[Math.floor(middle)]! + sorted[Math.ceil(middle)]!) / 2;
+}
+
+function formatNumber(value: number): string {
+  if (!Number.isFinite(value)) return '-';
+  return value.toLocaleString('en-US', { maximumFractionDigits: value < 100 ? 2 : 0 });
+}
+
+/** Collects samples, and reports their medians and the ratio of the first system to each other. */
+export class Results {
+  readonly #systems: readonly string[];
+  readonly #rows = new Map<string, { workload: string; metric: string; bySystem: number[][] }>();
+
+  constructor(systems: readonly string[]) {
+    this.#systems = systems;
+  }
+
+  add(system: string, { workload, metrics }: Sample): void {
+    for (const [metric, value] of Object.entries(metrics)) {
+      const key = `${workload}\n${metric}`;
+      const row = this.#rows.get(key) ?? {
+        workload,
+        metric,
+        bySystem: this.#systems.map((): number[] => []),
+      };
+      row.bySystem[this.#systems.indexOf(system)]!.push(value);
+      this.#rows.set(key, row);
+    }
+  }
+
+  toMarkdown(): string {
+    const [first, ...others] = this.#systems;
+    const rows = [...this.#rows.values()].map(({ workload, metric, bySystem }) => {
+      // A median would hide errors that occur in only one round.
+      const summaries = bySystem.map((values) =>
+        metric === 'errors' ? Math.max(...values) : median(values),
+      );
+      const ratios = summaries.slice(1).map((other) => summaries[0]! / other);
+      return [workload, metric, ...[...summaries, ...ratios].map(formatNumber)];
+    });
+    const ratioTitles = others.map((other) => `${first} / ${other}`);
+    return markdownTable(['Workload', 'Metric', ...this.#systems, ...ratioTitles], rows);
+  }
+}

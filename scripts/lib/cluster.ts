@@ -1,0 +1,141 @@
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import { execa } from 'execa';
+import type * as Rkv from '../../src/index.js';
+import type { ClusterView } from '../../src/launcher/view.js';
+import type { BenchReport } from '../../src/tools/bench/run.js';
+import { ROOT } from './paths.js';
+import { cpuTimeMs, waitFor } from './process.js';
+import type { Scope } from './scope.js';
+
+const CLUSTER_NAME = 'script';
+const COMMAND_TIMEOUT_MS = 600_000;
+const IDLE_CPU_MS_PER_SECOND = 200;
+
+/** Node environment that effectively disables the rate limits on replica moves. */
+export const UNTHROTTLED = {
+  RKV_JOB_BYTES_PER_SECOND: String(2 ** 30),
+  RKV_SNAPSHOT_BYTES_PER_SECOND: String(2 ** 30),
+};
+
+export interface ClusterOptions {
+  /** The built source tree to run. Defaults to this repository. */
+  readonly root?: string;
+  readonly nodes?: number;
+  /** Extra arguments for `rkv cluster up`. */
+  readonly args?: readonly string[];
+  readonly env?: NodeJS.ProcessEnv;
+}
+
+/**
+ * A supervised local cluster in a temporary RKV_HOME. It is driven only through the CLI and the
+ * public client of its own build, so it also works for other commits.
+ */
+export class TempCluster {
+  readonly home: string;
+  readonly #scope: Scope;
+  readonly #root: string;
+  readonly #env: NodeJS.ProcessEnv;
+
+  private constructor(scope: Scope, { root = ROOT, env }: ClusterOptions) {
+    this.home = scope.tempDir('cluster');
+    this.#scope = scope;
+    this.#root = root;
+    this.#env = {
+      ...env,
+      RKV_HOME: this.home,
+      RKV_CLUSTER: CLUSTER_NAME,
+      RKV_ENDPOINTS: undefined,
+      NO_COLOR: '1',
+    };
+  }
+
+  /** Starts a cluster that runs until `scope` closes. */
+  static async start(scope: Scope, options: ClusterOptions): Promise<TempCluster> {
+    const { nodes = 3, args = [] } = options;
+    const cluster = new TempCluster(scope, options);
+    scope.defer(() => cluster.manage('down'));
+    await cluster.manage('up', '-d', '-n', String(nodes), ...args);
+    return cluster;
+  }
+
+  /** Runs the CLI and returns its standard output. Rejects on a non-zero exit code. */
+  async rkv(...args: string[]): Promise<string> {
+    const { stdout } = await execa(process.execPath, [join(this.#root, 'bin/run.js'), ...args], {
+      cwd: this.#root,
+      env: this.#env,
+      stdin: 'ignore',
+      timeout: COMMAND_TIMEOUT_MS,
+    });
+    return stdout;
+  }
+
+  /** Runs a subcommand of `rkv cluster` on this cluster. */
+  manage(...args: string[]): Promise<string> {
+    return this.rkv('cluster', ...args, '--name', CLUSTER_NAME);
+  }
+
+  /** Runs `rkv bench` with the space-separated `flags`, followed by `args`. */
+  async bench(flags: string, ...args: string[]): Promise<BenchReport> {
+    return JSON.parse(await this.rkv('bench', ...flags.split(' '), ...args, '--json'));
+  }
+
+  async status(): Promise<Rkv.ClusterStatus> {
+    return JSON.parse(await this.rkv('status', '--json'));
+  }
+
+  /** Waits until the supervisor reports every node as up, and returns the node processes. */
+  runningNodes() {
+    return waitFor('all nodes to be up', async () => {
+      const { nodes }: ClusterView = JSON.parse(await this.manage('status', '--json'));
+      return (
+        nodes.every(({ state, pid }) => state === 'up' && pid !== null) &&
+        nodes.map(({ id, pid, addresses }) => ({ id, pid: pid!, addresses: addresses! }))
+      );
+    });
+  }
+
+  async pids(): Promise<number[]> {
+    return (await this.runningNodes()).map(({ pid }) => pid);
+  }
+
+  /** Opens a client that is closed with the cluster's scope. */
+  async connect(): Promise<Rkv.Client> {
+    const rkv: typeof Rkv = await import(pathToFileURL(join(this.#root, 'dist/src/index.js')).href);
+    const endpoints = (await this.runningNodes()).map(({ addresses }) => addresses.grpc!);
+    const client = await rkv.connect({ endpoints });
+    this.#scope.defer(() => client.close());
+    return client;
+  }
+
+  /** Load can move leadership, so call this before each measurement. */
+  async waitForBalancedLeaders(): Promise<void> {
+    const isBalanced = async () => {
+      const { cluster, nodes } = await this.status();
+      return cluster.health === 'ok' && nodes.every(({ leaders }) => leaders > 0);
+    };
+    await waitFor('every node to lead a shard', isBalanced, {
+      timeoutMs: 120_000,
+      intervalMs: 500,
+    });
+  }
+
+  /** Waits for flushes and compactions, which would distort the next measurement. */
+  async waitUntilIdle(): Promise<void> {
+    const pids = await this.pids();
+    const isIdle = async () => {
+      const before = cpuTimeMs(pids);
+      await sleep(1_000);
+      return cpuTimeMs(pids) - before <= IDLE_CPU_MS_PER_SECOND;
+    };
+    await waitFor('the nodes to become idle', isIdle, { timeoutMs: 120_000 });
+  }
+
+  /** Writes `keys` keys, using the preload phase of a read benchmark. */
+  async preload(keys: number, valueBytes = 256): Promise<void> {
+    await this.bench(
+      `--any --keys ${keys} --value-bytes ${valueBytes} --reads 1 --warmup 0s --duration 1s --timeout 30s --keep`,
+    );
+  }
+}
