@@ -1,4 +1,4 @@
-/** What bad input gets: one clear sentence, the exit code of the contract, nothing half-done. */
+/** Invalid input gets a one-line error and the documented exit code, and changes nothing. */
 import { writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -10,7 +10,7 @@ import { endpointsOf } from './writers.js';
 
 const sandbox = useSandbox('all');
 
-/** Exit code, silence on stdout, and one sentence that holds these words. */
+/** Expects the exit code, empty stdout and one matching line on stderr. */
 function expectRefusal(ran: Ran, code: number, words: string | RegExp): void {
   expect([ran.code, ran.stdout], ran.stderr).toEqual([code, '']);
   expect(ran.stderr.trimEnd().split('\n')).toHaveLength(1);
@@ -25,13 +25,13 @@ const listening = (port: number): Promise<Server> =>
 const SOME_PORTS = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
 
 describe('without a cluster', () => {
-  it('an unknown command or flag: exit 2 with the nearest name', async () => {
+  it('exits 2 with a suggestion for an unknown command or flag', async () => {
     expectRefusal(await sandbox.rkv(['gett', 'k']), 2, /'?get'?/);
     expectRefusal(await sandbox.rkv(['cluster', 'upp']), 2, /cluster up/);
     expectRefusal(await sandbox.rkv(['get', 'k', '--timeoutt', '1s']), 2, /--timeout\b/);
   });
 
-  it('nobody there: exit 3; the error is an object when asked for', async () => {
+  it('exits 3 when unreachable, with a JSON error on request', async () => {
     expectRefusal(await sandbox.rkv(['get', 'k', '--cluster', 'none']), 3, /no local cluster/);
     const nobody = ['get', 'k', '--endpoints', '127.0.0.1:1', '--timeout', '1s'];
     expectRefusal(await sandbox.rkv(nobody), 3, /cannot reach any node at 127\.0\.0\.1:1/);
@@ -49,7 +49,7 @@ describe('without a cluster', () => {
     expect(Object.keys(error)).toEqual(expect.arrayContaining(['message', 'hint']));
   });
 
-  it('malformed files: exit 2 with the line, and no cluster', async () => {
+  it('exits 2 with the line number for a malformed file', async () => {
     const file = sandbox.path('cluster.yaml');
     const up = (name: string) => sandbox.rkv(['cluster', 'up', '-d', '-f', file, '--name', name]);
     await writeFile(file, 'nodes: 3\nshards: [4\n');
@@ -65,7 +65,7 @@ describe('without a cluster', () => {
     expectRefusal(await sandbox.rkv(['serve', '--config', server, ...data]), 2, /server\.yaml:2/);
   });
 
-  it('a port that is taken: exit 7 names it and the node', async () => {
+  it('exits 7 and names the node when a port is in use', async () => {
     const base = await ownBase();
     const port = portsForNode(base, 1).grpc;
     const taken = await listening(port);
@@ -82,7 +82,7 @@ describe('without a cluster', () => {
     }
   });
 
-  it('other than loopback is listened on only when that is meant', async () => {
+  it('requires --insecure-listen for non-loopback addresses', async () => {
     const dir = sandbox.path('open');
     const args = ['serve', '--data-dir', dir, ...SOME_PORTS.slice(2), '--listen-grpc', '0.0.0.0:0'];
     const ran = await sandbox.rkv(args);
@@ -91,7 +91,7 @@ describe('without a cluster', () => {
   });
 });
 
-describe('beside a running cluster', () => {
+describe('with a running cluster', () => {
   let cluster: LocalCluster;
   const rkv = (args: readonly string[], input?: Uint8Array): Promise<Ran> =>
     sandbox.rkv([...args, '--cluster', cluster.name], input === undefined ? {} : { input });
@@ -99,7 +99,7 @@ describe('beside a running cluster', () => {
     cluster = await sandbox.up();
   });
 
-  it('a data directory of another node or cluster: exit 7', async () => {
+  it('exits 7 for the data directory of another node or cluster', async () => {
     const dir = sandbox.path('born');
     const serve = ['serve', '--data-dir', dir, ...SOME_PORTS];
     const child = sandbox.start([...serve, '--node-id', '3', '--cluster-id', 'one']);
@@ -115,7 +115,7 @@ describe('beside a running cluster', () => {
     expect(foreign.stderr).toContain('belongs to cluster one, not to two');
   });
 
-  it('a key or value over the limit: exit 2, nothing written', async () => {
+  it('exits 2 for an oversized key or value', async () => {
     const key = 'k'.repeat(MAX_KEY_BYTES);
     expect((await rkv(['set', key, 'v'])).stdout).toBe('OK\n');
     expect((await rkv(['get', key])).stdout).toBe('v\n');
@@ -125,7 +125,7 @@ describe('beside a running cluster', () => {
     expect((await rkv(['get', 'over'])).code).toBe(1);
   });
 
-  it('a value of the very limit goes through a node that does not lead, and to all', async () => {
+  it('forwards and replicates a value of the maximum size', async () => {
     const value = Buffer.alloc(MAX_VALUE_BYTES);
     for (let i = 0; i < value.length; i += 4) value.writeUInt32LE((i * 2654435761) % 2 ** 32, i);
     const watcher = await connect({ endpoints: endpointsOf(cluster), timeoutMs: 20_000 });
@@ -149,19 +149,19 @@ describe('beside a running cluster', () => {
     }
   });
 
-  it('an empty key: exit 2, unless it is meant', async () => {
+  it('requires --allow-empty-key for an empty key', async () => {
     expectRefusal(await rkv(['set', '', 'v']), 2, /--allow-empty-key/);
     expect((await rkv(['set', '', 'empty', '--allow-empty-key'])).stdout).toBe('OK\n');
     expect((await rkv(['get', '', '--allow-empty-key'])).stdout).toBe('empty\n');
   });
 
-  it('keys that programs stumble over are keys like any other', async () => {
+  it('handles binary keys and keys named like Object properties', async () => {
     expect((await rkv(['get', 'constructor'])).code).toBe(1);
     for (const key of ['__proto__', 'a\r\nb']) {
       expect((await rkv(['set', key, `of ${key.length}`])).stdout).toBe('OK\n');
       expect((await rkv(['get', key])).stdout).toBe(`of ${key.length}\n`);
     }
-    // Two keys that differ in bytes that are no UTF-8 only.
+    // These keys differ only in bytes that are invalid UTF-8.
     const pairs = ['00ff80', '00ff81', '00'].flatMap((hex) => [hex, `${hex}ff00`]);
     expect((await rkv(['mset', ...pairs, '--hex'])).code).toBe(0);
     for (const hex of ['00ff80', '00ff81', '00']) {
@@ -173,7 +173,7 @@ describe('beside a running cluster', () => {
     }
   });
 
-  it('two nodes: factor 1 is said in one sentence', async () => {
+  it('warns that two nodes get replication factor 1', async () => {
     const name = sandbox.newName();
     const up = await sandbox.rkv(['cluster', 'up', '-n', '2', '-d', '--name', name]);
     expect(up.code).toBe(0);

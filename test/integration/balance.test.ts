@@ -1,4 +1,4 @@
-/** A cluster that spreads its work by itself, on real processes, by its command line. */
+/** Automatic balancing on real processes. */
 import { writeFile } from 'node:fs/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -20,7 +20,7 @@ const balance = async (...args: string[]): Promise<BalanceStatus> =>
   ).balance;
 
 describe('the balancer', () => {
-  it('gives a node that joins its part under load, and no client sees an error', async () => {
+  it('moves replicas to a new node under load without client errors', async () => {
     sandbox.env.RKV_BALANCE_MS = '1000';
     cluster = await sandbox.up(['-n', '3', '--shards', '8']);
     client = await clientOf(cluster);
@@ -41,7 +41,7 @@ describe('the balancer', () => {
     expect(await lost(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('splits what outgrows its size, merges it when it is small again, and leaves the rest', async () => {
+  it('splits large shards and merges them back, keeping manual splits', async () => {
     sandbox.env.RKV_BALANCE_MS = '500';
     const file = sandbox.path('merging.yaml');
     await writeFile(file, 'shards: 1\noptions:\n  splitBytes: 200KiB\n  mergeAfterMs: 2000\n');
@@ -61,7 +61,7 @@ describe('the balancer', () => {
     expect(await balance('--dry-run')).toMatchObject({ steps: [] });
   });
 
-  it('does nothing by itself while it is paused, shows its plan, and works when asked', async () => {
+  it('only plans while paused, and runs on demand', async () => {
     cluster = await sandbox.up(['-n', '4', '--shards', '4']);
     client = await clientOf(cluster);
     expect(await balance('pause')).toMatchObject({ paused: true });

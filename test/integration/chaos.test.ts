@@ -1,7 +1,4 @@
-/**
- * `rkv chaos` against real nodes: proof under all kinds of faults, refusals, and nothing left
- * behind.
- */
+/** `rkv chaos` and fault injection against real nodes. */
 import { readFile } from 'node:fs/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
@@ -12,10 +9,10 @@ import { isAlive, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { clientOf, settled, startWriters } from './writers.js';
 
 const sandbox = useSandbox('all');
-/** Three nodes, proxied; each test finds them whole. */
+/** Three proxied nodes, shared by the tests. */
 let cluster: LocalCluster;
 beforeAll(async () => {
-  // Digests of all replicas are compared at the end; by default they come every ten seconds.
+  // Speed up the final replica digest comparison.
   sandbox.env.RKV_DIGEST_EVERY_MS = '2s';
   cluster = await sandbox.up(['-n', '3', '--proxied']);
 });
@@ -36,20 +33,20 @@ const isPaused = async (pid: number): Promise<boolean> => {
   return line.slice(line.lastIndexOf(')') + 2).startsWith('T');
 };
 
-/** The operations that no order explains: the history itself goes with the test. */
+/** Puts a violation in the failure message, since the history file is deleted after the test. */
 const unexplained = async (history: string, code: number | null): Promise<string> =>
   code === 8 ? (await sandbox.rkv(['verify', history])).stdout : '';
 
 const everyKey = async () => (await cluster.rkv('scan')).stdout;
 
-/** No node is stopped, slow or wrong, and every replica keeps up. */
+/** Checks that no fault is active and that all replicas are caught up. */
 async function mustBeWhole(cluster: LocalCluster): Promise<void> {
   const { nodes } = await sandbox.cluster(cluster.name);
   for (const { pid, state } of nodes) {
     expect(state).toBe('up');
     expect(await isPaused(pid ?? 0)).toBe(false);
   }
-  const status = await waitFor('all replicas to keep up', async () => {
+  const status = await waitFor('all replicas to catch up', async () => {
     const now = await statusOf(cluster);
     return settled(now) && now;
   });
@@ -59,7 +56,7 @@ async function mustBeWhole(cluster: LocalCluster): Promise<void> {
 }
 
 describe('a proxied cluster', () => {
-  it('grows, and what goes between the new node and the others fails like the rest', async () => {
+  it('proxies the links of nodes that are added later', async () => {
     const cluster = await sandbox.up(['-n', '1', '--proxied']);
     for (const nodes of [2, 3]) {
       const added = await cluster.rkv('node', 'add');
@@ -82,7 +79,7 @@ describe('a proxied cluster', () => {
     await mustBeWhole(cluster);
   });
 
-  it('stands ten seconds of all faults while shards change, linearizable, and is whole afterwards', async () => {
+  it('stays linearizable under all faults with resharding', async () => {
     const keys = await everyKey();
     const history = sandbox.path('history.jsonl');
     const words = [
@@ -116,7 +113,7 @@ describe('a proxied cluster', () => {
     expect(await everyKey()).toBe(keys);
   });
 
-  it('stands them through the Redis door too', async () => {
+  it('stays linearizable through the Redis protocol', async () => {
     const keys = await everyKey();
     const history = sandbox.path('history.jsonl');
     const words = ['chaos', '--name', cluster.name, '--via', 'redis', '--duration', '10s'];
@@ -166,14 +163,14 @@ describe('a proxied cluster', () => {
   });
 });
 
-describe('a leader in trouble', () => {
-  /** Three election timeouts and five seconds (FAULTS, scenario 10), of two seconds at most. */
+describe('an impaired leader', () => {
+  /** Three maximum election timeouts, plus slack. */
   const TAKE_OVER_MS = 3 * 2_000 + 5_000;
 
   it.each<[string, (node: number) => Fault]>([
     ['whose disk hangs', (node) => ({ kind: 'slow-disk', node, delayMs: null, forMs: 20_000 })],
     [
-      'that can send and hears nothing',
+      'that can send but not receive',
       (node) => ({
         kind: 'partition',
         links: [1, 2, 3].filter((id) => id !== node).map((from) => ({ from, to: node })),
@@ -194,7 +191,7 @@ describe('a leader in trouble', () => {
       const observer = await connect({ endpoints: [other] });
       try {
         const options = { timeoutMs: TAKE_OVER_MS };
-        // Written from the first moment on: a disk that nobody writes to hangs unnoticed.
+        // Write from the start: a stalled disk is only detected by writing to it.
         await Promise.all([
           ...keys.map((key) => observer.set(key, 'v', options)),
           waitFor('every shard to be led by somebody else', async () => {
@@ -219,10 +216,10 @@ describe('a leader in trouble', () => {
 });
 
 describe('a link that is cut between a leader and a follower', () => {
-  it('stops nobody: the leader stays, and callers of the follower reach it', async () => {
+  it('keeps the leader, and relays requests from the follower', async () => {
     const client = await clientOf(cluster);
     try {
-      // The balancer may be moving one at this moment.
+      // The balancer may be transferring a leader.
       const before = await waitFor('every shard to be led', async () => {
         const status = await client.admin.status();
         return status.shards.every(({ leader }) => leader !== null) && status;
@@ -248,7 +245,7 @@ describe('a link that is cut between a leader and a follower', () => {
           const key = mine[at % mine.length] ?? '';
           const wrote = caller.set(key, `${at}`, { timeoutMs: 1_000 });
           const read = wrote.then(() => caller.get(key, { timeoutMs: 1_000 }));
-          // the first two seconds are for noticing
+          // Allow two seconds for failure detection.
           const late = performance.now() - begins > 2_000;
           const failed = await read.then(
             () => false,
@@ -272,8 +269,8 @@ describe('a link that is cut between a leader and a follower', () => {
   });
 });
 
-describe('a disk', () => {
-  it('shows the faults a node has, ends each in time, and a failing disk ends the node', async () => {
+describe('disk and clock faults', () => {
+  it('appear in status and expire, and a disk error stops the node', async () => {
     const inject = (fault: Fault) => injectFault({ home: sandbox.home, name: cluster.name }, fault);
     const client = await clientOf(cluster);
     try {
@@ -312,7 +309,7 @@ describe('a disk', () => {
 });
 
 describe('a cluster that is not proxied', () => {
-  it('is not given faults it cannot have, takes the others, and bad words are exit 2', async () => {
+  it('accepts only process faults, and exits 2 for invalid flags', async () => {
     const cluster = await sandbox.up(['-n', '1']);
     const chaos = (...words: string[]) =>
       sandbox.rkv(['chaos', '--name', cluster.name, '--duration', '2s', ...words]);
@@ -344,9 +341,9 @@ describe('a cluster that is not proxied', () => {
     expect(up2.stderr).toContain(`then up --proxied --name ${cluster.name}`);
   });
 
-  it('that does not run at all: exit 3', async () => {
-    const ran = await sandbox.rkv(['chaos', '--name', 'nobody']);
+  it('exits 3 if it is not running', async () => {
+    const ran = await sandbox.rkv(['chaos', '--name', 'missing']);
     expect(ran).toMatchObject({ code: 3, stdout: '' });
-    expect(ran.stderr).toContain("no local cluster 'nobody' is running");
+    expect(ran.stderr).toContain("no local cluster 'missing' is running");
   });
 });

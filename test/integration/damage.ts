@@ -1,4 +1,4 @@
-/** What disks and people do to a stopped node's files, and a node stopped and started for it. */
+/** Helpers for corrupting the files of a stopped node. */
 import { cp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
@@ -18,7 +18,7 @@ export interface WalFile {
   readonly frames: readonly FoundFrame[];
 }
 
-/** The segments of a data directory with their good frames, oldest first. */
+/** Returns the WAL segments and their valid frames, oldest first. */
 export async function walOf(dataDir: string): Promise<WalFile[]> {
   const wal = join(dataDir, 'wal');
   const names = (await readdir(wal)).filter((name) => name.endsWith('.wal')).sort();
@@ -43,7 +43,7 @@ const FRAME_HEADER_BYTES = 24;
 export const endOf = (frame: FoundFrame): number =>
   frame.offset + FRAME_HEADER_BYTES + frame.payload.length;
 
-/** A frame that good ones follow, from the middle of the longest segment. */
+/** Returns a frame from the middle of the longest segment. */
 export async function innerFrame(dataDir: string): Promise<{ path: string; frame: FoundFrame }> {
   const files = await walOf(dataDir);
   const [longest] = [...files].sort((a, b) => b.frames.length - a.frames.length);
@@ -54,7 +54,7 @@ export async function innerFrame(dataDir: string): Promise<{ path: string; frame
   return { path: longest.path, frame };
 }
 
-/** The last good frame of the log; every later segment is empty. */
+/** Returns the last valid frame of the WAL. */
 export async function lastFrame(dataDir: string): Promise<{ file: WalFile; frame: FoundFrame }> {
   for (const file of (await walOf(dataDir)).reverse()) {
     const frame = file.frames.at(-1);
@@ -63,7 +63,7 @@ export async function lastFrame(dataDir: string): Promise<{ file: WalFile; frame
   return expect.fail(`${dataDir} has no frame`);
 }
 
-/** Changes a file; what comes back puts it back as it was. */
+/** Modifies a file and returns a function that restores it. */
 export async function damage(
   path: string,
   change: (bytes: Buffer) => Uint8Array,
@@ -80,7 +80,7 @@ export const flipBit =
     return bytes;
   };
 
-/** Files of the store that hold these bytes, each with the place. */
+/** Finds the LevelDB files that contain the bytes, and the offset in each. */
 export async function storeFilesWith(
   dataDir: string,
   wanted: Buffer,
@@ -99,9 +99,9 @@ export async function storeFilesWith(
 const SPACE_BYTES = 4;
 const CRC_BYTES = 4;
 
-/** Changes one byte of a value in the store, and its checksum with it: nothing looks wrong. */
+/** Changes one byte of a stored value and recomputes its checksum. */
 export async function editRow(dataDir: string, key: string, value: Buffer): Promise<void> {
-  // As a node has it: the files that LevelDB makes here may stay for long.
+  // Use the node's umask, since files that LevelDB creates here outlive this call.
   const before = process.umask(0o077);
   const store = await openLevelStore(join(dataDir, 'db'));
   try {
@@ -132,7 +132,7 @@ export async function editRow(dataDir: string, key: string, value: Buffer): Prom
   }
 }
 
-/** Puts `other` in the place of `dir`; what comes back undoes it. */
+/** Replaces `dir` with a copy of `other` and returns a function that undoes it. */
 export async function exchange(dir: string, other: string): Promise<() => Promise<void>> {
   const aside = `${dir}.aside`;
   await rename(dir, aside);
@@ -143,7 +143,7 @@ export async function exchange(dir: string, other: string): Promise<() => Promis
   };
 }
 
-/** One node of a cluster, as those meet it who damage its files. */
+/** Stops and starts the node whose files a test corrupts. */
 export class Victim {
   readonly id: number;
   readonly dir: string;
@@ -166,19 +166,19 @@ export class Victim {
     return this.#sandbox.rkv(['cluster', ...args, '--name', this.#name]);
   }
 
-  /** Kills it; it stays down. */
+  /** Kills the node without an automatic restart. */
   async kill(): Promise<void> {
     const ran = await this.#command('kill', `${this.id}`);
     if (ran.code !== 0) expect.fail(ran.stderr);
   }
 
-  /** Starts it; returns when every shard serves. */
+  /** Starts the node and waits until every shard is serving. */
   async start(): Promise<void> {
     const ran = await this.#command('restart', `${this.id}`);
     if (ran.code !== 0) expect.fail(`node ${this.id}: ${ran.stderr}${ran.stdout}`);
   }
 
-  /** Starts it and waits for its end with this exit code; gives what it wrote to its log. */
+  /** Starts the node, waits for it to exit with `code`, and returns its new log output. */
   async refuses(code: number): Promise<string> {
     const before = (await this.logs()).length;
     const earlier = (await this.#status()).lastExit?.at;

@@ -1,6 +1,6 @@
 /**
- * A library built on rkv emits declarations of its own. What the compiler infers there must have a
- * name that `rkv` or `rkv/raft` exports, or it refuses (TS2742, TS2883).
+ * A dependent library can emit declarations only if every inferred type is exported from `rkv` or
+ * `rkv/raft` (TS2742, TS2883).
  */
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -77,7 +77,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(library, { recursive: true }));
 
-/** What the compiler has to say. */
+/** Returns the compiler's diagnostics. */
 function declare(file: string): Promise<string> {
   const args = [COMPILER, ...`${OPTIONS} ${TARGET} ${file}`.split(' ')];
   return new Promise((resolve) => {
@@ -90,7 +90,7 @@ function declare(file: string): Promise<string> {
 it.each([
   ['rkv', ON_RKV],
   ['rkv/raft', ON_RAFT],
-])('whatever %s gives has a name there', async (name, source) => {
+])('%s exports every type in its public signatures', async (name, source) => {
   await writeFile(join(library, 'index.ts'), source);
   expect(await declare('index.ts')).toBe('');
   const declared = await readFile(join(library, 'index.d.ts'), 'utf8');

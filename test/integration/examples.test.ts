@@ -1,4 +1,4 @@
-/** examples/ as their first lines say they are run. */
+/** Runs the examples as their headers describe. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
@@ -25,7 +25,7 @@ function run(...words: readonly string[]): Promise<{ code: unknown; output: stri
   });
 }
 
-it('visits.ts counts, and lists what it has counted', async () => {
+it('visits.ts counts and lists visits', async () => {
   expect(await run(...TSX, 'examples/visits.ts')).toMatchObject({ code: 0 });
   const { code, output } = await run(...TSX, 'examples/visits.ts');
   expect(code, output).toBe(0);
@@ -39,7 +39,7 @@ it('embedded.test.ts passes', async () => {
   expect(output).toMatch(/pass 1/);
 });
 
-it('raft.ts ends with three replicas that agree, one of them by a snapshot', async () => {
+it('raft.ts converges, with one replica restored from a snapshot', async () => {
   const { code, output } = await run(...TSX, 'examples/raft.ts');
   expect(code, output).toBe(0);
   expect(output).toMatch(/replica \d is sent a snapshot/);
@@ -47,7 +47,7 @@ it('raft.ts ends with three replicas that agree, one of them by a snapshot', asy
   expect(output.split('\n').slice(-4)).toEqual([`1: ${words}`, `2: ${words}`, `3: ${words}`, '']);
 });
 
-it('once.sh runs a command unless another holds the lock, and gives it back', async () => {
+it('once.sh runs a command under a lock and releases it', async () => {
   const once = ['sh', 'examples/once.sh', 'job', '1m'];
   const inner = await run(...once, ...once, 'echo', 'twice');
   expect(inner).toEqual({ code: 0, output: 'another machine runs it\n' });

@@ -1,4 +1,4 @@
-/** Nodes that die and come back: nothing acknowledged is lost, and nobody has to lend a hand. */
+/** Nodes crash and recover automatically without losing acknowledged writes. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
@@ -26,7 +26,7 @@ describe('three nodes', () => {
     await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
   });
 
-  it('a leader is killed under load: writes go on, it rejoins, nothing is lost', async () => {
+  it('keeps serving and loses nothing when a leader is killed under load', async () => {
     const writers = startWriters(client, 8);
     await waitFor('some writes', () => writers.acknowledged.size > 200);
     const before = await client.admin.status();
@@ -45,7 +45,7 @@ describe('three nodes', () => {
     expect(after.nodes.find((node) => node.id === leader)?.restarts).toBe(1);
   });
 
-  it('all nodes are killed at once: every acknowledged write is there afterwards', async () => {
+  it('loses nothing when all nodes are killed at once', async () => {
     const writers = startWriters(client, 16, { prefix: 'all' });
     await waitFor('some writes', () => writers.acknowledged.size > 500);
     for (const node of cluster.nodes) kill(node.pid ?? 0);
@@ -55,7 +55,7 @@ describe('three nodes', () => {
     expect(await lost(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('a killed node stays down until it is restarted, and comes back up to date', async () => {
+  it('catches up a killed node after a manual restart', async () => {
     const name = ['--name', cluster.name];
     expect((await sandbox.rkv(['cluster', 'kill', '2', ...name])).code).toBe(0);
     for (let i = 0; i < 50; i++) await client.set(`k${i}`, `v${i}`);
@@ -68,10 +68,10 @@ describe('three nodes', () => {
     expect(value?.toString()).toBe('v7');
   });
 
-  it('a node that was away while the log was compacted gets a snapshot', async () => {
+  it('sends a snapshot to a node that missed log compaction', async () => {
     const name = ['--name', cluster.name];
     await sandbox.rkv(['cluster', 'kill', '3', ...name]);
-    // More than what a group keeps in its log for slow followers: 16 MiB a group.
+    // Exceed the 16 MiB that each group retains for slow followers.
     const value = Buffer.alloc(256 * 1024, 7);
     let next = 0;
     const write = async (): Promise<void> => {
@@ -86,7 +86,7 @@ describe('three nodes', () => {
     expect(logs.stdout).toContain('snapshot installed');
   });
 
-  it('the last of three nodes answers stale reads inside their bound, and nothing else', async () => {
+  it('serves only bounded stale reads without a quorum', async () => {
     const [first, second, last] = cluster.nodes;
     const rkv = (...args: string[]) =>
       sandbox.rkv([...args, '--endpoints', last?.addresses.grpc ?? '', '--timeout', '1s']);
@@ -103,7 +103,7 @@ describe('three nodes', () => {
 });
 
 describe('five nodes', () => {
-  it('two are killed and the others serve on', async () => {
+  it('keeps serving shards with a quorum after two nodes are killed', async () => {
     const cluster = await sandbox.up(['-n', '5']);
     const name = ['--name', cluster.name];
     const client = await clientOf(cluster);
@@ -112,7 +112,7 @@ describe('five nodes', () => {
       await sandbox.rkv(['cluster', 'kill', '1', ...name]);
       await client.set('between', 'kills');
       await sandbox.rkv(['cluster', 'kill', '4', ...name]);
-      // Shards with replicas on both of them have lost their majority: the meta group has not.
+      // Shards with replicas on both nodes have lost quorum; the metadata group has not.
       const answers = await Promise.allSettled(
         Array.from({ length: 40 }, (_, i) => client.get(`k${i}`, { timeoutMs: 4_000 })),
       );

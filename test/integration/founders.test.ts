@@ -1,4 +1,4 @@
-/** Three nodes started by hand, and started again on what is not theirs any more. */
+/** Manually bootstrapped nodes that restart with wiped or restored data directories. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { cp, readFile, rm } from 'node:fs/promises';
@@ -15,7 +15,6 @@ beforeEach(async () => {
 
 const dirOf = (id: number): string => sandbox.path(`n${id}`);
 
-/** The same command each time. */
 function serve(id: number): ChildProcess {
   const own = ['--node-id', `${id}`, '--data-dir', dirOf(id)];
   const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', peers[id - 1] ?? ''];
@@ -40,7 +39,7 @@ async function started(id: number): Promise<Node> {
   return { id, child, endpoint };
 }
 
-/** Ends the nodes themselves: what was started may only be their launcher. */
+/** Signals the PID in the lock file, since the child may be only the respawn wrapper. */
 async function end(signal: NodeJS.Signals, ...nodes: readonly Node[]): Promise<void> {
   const ends = nodes.map(async ({ id, child }) => {
     const { pid } = JSON.parse(await readFile(join(dirOf(id), 'LOCK'), 'utf8'));
@@ -52,24 +51,24 @@ async function end(signal: NodeJS.Signals, ...nodes: readonly Node[]): Promise<v
   await Promise.all(ends);
 }
 
-/** Starts nodes that are to end by themselves; what each exits with, and its last words. */
-function refused(...ids: readonly number[]): Promise<{ code: number; words: string }[]> {
+/** Starts nodes that are expected to fail, and returns their exit codes and stderr. */
+function refused(...ids: readonly number[]): Promise<{ code: number; stderr: string }[]> {
   return Promise.all(
     ids.map(async (id) => {
       const child = serve(id);
       const said: string[] = [];
       child.stderr?.on('data', (bytes: Buffer) => said.push(bytes.toString()));
       const [code] = await once(child, 'close');
-      return { code, words: said.join('') };
+      return { code, stderr: said.join('') };
     }),
   );
 }
 
-/** Starts one that waits for others, and kills it when it has said so. */
+/** Starts a node and kills it once it is waiting for the other bootstrap nodes. */
 async function waits(id: number): Promise<void> {
   const child = serve(id);
   for await (const bytes of child.stderr ?? []) {
-    if (String(bytes).includes('when these others are there')) break;
+    if (String(bytes).includes('waiting for the other bootstrap nodes')) break;
   }
   await end('SIGKILL', { id, child, endpoint: '' });
 }
@@ -80,27 +79,27 @@ async function write(key: string, { endpoint }: Node): Promise<void> {
   expect(set.stdout, set.stderr).toBe('OK\n');
 }
 
-describe('founders whose directories were deleted', () => {
-  it('do not found the cluster anew, though they are a majority: exit 7', async () => {
+describe('bootstrap nodes with wiped directories', () => {
+  it('exit 7 instead of bootstrapping again, even as a majority', async () => {
     const late = started(2);
     await waits(1);
     await rm(dirOf(1), { recursive: true });
-    // Nobody has promised anything yet: it begins again with another disk.
+    // No node has voted yet, so node 1 may restart with a new disk.
     const [first, second, third] = await Promise.all([started(1), late, started(3)]);
     await write('k', first);
     await end('SIGKILL', first, second);
     for (const id of [1, 2]) await rm(dirOf(id), { recursive: true });
-    for (const { code, words } of await refused(1, 2)) {
+    for (const { code, stderr } of await refused(1, 2)) {
       expect(code).toBe(7);
-      expect(words).toContain('know this node with another disk');
-      expect(words).toContain('rkv node replace');
+      expect(stderr).toContain('registered with a different disk');
+      expect(stderr).toContain('rkv node replace');
     }
     expect(third.child.exitCode).toBeNull();
   });
 });
 
 describe('an old copy of a data directory', () => {
-  it('is refused each time it is started, also when it first meets nobody: exit 7', async () => {
+  it('is rejected with exit 7 on every start, even after starting in isolation', async () => {
     const all = await Promise.all([started(1), started(2), started(3)]);
     const [first, second, third] = all;
     await end('SIGTERM', second);
@@ -113,9 +112,9 @@ describe('an old copy of a data directory', () => {
     for (let alone = 0; alone < 2; alone++) await end('SIGKILL', await started(2));
     await Promise.all([started(1), started(3)]);
     for (let times = 0; times < 2; times++) {
-      const [{ code, words } = { code: null, words: '' }] = await refused(2);
+      const [{ code, stderr } = { code: null, stderr: '' }] = await refused(2);
       expect(code).toBe(7);
-      expect(words).toContain('this data directory is an old copy');
+      expect(stderr).toContain('this data directory is an old copy');
     }
   });
 });

@@ -1,7 +1,6 @@
 /**
- * A disk that runs full is no failure (DESIGN section 5): growth is refused, all else goes on, and
- * room that comes back is used unaided. Needs a file system of its own: root, and a kernel that
- * lets it mount one; it is skipped with that reason elsewhere.
+ * On a full disk, a node rejects growth, keeps serving, and recovers when space is freed. These
+ * tests need permission to mount a tmpfs.
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -35,7 +34,7 @@ afterEach(async () => {
   if (refused === null) await run('umount', ['-l', disk]);
 });
 
-/** Takes room until this much is left; fills to the last byte for 0. */
+/** Fills the disk until `freeBytes` remain. */
 async function fillUntil(freeBytes: number): Promise<void> {
   const file = await open(join(disk, 'filler'), 'a');
   const piece = Buffer.alloc(MIB / 4);
@@ -60,19 +59,19 @@ async function serve(reserveMib = 64) {
     ...['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS],
     ...['--disk-reserve-bytes', `${reserveMib}MiB`, '--ballast-bytes', '16MiB'],
   ]);
-  const said: Buffer[] = [];
+  const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) {
-    stream?.on('data', (bytes: Buffer) => said.push(bytes));
+    stream?.on('data', (bytes: Buffer) => output.push(bytes));
   }
   const ended = once(child, 'close').then(([code]) => code as number | null);
   const grpc = await new Promise<string>((resolve, reject) => {
     child.on('message', (message: { addresses?: { grpc: string } }) => {
       if (message.addresses) resolve(message.addresses.grpc);
     });
-    ended.then((code) => reject(new Error(`serve exited ${code}: ${Buffer.concat(said)}`)));
+    ended.then((code) => reject(new Error(`serve exited ${code}: ${Buffer.concat(output)}`)));
   });
   const client = await connect({ endpoints: [grpc], timeoutMs: 5_000 });
-  return { child, grpc, client, ended, said: () => Buffer.concat(said).toString() };
+  return { child, grpc, client, ended, output: () => Buffer.concat(output).toString() };
 }
 
 const codeOfSet = (client: Client): Promise<string> =>
@@ -82,7 +81,7 @@ const codeOfSet = (client: Client): Promise<string> =>
   );
 const answersSet = (client: Client, code: string) => async (): Promise<boolean> => {
   const answer = await codeOfSet(client);
-  // A wait in vain reports it.
+  // Throw so that a timeout reports the last result.
   if (answer !== code) throw new Error(`it answers ${answer}`);
   return true;
 };
@@ -90,19 +89,18 @@ const refusesGrowth = (client: Client) =>
   waitFor('growth to be refused', answersSet(client, 'FULL'));
 const takesGrowth = (client: Client) => waitFor('growth to be taken', answersSet(client, 'OK'));
 
-it('takes growth again when enough keys were deleted', async (test) => {
+it('accepts writes again after keys are deleted', async (test) => {
   if (refused !== null) return test.skip(refused);
   const reserveMib = 128;
   const node = await serve(reserveMib);
   const keys = Array.from({ length: 80 }, (_, i) => `{one}:${i}`);
   for (const [i, key] of keys.entries()) await node.client.set(key, Buffer.alloc(MIB, i));
   await waitFor('growth to be refused', async () => {
-    // The log lets go of what the store has by now: once more.
+    // Refill on each attempt, because WAL compaction frees space.
     await fillUntil((reserveMib - 20) * MIB);
     return (await codeOfSet(node.client)) === 'FULL';
   });
-  // Less than half of what it holds, and enough to come well above the reserve, also when the log
-  // has just made room for another segment.
+  // Less than half of the data, but enough to clear the reserve even after a new WAL segment.
   await node.client.mdel(keys.slice(0, 39));
   await takesGrowth(node.client);
   expect((await node.client.get('{one}:60'))?.value.length).toBe(MIB);
@@ -111,7 +109,7 @@ it('takes growth again when enough keys were deleted', async (test) => {
   expect(await node.ended).toBe(0);
 });
 
-it('refuses growth below the reserve, reads and deletes on, comes back unaided', {
+it('serves reads and deletes below the reserve, and recovers automatically', {
   timeout: 40_000,
 }, async (test) => {
   if (refused !== null) return test.skip(refused);
@@ -130,12 +128,12 @@ it('refuses growth below the reserve, reads and deletes on, comes back unaided',
   await makeRoom();
   await takesGrowth(node.client);
 
-  // To the last byte: the log has room made ahead, the store ends the process with 5.
+  // The WAL is preallocated, so the store hits ENOSPC and the node exits with 5.
   await fillUntil(0);
   await node.client.mdel(many);
-  expect(await node.ended, node.said()).toBe(5);
+  expect(await node.ended, node.output()).toBe(5);
   await node.client.close();
-  // The ballast is what the next start works with.
+  // Deleting the ballast file gives the restart room to work.
   node = await serve();
   expect((await node.client.get('k6'))?.value.length).toBe(10_000);
   expect(await node.client.exists(many)).toBe(0);
@@ -147,14 +145,14 @@ it('refuses growth below the reserve, reads and deletes on, comes back unaided',
   expect(await node.ended).toBe(0);
 });
 
-it('starts on a disk that a merge of tables has filled to the last byte', async (test) => {
+it('starts on a disk filled by an interrupted compaction', async (test) => {
   if (refused !== null) return test.skip(refused);
   let node = await serve();
   await node.client.set('k', 'value');
   await node.client.close();
   node.child.kill('SIGKILL');
   await node.ended;
-  // As the node has left it that used the ballast up, and ended while it tidied the store.
+  // Simulate a node that used up its ballast and crashed during compaction.
   await rm(join(disk, 'data/ballast'));
   await fillUntil(0);
   const leftover = join(disk, 'data/db/000999.ldb');
@@ -168,7 +166,7 @@ it('starts on a disk that a merge of tables has filled to the last byte', async 
   expect(await node.ended).toBe(0);
 });
 
-it('a cluster on a nearly full disk starts again, and says which nodes take no more data', {
+it('restarts a cluster on a nearly full disk and names the affected nodes', {
   timeout: 90_000,
 }, async (test) => {
   if (refused !== null) return test.skip(refused);
@@ -177,7 +175,7 @@ it('a cluster on a nearly full disk starts again, and says which nodes take no m
   const rkv = (...words: string[]) => sandbox.rkv([...words, '--cluster', name]);
   const tellsOfAll = /^disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*\n$/;
   expect(await rkv('set', 'k', 'v')).toMatchObject({ code: 0 });
-  // The ballast comes back to the disk: less than the reserve must be free with it, too.
+  // Stay below the reserve even after the ballast is released.
   await fillUntil(100 * MIB);
   const full = await waitFor('growth to be refused', async () => {
     const ran = await rkv('set', 'new', 'v');
@@ -205,7 +203,7 @@ it('a cluster on a nearly full disk starts again, and says which nodes take no m
   expect(await rkv('cluster', 'down')).toMatchObject({ code: 0 });
 });
 
-it('a shard that does not fit is not taken, and comes when there is room', {
+it('delays a move until the target has enough space', {
   timeout: 90_000,
 }, async (test) => {
   if (refused !== null) return test.skip(refused);
@@ -217,7 +215,7 @@ it('a shard that does not fit is not taken, and comes when there is room', {
   const cluster = await sandbox.up(['-f', file]);
   const on = ['--cluster', cluster.name];
   const { shards } = await sandbox.json<ClusterStatus>(['status', ...on]);
-  // The small disk may have it from the start.
+  // The shard may have started on the small disk.
   const move = (from: number, to: number, ...more: string[]) =>
     sandbox.rkv(['shard', 'move', '1', '--from', `${from}`, '--to', `${to}`, ...on, ...more]);
   if (shards[0]?.leader === 2) expect(await move(2, 1)).toMatchObject({ code: 0 });

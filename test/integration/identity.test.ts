@@ -1,4 +1,4 @@
-/** Who a node is: lost disks, foreign directories, second processes, newer versions. */
+/** Data directory ownership checks and graceful shutdown. */
 import { rm } from 'node:fs/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type LocalCluster, NO_REDIS, useSandbox } from './support.js';
@@ -12,7 +12,7 @@ describe('a data directory', () => {
     cluster = await sandbox.up();
   });
 
-  it('in use, or of another node: exit 7 with one sentence', async () => {
+  it('that is in use or belongs to another node causes exit 7', async () => {
     const dir = `${cluster.dir}/node-1`;
     const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
     const second = await sandbox.rkv(['serve', '--data-dir', dir, ...ports]);
@@ -25,7 +25,7 @@ describe('a data directory', () => {
     await sandbox.rkv(['cluster', 'restart', '1', '--name', cluster.name]);
   });
 
-  it('that was wiped is refused by the other nodes: exit 7, and the cluster serves on', async () => {
+  it('that was wiped is rejected by its peers, which keep serving', async () => {
     const name = ['--name', cluster.name];
     const client = await clientOf(cluster);
     try {
@@ -33,7 +33,7 @@ describe('a data directory', () => {
       await sandbox.rkv(['cluster', 'kill', '2', ...name]);
       await rm(`${cluster.dir}/node-2`, { recursive: true });
       expect((await sandbox.rkv(['cluster', 'restart', '2', ...name])).code).toBe(7);
-      // By hand, since the launcher starts no node without its data.
+      // Start it manually, since the launcher refuses to start a node without its data.
       const { id } = (await client.admin.status()).cluster;
       const doors = cluster.nodes.map(({ addresses }) => addresses.peer ?? '');
       const founders = doors.map((door, index) => `${index + 1}=${door}`).join(',');
@@ -41,7 +41,7 @@ describe('a data directory', () => {
       const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', doors[1] ?? '', ...NO_REDIS];
       const data = ['--data-dir', sandbox.path('wiped')];
       const wiped = await sandbox.rkv(['serve', ...entry, ...listen, ...data]);
-      expect([wiped.code, wiped.stderr]).toEqual([7, expect.stringContaining('another disk')]);
+      expect([wiped.code, wiped.stderr]).toEqual([7, expect.stringContaining('a different disk')]);
       expect((await client.get('k'))?.value.toString()).toBe('v');
     } finally {
       await client.close();
@@ -50,7 +50,7 @@ describe('a data directory', () => {
 });
 
 describe('SIGTERM on serve', () => {
-  it('ends with 0, and what was acknowledged is there at the next start', async () => {
+  it('exits 0 and keeps acknowledged writes', async () => {
     const dir = sandbox.path('data');
     const serve = () =>
       sandbox.start([

@@ -1,4 +1,4 @@
-/** Shards are split and moved on a running cluster by its commands, under load and under kills. */
+/** Split and move jobs under load and node failures. */
 import { once } from 'node:events';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -14,14 +14,14 @@ import { clientOf, endpointsOf, lost, startWriters, whole } from './writers.js';
 
 const sandbox = useSandbox('all');
 
-it('whoever stops waiting for a job is told that it goes on', async () => {
+it('reports that a job continues when its watcher is interrupted', async () => {
   const node = await startFakeNode();
   try {
     node.jobs.states = [fakeJob()];
     const watch = sandbox.start(['job', 'watch', '12', '--endpoints', node.address]);
     const said: Buffer[] = [];
     watch.stderr?.on('data', (bytes: Buffer) => said.push(bytes));
-    // The first look only finds the job; from the second on it is followed.
+    // The first call only looks the job up.
     await waitFor('the job to be followed', () => node.jobs.watchCalls > 1);
     watch.kill('SIGINT');
     const [code] = await once(watch, 'close');
@@ -34,7 +34,7 @@ it('whoever stops waiting for a job is told that it goes on', async () => {
   }
 });
 
-/** Its hash tag brings every key that begins with it into this shard. */
+/** Returns a hash tag that maps to the shard. */
 function keyIn({ slots: [first, last] }: Pick<ShardStatus, 'slots'>): string {
   for (let i = 0; ; i++) {
     const slot = keySlot(Buffer.from(`${i}`));
@@ -42,8 +42,8 @@ function keyIn({ slots: [first, last] }: Pick<ShardStatus, 'slots'>): string {
   }
 }
 
-it('one shard moves, another is down: callers of all others get every answer', async () => {
-  // With one copy of each, a shard is down with its node.
+it('serves other shards without errors while one moves and another is down', async () => {
+  // With one replica, a shard is unavailable when its node is.
   const cluster = await sandbox.up(['-n', '3', '--replicas', '1']);
   const caller = await connect({ endpoints: endpointsOf(cluster).slice(0, 2) });
   const { shards } = await caller.admin.status();
@@ -62,7 +62,7 @@ it('one shard moves, another is down: callers of all others get every answer', a
     const moved = await cluster.rkv(...words);
     expect(moved).toMatchObject({ code: 0, stderr: '' });
     const atEnd = counts();
-    await waitFor('writes go on', () => counts().every((count, i) => count > (atEnd[i] ?? 0)));
+    await waitFor('more writes', () => counts().every((count, i) => count > (atEnd[i] ?? 0)));
   } finally {
     kill(pid, 'SIGCONT');
     await Promise.all(writers.map((writer) => writer.stop()));
@@ -94,7 +94,7 @@ describe('jobs on four nodes', () => {
     return { slots: found.slots, nodes: found.members.map((member) => member.node).sort() };
   }
 
-  it('what cannot be is refused with its exit code, and nothing begun', async () => {
+  it('rejects invalid jobs with the right exit code', async () => {
     const refusals: [number, ...string[]][] = [
       [1, 'shard', 'split', '9'],
       [2, 'shard', 'split', '4', '--at', '14337'],
@@ -115,13 +115,13 @@ describe('jobs on four nodes', () => {
     expect(await client.admin.jobs()).toEqual([]);
   });
 
-  it('a job that waits can be cancelled; what it began is taken back', async () => {
-    // It was heard a moment ago, so the move begins; but it never takes the copy.
+  it('rolls back a waiting job when it is cancelled', async () => {
+    // The node still counts as live, so the move starts but cannot copy the data.
     kill(pidOf(4), 'SIGSTOP');
     const { id } = await client.admin.startJob({ kind: 'move', shard: 1, from: 1, to: 4 });
     await waitFor('the reason to be told', async () => {
       const { step } = await client.admin.watchJob(id, 1);
-      return step.endsWith('waits for node 4, which is down');
+      return step.endsWith('waiting for node 4, which is down');
     });
     expect(JSON.parse((await cluster.rkv('job', 'cancel', `${id}`)).stdout)).toMatchObject({
       job: { id, state: 'cancelled' },
@@ -131,7 +131,7 @@ describe('jobs on four nodes', () => {
     await waitFor('the old members alone', async () => (await shard(1)).nodes.join() === '1,2,3');
   });
 
-  it('a drained node is taken back into service', async () => {
+  it('undoes a drain', async () => {
     const stateOf = async () =>
       (await client.admin.status()).nodes.find(({ id }) => id === 4)?.state;
     expect(await cluster.rkv('node', 'drain', '4')).toMatchObject({ code: 0, stderr: '' });
@@ -153,7 +153,7 @@ describe('jobs on four nodes', () => {
     expect(
       JSON.parse((await cluster.rkv(...words, '--dry-run', '-o', 'json')).stdout),
     ).toMatchObject({
-      job: { state: 'queued', step: 'moves shard 1 to nodes 2, 3, 4' },
+      job: { state: 'queued', step: 'moving shard 1 to nodes 2, 3, 4' },
     });
     expect((await shard(1)).nodes).toEqual([1, 2, 3]);
     const moved = await cluster.rkv(...words);
@@ -163,7 +163,7 @@ describe('jobs on four nodes', () => {
     expect(made).toMatchObject({ code: 0, stdout: '7\n' });
     expect(await shard(7)).toEqual({ slots: [4160, 4223], nodes: [1, 2, 3] });
     const atEnd = writers.acknowledged.size;
-    await waitFor('writes go on', () => writers.acknowledged.size > atEnd + 100);
+    await waitFor('more writes', () => writers.acknowledged.size > atEnd + 100);
     await writers.stop();
     expect([...writers.errors]).toEqual([]);
     expect(await lost(client, writers.acknowledged)).toEqual([]);
@@ -175,7 +175,7 @@ describe('jobs on four nodes', () => {
     ]);
   });
 
-  it('a job survives the death of the leader at work and of the new node', async () => {
+  it('finishes a move after the leader and the target are killed', async () => {
     const writers = startWriters(client, 8, { valueBytes: 4096, prefix: 'dying' });
     await waitFor('some writes', () => writers.acknowledged.size > 500);
     const { leader } = (await client.admin.status()).shards[0] ?? expect.fail('no shard');
@@ -188,7 +188,7 @@ describe('jobs on four nodes', () => {
     expect(await lost(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('a job is known to every node as soon as it is started', async () => {
+  it('shows a new job on every node immediately', async () => {
     const { nodes, shards } = await client.admin.status();
     const wide = shards.filter(({ slots: [first, last] }) => last - first > 1_000);
     for (const [at, { id: asked }] of nodes.entries()) {

@@ -1,4 +1,4 @@
-/** Local clusters as their users meet them: again, side by side, orphaned. */
+/** Restarting, coexisting and orphaned local clusters. */
 import { type ChildProcess, execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { bind, ephemeralPorts } from '../../src/launcher/ports.js';
 import { STOP_GRACE_MS } from '../../src/launcher/supervised-node.js';
 import { isAlive, kill, NO_REDIS, PROJECT, useSandbox, waitFor } from './support.js';
 
-/** Neither gone nor dead and waiting for its new parent to look. */
+/** False for zombies as well as for missing processes. */
 function isRunning(pid: number): boolean {
   try {
     return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'));
@@ -23,7 +23,7 @@ function isRunning(pid: number): boolean {
 const sandbox = useSandbox('each');
 
 describe('cluster up', () => {
-  it('a second time prints the status, another shape is refused; data survive a down', async () => {
+  it('is idempotent, rejects a different size, and keeps data across a shutdown', async () => {
     const cluster = await sandbox.up();
     const name = ['--name', cluster.name];
     const at = ['--cluster', cluster.name];
@@ -40,11 +40,11 @@ describe('cluster up', () => {
 
   it('writes a ready file and an env file, also when the cluster runs already', async () => {
     const name = sandbox.newName();
-    // Named from the folder of the caller, which is not that of the cluster.
+    // These paths are relative to the working directory, not the cluster directory.
     const files = ['--ready-file', 'r', '--env-file', 'e', '--data-dir', 'data'];
     const cwd = sandbox.path();
     for (const _time of ['the first', 'the second']) {
-      // The launcher itself: behind a plain `node`, Node 20 takes --env-file for its own.
+      // Execute the script directly, because `node` 20 would consume --env-file.
       const up = await promisify(execFile)(
         relative(cwd, join(PROJECT, 'bin', 'run.js')),
         ['cluster', 'up', '-n', '1', '-d', '--name', name, ...files],
@@ -61,7 +61,7 @@ describe('cluster up', () => {
     await sandbox.cluster(name);
   });
 
-  it('two clusters live side by side and know nothing of each other', async () => {
+  it('keeps two clusters isolated', async () => {
     const [one, two] = [await sandbox.up(['-n', '1']), await sandbox.up(['-n', '1'])];
     await one.rkv('set', 'k', 'one');
     await two.rkv('set', 'k', 'two');
@@ -77,12 +77,12 @@ describe('cluster up', () => {
     expect((await sandbox.rkv(['cluster', 'prune'])).code).toBe(0);
   });
 
-  it('a node waits for a port that was taken while it was away, and a stop does not', async () => {
+  it('waits for an occupied port on restart, without delaying shutdown', async () => {
     const { name, nodes } = await sandbox.up(['-n', '1']);
     const { log, addresses } = nodes[0] ?? expect.fail('no node');
     const port = Number(addresses.redis?.split(':')[1]);
     const nodeOne = async () => (await sandbox.cluster(name)).nodes[0];
-    /** Resolves when the node has met the taken port so many times in all. */
+    /** Kills the node, takes its port, and waits until it has logged the conflict `times` times. */
     const robbed = async (times: number): Promise<Server> => {
       kill((await nodeOne())?.pid ?? expect.fail('no pid'));
       const thief = await waitFor('the port', async () => (await bind(port)) ?? undefined);
@@ -91,7 +91,7 @@ describe('cluster up', () => {
       return thief;
     };
     const first = await robbed(1);
-    // Far longer than a start takes.
+    // Hold the port for longer than a normal startup.
     await new Promise((resolve) => setTimeout(resolve, 1500));
     first.close();
     await waitFor('the node to be up', async () => (await nodeOne())?.state === 'up');
@@ -104,7 +104,7 @@ describe('cluster up', () => {
     second.close();
   });
 
-  it('a node that was paused when its supervisor was killed is ended by down, and by up', async () => {
+  it('cleans up a paused orphan on both down and up', async () => {
     const cluster = await sandbox.up(['-n', '1']);
     const name = ['--name', cluster.name];
     const at = ['--cluster', cluster.name];
@@ -131,7 +131,7 @@ describe('cluster up', () => {
     expect((await sandbox.rkv(['get', 'kept', ...at])).stdout).toBe('yes\n');
   });
 
-  it('two nodes get one replica each shard, and are told so', async () => {
+  it('warns that two nodes get one replica per shard', async () => {
     const name = sandbox.newName();
     const up = await sandbox.rkv(['cluster', 'up', '-n', '2', '-d', '--name', name]);
     expect(up.code).toBe(0);
@@ -140,7 +140,7 @@ describe('cluster up', () => {
   });
 });
 
-/** Three nodes by hand on free ports; resolves with their client addresses when all serve. */
+/** Starts three nodes on free ports and waits until they are ready. */
 async function startByHand(): Promise<{ nodes: ChildProcess[]; addresses: string[] }> {
   const [first, second, third] = await ephemeralPorts(3);
   const peers = [first, second, third].map((ports) => `127.0.0.1:${ports?.peer}`);
@@ -160,8 +160,8 @@ async function startByHand(): Promise<{ nodes: ChildProcess[]; addresses: string
   return { nodes, addresses: await Promise.all(nodes.map(ready)) };
 }
 
-describe('three nodes started by hand', () => {
-  it('find each other by --bootstrap, also when all of them have moved, and serve any key', async () => {
+describe('manually started nodes', () => {
+  it('connect through --bootstrap, even after all addresses change', async () => {
     const born = await startByHand();
     for (const [i, endpoint] of born.addresses.entries()) {
       const patient = ['--endpoints', endpoint, '--timeout', '15s'];

@@ -1,4 +1,4 @@
-/** Shards become one while callers write and count: row 74 of docs/testing.md. */
+/** Shard merges under load. */
 import { expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import type { ClusterStatus } from '../../src/common/status.js';
@@ -8,14 +8,14 @@ import { clientOf, lost, pause, settled, startWriters } from './writers.js';
 const sandbox = useSandbox('each');
 
 const rest = ({ name }: LocalCluster): Promise<ClusterStatus> =>
-  waitFor('all shards to be whole', async () => {
+  waitFor('all shards to be healthy', async () => {
     const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
     return settled(now) && now;
   });
 
 const idsOf = ({ shards }: ClusterStatus): readonly number[] => shards.map(({ id }) => id);
 
-it('merged under load: no errors, nothing is lost or counted twice', async () => {
+it('merges shards without errors, lost writes or duplicate increments', async () => {
   const { name, ...cluster } = await sandbox.up(['--nodes', '3']);
   const client = await clientOf({ name, ...cluster });
   const writers = startWriters(client, 8);

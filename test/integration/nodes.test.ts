@@ -1,4 +1,4 @@
-/** A cluster that grows and shrinks on real processes, by its command line, under load. */
+/** Adding and removing nodes under load. */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -12,7 +12,7 @@ let cluster: LocalCluster;
 let client: Client;
 afterEach(() => client?.close());
 
-/** The nodes of each shard, once no change of members is under way. */
+/** Formats each group's nodes, with learners in parentheses. */
 async function homes(): Promise<string[]> {
   const { shards, meta } = await client.admin.status();
   return [meta, ...shards].map(({ members }) =>
@@ -30,8 +30,8 @@ const settled = (...expected: string[]) =>
     120_000,
   );
 
-describe('nodes come and go', () => {
-  it('from one to three, then the first is replaced: nothing lost, and all found again', async () => {
+describe('membership changes', () => {
+  it('grows from one node to three and replaces the first without data loss', async () => {
     cluster = await sandbox.up(['-n', '1', '--shards', '2']);
     client = await clientOf(cluster);
     const writers = startWriters(client, 4);
@@ -49,7 +49,7 @@ describe('nodes come and go', () => {
     expect(existsSync(left)).toBe(false);
     await settled('2 3 4');
     const atEnd = writers.acknowledged.size;
-    await waitFor('writes go on', () => writers.acknowledged.size > atEnd + 50);
+    await waitFor('more writes', () => writers.acknowledged.size > atEnd + 50);
     await writers.stop();
     expect(await lost(client, writers.acknowledged)).toEqual([]);
     expect((await cluster.rkv('node', 'remove', '1')).code).toBe(1);
@@ -66,7 +66,7 @@ describe('nodes come and go', () => {
     expect(await lost(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('one that was removed from elsewhere is forgotten here by the same command', async () => {
+  it('cleans up a local node that was removed through the API', async () => {
     cluster = await sandbox.up(['-n', '2', '--shards', '1']);
     client = await clientOf(cluster);
     const drain = await client.admin.startJob({ kind: 'drain', node: 2 });
@@ -82,7 +82,7 @@ describe('nodes come and go', () => {
     expect((await cluster.rkv('node', 'remove', '2')).code).toBe(1);
   });
 
-  it('a node by hand joins, is removed, and is told so when it comes back', async () => {
+  it('rejects the restart of a node that joined and was removed', async () => {
     cluster = await sandbox.up(['-n', '1', '--shards', '1']);
     client = await clientOf(cluster);
     const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];

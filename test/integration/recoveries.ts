@@ -1,4 +1,4 @@
-/** What tests of a recovery share: data worth losing, and commands that die in their midst. */
+/** Helpers for the quorum recovery tests. */
 import { once } from 'node:events';
 import { expect } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -8,11 +8,11 @@ import { clientOf, settled, startWriters } from './writers.js';
 
 export interface Wanted {
   readonly least?: number;
-  /** Has everybody who shall have it all of it? */
+  /** Decides when the writes have reached all the intended replicas. */
   readonly isThere?: (status: ClusterStatus) => boolean;
 }
 
-/** Writes until there is something to lose, and lets every node have all of it, or who shall. */
+/** Writes test data, waits for it to replicate, and returns it. */
 export async function written(
   cluster: LocalCluster,
   { least = 500, isThere = settled }: Wanted = {},
@@ -22,14 +22,14 @@ export async function written(
     const writers = startWriters(client, 4);
     await waitFor('some writes', () => writers.acknowledged.size > least);
     await writers.stop();
-    await waitFor('all to keep up', async () => isThere(await client.admin.status()));
+    await waitFor('all to catch up', async () => isThere(await client.admin.status()));
     return writers.acknowledged;
   } finally {
     await client.close();
   }
 }
 
-/** Killed a little later each time, until it comes to its end: the code it ended with. */
+/** Kills and reruns a command with doubling delays until it finishes. Returns its exit code. */
 export async function dyingAgainAndAgain(
   sandbox: Sandbox,
   ...args: string[]
@@ -44,7 +44,7 @@ export async function dyingAgainAndAgain(
   }
 }
 
-/** A node that a recovery has taken for lost is told so when it comes back with its old disk. */
+/** Checks that a node declared lost by a recovery cannot rejoin with its old disk. */
 export async function mustStayAway(sandbox: Sandbox, id: number, dir: string): Promise<void> {
   const node = ['serve', '--node-id', `${id}`, '--data-dir', dir];
   const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];

@@ -1,8 +1,6 @@
 /**
- * Clients and tools that people have: ioredis and node-redis with binary data, long pipelines and a
- * node that is killed under them; python3-redis, redis-cli and redis-benchmark as Debian has them;
- * and what Jedis, Lettuce, go-redis and redis-py say on connect, replayed. Leader transfers, MULTI
- * and counters under failover are in redis.test.ts.
+ * Compatibility with ioredis, node-redis, redis-py, redis-cli and redis-benchmark, and with the
+ * replayed handshakes of Jedis, Lettuce and go-redis.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -31,7 +29,7 @@ const portOf = (door: 'redis' | 'redisCluster', node: number): number =>
 
 beforeAll(async () => {
   cluster = await sandbox.up();
-  // on a busy machine one node may win every first election; the leaders spread a little later
+  // On a busy machine, one node may win all the first elections.
   await waitFor('leaders on all nodes', async () => {
     const words = ['shard', 'list', '--cluster', cluster.name];
     const { shards } = await sandbox.json<{ shards: { leader: number | null }[] }>(words);
@@ -41,7 +39,7 @@ beforeAll(async () => {
 
 const EVERY_BYTE = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
 
-/** Runs a program to its end; gives what it printed. */
+/** Runs a program, expects success, and returns its output. */
 async function output(command: string, args: readonly string[], input = ''): Promise<string> {
   const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'] });
   let text = '';
@@ -63,8 +61,8 @@ async function killNode(id: number): Promise<void> {
 }
 
 /**
- * The killed have come back, and lead again: a cluster client that walks over all keys meanwhile
- * can miss what changes its leader (docs/redis.md).
+ * Waits for leadership to stabilize, because a cluster client's scan can miss a shard whose leader
+ * changes.
  */
 async function atRest(): Promise<void> {
   const endpoints = cluster.nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
@@ -80,29 +78,26 @@ async function atRest(): Promise<void> {
 }
 
 describe('ioredis', () => {
-  it.each([2, 3] as const)(
-    'RESP%i: every byte, a pipeline of a thousand, errors',
-    async (protocol) => {
-      const client = new Redis(portOf('redis', 1), { protocol } as never);
-      try {
-        const key = Buffer.concat([Buffer.from(`io${protocol}:`), EVERY_BYTE]);
-        expect(await client.set(key, EVERY_BYTE)).toBe('OK');
-        expect(await client.getBuffer(key)).toEqual(EVERY_BYTE);
-        const pipeline = client.pipeline();
-        for (let i = 0; i < 1_000; i++) pipeline.set(`io:p:${i}`, `${i}`).get(`io:p:${i}`);
-        const answers = (await pipeline.exec()) ?? [];
-        expect(answers.filter(([error]) => error !== null)).toEqual([]);
-        for (let i = 0; i < 1_000; i++) expect(answers[2 * i + 1]).toEqual([null, `${i}`]);
-        await client.hset(`io${protocol}:h`, 'f', '1');
-        await expect(client.incr(`io${protocol}:h`)).rejects.toThrow(/^WRONGTYPE/);
-        expect(await client.hgetall(`io${protocol}:h`)).toEqual({ f: '1' });
-      } finally {
-        client.disconnect();
-      }
-    },
-  );
+  it.each([2, 3] as const)('RESP%i: binary data, pipelining and errors', async (protocol) => {
+    const client = new Redis(portOf('redis', 1), { protocol } as never);
+    try {
+      const key = Buffer.concat([Buffer.from(`io${protocol}:`), EVERY_BYTE]);
+      expect(await client.set(key, EVERY_BYTE)).toBe('OK');
+      expect(await client.getBuffer(key)).toEqual(EVERY_BYTE);
+      const pipeline = client.pipeline();
+      for (let i = 0; i < 1_000; i++) pipeline.set(`io:p:${i}`, `${i}`).get(`io:p:${i}`);
+      const answers = (await pipeline.exec()) ?? [];
+      expect(answers.filter(([error]) => error !== null)).toEqual([]);
+      for (let i = 0; i < 1_000; i++) expect(answers[2 * i + 1]).toEqual([null, `${i}`]);
+      await client.hset(`io${protocol}:h`, 'f', '1');
+      await expect(client.incr(`io${protocol}:h`)).rejects.toThrow(/^WRONGTYPE/);
+      expect(await client.hgetall(`io${protocol}:h`)).toEqual({ f: '1' });
+    } finally {
+      client.disconnect();
+    }
+  });
 
-  it('Cluster: finds all nodes from a plain port, keys of every shard', async () => {
+  it('Cluster discovers all nodes from the standard port', async () => {
     const client = new Cluster([{ host: '127.0.0.1', port: portOf('redis', 1) }]);
     try {
       await Promise.all(Array.from({ length: 100 }, (_, i) => client.set(`ioc:${i}`, `${i}`)));
@@ -114,7 +109,7 @@ describe('ioredis', () => {
       const doors = cluster.nodes.map(({ id }) => portOf('redisCluster', id));
       expect(ports.filter((port) => !doors.includes(port as number))).toEqual([]);
       expect(ports.length).toBeGreaterThan(1);
-      // What the nodes say of all keys is added up.
+      // Cluster clients add up the per-node results.
       const plain = new Redis(portOf('redis', 1));
       const total = await plain.dbsize();
       plain.disconnect();
@@ -130,7 +125,7 @@ describe('ioredis', () => {
 });
 
 describe('node-redis', () => {
-  it.each([2, 3] as const)('RESP%i: every byte, a thousand at once, errors', async (RESP) => {
+  it.each([2, 3] as const)('RESP%i: binary data, pipelining and errors', async (RESP) => {
     const client = createClient({ socket: { port: portOf('redis', 2) }, RESP });
     await client.connect();
     try {
@@ -150,7 +145,7 @@ describe('node-redis', () => {
     }
   });
 
-  it('createCluster: finds all nodes from a plain port, keys of every shard', async () => {
+  it('createCluster discovers all nodes from the standard port', async () => {
     const client = createCluster({
       rootNodes: [{ socket: { host: '127.0.0.1', port: portOf('redis', 2) } }],
     });
@@ -168,7 +163,7 @@ describe('node-redis', () => {
 });
 
 describe('a node that is killed', () => {
-  it('its clients come back to it by themselves, and find what was acknowledged', async () => {
+  it('is reconnected to by its clients, with acknowledged writes intact', async () => {
     const io = new Redis(portOf('redis', 3));
     const node = createClient({ socket: { port: portOf('redis', 3) } });
     let ended = 0;
@@ -230,7 +225,7 @@ describe('a node that is killed', () => {
   });
 });
 
-describe('what clients say on connect, replayed', () => {
+describe('replayed client handshakes', () => {
   const doors = ['redis', 'redisCluster'] as const;
   it.each(TRANSCRIPTS)('$client', async ({ steps }) => {
     for (const door of doors) {

@@ -1,7 +1,6 @@
 /**
- * rkv beside a real Redis: the same sequences of commands, generated from the door's rows, in RESP2
- * and RESP3, one by one and pipelined; replies must be equal byte for byte. What differs on purpose
- * is a row of scripts/redis/differences.ts, from which docs/redis.md is generated.
+ * Runs generated command sequences against rkv and a real Redis, in RESP2 and RESP3, and compares
+ * the replies byte for byte, apart from the documented differences.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MISSING } from '../../scripts/redis/missing.js';
@@ -22,7 +21,7 @@ import { ALL_SPECS } from '../server/resp/differential/scenarios.js';
 import { REDIS_SERVER, RedisServer, SKIP_REASONS } from '../server/resp/differential/server.js';
 import { useSandbox, waitFor } from './support.js';
 
-/** One more than a multiple of it is another story; test/long has other seeds. */
+/** Fixed here; test/long uses a new seed on each run. */
 const SEED = 4;
 const RUNS = 40;
 
@@ -33,149 +32,156 @@ beforeAll(async () => {
   alone = await startSingleNode(sandbox);
 });
 
-describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'beside redis-server' : SKIP_REASONS.server, () => {
-  let redis: RedisServer;
-  beforeAll(async () => {
-    redis = await RedisServer.start();
-  });
-  afterAll(() => redis?.stop());
+describe.skipIf(!REDIS_SERVER)(
+  REDIS_SERVER ? 'compared with redis-server' : SKIP_REASONS.server,
+  () => {
+    let redis: RedisServer;
+    beforeAll(async () => {
+      redis = await RedisServer.start();
+    });
+    afterAll(() => redis?.stop());
 
-  it.each(Object.entries(SCENARIOS))('answers alike: %s', async (_title, stories) => {
-    const sides = { ours: alone.redis, theirs: redis.port };
-    await expectSameReplies(stories, sides, { numRuns: RUNS, seed: SEED });
-  });
+    it.each(Object.entries(SCENARIOS))('matches for %s', async (_title, stories) => {
+      const sides = { ours: alone.redis, theirs: redis.port };
+      await expectSameReplies(stories, sides, { numRuns: RUNS, seed: SEED });
+    });
 
-  it('answers cluster clients as a Redis with cluster mode on', async () => {
-    const theirs = await startRedisCluster();
-    try {
-      const sides = { ours: alone.redisCluster, theirs: theirs.port };
-      await expectSameReplies(CLUSTER_SCENARIOS, sides, { numRuns: RUNS, seed: SEED });
-    } finally {
-      await theirs.stop();
-    }
-  });
-
-  it('answers alike from three nodes', async () => {
-    const cluster = await sandbox.up(['-n', '3']);
-    const ports = cluster.nodes.map(({ addresses }) => Number(addresses.redis?.split(':')[1]));
-    const some = [SCENARIOS.strings, SCENARIOS.keys, SCENARIOS.transactions];
-    for (const [i, stories] of some.entries()) {
-      const sides = { ours: ports[i] as number, theirs: redis.port };
-      await expectSameReplies(stories, sides, { numRuns: 6, seed: SEED });
-    }
-    await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
-  });
-
-  it('forgets a key when its time has passed, in whichever way it was said', async () => {
-    const clients = [await RawClient.connect(alone.redis), await RawClient.connect(redis.port)];
-    const both = async (words: Tokens): Promise<string[]> =>
-      Promise.all(clients.map((client) => client.call(words)));
-    const soon = `${Date.now() + 60}`;
-    const ways: readonly Tokens[] = [
-      ['set', 'e:1', 'v', 'PX', '40'],
-      ['psetex', 'e:2', '40', 'v'],
-      ['set', 'e:3', 'v', 'PXAT', soon],
-      ['setex', 'e:4', '1', 'v'],
-    ];
-    for (const words of ways) expect(await both(words)).toEqual(['+OK\r\n', '+OK\r\n']);
-    await both(['set', 'e:5', 'v']);
-    expect(await both(['pexpire', 'e:5', '40'])).toEqual([':1\r\n', ':1\r\n']);
-    await both(['set', 'e:6', 'v']);
-    expect(await both(['getex', 'e:6', 'PX', '40'])).toEqual(['$1\r\nv\r\n', '$1\r\nv\r\n']);
-    for (let i = 1; i <= 6; i++) {
-      await waitFor(`e:${i} to go`, async () =>
-        (await both(['pttl', `e:${i}`])).every((reply) => reply === ':-2\r\n'),
-      );
-      for (const name of ['get', 'exists', 'type', 'strlen', 'incr', 'ttl']) {
-        const [ours = '', theirs = ''] = await both([name, `e:${i}`]);
-        const tokens = [name, `e:${i}`];
-        expect(mismatch({ name, tokens, protocol: 2, ours, theirs, tookMs: 0 })).toBeNull();
+    it('matches Redis in cluster mode', async () => {
+      const theirs = await startRedisCluster();
+      try {
+        const sides = { ours: alone.redisCluster, theirs: theirs.port };
+        await expectSameReplies(CLUSTER_SCENARIOS, sides, { numRuns: RUNS, seed: SEED });
+      } finally {
+        await theirs.stop();
       }
-    }
-    for (const client of clients) client.close();
-  });
+    });
 
-  it('restores what Redis has dumped, and Redis what rkv has', async () => {
-    const sides = [await RawClient.connect(alone.redis), await RawClient.connect(redis.port)];
-    const values: readonly Tokens[] = [
-      ['set', 'r:a', 'a string'],
-      ['set', 'r:b', '12345'],
-      ['set', 'r:c', 'again and '.repeat(100)],
-      ['set', 'r:d', '\x00\xff\r\n'],
-      // packed by Redis, with integers of all sizes; packed and compressed; not packed; very many
-      [
-        'hset',
-        'r:e',
-        '',
-        '-1',
-        '\x00\xff',
-        '127',
-        '10',
-        '4095',
-        'd',
-        '-32768',
-        'f',
-        '9223372036854775807',
-      ],
-      [
-        'hset',
-        'r:f',
-        ...Array.from({ length: 200 }, (_, i) => [`field ${i}`, 'again and again']).flat(),
-      ],
-      ['hset', 'r:g', 'f', 'x'.repeat(65), 'g', '12345', 'h', 'y'.repeat(20_000)],
-      ['hset', 'r:h', ...Array.from({ length: 3000 }, (_, i) => [`${i}`, `${i * 100_003}`]).flat()],
-    ];
-    for (const [from, to] of [sides, [...sides].reverse()] as [RawClient, RawClient][]) {
-      for (const words of values) {
-        const key = words[1] as string;
-        await from.call(words);
-        const dumped = parseTree(await from.call(['dump', key])).text;
-        expect(await to.call(['restore', key, '0', dumped, 'REPLACE'])).toBe('+OK\r\n');
-        if (words[0] === 'set') {
-          expect(await to.call(['get', key])).toBe(await from.call(['get', key]));
-          continue;
+    it('matches on a three-node cluster', async () => {
+      const cluster = await sandbox.up(['-n', '3']);
+      const ports = cluster.nodes.map(({ addresses }) => Number(addresses.redis?.split(':')[1]));
+      const some = [SCENARIOS.strings, SCENARIOS.keys, SCENARIOS.transactions];
+      for (const [i, stories] of some.entries()) {
+        const sides = { ours: ports[i] as number, theirs: redis.port };
+        await expectSameReplies(stories, sides, { numRuns: 6, seed: SEED });
+      }
+      await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
+    });
+
+    it('expires keys for every way of setting a TTL', async () => {
+      const clients = [await RawClient.connect(alone.redis), await RawClient.connect(redis.port)];
+      const both = async (words: Tokens): Promise<string[]> =>
+        Promise.all(clients.map((client) => client.call(words)));
+      const soon = `${Date.now() + 60}`;
+      const ways: readonly Tokens[] = [
+        ['set', 'e:1', 'v', 'PX', '40'],
+        ['psetex', 'e:2', '40', 'v'],
+        ['set', 'e:3', 'v', 'PXAT', soon],
+        ['setex', 'e:4', '1', 'v'],
+      ];
+      for (const words of ways) expect(await both(words)).toEqual(['+OK\r\n', '+OK\r\n']);
+      await both(['set', 'e:5', 'v']);
+      expect(await both(['pexpire', 'e:5', '40'])).toEqual([':1\r\n', ':1\r\n']);
+      await both(['set', 'e:6', 'v']);
+      expect(await both(['getex', 'e:6', 'PX', '40'])).toEqual(['$1\r\nv\r\n', '$1\r\nv\r\n']);
+      for (let i = 1; i <= 6; i++) {
+        await waitFor(`e:${i} to go`, async () =>
+          (await both(['pttl', `e:${i}`])).every((reply) => reply === ':-2\r\n'),
+        );
+        for (const name of ['get', 'exists', 'type', 'strlen', 'incr', 'ttl']) {
+          const [ours = '', theirs = ''] = await both([name, `e:${i}`]);
+          const tokens = [name, `e:${i}`];
+          expect(mismatch({ name, tokens, protocol: 2, ours, theirs, tookMs: 0 })).toBeNull();
         }
-        const all = await Promise.all([to, from].map((side) => side.call(['hgetall', key])));
-        expect(sorted(all[0] as string, 2)).toBe(sorted(all[1] as string, 2));
-        expect(await to.call(['hlen', key])).toBe(`:${(words.length - 2) / 2}\r\n`);
       }
-    }
-    for (const client of sides) client.close();
-  });
+      for (const client of clients) client.close();
+    });
 
-  it('has every command of Redis, or docs/redis.md says what brings it', async () => {
-    const client = await RawClient.connect(redis.port);
-    const names = parseTree(await client.call(['command', 'list'])).items.map(({ text }) => text);
-    client.close();
-    expect(names.length).toBeGreaterThan(300);
-    const missing = new Set(MISSING.flatMap(({ commands }) => commands));
-    const container = (name: string): string => name.split('|')[0] as string;
-    const containers = new Set([...ALL_SPECS.keys()].map(container));
-    const unknown = names.filter(
-      (name) =>
-        !ALL_SPECS.has(name) &&
-        !containers.has(name) &&
-        !missing.has(name) &&
-        !missing.has(container(name)),
-    );
-    expect(unknown).toEqual([]);
-  });
+    it('exchanges DUMP payloads in both directions', async () => {
+      const sides = [await RawClient.connect(alone.redis), await RawClient.connect(redis.port)];
+      const values: readonly Tokens[] = [
+        ['set', 'r:a', 'a string'],
+        ['set', 'r:b', '12345'],
+        ['set', 'r:c', 'again and '.repeat(100)],
+        ['set', 'r:d', '\x00\xff\r\n'],
+        // Hash encodings: listpack with all integer widths, compressed listpack, hash table, large.
+        [
+          'hset',
+          'r:e',
+          '',
+          '-1',
+          '\x00\xff',
+          '127',
+          '10',
+          '4095',
+          'd',
+          '-32768',
+          'f',
+          '9223372036854775807',
+        ],
+        [
+          'hset',
+          'r:f',
+          ...Array.from({ length: 200 }, (_, i) => [`field ${i}`, 'again and again']).flat(),
+        ],
+        ['hset', 'r:g', 'f', 'x'.repeat(65), 'g', '12345', 'h', 'y'.repeat(20_000)],
+        [
+          'hset',
+          'r:h',
+          ...Array.from({ length: 3000 }, (_, i) => [`${i}`, `${i * 100_003}`]).flat(),
+        ],
+      ];
+      for (const [from, to] of [sides, [...sides].reverse()] as [RawClient, RawClient][]) {
+        for (const words of values) {
+          const key = words[1] as string;
+          await from.call(words);
+          const dumped = parseTree(await from.call(['dump', key])).text;
+          expect(await to.call(['restore', key, '0', dumped, 'REPLACE'])).toBe('+OK\r\n');
+          if (words[0] === 'set') {
+            expect(await to.call(['get', key])).toBe(await from.call(['get', key]));
+            continue;
+          }
+          const all = await Promise.all([to, from].map((side) => side.call(['hgetall', key])));
+          expect(sorted(all[0] as string, 2)).toBe(sorted(all[1] as string, 2));
+          expect(await to.call(['hlen', key])).toBe(`:${(words.length - 2) / 2}\r\n`);
+        }
+      }
+      for (const client of sides) client.close();
+    });
 
-  it('tells the same of each command: arity, flags, keys, categories', async () => {
-    // asking and wait as later versions of Redis have them; subcommands are more often our own
-    const names = [...ALL_SPECS.keys()].filter((name) => !/\||^(asking|wait)$/.test(name));
-    const [ours, theirs] = [
-      await fetchCommandInfo(alone.redis, names),
-      await fetchCommandInfo(redis.port, names),
-    ];
-    const shared = names.filter((name) => theirs.has(name));
-    expect(shared.length).toBeGreaterThan(60);
-    for (const name of shared) expect([name, ours.get(name)]).toEqual([name, theirs.get(name)]);
-  });
-});
+    it('implements every Redis command or documents it as unsupported', async () => {
+      const client = await RawClient.connect(redis.port);
+      const names = parseTree(await client.call(['command', 'list'])).items.map(({ text }) => text);
+      client.close();
+      expect(names.length).toBeGreaterThan(300);
+      const missing = new Set(MISSING.flatMap(({ commands }) => commands));
+      const container = (name: string): string => name.split('|')[0] as string;
+      const containers = new Set([...ALL_SPECS.keys()].map(container));
+      const unknown = names.filter(
+        (name) =>
+          !ALL_SPECS.has(name) &&
+          !containers.has(name) &&
+          !missing.has(name) &&
+          !missing.has(container(name)),
+      );
+      expect(unknown).toEqual([]);
+    });
 
-describe('a node alone', () => {
-  it('answers as documented what Debian’s Redis does not know yet', async () => {
+    it('reports the same arity, flags, keys and categories', async () => {
+      // ASKING and WAIT follow later Redis versions, and subcommands often differ.
+      const names = [...ALL_SPECS.keys()].filter((name) => !/\||^(asking|wait)$/.test(name));
+      const [ours, theirs] = [
+        await fetchCommandInfo(alone.redis, names),
+        await fetchCommandInfo(redis.port, names),
+      ];
+      const shared = names.filter((name) => theirs.has(name));
+      expect(shared.length).toBeGreaterThan(60);
+      for (const name of shared) expect([name, ours.get(name)]).toEqual([name, theirs.get(name)]);
+    });
+  },
+);
+
+describe('a single node', () => {
+  it('matches the documented replies of newer Redis commands', async () => {
     const client = await RawClient.connect(alone.redis);
     for (const { tokens, reply } of NEWER) {
       const found = await client.call(tokens);

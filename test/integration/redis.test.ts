@@ -1,8 +1,4 @@
-/**
- * Redis clients on real processes: plain and cluster clients of ioredis and node-redis in one
- * process while a leader moves (issue 4, "plain and cluster clients"), counters and pipelines while
- * a leader dies (scenarios 82, 88), and the loop under KEYS (97).
- */
+/** Redis clients during leader transfers, leader crashes and expensive commands. */
 import { cpus, loadavg } from 'node:os';
 import { Cluster, Redis } from 'ioredis';
 import { createClient, createCluster } from 'redis';
@@ -37,7 +33,7 @@ async function shardOf(key: string) {
   return found;
 }
 
-/** Requests that the nodes have sent on to each other. */
+/** Total number of requests forwarded between nodes. */
 async function forwarded(): Promise<number> {
   let sum = 0;
   for (const { id } of cluster.nodes) {
@@ -54,7 +50,7 @@ beforeAll(async () => {
 }, 60_000);
 
 describe('status', () => {
-  it('shows where both listeners are', async () => {
+  it('shows the listener addresses', async () => {
     const { nodes } = await sandbox.json<{ nodes: LocalCluster['nodes'] }>([
       'status',
       '--cluster',
@@ -68,8 +64,8 @@ describe('status', () => {
   });
 });
 
-describe('what a node says of itself', () => {
-  it('connections to the others, and how many keys have a deadline: the same on each', async () => {
+describe('introspection', () => {
+  it('reports peer links and expiring key counts on every node', async () => {
     const clients = await Promise.all(
       cluster.nodes.map(({ id }) => RespClient.connect(address('redis', id))),
     );
@@ -85,7 +81,7 @@ describe('what a node says of itself', () => {
       expect(told.map(([direction]) => direction)).toEqual(['to', 'from', 'to', 'from']);
       expect(new Set(told.map(([, node]) => node)).size).toBe(2);
       expect(told.some(([, node]) => node === own)).toBe(false);
-      // a follower has applied it a little later
+      // Followers apply slightly later.
       await waitFor('every replica to count them', async () =>
         /db0:keys=\d+,expires=8,/.test(String(await one.call('INFO', 'keyspace'))),
       );
@@ -95,8 +91,8 @@ describe('what a node says of itself', () => {
   });
 });
 
-describe('clients of both kinds', () => {
-  it('work with their defaults while a leader moves; cluster clients go to the new one', async () => {
+describe('standalone and cluster clients', () => {
+  it('keep working during a leader transfer, and cluster clients follow the leader', async () => {
     const key = 'moving';
     const plainIo = new Redis(portOf('redis', 1));
     const plainNode = createClient({ socket: { port: portOf('redis', 2) } });
@@ -145,7 +141,7 @@ describe('clients of both kinds', () => {
       await load;
       expect(await plainNode.get(key)).toBe(`${asked}`);
 
-      // single hop again: writes of cluster clients reach the leader at once
+      // Cluster clients now reach the new leader without forwarding.
       const before = await forwarded();
       for (let i = 0; i < 20; i++) {
         await clusterIo.incr(key);
@@ -187,8 +183,8 @@ describe('clients of both kinds', () => {
   }, 30_000);
 });
 
-describe('numbers near the ends', () => {
-  it('are exact, and beyond 64 bits nothing changes', async () => {
+describe('integers near the 64-bit limits', () => {
+  it('are exact, and an overflow changes nothing', async () => {
     const client = await RespClient.connect(address('redis', 2));
     const overflow = '-ERR increment or decrement would overflow';
     for (const [start, command, by, end] of [
@@ -207,10 +203,7 @@ describe('numbers near the ends', () => {
   });
 });
 
-/**
- * The leader of each shard, from now on where an operator wants it: else a hand-over to the
- * preferred node, which may still be due, would look like a leader that was lost.
- */
+/** Pins each shard's leader, so that a pending transfer is not mistaken for an election. */
 async function leadersByOrder(): Promise<number[]> {
   const leaders: number[] = [];
   for (const { id } of await shardsNow()) {
@@ -224,7 +217,7 @@ async function leadersByOrder(): Promise<number[]> {
   return leaders;
 }
 
-/** Asks again what was surely not done, as its error says: other tests take the processors. */
+/** Retries TRYAGAIN, which can occur when other tests starve the CPU. */
 async function patiently(client: RespClient, words: readonly string[]): Promise<Plain> {
   for (let tries = 1; ; tries++) {
     const reply = await client.callWithArgs(words);
@@ -232,8 +225,8 @@ async function patiently(client: RespClient, words: readonly string[]): Promise<
   }
 }
 
-describe('the loop', () => {
-  it('KEYS, 200,000 arguments and large values change no leader', async () => {
+describe('expensive commands', () => {
+  it('KEYS, 200,000 arguments and large values cause no election', async () => {
     const client = await RespClient.connect(address('redis', 1));
     const before = await leadersByOrder();
     for (let from = 0; from < 100_000; from += 10_000) {
@@ -258,7 +251,7 @@ describe('the loop', () => {
     expect(await client.call('CLUSTER', 'COUNTKEYSINSLOT', `${slot}`)).toBe(count);
     const after = (await shardsNow()).map(({ leader }) => leader);
     expect(after).not.toContain(null);
-    // where others take the processors from the nodes, a lost heartbeat says nothing of the loop
+    // On an overloaded machine, an election does not imply that the event loop stalled.
     if ((loadavg()[0] ?? 0) < 2 * cpus().length) expect(after).toEqual(before);
     client.close();
   }, 60_000);

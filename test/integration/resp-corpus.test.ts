@@ -1,7 +1,4 @@
-/**
- * The codec's corpus and random inline lines against a real Redis, where one is installed: what we
- * call "as Redis words it" is what Redis says. Known differences are marked in the corpus.
- */
+/** Checks the parser's hostile-input corpus and random inline commands against a real Redis. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -22,7 +19,7 @@ let folder = '';
 let redis: ChildProcess | null = null;
 const socketPath = (): string => join(folder, 'redis.sock');
 
-/** Replies to `sent`, until Redis hangs up or has answered what was sent last. */
+/** Collects replies until Redis closes the connection or echoes the sentinel. */
 async function ask(sent: Buffer, last: Buffer): Promise<RespValue[]> {
   const socket = connect(socketPath());
   const parser = new ReplyParser();
@@ -34,7 +31,7 @@ async function ask(sent: Buffer, last: Buffer): Promise<RespValue[]> {
       if (reply.kind === 'bulk' && String(reply.bytes) === 'the end 7') socket.destroy();
     }
   });
-  // Hanging up with our bytes unread resets the connection; what it had said has come.
+  // Closing with unread input resets the connection, after the replies have arrived.
   socket.on('error', () => undefined);
   const closed = new Promise((resolve) => socket.on('close', resolve));
   socket.write(Buffer.concat([sent, last]));

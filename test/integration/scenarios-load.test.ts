@@ -1,8 +1,4 @@
-/**
- * Scenarios of docs/testing.md in which something takes a node's time or memory while others want
- * to write: a log that nobody reads, too many callers. The number of each stands in its title.
- * Scans and snapshots are in test/long.
- */
+/** A blocked log pipe and request overload. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, constants, openSync, writeSync } from 'node:fs';
@@ -16,8 +12,8 @@ const sandbox = useSandbox('all');
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-describe('a log that nobody reads', () => {
-  /** A pipe that takes nothing more; open at both ends, so that it does not break either. */
+describe('a blocked log pipe', () => {
+  /** Creates a full FIFO, held open at both ends so that writes block instead of failing. */
   function fullPipe(path: string): number {
     execFileSync('mkfifo', [path]);
     const pipe = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
@@ -28,7 +24,7 @@ describe('a log that nobody reads', () => {
     return pipe;
   }
 
-  it('96: does not stop a node: it starts, serves, and ends in time', async () => {
+  it('does not stop a node from starting, serving or shutting down', async () => {
     const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
     const stderr = sandbox.path('stderr');
     const pipe = fullPipe(stderr);
@@ -49,7 +45,7 @@ describe('a log that nobody reads', () => {
   });
 });
 
-describe('a crowd of callers', () => {
+describe('overload', () => {
   async function serve() {
     const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
     const child = sandbox.start(['serve', '--data-dir', sandbox.path('crowded'), ...ports]);
@@ -58,7 +54,6 @@ describe('a crowd of callers', () => {
     return message.addresses.grpc;
   }
 
-  /** Writes of so many callers for a while, a second. */
   async function rateOf(client: Client, callers: number, ms: number): Promise<number> {
     const writers = startWriters(client, callers, { pauseMs: 0 });
     await sleep(ms);
@@ -66,7 +61,7 @@ describe('a crowd of callers', () => {
     return (writers.acknowledged.size * 1_000) / ms;
   }
 
-  it('102: ten times too much is shed, and soon all is as before', async () => {
+  it('is shed, and throughput recovers', async () => {
     const grpc = await serve();
     const calm = await connect({ endpoints: [grpc], timeoutMs: 10_000 });
     const crowd = await connect({ endpoints: [grpc], timeoutMs: 10_000, maxPending: 100_000 });

@@ -1,8 +1,4 @@
-/**
- * Scenarios of docs/testing.md on processes whose network and clocks go wrong by command: links
- * between some nodes only, replies that are lost, clocks that are off by hours. The number of each
- * stands in its title.
- */
+/** Partial partitions, lost replies and clock skew on real processes. */
 import { once } from 'node:events';
 import { createServer, connect as dial, type Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
@@ -26,7 +22,7 @@ describe('five nodes', () => {
   const NOTICE_MS = 4_000;
   const CALM_MS = 4_000;
 
-  it('8: partial partition: one leader stays, and writes go through from any node', async () => {
+  it('keeps stable leaders and accepts writes on every node in a partial partition', async () => {
     const args = ['-n', '5', '--replicas', '5', '--proxied'];
     const cluster = await sandbox.up(args);
     const at = { home: sandbox.home, name: cluster.name };
@@ -35,7 +31,8 @@ describe('five nodes', () => {
       endpointsOf(cluster).map((endpoint) => connect({ endpoints: [endpoint] })),
     );
     try {
-      // Node 4 is to lead all of them, and will reach one node alone: it must not be handed any.
+      // Node 4 is the preferred leader but will reach only one peer, so it must not regain
+      // leadership.
       for (const shard of [1, 2, 3, 4]) await client.admin.transferLeader(shard, 4);
       const links = both([
         [4, 1],
@@ -77,7 +74,7 @@ describe('five nodes', () => {
 });
 
 describe('a node behind a network that loses its replies', () => {
-  /** Passes bytes on, and loses what the node says while it is told to. */
+  /** A TCP proxy that drops the node's output while `state.deaf` is set. */
   async function deafProxy(port: number) {
     const state = { deaf: false, lost: 0 };
     const pairs = new Set<readonly [Socket, Socket]>();
@@ -121,7 +118,7 @@ describe('a node behind a network that loses its replies', () => {
     return port;
   };
 
-  it('81: a reply lost after the commit: the same request gets it, and is counted once', async () => {
+  it('applies a retried write once and returns its original reply', async () => {
     const port = await freePort();
     const proxy = await deafProxy(port);
     const child = sandbox.start([
@@ -156,10 +153,10 @@ describe('a node behind a network that loses its replies', () => {
 describe('three nodes', () => {
   const HOUR_MS = 3_600_000;
   const TTL_MS = 1_000;
-  /** Clocks are slewed, heartbeats and turns take their time on a busy machine. */
+  /** Allows for clock slewing and scheduling delays. */
   const SLACK_MS = 1_500;
 
-  it('90, 91: a leader whose clock is hours off brings nothing back, and keys live their time', async () => {
+  it('keeps TTLs correct when a leader clock is off by hours', async () => {
     const cluster: LocalCluster = await sandbox.up(['--proxied']);
     const at = { home: sandbox.home, name: cluster.name };
     const client = await clientOf(cluster);

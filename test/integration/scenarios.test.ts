@@ -1,7 +1,4 @@
-/**
- * Scenarios of docs/testing.md that take real processes: nodes that pause, start, end and restart
- * under callers. The number of each stands in its title.
- */
+/** Nodes that pause, stop and restart under load. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
@@ -32,7 +29,7 @@ interface Counted {
   unknown: number;
 }
 
-/** Increments until told to stop; what is refused was surely not applied. */
+/** Increments a key until stopped. Rejected increments are not counted. */
 async function count(client: Client, key: string, stopped: () => boolean): Promise<Counted> {
   const counted: Counted = { ok: 0, unknown: 0 };
   while (!stopped()) {
@@ -47,7 +44,7 @@ async function count(client: Client, key: string, stopped: () => boolean): Promi
   return counted;
 }
 
-/** At least every acknowledged step, at most every attempted one. */
+/** The value must include every acknowledged increment, and may include the unknown ones. */
 async function mustHaveCounted(client: Client, key: string, all: readonly Counted[]) {
   const ok = all.reduce((sum, counted) => sum + counted.ok, 0);
   const unknown = all.reduce((sum, counted) => sum + counted.unknown, 0);
@@ -58,7 +55,7 @@ async function mustHaveCounted(client: Client, key: string, all: readonly Counte
 }
 
 describe('three nodes', () => {
-  it('18: a process that has just started never answers less than was acknowledged', async () => {
+  it('never serves stale data right after a restart', async () => {
     for (let i = 1; i <= 40; i++) await client.set('last', `${i}`);
     for (const { pid } of cluster.nodes) kill(pid ?? 0);
     const answers = await Promise.all(
@@ -77,9 +74,9 @@ describe('three nodes', () => {
     expect(answers).toEqual(['40', '40', '40']);
   });
 
-  it('25: a leader paused with requests in its socket does no harm when it goes on', async () => {
+  it('stays consistent when a paused leader resumes with buffered requests', async () => {
     const before = await client.admin.status();
-    // Of the very shard that counts: its socket is the one that requests wait in.
+    // Pause the leader of the counter's shard, so that requests queue in its socket.
     const counting = before.shards.find(({ id }) => id === client.shardOf('paused'));
     const paused = counting?.leader as number;
     const addresses = before.nodes.filter(({ id }) => id !== paused).map((it) => it.addresses.grpc);
@@ -110,7 +107,7 @@ describe('three nodes', () => {
     }
   });
 
-  it('82: increments sent to any node while leaders die are counted once', async () => {
+  it('applies increments once while leaders are killed', async () => {
     const clients = await Promise.all(
       endpointsOf(cluster).map((endpoint) => connect({ endpoints: [endpoint] })),
     );
@@ -140,7 +137,7 @@ describe('three nodes', () => {
     }
   });
 
-  it('103: a rolling restart under load loses nothing and refuses nobody', async () => {
+  it('completes a rolling restart without errors or lost writes', async () => {
     const writers = startWriters(client, 8, { prefix: 'rolling' });
     await waitFor('some writes', () => writers.acknowledged.size > 100);
     const ran = await sandbox.rkv(['cluster', 'restart', '--name', cluster.name]);
@@ -150,7 +147,7 @@ describe('three nodes', () => {
     expect(await lost(client, writers.acknowledged)).toEqual([]);
   });
 
-  it('104: SIGTERM under load ends a leader with 0 within 10 s, and its shards move first', async () => {
+  it('transfers leadership and exits 0 on SIGTERM under load', async () => {
     const writers = startWriters(client, 8, { prefix: 'ended' });
     await waitFor('some writes', () => writers.acknowledged.size > 100);
     const leader = leaderOf(await client.admin.status());

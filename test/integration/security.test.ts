@@ -1,4 +1,4 @@
-/** What strangers on the network find at a node that was started with its defaults. */
+/** The network exposure of a node with default settings. */
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import http2 from 'node:http2';
 import { beforeAll, expect, it } from 'vitest';
@@ -20,36 +20,33 @@ const victim = () => {
   return { pid: node.pid ?? expect.fail(), grpc: grpc ?? '', peer: peer ?? '' };
 };
 
-it.skipIf(process.platform !== 'linux')(
-  'every socket of a node is bound to loopback, and none goes elsewhere',
-  async () => {
-    const { pid } = victim();
-    const links = await Promise.all(
-      (await readdir(`/proc/${pid}/fd`)).map((fd) =>
-        readlink(`/proc/${pid}/fd/${fd}`).catch(() => ''),
-      ),
-    );
-    const own = new Set(links.map((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1]));
-    let seen = 0;
-    for (const [table, loopback] of [
-      ['tcp', /^0100007F:/],
-      ['tcp6', /^0{24}01000000:|^0{16}FFFF00000100007F:/],
-      ['udp', /^0100007F:/],
-      ['udp6', /^0{24}01000000:/],
-    ] as const) {
-      const rows = (await readFile(`/proc/${pid}/net/${table}`, 'utf8')).trim().split('\n');
-      for (const row of rows.slice(1)) {
-        const [, local = '', remote = '', , , , , , , inode] = row.trim().split(/\s+/);
-        if (!own.has(inode)) continue;
-        seen++;
-        expect(local).toMatch(loopback);
-        if (!/^0+:0000$/.test(remote)) expect(remote).toMatch(loopback);
-      }
+it.skipIf(process.platform !== 'linux')('uses only loopback sockets', async () => {
+  const { pid } = victim();
+  const links = await Promise.all(
+    (await readdir(`/proc/${pid}/fd`)).map((fd) =>
+      readlink(`/proc/${pid}/fd/${fd}`).catch(() => ''),
+    ),
+  );
+  const own = new Set(links.map((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1]));
+  let seen = 0;
+  for (const [table, loopback] of [
+    ['tcp', /^0100007F:/],
+    ['tcp6', /^0{24}01000000:|^0{16}FFFF00000100007F:/],
+    ['udp', /^0100007F:/],
+    ['udp6', /^0{24}01000000:/],
+  ] as const) {
+    const rows = (await readFile(`/proc/${pid}/net/${table}`, 'utf8')).trim().split('\n');
+    for (const row of rows.slice(1)) {
+      const [, local = '', remote = '', , , , , , , inode] = row.trim().split(/\s+/);
+      if (!own.has(inode)) continue;
+      seen++;
+      expect(local).toMatch(loopback);
+      if (!/^0+:0000$/.test(remote)) expect(remote).toMatch(loopback);
     }
-    // Two doors and the streams of two peers.
-    expect(seen).toBeGreaterThanOrEqual(4);
-  },
-);
+  }
+  // At least two listeners and two peer connections.
+  expect(seen).toBeGreaterThanOrEqual(4);
+});
 
 const answerTo = (hello: Buffer): Promise<string> =>
   new Promise((resolve) => {
@@ -65,14 +62,14 @@ const answerTo = (hello: Buffer): Promise<string> =>
     });
   });
 
-it('a peer of another cluster, version or number is told why it is refused', async () => {
+it('rejects a peer with the wrong cluster, version, node or disk', async () => {
   const status = await sandbox.json<{ cluster: { id: string } }>([
     'status',
     '--cluster',
     cluster.name,
   ]);
   const hello = {
-    versions: { min: 1, max: 1 },
+    versions: { min: 1, max: 2 },
     clusterId: status.cluster.id,
     node: nodeId(2),
     to: nodeId(1),
@@ -98,7 +95,7 @@ const residentMiB = async (pid: number): Promise<number> => {
 };
 
 it.skipIf(process.platform !== 'linux')(
-  'a declared length of 4 GiB is refused on every door before anything is allocated',
+  'rejects a declared length of 4 GiB without allocating it',
   async () => {
     const { pid, grpc, peer } = victim();
     const before = await residentMiB(pid);

@@ -1,4 +1,4 @@
-/** The script that the README quotes, run as a stranger would run it. */
+/** Runs the shell smoke test against a real cluster. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

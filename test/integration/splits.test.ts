@@ -1,7 +1,4 @@
-/**
- * Shards are split while callers write and count: rows 61, 74 and 75 of docs/testing.md. Nothing is
- * lost, nothing is counted twice, and no caller sees an error.
- */
+/** Shard splits under load. */
 import { expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ScanOptions } from '../../src/client/types.js';
@@ -14,7 +11,7 @@ const sandbox = useSandbox('all');
 
 const COUNTERS = Array.from({ length: 32 }, (_, i) => `count:${i}`);
 
-/** Adds one to many counters until told to stop; how often each was told to have been. */
+/** Increments the counters until stopped, tracking the acknowledged count of each. */
 function startCounting(client: Client) {
   const counted = new Map<string, number>(COUNTERS.map((key) => [key, 0]));
   const errors: string[] = [];
@@ -41,7 +38,7 @@ function startCounting(client: Client) {
   };
 }
 
-it('shards split under load, one after the other', async () => {
+it('splits shards without errors, lost writes or duplicate increments', async () => {
   const { name, ...cluster } = await sandbox.up(['--nodes', '3']);
   const client = await clientOf({ name, ...cluster });
   await client.set('lasting', 'v', { ttlMs: 3_600_000 });
@@ -60,7 +57,7 @@ it('shards split under load, one after the other', async () => {
     expect((await client.get(key))?.value.toString(), key).toBe(String(times));
   }
   expect((await client.get('lasting'))?.expiresAt).not.toBeNull();
-  const status = await waitFor('all shards to be whole', async () => {
+  const status = await waitFor('all shards to be healthy', async () => {
     const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
     return settled(now) && now;
   });

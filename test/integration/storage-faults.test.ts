@@ -1,6 +1,6 @@
 /**
- * Files of a stopped node that are no longer what was written: it refuses, or heals from the
- * others; it never gives a wrong value, and the cluster serves on meanwhile.
+ * A node with corrupt files either refuses to start or rebuilds from its peers. It never returns a
+ * wrong value, and the cluster stays available.
  */
 import { randomBytes } from 'node:crypto';
 import { cp, mkdir, readdir, rename, stat, writeFile } from 'node:fs/promises';
@@ -21,7 +21,7 @@ import {
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
 import { clientOf, lost, settled } from './writers.js';
 
-/** So small that the log's lower end moves within a test. */
+/** Small enough that the WAL is compacted during a test. */
 const OPTIONS = `options:
   segmentBytes: 1MiB
   frameBytes: 256KiB
@@ -49,9 +49,9 @@ async function write(count: number, bytes = 100): Promise<void> {
 }
 
 const allSettled = () =>
-  waitFor('all replicas to be whole', async () => settled(await client.admin.status()), 60_000);
+  waitFor('all replicas to be healthy', async () => settled(await client.admin.status()), 60_000);
 
-/** What the node itself has: the value, or a refusal, which is no answer. */
+/** Reads from the node's local replica. */
 async function own(node: number, key: string): Promise<string | null> {
   const bytes = await client.admin.localRead(0, Buffer.from(key), { node });
   return bytes === null ? null : Buffer.from(bytes).toString();
@@ -70,7 +70,7 @@ beforeAll(async () => {
 afterAll(() => client?.close());
 
 describe("a stopped node's log", () => {
-  it('a flipped bit before good frames: exit 8 names file and offset, the others serve', async () => {
+  it('exits 8 with the file and offset for corruption before valid frames', async () => {
     const node = victim(2);
     await node.kill();
     const { path, frame } = await innerFrame(node.dir);
@@ -91,7 +91,7 @@ describe("a stopped node's log", () => {
     await allSettled();
   });
 
-  it('a torn tail is cut, told, and costs nothing that was acknowledged', async () => {
+  it('truncates and reports a torn tail without losing acknowledged writes', async () => {
     const [cut, garbled] = [victim(3), victim(1)];
     await cut.kill();
     const end = await lastFrame(cut.dir);
@@ -117,9 +117,9 @@ describe("a stopped node's log", () => {
 });
 
 describe("a stopped node's store", () => {
-  it('a rotten value is never given: the replica is rebuilt, or the node refuses', async () => {
+  it('never serves a corrupt value, and rebuilds the replica', async () => {
     const node = victim(2);
-    // A start turns LevelDB's log into a table, where no checksum of its own is looked at.
+    // A restart converts LevelDB's log to a table, whose checksums LevelDB does not verify.
     await node.kill();
     await node.start();
     await allSettled();
@@ -131,7 +131,7 @@ describe("a stopped node's store", () => {
     for (const { path, at } of files) await damage(path, flipBit(at + 10));
     await node.start();
     const answers = new Set<string | null>();
-    await waitFor('the replica to be whole again', async () => {
+    await waitFor('the replica to be healthy again', async () => {
       const answer = await own(2, key);
       answers.add(answer);
       return answer === value && settled(await client.admin.status());
@@ -141,7 +141,7 @@ describe("a stopped node's store", () => {
     expect(await node.logs()).toMatch(/fenced|fails its check/);
   });
 
-  it('54: a row edited with a right checksum is noticed within 60 s, and the replica rebuilt', async () => {
+  it('detects a modified record with a valid checksum, and rebuilds the replica', async () => {
     const node = victim(2);
     const key = 'k:17';
     const value = acknowledged.get(key) ?? expect.fail();
@@ -157,15 +157,15 @@ describe("a stopped node's store", () => {
       async () => (await node.logs()).slice(before).includes('replica quarantined'),
       60_000,
     );
-    await waitFor('the replica to be whole again', async () => {
+    await waitFor('the replica to be healthy again', async () => {
       return (await own(2, key)) === value && settled(await client.admin.status());
     });
     expect(await lost(client, acknowledged)).toEqual([]);
   });
 
-  it('a rotten record of its log loses batches: exit 8, nothing of the rest is used', async () => {
+  it('exits 8 when LevelDB drops a corrupt log record', async () => {
     const node = victim(2);
-    // A value may lie across two blocks of LevelDB's log, but not all of eight.
+    // A value can straddle two log blocks, but at least one of eight will not.
     const inLog = () =>
       waitFor('the flush', async () => {
         for (const value of [...acknowledged.values()].slice(-8)) {
@@ -177,9 +177,8 @@ describe("a stopped node's store", () => {
       });
     await write(8);
     const early = await inLog();
-    // Beyond the block of LevelDB's log that a rotten record takes with it.
-    // In several batches, however slow the machine is: were all the rest one batch, it would begin
-    // in that very block and be lost whole, which the log makes good without a gap.
+    // Write several batches past the block that LevelDB will drop. A single batch would start in
+    // that block and be lost with it, leaving no gap to detect.
     for (let batch = 0; batch < 4; batch++) {
       await write(60, 400);
       expect((await inLog()).path).toBe(early.path);
@@ -196,7 +195,7 @@ describe("a stopped node's store", () => {
     await allSettled();
   });
 
-  it('that does not open, or is gone: exit 8 with one sentence', async () => {
+  it('exits 8 when it is missing or cannot be opened', async () => {
     const node = victim(3);
     const db = join(node.dir, 'db');
     await node.kill();
@@ -214,7 +213,7 @@ describe("a stopped node's store", () => {
     await allSettled();
   });
 
-  it('an older copy below the end of the log is not used: rebuilt from the others', async () => {
+  it('is rebuilt from peers when it is older than the compacted WAL', async () => {
     const node = victim(2);
     const old = sandbox.path('old-db');
     await node.kill();
@@ -234,7 +233,7 @@ describe("a stopped node's store", () => {
     expect(await lost(client, acknowledged)).toEqual([]);
   });
 
-  it('newer than the log: the log has lost synced data, exit 8', async () => {
+  it('exits 8 when it is ahead of the WAL', async () => {
     const node = victim(1);
     const old = sandbox.path('old-wal');
     await node.kill();
@@ -270,7 +269,7 @@ describe('a data directory', () => {
     await allSettled();
   });
 
-  it('put back from an old copy: refused by the others, exit 7', async () => {
+  it('restored from an old copy is rejected with exit 7', async () => {
     const node = victim(3);
     const old = sandbox.path('old-copy');
     await node.kill();
@@ -286,7 +285,7 @@ describe('a data directory', () => {
     await allSettled();
   });
 
-  it('is private: 0700 and 0600, every file of it', async () => {
+  it('is accessible only to its owner', async () => {
     for (const { id } of cluster.nodes) {
       const { dir } = victim(id);
       const names = await readdir(dir, { recursive: true });
@@ -298,7 +297,7 @@ describe('a data directory', () => {
   });
 });
 
-it('the log of a node that was stopped is whole, and dumped record by record', async () => {
+it('verifies and dumps the WAL after a clean shutdown', async () => {
   await client.close();
   await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
   for (const { id } of cluster.nodes) {

@@ -1,7 +1,4 @@
-/**
- * System calls of a node on its files, as strace saw them: what the kernel was really asked for,
- * below every port of the product. Times are those of the wall clock, in milliseconds.
- */
+/** Records and parses a node's file system calls. Times are Unix milliseconds. */
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -11,17 +8,17 @@ const CALLS = 'openat,pwrite64,write,fdatasync,fsync,ftruncate,rename,unlink';
 
 export interface SystemCall {
   readonly call: string;
-  /** The file it works on; for a rename the new name. */
+  /** The affected file; for a rename, the new name. */
   readonly path: string;
-  /** As strace wrote it, arguments and result. */
+  /** The arguments and result as printed by strace. */
   readonly text: string;
   readonly began: number;
   readonly ended: number;
-  /** Of a write: the descriptor was opened so that it is a sync too. */
+  /** True if the descriptor was opened with O_SYNC or O_DSYNC. */
   readonly synced: boolean;
 }
 
-/** Why no system call can be watched here; null when they can. */
+/** Returns null if strace works here. */
 export function whyNot(): Promise<string | null> {
   return run('strace', ['-f', '-o', '/dev/null', 'true']).then(
     () => null,
@@ -29,16 +26,16 @@ export function whyNot(): Promise<string | null> {
   );
 }
 
-/** The words before a program that is to be traced into `file`. */
+/** The command prefix that traces a program into `file`. */
 export const tracing = (file: string): readonly string[] => [
   ...['strace', '-f', '-ttt', '-T', '-y', '-s', '512', '-e', `trace=${CALLS}`],
   ...['-e', 'signal=none', '-o', file],
 ];
 
-/** libuv must not do its work behind the tracer's back; no second process in front of the node. */
+/** Disables io_uring, which strace cannot see, and the respawn wrapper. */
 export const TRACED_ENV = { UV_USE_IO_URING: '0', UV_THREADPOOL_SIZE: '8' };
 
-/** The one child of a tracer: the node itself. */
+/** Returns the PID of the traced node. */
 export async function tracedPid(tracer: number): Promise<number> {
   const children = await readFile(`/proc/${tracer}/task/${tracer}/children`, 'utf8');
   return Number(children.trim().split(' ')[0]);
@@ -56,7 +53,7 @@ function pathOf(call: string, text: string): string {
   return /^\d+<([^>]*)>/.exec(text)?.[1] ?? '';
 }
 
-/** What a finished tracer has written, in the order in which the calls ended. */
+/** Returns the successful calls in completion order. */
 export async function callsIn(file: string): Promise<readonly SystemCall[]> {
   const open = new Map<string, { readonly at: number; readonly text: string }>();
   const ended: Omit<SystemCall, 'synced'>[] = [];
@@ -91,7 +88,7 @@ function withSyncs(calls: readonly Omit<SystemCall, 'synced'>[]): readonly Syste
   });
 }
 
-/** When the bytes of a write were on the disk; null: nobody ever asked for that. */
+/** Returns when a write became durable, or null if it was never synced. */
 export function durableAt(calls: readonly SystemCall[], write: SystemCall): number | null {
   if (write.synced) return write.ended;
   const sync = calls.find(

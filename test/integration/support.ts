@@ -1,7 +1,6 @@
 /**
- * What the tests with real processes share: a sandbox with its own RKV_HOME and temporary folder,
- * the command line as a function, waiting for conditions, killing by pid, and the proof that
- * nothing was left behind.
+ * A sandbox for tests with real processes. It has its own RKV_HOME and TMPDIR, and fails the test
+ * if a process or file is left behind.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,23 +19,23 @@ import {
 
 export const PROJECT = resolve(import.meta.dirname, '../..');
 const RUN = join(PROJECT, 'bin', 'run.js');
-/** For a `serve` beside others: its Redis door would take the port of all. */
+/** Disables the Redis listeners, whose default ports would collide between nodes. */
 export const NO_REDIS = ['--listen-redis', 'off', '--listen-redis-cluster', 'off'];
 const DEFAULT_TIMEOUT_MS = 60_000;
-/** Jobs wait for copies. */
+/** Long enough for jobs that copy shards. */
 const CLUSTER_TIMEOUT_MS = 180_000;
 
 /**
- * Clusters that are down for a while want their ports back. So each has its own, where neither
- * others look for theirs nor the system gives any.
+ * Stopped clusters must get their ports back, so tests use a range outside both the launcher's
+ * defaults and the ephemeral ports.
  */
 const FIRST_BASE = 10_000;
 const BASES = 200;
 let basesTried = process.pid;
-/** The base's own port, which no node has: who listens there has all of them. */
+/** Listening on a base port, which no node uses, reserves its range across test processes. */
 const claims = new Map<number, Server>();
 
-/** Nobody else is given it until `freeBase`, or the end of this process. */
+/** Reserves a port range until it is released or this process exits. */
 export async function ownBase(): Promise<number> {
   for (let tries = 0; tries < BASES; tries++) {
     const base = FIRST_BASE + (basesTried++ % BASES) * BASE_STEP;
@@ -58,7 +57,7 @@ export function freeBase(base: number): void {
 }
 
 export interface Ran {
-  /** Null when a signal ended it. */
+  /** Null if the process was killed by a signal. */
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
   readonly stdout: string;
@@ -69,13 +68,13 @@ export interface RunOptions {
   readonly input?: string | Uint8Array;
   readonly env?: Readonly<Record<string, string>>;
   readonly timeoutMs?: number;
-  /** Another build's launcher than the one under test. */
+  /** The executable of a different build. */
   readonly program?: string;
-  /** A program that runs it, with its own arguments: a tracer. */
+  /** A command prefix, such as strace. */
   readonly under?: readonly string[];
 }
 
-/** `rkv cluster status -o json`, as far as the tests read it. */
+/** The fields of `rkv cluster status -o json` that tests use. */
 export interface LocalCluster {
   readonly name: string;
   readonly dir: string;
@@ -109,7 +108,7 @@ export function isAlive(pid: number): boolean {
   }
 }
 
-/** Kills one process that this test knows by its pid; one that is gone already is fine. */
+/** Signals a process, ignoring one that has already exited. */
 export function kill(pid: number, signal: NodeJS.Signals = 'SIGKILL'): void {
   try {
     process.kill(pid, signal);
@@ -119,7 +118,7 @@ export function kill(pid: number, signal: NodeJS.Signals = 'SIGKILL'): void {
 }
 
 /**
- * Asks again and again until the answer is neither false nor undefined; errors count as "not yet".
+ * Polls until the condition returns something other than false or undefined. Errors are retried.
  */
 export async function waitFor<T>(
   what: string,
@@ -137,7 +136,7 @@ export async function waitFor<T>(
       last = error;
     }
     if (performance.now() > deadline) {
-      throw new Error(`waited ${deadlineMs} ms in vain for ${what}`, { cause: last });
+      throw new Error(`timed out after ${deadlineMs} ms waiting for ${what}`, { cause: last });
     }
     await new Promise((done) => setTimeout(done, 50));
   }
@@ -167,7 +166,7 @@ async function collect(child: ChildProcess, options: RunOptions, what: string): 
   return ran;
 }
 
-/** Pids of all processes that were started with this temporary folder: a child inherits it. */
+/** Finds the sandbox's processes by the TMPDIR they inherited. */
 async function pidsWithTemp(temp: string): Promise<number[]> {
   const found: number[] = [];
   const names = await readdir('/proc').catch(() => []);
@@ -180,10 +179,7 @@ async function pidsWithTemp(temp: string): Promise<number[]> {
   return found.filter(isAlive);
 }
 
-/**
- * A sandbox for each test, or one for all that stand beside it. Hooks registered after this call
- * find it ready, and run before it is disposed of.
- */
+/** Creates a sandbox per test or per suite. Hooks registered after this call can use it. */
 export function useSandbox(scope: 'each' | 'all'): Sandbox {
   const sandbox = new Sandbox();
   const [before, after] = scope === 'each' ? [beforeEach, afterEach] : [beforeAll, afterAll];
@@ -194,9 +190,9 @@ export function useSandbox(scope: 'each' | 'all'): Sandbox {
 
 export class Sandbox {
   home = '';
-  /** The temporary folder of everything that runs in here. */
+  /** TMPDIR of all sandboxed processes. */
   temp = '';
-  /** Options of its nodes. */
+  /** Extra environment variables, typically node options. */
   env: Record<string, string> = {};
   #root = '';
   readonly #names = new Set<string>();
@@ -204,7 +200,7 @@ export class Sandbox {
   readonly #seen = new Set<number>();
   readonly #children = new Set<ChildProcess>();
 
-  /** Empty folders; `dispose` ends it, and it may begin anew. */
+  /** Creates empty directories. Can be called again after `dispose`. */
   async begin(): Promise<void> {
     this.#names.clear();
     this.#bases.length = 0;
@@ -212,7 +208,7 @@ export class Sandbox {
     this.#root = await mkdtemp(join(tmpdir(), 'rkv-e2e-'));
     this.home = this.path('home');
     this.temp = this.path('tmp');
-    // Without a balancer, what a test has placed stays there.
+    // Disable the balancer so that placement is predictable.
     this.env = { RKV_BALANCE_MS: '0' };
     await mkdir(this.home);
     await mkdir(this.temp);
@@ -229,7 +225,7 @@ export class Sandbox {
     return { ...outer, ...own, NO_COLOR: '1', ...extra };
   }
 
-  /** Runs `rkv …` to its end. */
+  /** Runs `rkv …` to completion. */
   async rkv(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
     const child = spawn(process.execPath, [RUN, ...args], {
       cwd: this.#root,
@@ -239,7 +235,7 @@ export class Sandbox {
     return collect(child, options, `rkv ${args.join(' ')}`);
   }
 
-  /** Runs `rkv … -o json`, which must exit 0, and gives its document. */
+  /** Runs `rkv … -o json`, expects success, and parses the output. */
   async json<T>(args: readonly string[], options: RunOptions = {}): Promise<T> {
     const ran = await this.rkv([...args, '-o', 'json'], options);
     if (ran.code !== 0) {
@@ -263,7 +259,7 @@ export class Sandbox {
     return child;
   }
 
-  /** A running cluster of this name, ready and detached; its name is one no other test uses. */
+  /** Starts a detached cluster and waits until it is ready. */
   async up(args: readonly string[] = [], name = this.newName()): Promise<LocalCluster> {
     const ports = this.#names.has(name) ? [] : ['--base-port', `${await this.#newBase()}`];
     this.#names.add(name);
@@ -315,7 +311,7 @@ export class Sandbox {
     if (left.length > 0) throw new Error(`temporary files were left: ${left.join(', ')}`);
   }
 
-  /** Where /proc is not there: what a status has shown. */
+  /** Without /proc, falls back to the PIDs seen in status output. */
   async #alive(): Promise<number[]> {
     if (process.platform === 'linux') return pidsWithTemp(this.temp);
     return [...this.#seen].filter(isAlive);

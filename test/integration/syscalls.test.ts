@@ -1,8 +1,4 @@
-/**
- * What a node asks of the kernel, and in which order: the syncs below its own ports. A tracer sees
- * every call of `rkv serve`; what a client was told by then, and what was thrown away, must have
- * been on the disk before. Skipped, with the reason, where strace is missing or may not trace.
- */
+/** Uses strace to check that data is synced before it is acknowledged or its log is deleted. */
 import { once } from 'node:events';
 import { expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
@@ -23,7 +19,7 @@ const refused = await whyNot();
 
 const sandbox = useSandbox('each');
 
-/** A node alone under a tracer; `end` stops it and gives its system calls. */
+/** Starts a traced single node. `end` stops it and returns its system calls. */
 async function serve() {
   const file = sandbox.path('trace');
   const data = sandbox.path('data');
@@ -63,14 +59,14 @@ async function serve() {
 const isSegment = (path: string): boolean => /\/wal\/\d{12}\.wal$/.test(path);
 const isSync = ({ call }: SystemCall): boolean => /^f(data)?sync$/.test(call);
 
-/** The first of these that began when `after` had ended. */
+/** Returns the first matching call that started after `after` completed. */
 const nextOf = (
   calls: readonly SystemCall[],
   after: SystemCall,
   is: (one: SystemCall) => boolean,
 ) => calls.find((one) => one.began >= after.ended && is(one));
 
-it('an acknowledged write was on the disk before its answer left', {
+it('syncs a write before acknowledging it', {
   timeout: TIMEOUT_MS,
 }, async (test) => {
   if (refused !== null) return test.skip(refused);
@@ -87,12 +83,12 @@ it('an acknowledged write was on the disk before its answer left', {
     });
     const durable = write === undefined ? null : durableAt(calls, write);
     expect(durable, `write ${i} was never synced`).not.toBeNull();
-    // The wall clock, which the tracer reads too, in whole milliseconds.
+    // strace uses the same wall clock, but Date.now() rounds down.
     expect(durable, `when write ${i} was on the disk`).toBeLessThan(at + 1);
   }
 });
 
-it("a new segment's name was on the disk before a frame was written into it", {
+it('syncs the directory before writing to a new segment', {
   timeout: TIMEOUT_MS,
 }, async (test) => {
   if (refused !== null) return test.skip(refused);
@@ -112,7 +108,7 @@ it("a new segment's name was on the disk before a frame was written into it", {
   }
 });
 
-it('the cut of a torn tail was on the disk before the next segment had its name', {
+it('syncs the truncation of a torn tail before creating the next segment', {
   timeout: TIMEOUT_MS,
 }, async (test) => {
   if (refused !== null) return test.skip(refused);
@@ -132,7 +128,7 @@ it('the cut of a torn tail was on the disk before the next segment had its name'
   expect(sync.ended, 'when the tail was cut').toBeLessThanOrEqual(named.began);
 });
 
-it('a segment goes only when what it held was synced in the store', {
+it('syncs the store before deleting a segment', {
   timeout: TIMEOUT_MS,
 }, async (test) => {
   if (refused !== null) return test.skip(refused);

@@ -1,6 +1,4 @@
-/**
- * Writers under test: they write numbered keys, remember what was acknowledged, and read it back.
- */
+/** Background writers that track acknowledged writes, and cluster health helpers. */
 
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
@@ -14,16 +12,16 @@ export const endpointsOf = (cluster: LocalCluster): string[] =>
 export interface Writers {
   /** Keys acknowledged so far, with the value each must have. */
   readonly acknowledged: ReadonlyMap<string, string>;
-  /** Errors by code; a refused or unknown write is no loss. */
+  /** Error counts by code. */
   readonly errors: ReadonlyMap<string, number>;
   stop(): Promise<void>;
 }
 
-/** Between two writes of a caller: load enough, and the machine has time for the rest of a test. */
+/** Delay between writes, which leaves CPU time for the rest of the test. */
 const PAUSE_MS = 5;
 export const pause = (ms = PAUSE_MS) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Those that share a store with others need a `prefix` of their own. */
+/** Starts writing numbered keys. Writers that share a cluster need distinct prefixes. */
 export function startWriters(
   client: Client,
   callers: number,
@@ -83,7 +81,7 @@ export async function lost(
 export const clientOf = (cluster: LocalCluster): Promise<Client> =>
   connect({ endpoints: endpointsOf(cluster), timeoutMs: 10_000 });
 
-/** Every replica of every shard has applied everything, and nobody is fenced or down. */
+/** True if every replica is live, up to date and not quarantined. */
 export function settled(status: ClusterStatus): boolean {
   return [status.meta, ...status.shards].every(
     (shard) =>
@@ -94,20 +92,20 @@ export function settled(status: ClusterStatus): boolean {
   );
 }
 
-/** The cluster as it is now, once all its nodes are up and keep up: for tests that share one. */
+/** Waits until all nodes are up and caught up, then returns fresh process information. */
 export async function whole(
   sandbox: Sandbox,
   { name }: LocalCluster,
   client: Client,
 ): Promise<LocalCluster> {
-  await waitFor('the cluster to be whole', async () => {
+  await waitFor('the cluster to be healthy', async () => {
     const status = await client.admin.status();
     return settled(status) && status.nodes.every(({ state }) => state === 'up');
   });
   return sandbox.cluster(name);
 }
 
-/** The most that one node has more than another, of leaders and of replicas. */
+/** Returns the max-minus-min count per node, as `[leaders, replicas]`. */
 export function gaps({ nodes, shards }: ClusterStatus): readonly number[] {
   const gapOf = (held: readonly (number | null)[]): number => {
     const counts = nodes.map(({ id }) => held.filter((node) => node === id).length);

@@ -1,4 +1,4 @@
-/** A node that only reads. */
+/** Nodes labeled `votes=no`. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { useSandbox, waitFor } from './support.js';
@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => client?.close());
 
-it('a node that does not vote gets a replica of each shard, to read from', async () => {
+it('gives a non-voting node a learner of each shard and serves reads from it', async () => {
   const cluster = await sandbox.up(['-n', '3', '--shards', '2']);
   client = await clientOf(cluster);
   await client.set('k', 'v');

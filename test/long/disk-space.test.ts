@@ -1,4 +1,4 @@
-/** Disk space comes back: behind a replica that has moved away, and behind FLUSHALL. */
+/** Disk space reclamation. */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -9,23 +9,21 @@ import { clientOf } from '../integration/writers.js';
 
 const MIB = 1024 * 1024;
 const VALUES = 48;
-/** What a store may keep of logs and tables of its own. */
 const LITTLE = 20 * MIB;
 
 const sandbox = useSandbox('each');
 
-/** Bytes of a node's LevelDB. */
 async function stored({ dir }: LocalCluster, node: number): Promise<number> {
   const db = join(dir, `node-${node}`, 'db');
   const sizes = (await readdir(db)).map(async (name) => {
-    // A table may go between the two calls.
+    // Compaction may delete the file after readdir.
     const found = await stat(join(db, name)).catch(() => null);
     return found?.size ?? 0;
   });
   return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
 }
 
-it('a node that a shard has left, and one whose keys are flushed, gives its disk back', async () => {
+it('reclaims disk space after a move and after FLUSHALL', async () => {
   const cluster = await sandbox.up(['-n', '4']);
   const client = await clientOf(cluster);
   try {

@@ -1,4 +1,4 @@
-/** Local clusters whose data are not where they were: nothing acknowledged is written over. */
+/** Local clusters never start over when their data directories are missing. */
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
@@ -7,7 +7,7 @@ import { clientOf, settled } from '../integration/writers.js';
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;
 
-it('a volume that is not mounted: up refuses, and finds all once it is', async () => {
+it('refuses to start without its volume, and starts once it is mounted', async () => {
   const [volume, away] = [sandbox.path('volume'), sandbox.path('away')];
   cluster = await sandbox.up(['-n', '3', '--data-dir', volume]);
   expect((await cluster.rkv('set', 'k', 'v')).code).toBe(0);
@@ -26,7 +26,7 @@ it('a volume that is not mounted: up refuses, and finds all once it is', async (
   expect((await cluster.rkv('get', 'k')).stdout).toBe('v\n');
 });
 
-it('the founder of a grown cluster without its disk founds nothing: the others serve', async () => {
+it('does not bootstrap again when the first node of a grown cluster loses its disk', async () => {
   cluster = await sandbox.up(['-n', '1', '--shards', '2']);
   for (const _ of [2, 3]) expect((await cluster.rkv('node', 'add')).code).toBe(0);
   const grown = async (): Promise<boolean> => {

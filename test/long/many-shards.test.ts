@@ -1,4 +1,4 @@
-/** Two hundred shards at rest, and one node of four that dies. */
+/** A node failure with 200 quiesced shards. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => client?.close());
 
-it('all shards wake and are led by others; one change of members follows the other', async () => {
+it('elects new leaders for all shards and serializes membership changes', async () => {
   await sandbox.rkv(['cluster', 'kill', `${DEAD}`, '--name', cluster.name]);
   await waitFor('every shard to be led again', async () => {
     const { shards } = await client.admin.status();
@@ -29,11 +29,11 @@ it('all shards wake and are led by others; one change of members follows the oth
   const { id, members } = away ?? expect.fail('every shard is on node 4');
   expect(members.map(({ node }) => node)).toContain(DEAD);
 
-  // Who is dead cannot lead; whoever led before goes on.
+  // A transfer to a dead node fails and leaves the current leader in place.
   expect((await cluster.rkv('shard', 'transfer', `${id}`, '--to', `${DEAD}`)).code).not.toBe(0);
   await client.admin.probe({ timeoutMs: 30_000 });
 
-  // Two people want the same: the second finds it done.
+  // Two concurrent moves target the same node; the second conflicts.
   const moves = [DEAD, 3].map((from) =>
     cluster.rkv('shard', 'move', `${id}`, '--from', `${from}`, '--to', '4', '--timeout', '30s'),
   );

@@ -1,4 +1,4 @@
-/** Shards that move between real nodes under `kill -9`, with a history held against one order. */
+/** Replica moves under `kill -9`, checked for linearizability. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
@@ -19,7 +19,7 @@ const nodesOf = (status: ClusterStatus, shard: number): readonly number[] =>
     .sort((a, b) => a - b);
 
 describe('a shard that moves under load', () => {
-  it('gets there although its new node is killed on the way, and nothing is lost', async () => {
+  it('arrives without data loss although the target is killed', async () => {
     const cluster = await sandbox.up(['-n', '4']);
     const before = nodesOf(await statusOf(cluster), 1);
     const to = [1, 2, 3, 4].find((node) => !before.includes(node)) ?? expect.fail('a free node');
@@ -34,7 +34,7 @@ describe('a shard that moves under load', () => {
     await waitFor('the new replica to be a member', async () =>
       nodesOf(await statusOf(cluster), 1).includes(to),
     );
-    // The load kills too: the node may be between two lives at the moment.
+    // The chaos run also kills nodes, so this one may be restarting.
     const pid = await waitFor('its process', async () => {
       const { nodes } = await sandbox.cluster(cluster.name);
       return nodes.find(({ id }) => id === to)?.pid ?? false;
@@ -44,7 +44,7 @@ describe('a shard that moves under load', () => {
     const report = JSON.parse((await load).stdout || '{}') as Report;
     expect(report.operations?.ok).toBeGreaterThan(1_000);
     expect(await sandbox.rkv(['verify', history])).toMatchObject({ code: 0 });
-    const status = await waitFor('all replicas to keep up', async () => {
+    const status = await waitFor('all replicas to catch up', async () => {
       const now = await statusOf(cluster);
       return settled(now) && now;
     });

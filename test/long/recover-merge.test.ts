@@ -1,4 +1,4 @@
-/** Directories of nodes that died, most of them for good, while two shards were merging. */
+/** Quorum recovery in the middle of a merge. */
 import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, expect, it } from 'vitest';
@@ -20,7 +20,7 @@ const local = () => ({ home: sandbox.home, name: cluster.name });
 const on = () => ['--cluster', cluster.name, '--timeout', '60s'];
 const dirOf = (node: number): string => `${cluster.dir}/node-${node}`;
 
-/** Shards 1 and 2 on the same three nodes, with data that all of them have. */
+/** Creates shards 1 and 2 on the same three nodes, with fully replicated data. */
 async function start(nodes: number): Promise<void> {
   cluster = await sandbox.up(['-n', `${nodes}`, '--shards', '1', '--proxied']);
   client = await clientOf(cluster);
@@ -29,10 +29,10 @@ async function start(nodes: number): Promise<void> {
   await waitFor('some writes', () => writers.acknowledged.size > 300);
   await writers.stop();
   written = writers.acknowledged;
-  await waitFor('all to keep up', async () => settled(await client.admin.status()));
+  await waitFor('all to catch up', async () => settled(await client.admin.status()));
 }
 
-/** What goes these ways fares so for as long as the cluster lives. */
+/** The fault lasts for the rest of the test. */
 function disturb(links: readonly Direction[], how: { delayMs: number } | 'clog'): void {
   const common = { links, forMs: 120_000 };
   const fault =
@@ -51,7 +51,7 @@ async function power(left: readonly number[]): Promise<void> {
   }
 }
 
-/** Nothing is missing, and nothing binds the shards any more: they split and merge. */
+/** Recovers, then checks that no data is missing and that the shards can split and merge. */
 async function mustRecover(left: readonly number[]): Promise<void> {
   const plan = sandbox.path('plan.json');
   await sandbox.json(['recover', 'plan', ...left.map(dirOf), '--out', plan]);
@@ -65,10 +65,10 @@ async function mustRecover(left: readonly number[]): Promise<void> {
   for (const { id } of others) {
     await sandbox.json(['shard', 'merge', `${first?.id}`, `${id}`, ...on()]);
   }
-  await waitFor('all to keep up', async () => settled(await client.admin.status()));
+  await waitFor('all to catch up', async () => settled(await client.admin.status()));
 }
 
-it('one of three is left, from when the shards were bound', async () => {
+it('recovers from one of three nodes during merge preparation', async () => {
   await start(3);
   const nodes = [1, 2, 3];
   const links = nodes.flatMap((from) => nodes.map((to) => ({ from, to })));
@@ -82,11 +82,11 @@ it('one of three is left, from when the shards were bound', async () => {
   await mustRecover([3]);
 });
 
-it('two of five are left, and only one of them has seen the merge', async () => {
-  // What is held back on a connection shall not end it.
+it('recovers from two of five nodes when only one applied the merge', async () => {
+  // Keep clogged connections open.
   sandbox.env.RKV_KEEPALIVE_MS = '600000';
   await start(5);
-  // Three nodes have both shards: each is led by another, and the third leads nothing.
+  // Of the three nodes, one leads the target, one leads the source and one leads nothing.
   const [target, source, slow] = await waitFor('leaders to be where they stay', async () => {
     const status = await client.admin.status();
     const leaders = [status.meta, ...status.shards].map(({ leader }) => leader);
@@ -98,7 +98,7 @@ it('two of five are left, and only one of them has seen the merge', async () => 
     const isSteady = settled(status) && isDeepStrictEqual(leaders, homes);
     return isSteady && ([homes[1] ?? 0, homes[2] ?? 0, others[0] ?? 0] as const);
   });
-  // It freezes with the source and is heard by all, so they merge; it never hears of the takeover.
+  // The slow node logs the freeze, so the merge commits, but it never receives the commit entry.
   disturb([{ from: target, to: slow }], 'clog');
   await waitFor('the silence', async () => {
     const { nodes: seen } = await client.admin.status({ node: slow });
@@ -109,7 +109,7 @@ it('two of five are left, and only one of them has seen the merge', async () => 
   const done = async () => (await client.admin.watchJob(id, 5_000, asked)).state === 'done';
   await waitFor('the merge', done, 60_000);
   await killNode(local(), slow, 'SIGKILL', false);
-  // Stopped in order, it leaves on its disk what it has seen.
+  // A graceful stop flushes the applied merge to disk.
   await killNode(local(), target, 'SIGTERM', false);
   const left = [slow, target];
   await power(left);

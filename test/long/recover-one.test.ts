@@ -1,4 +1,4 @@
-/** A cluster whose majority is gone for good goes on from the directories that are left. */
+/** Quorum recovery from a single survivor. */
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -14,7 +14,7 @@ afterEach(() => client?.close());
 const rkv = (...args: string[]) => sandbox.rkv(args, { timeoutMs: 180_000 });
 const name = () => ['--name', cluster.name];
 
-it('one of three is left: it has everything, grows again, and the dead stay away', async () => {
+it('recovers from one of three nodes, grows again and rejects the lost nodes', async () => {
   cluster = await sandbox.up(['-n', '3']);
   const acknowledged = await written(cluster);
   const [dir, old] = [`${cluster.dir}/node-1`, sandbox.path('old')];

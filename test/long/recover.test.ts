@@ -1,4 +1,4 @@
-/** Recoveries that take minutes: from a majority of the catalogue, and from before splits. */
+/** Quorum recovery of five-node clusters. */
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -17,7 +17,7 @@ afterEach(() => client?.close());
 const rkv = (...args: string[]) => sandbox.rkv(args, { timeoutMs: 180_000 });
 const name = () => ['--name', cluster.name];
 
-it('three of five are left: the catalogue has its majority, and the lost are shut out', async () => {
+it('recovers with a metadata majority and rejects the lost nodes', async () => {
   cluster = await sandbox.up(['-n', '5', '--shards', '5']);
   const acknowledged = await written(cluster);
   await rkv('cluster', 'down', ...name());
@@ -46,14 +46,14 @@ it('three of five are left: the catalogue has its majority, and the lost are shu
   expect(await lost(client, acknowledged)).toEqual([]);
 });
 
-it('a copy from before splits goes on as all that nobody newer has', async () => {
+it('uses a pre-split replica for the slots that no newer replica covers', async () => {
   cluster = await sandbox.up(['-n', '5', '--shards', '1']);
   const before = await written(cluster);
   const on = ['--cluster', cluster.name, '--timeout', '60s'];
   const first = (await sandbox.json<ClusterStatus>(['status', ...on])).shards[0];
   const [old = 0, one = 0] = first?.members.map(({ node }) => node) ?? [];
   const other = [1, 2, 3, 4, 5].find((id) => !first?.members.some(({ node }) => node === id)) ?? 0;
-  // Node `old` sleeps through them, and the second quarter moves to where the shard never was.
+  // Node `old` misses the splits, and the second quarter moves to a new node.
   await rkv('cluster', 'kill', `${old}`, ...name());
   const split = await rkv('shard', 'split', '1', '--into', '4', ...on);
   expect(split).toMatchObject({ code: 0, stderr: '' });
@@ -77,7 +77,7 @@ it('a copy from before splits goes on as all that nobody newer has', async () =>
   const { shards } = JSON.parse(planned.stdout) as RecoveryPlan;
   expect(shards).toMatchObject([
     { id: 1, fate: 'kept', node: old, slots: [0, 4095] },
-    // Node `old` is a member of it, too, and has never had anything to lose.
+    // Node `old` is also a member, with an uninitialized replica.
     { id: 4, fate: 'whole', node: other, slots: [4096, 8191] },
     { fate: 'kept', node: old, slots: [8192, 16_383] },
   ]);
@@ -97,7 +97,7 @@ it('a copy from before splits goes on as all that nobody newer has', async () =>
   expect(await lost(client, after)).toEqual([]);
 });
 
-it('two of five are left: what a majority had is whole, what nobody has begins anew', async () => {
+it('keeps surviving shards and recreates a lost shard empty', async () => {
   cluster = await sandbox.up(['-n', '5', '--shards', '5']);
   const acknowledged = await written(cluster);
   client = await clientOf(cluster);
@@ -105,7 +105,7 @@ it('two of five are left: what a majority had is whole, what nobody has begins a
   const [first, last] = (await client.admin.status()).shards[2]?.slots ?? expect.fail('a shard');
   const writers = startWriters(client, 4);
   await waitFor('more writes', () => writers.acknowledged.size > 100);
-  // Their logs end in the midst of it.
+  // Kill the survivors in the middle of the writes.
   await Promise.all([1, 2].map((id) => rkv('cluster', 'kill', `${id}`, ...name())));
   const stopped = writers.stop();
   await rkv('cluster', 'down', ...name());
@@ -128,5 +128,5 @@ it('two of five are left: what a majority had is whole, what nobody has begins a
   expect(missing.length).toBeGreaterThan(0);
   for (const key of missing) await client.set(key, acknowledged.get(key) ?? '');
   expect(await lost(client, acknowledged)).toEqual([]);
-  await waitFor('all to keep up', async () => settled(await client.admin.status()));
+  await waitFor('all to catch up', async () => settled(await client.admin.status()));
 });

@@ -1,7 +1,4 @@
-/**
- * The differential test (test/integration/redis-differential.test.ts) at length: another seed each time,
- * printed, on one node and on three.
- */
+/** A longer differential test against Redis, with a new seed on each run. */
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { useSandbox } from '../integration/support.js';
 import {

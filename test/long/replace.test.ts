@@ -1,4 +1,4 @@
-/** A node that has lost its disk comes back under its number, on real processes and under load. */
+/** Replacing a node's lost disk under load. */
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -18,13 +18,13 @@ beforeEach(async () => {
 });
 afterEach(() => client?.close());
 
-/** All replicas have told the digest of the same rows. */
+/** True if all three replicas report the same digest. */
 const isEqual = ({ members }: ShardStatus): boolean => {
   const digests = members.map(({ digest }) => JSON.stringify(digest));
   return digests.length === 3 && new Set(digests).size === 1 && members[0]?.digest !== null;
 };
 
-it('nothing is lost, all replicas are equal again, and the old disk is refused', async () => {
+it('rebuilds the node without data loss and rejects its old disk', async () => {
   const writers = startWriters(client, 4);
   await waitFor('some writes', () => writers.acknowledged.size > 200);
   const up = await cluster.rkv('node', 'replace', '2');
@@ -42,7 +42,7 @@ it('nothing is lost, all replicas are equal again, and the old disk is refused',
 
   expect(await cluster.rkv('node', 'replace', '2')).toMatchObject({ code: 0, stderr: '' });
   const atEnd = writers.acknowledged.size;
-  await waitFor('writes go on', () => writers.acknowledged.size > atEnd + 100);
+  await waitFor('more writes', () => writers.acknowledged.size > atEnd + 100);
   await writers.stop();
   await waitFor('equal replicas', async () => {
     const status = await client.admin.status();
@@ -52,7 +52,7 @@ it('nothing is lost, all replicas are equal again, and the old disk is refused',
 
   await cluster.rkv('cluster', 'kill', '2');
   const old = await sandbox.rkv(['serve', '--node-id', '2', '--data-dir', copy, ...LISTEN]);
-  expect([old.code, old.stderr]).toEqual([7, expect.stringContaining('another disk')]);
+  expect([old.code, old.stderr]).toEqual([7, expect.stringContaining('a different disk')]);
   await cluster.rkv('cluster', 'restart', '2');
   await waitFor('the new disk to be taken', async () => settled(await client.admin.status()));
   expect(await lost(client, writers.acknowledged)).toEqual([]);

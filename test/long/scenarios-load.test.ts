@@ -1,7 +1,4 @@
-/**
- * Scenarios of docs/testing.md in which scans and snapshots take the time of nodes while others
- * want to write. The number of each stands in its title.
- */
+/** Scans and snapshots must not starve writes. */
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -18,7 +15,7 @@ async function residentMebibytes(pid: number | null): Promise<number> {
   return Number(/VmRSS:\s+(\d+)/.exec(status)?.[1] ?? Number.NaN) / 1024;
 }
 
-/** `count` keys `prefix0`, `prefix1` …, a hundred in a request. */
+/** Writes `count` numbered keys in batches of 100. */
 async function load(client: Client, prefix: string, count: number, bytes: number): Promise<void> {
   const value = 'v'.repeat(bytes);
   let next = 0;
@@ -36,7 +33,7 @@ async function load(client: Client, prefix: string, count: number, bytes: number
   await Promise.all(Array.from({ length: 4 }, some));
 }
 
-/** Callers that put until told to stop; how long each put took, in ms. */
+/** Writes until stopped, recording latencies in milliseconds. */
 function startPuts(client: Client, callers: number) {
   const took: number[] = [];
   const failed: unknown[] = [];
@@ -52,7 +49,7 @@ function startPuts(client: Client, callers: number) {
   };
   const running = Array.from({ length: callers }, (_, caller) => put(caller));
   return {
-    /** What has been done since the last time this was asked. */
+    /** Returns and clears the recorded latencies. */
     take: () => took.splice(0),
     get done(): number {
       return took.length;
@@ -70,7 +67,7 @@ const quantile = (all: readonly number[], q: number): number =>
 
 const termsOf = ({ meta, shards }: ClusterStatus) => [meta, ...shards].map(({ term }) => term);
 
-/** No leader is about to be handed over. */
+/** True if no leader transfer is pending. */
 const areHome = ({ meta, shards }: ClusterStatus): boolean =>
   [meta, ...shards].every(({ id, leader, members }) => {
     const voters = [...members].sort((a, b) => a.replica - b.replica);
@@ -78,7 +75,7 @@ const areHome = ({ meta, shards }: ClusterStatus): boolean =>
   });
 
 describe('three nodes', () => {
-  /** So that a snapshot is needed soon, and takes some seconds. */
+  /** Forces an early snapshot that takes several seconds. */
   const OPTIONS = `options:
   segmentBytes: 1MiB
   frameBytes: 256KiB
@@ -88,7 +85,7 @@ describe('three nodes', () => {
   snapshotBytesPerSecond: 1MiB
 `;
   const KEYS = 1_000;
-  /** Of scans, and as many puts beside them. */
+  /** The number of scan pages, and of concurrent writes, to wait for. */
   const PAGES = 64;
   let cluster: LocalCluster;
   let client: Client;
@@ -101,7 +98,7 @@ describe('three nodes', () => {
   });
   afterAll(() => client?.close());
 
-  it('98: 64 endless scans beside puts: puts go on, no election, memory stays bounded', async () => {
+  it('serves writes during 64 concurrent scans, with no election and bounded memory', async () => {
     const mebibytes = () => Promise.all(cluster.nodes.map(({ pid }) => residentMebibytes(pid)));
     const scanner = await clientOf(cluster);
     try {
@@ -139,7 +136,7 @@ describe('three nodes', () => {
       await scans;
       expect(await puts.stop()).toEqual([]);
       expect(termsOf(await client.admin.status())).toEqual(terms);
-      // Garbage not collected yet makes 200 to 280 of it; after a collection it is 30.
+      // Uncollected garbage accounts for 200 to 280 MiB; live growth is about 30 MiB.
       for (const [i, now] of after.entries()) expect(now - (before[i] ?? 0)).toBeLessThan(400);
     } finally {
       await scanner.close();
@@ -157,7 +154,7 @@ describe('three nodes', () => {
     return nodes.find((node) => node.id === id)?.pid ?? expect.fail(`node ${id} does not run`);
   };
 
-  it('60, 11: a snapshot starves nobody, and goes on whoever is killed in its middle', async () => {
+  it('serves writes during a snapshot, and retries it when either side is killed', async () => {
     const inSnapshot = (what: string) =>
       waitFor(what, async () => {
         const found = membersOf(await client.admin.status(), 3).find(

@@ -1,4 +1,4 @@
-/** Merges, and a node that joins, while nodes are killed: rows 66 and 73 of docs/testing.md. */
+/** Merges and rebalancing while nodes are killed. */
 import { expect, it } from 'vitest';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { useSandbox, waitFor } from '../integration/support.js';
@@ -8,7 +8,7 @@ const KILLS = ['--kill', '--rate', 'kill=6', '--duration', '30s'];
 
 const sandbox = useSandbox('each');
 
-/** Callers under fire, from now on; resolves when their history was found to have one order. */
+/** Runs a workload with kills and checks its history for linearizability. */
 async function checkedUnderFire(name: string, seed: number): Promise<void> {
   const history = sandbox.path('history.jsonl');
   const words = ['chaos', '--name', name, ...KILLS, '--seed', `${seed}`, '--record', history];
@@ -18,7 +18,7 @@ async function checkedUnderFire(name: string, seed: number): Promise<void> {
   expect(await sandbox.rkv(['verify', history])).toMatchObject({ code: 0 });
 }
 
-it('merges come to their end while nodes are killed, and the history has one order', async () => {
+it('stays linearizable while merging', async () => {
   const { name } = await sandbox.up(['-n', '3']);
   const load = checkedUnderFire(name, 7);
   const outcomes: (number | null)[] = [];
@@ -31,8 +31,8 @@ it('merges come to their end while nodes are killed, and the history has one ord
     outcomes.push((await sandbox.rkv(words, { timeoutMs: 120_000 })).code);
   }
   await load;
-  // An attempt that a kill breaks is tried again some times only: then both shards are as before.
-  const { shards } = await waitFor('all shards to be whole', async () => {
+  // A merge may give up after repeated aborts, leaving both shards unchanged.
+  const { shards } = await waitFor('all shards to be healthy', async () => {
     const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
     return settled(now) && now;
   });
@@ -41,7 +41,7 @@ it('merges come to their end while nodes are killed, and the history has one ord
   expect(slots).toBe(16_384);
 });
 
-it('a node that joins gets its part while nodes are killed, and the history holds', async () => {
+it('stays linearizable while rebalancing onto a new node', async () => {
   sandbox.env.RKV_BALANCE_MS = '1000';
   const { name } = await sandbox.up(['-n', '3']);
   const load = checkedUnderFire(name, 8);

@@ -1,4 +1,4 @@
-/** The example of configs/ on real processes: one of three sites is lost, and comes back. */
+/** Zone failure with configs/cluster-three-zones.yaml. */
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -25,7 +25,7 @@ function zonesOf({ nodes, shards }: ClusterStatus): readonly string[] {
 const led = (where: string, status: ClusterStatus): boolean =>
   zonesOf(status).every((zones) => zones === `abc, led in ${where}`);
 
-it('serves on without the site where it is led, and is led there again afterwards', async () => {
+it('survives the loss of the leader zone and moves leaders back afterwards', async () => {
   const file = join(PROJECT, 'configs', 'cluster-three-zones.yaml');
   const cluster: LocalCluster = await sandbox.up(['-f', file]);
   client = await clientOf(cluster);
@@ -43,7 +43,7 @@ it('serves on without the site where it is led, and is led there again afterward
     return shards.every(({ leader }) => leader !== null && !site.includes(`${leader}`));
   });
   const before = writers.acknowledged.size;
-  await waitFor('writes go on', () => writers.acknowledged.size > before + 50);
+  await waitFor('more writes', () => writers.acknowledged.size > before + 50);
 
   expect(await each('restart')).toMatchObject([{ code: 0 }, { code: 0 }]);
   await waitFor('leaders back in zone a', home, 120_000);
