@@ -5,16 +5,22 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import { portsForNode } from '../../src/launcher/ports.js';
-import { type LocalCluster, NO_REDIS, ownBase, type Ran, useSandbox } from './support.js';
-import { endpointsOf } from './writers.js';
+import {
+  type LocalCluster,
+  NO_REDIS,
+  type RunResult,
+  reserveBasePort,
+  useSandbox,
+} from './support.js';
+import { grpcEndpoints } from './writers.js';
 
 const sandbox = useSandbox('all');
 
 /** Expects the exit code, empty stdout and one matching line on stderr. */
-function expectRefusal(ran: Ran, code: number, words: string | RegExp): void {
-  expect([ran.code, ran.stdout], ran.stderr).toEqual([code, '']);
-  expect(ran.stderr.trimEnd().split('\n')).toHaveLength(1);
-  expect(ran.stderr).toMatch(words);
+function expectError(result: RunResult, code: number, message: string | RegExp): void {
+  expect([result.code, result.stdout], result.stderr).toEqual([code, '']);
+  expect(result.stderr.trimEnd().split('\n')).toHaveLength(1);
+  expect(result.stderr).toMatch(message);
 }
 
 const listening = (port: number): Promise<Server> =>
@@ -22,22 +28,28 @@ const listening = (port: number): Promise<Server> =>
     const server = createServer().once('error', reject);
     server.listen(port, '127.0.0.1', () => resolve(server));
   });
-const SOME_PORTS = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
+const EPHEMERAL_PORTS = [
+  '--listen-grpc',
+  '127.0.0.1:0',
+  '--listen-peer',
+  '127.0.0.1:0',
+  ...NO_REDIS,
+];
 
 describe('without a cluster', () => {
   it('exits 2 with a suggestion for an unknown command or flag', async () => {
-    expectRefusal(await sandbox.rkv(['gett', 'k']), 2, /'?get'?/);
-    expectRefusal(await sandbox.rkv(['cluster', 'upp']), 2, /cluster up/);
-    expectRefusal(await sandbox.rkv(['get', 'k', '--timeoutt', '1s']), 2, /--timeout\b/);
+    expectError(await sandbox.rkv(['gett', 'k']), 2, /'?get'?/);
+    expectError(await sandbox.rkv(['cluster', 'upp']), 2, /cluster up/);
+    expectError(await sandbox.rkv(['get', 'k', '--timeoutt', '1s']), 2, /--timeout\b/);
   });
 
   it('exits 3 when unreachable, with a JSON error on request', async () => {
-    expectRefusal(await sandbox.rkv(['get', 'k', '--cluster', 'none']), 3, /no local cluster/);
-    const nobody = ['get', 'k', '--endpoints', '127.0.0.1:1', '--timeout', '1s'];
-    expectRefusal(await sandbox.rkv(nobody), 3, /cannot reach any node at 127\.0\.0\.1:1/);
-    const ran = await sandbox.rkv([...nobody, '-o', 'json']);
-    expectRefusal(ran, 3, /^\{"error":/);
-    const { error } = JSON.parse(ran.stderr) as { error: Record<string, unknown> };
+    expectError(await sandbox.rkv(['get', 'k', '--cluster', 'none']), 3, /no local cluster/);
+    const unreachable = ['get', 'k', '--endpoints', '127.0.0.1:1', '--timeout', '1s'];
+    expectError(await sandbox.rkv(unreachable), 3, /cannot reach any node at 127\.0\.0\.1:1/);
+    const result = await sandbox.rkv([...unreachable, '-o', 'json']);
+    expectError(result, 3, /^\{"error":/);
+    const { error } = JSON.parse(result.stderr) as { error: Record<string, unknown> };
     expect(error).toMatchObject({
       code: 'UNREACHABLE',
       kind: 'refused',
@@ -53,30 +65,30 @@ describe('without a cluster', () => {
     const file = sandbox.path('cluster.yaml');
     const up = (name: string) => sandbox.rkv(['cluster', 'up', '-d', '-f', file, '--name', name]);
     await writeFile(file, 'nodes: 3\nshards: [4\n');
-    expectRefusal(await up('malformed'), 2, /cluster\.yaml:[23]/);
+    expectError(await up('malformed'), 2, /cluster\.yaml:[23]/);
     await writeFile(file, 'nodes: 3\n\nshard: 4\n');
-    expectRefusal(await up('malformed'), 2, /cluster\.yaml:3.*shards/);
+    expectError(await up('malformed'), 2, /cluster\.yaml:3.*shards/);
     await writeFile(file, 'options:\n  segmentByte: 1\n');
-    expectRefusal(await up('malformed'), 2, /cluster\.yaml:2.*segmentBytes/);
-    expectRefusal(await sandbox.rkv(['cluster', 'status', '--name', 'malformed']), 3, /no local/);
+    expectError(await up('malformed'), 2, /cluster\.yaml:2.*segmentBytes/);
+    expectError(await sandbox.rkv(['cluster', 'status', '--name', 'malformed']), 3, /no local/);
     const server = sandbox.path('server.yaml');
     await writeFile(server, 'tickMs: 50\nheartbeatMs: soon\n');
     const data = ['--data-dir', sandbox.path('never')];
-    expectRefusal(await sandbox.rkv(['serve', '--config', server, ...data]), 2, /server\.yaml:2/);
+    expectError(await sandbox.rkv(['serve', '--config', server, ...data]), 2, /server\.yaml:2/);
   });
 
   it('exits 7 and names the node when a port is in use', async () => {
-    const base = await ownBase();
+    const base = await reserveBasePort();
     const port = portsForNode(base, 1).grpc;
     const taken = await listening(port);
     try {
-      const alone = ['serve', '--data-dir', sandbox.path('alone'), ...SOME_PORTS.slice(2)];
-      const ran = await sandbox.rkv([...alone, '--listen-grpc', `127.0.0.1:${port}`]);
-      expect([ran.code, ran.stdout]).toEqual([7, '']);
-      expect(ran.stderr.trimEnd().split('\n').at(-1)).toContain(`${port}`);
+      const alone = ['serve', '--data-dir', sandbox.path('alone'), ...EPHEMERAL_PORTS.slice(2)];
+      const result = await sandbox.rkv([...alone, '--listen-grpc', `127.0.0.1:${port}`]);
+      expect([result.code, result.stdout]).toEqual([7, '']);
+      expect(result.stderr.trimEnd().split('\n').at(-1)).toContain(`${port}`);
       const one = ['-n', '1', '--base-port', `${base}`, '--name', 'taken'];
       const up = await sandbox.rkv(['cluster', 'up', '-d', ...one]);
-      expectRefusal(up, 7, new RegExp(`(?=.*node 1)(?=.*${port})`));
+      expectError(up, 7, new RegExp(`(?=.*node 1)(?=.*${port})`));
     } finally {
       await new Promise((done) => taken.close(done));
     }
@@ -84,16 +96,23 @@ describe('without a cluster', () => {
 
   it('requires --insecure-listen for non-loopback addresses', async () => {
     const dir = sandbox.path('open');
-    const args = ['serve', '--data-dir', dir, ...SOME_PORTS.slice(2), '--listen-grpc', '0.0.0.0:0'];
-    const ran = await sandbox.rkv(args);
-    expect([ran.code, ran.stdout]).toEqual([2, '']);
-    expect(ran.stderr).toContain('insecure');
+    const args = [
+      'serve',
+      '--data-dir',
+      dir,
+      ...EPHEMERAL_PORTS.slice(2),
+      '--listen-grpc',
+      '0.0.0.0:0',
+    ];
+    const result = await sandbox.rkv(args);
+    expect([result.code, result.stdout]).toEqual([2, '']);
+    expect(result.stderr).toContain('insecure');
   });
 });
 
 describe('with a running cluster', () => {
   let cluster: LocalCluster;
-  const rkv = (args: readonly string[], input?: Uint8Array): Promise<Ran> =>
+  const rkv = (args: readonly string[], input?: Uint8Array): Promise<RunResult> =>
     sandbox.rkv([...args, '--cluster', cluster.name], input === undefined ? {} : { input });
   beforeAll(async () => {
     cluster = await sandbox.up();
@@ -101,7 +120,7 @@ describe('with a running cluster', () => {
 
   it('exits 7 for the data directory of another node or cluster', async () => {
     const dir = sandbox.path('born');
-    const serve = ['serve', '--data-dir', dir, ...SOME_PORTS];
+    const serve = ['serve', '--data-dir', dir, ...EPHEMERAL_PORTS];
     const child = sandbox.start([...serve, '--node-id', '3', '--cluster-id', 'one']);
     await new Promise((ready) => child.once('message', ready));
     const ended = new Promise((end) => child.once('exit', end));
@@ -119,16 +138,16 @@ describe('with a running cluster', () => {
     const key = 'k'.repeat(MAX_KEY_BYTES);
     expect((await rkv(['set', key, 'v'])).stdout).toBe('OK\n');
     expect((await rkv(['get', key])).stdout).toBe('v\n');
-    expectRefusal(await rkv(['set', `${key}k`, 'v']), 2, /32768|32 KiB/);
+    expectError(await rkv(['set', `${key}k`, 'v']), 2, /32768|32 KiB/);
     const over = Buffer.alloc(MAX_VALUE_BYTES + 1, 1);
-    expectRefusal(await rkv(['set', 'over', '-'], over), 2, /8388608|8 MiB/);
+    expectError(await rkv(['set', 'over', '-'], over), 2, /8388608|8 MiB/);
     expect((await rkv(['get', 'over'])).code).toBe(1);
   });
 
   it('forwards and replicates a value of the maximum size', async () => {
     const value = Buffer.alloc(MAX_VALUE_BYTES);
     for (let i = 0; i < value.length; i += 4) value.writeUInt32LE((i * 2654435761) % 2 ** 32, i);
-    const watcher = await connect({ endpoints: endpointsOf(cluster), timeoutMs: 20_000 });
+    const watcher = await connect({ endpoints: grpcEndpoints(cluster), timeoutMs: 20_000 });
     try {
       const shard = watcher.shardOf('huge');
       const { shards } = await watcher.admin.status();
@@ -150,7 +169,7 @@ describe('with a running cluster', () => {
   });
 
   it('requires --allow-empty-key for an empty key', async () => {
-    expectRefusal(await rkv(['set', '', 'v']), 2, /--allow-empty-key/);
+    expectError(await rkv(['set', '', 'v']), 2, /--allow-empty-key/);
     expect((await rkv(['set', '', 'empty', '--allow-empty-key'])).stdout).toBe('OK\n');
     expect((await rkv(['get', '', '--allow-empty-key'])).stdout).toBe('empty\n');
   });

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { BalanceStatus } from '../../src/common/balance.js';
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
-import { clientOf, gaps, lost, startWriters } from './writers.js';
+import { connectToCluster, findLostWrites, imbalance, startWriters } from './writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;
@@ -23,7 +23,7 @@ describe('the balancer', () => {
   it('moves replicas to a new node under load without client errors', async () => {
     sandbox.env.RKV_BALANCE_MS = '1000';
     cluster = await sandbox.up(['-n', '3', '--shards', '8']);
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
     const writers = startWriters(client, 16);
     await waitFor('some writes', () => writers.acknowledged.size > 500);
     expect(await cluster.rkv('node', 'add')).toMatchObject({ code: 0, stderr: '' });
@@ -32,13 +32,13 @@ describe('the balancer', () => {
       async () => {
         const status = await client.admin.status();
         const settled = status.shards.every(({ members }) => members.length === 3);
-        return status.nodes.length === 4 && settled && gaps(status).every((gap) => gap <= 1);
+        return status.nodes.length === 4 && settled && imbalance(status).every((gap) => gap <= 1);
       },
       120_000,
     );
     await writers.stop();
     expect([...writers.errors]).toEqual([]);
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
   it('splits large shards and merges them back, keeping manual splits', async () => {
@@ -46,7 +46,7 @@ describe('the balancer', () => {
     const file = sandbox.path('merging.yaml');
     await writeFile(file, 'shards: 1\noptions:\n  splitBytes: 200KiB\n  mergeAfterMs: 2000\n');
     cluster = await sandbox.up(['-f', file]);
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
     expect(await cluster.rkv('shard', 'split', '1')).toMatchObject({ code: 0, stdout: '1 2\n' });
     const shards = async () => (await client.admin.status()).shards.map(({ id }) => id);
     const writers = startWriters(client, 8, { valueBytes: 1_000 });
@@ -57,13 +57,13 @@ describe('the balancer', () => {
     for (let i = 0; i < gone.length; i += 500) await client.mdel(gone.slice(i, i + 500));
     await waitFor('merges', async () => (await shards()).join() === '1,2', 120_000);
     expect([...writers.errors]).toEqual([]);
-    expect(await lost(client, left)).toEqual([]);
+    expect(await findLostWrites(client, left)).toEqual([]);
     expect(await balance('--dry-run')).toMatchObject({ steps: [] });
   });
 
   it('only plans while paused, and runs on demand', async () => {
     cluster = await sandbox.up(['-n', '4', '--shards', '4']);
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
     expect(await balance('pause')).toMatchObject({ paused: true });
     const [shard] = (await client.admin.status()).shards;
     const [from = 0] = shard?.members.map(({ node }) => node) ?? [];
@@ -76,12 +76,12 @@ describe('the balancer', () => {
     const plan = await balance('--dry-run');
     expect(plan.paused).toBe(true);
     expect(plan.steps[0]).toMatchObject({ do: 'move', from: to, to: from });
-    expect(gaps(await client.admin.status())[1]).toBe(2);
+    expect(imbalance(await client.admin.status())[1]).toBe(2);
 
     const { steps, jobs } = await balance();
     expect(jobs).toEqual([]);
     expect(steps.some((step) => step.do === 'move')).toBe(true);
-    expect(gaps(await client.admin.status()).every((gap) => gap <= 1)).toBe(true);
+    expect(imbalance(await client.admin.status()).every((gap) => gap <= 1)).toBe(true);
     expect(await balance('--dry-run')).toMatchObject({ steps: [] });
     expect(await balance('resume')).toMatchObject({ paused: false });
     expect((await cluster.rkv('balance', 'pause', '--dry-run')).code).toBe(2);

@@ -6,7 +6,7 @@ import type { ClusterStatus } from '../../src/common/status.js';
 import type { Fault } from '../../src/launcher/fault-types.js';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
 import { isAlive, type LocalCluster, useSandbox, waitFor } from './support.js';
-import { clientOf, settled, startWriters } from './writers.js';
+import { connectToCluster, isCaughtUp, startWriters } from './writers.js';
 
 const sandbox = useSandbox('all');
 /** Three proxied nodes, shared by the tests. */
@@ -25,7 +25,7 @@ interface Report {
   readonly verdict: { readonly kind: string; readonly reasons?: readonly string[] } | null;
 }
 
-const statusOf = ({ name }: LocalCluster): Promise<ClusterStatus> =>
+const fetchStatus = ({ name }: LocalCluster): Promise<ClusterStatus> =>
   sandbox.json<ClusterStatus>(['status', '--cluster', name]);
 
 const isPaused = async (pid: number): Promise<boolean> => {
@@ -34,21 +34,21 @@ const isPaused = async (pid: number): Promise<boolean> => {
 };
 
 /** Puts a violation in the failure message, since the history file is deleted after the test. */
-const unexplained = async (history: string, code: number | null): Promise<string> =>
+const counterexample = async (history: string, code: number | null): Promise<string> =>
   code === 8 ? (await sandbox.rkv(['verify', history])).stdout : '';
 
 const everyKey = async () => (await cluster.rkv('scan')).stdout;
 
 /** Checks that no fault is active and that all replicas are caught up. */
-async function mustBeWhole(cluster: LocalCluster): Promise<void> {
+async function expectHealthy(cluster: LocalCluster): Promise<void> {
   const { nodes } = await sandbox.cluster(cluster.name);
   for (const { pid, state } of nodes) {
     expect(state).toBe('up');
     expect(await isPaused(pid ?? 0)).toBe(false);
   }
   const status = await waitFor('all replicas to catch up', async () => {
-    const now = await statusOf(cluster);
-    return settled(now) && now;
+    const now = await fetchStatus(cluster);
+    return isCaughtUp(now) && now;
   });
   for (const { faults } of status.nodes) {
     expect(faults).toEqual({ disk: { kind: 'none' }, clockOffsetMs: 0 });
@@ -63,7 +63,7 @@ describe('a proxied cluster', () => {
       expect(added).toMatchObject({ code: 0, stderr: '' });
       expect((await sandbox.cluster(cluster.name)).nodes).toHaveLength(nodes);
     }
-    await mustBeWhole(cluster);
+    await expectHealthy(cluster);
     const name = { home: sandbox.home, name: cluster.name };
     const links = [1, 2].flatMap((other) => [
       { from: other, to: 3 },
@@ -71,31 +71,22 @@ describe('a proxied cluster', () => {
     ]);
     const cut = injectFault(name, { kind: 'partition', links, clog: false, forMs: 60_000 });
     await waitFor('the others to miss node 3', async () => {
-      const { nodes } = await statusOf(cluster);
+      const { nodes } = await fetchStatus(cluster);
       return nodes.some(({ id, state }) => id === 3 && state !== 'up');
     });
     await healFaults(name);
     expect((await cut).hits).toBeGreaterThan(0);
-    await mustBeWhole(cluster);
+    await expectHealthy(cluster);
   });
 
   it('stays linearizable under all faults with resharding', async () => {
     const keys = await everyKey();
     const history = sandbox.path('history.jsonl');
-    const words = [
-      'chaos',
-      '--name',
-      cluster.name,
-      '--duration',
-      '10s',
-      '--seed',
-      '7',
-      '--reshard',
-    ];
-    const ran = await sandbox.rkv([...words, '--verify', '--record', history, '--json']);
-    const report = JSON.parse(ran.stdout || '{}') as Report;
-    expect(await unexplained(history, ran.code)).toBe('');
-    expect({ ...report.verdict, code: ran.code, stderr: ran.stderr }).toEqual({
+    const args = ['chaos', '--name', cluster.name, '--duration', '10s', '--seed', '7', '--reshard'];
+    const result = await sandbox.rkv([...args, '--verify', '--record', history, '--json']);
+    const report = JSON.parse(result.stdout || '{}') as Report;
+    expect(await counterexample(history, result.code)).toBe('');
+    expect({ ...report.verdict, code: result.code, stderr: result.stderr }).toEqual({
       kind: 'linearizable',
       code: 0,
       stderr: '',
@@ -109,16 +100,16 @@ describe('a proxied cluster', () => {
     expect(new Set(parsed.flatMap(({ op }) => op ?? []))).toEqual(
       new Set(['get', 'set', 'cas', 'append', 'incr', 'del']),
     );
-    await mustBeWhole(cluster);
+    await expectHealthy(cluster);
     expect(await everyKey()).toBe(keys);
   });
 
   it('stays linearizable through the Redis protocol', async () => {
     const keys = await everyKey();
     const history = sandbox.path('history.jsonl');
-    const words = ['chaos', '--name', cluster.name, '--via', 'redis', '--duration', '10s'];
-    const ran = await sandbox.rkv([
-      ...words,
+    const args = ['chaos', '--name', cluster.name, '--via', 'redis', '--duration', '10s'];
+    const result = await sandbox.rkv([
+      ...args,
       '--seed',
       '8',
       '--verify',
@@ -126,9 +117,14 @@ describe('a proxied cluster', () => {
       history,
       '--json',
     ]);
-    const report = JSON.parse(ran.stdout || '{}') as Report & { readonly via: string };
-    expect(await unexplained(history, ran.code)).toBe('');
-    expect({ ...report.verdict, via: report.via, code: ran.code, stderr: ran.stderr }).toEqual({
+    const report = JSON.parse(result.stdout || '{}') as Report & { readonly via: string };
+    expect(await counterexample(history, result.code)).toBe('');
+    expect({
+      ...report.verdict,
+      via: report.via,
+      code: result.code,
+      stderr: result.stderr,
+    }).toEqual({
       kind: 'linearizable',
       via: 'redis',
       code: 0,
@@ -137,13 +133,13 @@ describe('a proxied cluster', () => {
     expect(report.operations.ok).toBeGreaterThan(1_000);
     const checked = await sandbox.rkv(['verify', history]);
     expect(checked.code).toBe(0);
-    await mustBeWhole(cluster);
+    await expectHealthy(cluster);
     expect(await everyKey()).toBe(keys);
   });
 
   it('ends all faults when a signal ends the run', async () => {
-    const words = ['chaos', '--name', cluster.name, '--duration', '60s', '--rate', 'pause=600'];
-    const chaos = sandbox.start([...words, '--rate', 'slow-disk=600', '--json']);
+    const args = ['chaos', '--name', cluster.name, '--duration', '60s', '--rate', 'pause=600'];
+    const chaos = sandbox.start([...args, '--rate', 'slow-disk=600', '--json']);
     let out = '';
     chaos.stdout?.on('data', (bytes: Buffer) => {
       out += bytes.toString();
@@ -158,14 +154,14 @@ describe('a proxied cluster', () => {
     chaos.kill('SIGINT');
     expect(await closed).toBe(130);
     expect(JSON.parse(out)).toMatchObject({ interrupted: true, verdict: null });
-    await mustBeWhole(cluster);
+    await expectHealthy(cluster);
     expect(pids.every(isAlive)).toBe(true);
   });
 });
 
 describe('an impaired leader', () => {
   /** Three maximum election timeouts, plus slack. */
-  const TAKE_OVER_MS = 3 * 2_000 + 5_000;
+  const FAILOVER_TIMEOUT_MS = 3 * 2_000 + 5_000;
 
   it.each<[string, (node: number) => Fault]>([
     ['whose disk hangs', (node) => ({ kind: 'slow-disk', node, delayMs: null, forMs: 20_000 })],
@@ -180,17 +176,17 @@ describe('an impaired leader', () => {
     ],
   ])('%s loses its shards, and the others serve', async (_, faultOn) => {
     const cluster = await sandbox.up(['-n', '3', '--proxied']);
-    const client = await clientOf(cluster);
+    const client = await connectToCluster(cluster);
     try {
       const before = await client.admin.status();
       const zombie = before.shards[0]?.leader ?? expect.fail('no leader');
-      const over = injectFault({ home: sandbox.home, name: cluster.name }, faultOn(zombie));
+      const faultResult = injectFault({ home: sandbox.home, name: cluster.name }, faultOn(zombie));
       const began = performance.now();
       const keys = Array.from({ length: 40 }, (_, index) => `z:${index}`);
       const other = before.nodes.find(({ id }) => id !== zombie)?.addresses.grpc ?? '';
       const observer = await connect({ endpoints: [other] });
       try {
-        const options = { timeoutMs: TAKE_OVER_MS };
+        const options = { timeoutMs: FAILOVER_TIMEOUT_MS };
         // Write from the start: a stalled disk is only detected by writing to it.
         await Promise.all([
           ...keys.map((key) => observer.set(key, 'v', options)),
@@ -199,15 +195,15 @@ describe('an impaired leader', () => {
             return shards.every(({ leader }) => leader !== null && leader !== zombie);
           }),
         ]);
-        expect(performance.now() - began).toBeLessThan(TAKE_OVER_MS);
+        expect(performance.now() - began).toBeLessThan(FAILOVER_TIMEOUT_MS);
         const read = await observer.mget(keys, options);
         expect(read.every((item) => item?.value.toString() === 'v')).toBe(true);
       } finally {
         await observer.close();
       }
       await healFaults({ home: sandbox.home, name: cluster.name });
-      expect((await over).hits).toBeGreaterThan(0);
-      await mustBeWhole(cluster);
+      expect((await faultResult).hits).toBeGreaterThan(0);
+      await expectHealthy(cluster);
     } finally {
       await client.close();
       await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
@@ -217,7 +213,7 @@ describe('an impaired leader', () => {
 
 describe('a link that is cut between a leader and a follower', () => {
   it('keeps the leader, and relays requests from the follower', async () => {
-    const client = await clientOf(cluster);
+    const client = await connectToCluster(cluster);
     try {
       // The balancer may be transferring a leader.
       const before = await waitFor('every shard to be led', async () => {
@@ -236,7 +232,7 @@ describe('a link that is cut between a leader and a follower', () => {
           { from: follower, to: leader },
         ];
         const fault: Fault = { kind: 'partition', links, clog: false, forMs: 60_000 };
-        const over = injectFault({ home: sandbox.home, name: cluster.name }, fault);
+        const faultResult = injectFault({ home: sandbox.home, name: cluster.name }, fault);
         const keys = Array.from({ length: 200 }, (_, index) => `p:${index}`);
         const mine = keys.filter((key) => caller.shardOf(key) === before.shards[0]?.id);
         const begins = performance.now();
@@ -258,11 +254,11 @@ describe('a link that is cut between a leader and a follower', () => {
         const terms = [before, after].map(({ shards }) => shards[0]?.term ?? 0) as [number, number];
         expect(terms[1] - terms[0]).toBeLessThanOrEqual(2);
         await healFaults({ home: sandbox.home, name: cluster.name });
-        expect((await over).hits).toBeGreaterThan(0);
+        expect((await faultResult).hits).toBeGreaterThan(0);
       } finally {
         await caller.close();
       }
-      await mustBeWhole(cluster);
+      await expectHealthy(cluster);
     } finally {
       await client.close();
     }
@@ -272,15 +268,15 @@ describe('a link that is cut between a leader and a follower', () => {
 describe('disk and clock faults', () => {
   it('appear in status and expire, and a disk error stops the node', async () => {
     const inject = (fault: Fault) => injectFault({ home: sandbox.home, name: cluster.name }, fault);
-    const client = await clientOf(cluster);
+    const client = await connectToCluster(cluster);
     try {
       const writers = startWriters(client, 2);
-      const over = [
+      const faultResult = [
         inject({ kind: 'slow-disk', node: 2, delayMs: 40, forMs: 2_000 }),
         inject({ kind: 'clock', node: 3, offsetMs: 3_600_000, forMs: 2_000 }),
       ];
       const shown = await waitFor('the faults to be shown', async () => {
-        const { nodes } = await statusOf(cluster);
+        const { nodes } = await fetchStatus(cluster);
         const faults = new Map(nodes.map((node) => [node.id, node.faults]));
         const wrong = faults.get(3)?.clockOffsetMs ?? 0;
         return faults.get(2)?.disk.kind === 'slow' && wrong !== 0 && faults;
@@ -289,9 +285,9 @@ describe('disk and clock faults', () => {
       expect(shown.get(2)).toEqual({ disk: { kind: 'slow', delayMs: 40 }, clockOffsetMs: 0 });
       const table = await sandbox.rkv(['status', '--cluster', cluster.name, '-o', 'table']);
       expect(table.stdout).toContain('node 1 has fault injection enabled');
-      for (const { hits } of await Promise.all(over)) expect(hits).toBeGreaterThan(0);
+      for (const { hits } of await Promise.all(faultResult)) expect(hits).toBeGreaterThan(0);
       await writers.stop();
-      await mustBeWhole(cluster);
+      await expectHealthy(cluster);
       const failing = inject({ kind: 'disk-error', node: 2, forMs: 4_000 });
       await client.set('k', 'v');
       const failed = await waitFor('node 2 to give up', async () => {
@@ -311,10 +307,10 @@ describe('disk and clock faults', () => {
 describe('a cluster that is not proxied', () => {
   it('accepts only process faults, and exits 2 for invalid flags', async () => {
     const cluster = await sandbox.up(['-n', '1']);
-    const chaos = (...words: string[]) =>
-      sandbox.rkv(['chaos', '--name', cluster.name, '--duration', '2s', ...words]);
-    const refused = async (words: string[], sentence: string): Promise<void> => {
-      const { code, stdout, stderr } = await chaos(...words);
+    const chaos = (...args: string[]) =>
+      sandbox.rkv(['chaos', '--name', cluster.name, '--duration', '2s', ...args]);
+    const refused = async (args: string[], sentence: string): Promise<void> => {
+      const { code, stdout, stderr } = await chaos(...args);
       expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
       expect(stderr).toContain(sentence);
       expect(stderr.trimEnd().split('\n')).toHaveLength(1);
@@ -342,8 +338,8 @@ describe('a cluster that is not proxied', () => {
   });
 
   it('exits 3 if it is not running', async () => {
-    const ran = await sandbox.rkv(['chaos', '--name', 'missing']);
-    expect(ran).toMatchObject({ code: 3, stdout: '' });
-    expect(ran.stderr).toContain("no local cluster 'missing' is running");
+    const result = await sandbox.rkv(['chaos', '--name', 'missing']);
+    expect(result).toMatchObject({ code: 3, stdout: '' });
+    expect(result.stderr).toContain("no local cluster 'missing' is running");
   });
 });

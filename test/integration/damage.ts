@@ -10,7 +10,7 @@ import {
   SEGMENT_HEADER_BYTES,
   segmentKey,
 } from '../../src/storage/wal/segment.js';
-import { type LocalCluster, type Ran, type Sandbox, waitFor } from './support.js';
+import { type LocalCluster, type RunResult, type Sandbox, waitFor } from './support.js';
 
 export interface WalFile {
   readonly path: string;
@@ -19,7 +19,7 @@ export interface WalFile {
 }
 
 /** Returns the WAL segments and their valid frames, oldest first. */
-export async function walOf(dataDir: string): Promise<WalFile[]> {
+export async function readWal(dataDir: string): Promise<WalFile[]> {
   const wal = join(dataDir, 'wal');
   const names = (await readdir(wal)).filter((name) => name.endsWith('.wal')).sort();
   return Promise.all(
@@ -33,19 +33,19 @@ export async function walOf(dataDir: string): Promise<WalFile[]> {
         const frame = searchFrame(bytes, at, key);
         if (frame === null) return { path, bytes, frames };
         frames.push(frame);
-        at = endOf(frame);
+        at = frameEnd(frame);
       }
     }),
   );
 }
 
 const FRAME_HEADER_BYTES = 24;
-export const endOf = (frame: FoundFrame): number =>
+export const frameEnd = (frame: FoundFrame): number =>
   frame.offset + FRAME_HEADER_BYTES + frame.payload.length;
 
 /** Returns a frame from the middle of the longest segment. */
 export async function innerFrame(dataDir: string): Promise<{ path: string; frame: FoundFrame }> {
-  const files = await walOf(dataDir);
+  const files = await readWal(dataDir);
   const [longest] = [...files].sort((a, b) => b.frames.length - a.frames.length);
   const frame = longest?.frames[Math.floor((longest.frames.length - 1) / 2)];
   if (longest === undefined || frame === undefined || longest.frames.length < 3) {
@@ -56,7 +56,7 @@ export async function innerFrame(dataDir: string): Promise<{ path: string; frame
 
 /** Returns the last valid frame of the WAL. */
 export async function lastFrame(dataDir: string): Promise<{ file: WalFile; frame: FoundFrame }> {
-  for (const file of (await walOf(dataDir)).reverse()) {
+  for (const file of (await readWal(dataDir)).reverse()) {
     const frame = file.frames.at(-1);
     if (frame !== undefined) return { file, frame };
   }
@@ -64,7 +64,7 @@ export async function lastFrame(dataDir: string): Promise<{ file: WalFile; frame
 }
 
 /** Modifies a file and returns a function that restores it. */
-export async function damage(
+export async function corruptFile(
   path: string,
   change: (bytes: Buffer) => Uint8Array,
 ): Promise<() => Promise<void>> {
@@ -96,33 +96,33 @@ export async function storeFilesWith(
   return found;
 }
 
-const SPACE_BYTES = 4;
+const PREFIX_BYTES = 4;
 const CRC_BYTES = 4;
 
 /** Changes one byte of a stored value and recomputes its checksum. */
-export async function editRow(dataDir: string, key: string, value: Buffer): Promise<void> {
+export async function tamperWithRecord(dataDir: string, key: string, value: Buffer): Promise<void> {
   // Use the node's umask, since files that LevelDB creates here outlive this call.
   const before = process.umask(0o077);
   const store = await openLevelStore(join(dataDir, 'db'));
   try {
     const all = store.iterate({ gte: Buffer.alloc(0), lt: Buffer.alloc(12, 0xff) });
     for (;;) {
-      const rows = await all.next(500);
-      if (rows.length === 0) expect.fail(`${dataDir} has no row of ${key} with its value`);
-      const found = rows.find(([name, row]) => {
-        return Buffer.from(name).includes(key) && Buffer.from(row).includes(value);
+      const records = await all.next(500);
+      if (records.length === 0) expect.fail(`${dataDir} has no row of ${key} with its value`);
+      const found = records.find(([name, record]) => {
+        return Buffer.from(name).includes(key) && Buffer.from(record).includes(value);
       });
       if (found === undefined) continue;
       await all.close();
-      const [name, row] = found.map((bytes) => Buffer.from(bytes)) as [Buffer, Buffer];
-      const end = row.length - CRC_BYTES;
-      row[end - 1] = (row[end - 1] ?? 0) ^ 1;
-      row.writeUInt32BE(
-        crc32(Buffer.concat([name.subarray(SPACE_BYTES), row.subarray(0, end)])),
+      const [name, record] = found.map((bytes) => Buffer.from(bytes)) as [Buffer, Buffer];
+      const end = record.length - CRC_BYTES;
+      record[end - 1] = (record[end - 1] ?? 0) ^ 1;
+      record.writeUInt32BE(
+        crc32(Buffer.concat([name.subarray(PREFIX_BYTES), record.subarray(0, end)])),
         end,
       );
       const batch = store.batch();
-      batch.put(name, row);
+      batch.put(name, record);
       await batch.write();
       return;
     }
@@ -133,7 +133,7 @@ export async function editRow(dataDir: string, key: string, value: Buffer): Prom
 }
 
 /** Replaces `dir` with a copy of `other` and returns a function that undoes it. */
-export async function exchange(dir: string, other: string): Promise<() => Promise<void>> {
+export async function replaceDirectory(dir: string, other: string): Promise<() => Promise<void>> {
   const aside = `${dir}.aside`;
   await rename(dir, aside);
   await cp(other, dir, { recursive: true });
@@ -162,24 +162,24 @@ export class Victim {
     return nodes.find((node) => node.id === this.id) ?? expect.fail(`no node ${this.id}`);
   }
 
-  #command(...args: string[]): Promise<Ran> {
+  #command(...args: string[]): Promise<RunResult> {
     return this.#sandbox.rkv(['cluster', ...args, '--name', this.#name]);
   }
 
   /** Kills the node without an automatic restart. */
   async kill(): Promise<void> {
-    const ran = await this.#command('kill', `${this.id}`);
-    if (ran.code !== 0) expect.fail(ran.stderr);
+    const result = await this.#command('kill', `${this.id}`);
+    if (result.code !== 0) expect.fail(result.stderr);
   }
 
   /** Starts the node and waits until every shard is serving. */
   async start(): Promise<void> {
-    const ran = await this.#command('restart', `${this.id}`);
-    if (ran.code !== 0) expect.fail(`node ${this.id}: ${ran.stderr}${ran.stdout}`);
+    const result = await this.#command('restart', `${this.id}`);
+    if (result.code !== 0) expect.fail(`node ${this.id}: ${result.stderr}${result.stdout}`);
   }
 
   /** Starts the node, waits for it to exit with `code`, and returns its new log output. */
-  async refuses(code: number): Promise<string> {
+  async expectStartupFailure(code: number): Promise<string> {
     const before = (await this.logs()).length;
     const earlier = (await this.#status()).lastExit?.at;
     await this.#command('restart', `${this.id}`, '--timeout', '1s');

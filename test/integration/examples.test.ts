@@ -3,12 +3,12 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { PROJECT, useSandbox } from './support.js';
-import { endpointsOf } from './writers.js';
+import { grpcEndpoints } from './writers.js';
 
 const sandbox = useSandbox('all');
 let endpoints: string;
 beforeAll(async () => {
-  endpoints = endpointsOf(await sandbox.up()).join(',');
+  endpoints = grpcEndpoints(await sandbox.up()).join(',');
 });
 
 const TSX = [process.execPath, '--import', 'tsx'];
@@ -43,8 +43,8 @@ it('raft.ts converges, with one replica restored from a snapshot', async () => {
   const { code, output } = await run(...TSX, 'examples/raft.ts');
   expect(code, output).toBe(0);
   expect(output).toMatch(/replica \d is sent a snapshot/);
-  const words = 'to be or not to be';
-  expect(output.split('\n').slice(-4)).toEqual([`1: ${words}`, `2: ${words}`, `3: ${words}`, '']);
+  const args = 'to be or not to be';
+  expect(output.split('\n').slice(-4)).toEqual([`1: ${args}`, `2: ${args}`, `3: ${args}`, '']);
 });
 
 it('once.sh runs a command under a lock and releases it', async () => {

@@ -2,7 +2,13 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
-import { clientOf, lost, settled, startWriters, whole } from './writers.js';
+import {
+  connectToCluster,
+  findLostWrites,
+  isCaughtUp,
+  startWriters,
+  waitUntilHealthy,
+} from './writers.js';
 
 const sandbox = useSandbox('all');
 
@@ -16,10 +22,10 @@ describe('three nodes', () => {
   let client: Client;
   beforeAll(async () => {
     cluster = await sandbox.up();
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
   });
   beforeEach(async () => {
-    cluster = await whole(sandbox, cluster, client);
+    cluster = await waitUntilHealthy(sandbox, cluster, client);
   });
   afterAll(async () => {
     await client?.close();
@@ -39,8 +45,8 @@ describe('three nodes', () => {
       return status.nodes.every((node) => node.state === 'up');
     });
     await writers.stop();
-    await waitFor('lag to end', async () => settled(await client.admin.status()));
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    await waitFor('lag to end', async () => isCaughtUp(await client.admin.status()));
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
     const after = await sandbox.cluster(cluster.name);
     expect(after.nodes.find((node) => node.id === leader)?.restarts).toBe(1);
   });
@@ -52,7 +58,7 @@ describe('three nodes', () => {
     const atKill = writers.acknowledged.size;
     await waitFor('writes after the restart', () => writers.acknowledged.size > atKill + 100);
     await writers.stop();
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
   it('catches up a killed node after a manual restart', async () => {
@@ -63,7 +69,7 @@ describe('three nodes', () => {
     expect(down.nodes.find((node) => node.id === 2)?.state).toBe('down');
     expect(down.cluster.health).toBe('degraded');
     expect((await sandbox.rkv(['cluster', 'restart', '2', ...name])).code).toBe(0);
-    await waitFor('node 2 to catch up', async () => settled(await client.admin.status()));
+    await waitFor('node 2 to catch up', async () => isCaughtUp(await client.admin.status()));
     const value = await client.admin.localRead(0, Buffer.from('k7'), { node: 2 });
     expect(value?.toString()).toBe('v7');
   });
@@ -79,7 +85,11 @@ describe('three nodes', () => {
     };
     await Promise.all(Array.from({ length: 8 }, write));
     await sandbox.rkv(['cluster', 'restart', '3', ...name]);
-    await waitFor('node 3 to catch up', async () => settled(await client.admin.status()), 60_000);
+    await waitFor(
+      'node 3 to catch up',
+      async () => isCaughtUp(await client.admin.status()),
+      60_000,
+    );
     const read = await client.admin.localRead(0, Buffer.from('big:5'), { node: 3 });
     expect(read?.length).toBe(value.length);
     const logs = await sandbox.rkv(['cluster', 'logs', '3', ...name]);
@@ -106,17 +116,17 @@ describe('five nodes', () => {
   it('keeps serving shards with a quorum after two nodes are killed', async () => {
     const cluster = await sandbox.up(['-n', '5']);
     const name = ['--name', cluster.name];
-    const client = await clientOf(cluster);
+    const client = await connectToCluster(cluster);
     try {
       for (let i = 0; i < 40; i++) await client.set(`k${i}`, `v${i}`);
       await sandbox.rkv(['cluster', 'kill', '1', ...name]);
       await client.set('between', 'kills');
       await sandbox.rkv(['cluster', 'kill', '4', ...name]);
       // Shards with replicas on both nodes have lost quorum; the metadata group has not.
-      const answers = await Promise.allSettled(
+      const replies = await Promise.allSettled(
         Array.from({ length: 40 }, (_, i) => client.get(`k${i}`, { timeoutMs: 4_000 })),
       );
-      const read = answers.filter((answer) => answer.status === 'fulfilled');
+      const read = replies.filter((reply) => reply.status === 'fulfilled');
       expect(read.length).toBeGreaterThan(0);
       const status = await client.admin.status();
       expect(status.meta.state).toBe('serving');

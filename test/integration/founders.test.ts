@@ -28,7 +28,7 @@ interface Node {
   readonly endpoint: string;
 }
 
-async function started(id: number): Promise<Node> {
+async function startNode(id: number): Promise<Node> {
   const child = serve(id);
   const endpoint = await new Promise<string>((resolve, reject) => {
     child.on('message', (message: { addresses?: { grpc: string } }) => {
@@ -40,7 +40,7 @@ async function started(id: number): Promise<Node> {
 }
 
 /** Signals the PID in the lock file, since the child may be only the respawn wrapper. */
-async function end(signal: NodeJS.Signals, ...nodes: readonly Node[]): Promise<void> {
+async function stopNodes(signal: NodeJS.Signals, ...nodes: readonly Node[]): Promise<void> {
   const ends = nodes.map(async ({ id, child }) => {
     const { pid } = JSON.parse(await readFile(join(dirOf(id), 'LOCK'), 'utf8'));
     const exit = once(child, 'exit');
@@ -52,44 +52,44 @@ async function end(signal: NodeJS.Signals, ...nodes: readonly Node[]): Promise<v
 }
 
 /** Starts nodes that are expected to fail, and returns their exit codes and stderr. */
-function refused(...ids: readonly number[]): Promise<{ code: number; stderr: string }[]> {
+function runUntilExit(...ids: readonly number[]): Promise<{ code: number; stderr: string }[]> {
   return Promise.all(
     ids.map(async (id) => {
       const child = serve(id);
-      const said: string[] = [];
-      child.stderr?.on('data', (bytes: Buffer) => said.push(bytes.toString()));
+      const output: string[] = [];
+      child.stderr?.on('data', (bytes: Buffer) => output.push(bytes.toString()));
       const [code] = await once(child, 'close');
-      return { code, stderr: said.join('') };
+      return { code, stderr: output.join('') };
     }),
   );
 }
 
 /** Starts a node and kills it once it is waiting for the other bootstrap nodes. */
-async function waits(id: number): Promise<void> {
+async function killWhileWaiting(id: number): Promise<void> {
   const child = serve(id);
   for await (const bytes of child.stderr ?? []) {
     if (String(bytes).includes('waiting for the other bootstrap nodes')) break;
   }
-  await end('SIGKILL', { id, child, endpoint: '' });
+  await stopNodes('SIGKILL', { id, child, endpoint: '' });
 }
 
 async function write(key: string, { endpoint }: Node): Promise<void> {
-  const patient = ['--endpoints', endpoint, '--timeout', '15s'];
-  const set = await sandbox.rkv(['set', key, 'v', ...patient]);
+  const clientFlags = ['--endpoints', endpoint, '--timeout', '15s'];
+  const set = await sandbox.rkv(['set', key, 'v', ...clientFlags]);
   expect(set.stdout, set.stderr).toBe('OK\n');
 }
 
 describe('bootstrap nodes with wiped directories', () => {
   it('exit 7 instead of bootstrapping again, even as a majority', async () => {
-    const late = started(2);
-    await waits(1);
+    const late = startNode(2);
+    await killWhileWaiting(1);
     await rm(dirOf(1), { recursive: true });
     // No node has voted yet, so node 1 may restart with a new disk.
-    const [first, second, third] = await Promise.all([started(1), late, started(3)]);
+    const [first, second, third] = await Promise.all([startNode(1), late, startNode(3)]);
     await write('k', first);
-    await end('SIGKILL', first, second);
+    await stopNodes('SIGKILL', first, second);
     for (const id of [1, 2]) await rm(dirOf(id), { recursive: true });
-    for (const { code, stderr } of await refused(1, 2)) {
+    for (const { code, stderr } of await runUntilExit(1, 2)) {
       expect(code).toBe(7);
       expect(stderr).toContain('registered with a different disk');
       expect(stderr).toContain('rkv node replace');
@@ -100,19 +100,19 @@ describe('bootstrap nodes with wiped directories', () => {
 
 describe('an old copy of a data directory', () => {
   it('is rejected with exit 7 on every start, even after starting in isolation', async () => {
-    const all = await Promise.all([started(1), started(2), started(3)]);
+    const all = await Promise.all([startNode(1), startNode(2), startNode(3)]);
     const [first, second, third] = all;
-    await end('SIGTERM', second);
+    await stopNodes('SIGTERM', second);
     await cp(dirOf(2), sandbox.path('copy'), { recursive: true });
-    const later = await started(2);
+    const later = await startNode(2);
     await write('k', later);
-    await end('SIGKILL', first, later, third);
+    await stopNodes('SIGKILL', first, later, third);
     await rm(dirOf(2), { recursive: true });
     await cp(sandbox.path('copy'), dirOf(2), { recursive: true });
-    for (let alone = 0; alone < 2; alone++) await end('SIGKILL', await started(2));
-    await Promise.all([started(1), started(3)]);
+    for (let alone = 0; alone < 2; alone++) await stopNodes('SIGKILL', await startNode(2));
+    await Promise.all([startNode(1), startNode(3)]);
     for (let times = 0; times < 2; times++) {
-      const [{ code, stderr } = { code: null, stderr: '' }] = await refused(2);
+      const [{ code, stderr } = { code: null, stderr: '' }] = await runUntilExit(2);
       expect(code).toBe(7);
       expect(stderr).toContain('this data directory is an old copy');
     }

@@ -13,7 +13,7 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { NO_REDIS, useSandbox, waitFor } from './support.js';
-import { clientOf } from './writers.js';
+import { connectToCluster } from './writers.js';
 
 const run = promisify(execFile);
 const MIB = 1024 * 1024;
@@ -21,29 +21,29 @@ const DISK_MIB = 512;
 
 const sandbox = useSandbox('each');
 let disk: string;
-let refused: string | null = null;
+let skipReason: string | null = null;
 beforeEach(async () => {
   disk = sandbox.path('disk');
   await mkdir(disk);
-  refused = await run('mount', ['-t', 'tmpfs', '-o', `size=${DISK_MIB}m`, 'tmpfs', disk]).then(
+  skipReason = await run('mount', ['-t', 'tmpfs', '-o', `size=${DISK_MIB}m`, 'tmpfs', disk]).then(
     () => null,
     (error: Error) => `no file system could be mounted: ${error.message.trim()}`,
   );
 });
 afterEach(async () => {
-  if (refused === null) await run('umount', ['-l', disk]);
+  if (skipReason === null) await run('umount', ['-l', disk]);
 });
 
 /** Fills the disk until `freeBytes` remain. */
 async function fillUntil(freeBytes: number): Promise<void> {
   const file = await open(join(disk, 'filler'), 'a');
-  const piece = Buffer.alloc(MIB / 4);
+  const chunk = Buffer.alloc(MIB / 4);
   try {
     for (;;) {
       const { bavail, bsize } = await statfs(disk);
-      const room = bavail * bsize - freeBytes;
-      if (room <= 0) return;
-      await file.appendFile(piece.subarray(0, Math.min(room, piece.length)));
+      const excess = bavail * bsize - freeBytes;
+      if (excess <= 0) return;
+      await file.appendFile(chunk.subarray(0, Math.min(excess, chunk.length)));
     }
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
@@ -51,7 +51,7 @@ async function fillUntil(freeBytes: number): Promise<void> {
     await file.close();
   }
 }
-const makeRoom = () => rm(join(disk, 'filler'));
+const freeSpace = () => rm(join(disk, 'filler'));
 
 async function serve(reserveMib = 64) {
   const child = sandbox.start([
@@ -74,23 +74,24 @@ async function serve(reserveMib = 64) {
   return { child, grpc, client, ended, output: () => Buffer.concat(output).toString() };
 }
 
-const codeOfSet = (client: Client): Promise<string> =>
+const trySet = (client: Client): Promise<string> =>
   client.set('new', 'value').then(
     () => 'OK',
     (error: { code?: string }) => error.code ?? String(error),
   );
-const answersSet = (client: Client, code: string) => async (): Promise<boolean> => {
-  const answer = await codeOfSet(client);
+const setReturns = (client: Client, code: string) => async (): Promise<boolean> => {
+  const reply = await trySet(client);
   // Throw so that a timeout reports the last result.
-  if (answer !== code) throw new Error(`it answers ${answer}`);
+  if (reply !== code) throw new Error(`it answers ${reply}`);
   return true;
 };
-const refusesGrowth = (client: Client) =>
-  waitFor('growth to be refused', answersSet(client, 'FULL'));
-const takesGrowth = (client: Client) => waitFor('growth to be taken', answersSet(client, 'OK'));
+const waitUntilFull = (client: Client) =>
+  waitFor('growth to be refused', setReturns(client, 'FULL'));
+const waitUntilWritable = (client: Client) =>
+  waitFor('growth to be taken', setReturns(client, 'OK'));
 
 it('accepts writes again after keys are deleted', async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   const reserveMib = 128;
   const node = await serve(reserveMib);
   const keys = Array.from({ length: 80 }, (_, i) => `{one}:${i}`);
@@ -98,11 +99,11 @@ it('accepts writes again after keys are deleted', async (test) => {
   await waitFor('growth to be refused', async () => {
     // Refill on each attempt, because WAL compaction frees space.
     await fillUntil((reserveMib - 20) * MIB);
-    return (await codeOfSet(node.client)) === 'FULL';
+    return (await trySet(node.client)) === 'FULL';
   });
   // Less than half of the data, but enough to clear the reserve even after a new WAL segment.
   await node.client.mdel(keys.slice(0, 39));
-  await takesGrowth(node.client);
+  await waitUntilWritable(node.client);
   expect((await node.client.get('{one}:60'))?.value.length).toBe(MIB);
   await node.client.close();
   node.child.kill('SIGTERM');
@@ -112,21 +113,21 @@ it('accepts writes again after keys are deleted', async (test) => {
 it('serves reads and deletes below the reserve, and recovers automatically', {
   timeout: 40_000,
 }, async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   let node = await serve();
   for (let i = 0; i < 20; i++) await node.client.set(`k${i}`, 'x'.repeat(10_000));
   const many = Array.from({ length: 2_000 }, (_, i) => `many:${i}`);
   await node.client.mset(many.map((key) => [key, 'x']));
   await fillUntil(40 * MIB);
-  await refusesGrowth(node.client);
-  const told = await sandbox.rkv(['set', 'a', 'b', '--endpoints', node.grpc, '--timeout', '1s']);
-  expect([told.code, told.stdout], told.stderr).toEqual([5, '']);
-  expect(told.stderr).toMatch(/disk|space/);
+  await waitUntilFull(node.client);
+  const result = await sandbox.rkv(['set', 'a', 'b', '--endpoints', node.grpc, '--timeout', '1s']);
+  expect([result.code, result.stdout], result.stderr).toEqual([5, '']);
+  expect(result.stderr).toMatch(/disk|space/);
   expect((await node.client.get('k3'))?.value.length).toBe(10_000);
   expect(await node.client.del('k4')).toBe(true);
   expect(await node.client.get('k4')).toBeNull();
-  await makeRoom();
-  await takesGrowth(node.client);
+  await freeSpace();
+  await waitUntilWritable(node.client);
 
   // The WAL is preallocated, so the store hits ENOSPC and the node exits with 5.
   await fillUntil(0);
@@ -137,16 +138,16 @@ it('serves reads and deletes below the reserve, and recovers automatically', {
   node = await serve();
   expect((await node.client.get('k6'))?.value.length).toBe(10_000);
   expect(await node.client.exists(many)).toBe(0);
-  expect(await codeOfSet(node.client)).toBe('FULL');
-  await makeRoom();
-  await takesGrowth(node.client);
+  expect(await trySet(node.client)).toBe('FULL');
+  await freeSpace();
+  await waitUntilWritable(node.client);
   await node.client.close();
   node.child.kill('SIGTERM');
   expect(await node.ended).toBe(0);
 });
 
 it('starts on a disk filled by an interrupted compaction', async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   let node = await serve();
   await node.client.set('k', 'value');
   await node.client.close();
@@ -159,7 +160,7 @@ it('starts on a disk filled by an interrupted compaction', async (test) => {
   await rename(join(disk, 'filler'), leftover);
   node = await serve();
   expect((await node.client.get('k'))?.value.toString()).toBe('value');
-  await takesGrowth(node.client);
+  await waitUntilWritable(node.client);
   await expect(stat(leftover)).rejects.toThrow('ENOENT');
   await node.client.close();
   node.child.kill('SIGTERM');
@@ -169,29 +170,29 @@ it('starts on a disk filled by an interrupted compaction', async (test) => {
 it('restarts a cluster on a nearly full disk and names the affected nodes', {
   timeout: 90_000,
 }, async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   Object.assign(sandbox.env, { RKV_DISK_RESERVE_BYTES: '128MiB', RKV_BALLAST_BYTES: '4MiB' });
   const { name } = await sandbox.up(['--data-dir', disk]);
-  const rkv = (...words: string[]) => sandbox.rkv([...words, '--cluster', name]);
-  const tellsOfAll = /^disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*\n$/;
+  const rkv = (...args: string[]) => sandbox.rkv([...args, '--cluster', name]);
+  const allNodesWarning = /^disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*\n$/;
   expect(await rkv('set', 'k', 'v')).toMatchObject({ code: 0 });
   // Stay below the reserve even after the ballast is released.
   await fillUntil(100 * MIB);
   const full = await waitFor('growth to be refused', async () => {
-    const ran = await rkv('set', 'new', 'v');
-    return ran.code === 5 && ran;
+    const result = await rkv('set', 'new', 'v');
+    return result.code === 5 && result;
   });
   expect(full.stderr).toMatch(/disk space of node [123] is below/);
   expect(await rkv('cluster', 'down')).toMatchObject({ code: 0 });
 
   expect(await rkv('cluster', 'up', '-d', '--data-dir', disk)).toMatchObject({
     code: 0,
-    stderr: expect.stringMatching(tellsOfAll),
+    stderr: expect.stringMatching(allNodesWarning),
   });
-  for (const words of [['restart', '2'], ['wait']]) {
-    expect(await rkv('cluster', ...words)).toMatchObject({
+  for (const args of [['restart', '2'], ['wait']]) {
+    expect(await rkv('cluster', ...args)).toMatchObject({
       code: 0,
-      stderr: expect.stringMatching(tellsOfAll),
+      stderr: expect.stringMatching(allNodesWarning),
     });
   }
   expect(await rkv('health')).toMatchObject({
@@ -206,7 +207,7 @@ it('restarts a cluster on a nearly full disk and names the affected nodes', {
 it('delays a move until the target has enough space', {
   timeout: 90_000,
 }, async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   Object.assign(sandbox.env, { RKV_DISK_RESERVE_BYTES: '64MiB', RKV_BALLAST_BYTES: '16MiB' });
   const file = sandbox.path('cluster.yaml');
   const dirs = [sandbox.path('roomy'), join(disk, 'data')];
@@ -219,7 +220,7 @@ it('delays a move until the target has enough space', {
   const move = (from: number, to: number, ...more: string[]) =>
     sandbox.rkv(['shard', 'move', '1', '--from', `${from}`, '--to', `${to}`, ...on, ...more]);
   if (shards[0]?.leader === 2) expect(await move(2, 1)).toMatchObject({ code: 0 });
-  const client = await clientOf(cluster);
+  const client = await connectToCluster(cluster);
   for (let i = 0; i < 60; i++) await client.set(`{one}:${i}`, randomBytes(MIB));
   await client.close();
   await fillUntil(50 * MIB);
@@ -230,7 +231,7 @@ it('delays a move until the target has enough space', {
   );
   const { bavail, bsize } = await statfs(disk);
   expect(bavail * bsize).toBeGreaterThan(40 * MIB);
-  await makeRoom();
+  await freeSpace();
   await waitFor('the shard to move', async () => {
     const status = await sandbox.json<ClusterStatus>(['status', ...on]);
     return status.shards[0]?.members.map(({ node }) => node).join() === '2';

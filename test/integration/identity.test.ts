@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type LocalCluster, NO_REDIS, useSandbox } from './support.js';
-import { clientOf } from './writers.js';
+import { connectToCluster } from './writers.js';
 
 const sandbox = useSandbox('all');
 
@@ -27,7 +27,7 @@ describe('a data directory', () => {
 
   it('that was wiped is rejected by its peers, which keep serving', async () => {
     const name = ['--name', cluster.name];
-    const client = await clientOf(cluster);
+    const client = await connectToCluster(cluster);
     try {
       await client.set('k', 'v');
       await sandbox.rkv(['cluster', 'kill', '2', ...name]);
@@ -35,10 +35,10 @@ describe('a data directory', () => {
       expect((await sandbox.rkv(['cluster', 'restart', '2', ...name])).code).toBe(7);
       // Start it manually, since the launcher refuses to start a node without its data.
       const { id } = (await client.admin.status()).cluster;
-      const doors = cluster.nodes.map(({ addresses }) => addresses.peer ?? '');
-      const founders = doors.map((door, index) => `${index + 1}=${door}`).join(',');
-      const entry = ['--node-id', '2', '--cluster-id', id, '--bootstrap', founders];
-      const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', doors[1] ?? '', ...NO_REDIS];
+      const peers = cluster.nodes.map(({ addresses }) => addresses.peer ?? '');
+      const bootstrap = peers.map((peer, index) => `${index + 1}=${peer}`).join(',');
+      const entry = ['--node-id', '2', '--cluster-id', id, '--bootstrap', bootstrap];
+      const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', peers[1] ?? '', ...NO_REDIS];
       const data = ['--data-dir', sandbox.path('wiped')];
       const wiped = await sandbox.rkv(['serve', ...entry, ...listen, ...data]);
       expect([wiped.code, wiped.stderr]).toEqual([7, expect.stringContaining('a different disk')]);

@@ -10,7 +10,13 @@ import type { ShardStatus } from '../../src/common/status.js';
 import { fakeJob } from '../client/support/fake-jobs.js';
 import { startFakeNode } from '../client/support/fake-node.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
-import { clientOf, endpointsOf, lost, startWriters, whole } from './writers.js';
+import {
+  connectToCluster,
+  findLostWrites,
+  grpcEndpoints,
+  startWriters,
+  waitUntilHealthy,
+} from './writers.js';
 
 const sandbox = useSandbox('all');
 
@@ -19,13 +25,13 @@ it('reports that a job continues when its watcher is interrupted', async () => {
   try {
     node.jobs.states = [fakeJob()];
     const watch = sandbox.start(['job', 'watch', '12', '--endpoints', node.address]);
-    const said: Buffer[] = [];
-    watch.stderr?.on('data', (bytes: Buffer) => said.push(bytes));
+    const output: Buffer[] = [];
+    watch.stderr?.on('data', (bytes: Buffer) => output.push(bytes));
     // The first call only looks the job up.
     await waitFor('the job to be followed', () => node.jobs.watchCalls > 1);
     watch.kill('SIGINT');
     const [code] = await once(watch, 'close');
-    expect([code, Buffer.concat(said).toString()]).toEqual([
+    expect([code, Buffer.concat(output).toString()]).toEqual([
       130,
       'job 12 is still running; to watch it: rkv job watch 12\n',
     ]);
@@ -45,7 +51,7 @@ function keyIn({ slots: [first, last] }: Pick<ShardStatus, 'slots'>): string {
 it('serves other shards without errors while one moves and another is down', async () => {
   // With one replica, a shard is unavailable when its node is.
   const cluster = await sandbox.up(['-n', '3', '--replicas', '1']);
-  const caller = await connect({ endpoints: endpointsOf(cluster).slice(0, 2) });
+  const caller = await connect({ endpoints: grpcEndpoints(cluster).slice(0, 2) });
   const { shards } = await caller.admin.status();
   const shardOn = (id: number): ShardStatus =>
     shards.find(({ members }) => members[0]?.node === id) ?? expect.fail(`none on node ${id}`);
@@ -58,8 +64,8 @@ it('serves other shards without errors while one moves and another is down', asy
   try {
     const read = caller.get(keyIn(down), { timeoutMs: 500 });
     await expect(read).rejects.toBeInstanceOf(RkvError);
-    const words = ['shard', 'move', `${moving.id}`, '--from', '1', '--to', '2'];
-    const moved = await cluster.rkv(...words);
+    const args = ['shard', 'move', `${moving.id}`, '--from', '1', '--to', '2'];
+    const moved = await cluster.rkv(...args);
     expect(moved).toMatchObject({ code: 0, stderr: '' });
     const atEnd = counts();
     await waitFor('more writes', () => counts().every((count, i) => count > (atEnd[i] ?? 0)));
@@ -77,10 +83,10 @@ describe('jobs on four nodes', () => {
   let client: Client;
   beforeAll(async () => {
     cluster = await sandbox.up(['-n', '4']);
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
   });
   beforeEach(async () => {
-    cluster = await whole(sandbox, cluster, client);
+    cluster = await waitUntilHealthy(sandbox, cluster, client);
   });
   afterAll(() => client?.close());
 
@@ -106,8 +112,8 @@ describe('jobs on four nodes', () => {
       [1, 'job', 'watch', '12'],
       [1, 'job', 'cancel', '12'],
     ];
-    for (const [code, ...words] of refusals) {
-      expect([words, (await cluster.rkv(...words)).code]).toEqual([words, code]);
+    for (const [code, ...args] of refusals) {
+      expect([args, (await cluster.rkv(...args)).code]).toEqual([args, code]);
     }
     const bad = { kind: 'split', shard: 4, at: 14_337, into: 2 } as const;
     await expect(client.admin.startJob(bad)).rejects.toMatchObject({ code: 'USAGE' });
@@ -149,14 +155,14 @@ describe('jobs on four nodes', () => {
     await waitFor('some writes', () => writers.acknowledged.size > 100);
     expect(await cluster.rkv('shard', 'split', '4')).toMatchObject({ code: 0, stdout: '4 5\n' });
     expect(await shard(5)).toMatchObject({ slots: [14_336, 16_383] });
-    const words = ['shard', 'move', '1', '--from', '1', '--to', '4'];
+    const args = ['shard', 'move', '1', '--from', '1', '--to', '4'];
     expect(
-      JSON.parse((await cluster.rkv(...words, '--dry-run', '-o', 'json')).stdout),
+      JSON.parse((await cluster.rkv(...args, '--dry-run', '-o', 'json')).stdout),
     ).toMatchObject({
       job: { state: 'queued', step: 'moving shard 1 to nodes 2, 3, 4' },
     });
     expect((await shard(1)).nodes).toEqual([1, 2, 3]);
-    const moved = await cluster.rkv(...words);
+    const moved = await cluster.rkv(...args);
     expect(moved).toMatchObject({ code: 0, stderr: '' });
     expect((await shard(1)).nodes).toEqual([2, 3, 4]);
     const made = await cluster.rkv('shard', 'create', '--slots', '4160-4223', '--nodes', '1,2,3');
@@ -166,7 +172,7 @@ describe('jobs on four nodes', () => {
     await waitFor('more writes', () => writers.acknowledged.size > atEnd + 100);
     await writers.stop();
     expect([...writers.errors]).toEqual([]);
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
     const { jobs } = JSON.parse((await cluster.rkv('job', 'list')).stdout) as { jobs: JobStatus[] };
     expect(jobs.slice(-3).map((job) => [job.kind, job.state])).toEqual([
       ['split', 'done'],
@@ -185,7 +191,7 @@ describe('jobs on four nodes', () => {
     expect(await cluster.rkv('job', 'watch', `${job.id}`)).toMatchObject({ code: 0, stderr: '' });
     expect((await shard(1)).nodes).toEqual([1, 3, 4]);
     await writers.stop();
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
   it('shows a new job on every node immediately', async () => {
@@ -194,11 +200,11 @@ describe('jobs on four nodes', () => {
     for (const [at, { id: asked }] of nodes.entries()) {
       const job = { kind: 'split', shard: wide[at]?.id ?? 0, at: null, into: 2 } as const;
       const { id } = await client.admin.startJob(job, { node: asked });
-      const answers = nodes.map(async ({ id: node }) => [
+      const replies = nodes.map(async ({ id: node }) => [
         (await client.admin.watchJob(id, 1, { node })).id,
         (await client.admin.jobs({ node })).some((one) => one.id === id),
       ]);
-      expect(await Promise.all(answers)).toEqual(nodes.map(() => [id, true]));
+      expect(await Promise.all(replies)).toEqual(nodes.map(() => [id, true]));
     }
   });
 });

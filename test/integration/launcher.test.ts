@@ -83,21 +83,21 @@ describe('cluster up', () => {
     const port = Number(addresses.redis?.split(':')[1]);
     const nodeOne = async () => (await sandbox.cluster(name)).nodes[0];
     /** Kills the node, takes its port, and waits until it has logged the conflict `times` times. */
-    const robbed = async (times: number): Promise<Server> => {
+    const occupyPort = async (times: number): Promise<Server> => {
       kill((await nodeOne())?.pid ?? expect.fail('no pid'));
-      const thief = await waitFor('the port', async () => (await bind(port)) ?? undefined);
+      const blocker = await waitFor('the port', async () => (await bind(port)) ?? undefined);
       const lines = async () => (await readFile(log, 'utf8')).split(`${port} (Redis) is taken`);
       await waitFor('the node to meet it', async () => (await lines()).length > times);
-      return thief;
+      return blocker;
     };
-    const first = await robbed(1);
+    const first = await occupyPort(1);
     // Hold the port for longer than a normal startup.
     await new Promise((resolve) => setTimeout(resolve, 1500));
     first.close();
     await waitFor('the node to be up', async () => (await nodeOne())?.state === 'up');
     expect(await nodeOne()).toMatchObject({ restarts: 1, lastExit: { signal: 'SIGKILL' } });
 
-    const second = await robbed(2);
+    const second = await occupyPort(2);
     const began = performance.now();
     expect((await sandbox.rkv(['cluster', 'down', '--name', name])).code).toBe(0);
     expect(performance.now() - began).toBeLessThan(STOP_GRACE_MS);
@@ -141,7 +141,7 @@ describe('cluster up', () => {
 });
 
 /** Starts three nodes on free ports and waits until they are ready. */
-async function startByHand(): Promise<{ nodes: ChildProcess[]; addresses: string[] }> {
+async function startManually(): Promise<{ nodes: ChildProcess[]; addresses: string[] }> {
   const [first, second, third] = await ephemeralPorts(3);
   const peers = [first, second, third].map((ports) => `127.0.0.1:${ports?.peer}`);
   const bootstrap = peers.map((address, i) => `${i + 1}=${address}`).join(',');
@@ -162,19 +162,19 @@ async function startByHand(): Promise<{ nodes: ChildProcess[]; addresses: string
 
 describe('manually started nodes', () => {
   it('connect through --bootstrap, even after all addresses change', async () => {
-    const born = await startByHand();
-    for (const [i, endpoint] of born.addresses.entries()) {
-      const patient = ['--endpoints', endpoint, '--timeout', '15s'];
-      const set = await sandbox.rkv(['set', `k${i}`, `v${i}`, ...patient]);
+    const initial = await startManually();
+    for (const [i, endpoint] of initial.addresses.entries()) {
+      const clientFlags = ['--endpoints', endpoint, '--timeout', '15s'];
+      const set = await sandbox.rkv(['set', `k${i}`, `v${i}`, ...clientFlags]);
       expect(set.stdout, set.stderr).toBe('OK\n');
     }
-    const ends = born.nodes.map((node) => once(node, 'exit'));
-    for (const node of born.nodes) node.kill('SIGTERM');
+    const ends = initial.nodes.map((node) => once(node, 'exit'));
+    for (const node of initial.nodes) node.kill('SIGTERM');
     await Promise.all(ends);
-    const moved = await startByHand();
+    const moved = await startManually();
     for (const endpoint of moved.addresses) {
-      const patient = ['--endpoints', endpoint, '--timeout', '30s'];
-      const got = await sandbox.rkv(['mget', 'k0', 'k1', 'k2', ...patient]);
+      const clientFlags = ['--endpoints', endpoint, '--timeout', '30s'];
+      const got = await sandbox.rkv(['mget', 'k0', 'k1', 'k2', ...clientFlags]);
       expect(got.stdout.trim().split('\n'), got.stderr).toHaveLength(3);
     }
   });

@@ -3,21 +3,21 @@ import { expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
-import { clientOf, lost, pause, settled, startWriters } from './writers.js';
+import { connectToCluster, findLostWrites, isCaughtUp, pause, startWriters } from './writers.js';
 
 const sandbox = useSandbox('each');
 
-const rest = ({ name }: LocalCluster): Promise<ClusterStatus> =>
+const waitUntilCaughtUp = ({ name }: LocalCluster): Promise<ClusterStatus> =>
   waitFor('all shards to be healthy', async () => {
     const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
-    return settled(now) && now;
+    return isCaughtUp(now) && now;
   });
 
 const idsOf = ({ shards }: ClusterStatus): readonly number[] => shards.map(({ id }) => id);
 
 it('merges shards without errors, lost writes or duplicate increments', async () => {
   const { name, ...cluster } = await sandbox.up(['--nodes', '3']);
-  const client = await clientOf({ name, ...cluster });
+  const client = await connectToCluster({ name, ...cluster });
   const writers = startWriters(client, 8);
   const counted = { times: 0, errors: [] as string[], stopped: false };
   const counting = (async () => {
@@ -52,8 +52,8 @@ it('merges shards without errors, lost writes or duplicate increments', async ()
   expect([...writers.errors]).toEqual([]);
   expect(counted.errors).toEqual([]);
   expect(writers.acknowledged.size).toBeGreaterThan(100);
-  expect(await lost(client, writers.acknowledged)).toEqual([]);
+  expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   expect((await client.get('count'))?.value.toString()).toBe(String(counted.times));
-  expect(idsOf(await rest({ name, ...cluster }))).toEqual([1, 5]);
+  expect(idsOf(await waitUntilCaughtUp({ name, ...cluster }))).toEqual([1, 5]);
   await client.close();
 }, 300_000);

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from './support.js';
-import { clientOf, lost, startWriters } from './writers.js';
+import { connectToCluster, findLostWrites, startWriters } from './writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;
@@ -13,7 +13,7 @@ let client: Client;
 afterEach(() => client?.close());
 
 /** Formats each group's nodes, with learners in parentheses. */
-async function homes(): Promise<string[]> {
+async function placements(): Promise<string[]> {
   const { shards, meta } = await client.admin.status();
   return [meta, ...shards].map(({ members }) =>
     members
@@ -23,35 +23,35 @@ async function homes(): Promise<string[]> {
   );
 }
 
-const settled = (...expected: string[]) =>
+const waitForPlacement = (...expected: string[]) =>
   waitFor(
     `the replicas at ${expected.join(', ')}`,
-    async () => [...new Set(await homes())].join() === expected.join(),
+    async () => [...new Set(await placements())].join() === expected.join(),
     120_000,
   );
 
 describe('membership changes', () => {
   it('grows from one node to three and replaces the first without data loss', async () => {
     cluster = await sandbox.up(['-n', '1', '--shards', '2']);
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
     const writers = startWriters(client, 4);
     await waitFor('some writes', () => writers.acknowledged.size > 50);
     expect(await cluster.rkv('node', 'add')).toMatchObject({ code: 0, stderr: '' });
     expect(await cluster.rkv('node', 'add')).toMatchObject({ code: 0, stderr: '' });
-    await settled('1 2 3');
+    await waitForPlacement('1 2 3');
     expect((await cluster.rkv('node', 'drain', '1')).code).toBe(7);
 
     expect(await cluster.rkv('node', 'add')).toMatchObject({ code: 0, stderr: '' });
     const [first] = cluster.nodes;
-    const left = join(dirname(first?.log ?? ''), 'node-1');
-    expect(existsSync(left)).toBe(true);
+    const removedDir = join(dirname(first?.log ?? ''), 'node-1');
+    expect(existsSync(removedDir)).toBe(true);
     expect(await cluster.rkv('node', 'remove', '1')).toMatchObject({ code: 0, stderr: '' });
-    expect(existsSync(left)).toBe(false);
-    await settled('2 3 4');
+    expect(existsSync(removedDir)).toBe(false);
+    await waitForPlacement('2 3 4');
     const atEnd = writers.acknowledged.size;
     await waitFor('more writes', () => writers.acknowledged.size > atEnd + 50);
     await writers.stop();
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
     expect((await cluster.rkv('node', 'remove', '1')).code).toBe(1);
 
     await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
@@ -62,13 +62,13 @@ describe('membership changes', () => {
       [4, 'up'],
     ]);
     await client.close();
-    client = await clientOf(cluster);
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    client = await connectToCluster(cluster);
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
   it('cleans up a local node that was removed through the API', async () => {
     cluster = await sandbox.up(['-n', '2', '--shards', '1']);
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
     const drain = await client.admin.startJob({ kind: 'drain', node: 2 });
     await waitFor('the drain', async () => {
       return (await client.admin.watchJob(drain.id, 1_000)).state === 'done';
@@ -84,11 +84,11 @@ describe('membership changes', () => {
 
   it('rejects the restart of a node that joined and was removed', async () => {
     cluster = await sandbox.up(['-n', '1', '--shards', '1']);
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
     const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
-    const door = cluster.nodes[0]?.addresses.peer ?? '';
-    const words = ['serve', '--data-dir', sandbox.path('two'), '--join', door, ...listen];
-    const node = sandbox.start(words);
+    const peer = cluster.nodes[0]?.addresses.peer ?? '';
+    const args = ['serve', '--data-dir', sandbox.path('two'), '--join', peer, ...listen];
+    const node = sandbox.start(args);
     const ended = once(node, 'exit');
     await waitFor('the node to be a member', async () => {
       const { nodes } = await client.admin.status();
@@ -96,7 +96,7 @@ describe('membership changes', () => {
     });
     expect(await cluster.rkv('node', 'remove', '2')).toMatchObject({ code: 0, stderr: '' });
     expect(await ended).toEqual([7, null]);
-    const again = await sandbox.rkv(words);
+    const again = await sandbox.rkv(args);
     expect(again.code).toBe(7);
     expect(again.stderr).toContain('node 2, which was removed from its cluster');
   });

@@ -4,25 +4,25 @@ import { expect } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { type LocalCluster, NO_REDIS, type Sandbox, waitFor } from './support.js';
-import { clientOf, settled, startWriters } from './writers.js';
+import { connectToCluster, isCaughtUp, startWriters } from './writers.js';
 
-export interface Wanted {
-  readonly least?: number;
+export interface SeedOptions {
+  readonly minWrites?: number;
   /** Decides when the writes have reached all the intended replicas. */
-  readonly isThere?: (status: ClusterStatus) => boolean;
+  readonly isReplicated?: (status: ClusterStatus) => boolean;
 }
 
 /** Writes test data, waits for it to replicate, and returns it. */
-export async function written(
+export async function seedData(
   cluster: LocalCluster,
-  { least = 500, isThere = settled }: Wanted = {},
+  { minWrites = 500, isReplicated = isCaughtUp }: SeedOptions = {},
 ): Promise<ReadonlyMap<string, string>> {
-  const client: Client = await clientOf(cluster);
+  const client: Client = await connectToCluster(cluster);
   try {
     const writers = startWriters(client, 4);
-    await waitFor('some writes', () => writers.acknowledged.size > least);
+    await waitFor('some writes', () => writers.acknowledged.size > minWrites);
     await writers.stop();
-    await waitFor('all to catch up', async () => isThere(await client.admin.status()));
+    await waitFor('all to catch up', async () => isReplicated(await client.admin.status()));
     return writers.acknowledged;
   } finally {
     await client.close();
@@ -30,7 +30,7 @@ export async function written(
 }
 
 /** Kills and reruns a command with doubling delays until it finishes. Returns its exit code. */
-export async function dyingAgainAndAgain(
+export async function runWithRepeatedKills(
   sandbox: Sandbox,
   ...args: string[]
 ): Promise<number | null> {
@@ -45,7 +45,11 @@ export async function dyingAgainAndAgain(
 }
 
 /** Checks that a node declared lost by a recovery cannot rejoin with its old disk. */
-export async function mustStayAway(sandbox: Sandbox, id: number, dir: string): Promise<void> {
+export async function expectRejoinRejected(
+  sandbox: Sandbox,
+  id: number,
+  dir: string,
+): Promise<void> {
   const node = ['serve', '--node-id', `${id}`, '--data-dir', dir];
   const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
   const { code, stderr } = await sandbox.rkv([...node, ...listen], { timeoutMs: 180_000 });

@@ -19,20 +19,20 @@ import {
 } from '../server/resp/differential/server.js';
 import { TRANSCRIPTS } from '../server/resp/differential/transcripts.js';
 import { kill, type LocalCluster, PROJECT, useSandbox, waitFor } from './support.js';
-import { settled } from './writers.js';
+import { isCaughtUp } from './writers.js';
 
 const sandbox = useSandbox('all');
 let cluster: LocalCluster;
 
-const portOf = (door: 'redis' | 'redisCluster', node: number): number =>
-  Number(cluster.nodes.find(({ id }) => id === node)?.addresses[door]?.split(':')[1]);
+const portOf = (listener: 'redis' | 'redisCluster', node: number): number =>
+  Number(cluster.nodes.find(({ id }) => id === node)?.addresses[listener]?.split(':')[1]);
 
 beforeAll(async () => {
   cluster = await sandbox.up();
   // On a busy machine, one node may win all the first elections.
   await waitFor('leaders on all nodes', async () => {
-    const words = ['shard', 'list', '--cluster', cluster.name];
-    const { shards } = await sandbox.json<{ shards: { leader: number | null }[] }>(words);
+    const args = ['shard', 'list', '--cluster', cluster.name];
+    const { shards } = await sandbox.json<{ shards: { leader: number | null }[] }>(args);
     return new Set(shards.map(({ leader }) => leader)).size === cluster.nodes.length;
   });
 }, 60_000);
@@ -40,7 +40,7 @@ beforeAll(async () => {
 const EVERY_BYTE = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
 
 /** Runs a program, expects success, and returns its output. */
-async function output(command: string, args: readonly string[], input = ''): Promise<string> {
+async function runProgram(command: string, args: readonly string[], input = ''): Promise<string> {
   const child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'] });
   let text = '';
   child.stdout.on('data', (bytes: Buffer) => {
@@ -64,13 +64,13 @@ async function killNode(id: number): Promise<void> {
  * Waits for leadership to stabilize, because a cluster client's scan can miss a shard whose leader
  * changes.
  */
-async function atRest(): Promise<void> {
+async function waitUntilBalanced(): Promise<void> {
   const endpoints = cluster.nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
   const client = await connect({ endpoints });
   try {
     await waitFor('leaders to stay where they are', async () => {
       const { steps, jobs } = await client.admin.balance('plan');
-      return steps.length + jobs.length === 0 && settled(await client.admin.status());
+      return steps.length + jobs.length === 0 && isCaughtUp(await client.admin.status());
     });
   } finally {
     await client.close();
@@ -86,9 +86,9 @@ describe('ioredis', () => {
       expect(await client.getBuffer(key)).toEqual(EVERY_BYTE);
       const pipeline = client.pipeline();
       for (let i = 0; i < 1_000; i++) pipeline.set(`io:p:${i}`, `${i}`).get(`io:p:${i}`);
-      const answers = (await pipeline.exec()) ?? [];
-      expect(answers.filter(([error]) => error !== null)).toEqual([]);
-      for (let i = 0; i < 1_000; i++) expect(answers[2 * i + 1]).toEqual([null, `${i}`]);
+      const replies = (await pipeline.exec()) ?? [];
+      expect(replies.filter(([error]) => error !== null)).toEqual([]);
+      for (let i = 0; i < 1_000; i++) expect(replies[2 * i + 1]).toEqual([null, `${i}`]);
       await client.hset(`io${protocol}:h`, 'f', '1');
       await expect(client.incr(`io${protocol}:h`)).rejects.toThrow(/^WRONGTYPE/);
       expect(await client.hgetall(`io${protocol}:h`)).toEqual({ f: '1' });
@@ -106,8 +106,8 @@ describe('ioredis', () => {
       );
       expect(found).toEqual(Array.from({ length: 100 }, (_, i) => `${i}`));
       const ports = client.nodes('master').map((node) => node.options.port);
-      const doors = cluster.nodes.map(({ id }) => portOf('redisCluster', id));
-      expect(ports.filter((port) => !doors.includes(port as number))).toEqual([]);
+      const listeners = cluster.nodes.map(({ id }) => portOf('redisCluster', id));
+      expect(ports.filter((port) => !listeners.includes(port as number))).toEqual([]);
       expect(ports.length).toBeGreaterThan(1);
       // Cluster clients add up the per-node results.
       const plain = new Redis(portOf('redis', 1));
@@ -192,7 +192,7 @@ describe('a node that is killed', () => {
     client.on('error', () => undefined);
     const counted = { acknowledged: 0, attempted: 0 };
     let stop = false;
-    const one = async (): Promise<void> => {
+    const increment = async (): Promise<void> => {
       while (!stop) {
         counted.attempted++;
         await client.incr('io:counted').then(
@@ -201,7 +201,7 @@ describe('a node that is killed', () => {
         );
       }
     };
-    const all = Promise.all(Array.from({ length: 8 }, one));
+    const all = Promise.all(Array.from({ length: 8 }, increment));
     try {
       for (const victim of [2, 3]) {
         const enough = counted.acknowledged + 50;
@@ -226,16 +226,17 @@ describe('a node that is killed', () => {
 });
 
 describe('replayed client handshakes', () => {
-  const doors = ['redis', 'redisCluster'] as const;
+  const listeners = ['redis', 'redisCluster'] as const;
   it.each(TRANSCRIPTS)('$client', async ({ steps }) => {
-    for (const door of doors) {
-      const client = await RawClient.connect(portOf(door, 1));
+    for (const listener of listeners) {
+      const client = await RawClient.connect(portOf(listener, 1));
       for (const { tokens, expected } of steps) {
         const reply = await client.call(tokens);
-        const right = expected === null ? reply !== 'closed' : expected.test(reply);
-        expect(right, `${door} ${tokens.join(' ')}: ${JSON.stringify(reply).slice(0, 400)}`).toBe(
-          true,
-        );
+        const matches = expected === null ? reply !== 'closed' : expected.test(reply);
+        expect(
+          matches,
+          `${listener} ${tokens.join(' ')}: ${JSON.stringify(reply).slice(0, 400)}`,
+        ).toBe(true);
       }
       client.close();
     }
@@ -244,10 +245,10 @@ describe('replayed client handshakes', () => {
 
 describe.skipIf(!PYTHON_REDIS)(PYTHON_REDIS ? 'python3-redis' : SKIP_REASONS.python, () => {
   it('runs test/server/resp/differential/client.py', async () => {
-    await atRest();
+    await waitUntilBalanced();
     const script = join(PROJECT, 'test', 'server', 'resp', 'differential', 'client.py');
     const ports = [portOf('redis', 2), portOf('redisCluster', 2)].map(String);
-    expect(await output(PYTHON, [script, ...ports])).toBe('python ok\n');
+    expect(await runProgram(PYTHON, [script, ...ports])).toBe('python ok\n');
   });
 });
 
@@ -263,18 +264,18 @@ describe.skipIf(!REDIS_CLI)(REDIS_CLI ? 'redis-cli' : SKIP_REASONS.cli, () => {
       'hset cli:h f 1',
     ];
     const args = [protocol, '-p', `${portOf('redis', 1)}`];
-    const said = await output('redis-cli', args, `${lines.join('\n')}\n`);
-    const numbers = said.split('\n').map((line) => line.trim());
+    const output = await runProgram('redis-cli', args, `${lines.join('\n')}\n`);
+    const numbers = output.split('\n').map((line) => line.trim());
     expect(numbers.slice(0, 4)).toEqual(['OK', 'v', 'OK', 'QUEUED']);
-    expect(await output('redis-cli', [...args, 'info', 'server'])).toContain('redis_version:');
-    expect(await output('redis-cli', [...args, 'command', 'docs', 'get'])).toContain('summary');
+    expect(await runProgram('redis-cli', [...args, 'info', 'server'])).toContain('redis_version:');
+    expect(await runProgram('redis-cli', [...args, 'command', 'docs', 'get'])).toContain('summary');
   });
 
   it('-c follows keys over all nodes', async () => {
     const lines = Array.from({ length: 20 }, (_, i) => `set cli:c:${i} ${i}`).join('\n');
     const args = ['-c', '-p', `${portOf('redisCluster', 1)}`];
-    const said = await output('redis-cli', args, `${lines}\n`);
-    expect(said.match(/OK/g)?.length).toBe(20);
+    const output = await runProgram('redis-cli', args, `${lines}\n`);
+    expect(output.match(/OK/g)?.length).toBe(20);
   });
 });
 
@@ -293,10 +294,10 @@ describe.skipIf(!REDIS_BENCHMARK)(
         '1000',
         '-q',
       ];
-      const said = await output('redis-benchmark', ['-p', `${portOf('redis', 1)}`, ...tests]);
-      expect(said).not.toMatch(/error/i);
+      const output = await runProgram('redis-benchmark', ['-p', `${portOf('redis', 1)}`, ...tests]);
+      expect(output).not.toMatch(/error/i);
       for (const name of ['PING_INLINE', 'PING_MBULK', 'SET', 'GET', 'INCR', 'HSET', 'MSET']) {
-        expect(said).toMatch(new RegExp(`${name}.*requests per second`));
+        expect(output).toMatch(new RegExp(`${name}.*requests per second`));
       }
     });
   },

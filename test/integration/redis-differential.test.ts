@@ -26,10 +26,10 @@ const SEED = 4;
 const RUNS = 40;
 
 const sandbox = useSandbox('all');
-let alone: Ports;
+let singleNode: Ports;
 
 beforeAll(async () => {
-  alone = await startSingleNode(sandbox);
+  singleNode = await startSingleNode(sandbox);
 });
 
 describe.skipIf(!REDIS_SERVER)(
@@ -41,15 +41,15 @@ describe.skipIf(!REDIS_SERVER)(
     });
     afterAll(() => redis?.stop());
 
-    it.each(Object.entries(SCENARIOS))('matches for %s', async (_title, stories) => {
-      const sides = { ours: alone.redis, theirs: redis.port };
-      await expectSameReplies(stories, sides, { numRuns: RUNS, seed: SEED });
+    it.each(Object.entries(SCENARIOS))('matches for %s', async (_title, scenarios) => {
+      const sides = { ours: singleNode.redis, theirs: redis.port };
+      await expectSameReplies(scenarios, sides, { numRuns: RUNS, seed: SEED });
     });
 
     it('matches Redis in cluster mode', async () => {
       const theirs = await startRedisCluster();
       try {
-        const sides = { ours: alone.redisCluster, theirs: theirs.port };
+        const sides = { ours: singleNode.redisCluster, theirs: theirs.port };
         await expectSameReplies(CLUSTER_SCENARIOS, sides, { numRuns: RUNS, seed: SEED });
       } finally {
         await theirs.stop();
@@ -60,17 +60,20 @@ describe.skipIf(!REDIS_SERVER)(
       const cluster = await sandbox.up(['-n', '3']);
       const ports = cluster.nodes.map(({ addresses }) => Number(addresses.redis?.split(':')[1]));
       const some = [SCENARIOS.strings, SCENARIOS.keys, SCENARIOS.transactions];
-      for (const [i, stories] of some.entries()) {
+      for (const [i, scenarios] of some.entries()) {
         const sides = { ours: ports[i] as number, theirs: redis.port };
-        await expectSameReplies(stories, sides, { numRuns: 6, seed: SEED });
+        await expectSameReplies(scenarios, sides, { numRuns: 6, seed: SEED });
       }
       await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
     });
 
     it('expires keys for every way of setting a TTL', async () => {
-      const clients = [await RawClient.connect(alone.redis), await RawClient.connect(redis.port)];
-      const both = async (words: Tokens): Promise<string[]> =>
-        Promise.all(clients.map((client) => client.call(words)));
+      const clients = [
+        await RawClient.connect(singleNode.redis),
+        await RawClient.connect(redis.port),
+      ];
+      const both = async (args: Tokens): Promise<string[]> =>
+        Promise.all(clients.map((client) => client.call(args)));
       const soon = `${Date.now() + 60}`;
       const ways: readonly Tokens[] = [
         ['set', 'e:1', 'v', 'PX', '40'],
@@ -78,7 +81,7 @@ describe.skipIf(!REDIS_SERVER)(
         ['set', 'e:3', 'v', 'PXAT', soon],
         ['setex', 'e:4', '1', 'v'],
       ];
-      for (const words of ways) expect(await both(words)).toEqual(['+OK\r\n', '+OK\r\n']);
+      for (const args of ways) expect(await both(args)).toEqual(['+OK\r\n', '+OK\r\n']);
       await both(['set', 'e:5', 'v']);
       expect(await both(['pexpire', 'e:5', '40'])).toEqual([':1\r\n', ':1\r\n']);
       await both(['set', 'e:6', 'v']);
@@ -97,7 +100,10 @@ describe.skipIf(!REDIS_SERVER)(
     });
 
     it('exchanges DUMP payloads in both directions', async () => {
-      const sides = [await RawClient.connect(alone.redis), await RawClient.connect(redis.port)];
+      const sides = [
+        await RawClient.connect(singleNode.redis),
+        await RawClient.connect(redis.port),
+      ];
       const values: readonly Tokens[] = [
         ['set', 'r:a', 'a string'],
         ['set', 'r:b', '12345'],
@@ -131,18 +137,18 @@ describe.skipIf(!REDIS_SERVER)(
         ],
       ];
       for (const [from, to] of [sides, [...sides].reverse()] as [RawClient, RawClient][]) {
-        for (const words of values) {
-          const key = words[1] as string;
-          await from.call(words);
+        for (const args of values) {
+          const key = args[1] as string;
+          await from.call(args);
           const dumped = parseTree(await from.call(['dump', key])).text;
           expect(await to.call(['restore', key, '0', dumped, 'REPLACE'])).toBe('+OK\r\n');
-          if (words[0] === 'set') {
+          if (args[0] === 'set') {
             expect(await to.call(['get', key])).toBe(await from.call(['get', key]));
             continue;
           }
           const all = await Promise.all([to, from].map((side) => side.call(['hgetall', key])));
           expect(sorted(all[0] as string, 2)).toBe(sorted(all[1] as string, 2));
-          expect(await to.call(['hlen', key])).toBe(`:${(words.length - 2) / 2}\r\n`);
+          expect(await to.call(['hlen', key])).toBe(`:${(args.length - 2) / 2}\r\n`);
         }
       }
       for (const client of sides) client.close();
@@ -170,7 +176,7 @@ describe.skipIf(!REDIS_SERVER)(
       // ASKING and WAIT follow later Redis versions, and subcommands often differ.
       const names = [...ALL_SPECS.keys()].filter((name) => !/\||^(asking|wait)$/.test(name));
       const [ours, theirs] = [
-        await fetchCommandInfo(alone.redis, names),
+        await fetchCommandInfo(singleNode.redis, names),
         await fetchCommandInfo(redis.port, names),
       ];
       const shared = names.filter((name) => theirs.has(name));
@@ -182,20 +188,20 @@ describe.skipIf(!REDIS_SERVER)(
 
 describe('a single node', () => {
   it('matches the documented replies of newer Redis commands', async () => {
-    const client = await RawClient.connect(alone.redis);
+    const client = await RawClient.connect(singleNode.redis);
     for (const { tokens, reply } of NEWER) {
       const found = await client.call(tokens);
-      const right = typeof reply === 'string' ? found === reply : reply.test(found);
-      expect(right, `${tokens.join(' ')}: ${JSON.stringify(found)}`).toBe(true);
+      const matches = typeof reply === 'string' ? found === reply : reply.test(found);
+      expect(matches, `${tokens.join(' ')}: ${JSON.stringify(found)}`).toBe(true);
     }
     client.close();
   });
 
   it('MONITOR shows commands of other connections, arguments quoted', async () => {
-    const monitor = await RawClient.connect(alone.redis);
+    const monitor = await RawClient.connect(singleNode.redis);
     expect(await monitor.call(['MONITOR'])).toBe('+OK\r\n');
     const line = monitor.push();
-    const client = await RawClient.connect(alone.redis);
+    const client = await RawClient.connect(singleNode.redis);
     await client.call(['set', 'm\x00"', 'v']);
     expect(await line).toMatch(/^\+\d+\.\d{6} \[0 127\.0\.0\.1:\d+\] "set" "m\\x00\\"" "v"\r\n$/);
     monitor.close();

@@ -18,10 +18,10 @@ interface Shards {
   }[];
 }
 
-const address = (door: 'redis' | 'redisCluster', node: number): string =>
-  cluster.nodes.find(({ id }) => id === node)?.addresses[door] ?? '';
-const portOf = (door: 'redis' | 'redisCluster', node: number): number =>
-  Number(address(door, node).split(':')[1]);
+const address = (listener: 'redis' | 'redisCluster', node: number): string =>
+  cluster.nodes.find(({ id }) => id === node)?.addresses[listener] ?? '';
+const portOf = (listener: 'redis' | 'redisCluster', node: number): number =>
+  Number(address(listener, node).split(':')[1]);
 
 const shardsNow = async () =>
   (await sandbox.json<Shards>(['shard', 'list', '--cluster', cluster.name])).shards;
@@ -77,10 +77,10 @@ describe('introspection', () => {
     for (const one of clients) {
       const own = await one.call('CLUSTER', 'MYID');
       const links = (await one.call('CLUSTER', 'LINKS')) as Plain[][];
-      const told = links.map((link) => [link[1], link[3]]);
-      expect(told.map(([direction]) => direction)).toEqual(['to', 'from', 'to', 'from']);
-      expect(new Set(told.map(([, node]) => node)).size).toBe(2);
-      expect(told.some(([, node]) => node === own)).toBe(false);
+      const entries = links.map((link) => [link[1], link[3]]);
+      expect(entries.map(([direction]) => direction)).toEqual(['to', 'from', 'to', 'from']);
+      expect(new Set(entries.map(([, node]) => node)).size).toBe(2);
+      expect(entries.some(([, node]) => node === own)).toBe(false);
       // Followers apply slightly later.
       await waitFor('every replica to count them', async () =>
         /db0:keys=\d+,expires=8,/.test(String(await one.call('INFO', 'keyspace'))),
@@ -127,11 +127,11 @@ describe('standalone and cluster clients', () => {
         cluster.name,
       ]);
       let running = true;
-      let asked = 100;
+      let increments = 100;
       const load = (async () => {
         while (running) {
           await incrAll();
-          asked += 4;
+          increments += 4;
         }
       })();
       expect((await moved).code).toBe(0);
@@ -139,7 +139,7 @@ describe('standalone and cluster clients', () => {
       while (performance.now() < until) await new Promise((done) => setTimeout(done, 50));
       running = false;
       await load;
-      expect(await plainNode.get(key)).toBe(`${asked}`);
+      expect(await plainNode.get(key)).toBe(`${increments}`);
 
       // Cluster clients now reach the new leader without forwarding.
       const before = await forwarded();
@@ -204,13 +204,13 @@ describe('integers near the 64-bit limits', () => {
 });
 
 /** Pins each shard's leader, so that a pending transfer is not mistaken for an election. */
-async function leadersByOrder(): Promise<number[]> {
+async function pinLeaders(): Promise<number[]> {
   const leaders: number[] = [];
   for (const { id } of await shardsNow()) {
     const to = ((id - 1) % cluster.nodes.length) + 1;
-    const words = ['shard', 'transfer', `${id}`, '--to', `${to}`, '--cluster', cluster.name];
+    const args = ['shard', 'transfer', `${id}`, '--to', `${to}`, '--cluster', cluster.name];
     await waitFor(`node ${to} to lead shard ${id}`, async () => {
-      return (await sandbox.rkv(words)).code === 0;
+      return (await sandbox.rkv(args)).code === 0;
     });
     leaders.push(to);
   }
@@ -218,9 +218,9 @@ async function leadersByOrder(): Promise<number[]> {
 }
 
 /** Retries TRYAGAIN, which can occur when other tests starve the CPU. */
-async function patiently(client: RespClient, words: readonly string[]): Promise<Plain> {
+async function callWithRetry(client: RespClient, args: readonly string[]): Promise<Plain> {
   for (let tries = 1; ; tries++) {
-    const reply = await client.callWithArgs(words);
+    const reply = await client.callWithArgs(args);
     if (tries === 5 || !String(reply).startsWith('-TRYAGAIN')) return reply;
   }
 }
@@ -228,17 +228,17 @@ async function patiently(client: RespClient, words: readonly string[]): Promise<
 describe('expensive commands', () => {
   it('KEYS, 200,000 arguments and large values cause no election', async () => {
     const client = await RespClient.connect(address('redis', 1));
-    const before = await leadersByOrder();
+    const before = await pinLeaders();
     for (let from = 0; from < 100_000; from += 10_000) {
-      const words: string[] = ['MSET'];
-      for (let i = from; i < from + 10_000; i++) words.push(`many:${i}`, 'v');
-      expect(await client.callWithArgs(words)).toBe('+OK');
+      const args: string[] = ['MSET'];
+      for (let i = from; i < from + 10_000; i++) args.push(`many:${i}`, 'v');
+      expect(await client.callWithArgs(args)).toBe('+OK');
     }
     const keys = await client.call('KEYS', 'many:*');
     expect(Array.isArray(keys) && keys.length).toBe(100_000);
     const all: string[] = ['EXISTS'];
     for (let i = 0; i < 200_000; i++) all.push(`many:${i}`);
-    expect(await patiently(client, all)).toBe(100_000);
+    expect(await callWithRetry(client, all)).toBe(100_000);
     expect(await client.call('SET', 'big', Buffer.alloc(64 * 1024 * 1024))).toMatch(
       /^-ERR .*limit/,
     );

@@ -13,14 +13,14 @@ import { type RespValue, toPlain } from '../../src/server/resp/codec/resp-value.
 import { HOSTILE } from '../server/resp/corpus/hostile.js';
 
 const installed = spawnSync('redis-server', ['--version']).status === 0;
-const LAST = Buffer.from('*2\r\n$4\r\nECHO\r\n$9\r\nthe end 7\r\n');
+const SENTINEL = Buffer.from('*2\r\n$4\r\nECHO\r\n$9\r\nthe end 7\r\n');
 
 let folder = '';
 let redis: ChildProcess | null = null;
 const socketPath = (): string => join(folder, 'redis.sock');
 
 /** Collects replies until Redis closes the connection or echoes the sentinel. */
-async function ask(sent: Buffer, last: Buffer): Promise<RespValue[]> {
+async function exchange(sent: Buffer, last: Buffer): Promise<RespValue[]> {
   const socket = connect(socketPath());
   const parser = new ReplyParser();
   const replies: RespValue[] = [];
@@ -62,18 +62,20 @@ afterAll(async () => {
 });
 
 describe.skipIf(!installed)('Redis', () => {
-  const alike = HOSTILE.filter(({ unlikeRedis }) => unlikeRedis === undefined);
+  const sameAsRedis = HOSTILE.filter(({ unlikeRedis }) => unlikeRedis === undefined);
 
-  it.each(alike.filter(({ error }) => error !== null))('refuses $name', async (row) => {
-    const replies = await ask(row.sent, Buffer.alloc(0));
-    expect(replies.at(-1)).toEqual({ kind: 'error', text: `ERR ${row.error}` });
-    expect(replies).toHaveLength(row.commands.length + 1);
+  it.each(sameAsRedis.filter(({ error }) => error !== null))('refuses $name', async (testCase) => {
+    const replies = await exchange(testCase.sent, Buffer.alloc(0));
+    expect(replies.at(-1)).toEqual({ kind: 'error', text: `ERR ${testCase.error}` });
+    expect(replies).toHaveLength(testCase.commands.length + 1);
   });
 
-  const complete = alike.filter(({ error, name }) => error === null && !name.includes('alone'));
-  it.each(complete.filter(({ sent }) => sent.at(-1) === 10))('takes $name', async (row) => {
-    const replies = await ask(row.sent, LAST);
-    expect(replies).toHaveLength(row.commands.length + 1);
+  const complete = sameAsRedis.filter(
+    ({ error, name }) => error === null && !name.includes('alone'),
+  );
+  it.each(complete.filter(({ sent }) => sent.at(-1) === 10))('takes $name', async (testCase) => {
+    const replies = await exchange(testCase.sent, SENTINEL);
+    expect(replies).toHaveLength(testCase.commands.length + 1);
   });
 
   it('splits lines as we do', async () => {
@@ -83,9 +85,9 @@ describe.skipIf(!installed)('Redis', () => {
       fc.asyncProperty(fc.array(line, { minLength: 1, maxLength: 20 }), async (lines) => {
         const sent = lines.map((text) => `eval "return ARGV" 0 ${text}\n`).join('');
         const bytes = Buffer.from(sent, 'latin1');
-        const replies = (await ask(bytes, LAST)).map(toPlain);
+        const replies = (await exchange(bytes, SENTINEL)).map(toPlain);
         const ours = new RequestParser();
-        ours.push(Buffer.concat([bytes, LAST]));
+        ours.push(Buffer.concat([bytes, SENTINEL]));
         for (const reply of replies.slice(0, -1)) {
           expect(ours.next()).toBe(true);
           expect(reply).toEqual(ours.command.args(3));

@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { NO_REDIS, useSandbox, waitFor } from './support.js';
-import { lost, startWriters } from './writers.js';
+import { findLostWrites, startWriters } from './writers.js';
 
 const sandbox = useSandbox('all');
 
@@ -28,8 +28,10 @@ describe('a blocked log pipe', () => {
     const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
     const stderr = sandbox.path('stderr');
     const pipe = fullPipe(stderr);
-    const under = ['sh', '-c', 'exec "$@" 2<>"$0"', stderr];
-    const child = sandbox.start(['serve', '--data-dir', sandbox.path('data'), ...ports], { under });
+    const wrapper = ['sh', '-c', 'exec "$@" 2<>"$0"', stderr];
+    const child = sandbox.start(['serve', '--data-dir', sandbox.path('data'), ...ports], {
+      wrapper,
+    });
     child.stdout?.resume();
     const [message] = (await once(child, 'message')) as [{ addresses: { grpc: string } }];
     const client = await connect({ endpoints: [message.addresses.grpc] });
@@ -54,7 +56,7 @@ describe('overload', () => {
     return message.addresses.grpc;
   }
 
-  async function rateOf(client: Client, callers: number, ms: number): Promise<number> {
+  async function writesPerSecond(client: Client, callers: number, ms: number): Promise<number> {
     const writers = startWriters(client, callers, { pauseMs: 0 });
     await sleep(ms);
     await writers.stop();
@@ -63,21 +65,25 @@ describe('overload', () => {
 
   it('is shed, and throughput recovers', async () => {
     const grpc = await serve();
-    const calm = await connect({ endpoints: [grpc], timeoutMs: 10_000 });
-    const crowd = await connect({ endpoints: [grpc], timeoutMs: 10_000, maxPending: 100_000 });
+    const steadyClient = await connect({ endpoints: [grpc], timeoutMs: 10_000 });
+    const floodClient = await connect({
+      endpoints: [grpc],
+      timeoutMs: 10_000,
+      maxPending: 100_000,
+    });
     try {
-      const before = await rateOf(calm, 32, 1_500);
-      const flood = startWriters(crowd, 20_000, { pauseMs: 0 });
+      const before = await writesPerSecond(steadyClient, 32, 1_500);
+      const flood = startWriters(floodClient, 20_000, { pauseMs: 0 });
       await sleep(3_000);
       await flood.stop();
       await waitFor(
         'the usual throughput',
-        async () => (await rateOf(calm, 32, 1_000)) > before / 2,
+        async () => (await writesPerSecond(steadyClient, 32, 1_000)) > before / 2,
       );
-      expect(await lost(calm, flood.acknowledged)).toEqual([]);
+      expect(await findLostWrites(steadyClient, flood.acknowledged)).toEqual([]);
     } finally {
-      await crowd.close();
-      await calm.close();
+      await floodClient.close();
+      await steadyClient.close();
     }
   });
 });

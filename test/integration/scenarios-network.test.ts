@@ -6,65 +6,70 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
 import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from './support.js';
-import { clientOf, endpointsOf } from './writers.js';
+import { connectToCluster, grpcEndpoints } from './writers.js';
 
 const sandbox = useSandbox('all');
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-const both = (pairs: readonly (readonly [number, number])[]) =>
+const bidirectional = (pairs: readonly (readonly [number, number])[]) =>
   pairs.flatMap(([a, b]) => [
     { from: a, to: b },
     { from: b, to: a },
   ]);
 
 describe('five nodes', () => {
-  const NOTICE_MS = 4_000;
-  const CALM_MS = 4_000;
+  const DETECTION_MS = 4_000;
+  const OBSERVATION_MS = 4_000;
 
   it('keeps stable leaders and accepts writes on every node in a partial partition', async () => {
     const args = ['-n', '5', '--replicas', '5', '--proxied'];
     const cluster = await sandbox.up(args);
     const at = { home: sandbox.home, name: cluster.name };
-    const client = await clientOf(cluster);
+    const client = await connectToCluster(cluster);
     const callers = await Promise.all(
-      endpointsOf(cluster).map((endpoint) => connect({ endpoints: [endpoint] })),
+      grpcEndpoints(cluster).map((endpoint) => connect({ endpoints: [endpoint] })),
     );
     try {
       // Node 4 is the preferred leader but will reach only one peer, so it must not regain
       // leadership.
       for (const shard of [1, 2, 3, 4]) await client.admin.transferLeader(shard, 4);
-      const links = both([
+      const links = bidirectional([
         [4, 1],
         [4, 3],
         [4, 5],
         [5, 1],
         [5, 2],
       ]);
-      const over = injectFault(at, { kind: 'partition', links, clog: false, forMs: 120_000 });
-      await sleep(NOTICE_MS);
+      const faultResult = injectFault(at, {
+        kind: 'partition',
+        links,
+        clog: false,
+        forMs: 120_000,
+      });
+      await sleep(DETECTION_MS);
       const seen = async () => {
         const { shards } = await client.admin.status({ node: 2 });
         return shards.map(({ leader, term }) => ({ leader, term }));
       };
       const before = await seen();
-      const ends = { ok: 0, failed: 0 };
-      const until = performance.now() + CALM_MS;
+      const outcomes = { ok: 0, failed: 0 };
+      const until = performance.now() + OBSERVATION_MS;
       const write = async (caller: Client, id: number): Promise<void> => {
         for (let i = 0; performance.now() < until; i++) {
           const done = caller.set(`p:${id}:${i % 50}`, `${i}`, { timeoutMs: 2_000 });
           await done.then(
-            () => void ends.ok++,
-            () => void ends.failed++,
+            () => void outcomes.ok++,
+            () => void outcomes.failed++,
           );
         }
       };
       await Promise.all(callers.map(write));
-      expect(ends.ok / (ends.ok + ends.failed)).toBeGreaterThan(0.95);
-      expect(ends.ok).toBeGreaterThan(100);
+      expect(outcomes.ok / (outcomes.ok + outcomes.failed)).toBeGreaterThan(0.95);
+      expect(outcomes.ok).toBeGreaterThan(100);
       expect(await seen()).toEqual(before);
       await healFaults(at);
-      expect((await over).hits).toBeGreaterThan(0);
+      expect((await faultResult).hits).toBeGreaterThan(0);
     } finally {
       for (const caller of callers) await caller.close();
       await client.close();
@@ -75,7 +80,7 @@ describe('five nodes', () => {
 
 describe('a node behind a network that loses its replies', () => {
   /** A TCP proxy that drops the node's output while `state.deaf` is set. */
-  async function deafProxy(port: number) {
+  async function lossyProxy(port: number) {
     const state = { deaf: false, lost: 0 };
     const pairs = new Set<readonly [Socket, Socket]>();
     const server = createServer((near) => {
@@ -120,7 +125,7 @@ describe('a node behind a network that loses its replies', () => {
 
   it('applies a retried write once and returns its original reply', async () => {
     const port = await freePort();
-    const proxy = await deafProxy(port);
+    const proxy = await lossyProxy(port);
     const child = sandbox.start([
       'serve',
       ...['--data-dir', sandbox.path('alone'), '--listen-grpc', `127.0.0.1:${port}`],
@@ -139,8 +144,8 @@ describe('a node behind a network that loses its replies', () => {
         await waitFor('the replies to be lost', () => proxy.state.lost > lost + 8);
         proxy.breakAll();
         proxy.state.deaf = false;
-        const answers = (await waiting).map(Number).sort((a, b) => a - b);
-        expect(answers).toEqual(Array.from({ length: 8 }, (_, i) => before + i + 1));
+        const replies = (await waiting).map(Number).sort((a, b) => a - b);
+        expect(replies).toEqual(Array.from({ length: 8 }, (_, i) => before + i + 1));
         expect(Number((await client.get('n'))?.value)).toBe(before + 8);
       }
     } finally {
@@ -159,15 +164,15 @@ describe('three nodes', () => {
   it('keeps TTLs correct when a leader clock is off by hours', async () => {
     const cluster: LocalCluster = await sandbox.up(['--proxied']);
     const at = { home: sandbox.home, name: cluster.name };
-    const client = await clientOf(cluster);
+    const client = await connectToCluster(cluster);
     try {
       const offset = async (node: number, offsetMs: number) => {
-        const over = injectFault(at, { kind: 'clock', node, offsetMs, forMs: 60_000 });
+        const faultResult = injectFault(at, { kind: 'clock', node, offsetMs, forMs: 60_000 });
         await waitFor('the clock to be wrong', async () => {
           const { nodes } = await client.admin.status();
           return nodes.find(({ id }) => id === node)?.faults?.clockOffsetMs === offsetMs;
         });
-        return { over };
+        return { over: faultResult };
       };
       const shard = client.shardOf('gone') ?? expect.fail('no routing table');
       const lead = (node: number) =>
@@ -176,7 +181,7 @@ describe('three nodes', () => {
       await client.set('gone', 'v', { ttlMs: TTL_MS });
       await waitFor('the key to expire', async () => (await client.get('gone')) === null);
       for (const offsetMs of [-2 * HOUR_MS, 2 * HOUR_MS]) {
-        const { over } = await offset(2, offsetMs);
+        const { over: faultResult } = await offset(2, offsetMs);
         await lead(2);
         const began = performance.now();
         await client.set('born', 'v', { ttlMs: TTL_MS });
@@ -191,7 +196,7 @@ describe('three nodes', () => {
         await lead(3);
         expect(await client.get('gone')).toBeNull();
         await healFaults(at);
-        expect((await over).hits).toBeGreaterThan(0);
+        expect((await faultResult).hits).toBeGreaterThan(0);
       }
     } finally {
       await client.close();

@@ -4,17 +4,24 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
-import { clientOf, endpointsOf, lost, pause, startWriters, whole } from './writers.js';
+import {
+  connectToCluster,
+  findLostWrites,
+  grpcEndpoints,
+  pause,
+  startWriters,
+  waitUntilHealthy,
+} from './writers.js';
 
 const sandbox = useSandbox('all');
 let cluster: LocalCluster;
 let client: Client;
 beforeAll(async () => {
   cluster = await sandbox.up();
-  client = await clientOf(cluster);
+  client = await connectToCluster(cluster);
 });
 beforeEach(async () => {
-  cluster = await whole(sandbox, cluster, client);
+  cluster = await waitUntilHealthy(sandbox, cluster, client);
 });
 afterAll(() => client?.close());
 
@@ -45,7 +52,7 @@ async function count(client: Client, key: string, stopped: () => boolean): Promi
 }
 
 /** The value must include every acknowledged increment, and may include the unknown ones. */
-async function mustHaveCounted(client: Client, key: string, all: readonly Counted[]) {
+async function expectCounterInRange(client: Client, key: string, all: readonly Counted[]) {
   const ok = all.reduce((sum, counted) => sum + counted.ok, 0);
   const unknown = all.reduce((sum, counted) => sum + counted.unknown, 0);
   const value = Number((await client.get(key))?.value.toString());
@@ -58,8 +65,8 @@ describe('three nodes', () => {
   it('never serves stale data right after a restart', async () => {
     for (let i = 1; i <= 40; i++) await client.set('last', `${i}`);
     for (const { pid } of cluster.nodes) kill(pid ?? 0);
-    const answers = await Promise.all(
-      endpointsOf(cluster).map((endpoint) =>
+    const replies = await Promise.all(
+      grpcEndpoints(cluster).map((endpoint) =>
         waitFor(`a first answer of ${endpoint}`, async () => {
           const fresh = await connect({ endpoints: [endpoint], timeoutMs: 1_000 });
           try {
@@ -71,7 +78,7 @@ describe('three nodes', () => {
         }),
       ),
     );
-    expect(answers).toEqual(['40', '40', '40']);
+    expect(replies).toEqual(['40', '40', '40']);
   });
 
   it('stays consistent when a paused leader resumes with buffered requests', async () => {
@@ -100,7 +107,7 @@ describe('three nodes', () => {
       const further = async () => Number((await others.get('paused'))?.value) > seen + 50;
       await waitFor('further steps', further);
       stopped = true;
-      await mustHaveCounted(others, 'paused', await Promise.all([...early, ...late]));
+      await expectCounterInRange(others, 'paused', await Promise.all([...early, ...late]));
     } finally {
       stopped = true;
       await others.close();
@@ -109,7 +116,7 @@ describe('three nodes', () => {
 
   it('applies increments once while leaders are killed', async () => {
     const clients = await Promise.all(
-      endpointsOf(cluster).map((endpoint) => connect({ endpoints: [endpoint] })),
+      grpcEndpoints(cluster).map((endpoint) => connect({ endpoints: [endpoint] })),
     );
     let stopped = false;
     try {
@@ -129,7 +136,7 @@ describe('three nodes', () => {
         });
       }
       stopped = true;
-      const { ok } = await mustHaveCounted(client, 'killed', await Promise.all(running));
+      const { ok } = await expectCounterInRange(client, 'killed', await Promise.all(running));
       expect(ok).toBeGreaterThan(100);
     } finally {
       stopped = true;
@@ -140,11 +147,11 @@ describe('three nodes', () => {
   it('completes a rolling restart without errors or lost writes', async () => {
     const writers = startWriters(client, 8, { prefix: 'rolling' });
     await waitFor('some writes', () => writers.acknowledged.size > 100);
-    const ran = await sandbox.rkv(['cluster', 'restart', '--name', cluster.name]);
-    expect(ran.code, ran.stderr).toBe(0);
+    const result = await sandbox.rkv(['cluster', 'restart', '--name', cluster.name]);
+    expect(result.code, result.stderr).toBe(0);
     await writers.stop();
     expect(Object.fromEntries(writers.errors)).toEqual({});
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 
   it('transfers leadership and exits 0 on SIGTERM under load', async () => {
@@ -161,6 +168,6 @@ describe('three nodes', () => {
     expect(ended.code).toBe(0);
     await writers.stop();
     expect(Object.fromEntries(writers.errors)).toEqual({});
-    expect(await lost(client, writers.acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   });
 });

@@ -48,7 +48,7 @@ it.skipIf(process.platform !== 'linux')('uses only loopback sockets', async () =
   expect(seen).toBeGreaterThanOrEqual(4);
 });
 
-const answerTo = (hello: Buffer): Promise<string> =>
+const handshake = (hello: Buffer): Promise<string> =>
   new Promise((resolve) => {
     const client = createPeerClient(victim().peer, DEFAULT_TRANSPORT_LIMITS);
     const stream = openStream(client, 'append', hello);
@@ -81,12 +81,13 @@ it('rejects a peer with the wrong cluster, version, node or disk', async () => {
     metadataAt: 0,
     earlierBoots: [],
   };
-  const ask = (change: Partial<typeof hello>) => answerTo(encodeHello({ ...hello, ...change }));
-  expect(await ask({ clusterId: 'another' })).toBe('wrong-cluster');
-  expect(await ask({ versions: { min: 8, max: 9 } })).toBe('no-common-version');
-  expect(await ask({ to: nodeId(3) })).toBe('wrong-node');
-  expect(await ask({ node: nodeId(9) })).toBe('unknown-node');
-  expect(await ask({})).toBe('wrong-disk');
+  const tryHello = (change: Partial<typeof hello>) =>
+    handshake(encodeHello({ ...hello, ...change }));
+  expect(await tryHello({ clusterId: 'another' })).toBe('wrong-cluster');
+  expect(await tryHello({ versions: { min: 8, max: 9 } })).toBe('no-common-version');
+  expect(await tryHello({ to: nodeId(3) })).toBe('wrong-node');
+  expect(await tryHello({ node: nodeId(9) })).toBe('unknown-node');
+  expect(await tryHello({})).toBe('wrong-disk');
 });
 
 const residentMiB = async (pid: number): Promise<number> => {

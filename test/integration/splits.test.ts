@@ -5,7 +5,7 @@ import type { ScanOptions } from '../../src/client/types.js';
 import { RkvError } from '../../src/common/errors.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { useSandbox, waitFor } from './support.js';
-import { clientOf, lost, pause, settled, startWriters } from './writers.js';
+import { connectToCluster, findLostWrites, isCaughtUp, pause, startWriters } from './writers.js';
 
 const sandbox = useSandbox('all');
 
@@ -40,7 +40,7 @@ function startCounting(client: Client) {
 
 it('splits shards without errors, lost writes or duplicate increments', async () => {
   const { name, ...cluster } = await sandbox.up(['--nodes', '3']);
-  const client = await clientOf({ name, ...cluster });
+  const client = await connectToCluster({ name, ...cluster });
   await client.set('lasting', 'v', { ttlMs: 3_600_000 });
   const writers = startWriters(client, 8);
   const counting = startCounting(client);
@@ -52,14 +52,14 @@ it('splits shards without errors, lost writes or duplicate increments', async ()
   expect([...writers.errors]).toEqual([]);
   expect(counting.errors).toEqual([]);
   expect(writers.acknowledged.size).toBeGreaterThan(100);
-  expect(await lost(client, writers.acknowledged)).toEqual([]);
+  expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
   for (const [key, times] of counting.counted) {
     expect((await client.get(key))?.value.toString(), key).toBe(String(times));
   }
   expect((await client.get('lasting'))?.expiresAt).not.toBeNull();
   const status = await waitFor('all shards to be healthy', async () => {
     const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
-    return settled(now) && now;
+    return isCaughtUp(now) && now;
   });
   expect(status.shards).toHaveLength(10);
   const slots = status.shards.map(({ slots: [first, last] }) => last - first + 1);

@@ -8,18 +8,18 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import {
-  damage,
-  editRow,
-  endOf,
-  exchange,
+  corruptFile,
   flipBit,
+  frameEnd,
   innerFrame,
   lastFrame,
+  replaceDirectory,
   storeFilesWith,
+  tamperWithRecord,
   Victim,
 } from './damage.js';
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
-import { clientOf, lost, settled } from './writers.js';
+import { connectToCluster, findLostWrites, isCaughtUp } from './writers.js';
 
 /** Small enough that the WAL is compacted during a test. */
 const OPTIONS = `options:
@@ -48,11 +48,15 @@ async function write(count: number, bytes = 100): Promise<void> {
   }
 }
 
-const allSettled = () =>
-  waitFor('all replicas to be healthy', async () => settled(await client.admin.status()), 60_000);
+const waitUntilCaughtUp = () =>
+  waitFor(
+    'all replicas to be healthy',
+    async () => isCaughtUp(await client.admin.status()),
+    60_000,
+  );
 
 /** Reads from the node's local replica. */
-async function own(node: number, key: string): Promise<string | null> {
+async function localRead(node: number, key: string): Promise<string | null> {
   const bytes = await client.admin.localRead(0, Buffer.from(key), { node });
   return bytes === null ? null : Buffer.from(bytes).toString();
 }
@@ -64,7 +68,7 @@ beforeAll(async () => {
   const file = sandbox.path('cluster.yaml');
   await writeFile(file, OPTIONS);
   cluster = await sandbox.up(['-f', file]);
-  client = await clientOf(cluster);
+  client = await connectToCluster(cluster);
   await write(240);
 });
 afterAll(() => client?.close());
@@ -74,11 +78,11 @@ describe("a stopped node's log", () => {
     const node = victim(2);
     await node.kill();
     const { path, frame } = await innerFrame(node.dir);
-    const undo = await damage(path, flipBit(endOf(frame) - 1));
-    const said = await node.refuses(8);
-    expect(said).toContain(`${path} at byte ${frame.offset}`);
+    const undo = await corruptFile(path, flipBit(frameEnd(frame) - 1));
+    const output = await node.expectStartupFailure(8);
+    expect(output).toContain(`${path} at byte ${frame.offset}`);
     await write(8);
-    expect(await lost(client, acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, acknowledged)).toEqual([]);
 
     const verify = await sandbox.rkv(['wal', 'verify', node.dir]);
     expect([verify.code, verify.stdout]).toEqual([8, '']);
@@ -88,31 +92,31 @@ describe("a stopped node's log", () => {
     await undo();
     expect((await sandbox.rkv(['wal', 'verify', node.dir])).code).toBe(0);
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
   });
 
   it('truncates and reports a torn tail without losing acknowledged writes', async () => {
     const [cut, garbled] = [victim(3), victim(1)];
     await cut.kill();
     const end = await lastFrame(cut.dir);
-    await damage(end.file.path, (bytes) => bytes.fill(0, endOf(end.frame) - 1));
+    await corruptFile(end.file.path, (bytes) => bytes.fill(0, frameEnd(end.frame) - 1));
     await cut.start();
-    await allSettled();
+    await waitUntilCaughtUp();
     await garbled.kill();
     const tail = await lastFrame(garbled.dir);
-    await damage(tail.file.path, (bytes) => {
-      randomBytes(300).copy(bytes, endOf(tail.frame));
+    await corruptFile(tail.file.path, (bytes) => {
+      randomBytes(300).copy(bytes, frameEnd(tail.frame));
       return bytes;
     });
     await garbled.start();
-    await allSettled();
+    await waitUntilCaughtUp();
     const { nodes } = await client.admin.status();
     expect(nodes.find(({ id }) => id === 3)?.tornTail?.offset).toBe(end.frame.offset);
-    expect(nodes.find(({ id }) => id === 1)?.tornTail?.offset).toBe(endOf(tail.frame));
+    expect(nodes.find(({ id }) => id === 1)?.tornTail?.offset).toBe(frameEnd(tail.frame));
     const shown = await sandbox.rkv(['status', '--cluster', cluster.name, '-o', 'table']);
     expect(shown.stdout).toContain('torn');
-    expect(await lost(client, acknowledged)).toEqual([]);
-    expect(await own(1, 'k:7')).toBe(acknowledged.get('k:7'));
+    expect(await findLostWrites(client, acknowledged)).toEqual([]);
+    expect(await localRead(1, 'k:7')).toBe(acknowledged.get('k:7'));
   });
 });
 
@@ -122,21 +126,21 @@ describe("a stopped node's store", () => {
     // A restart converts LevelDB's log to a table, whose checksums LevelDB does not verify.
     await node.kill();
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
     await node.kill();
     const key = 'k:11';
     const value = acknowledged.get(key) ?? expect.fail();
     const files = await storeFilesWith(node.dir, Buffer.from(value));
     expect(files.length).toBeGreaterThan(0);
-    for (const { path, at } of files) await damage(path, flipBit(at + 10));
+    for (const { path, at } of files) await corruptFile(path, flipBit(at + 10));
     await node.start();
-    const answers = new Set<string | null>();
+    const replies = new Set<string | null>();
     await waitFor('the replica to be healthy again', async () => {
-      const answer = await own(2, key);
-      answers.add(answer);
-      return answer === value && settled(await client.admin.status());
+      const reply = await localRead(2, key);
+      replies.add(reply);
+      return reply === value && isCaughtUp(await client.admin.status());
     });
-    expect([...answers]).toEqual([value]);
+    expect([...replies]).toEqual([value]);
     expect((await client.get(key))?.value.toString()).toBe(value);
     expect(await node.logs()).toMatch(/fenced|fails its check/);
   });
@@ -149,7 +153,7 @@ describe("a stopped node's store", () => {
       return (await storeFilesWith(node.dir, Buffer.from(value))).length > 0;
     });
     await node.kill();
-    await editRow(node.dir, key, Buffer.from(value));
+    await tamperWithRecord(node.dir, key, Buffer.from(value));
     const before = (await node.logs()).length;
     await node.start();
     await waitFor(
@@ -158,9 +162,9 @@ describe("a stopped node's store", () => {
       60_000,
     );
     await waitFor('the replica to be healthy again', async () => {
-      return (await own(2, key)) === value && settled(await client.admin.status());
+      return (await localRead(2, key)) === value && isCaughtUp(await client.admin.status());
     });
-    expect(await lost(client, acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, acknowledged)).toEqual([]);
   });
 
   it('exits 8 when LevelDB drops a corrupt log record', async () => {
@@ -186,31 +190,33 @@ describe("a stopped node's store", () => {
     await node.kill();
     const copy = sandbox.path('whole-db');
     await cp(join(node.dir, 'db'), copy, { recursive: true });
-    const undo = await exchange(join(node.dir, 'db'), copy);
-    await damage(early.path, flipBit(early.at + 3));
-    expect(await node.refuses(8)).toMatch(/batch.* cannot start from this data/);
-    expect(await lost(client, acknowledged)).toEqual([]);
+    const undo = await replaceDirectory(join(node.dir, 'db'), copy);
+    await corruptFile(early.path, flipBit(early.at + 3));
+    expect(await node.expectStartupFailure(8)).toMatch(/batch.* cannot start from this data/);
+    expect(await findLostWrites(client, acknowledged)).toEqual([]);
     await undo();
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
   });
 
   it('exits 8 when it is missing or cannot be opened', async () => {
     const node = victim(3);
     const db = join(node.dir, 'db');
     await node.kill();
-    const undoCurrent = await damage(join(db, 'CURRENT'), () => Buffer.from('MANIFEST-999999\n'));
-    expect(await node.refuses(8)).toMatch(/cannot open the store in [^"]*db: /);
+    const undoCurrent = await corruptFile(join(db, 'CURRENT'), () =>
+      Buffer.from('MANIFEST-999999\n'),
+    );
+    expect(await node.expectStartupFailure(8)).toMatch(/cannot open the store in [^"]*db: /);
     await undoCurrent();
     const [manifest] = (await readdir(db)).filter((name) => name.startsWith('MANIFEST'));
-    const undoManifest = await damage(join(db, manifest ?? ''), (bytes) => bytes.fill(0xff));
-    expect(await node.refuses(8)).toContain('the store');
+    const undoManifest = await corruptFile(join(db, manifest ?? ''), (bytes) => bytes.fill(0xff));
+    expect(await node.expectStartupFailure(8)).toContain('the store');
     await undoManifest();
-    const undoGone = await exchange(db, sandbox.path('empty'));
-    expect(await node.refuses(8)).toContain('the store');
+    const undoGone = await replaceDirectory(db, sandbox.path('empty'));
+    expect(await node.expectStartupFailure(8)).toContain('the store');
     await undoGone();
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
   });
 
   it('is rebuilt from peers when it is older than the compacted WAL', async () => {
@@ -221,16 +227,16 @@ describe("a stopped node's store", () => {
     await node.start();
     const rounds = 12;
     for (let i = 0; i < rounds; i++) await write(64, 12_000);
-    await allSettled();
+    await waitUntilCaughtUp();
     await node.kill();
-    await exchange(join(node.dir, 'db'), old);
+    await replaceDirectory(join(node.dir, 'db'), old);
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
     expect(await node.logs()).toContain('snapshot installed');
     for (const [key, value] of [...acknowledged].slice(-20)) {
-      expect(await own(2, key)).toBe(value);
+      expect(await localRead(2, key)).toBe(value);
     }
-    expect(await lost(client, acknowledged)).toEqual([]);
+    expect(await findLostWrites(client, acknowledged)).toEqual([]);
   });
 
   it('exits 8 when it is ahead of the WAL', async () => {
@@ -240,17 +246,17 @@ describe("a stopped node's store", () => {
     await cp(join(node.dir, 'wal'), old, { recursive: true });
     await node.start();
     await write(40);
-    await allSettled();
+    await waitUntilCaughtUp();
     await waitFor('the flush', async () => {
       const value = [...acknowledged.values()].at(-1) ?? '';
       return (await storeFilesWith(node.dir, Buffer.from(value))).length > 0;
     });
     await node.kill();
-    const undo = await exchange(join(node.dir, 'wal'), old);
-    expect(await node.refuses(8)).toContain('the log has lost synced data');
+    const undo = await replaceDirectory(join(node.dir, 'wal'), old);
+    expect(await node.expectStartupFailure(8)).toContain('the log has lost synced data');
     await undo();
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
   });
 });
 
@@ -259,14 +265,14 @@ describe('a data directory', () => {
     const node = victim(3);
     const file = join(node.dir, 'node.json');
     await node.kill();
-    const undo = await damage(file, (bytes) => bytes.subarray(0, bytes.length / 2));
-    expect(await node.refuses(8)).toContain(file);
+    const undo = await corruptFile(file, (bytes) => bytes.subarray(0, bytes.length / 2));
+    expect(await node.expectStartupFailure(8)).toContain(file);
     await undo();
     await rename(file, `${file}.aside`);
-    expect(await node.refuses(8)).toContain('has lost node.json');
+    expect(await node.expectStartupFailure(8)).toContain('has lost node.json');
     await rename(`${file}.aside`, file);
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
   });
 
   it('restored from an old copy is rejected with exit 7', async () => {
@@ -275,14 +281,14 @@ describe('a data directory', () => {
     await node.kill();
     await cp(node.dir, old, { recursive: true });
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
     await node.kill();
-    const undo = await exchange(node.dir, old);
-    expect(await node.refuses(7)).toMatch(/old copy|old-boot/);
-    expect(await lost(client, acknowledged)).toEqual([]);
+    const undo = await replaceDirectory(node.dir, old);
+    expect(await node.expectStartupFailure(7)).toMatch(/old copy|old-boot/);
+    expect(await findLostWrites(client, acknowledged)).toEqual([]);
     await undo();
     await node.start();
-    await allSettled();
+    await waitUntilCaughtUp();
   });
 
   it('is accessible only to its owner', async () => {

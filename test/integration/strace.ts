@@ -19,7 +19,7 @@ export interface SystemCall {
 }
 
 /** Returns null if strace works here. */
-export function whyNot(): Promise<string | null> {
+export function straceUnavailableReason(): Promise<string | null> {
   return run('strace', ['-f', '-o', '/dev/null', 'true']).then(
     () => null,
     (error: Error) => `strace cannot trace here: ${error.message.split('\n')[0]}`,
@@ -27,7 +27,7 @@ export function whyNot(): Promise<string | null> {
 }
 
 /** The command prefix that traces a program into `file`. */
-export const tracing = (file: string): readonly string[] => [
+export const straceCommand = (file: string): readonly string[] => [
   ...['strace', '-f', '-ttt', '-T', '-y', '-s', '512', '-e', `trace=${CALLS}`],
   ...['-e', 'signal=none', '-o', file],
 ];
@@ -41,8 +41,8 @@ export async function tracedPid(tracer: number): Promise<number> {
   return Number(children.trim().split(' ')[0]);
 }
 
-const WHOLE = /^(\d+) +([\d.]+) (\w+)\((.*) <([\d.]+)>$/s;
-const BEGUN = /^(\d+) +([\d.]+) (\w+)\((.*) <unfinished \.\.\.>$/s;
+const COMPLETE = /^(\d+) +([\d.]+) (\w+)\((.*) <([\d.]+)>$/s;
+const UNFINISHED = /^(\d+) +([\d.]+) (\w+)\((.*) <unfinished \.\.\.>$/s;
 const RESUMED = /^(\d+) +[\d.]+ <\.\.\. (\w+) resumed>(.*) <([\d.]+)>$/s;
 
 function pathOf(call: string, text: string): string {
@@ -54,7 +54,7 @@ function pathOf(call: string, text: string): string {
 }
 
 /** Returns the successful calls in completion order. */
-export async function callsIn(file: string): Promise<readonly SystemCall[]> {
+export async function parseTrace(file: string): Promise<readonly SystemCall[]> {
   const open = new Map<string, { readonly at: number; readonly text: string }>();
   const ended: Omit<SystemCall, 'synced'>[] = [];
   const add = (call: string, text: string, at: number, took: number): void => {
@@ -62,9 +62,9 @@ export async function callsIn(file: string): Promise<readonly SystemCall[]> {
     ended.push({ call, path: pathOf(call, text), text, began, ended: began + took * 1000 });
   };
   for (const line of (await readFile(file, 'latin1')).split('\n')) {
-    const [, pid = '', at = '', call = '', text = '', took] = WHOLE.exec(line) ?? [];
+    const [, pid = '', at = '', call = '', text = '', took] = COMPLETE.exec(line) ?? [];
     if (took !== undefined) add(call, text, Number(at), Number(took));
-    const begun = BEGUN.exec(line);
+    const begun = UNFINISHED.exec(line);
     if (begun !== null) {
       open.set(begun[1] ?? '', { at: Number(begun[2]), text: begun[4] ?? '' });
     }
@@ -80,11 +80,11 @@ export async function callsIn(file: string): Promise<readonly SystemCall[]> {
 
 function withSyncs(calls: readonly Omit<SystemCall, 'synced'>[]): readonly SystemCall[] {
   const synced = new Map<string, boolean>();
-  return calls.map((one) => {
-    const opened = one.call === 'openat' ? /= (\d+)</.exec(one.text)?.[1] : undefined;
-    if (opened !== undefined) synced.set(opened, /O_D?SYNC/.test(one.text));
-    const [descriptor = ''] = /^\d+/.exec(one.text) ?? [];
-    return { ...one, synced: synced.get(descriptor) === true };
+  return calls.map((syscall) => {
+    const opened = syscall.call === 'openat' ? /= (\d+)</.exec(syscall.text)?.[1] : undefined;
+    if (opened !== undefined) synced.set(opened, /O_D?SYNC/.test(syscall.text));
+    const [descriptor = ''] = /^\d+/.exec(syscall.text) ?? [];
+    return { ...syscall, synced: synced.get(descriptor) === true };
   });
 }
 

@@ -36,7 +36,7 @@ let basesTried = process.pid;
 const claims = new Map<number, Server>();
 
 /** Reserves a port range until it is released or this process exits. */
-export async function ownBase(): Promise<number> {
+export async function reserveBasePort(): Promise<number> {
   for (let tries = 0; tries < BASES; tries++) {
     const base = FIRST_BASE + (basesTried++ % BASES) * BASE_STEP;
     const server = await bind(base);
@@ -46,17 +46,17 @@ export async function ownBase(): Promise<number> {
     const ids = Array.from({ length: MAX_NODES_PER_BASE }, (_, i) => i + 1);
     const ports = ids.flatMap((id) => Object.values(portsForNode(base, id)));
     if ((await portsInUse(ports)).length === 0) return base;
-    freeBase(base);
+    releaseBasePort(base);
   }
   throw new Error('all ports of the tests are taken');
 }
 
-export function freeBase(base: number): void {
+export function releaseBasePort(base: number): void {
   claims.get(base)?.close();
   claims.delete(base);
 }
 
-export interface Ran {
+export interface RunResult {
   /** Null if the process was killed by a signal. */
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
@@ -71,7 +71,7 @@ export interface RunOptions {
   /** The executable of a different build. */
   readonly program?: string;
   /** A command prefix, such as strace. */
-  readonly under?: readonly string[];
+  readonly wrapper?: readonly string[];
 }
 
 /** The fields of `rkv cluster status -o json` that tests use. */
@@ -82,7 +82,7 @@ export interface LocalCluster {
   readonly supervisor: { readonly pid: number } | null;
   readonly nodes: readonly LocalNode[];
   /** Runs `rkv …` on this cluster. */
-  rkv(...args: string[]): Promise<Ran>;
+  rkv(...args: string[]): Promise<RunResult>;
 }
 
 export interface LocalNode {
@@ -121,7 +121,7 @@ export function kill(pid: number, signal: NodeJS.Signals = 'SIGKILL'): void {
  * Polls until the condition returns something other than false or undefined. Errors are retried.
  */
 export async function waitFor<T>(
-  what: string,
+  description: string,
   condition: () => T | Promise<T>,
   deadlineMs = 30_000,
 ): Promise<Exclude<T, false | undefined>> {
@@ -129,20 +129,26 @@ export async function waitFor<T>(
   let last: unknown;
   for (;;) {
     try {
-      const answer = await condition();
-      if (answer !== false && answer !== undefined) return answer as Exclude<T, false | undefined>;
-      last = answer;
+      const reply = await condition();
+      if (reply !== false && reply !== undefined) return reply as Exclude<T, false | undefined>;
+      last = reply;
     } catch (error) {
       last = error;
     }
     if (performance.now() > deadline) {
-      throw new Error(`timed out after ${deadlineMs} ms waiting for ${what}`, { cause: last });
+      throw new Error(`timed out after ${deadlineMs} ms waiting for ${description}`, {
+        cause: last,
+      });
     }
     await new Promise((done) => setTimeout(done, 50));
   }
 }
 
-async function collect(child: ChildProcess, options: RunOptions, what: string): Promise<Ran> {
+async function collect(
+  child: ChildProcess,
+  options: RunOptions,
+  description: string,
+): Promise<RunResult> {
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];
   child.stdout?.on('data', (bytes: Buffer) => stdout.push(bytes));
@@ -154,16 +160,16 @@ async function collect(child: ChildProcess, options: RunOptions, what: string): 
   const closed = await once(child, 'close');
   clearTimeout(timer);
   const [code, signal] = closed as [number | null, NodeJS.Signals | null];
-  const ran = {
+  const result = {
     code,
     signal,
     stdout: Buffer.concat(stdout).toString(),
     stderr: Buffer.concat(stderr).toString(),
   };
   if (signal === 'SIGKILL') {
-    throw new Error(`${what} took over ${timeoutMs} ms\n${ran.stdout}${ran.stderr}`);
+    throw new Error(`${description} took over ${timeoutMs} ms\n${result.stdout}${result.stderr}`);
   }
-  return ran;
+  return result;
 }
 
 /** Finds the sandbox's processes by the TMPDIR they inherited. */
@@ -197,14 +203,14 @@ export class Sandbox {
   #root = '';
   readonly #names = new Set<string>();
   readonly #bases: number[] = [];
-  readonly #seen = new Set<number>();
+  readonly #knownPids = new Set<number>();
   readonly #children = new Set<ChildProcess>();
 
   /** Creates empty directories. Can be called again after `dispose`. */
   async begin(): Promise<void> {
     this.#names.clear();
     this.#bases.length = 0;
-    this.#seen.clear();
+    this.#knownPids.clear();
     this.#root = await mkdtemp(join(tmpdir(), 'rkv-e2e-'));
     this.home = this.path('home');
     this.temp = this.path('tmp');
@@ -226,7 +232,7 @@ export class Sandbox {
   }
 
   /** Runs `rkv …` to completion. */
-  async rkv(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
+  async rkv(args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
     const child = spawn(process.execPath, [RUN, ...args], {
       cwd: this.#root,
       env: this.#environment(options.env),
@@ -237,17 +243,19 @@ export class Sandbox {
 
   /** Runs `rkv … -o json`, expects success, and parses the output. */
   async json<T>(args: readonly string[], options: RunOptions = {}): Promise<T> {
-    const ran = await this.rkv([...args, '-o', 'json'], options);
-    if (ran.code !== 0) {
-      throw new Error(`rkv ${args.join(' ')} exited ${ran.code}: ${ran.stderr}${ran.stdout}`);
+    const result = await this.rkv([...args, '-o', 'json'], options);
+    if (result.code !== 0) {
+      throw new Error(
+        `rkv ${args.join(' ')} exited ${result.code}: ${result.stderr}${result.stdout}`,
+      );
     }
-    return JSON.parse(ran.stdout) as T;
+    return JSON.parse(result.stdout) as T;
   }
 
   /** Starts `rkv …` and leaves it running (`serve`, a foreground `cluster up`). */
   start(args: readonly string[], options: RunOptions = {}): ChildProcess {
     const words = [process.execPath, options.program ?? RUN, ...args];
-    const [command = '', ...rest] = [...(options.under ?? []), ...words];
+    const [command = '', ...rest] = [...(options.wrapper ?? []), ...words];
     const child = spawn(command, rest, {
       cwd: this.#root,
       env: this.#environment(options.env),
@@ -255,7 +263,7 @@ export class Sandbox {
     });
     this.#children.add(child);
     child.once('close', () => this.#children.delete(child));
-    if (child.pid !== undefined) this.#seen.add(child.pid);
+    if (child.pid !== undefined) this.#knownPids.add(child.pid);
     return child;
   }
 
@@ -263,15 +271,15 @@ export class Sandbox {
   async up(args: readonly string[] = [], name = this.newName()): Promise<LocalCluster> {
     const ports = this.#names.has(name) ? [] : ['--base-port', `${await this.#newBase()}`];
     this.#names.add(name);
-    const ran = await this.rkv(['cluster', 'up', '--name', name, '-d', ...ports, ...args]);
-    if (ran.code !== 0) {
-      throw new Error(`cluster up exited ${ran.code}: ${ran.stderr}${ran.stdout}`);
+    const result = await this.rkv(['cluster', 'up', '--name', name, '-d', ...ports, ...args]);
+    if (result.code !== 0) {
+      throw new Error(`cluster up exited ${result.code}: ${result.stderr}${result.stdout}`);
     }
     return this.cluster(name);
   }
 
   async #newBase(): Promise<number> {
-    const base = await ownBase();
+    const base = await reserveBasePort();
     this.#bases.push(base);
     return base;
   }
@@ -284,8 +292,8 @@ export class Sandbox {
     this.#names.add(name);
     const status = ['cluster', 'status', '--name', name];
     const cluster = await this.json<Omit<LocalCluster, 'rkv'>>(status);
-    if (cluster.supervisor !== null) this.#seen.add(cluster.supervisor.pid);
-    for (const { pid } of cluster.nodes) if (pid !== null) this.#seen.add(pid);
+    if (cluster.supervisor !== null) this.#knownPids.add(cluster.supervisor.pid);
+    for (const { pid } of cluster.nodes) if (pid !== null) this.#knownPids.add(pid);
     const rkv = (...args: string[]) =>
       this.rkv([...args, '--cluster', name], { timeoutMs: CLUSTER_TIMEOUT_MS });
     return { ...cluster, rkv };
@@ -304,16 +312,16 @@ export class Sandbox {
     await gone.catch(() => undefined);
     const leaked = await this.#alive();
     for (const pid of leaked) kill(pid);
-    for (const base of this.#bases) freeBase(base);
-    const left = await readdir(this.temp);
+    for (const base of this.#bases) releaseBasePort(base);
+    const leftovers = await readdir(this.temp);
     await rm(this.#root, { recursive: true, force: true, maxRetries: 10 });
     if (leaked.length > 0) throw new Error(`processes outlived the test: ${leaked.join(', ')}`);
-    if (left.length > 0) throw new Error(`temporary files were left: ${left.join(', ')}`);
+    if (leftovers.length > 0) throw new Error(`temporary files were left: ${leftovers.join(', ')}`);
   }
 
   /** Without /proc, falls back to the PIDs seen in status output. */
   async #alive(): Promise<number[]> {
     if (process.platform === 'linux') return pidsWithTemp(this.temp);
-    return [...this.#seen].filter(isAlive);
+    return [...this.#knownPids].filter(isAlive);
   }
 }

@@ -2,20 +2,20 @@
 import { once } from 'node:events';
 import { expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
-import { damage, endOf, lastFrame } from './damage.js';
+import { corruptFile, frameEnd, lastFrame } from './damage.js';
 import {
-  callsIn,
   durableAt,
+  parseTrace,
   type SystemCall,
+  straceCommand,
+  straceUnavailableReason,
   TRACED_ENV,
   tracedPid,
-  tracing,
-  whyNot,
 } from './strace.js';
 import { kill, NO_REDIS, useSandbox } from './support.js';
 
 const TIMEOUT_MS = 80_000;
-const refused = await whyNot();
+const skipReason = await straceUnavailableReason();
 
 const sandbox = useSandbox('each');
 
@@ -29,18 +29,18 @@ async function serve() {
       ...['--listen-peer', '127.0.0.1:0', ...NO_REDIS, '--segment-bytes', '2MiB'],
       ...['--disk-reserve-bytes', '64MiB', '--ballast-bytes', '16MiB'],
     ],
-    { env: TRACED_ENV, under: tracing(file) },
+    { env: TRACED_ENV, wrapper: straceCommand(file) },
   );
-  const said: Buffer[] = [];
+  const output: Buffer[] = [];
   for (const stream of [child.stdout, child.stderr]) {
-    stream?.on('data', (bytes: Buffer) => said.push(bytes));
+    stream?.on('data', (bytes: Buffer) => output.push(bytes));
   }
   const ended = once(child, 'close');
   const grpc = await new Promise<string>((resolve, reject) => {
     child.on('message', (message: { addresses?: { grpc: string } }) => {
       if (message.addresses) resolve(message.addresses.grpc);
     });
-    ended.then(() => reject(new Error(`serve has ended: ${Buffer.concat(said)}`)), reject);
+    ended.then(() => reject(new Error(`serve has ended: ${Buffer.concat(output)}`)), reject);
   });
   const client = await connect({ endpoints: [grpc], timeoutMs: 30_000 });
   const pid = await tracedPid(child.pid ?? 0);
@@ -51,7 +51,7 @@ async function serve() {
       await client.close();
       kill(pid, signal);
       await ended;
-      return callsIn(file);
+      return parseTrace(file);
     },
   };
 }
@@ -60,24 +60,24 @@ const isSegment = (path: string): boolean => /\/wal\/\d{12}\.wal$/.test(path);
 const isSync = ({ call }: SystemCall): boolean => /^f(data)?sync$/.test(call);
 
 /** Returns the first matching call that started after `after` completed. */
-const nextOf = (
+const firstAfter = (
   calls: readonly SystemCall[],
   after: SystemCall,
-  is: (one: SystemCall) => boolean,
-) => calls.find((one) => one.began >= after.ended && is(one));
+  predicate: (syscall: SystemCall) => boolean,
+) => calls.find((syscall) => syscall.began >= after.ended && predicate(syscall));
 
 it('syncs a write before acknowledging it', {
   timeout: TIMEOUT_MS,
 }, async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   const node = await serve();
-  const told: number[] = [];
+  const ackTimes: number[] = [];
   for (let i = 0; i < 20; i++) {
     await node.client.set('k', `<write ${i}>`);
-    told.push(Date.now());
+    ackTimes.push(Date.now());
   }
   const calls = await node.end('SIGTERM');
-  for (const [i, at] of told.entries()) {
+  for (const [i, at] of ackTimes.entries()) {
     const write = calls.find(({ call, path, text }) => {
       return call === 'pwrite64' && isSegment(path) && text.includes(`<write ${i}>`);
     });
@@ -91,17 +91,21 @@ it('syncs a write before acknowledging it', {
 it('syncs the directory before writing to a new segment', {
   timeout: TIMEOUT_MS,
 }, async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   const node = await serve();
   for (let i = 0; i < 3; i++) await node.client.set(`k${i}`, Buffer.alloc(1024 * 1024, i));
   const calls = await node.end('SIGTERM');
   const named = calls.filter(({ call, path }) => call === 'rename' && isSegment(path));
   expect(named.length).toBeGreaterThan(1);
   for (const rename of named) {
-    const frame = nextOf(calls, rename, (one) => {
-      return one.call === 'pwrite64' && one.path === rename.path;
+    const frame = firstAfter(calls, rename, (syscall) => {
+      return syscall.call === 'pwrite64' && syscall.path === rename.path;
     });
-    const sync = nextOf(calls, rename, (one) => isSync(one) && one.path.endsWith('/wal'));
+    const sync = firstAfter(
+      calls,
+      rename,
+      (syscall) => isSync(syscall) && syscall.path.endsWith('/wal'),
+    );
     if (sync === undefined) expect.fail(`the name of ${rename.path} was never synced`);
     const limit = frame?.began ?? Number.POSITIVE_INFINITY;
     expect(sync.ended, `when ${rename.path} had its name`).toBeLessThanOrEqual(limit);
@@ -111,19 +115,21 @@ it('syncs the directory before writing to a new segment', {
 it('syncs the truncation of a torn tail before creating the next segment', {
   timeout: TIMEOUT_MS,
 }, async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   let node = await serve();
   await node.client.set('k', 'v');
   await node.end('SIGKILL');
   const { file, frame } = await lastFrame(node.data);
-  await damage(file.path, (bytes) => bytes.fill('torn', endOf(frame), endOf(frame) + 100));
+  await corruptFile(file.path, (bytes) =>
+    bytes.fill('torn', frameEnd(frame), frameEnd(frame) + 100),
+  );
   node = await serve();
   expect((await node.client.get('k'))?.value.toString()).toBe('v');
   const calls = await node.end('SIGTERM');
   const cut = calls.find(({ call, path }) => call === 'ftruncate' && path === file.path);
   const named = calls.find(({ call, path }) => call === 'rename' && isSegment(path));
   if (cut === undefined || named === undefined) expect.fail('a start cuts, and makes a segment');
-  const sync = nextOf(calls, cut, (one) => isSync(one) && one.path === file.path);
+  const sync = firstAfter(calls, cut, (syscall) => isSync(syscall) && syscall.path === file.path);
   if (sync === undefined) expect.fail('the cut of the tail was never synced');
   expect(sync.ended, 'when the tail was cut').toBeLessThanOrEqual(named.began);
 });
@@ -131,7 +137,7 @@ it('syncs the truncation of a torn tail before creating the next segment', {
 it('syncs the store before deleting a segment', {
   timeout: TIMEOUT_MS,
 }, async (test) => {
-  if (refused !== null) return test.skip(refused);
+  if (skipReason !== null) return test.skip(skipReason);
   const node = await serve();
   for (let i = 0; i < 14; i++) await node.client.set(`k${i}`, Buffer.alloc(2 * 1024 * 1024, i));
   const calls = await node.end('SIGTERM');
@@ -140,7 +146,11 @@ it('syncs the store before deleting a segment', {
   for (const unlink of gone) {
     const last = calls.findLast(({ call, path }) => call === 'pwrite64' && path === unlink.path);
     if (last === undefined) expect.fail(`${unlink.path} was written`);
-    const sync = nextOf(calls, last, (one) => isSync(one) && /\/db\/\d+\.log$/.test(one.path));
+    const sync = firstAfter(
+      calls,
+      last,
+      (syscall) => isSync(syscall) && /\/db\/\d+\.log$/.test(syscall.path),
+    );
     if (sync === undefined) expect.fail(`${unlink.path} went, and the store was never synced`);
     expect(sync.ended, `when the store was synced`).toBeLessThan(unlink.began);
   }

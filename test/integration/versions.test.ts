@@ -7,7 +7,7 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { raisedBuild } from './raised-build.js';
 import { NO_REDIS, useSandbox, waitFor } from './support.js';
-import { settled } from './writers.js';
+import { isCaughtUp } from './writers.js';
 
 const sandbox = useSandbox('each');
 
@@ -89,7 +89,7 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
   const nodes = await Promise.all([serve(1, 'this'), serve(2, 'this'), serve(3, 'raised')]);
   let client = await open(nodes);
   for (let i = 0; i < 20; i++) await client.set(`k${i}`, `v${i}`);
-  await waitFor('all replicas to be healthy', async () => settled(await client.admin.status()));
+  await waitFor('all replicas to be healthy', async () => isCaughtUp(await client.admin.status()));
   await transferAllLeaders(client, 3);
   for (let i = 0; i < 20; i++) await client.set(`by3:${i}`, 'written');
   for (const node of [1, 2, 3]) {

@@ -6,7 +6,7 @@ import { RkvError } from '../../src/common/errors.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { type LocalCluster, type Sandbox, waitFor } from './support.js';
 
-export const endpointsOf = (cluster: LocalCluster): string[] =>
+export const grpcEndpoints = (cluster: LocalCluster): string[] =>
   cluster.nodes.map((node) => node.addresses.grpc).filter((address) => typeof address === 'string');
 
 export interface Writers {
@@ -24,7 +24,7 @@ export const pause = (ms = PAUSE_MS) => new Promise((resolve) => setTimeout(reso
 /** Starts writing numbered keys. Writers that share a cluster need distinct prefixes. */
 export function startWriters(
   client: Client,
-  callers: number,
+  concurrency: number,
   { valueBytes = 32, prefix = 'w', pauseMs = PAUSE_MS } = {},
 ): Writers {
   const acknowledged = new Map<string, string>();
@@ -47,7 +47,7 @@ export function startWriters(
       if (pauseMs > 0) await pause(pauseMs);
     }
   };
-  const running = Array.from({ length: callers }, write);
+  const running = Array.from({ length: concurrency }, write);
   return {
     acknowledged,
     errors,
@@ -59,7 +59,7 @@ export function startWriters(
 }
 
 /** Keys that do not have the value that was acknowledged. */
-export async function lost(
+export async function findLostWrites(
   client: Client,
   acknowledged: ReadonlyMap<string, string>,
 ): Promise<string[]> {
@@ -78,11 +78,11 @@ export async function lost(
   return missing;
 }
 
-export const clientOf = (cluster: LocalCluster): Promise<Client> =>
-  connect({ endpoints: endpointsOf(cluster), timeoutMs: 10_000 });
+export const connectToCluster = (cluster: LocalCluster): Promise<Client> =>
+  connect({ endpoints: grpcEndpoints(cluster), timeoutMs: 10_000 });
 
 /** True if every replica is live, up to date and not quarantined. */
-export function settled(status: ClusterStatus): boolean {
+export function isCaughtUp(status: ClusterStatus): boolean {
   return [status.meta, ...status.shards].every(
     (shard) =>
       shard.state === 'serving' &&
@@ -93,24 +93,24 @@ export function settled(status: ClusterStatus): boolean {
 }
 
 /** Waits until all nodes are up and caught up, then returns fresh process information. */
-export async function whole(
+export async function waitUntilHealthy(
   sandbox: Sandbox,
   { name }: LocalCluster,
   client: Client,
 ): Promise<LocalCluster> {
   await waitFor('the cluster to be healthy', async () => {
     const status = await client.admin.status();
-    return settled(status) && status.nodes.every(({ state }) => state === 'up');
+    return isCaughtUp(status) && status.nodes.every(({ state }) => state === 'up');
   });
   return sandbox.cluster(name);
 }
 
 /** Returns the max-minus-min count per node, as `[leaders, replicas]`. */
-export function gaps({ nodes, shards }: ClusterStatus): readonly number[] {
-  const gapOf = (held: readonly (number | null)[]): number => {
+export function imbalance({ nodes, shards }: ClusterStatus): readonly number[] {
+  const spread = (held: readonly (number | null)[]): number => {
     const counts = nodes.map(({ id }) => held.filter((node) => node === id).length);
     return Math.max(...counts) - Math.min(...counts);
   };
   const replicas = shards.flatMap(({ members }) => members.map(({ node }) => node));
-  return [gapOf(shards.map(({ leader }) => leader)), gapOf(replicas)];
+  return [spread(shards.map(({ leader }) => leader)), spread(replicas)];
 }

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { useSandbox, waitFor } from './support.js';
-import { clientOf } from './writers.js';
+import { connectToCluster } from './writers.js';
 
 const sandbox = useSandbox('each');
 let client: Client;
@@ -13,7 +13,7 @@ afterEach(() => client?.close());
 
 it('gives a non-voting node a learner of each shard and serves reads from it', async () => {
   const cluster = await sandbox.up(['-n', '3', '--shards', '2']);
-  client = await clientOf(cluster);
+  client = await connectToCluster(cluster);
   await client.set('k', 'v');
   const labels = ['--label', 'zone=far', '--label', 'votes=no'];
   const at = ['--cluster', cluster.name];
@@ -27,8 +27,8 @@ it('gives a non-voting node a learner of each shard and serves reads from it', a
     );
   });
   const { nodes } = await sandbox.cluster(cluster.name);
-  const door = nodes.find(({ id }) => id === 4)?.addresses.grpc ?? '';
-  const read = ['get', 'k', '--read', 'stale', '--max-staleness', '5s', '--endpoints', door];
+  const endpoint = nodes.find(({ id }) => id === 4)?.addresses.grpc ?? '';
+  const read = ['get', 'k', '--read', 'stale', '--max-staleness', '5s', '--endpoints', endpoint];
   expect(await sandbox.rkv(read)).toMatchObject({ code: 0, stdout: 'v\n' });
   expect(await sandbox.rkv(['node', 'remove', '4', ...at])).toMatchObject({ code: 0, stderr: '' });
 });

@@ -2,7 +2,7 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
-import { clientOf, settled } from '../integration/writers.js';
+import { connectToCluster, isCaughtUp } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;
@@ -30,9 +30,9 @@ it('does not bootstrap again when the first node of a grown cluster loses its di
   cluster = await sandbox.up(['-n', '1', '--shards', '2']);
   for (const _ of [2, 3]) expect((await cluster.rkv('node', 'add')).code).toBe(0);
   const grown = async (): Promise<boolean> => {
-    const client = await clientOf(cluster);
+    const client = await connectToCluster(cluster);
     const status = await client.admin.status().finally(() => client.close());
-    return settled(status) && status.shards.every(({ members }) => members.length === 3);
+    return isCaughtUp(status) && status.shards.every(({ members }) => members.length === 3);
   };
   await waitFor('three replicas of each shard', grown, 120_000);
   expect((await cluster.rkv('set', 'k', 'v')).code).toBe(0);

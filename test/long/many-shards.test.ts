@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
-import { clientOf } from '../integration/writers.js';
+import { connectToCluster } from '../integration/writers.js';
 
 const SHARDS = 200;
 const DEAD = 2;
@@ -12,7 +12,7 @@ let cluster: LocalCluster;
 let client: Client;
 beforeEach(async () => {
   cluster = await sandbox.up(['-n', '4', '--shards', `${SHARDS}`]);
-  client = await clientOf(cluster);
+  client = await connectToCluster(cluster);
 });
 afterEach(() => client?.close());
 

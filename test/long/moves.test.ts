@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
-import { settled } from '../integration/writers.js';
+import { isCaughtUp } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 
@@ -25,8 +25,8 @@ describe('a shard that moves under load', () => {
     const to = [1, 2, 3, 4].find((node) => !before.includes(node)) ?? expect.fail('a free node');
     const [from = 0] = before;
     const history = sandbox.path('history.jsonl');
-    const words = ['chaos', '--name', cluster.name, '--kill', '--rate', 'kill=6', '--seed', '5'];
-    const load = sandbox.rkv([...words, '--duration', '12s', '--record', history, '--json'], {
+    const args = ['chaos', '--name', cluster.name, '--kill', '--rate', 'kill=6', '--seed', '5'];
+    const load = sandbox.rkv([...args, '--duration', '12s', '--record', history, '--json'], {
       timeoutMs: 120_000,
     });
     const move = ['shard', 'move', '1', '--from', `${from}`, '--to', `${to}`];
@@ -46,7 +46,7 @@ describe('a shard that moves under load', () => {
     expect(await sandbox.rkv(['verify', history])).toMatchObject({ code: 0 });
     const status = await waitFor('all replicas to catch up', async () => {
       const now = await statusOf(cluster);
-      return settled(now) && now;
+      return isCaughtUp(now) && now;
     });
     const after = [...before.filter((node) => node !== from), to].sort((a, b) => a - b);
     expect(nodesOf(status, 1)).toEqual(after);

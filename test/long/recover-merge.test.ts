@@ -8,7 +8,12 @@ import { injectFault, killNode } from '../../src/launcher/operations.js';
 import type { Direction } from '../../src/launcher/proxies.js';
 import { inspectSurvivors } from '../../src/tools/recover/apply.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
-import { clientOf, lost, settled, startWriters } from '../integration/writers.js';
+import {
+  connectToCluster,
+  findLostWrites,
+  isCaughtUp,
+  startWriters,
+} from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;
@@ -23,17 +28,17 @@ const dirOf = (node: number): string => `${cluster.dir}/node-${node}`;
 /** Creates shards 1 and 2 on the same three nodes, with fully replicated data. */
 async function start(nodes: number): Promise<void> {
   cluster = await sandbox.up(['-n', `${nodes}`, '--shards', '1', '--proxied']);
-  client = await clientOf(cluster);
+  client = await connectToCluster(cluster);
   await sandbox.json(['shard', 'split', '1', ...on()]);
   const writers = startWriters(client, 4);
   await waitFor('some writes', () => writers.acknowledged.size > 300);
   await writers.stop();
   written = writers.acknowledged;
-  await waitFor('all to catch up', async () => settled(await client.admin.status()));
+  await waitFor('all to catch up', async () => isCaughtUp(await client.admin.status()));
 }
 
 /** The fault lasts for the rest of the test. */
-function disturb(links: readonly Direction[], how: { delayMs: number } | 'clog'): void {
+function injectLinkFault(links: readonly Direction[], how: { delayMs: number } | 'clog'): void {
   const common = { links, forMs: 120_000 };
   const fault =
     how === 'clog'
@@ -42,30 +47,30 @@ function disturb(links: readonly Direction[], how: { delayMs: number } | 'clog')
   void injectFault(local(), fault).catch(() => undefined);
 }
 
-async function power(left: readonly number[]): Promise<void> {
+async function crashCluster(survivors: readonly number[]): Promise<void> {
   if (cluster.supervisor !== null) kill(cluster.supervisor.pid);
   for (const { pid } of cluster.nodes) if (pid !== null) kill(pid);
   await client.close();
   for (const { id } of cluster.nodes) {
-    if (!left.includes(id)) await rm(dirOf(id), { recursive: true, maxRetries: 10 });
+    if (!survivors.includes(id)) await rm(dirOf(id), { recursive: true, maxRetries: 10 });
   }
 }
 
 /** Recovers, then checks that no data is missing and that the shards can split and merge. */
-async function mustRecover(left: readonly number[]): Promise<void> {
+async function expectRecovery(survivors: readonly number[]): Promise<void> {
   const plan = sandbox.path('plan.json');
-  await sandbox.json(['recover', 'plan', ...left.map(dirOf), '--out', plan]);
+  await sandbox.json(['recover', 'plan', ...survivors.map(dirOf), '--out', plan]);
   await sandbox.json(['recover', 'apply', plan, '--yes'], { timeoutMs: 180_000 });
   cluster = await sandbox.up([], cluster.name);
-  client = await clientOf(cluster);
-  expect(await lost(client, written)).toEqual([]);
+  client = await connectToCluster(cluster);
+  expect(await findLostWrites(client, written)).toEqual([]);
   await sandbox.json(['shard', 'split', '1', ...on()]);
   const { shards } = await client.admin.status();
   const [first, ...others] = [...shards].sort((a, b) => a.slots[0] - b.slots[0]);
   for (const { id } of others) {
     await sandbox.json(['shard', 'merge', `${first?.id}`, `${id}`, ...on()]);
   }
-  await waitFor('all to catch up', async () => settled(await client.admin.status()));
+  await waitFor('all to catch up', async () => isCaughtUp(await client.admin.status()));
 }
 
 it('recovers from one of three nodes during merge preparation', async () => {
@@ -73,13 +78,13 @@ it('recovers from one of three nodes during merge preparation', async () => {
   const nodes = [1, 2, 3];
   const links = nodes.flatMap((from) => nodes.map((to) => ({ from, to })));
   const others = links.filter(({ from, to }) => from !== to);
-  disturb(others, { delayMs: 30 });
+  injectLinkFault(others, { delayMs: 30 });
   await client.admin.startJob({ kind: 'merge', target: 1, source: 2 });
   await waitFor('the merge to begin', async () =>
     (await client.admin.status()).shards.some(({ state }) => state === 'merging'),
   );
-  await power([3]);
-  await mustRecover([3]);
+  await crashCluster([3]);
+  await expectRecovery([3]);
 });
 
 it('recovers from two of five nodes when only one applied the merge', async () => {
@@ -90,16 +95,16 @@ it('recovers from two of five nodes when only one applied the merge', async () =
   const [target, source, slow] = await waitFor('leaders to be where they stay', async () => {
     const status = await client.admin.status();
     const leaders = [status.meta, ...status.shards].map(({ leader }) => leader);
-    const homes = [status.meta, ...status.shards].map(({ id, members }) =>
+    const preferred = [status.meta, ...status.shards].map(({ id, members }) =>
       preferredLeader(id, members, null),
     );
     const nodes = status.shards[0]?.members.map(({ node }) => node) ?? [];
     const others = nodes.filter((node) => !leaders.includes(node));
-    const isSteady = settled(status) && isDeepStrictEqual(leaders, homes);
-    return isSteady && ([homes[1] ?? 0, homes[2] ?? 0, others[0] ?? 0] as const);
+    const isSteady = isCaughtUp(status) && isDeepStrictEqual(leaders, preferred);
+    return isSteady && ([preferred[1] ?? 0, preferred[2] ?? 0, others[0] ?? 0] as const);
   });
   // The slow node logs the freeze, so the merge commits, but it never receives the commit entry.
-  disturb([{ from: target, to: slow }], 'clog');
+  injectLinkFault([{ from: target, to: slow }], 'clog');
   await waitFor('the silence', async () => {
     const { nodes: seen } = await client.admin.status({ node: slow });
     return seen.find(({ id }) => id === target)?.state === 'down';
@@ -111,14 +116,14 @@ it('recovers from two of five nodes when only one applied the merge', async () =
   await killNode(local(), slow, 'SIGKILL', false);
   // A graceful stop flushes the applied merge to disk.
   await killNode(local(), target, 'SIGTERM', false);
-  const left = [slow, target];
-  await power(left);
-  const copies = (await inspectSurvivors(left.map(dirOf))).map((one) =>
+  const survivors = [slow, target];
+  await crashCluster(survivors);
+  const copies = (await inspectSurvivors(survivors.map(dirOf))).map((one) =>
     one.replicas.map(({ descriptor }) => Number(descriptor.shard)).sort(),
   );
   expect(copies).toEqual([
     [0, 1, 2],
     [0, 1],
   ]);
-  await mustRecover(left);
+  await expectRecovery(survivors);
 });

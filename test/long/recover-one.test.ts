@@ -2,9 +2,9 @@
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { dyingAgainAndAgain, mustStayAway, written } from '../integration/recoveries.js';
+import { expectRejoinRejected, runWithRepeatedKills, seedData } from '../integration/recoveries.js';
 import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
-import { clientOf, lost, settled } from '../integration/writers.js';
+import { connectToCluster, findLostWrites, isCaughtUp } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;
@@ -16,7 +16,7 @@ const name = () => ['--name', cluster.name];
 
 it('recovers from one of three nodes, grows again and rejects the lost nodes', async () => {
   cluster = await sandbox.up(['-n', '3']);
-  const acknowledged = await written(cluster);
+  const acknowledged = await seedData(cluster);
   const [dir, old] = [`${cluster.dir}/node-1`, sandbox.path('old')];
   const plan = sandbox.path('plan.json');
   const busy = await rkv('recover', 'plan', dir, '--out', plan);
@@ -30,22 +30,22 @@ it('recovers from one of three nodes, grows again and rejects the lost nodes', a
   for (const id of [2, 3]) await rm(`${cluster.dir}/node-${id}`, { recursive: true });
   expect(await rkv('recover', 'plan', dir, '--out', plan)).toMatchObject({ code: 0, stderr: '' });
   expect((await rkv('recover', 'apply', plan)).code).toBe(2);
-  expect(await dyingAgainAndAgain(sandbox, 'recover', 'apply', plan, '--yes')).toBe(0);
+  expect(await runWithRepeatedKills(sandbox, 'recover', 'apply', plan, '--yes')).toBe(0);
   expect(await rkv('recover', 'apply', plan, '--yes')).toMatchObject({ code: 0, stderr: '' });
 
   cluster = await sandbox.up([], cluster.name);
   expect(cluster.nodes.map(({ id }) => id)).toEqual([1]);
-  client = await clientOf(cluster);
-  expect(await lost(client, acknowledged)).toEqual([]);
-  await mustStayAway(sandbox, 2, old);
+  client = await connectToCluster(cluster);
+  expect(await findLostWrites(client, acknowledged)).toEqual([]);
+  await expectRejoinRejected(sandbox, 2, old);
 
   for (const _ of [4, 5]) {
     expect(await rkv('node', 'add', ...name())).toMatchObject({ code: 0, stderr: '' });
   }
   const grown = async (): Promise<boolean> => {
     const status = await client.admin.status();
-    return settled(status) && status.shards.every(({ members }) => members.length === 3);
+    return isCaughtUp(status) && status.shards.every(({ members }) => members.length === 3);
   };
   await waitFor('three replicas of each shard', grown, 120_000);
-  expect(await lost(client, acknowledged)).toEqual([]);
+  expect(await findLostWrites(client, acknowledged)).toEqual([]);
 });

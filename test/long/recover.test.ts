@@ -5,9 +5,14 @@ import type { Client } from '../../src/client/client.js';
 import { keySlot } from '../../src/common/shard/slot.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import type { RecoveryPlan } from '../../src/tools/recover/plan.js';
-import { dyingAgainAndAgain, mustStayAway, written } from '../integration/recoveries.js';
+import { expectRejoinRejected, runWithRepeatedKills, seedData } from '../integration/recoveries.js';
 import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
-import { clientOf, lost, settled, startWriters } from '../integration/writers.js';
+import {
+  connectToCluster,
+  findLostWrites,
+  isCaughtUp,
+  startWriters,
+} from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;
@@ -19,7 +24,7 @@ const name = () => ['--name', cluster.name];
 
 it('recovers with a metadata majority and rejects the lost nodes', async () => {
   cluster = await sandbox.up(['-n', '5', '--shards', '5']);
-  const acknowledged = await written(cluster);
+  const acknowledged = await seedData(cluster);
   await rkv('cluster', 'down', ...name());
   const old = sandbox.path('old');
   await cp(`${cluster.dir}/node-4`, old, { recursive: true });
@@ -30,25 +35,25 @@ it('recovers with a metadata majority and rejects the lost nodes', async () => {
   const { meta, shards } = JSON.parse(planned.stdout) as RecoveryPlan;
   const fates = [meta, ...shards].map(({ fate }) => fate);
   expect(fates).toEqual(['whole', 'whole', 'whole', 'kept', 'kept', 'whole']);
-  expect(await dyingAgainAndAgain(sandbox, 'recover', 'apply', plan, '--yes')).toBe(0);
+  expect(await runWithRepeatedKills(sandbox, 'recover', 'apply', plan, '--yes')).toBe(0);
 
   cluster = await sandbox.up([], cluster.name);
   expect(cluster.nodes.map(({ id }) => id)).toEqual([1, 2, 3]);
-  client = await clientOf(cluster);
-  expect(await lost(client, acknowledged)).toEqual([]);
-  await mustStayAway(sandbox, 4, old);
+  client = await connectToCluster(cluster);
+  expect(await findLostWrites(client, acknowledged)).toEqual([]);
+  await expectRejoinRejected(sandbox, 4, old);
   const whole = async (): Promise<boolean> => {
     const status = await client.admin.status();
     const homes = status.shards.map(({ members }) => members.map(({ node }) => node).sort());
-    return settled(status) && homes.every((nodes) => nodes.join() === '1,2,3');
+    return isCaughtUp(status) && homes.every((nodes) => nodes.join() === '1,2,3');
   };
   await waitFor('three replicas of each shard on those who are left', whole, 120_000);
-  expect(await lost(client, acknowledged)).toEqual([]);
+  expect(await findLostWrites(client, acknowledged)).toEqual([]);
 });
 
 it('uses a pre-split replica for the slots that no newer replica covers', async () => {
   cluster = await sandbox.up(['-n', '5', '--shards', '1']);
-  const before = await written(cluster);
+  const before = await seedData(cluster);
   const on = ['--cluster', cluster.name, '--timeout', '60s'];
   const first = (await sandbox.json<ClusterStatus>(['status', ...on])).shards[0];
   const [old = 0, one = 0] = first?.members.map(({ node }) => node) ?? [];
@@ -59,9 +64,9 @@ it('uses a pre-split replica for the slots that no newer replica covers', async 
   expect(split).toMatchObject({ code: 0, stderr: '' });
   const move = ['shard', 'move', '4', '--from', `${one}`, '--to', `${other}`];
   expect(await rkv(...move, ...on)).toMatchObject({ code: 0, stderr: '' });
-  const after = await written(cluster, {
-    least: before.size + 500,
-    isThere: ({ shards }) =>
+  const after = await seedData(cluster, {
+    minWrites: before.size + 500,
+    isReplicated: ({ shards }) =>
       shards.some(({ id, members }) =>
         members.some(({ node, lag }) => id === 4 && node === other && lag === 0),
       ),
@@ -83,8 +88,8 @@ it('uses a pre-split replica for the slots that no newer replica covers', async 
   ]);
   expect(await rkv('recover', 'apply', plan, '--yes')).toMatchObject({ code: 0, stderr: '' });
   cluster = await sandbox.up([], cluster.name);
-  client = await clientOf(cluster);
-  const missing = (await lost(client, after)).map((key) => ({
+  client = await connectToCluster(cluster);
+  const missing = (await findLostWrites(client, after)).map((key) => ({
     key,
     slot: keySlot(Buffer.from(key)),
   }));
@@ -94,13 +99,13 @@ it('uses a pre-split replica for the slots that no newer replica covers', async 
   const there = (await client.admin.status()).shards.map(({ id }) => id);
   expect(there.sort((a, b) => a - b)).toEqual([1, 4, shards[2]?.id]);
   for (const { key } of missing) await client.set(key, after.get(key) ?? '');
-  expect(await lost(client, after)).toEqual([]);
+  expect(await findLostWrites(client, after)).toEqual([]);
 });
 
 it('keeps surviving shards and recreates a lost shard empty', async () => {
   cluster = await sandbox.up(['-n', '5', '--shards', '5']);
-  const acknowledged = await written(cluster);
-  client = await clientOf(cluster);
+  const acknowledged = await seedData(cluster);
+  client = await connectToCluster(cluster);
   // Shard 3 lives on nodes 3, 4 and 5 alone.
   const [first, last] = (await client.admin.status()).shards[2]?.slots ?? expect.fail('a shard');
   const writers = startWriters(client, 4);
@@ -118,15 +123,15 @@ it('keeps surviving shards and recreates a lost shard empty', async () => {
   const planned = await rkv('recover', 'plan', ...dirs, '--out', plan);
   const { shards } = JSON.parse(planned.stdout) as RecoveryPlan;
   expect(shards.map(({ fate }) => fate)).toEqual(['whole', 'kept', 'gone', 'kept', 'whole']);
-  expect(await dyingAgainAndAgain(sandbox, 'recover', 'apply', plan, '--yes')).toBe(0);
+  expect(await runWithRepeatedKills(sandbox, 'recover', 'apply', plan, '--yes')).toBe(0);
 
   cluster = await sandbox.up([], cluster.name);
-  client = await clientOf(cluster);
-  const missing = await lost(client, acknowledged);
+  client = await connectToCluster(cluster);
+  const missing = await findLostWrites(client, acknowledged);
   const slots = missing.map((key) => keySlot(Buffer.from(key)));
   expect(slots.filter((slot) => slot < first || slot > last)).toEqual([]);
   expect(missing.length).toBeGreaterThan(0);
   for (const key of missing) await client.set(key, acknowledged.get(key) ?? '');
-  expect(await lost(client, acknowledged)).toEqual([]);
-  await waitFor('all to catch up', async () => settled(await client.admin.status()));
+  expect(await findLostWrites(client, acknowledged)).toEqual([]);
+  await waitFor('all to catch up', async () => isCaughtUp(await client.admin.status()));
 });

@@ -24,13 +24,13 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? `seed ${SEED}` : SKIP_REASONS.serv
   });
   afterAll(() => redis?.stop());
 
-  for (const [title, stories] of Object.entries(SCENARIOS)) {
+  for (const [title, scenarios] of Object.entries(SCENARIOS)) {
     it.each([
       ['one node', 1_500],
       ['three nodes', 150],
     ] as const)(`${title} on %s`, async (where, numRuns) => {
       await expectSameReplies(
-        stories,
+        scenarios,
         { ours: ours[where] as number, theirs: redis.port },
         {
           numRuns,

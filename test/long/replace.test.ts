@@ -4,7 +4,12 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ShardStatus } from '../../src/common/status.js';
 import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from '../integration/support.js';
-import { clientOf, lost, settled, startWriters } from '../integration/writers.js';
+import {
+  connectToCluster,
+  findLostWrites,
+  isCaughtUp,
+  startWriters,
+} from '../integration/writers.js';
 
 const LISTEN = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
 
@@ -14,7 +19,7 @@ let client: Client;
 beforeEach(async () => {
   sandbox.env.RKV_DIGEST_EVERY_MS = '2s';
   cluster = await sandbox.up(['-n', '3']);
-  client = await clientOf(cluster);
+  client = await connectToCluster(cluster);
 });
 afterEach(() => client?.close());
 
@@ -46,14 +51,14 @@ it('rebuilds the node without data loss and rejects its old disk', async () => {
   await writers.stop();
   await waitFor('equal replicas', async () => {
     const status = await client.admin.status();
-    return settled(status) && status.shards.every(isEqual);
+    return isCaughtUp(status) && status.shards.every(isEqual);
   });
-  expect(await lost(client, writers.acknowledged)).toEqual([]);
+  expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
 
   await cluster.rkv('cluster', 'kill', '2');
   const old = await sandbox.rkv(['serve', '--node-id', '2', '--data-dir', copy, ...LISTEN]);
   expect([old.code, old.stderr]).toEqual([7, expect.stringContaining('a different disk')]);
   await cluster.rkv('cluster', 'restart', '2');
-  await waitFor('the new disk to be taken', async () => settled(await client.admin.status()));
-  expect(await lost(client, writers.acknowledged)).toEqual([]);
+  await waitFor('the new disk to be taken', async () => isCaughtUp(await client.admin.status()));
+  expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
 });

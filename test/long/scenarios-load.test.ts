@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
-import { clientOf, settled } from '../integration/writers.js';
+import { connectToCluster, isCaughtUp } from '../integration/writers.js';
 
 const sandbox = useSandbox('all');
 
@@ -35,14 +35,14 @@ async function load(client: Client, prefix: string, count: number, bytes: number
 
 /** Writes until stopped, recording latencies in milliseconds. */
 function startPuts(client: Client, callers: number) {
-  const took: number[] = [];
+  const latencies: number[] = [];
   const failed: unknown[] = [];
   let stopped = false;
   const put = async (caller: number): Promise<void> => {
     for (let i = 0; !stopped; i++) {
       const begin = performance.now();
       await client.set(`put:${caller}`, `${i}`, { timeoutMs: 5_000 }).then(
-        () => took.push(performance.now() - begin),
+        () => latencies.push(performance.now() - begin),
         (error: unknown) => failed.push(error),
       );
     }
@@ -50,9 +50,9 @@ function startPuts(client: Client, callers: number) {
   const running = Array.from({ length: callers }, (_, caller) => put(caller));
   return {
     /** Returns and clears the recorded latencies. */
-    take: () => took.splice(0),
+    take: () => latencies.splice(0),
     get done(): number {
-      return took.length;
+      return latencies.length;
     },
     stop: async (): Promise<unknown[]> => {
       stopped = true;
@@ -68,7 +68,7 @@ const quantile = (all: readonly number[], q: number): number =>
 const termsOf = ({ meta, shards }: ClusterStatus) => [meta, ...shards].map(({ term }) => term);
 
 /** True if no leader transfer is pending. */
-const areHome = ({ meta, shards }: ClusterStatus): boolean =>
+const hasPreferredLeaders = ({ meta, shards }: ClusterStatus): boolean =>
   [meta, ...shards].every(({ id, leader, members }) => {
     const voters = [...members].sort((a, b) => a.replica - b.replica);
     return voters[Math.max(0, id - 1) % voters.length]?.node === leader;
@@ -94,19 +94,19 @@ describe('three nodes', () => {
     const file = sandbox.path('cluster.yaml');
     await writeFile(file, OPTIONS);
     cluster = await sandbox.up(['-f', file]);
-    client = await clientOf(cluster);
+    client = await connectToCluster(cluster);
   });
   afterAll(() => client?.close());
 
   it('serves writes during 64 concurrent scans, with no election and bounded memory', async () => {
     const mebibytes = () => Promise.all(cluster.nodes.map(({ pid }) => residentMebibytes(pid)));
-    const scanner = await clientOf(cluster);
+    const scanner = await connectToCluster(cluster);
     try {
       await load(client, 'k:', KEYS, 500);
       const before = await mebibytes();
       const terms = await waitFor('leaders to be where they belong', async () => {
         const status = await client.admin.status();
-        return areHome(status) && termsOf(status);
+        return hasPreferredLeaders(status) && termsOf(status);
       });
       const puts = startPuts(client, 8);
       let stopped = false;
@@ -166,7 +166,7 @@ describe('three nodes', () => {
     await load(client, 'big:', 1_200, 8 * 1024);
     const puts = startPuts(client, 8);
     await sleep(1_500);
-    const alone = puts.take();
+    const baseline = puts.take();
     const before = await client.admin.status();
     await sandbox.rkv(['cluster', 'restart', '3', '--name', cluster.name, '--timeout', '1s']);
     await inSnapshot('a first snapshot');
@@ -176,13 +176,17 @@ describe('three nodes', () => {
     const { term, id } = await inSnapshot('a snapshot still under way');
     expect(term).toBe(before.shards.find((shard) => shard.id === id)?.term);
     expect(during.length).toBeGreaterThan(20);
-    expect(quantile(during, 0.99)).toBeLessThan(5 * quantile(alone, 0.99) + 200);
+    expect(quantile(during, 0.99)).toBeLessThan(5 * quantile(baseline, 0.99) + 200);
 
     kill(await pidOf(cluster, 3));
     const again = await inSnapshot('another snapshot after its receiver was killed');
     const sender = again.leader ?? expect.fail('no sender');
     kill(await pidOf(cluster, sender));
-    await waitFor('node 3 to catch up', async () => settled(await client.admin.status()), 60_000);
+    await waitFor(
+      'node 3 to catch up',
+      async () => isCaughtUp(await client.admin.status()),
+      60_000,
+    );
     expect(await puts.stop()).toEqual([]);
     const { nodes } = await sandbox.cluster(cluster.name);
     const third = nodes.find((node) => node.id !== 3 && node.id !== sender);

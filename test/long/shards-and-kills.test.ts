@@ -2,17 +2,17 @@
 import { expect, it } from 'vitest';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { useSandbox, waitFor } from '../integration/support.js';
-import { gaps, settled } from '../integration/writers.js';
+import { imbalance, isCaughtUp } from '../integration/writers.js';
 
 const KILLS = ['--kill', '--rate', 'kill=6', '--duration', '30s'];
 
 const sandbox = useSandbox('each');
 
 /** Runs a workload with kills and checks its history for linearizability. */
-async function checkedUnderFire(name: string, seed: number): Promise<void> {
+async function runVerifiedChaos(name: string, seed: number): Promise<void> {
   const history = sandbox.path('history.jsonl');
-  const words = ['chaos', '--name', name, ...KILLS, '--seed', `${seed}`, '--record', history];
-  const { stdout } = await sandbox.rkv([...words, '--json'], { timeoutMs: 180_000 });
+  const args = ['chaos', '--name', name, ...KILLS, '--seed', `${seed}`, '--record', history];
+  const { stdout } = await sandbox.rkv([...args, '--json'], { timeoutMs: 180_000 });
   const report = JSON.parse(stdout || '{}') as { readonly operations?: { readonly ok: number } };
   expect(report.operations?.ok).toBeGreaterThan(1_000);
   expect(await sandbox.rkv(['verify', history])).toMatchObject({ code: 0 });
@@ -20,21 +20,21 @@ async function checkedUnderFire(name: string, seed: number): Promise<void> {
 
 it('stays linearizable while merging', async () => {
   const { name } = await sandbox.up(['-n', '3']);
-  const load = checkedUnderFire(name, 7);
+  const load = runVerifiedChaos(name, 7);
   const outcomes: (number | null)[] = [];
   for (const pair of [
     ['1', '2'],
     ['4', '3'],
     ['1', '4'],
   ]) {
-    const words = ['shard', 'merge', ...pair, '--cluster', name, '--timeout', '90s'];
-    outcomes.push((await sandbox.rkv(words, { timeoutMs: 120_000 })).code);
+    const args = ['shard', 'merge', ...pair, '--cluster', name, '--timeout', '90s'];
+    outcomes.push((await sandbox.rkv(args, { timeoutMs: 120_000 })).code);
   }
   await load;
   // A merge may give up after repeated aborts, leaving both shards unchanged.
   const { shards } = await waitFor('all shards to be healthy', async () => {
     const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
-    return settled(now) && now;
+    return isCaughtUp(now) && now;
   });
   expect(shards).toHaveLength(4 - outcomes.filter((code) => code === 0).length);
   const slots = shards.reduce((sum, { slots: [first, last] }) => sum + last - first + 1, 0);
@@ -44,7 +44,7 @@ it('stays linearizable while merging', async () => {
 it('stays linearizable while rebalancing onto a new node', async () => {
   sandbox.env.RKV_BALANCE_MS = '1000';
   const { name } = await sandbox.up(['-n', '3']);
-  const load = checkedUnderFire(name, 8);
+  const load = runVerifiedChaos(name, 8);
   const added = await sandbox.rkv(['node', 'add', '--cluster', name, '--wait-timeout', '60s'], {
     timeoutMs: 120_000,
   });
@@ -54,7 +54,7 @@ it('stays linearizable while rebalancing onto a new node', async () => {
     'leaders and replicas within one of each other',
     async () => {
       const now = await sandbox.json<ClusterStatus>(['status', '--cluster', name]);
-      return gaps(now).every((gap) => gap <= 1);
+      return imbalance(now).every((gap) => gap <= 1);
     },
     120_000,
   );

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { type LocalCluster, PROJECT, useSandbox, waitFor } from '../integration/support.js';
-import { clientOf, lost, startWriters } from '../integration/writers.js';
+import { connectToCluster, findLostWrites, startWriters } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 let client: Client;
@@ -28,7 +28,7 @@ const led = (where: string, status: ClusterStatus): boolean =>
 it('survives the loss of the leader zone and moves leaders back afterwards', async () => {
   const file = join(PROJECT, 'configs', 'cluster-three-zones.yaml');
   const cluster: LocalCluster = await sandbox.up(['-f', file]);
-  client = await clientOf(cluster);
+  client = await connectToCluster(cluster);
   const home = async (): Promise<boolean> => led('a', await client.admin.status());
   await waitFor('a replica at each site, leaders in zone a', home, 120_000);
 
@@ -48,5 +48,5 @@ it('survives the loss of the leader zone and moves leaders back afterwards', asy
   expect(await each('restart')).toMatchObject([{ code: 0 }, { code: 0 }]);
   await waitFor('leaders back in zone a', home, 120_000);
   await writers.stop();
-  expect(await lost(client, writers.acknowledged)).toEqual([]);
+  expect(await findLostWrites(client, writers.acknowledged)).toEqual([]);
 });
