@@ -17,7 +17,7 @@ import {
   storeFilesWith,
   tamperWithRecord,
   Victim,
-} from './damage.js';
+} from './corruption.js';
 import { type LocalCluster, useSandbox, waitFor } from './support.js';
 import { connectToCluster, findLostWrites, isCaughtUp } from './writers.js';
 

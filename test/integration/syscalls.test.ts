@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
-import { corruptFile, frameEnd, lastFrame } from './damage.js';
+import { corruptFile, frameEnd, lastFrame } from './corruption.js';
 import {
   durableAt,
   parseTrace,

@@ -2,7 +2,11 @@
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { expectRejoinRejected, runWithRepeatedKills, seedData } from '../integration/recoveries.js';
+import {
+  expectRejoinRejected,
+  runWithRepeatedKills,
+  seedData,
+} from '../integration/recovery-helpers.js';
 import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
 import { connectToCluster, findLostWrites, isCaughtUp } from '../integration/writers.js';
 

@@ -5,7 +5,11 @@ import type { Client } from '../../src/client/client.js';
 import { keySlot } from '../../src/common/shard/slot.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import type { RecoveryPlan } from '../../src/tools/recover/plan.js';
-import { expectRejoinRejected, runWithRepeatedKills, seedData } from '../integration/recoveries.js';
+import {
+  expectRejoinRejected,
+  runWithRepeatedKills,
+  seedData,
+} from '../integration/recovery-helpers.js';
 import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
 import {
   connectToCluster,
