@@ -142,7 +142,7 @@ describe("a stopped node's store", () => {
     });
     expect([...replies]).toEqual([value]);
     expect((await client.get(key))?.value.toString()).toBe(value);
-    expect(await node.logs()).toMatch(/fenced|fails its check/);
+    expect(await node.logs()).toMatch(/fenced|checksum mismatch/);
   });
 
   it('detects a modified record with a valid checksum, and rebuilds the replica', async () => {

@@ -14,7 +14,7 @@ function leaderWith(due: () => Promise<EntryPayload>) {
     isLeader: true,
     group: GROUP,
     stopped: false,
-    machine: { state: { nextDeadline: () => 1 }, nextExpiryEntry: due },
+    machine: { state: { nextExpiry: () => 1 }, nextExpiryEntry: due },
     descriptor: { shard: GROUP, members: [] },
     view: () => ({ progress: [], lastIndex: 0 }),
     proposeInternal: (payload: EntryPayload) => queued.push(payload),

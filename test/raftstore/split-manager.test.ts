@@ -40,8 +40,8 @@ it.each([true, false])(
       },
     };
     const deps = {
-      store: { descriptors: new Map(), expect: () => undefined },
-      wal: { held: () => null },
+      store: { descriptors: new Map(), expectSplitChild: () => undefined },
+      wal: { groupState: () => null },
       clock: { defer: () => undefined },
       logEvent: () => undefined,
       wrapChildMachine: (_group: number, machine: StateMachine) => machine,
@@ -89,7 +89,7 @@ it('a child opens from its snapshot if the parent is removed during the split', 
   const deferred: (() => void)[] = [];
   const deps = {
     store: { descriptors },
-    wal: { held: () => logState },
+    wal: { groupState: () => logState },
     clock: { defer: (run: () => void) => deferred.push(run) },
     onFatal: expect.unreachable,
   };

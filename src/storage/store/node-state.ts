@@ -384,7 +384,7 @@ class StoreBackedState implements OpenedNodeState {
   }
 
   private onFlushed(parts: readonly SealedShard[]): void {
-    for (const { gcMarkers: collectionGc } of parts) this.collectionGc.add(collectionGc);
+    for (const { gcMarkers } of parts) this.collectionGc.add(gcMarkers);
     const groups = flushedPositions(parts);
     for (const { group, ...position } of groups) this.replicas.positions.set(group, position);
     if (groups.length > 0) this.context.hooks.onFlushed(groups);
@@ -453,7 +453,7 @@ export interface StoreStats {
   readonly syncElementReads: number;
 }
 
-export function memoryStats(
+function memoryStats(
   { overlay, metaCache }: StoreContext,
   shards: Iterable<ShardStore>,
 ): Omit<StoreStats, 'flushes' | 'batches' | 'pendingGcMarkers'> {

@@ -9,8 +9,13 @@ import { crc32 } from '../../common/checksum.js';
 import type { EpochMs, GroupId, Revision, StoragePrefix } from '../../common/ids.js';
 import { META_GROUP } from '../../common/ids.js';
 import { putUint56, UINT56_BYTES } from '../../common/integers.js';
-import { type BucketRange, contains, type Descriptor } from '../../common/shard/descriptor.js';
-import type { StoreContext } from './context.js';
+import {
+  type BucketRange,
+  contains,
+  type Descriptor,
+  type Span,
+} from '../../common/shard/descriptor.js';
+import type { ShardAccess, StoreContext } from './context.js';
 import type { BucketCounters } from './counters.js';
 import { mergeStateFields } from './encoding/descriptor.js';
 import {
@@ -72,7 +77,7 @@ export interface ShardStoreContext extends StoreContext {
   readonly onCleared: (shard: ShardStore) => void;
 }
 
-export class ShardStore implements ShardState {
+export class ShardStore implements ShardState, ShardAccess {
   readonly context: ShardStoreContext;
   readonly counters: BucketCounters;
   readonly aux: AuxOverlay;

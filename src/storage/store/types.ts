@@ -264,7 +264,7 @@ export interface ScanPage {
     readonly value: Uint8Array | null;
   }[];
   readonly done: boolean;
-  /** Where the budget ended, beyond the last item: exclusive start of the next page. */
+  /** Exclusive start of the next page, if the time budget ran out beyond the last item. */
   readonly resume?: Uint8Array;
 }
 

@@ -137,7 +137,9 @@ export interface Log {
   /** Bytes of live entries above the floor. */
   liveBytes(group: GroupId): number;
   stats(): LogStats;
-  /** Seals the tail and closes. */
+  /**
+   * Completes pending writes, appends a seal frame (see `FrameWriter.seal`), and closes the files.
+   */
   close(): Promise<void>;
 }
 

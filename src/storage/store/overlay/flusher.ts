@@ -314,7 +314,7 @@ export interface SealedShard {
 }
 
 /** Captures a shard's pending changes for a flush. Must run between log entries. */
-export function sealShard(shard: ShardStore): SealedShard {
+function sealShard(shard: ShardStore): SealedShard {
   for (const collect of shard.beforeSealHooks) collect();
   const { descriptor, counters, mergedSources } = shard;
   const writeCounts = counters.changed || shard.unwritten;

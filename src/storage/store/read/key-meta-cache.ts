@@ -52,7 +52,7 @@ export class KeyMetaCache {
   private hash2 = 0;
   private nextVictim = 0;
   private lastSalt = 0;
-  /** Entries, stale ones of older salts included. */
+  /** Number of entries, including those invalidated by a salt change. */
   size = 0;
 
   /** `seed`: a non-negative integer below 2^53. A budget below one set gives an empty table. */
@@ -146,7 +146,7 @@ export class KeyMetaCache {
     return Math.floor((this.hash0 / TWO_32) * this.sets) * SET_SLOTS * SLOT_WORDS;
   }
 
-  /** The slot of the key hashed last; -1 when it is not there. */
+  /** Returns the slot of the most recently hashed key, or -1. */
   private find(set: number): number {
     const { words, hash0, hash1, hash2 } = this;
     const end = set + SET_SLOTS * SLOT_WORDS;
