@@ -15,14 +15,14 @@ import type { KeyFilter } from './read/key-filter.js';
 /** Exceeds the capacity of LevelDB's two logs, so older batches are already in SSTables. */
 export const NUMBERED_BYTES = 64 * 1024 * 1024;
 
-export interface BatchNumber {
+export interface BatchSequence {
   readonly number: number;
   readonly bytes: number;
 }
 
-export interface BatchNumbers {
+export interface BatchHistory {
   /** Oldest first. */
-  readonly retained: readonly BatchNumber[];
+  readonly retained: readonly BatchSequence[];
   readonly next: number;
 }
 
@@ -41,7 +41,7 @@ type Fill = (batch: CountingBatch) => Promise<void> | void;
 
 export interface BatchWriterOptions {
   readonly store: OrderedStore;
-  readonly numbers: BatchNumbers;
+  readonly numbers: BatchHistory;
   readonly prefixes: PrefixCounter;
   /** Updated with each key before the key is written. */
   readonly keyFilter: KeyFilter;
@@ -52,7 +52,7 @@ export interface BatchWriterOptions {
 
 export class BatchWriter {
   private readonly options: BatchWriterOptions;
-  private readonly retained: BatchNumber[];
+  private readonly retained: BatchSequence[];
   private retainedBytes: number;
   private nextNumber: number;
   private tail: Promise<void> = Promise.resolve();
@@ -131,7 +131,7 @@ export class BatchWriter {
     this.retained.push({ number, bytes });
     this.retainedBytes += bytes;
     for (;;) {
-      const oldest = this.retained[0] as BatchNumber;
+      const oldest = this.retained[0] as BatchSequence;
       if (this.retained.length === 1 || this.retainedBytes - oldest.bytes < numberedBytes) break;
       this.retained.shift();
       this.retainedBytes -= oldest.bytes;
@@ -140,7 +140,7 @@ export class BatchWriter {
     const key = nodeKey(NODE_RECORDS.batch, number);
     batch.put(
       key,
-      encodeRecord(key, encodeBatchNumber(bytes, (this.retained[0] as BatchNumber).number)),
+      encodeRecord(key, encodeBatchSequence(bytes, (this.retained[0] as BatchSequence).number)),
     );
     batch.nextPrefix = prefixes.next;
     if (prefixes.next > prefixes.durable) {
@@ -153,7 +153,7 @@ export class BatchWriter {
 }
 
 /** Layout: batch size (7 bytes), oldest retained sequence number (7 bytes). */
-function encodeBatchNumber(bytes: number, oldest: number): Buffer {
+function encodeBatchSequence(bytes: number, oldest: number): Buffer {
   const value = Buffer.alloc(14);
   putUint56(value, 0, bytes);
   putUint56(value, 7, oldest);
@@ -161,14 +161,14 @@ function encodeBatchNumber(bytes: number, oldest: number): Buffer {
 }
 
 /** Decodes the stored sequence numbers. `damage` describes a gap or a corrupt record, if any. */
-export function decodeBatchNumbers(
+export function decodeBatchHistory(
   records: readonly {
     readonly key: Uint8Array;
     readonly number: number;
     readonly stored: Uint8Array;
   }[],
-): { readonly numbers: BatchNumbers; readonly damage: string | null } {
-  const retained: BatchNumber[] = [];
+): { readonly numbers: BatchHistory; readonly damage: string | null } {
+  const retained: BatchSequence[] = [];
   let oldest = 0;
   for (const { key, number, stored } of records) {
     const value = decodeRecord(key, stored);
@@ -188,7 +188,7 @@ export function decodeBatchNumbers(
   return { numbers, damage: missing === null ? null : `batch ${missing} of the store is missing` };
 }
 
-function firstMissing(retained: readonly BatchNumber[], from: number, to: number): number | null {
+function firstMissing(retained: readonly BatchSequence[], from: number, to: number): number | null {
   const present = new Set(retained.map(({ number }) => number));
   for (let number = from; number <= to; number++) if (!present.has(number)) return number;
   return null;

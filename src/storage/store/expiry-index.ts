@@ -37,13 +37,13 @@ export class ExpiryIndex {
     this.shard = shard;
   }
 
-  onPut(record: CachedKey, expiresAt: EpochMs | null): void {
+  onPut(cachedKey: CachedKey, expiresAt: EpochMs | null): void {
     if (expiresAt === null) {
-      this.dirty.delete(record);
+      this.dirty.delete(cachedKey);
       return;
     }
-    this.dirty.add(record);
-    this.lowerBound(record.bucket, expiresAt);
+    this.dirty.add(cachedKey);
+    this.lowerBound(cachedKey.bucket, expiresAt);
   }
 
   private lowerBound(bucket: number, expiresAt: number): void {
@@ -51,8 +51,8 @@ export class ExpiryIndex {
     if (this.recent && expiresAt < (this.recent[bucket] as number)) this.recent[bucket] = expiresAt;
   }
 
-  onClean(record: CachedKey): void {
-    this.dirty.delete(record);
+  onClean(cachedKey: CachedKey): void {
+    this.dirty.delete(cachedKey);
   }
 
   /** Moves the state of `firstBucket` and above to `to`, or discards it if `to` is null. */
@@ -61,10 +61,10 @@ export class ExpiryIndex {
       to?.lowerBound(bucket, this.bounds[bucket] as number);
     }
     this.bounds.fill(Number.POSITIVE_INFINITY, firstBucket);
-    for (const record of this.dirty) {
-      if (record.bucket < firstBucket) continue;
-      this.dirty.delete(record);
-      to?.dirty.add(record);
+    for (const cachedKey of this.dirty) {
+      if (cachedKey.bucket < firstBucket) continue;
+      this.dirty.delete(cachedKey);
+      to?.dirty.add(cachedKey);
     }
   }
 
@@ -124,11 +124,11 @@ export class ExpiryIndex {
 
   private findInOverlay(until: EpochMs, earliest: Float64Array): ExpiredKey[] {
     const found: ExpiredKey[] = [];
-    for (const record of this.dirty) {
-      const expiresAt = earliestExpiry(record.meta);
+    for (const cachedKey of this.dirty) {
+      const expiresAt = earliestExpiry(cachedKey.meta);
       if (expiresAt === null) continue;
-      earliest[record.bucket] = Math.min(earliest[record.bucket] as number, expiresAt);
-      if (expiresAt <= until) found.push({ ref: toKeyRef(record), expiresAt });
+      earliest[cachedKey.bucket] = Math.min(earliest[cachedKey.bucket] as number, expiresAt);
+      if (expiresAt <= until) found.push({ ref: toKeyRef(cachedKey), expiresAt });
     }
     return found;
   }
@@ -144,23 +144,23 @@ export class ExpiryIndex {
     found: ExpiredKey[],
     earliest: Float64Array,
   ): Promise<void> {
-    const streams: ExpiryCursor[] = [];
+    const cursors: ExpiryCursor[] = [];
     for (const bucket of buckets) {
       const from = this.bounds[bucket] as number;
-      const stream = new ExpiryCursor(this.shard, iterator, bucket, from);
-      await stream.read(firstPageSize(count, buckets.length));
-      if (stream.current === undefined) continue;
-      earliest[bucket] = Math.min(earliest[bucket] as number, stream.current.expiresAt);
-      streams.push(stream);
+      const cursor = new ExpiryCursor(this.shard, iterator, bucket, from);
+      await cursor.read(firstPageSize(count, buckets.length));
+      if (cursor.current === undefined) continue;
+      earliest[bucket] = Math.min(earliest[bucket] as number, cursor.current.expiresAt);
+      cursors.push(cursor);
     }
-    const heap = new Heap(isEarlier, streams);
+    const heap = new Heap(isEarlier, cursors);
     for (let taken = 0; taken < count; taken++) {
-      const stream = heap.pop();
-      if (stream?.current === undefined || stream.current.expiresAt > until) return;
-      found.push(stream.current);
-      const reading = stream.advance();
+      const cursor = heap.pop();
+      if (cursor?.current === undefined || cursor.current.expiresAt > until) return;
+      found.push(cursor.current);
+      const reading = cursor.advance();
       if (reading !== undefined) await reading;
-      if (stream.current !== undefined) heap.push(stream);
+      if (cursor.current !== undefined) heap.push(cursor);
     }
   }
 
@@ -188,10 +188,10 @@ function deduplicate(found: readonly ExpiredKey[]): ExpiredKey[] {
   });
 }
 
-const toKeyRef = (record: CachedKey): KeyRef => ({
-  bucket: record.bucket,
-  database: record.database,
-  key: record.key,
+const toKeyRef = (cachedKey: CachedKey): KeyRef => ({
+  bucket: cachedKey.bucket,
+  database: cachedKey.database,
+  key: cachedKey.key,
 });
 
 const PAGE_SIZE = 64;
@@ -259,10 +259,10 @@ class ExpiryCursor {
 
   /** Dirty keys are found through the overlay. A clean cached key must still have this expiry. */
   private isLive({ ref, expiresAt }: ExpiredKey): boolean {
-    const record = this.shard.peek(ref);
+    const cachedKey = this.shard.peek(ref);
     return (
-      record === undefined ||
-      (record.dirtyInFlush === 0 && earliestExpiry(record.meta) === expiresAt)
+      cachedKey === undefined ||
+      (cachedKey.dirtyInFlush === 0 && earliestExpiry(cachedKey.meta) === expiresAt)
     );
   }
 }

@@ -150,7 +150,7 @@ class StoreBackedState implements OpenedNodeState {
       writer: this.writer,
       overlay,
       shards: () => this.replicas.shards.values(),
-      onFlushed: (parts) => this.onFlushed(parts),
+      onFlushed: (sealedShards) => this.onFlushed(sealedShards),
     });
     this.context = {
       store,
@@ -383,9 +383,9 @@ class StoreBackedState implements OpenedNodeState {
     await this.writer.idle();
   }
 
-  private onFlushed(parts: readonly SealedShard[]): void {
-    for (const { gcMarkers } of parts) this.collectionGc.add(gcMarkers);
-    const groups = flushedPositions(parts);
+  private onFlushed(sealedShards: readonly SealedShard[]): void {
+    for (const { gcMarkers } of sealedShards) this.collectionGc.add(gcMarkers);
+    const groups = flushedPositions(sealedShards);
     for (const { group, ...position } of groups) this.replicas.positions.set(group, position);
     if (groups.length > 0) this.context.hooks.onFlushed(groups);
     this.reclaimer.maybeCompact();

@@ -8,7 +8,7 @@ import { RkvError } from '../../common/errors.js';
 import { getUint56 } from '../../common/integers.js';
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
-import { type BatchNumbers, decodeBatchNumbers } from './batch-writer.js';
+import { type BatchHistory, decodeBatchHistory } from './batch-writer.js';
 import { type BucketCounters, decodeCounts } from './counters.js';
 import { decodeDescriptor } from './encoding/descriptor.js';
 import { ALL_PREFIXES, decodeNodeKey, NODE_RECORDS, prefixOfKey } from './encoding/keys.js';
@@ -20,7 +20,7 @@ export interface OpenedStore {
     readonly counts: BucketCounters;
   }[];
   readonly nextPrefix: number;
-  readonly numbers: BatchNumbers;
+  readonly numbers: BatchHistory;
   /** Describes the first damaged or missing record, or null if there is none. */
   readonly damage: string | null;
 }
@@ -56,7 +56,7 @@ export async function readNodeRecords(store: OrderedStore): Promise<OpenedStore>
   } finally {
     await iterator.close();
   }
-  const { numbers, damage: lost } = decodeBatchNumbers(byKind.get(NODE_RECORDS.batch) ?? []);
+  const { numbers, damage: lost } = decodeBatchHistory(byKind.get(NODE_RECORDS.batch) ?? []);
   damage ??= lost;
   if (numbers.retained.length === 0 && byKind.size > 0)
     damage ??= 'all batch sequence numbers are missing';

@@ -165,7 +165,7 @@ function decodeEntries(input: ByteReader): DecodedEntry[] {
 function decodeSnapshot(input: ByteReader, owner: Owner): DecodedRecord {
   const index = logIndex(input.varint());
   const snapshotTerm = term(input.varint());
-  const space: StoragePrefix = storagePrefix(input.varint());
+  const prefix: StoragePrefix = storagePrefix(input.varint());
   const flags = input.u8();
   const length = input.varint();
   const at = input.skip(length);
@@ -174,7 +174,7 @@ function decodeSnapshot(input: ByteReader, owner: Owner): DecodedRecord {
     ...owner,
     index,
     term: snapshotTerm,
-    storagePrefix: space,
+    storagePrefix: prefix,
     keepsAbove: (flags & KEEPS_ABOVE) !== 0,
     descriptor: Buffer.from(input.buffer.subarray(at, at + length)),
   };

@@ -84,9 +84,9 @@ export class Reclaimer {
       if (shard.counters.cleared.size > 0) continue;
       const { rangeEpoch, spans } = shard.descriptor;
       const bytes = estimateStoredBytes(shard.counters.total());
-      const peaks = this.peaks.get(shard);
+      const peak = this.peaks.get(shard);
       // Data that moved to a split child was not deleted.
-      const deletedBytes = peaks?.rangeEpoch === rangeEpoch ? peaks.bytes - bytes : 0;
+      const deletedBytes = peak?.rangeEpoch === rangeEpoch ? peak.bytes - bytes : 0;
       if (deletedBytes > 0 && deletedBytes < Math.max(MIN_RECLAIM_BYTES, this.diskLow ? 0 : bytes))
         continue;
       this.peaks.set(shard, { rangeEpoch, bytes });

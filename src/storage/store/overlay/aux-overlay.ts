@@ -105,7 +105,7 @@ export class AuxOverlay {
   ): number {
     if (record.dirtyInFlush === CANCELED) return 0;
     const value = record.frozen ? record.frozen.value : record.value;
-    const wasFresh = record.isNew;
+    const wasNew = record.isNew;
     record.frozen = null;
     record.batchedInFlush = flush;
     record.isNew = false;
@@ -118,7 +118,7 @@ export class AuxOverlay {
       batch.put(encoded.subarray(0, keyLength), encoded.subarray(keyLength));
       return encoded.length;
     }
-    if (wasFresh) return 0;
+    if (wasNew) return 0;
     const key = recordKey(storagePrefix, record.bucket, record.table, record.key);
     batch.del(key);
     return key.length;

@@ -375,10 +375,13 @@ class ElementLoader {
     const misses: CacheMisses = { elements: [], collections: [] };
     for (const request of requests) {
       if (!needsElements(request) || shard.prefixForBucket(request.bucket) === 0) continue;
-      const record = shard.lookup(request);
-      if (!record?.meta?.stats) continue;
-      const collection = shard.elementOverlay.getOrCreateCollection(record, record.meta.generation);
-      if (request.allElements === true && fitsInMemory(record.meta.stats)) {
+      const cachedKey = shard.lookup(request);
+      if (!cachedKey?.meta?.stats) continue;
+      const collection = shard.elementOverlay.getOrCreateCollection(
+        cachedKey,
+        cachedKey.meta.generation,
+      );
+      if (request.allElements === true && fitsInMemory(cachedKey.meta.stats)) {
         if (!collection.complete) misses.collections.push({ request, collection });
         for (const element of collection.elements.values()) shard.pins.pinElement(element);
       }

@@ -49,9 +49,9 @@ export async function readElements(
 ): Promise<ElementPage> {
   assert(generation !== 0, 'a string has no elements');
   if (shard.detached) throw replicaReplacedError();
-  const record = shard.peek(ref);
-  const cached = record?.collection?.generation === generation ? record.collection : null;
-  const origin = record?.meta?.stats?.origin ?? ref;
+  const cachedKey = shard.peek(ref);
+  const cached = cachedKey?.collection?.generation === generation ? cachedKey.collection : null;
+  const origin = cachedKey?.meta?.stats?.origin ?? ref;
   const name = cached?.name ?? generationName(origin, generation);
   const prefix = generationPrefix(shard.prefixForBucket(ref.bucket), ref.bucket, name);
   const page = new ElementPageBuilder(
@@ -88,12 +88,12 @@ const isNameBefore = (a: Item, b: Item): boolean => a.name < b.name;
 function overlayElements(collection: CachedCollection | null, { from, to }: ElementRange): Item[] {
   const found: Item[] = [];
   if (collection === null) return found;
-  const isIncluded = (record: CachedElement): boolean =>
-    (record.dirtyInFlush !== 0 || collection.complete) &&
-    record.name >= from &&
-    (to === null || record.name < to);
-  for (const record of collection.elements.values()) {
-    if (isIncluded(record)) found.push({ name: record.name, value: record.value });
+  const isIncluded = (element: CachedElement): boolean =>
+    (element.dirtyInFlush !== 0 || collection.complete) &&
+    element.name >= from &&
+    (to === null || element.name < to);
+  for (const element of collection.elements.values()) {
+    if (isIncluded(element)) found.push({ name: element.name, value: element.value });
   }
   return found;
 }

@@ -59,17 +59,17 @@ function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
   const from = asBuffer(range.from).toString('latin1');
   const to = range.to === null ? null : asBuffer(range.to).toString('latin1');
   const found: OverlayKey[] = [];
-  const collect = (record: CachedKey): void => {
-    if (record.database !== range.database || record.key < from) return;
-    if (range.buckets !== undefined && !contains(range.buckets, record.bucket)) return;
-    if (to !== null && record.key >= to) return;
-    found.push({ key: record.key, meta: record.meta, record: record.record });
+  const collect = (cachedKey: CachedKey): void => {
+    if (cachedKey.database !== range.database || cachedKey.key < from) return;
+    if (range.buckets !== undefined && !contains(range.buckets, cachedKey.bucket)) return;
+    if (to !== null && cachedKey.key >= to) return;
+    found.push({ key: cachedKey.key, meta: cachedKey.meta, record: cachedKey.record });
   };
   const { nextFlush } = shard.context.overlay;
-  for (const record of shard.dirtyKeys) collect(record);
-  for (const record of shard.flushingKeys) {
+  for (const cachedKey of shard.dirtyKeys) collect(cachedKey);
+  for (const cachedKey of shard.flushingKeys) {
     // Skip keys that are already stored, or that changed again and were collected above.
-    if (record.dirtyInFlush !== 0 && record.dirtyInFlush !== nextFlush) collect(record);
+    if (cachedKey.dirtyInFlush !== 0 && cachedKey.dirtyInFlush !== nextFlush) collect(cachedKey);
   }
   return found;
 }

@@ -29,10 +29,10 @@ export class ChunkWriter {
 
   /** Adds a record whose key has no storage prefix. Returns the chunks completed by it. */
   add(key: Buffer, value: Buffer): Buffer[] {
-    const meta = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
-    putUint32(meta, 0, key.length);
-    putUint32(meta, 4, value.length);
-    this.buffers.push(meta, key, value);
+    const header = Buffer.allocUnsafe(RECORD_HEADER_BYTES);
+    putUint32(header, 0, key.length);
+    putUint32(header, 4, value.length);
+    this.buffers.push(header, key, value);
     this.bufferedBytes += RECORD_HEADER_BYTES + key.length + value.length;
     const full: Buffer[] = [];
     const capacity = CHUNK_BYTES - CHUNK_HEADER_BYTES;
