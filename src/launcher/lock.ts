@@ -45,7 +45,7 @@ export async function lockToRun({ home, name, previous }: ClusterPlan): Promise<
   );
 }
 
-const mayBeAlive = (mark: ProcessIdentity): boolean => checkLiveness(mark) !== 'gone';
+const mayBeAlive = (holder: ProcessIdentity): boolean => checkLiveness(holder) !== 'gone';
 
 /**
  * Locks a cluster for deletion. Returns null if the lock is held or the cluster is gone. Deletion
@@ -124,7 +124,7 @@ export async function ensureNodesStopped(record: ClusterRecord): Promise<void> {
   await (await lockStores(record.name, dirs)).release();
 }
 
-export function runningElsewhereError(cluster: string, reason: string): RkvError {
+function runningElsewhereError(cluster: string, reason: string): RkvError {
   return new RkvError(
     'IN_USE',
     `cluster '${cluster}' may be running in another container or on another machine: ${reason}`,

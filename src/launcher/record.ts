@@ -147,10 +147,7 @@ function relativeIfInside(dir: string, path: string): string | null {
 }
 
 /** Makes the data directories inside the cluster directory relative. */
-export function toStoredRecord(
-  { copyOf: _, ...record }: ClusterRecord,
-  dir: string,
-): ClusterRecord {
+function toStoredRecord({ copyOf: _, ...record }: ClusterRecord, dir: string): ClusterRecord {
   const nodes = record.nodes.map((node) => ({
     ...node,
     dataDir: relativeIfInside(dir, node.dataDir) ?? node.dataDir,
@@ -159,15 +156,15 @@ export function toStoredRecord(
 }
 
 /** Resolves stored paths against the directory that the record was read from. */
-export function fromStoredRecord(stored: ClusterRecord, dir: string): ClusterRecord {
+function fromStoredRecord(stored: ClusterRecord, dir: string): ClusterRecord {
   const [first] = stored.nodes;
   if (first === undefined) return stored;
   const originalDir = dirname(first.log);
-  const nodes = stored.nodes.map((node) => {
-    const relativePath = relativeIfInside(originalDir, node.dataDir);
-    const dataDir = relativePath === null ? node.dataDir : join(dir, relativePath);
-    return { ...node, dataDir, log: join(dir, basename(node.log)) };
-  });
+  const nodes = stored.nodes.map((node) => ({
+    ...node,
+    dataDir: resolve(dir, node.dataDir),
+    log: join(dir, basename(node.log)),
+  }));
   const record = { ...stored, nodes };
   return isCopy(stored, originalDir, dir) ? detachFromOriginal(record, originalDir) : record;
 }

@@ -368,7 +368,7 @@ export class Supervisor {
   }
 
   /**
-   * Restarts a node with an empty directory. It rejoins once its old replicas have been removed.
+   * Restarts a node with an empty directory. It rejoins once the cluster drops its old disk ID.
    */
   async #replace(id: number, job: number): Promise<void> {
     const previous = this.#getNode(id);
@@ -405,7 +405,7 @@ export class Supervisor {
       'removing new data': () =>
         state === 'failed' && !this.#record.bootstrapped && removeDataDirs(this.#record),
       'removing the ready file': () => removeFiles([...this.#readyFiles]),
-      'recording the end': () => this.#updateRecord({ state, supervisor: null, control: null }),
+      'updating cluster.json': () => this.#updateRecord({ state, supervisor: null, control: null }),
       'closing the control socket': () => this.#controlServer?.close(),
       'releasing the lock': () => this.#lock?.release(),
     });
@@ -452,9 +452,7 @@ export function logSupervisor(message: string): void {
 }
 
 /** Runs all steps in order, logging failures instead of stopping at them. */
-export async function runCleanupSteps(
-  steps: Readonly<Record<string, () => unknown>>,
-): Promise<void> {
+async function runCleanupSteps(steps: Readonly<Record<string, () => unknown>>): Promise<void> {
   for (const [name, step] of Object.entries(steps)) {
     try {
       await step();
@@ -471,7 +469,7 @@ export async function runCleanupSteps(
  * @param deadline - The `performance.now()` time at which to reject with `NOT_READY`.
  * @param checkServing - Awaited after each batch.
  */
-export async function rollingRestart(
+async function rollingRestart(
   nodes: readonly SupervisedNode[],
   deadline: number,
   checkServing: (started: readonly SupervisedNode[]) => Promise<void>,

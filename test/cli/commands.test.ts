@@ -50,7 +50,7 @@ it('an invalid numeric argument is a usage error', async () => {
         const argv = args.map((_, i) => (i === position ? invalid : '1'));
         const result = await runCommand(command, [...argv, '--json']);
         expect(result, `${name} ${argv.join(' ')}`).toMatchObject({ code: 2, stdout: '' });
-        expect(result.stderr).toContain(`'${invalid}'`);
+        expect(result.stderr).toMatch(new RegExp(`'${invalid}' must be|duration.* '${invalid}'`));
       }
     }
   }

@@ -207,7 +207,7 @@ describe('in the foreground', () => {
     await rm(home.path, { recursive: true });
     child.kill('SIGTERM');
     expect(await exited).toEqual([143, null]);
-    expect(stderr).toMatch(/recording the end failed: ENOENT/);
+    expect(stderr).toMatch(/updating cluster.json failed: ENOENT/);
     expect(await home.nodePids()).toEqual([]);
   });
 
