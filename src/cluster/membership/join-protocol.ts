@@ -97,15 +97,15 @@ export function parseJoinResponse(value: unknown): JoinResponse | null {
   if (!isRecord(body) || !isText(body.clusterId) || typeof body.clusterName !== 'string') {
     return null;
   }
-  const { clusterId, clusterName, node, immutableOptions, metadata, former } = body;
+  const { clusterId, clusterName, node, immutableOptions, metadata, formerMetaReplica } = body;
   if (value.kind === 'cluster') return { kind: 'cluster', cluster: { clusterId, clusterName } };
   if (!isPositiveInteger(node) || !isRecord(immutableOptions) || !isRecord(metadata)) return null;
   if (!Array.isArray(metadata.nodes) || !Array.isArray(metadata.shards)) return null;
-  if (!Number.isSafeInteger(former)) return null;
+  if (!Number.isSafeInteger(formerMetaReplica)) return null;
   const fields = {
     immutableOptions: immutableOptions as ImmutableOptions,
     metadata: metadata as unknown as ClusterMetadata,
-    former: former as number,
+    formerMetaReplica: formerMetaReplica as number,
   };
   return { kind: 'member', member: { clusterId, clusterName, node, ...fields } };
 }

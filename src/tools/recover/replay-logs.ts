@@ -68,7 +68,7 @@ function isolatedEnvironment(
   const { startRespServer: _, ...base } = systemEnvironment;
   const { clusterId, nodeId: node, immutableOptions } = identity;
   const { clusterName } = metadata;
-  const member = { clusterId, clusterName, node, immutableOptions, metadata, former: 0 };
+  const member = { clusterId, clusterName, node, immutableOptions, metadata, formerMetaReplica: 0 };
   return {
     ...base,
     observer,

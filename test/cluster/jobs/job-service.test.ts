@@ -51,7 +51,7 @@ function laggingNode(
     raftStore: {
       node: 3,
       replicas: new Map(readResults === null ? [] : [[META_GROUP, replica]]),
-      leaders: { of: () => leader },
+      leaders: { get: () => leader },
     },
     meta,
     peers: {

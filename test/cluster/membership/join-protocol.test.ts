@@ -51,7 +51,7 @@ describe('join responses', () => {
     node: 4,
     immutableOptions: {},
     metadata,
-    former: 3,
+    formerMetaReplica: 3,
   };
 
   it('are parsed unchanged', () => {
@@ -70,7 +70,7 @@ describe('join responses', () => {
     { kind: 'member', member: { ...member, node: -1 } },
     { kind: 'member', member: { ...member, metadata: {} } },
     { kind: 'member', member: { ...member, immutableOptions: null } },
-    { kind: 'member', member: { ...member, former: '3' } },
+    { kind: 'member', member: { ...member, formerMetaReplica: '3' } },
   ])('rejects %j', (value) => {
     expect(parseJoinResponse(value)).toBeNull();
   });

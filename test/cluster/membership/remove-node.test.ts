@@ -45,7 +45,7 @@ function cluster(
     raftStore: {
       node: 1,
       replicas: new Map([[META_GROUP, replica]]),
-      leaders: { of: () => 3 },
+      leaders: { get: () => 3 },
       heartbeats: { isAlive: () => true },
     },
     meta: { metadata: metadataWith(localLifecycle) },
