@@ -3,7 +3,7 @@
 import { isFinished, mayVote, type ShardRecord } from '../metadata/cluster-metadata.js';
 import { type ClusterView, canceledBalancerShard, type NodeView } from './cluster-view.js';
 
-interface NodeInfo extends NodeView {
+interface IndexedNode extends NodeView {
   readonly zone: string | null;
   readonly isServing: boolean;
   readonly mayVote: boolean;
@@ -15,7 +15,7 @@ const UNKNOWN_NODE: NodeView = { state: 'unreachable', availableBytes: null };
 export class PlannerIndex {
   /** Nodes over which voters are balanced; see `canKeepVoter`. */
   readonly eligibleNodes: readonly number[];
-  readonly #nodes = new Map<number, NodeInfo>();
+  readonly #nodes = new Map<number, IndexedNode>();
   readonly #busyShards = new Set<number>();
 
   constructor({ metadata: { nodes, jobs }, nodes: nodeViews }: ClusterView) {

@@ -117,11 +117,11 @@ function membershipResponse(deps: JoinHandlerDeps, node: number, fresh: boolean)
     return notReady('this node has no replica of the metadata group yet');
   }
   const currentReplica = descriptor?.members.find((member) => member.node === node)?.replica;
-  const former = (currentReplica ?? descriptor?.nextReplica ?? 1) - 1;
+  const formerMetaReplica = (currentReplica ?? descriptor?.nextReplica ?? 1) - 1;
   const { clusterName } = metadata;
   return {
     kind: 'member',
-    member: { clusterId, clusterName, node, immutableOptions, metadata, former },
+    member: { clusterId, clusterName, node, immutableOptions, metadata, formerMetaReplica },
   };
 }
 

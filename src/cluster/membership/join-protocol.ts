@@ -35,7 +35,7 @@ export interface Membership extends ClusterIdentity {
   readonly immutableOptions: ImmutableOptions;
   readonly metadata: ClusterMetadata;
   /** The highest metadata group replica ID that the node could have had on an earlier disk. */
-  readonly former: number;
+  readonly formerMetaReplica: number;
 }
 
 export type JoinResponse =

@@ -22,8 +22,8 @@ export const desiredState = (raftStore: RaftStore, metadata: ClusterMetadata): D
     return desired?.map(({ node, role }): Placement => ({ node: nodeId(node), role })) ?? null;
   },
   split(group) {
-    const cut = findShard(metadata, group)?.pendingSplit ?? null;
-    return cut === null ? null : { ...cut, child: shardId(cut.child) };
+    const split = findShard(metadata, group)?.pendingSplit ?? null;
+    return split === null ? null : { ...split, child: shardId(split.child) };
   },
   merge(group) {
     const merge = findMerge(metadata, group);

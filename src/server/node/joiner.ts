@@ -54,7 +54,7 @@ export class Joiner {
     );
     this.#fetchMembership = fetchMembership;
     const former = [
-      [META_GROUP, fetchMembership.former] as const,
+      [META_GROUP, fetchMembership.formerMetaReplica] as const,
       ...formerReplicas(metadata, node),
     ];
     const clusterVersion = commonVersion(metadata);

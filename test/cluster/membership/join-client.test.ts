@@ -28,7 +28,7 @@ const member = (clusterId: string): JoinResponse => ({
     node: 4,
     immutableOptions: {},
     metadata: { nodes: [], shards: [] } as never,
-    former: 0,
+    formerMetaReplica: 0,
   },
 });
 
