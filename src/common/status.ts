@@ -37,7 +37,7 @@ export interface MemberStatus {
   readonly match: number;
   /** Highest log index this replica has applied. */
   readonly applied: number;
-  /** Number of log entries by which this replica trails the leader. */
+  /** Number of committed entries that this replica has not applied yet. */
   readonly lag: number;
   /** Latest consistency-check digest and its log index, or null if none was reported. */
   readonly digest: { readonly index: number; readonly value: string } | null;
@@ -84,9 +84,9 @@ export interface NodeStatus {
   readonly state: 'up' | 'down' | 'draining' | 'joining';
   readonly addresses: Addresses;
   readonly labels: Readonly<Record<string, string>>;
-  /** Number of shards this node leads. */
+  /** Number of Raft groups this node leads. */
   readonly leaders: number;
-  /** Number of shard replicas on this node. */
+  /** Number of replicas on this node. */
   readonly replicas: number;
   readonly version: string | null;
   readonly pid: number | null;

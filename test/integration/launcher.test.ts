@@ -86,7 +86,8 @@ describe('cluster up', () => {
     const occupyPort = async (times: number): Promise<Server> => {
       kill((await nodeOne())?.pid ?? expect.fail('no pid'));
       const blocker = await waitFor('the port', async () => (await bind(port)) ?? undefined);
-      const lines = async () => (await readFile(log, 'utf8')).split(`${port} (Redis) is taken`);
+      const lines = async () =>
+        (await readFile(log, 'utf8')).split(`${port} (Redis): the port is in use`);
       await waitFor('the node to meet it', async () => (await lines()).length > times);
       return blocker;
     };

@@ -167,10 +167,10 @@ export class PendingRequests {
   /** Lets the next batch grow while the WAL is busy or earlier entries are uncommitted. */
   get #mayPropose(): boolean {
     const { wal, limits } = this.#deps;
-    const { waiting: hasWork, waitingBytes, entriesInFlight, writesInFlight } = this.#writes;
+    const { waiting, waitingBytes, entriesInFlight, writesInFlight } = this.#writes;
     if (waitingBytes >= limits.maxBatchBytes) return true;
     if (wal.busy || entriesInFlight >= limits.maxEntriesInFlight) return false;
-    return isBatchLargeEnough(hasWork, writesInFlight);
+    return isBatchLargeEnough(waiting, writesInFlight);
   }
 
   /** Whether any request is waiting for `submit`. */

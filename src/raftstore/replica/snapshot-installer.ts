@@ -39,7 +39,7 @@ export interface SnapshotInstallerDeps extends Pick<ReplicaServices, 'scheduler'
 export class SnapshotInstaller {
   readonly #deps: SnapshotInstallerDeps;
   #received: ReceivedSnapshot | null = null;
-  #onAccepted = false;
+  #accepted = false;
   #running: Promise<void> | null = null;
   #closed = false;
 
@@ -51,13 +51,13 @@ export class SnapshotInstaller {
   offer(received: ReceivedSnapshot): boolean {
     if (this.#received !== null) return false;
     this.#received = received;
-    this.#onAccepted = false;
+    this.#accepted = false;
     return true;
   }
 
   /** Marks the snapshot as accepted and returns the WAL record that commits it. */
   accept(keepsAbove: boolean): LogRecord {
-    this.#onAccepted = true;
+    this.#accepted = true;
     this.#deps.onAccepted();
     return { ...must(this.#received, 'received snapshot').record, keepsAbove };
   }
@@ -65,7 +65,7 @@ export class SnapshotInstaller {
   /** Discards the offered snapshot if Raft ignored it. */
   rejectIfNotAccepted(isStaleTerm: boolean): void {
     const received = this.#received;
-    if (received === null || this.#onAccepted) return;
+    if (received === null || this.#accepted) return;
     this.#received = null;
     received.onRejected(
       isStaleTerm
@@ -104,7 +104,7 @@ export class SnapshotInstaller {
   async #install(): Promise<void> {
     const { group, self, scheduler, onInstallStart, onInstalled } = this.#deps;
     const received = must(this.#received, 'received snapshot');
-    assert(this.#onAccepted, 'a snapshot must be accepted before it is installed');
+    assert(this.#accepted, 'a snapshot must be accepted before it is installed');
     onInstallStart();
     try {
       const machine = await received.install();
