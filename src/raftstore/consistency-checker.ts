@@ -83,12 +83,12 @@ export class ConsistencyChecker {
 
   constructor(deps: ConsistencyCheckerDeps) {
     this.#deps = deps;
-    this.#nextCheckAt = (deps.clock.monotonic() + deps.limits.digestEveryMs) as MonoMs;
+    this.#nextCheckAt = (deps.clock.monotonic() + deps.limits.digestIntervalMs) as MonoMs;
   }
 
   onTick(now: MonoMs): void {
     if (now < this.#nextCheckAt) return;
-    this.#nextCheckAt = (now + this.#deps.limits.digestEveryMs) as MonoMs;
+    this.#nextCheckAt = (now + this.#deps.limits.digestIntervalMs) as MonoMs;
     this.#proposeDigests();
   }
 

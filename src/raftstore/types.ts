@@ -19,7 +19,7 @@ export interface RaftStoreLimits extends ReplicaLimits {
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
   readonly maxUncommittedBytes: number;
-  readonly digestEveryMs: number;
+  readonly digestIntervalMs: number;
   /** Combined rate limit for all snapshots sent to learners. */
   readonly jobBytesPerSecond: number;
 }

@@ -26,7 +26,7 @@ export function raftStoreLimits(options: Options): RaftStoreLimits {
     maxInflightMessages: options.maxInflightMessages,
     maxInflightBytes: options.maxInflightBytes,
     maxUncommittedBytes: options.maxUncommittedBytes,
-    digestEveryMs: options.digestEveryMs,
+    digestIntervalMs: options.digestEveryMs,
     jobBytesPerSecond: options.jobBytesPerSecond,
     maxBatchCommands: options.maxBatchCommands,
     maxBatchBytes: options.maxBatchBytes,
