@@ -11,8 +11,8 @@ export const INELIGIBLE_NODE_PENALTY = 10;
 export const preferredLeaderNode = ({
   id,
   members,
-  preferredLeader: leaderWish,
-}: ShardRecord): number | null => preferredLeader(id, members, leaderWish?.node ?? null);
+  preferredLeader: preference,
+}: ShardRecord): number | null => preferredLeader(id, members, preference?.node ?? null);
 
 function leaderItem(view: ClusterView, index: PlannerIndex, shard: ShardRecord): Item | null {
   const node = preferredLeaderNode(shard);

@@ -153,7 +153,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   closers.push(() => grpcServer.close());
   const { connected } = link;
-  const respDeps = { options, logger, admin, gate: validator, routing, connected };
+  const respDeps = { options, logger, admin, validator, routing, connected };
   const redis = await startRespIfSupported({ ...deps, ...respDeps }, environment);
   if (redis !== null) closers.push(() => redis.close());
   local.diskSpace.onReady();

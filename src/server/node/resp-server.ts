@@ -33,7 +33,7 @@ export interface NodeRespDeps {
   readonly router: Router;
   readonly routing: RouterDeps;
   readonly admin: Admin;
-  readonly gate: CommandValidator;
+  readonly validator: CommandValidator;
   /** Connected peers, with the time of connection. */
   readonly connected: ReadonlyMap<NodeId, EpochMs>;
 }
@@ -87,7 +87,7 @@ function createNodeView(deps: NodeRespDeps): RespNodeView {
         .filter((replica) => replica.group !== META_GROUP && replica.machine !== null)
         .map((replica) => ({
           id: replica.group,
-          leads: replica.isLeader,
+          isLeader: replica.isLeader,
           applied: replica.applied,
           bytes: replica.machine?.state.counts().bytes ?? 0,
           keys: DATABASES.map((database) => replica.machine?.state.counts(database).keys ?? 0),
@@ -107,7 +107,7 @@ export async function startNodeRespServer(
   deps: NodeRespDeps,
   open: (options: RespServerOptions) => Promise<RespServer>,
 ): Promise<RespServer | null> {
-  const { options, router, gate: validator, clock, logger } = deps;
+  const { options, router, validator, clock, logger } = deps;
   const { listenRedis, listenRedisCluster } = options;
   if (listenRedis === OFF && listenRedisCluster === OFF) return null;
   return open({

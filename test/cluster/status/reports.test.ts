@@ -14,7 +14,7 @@ const replicaWith = (reads: number) => ({
   descriptor: { range: { first: 0, last: 1 }, members: [], rangeEpoch: 1, membersEpoch: 1 },
   isLeader: true,
   applied: 1,
-  fenced: false,
+  quarantined: false,
   loadSampler: { bestSplitPoint: () => null, hottest: () => [] },
   traffic: { reads, writes: 0 },
 });
