@@ -74,7 +74,7 @@ export function buildView(
       return { ...node, lifecycle, labels };
     }),
     shards: initial.shards.map((shard, i): ShardRecord => {
-      const { nodeIndexes, preferredLeader: preferredLeader } = shards[i] as ShardSpec;
+      const { nodeIndexes, preferredLeader } = shards[i] as ShardSpec;
       const members = [...new Set(nodeIndexes.map((index) => (index % nodes.length) + 1))].map(
         (node, at) => ({ node, replica: at + 1, role: 'voter' as const }),
       );
@@ -85,7 +85,7 @@ export function buildView(
     metadata,
     nodes: new Map(nodes.map(({ state, availableBytes }, i) => [i + 1, { state, availableBytes }])),
     shards: new Map(
-      shards.map(({ bytes, load, loadSplit }, i) => [i + 1, { bytes, load, loadSplit: loadSplit }]),
+      shards.map(({ bytes, load, loadSplit }, i) => [i + 1, { bytes, load, loadSplit }]),
     ),
     policy: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...policy },
     stableBoundaries: null,

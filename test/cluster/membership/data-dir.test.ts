@@ -14,6 +14,7 @@ import fsp, {
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import {
   type DataDirOptions,
@@ -214,6 +215,25 @@ describe('openDataDir rejects', () => {
     await expect(error).rejects.toThrow(
       `cluster at version ${SUPPORTED_VERSIONS.max + 1}, but this rkv supports versions up to ${SUPPORTED_VERSIONS.max}`,
     );
+  });
+
+  it.each([
+    [{ format: 1 }, 'has data format 1'],
+    [{ format: 2 }, 'has data format 2'],
+    [{ format: 3, clusterVersion: 1 }, 'a cluster at version 1'],
+  ])('an older directory (%j) and leaves it untouched', async (fields, message) => {
+    const text = JSON.stringify({ ...fields, crc: crc32(Buffer.from(JSON.stringify(fields))) });
+    await mkdir(dir, { mode: 0o755 });
+    await writeFile(file('node.json'), text);
+    const { mode, mtimeMs } = await stat(dir);
+    await expect(openDataDir(request())).rejects.toMatchObject({
+      code: 'WRONG_IDENTITY',
+      message: expect.stringContaining(message),
+      details: { hint: expect.stringContaining('older rkv') },
+    });
+    expect(await stat(dir)).toMatchObject({ mode, mtimeMs });
+    expect(await readdir(dir)).toEqual(['node.json']);
+    expect(await readFile(file('node.json'), 'utf8')).toBe(text);
   });
 
   it('every flipped bit of node.json', async () => {

@@ -63,8 +63,8 @@ describe('shard records', () => {
     expect(findShard(reported.metadata, 2)).toEqual({
       ...newer,
       preferredLeader: { node: 3, by: 'operator' },
-      desired: desired,
-      pendingSplit: pendingSplit,
+      desired,
+      pendingSplit,
     });
     const late = applyMetaCommand(reported.metadata, { op: 'report-shard', shard: known });
     expect(late.reply).toEqual({ ok: true, changed: false });

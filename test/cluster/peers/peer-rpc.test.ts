@@ -20,7 +20,12 @@ import {
 import type { CallFailure, Transport } from '../../../src/rpc/transport/transport.js';
 
 const command = { code: commandCode('get'), database: 0, args: [Buffer.from('k')] };
-const requestId = { session: 's'.repeat(16), sequence: 1, mark: 1, firstAttempt: 1 as EpochMs };
+const requestId = {
+  session: 's'.repeat(16),
+  sequence: 1,
+  ackWatermark: 1,
+  firstAttempt: 1 as EpochMs,
+};
 const group = groupId(1);
 const READ: ForwardRequest = { kind: 'read', group, command, mode: LINEARIZABLE };
 const WRITE: ForwardRequest = {

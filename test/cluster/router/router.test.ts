@@ -147,7 +147,7 @@ describe('one key', () => {
     state.local[0]?.done(ok);
     state.local[1]?.done(ok);
     run('set', [FIRST, '3']);
-    expect(state.local[2]?.requestId).toMatchObject({ sequence: 3, mark: 3 });
+    expect(state.local[2]?.requestId).toMatchObject({ sequence: 3, ackWatermark: 3 });
   });
 });
 
