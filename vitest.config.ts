@@ -1,55 +1,51 @@
 /**
- * `npm test`: everything that runs inside this process on both cores, then the seeds of the
- * simulator, which take both cores for themselves, then the tests with real node processes, two
- * files at a time. What takes longer is in vitest.long.config.ts.
+ * Test tiers:
+ * - `npm test` runs `unit` and `smoke`, and needs nothing beyond `npm ci`.
+ * - `npm run test:integration` runs `simulation`, `seeds` and `integration`.
+ * - `npm run test:long` uses vitest.long.config.ts.
+ *
+ * `npx vitest run PATH` runs any file of the first two tiers. Tests that start real nodes run
+ * dist/, so build first.
  */
 import { defineConfig } from 'vitest/config';
 
-const SEEDS = 'test/sim/seeds.test.ts';
-const REAL = 'test/integration/**/*.test.ts';
-/** Nodes need their time to start, more so beside others. */
-const PATIENCE = { testTimeout: 180_000, hookTimeout: 180_000 };
+const SMOKE = ['test/integration/smoke.test.ts', 'test/sim/smoke.test.ts'];
+const SEEDS = ['test/sim/seeds.test.ts'];
+const SIMULATION = ['test/sim/*.test.ts', 'test/sim/scenarios/**/*.test.ts'];
+const INTEGRATION = [
+  'test/integration/**/*.test.ts',
+  // These compare replies with a real redis-server.
+  'test/server/resp/commands/differential.test.ts',
+  'test/server/resp/commands/hashes.test.ts',
+];
+
+/** Projects run one at a time, in this order, so that simulations cannot starve real nodes. */
+const PROJECTS = [
+  {
+    name: 'unit',
+    include: ['test/**/*.test.ts'],
+    exclude: [...SIMULATION, ...INTEGRATION, 'test/long/**'],
+    testTimeout: 120_000,
+  },
+  { name: 'smoke', include: SMOKE },
+  { name: 'simulation', include: SIMULATION, exclude: [...SMOKE, ...SEEDS] },
+  { name: 'seeds', include: SEEDS },
+  { name: 'integration', include: INTEGRATION, exclude: SMOKE },
+];
 
 export default defineConfig({
   test: {
     pool: 'forks',
-    // As bin/run.js has it: what grpc-js would print comes back as an error too.
+    maxWorkers: 2,
+    // Tests leave no global state behind, so each worker loads shared modules only once.
+    isolate: false,
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
+    // grpc-js also reports everything it logs as an error to the caller.
     env: { GRPC_VERBOSITY: 'NONE' },
-    projects: [
-      {
-        extends: true,
-        test: {
-          name: 'unit',
-          // None leaves anything behind in its process: what they share is loaded once.
-          isolate: false,
-          include: ['test/**/*.test.ts'],
-          exclude: ['test/integration/**', 'test/long/**', SEEDS],
-          testTimeout: 120_000,
-          maxWorkers: 2,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'seeds',
-          include: [SEEDS],
-          maxWorkers: 1,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'e2e',
-          // What they share of the client is loaded once.
-          isolate: false,
-          include: [REAL],
-          maxWorkers: 2,
-          sequence: { groupOrder: 2 },
-          ...PATIENCE,
-        },
-      },
-    ],
+    projects: PROJECTS.map((project, groupOrder) => ({
+      extends: true,
+      test: { ...project, sequence: { groupOrder } },
+    })),
   },
 });

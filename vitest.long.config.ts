@@ -1,4 +1,4 @@
-/** `npm run test:long`: real processes and long random runs; minutes, not seconds. */
+/** `npm run test:long`: soak tests with real nodes. Each takes minutes. */
 import { defineConfig } from 'vitest/config';
 
 export default defineConfig({
@@ -10,6 +10,5 @@ export default defineConfig({
     fileParallelism: false,
     testTimeout: 20 * 60_000,
     hookTimeout: 2 * 60_000,
-    passWithNoTests: true,
   },
 });

@@ -8,7 +8,12 @@ import { rkv } from '../../../src/rpc/codec/generated/peer.js';
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 
 test('the generated code is up to date with the .proto files', { timeout: 120_000 }, () => {
-  execFileSync(process.execPath, [join(ROOT, 'scripts', 'gen-proto.mjs'), '--check']);
+  execFileSync(process.execPath, [
+    '--import',
+    'tsx',
+    join(ROOT, 'scripts', 'gen-proto.ts'),
+    '--check',
+  ]);
 });
 
 test('decodes 64-bit fields as numbers, which are unsafe integers above 2^53', () => {

@@ -1,0 +1,83 @@
+/**
+ * `npm run mutants`: mutation testing. Each mutant patches a serious bug into a copy of the source
+ * tree. Every detector it names must fail with the patch and pass without it. Exits with 1 if a
+ * mutant survives or its patch no longer applies.
+ */
+import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { exitWithUsage, parseOptions } from './lib/options.js';
+import { ROOT } from './lib/paths.js';
+import { runMain, type Scope } from './lib/scope.js';
+import { describeDetector, runDetector } from './mutants/detectors.js';
+import { type Mutant, patchedFiles } from './mutants/mutant.js';
+import { MUTANTS } from './mutants/table.js';
+
+const COPIED = [
+  'src',
+  'commands',
+  'bin',
+  'test',
+  'scripts',
+  'configs',
+  'proto',
+  'package.json',
+  'tsconfig.json',
+  'vitest.config.ts',
+];
+const USAGE = 'npm run mutants -- [--only NAME] [--list]';
+const flags = parseOptions(USAGE, {
+  only: { type: 'string', multiple: true },
+  list: { type: 'boolean' },
+});
+const selected = (flags.only ?? ['']).flatMap((text) => {
+  const matches = MUTANTS.filter(({ name }) => name.includes(text));
+  if (matches.length === 0) exitWithUsage(USAGE, `No mutant matches '${text}'. See --list.`);
+  return matches;
+});
+
+/** Runs the detectors on a patched copy of the tree. Returns the unexpected results. */
+async function check(
+  scope: Scope,
+  mutant: Mutant,
+  expected: 'caught' | 'passed',
+): Promise<string[]> {
+  const tree = scope.tempDir('mutant');
+  for (const path of COPIED) cpSync(join(ROOT, path), join(tree, path), { recursive: true });
+  symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'));
+  for (const [file, text] of patchedFiles(tree, mutant)) writeFileSync(join(tree, file), text);
+
+  const problems: string[] = [];
+  const unique = new Map(mutant.caughtBy.map((detector) => [describeDetector(detector), detector]));
+  for (const [label, detector] of unique) {
+    const { outcome, detail } = await runDetector(tree, detector);
+    const line = `${mutant.name} | ${label} | ${outcome} ${detail}`;
+    console.log(line);
+    if (outcome !== expected) problems.push(line);
+  }
+  return problems;
+}
+
+await runMain(async (parent) => {
+  if (flags.list) {
+    for (const { name } of selected) console.log(name);
+    return 0;
+  }
+  // A detector that also fails on unmodified code proves nothing.
+  const control: Mutant = {
+    name: 'unmodified',
+    edits: [],
+    caughtBy: selected.flatMap(({ caughtBy }) => caughtBy),
+  };
+  const problems: string[] = [];
+  for (const mutant of [...selected, control]) {
+    const expected = mutant === control ? 'passed' : 'caught';
+    try {
+      problems.push(...(await parent.nested((scope) => check(scope, mutant, expected))));
+    } catch (error) {
+      problems.push(`${mutant.name} | ${error}`);
+    }
+  }
+  for (const problem of problems) console.log(`UNEXPECTED: ${problem}`);
+  console.log(`${selected.length} mutants, ${problems.length} problems`);
+  return problems.length > 0 ? 1 : 0;
+});

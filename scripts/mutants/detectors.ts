@@ -1,0 +1,108 @@
+/** Runs a mutant's detectors in a copy of the source tree. */
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import type { JsonTestResults } from 'vitest/node';
+import { bundleSimulator } from '../sim/bundle.js';
+import { runSeeds } from '../sim/workers.js';
+import {
+  type Detector,
+  escapeRegExp,
+  type SimulatorDetector,
+  type TestDetector,
+} from './mutant.js';
+
+export const RAFT_SCRIPTS = 'test/raft/datadriven';
+/** These failures mean that the patched code did not run, not that a test detected the bug. */
+const INCONCLUSIVE_FAILURE =
+  /SyntaxError|ReferenceError|is not (defined|a function)|Test timed out|STACK_TRACE_ERROR|Failed to load|Cannot find module/;
+
+interface Verdict {
+  readonly outcome: 'passed' | 'caught' | 'inconclusive';
+  readonly detail: string;
+}
+
+const PASSED: Verdict = { outcome: 'passed', detail: '' };
+
+export function describeDetector(detector: Detector): string {
+  if ('seeds' in detector)
+    return `${detector.seeds} seeds: ${detector.invariant ?? 'any invariant'}`;
+  if ('script' in detector) return `${RAFT_SCRIPTS}/${detector.script}`;
+  return `${detector.file} > ${detector.test}`;
+}
+
+export function runDetector(tree: string, detector: Detector): Promise<Verdict> {
+  if ('seeds' in detector) return runSimulator(tree, detector);
+  if ('script' in detector) return runTest(tree, { file: RAFT_SCRIPTS, test: detector.script });
+  return runTest(tree, detector);
+}
+
+function classifyFailure(message: string): Verdict {
+  // fast-check prints the underlying error after its own summary.
+  const [summary = ''] = /^Got \w+: .*$/m.exec(message) ?? message.split('\n');
+  const outcome = INCONCLUSIVE_FAILURE.test(summary) ? 'inconclusive' : 'caught';
+  return { outcome, detail: summary.slice(0, 200) };
+}
+
+async function runVitest(tree: string, { file, test }: TestDetector) {
+  const reportPath = join(tree, 'report.json');
+  rmSync(reportPath, { force: true });
+  const args = [
+    'run',
+    file,
+    '-t',
+    escapeRegExp(test),
+    '--reporter=json',
+    '--outputFile',
+    reportPath,
+  ];
+  const { stderr } = await execa(process.execPath, ['node_modules/vitest/vitest.mjs', ...args], {
+    cwd: tree,
+    reject: false,
+  });
+  if (!existsSync(reportPath)) throw new Error(`vitest wrote no report for ${file}:\n${stderr}`);
+  const report: JsonTestResults = JSON.parse(readFileSync(reportPath, 'utf8'));
+  return report.testResults;
+}
+
+async function runTest(tree: string, detector: TestDetector): Promise<Verdict> {
+  if (detector.file.startsWith('test/integration/')) {
+    // Patched code does not have to type-check.
+    await execa({ cwd: tree })`npm run build -- --if-stale --skip-type-check`;
+  }
+  let files = await runVitest(tree, detector);
+  // On a busy machine the vitest worker may fail to start in time.
+  if (files.length === 0) files = await runVitest(tree, detector);
+  const tests = files.flatMap(({ assertionResults }) => assertionResults);
+  const failed = tests.find(({ status }) => status === 'failed');
+  if (failed !== undefined) return classifyFailure(failed.failureMessages?.[0] ?? '');
+  if (tests.some(({ status }) => status === 'passed')) return PASSED;
+  return {
+    outcome: 'inconclusive',
+    detail: files[0]?.message || 'The test is missing or was skipped',
+  };
+}
+
+async function runSimulator(
+  tree: string,
+  { seeds, invariant }: SimulatorDetector,
+): Promise<Verdict> {
+  const bundlePath = await bundleSimulator(tree);
+  const failures: string[] = [];
+  try {
+    const crash = await runSeeds(bundlePath, {
+      seeds: Array.from({ length: seeds }, (_, i) => i + 1),
+      workers: 2,
+      shouldStop: () => failures.length > 0,
+      onResult({ seed, violation }) {
+        if (violation !== null && (invariant === undefined || violation.invariant === invariant)) {
+          failures.push(`seed ${seed}: ${violation.message}`);
+        }
+      },
+    });
+    if (failures[0] !== undefined) return classifyFailure(failures[0]);
+    return crash === null ? PASSED : { outcome: 'inconclusive', detail: crash };
+  } finally {
+    rmSync(bundlePath);
+  }
+}
