@@ -10,13 +10,13 @@ import {
   createPrng,
   createRaft,
   type EntryMeta,
+  type InitialState,
   type LogIndex,
   logIndex,
   type Message,
   type Raft,
   type RaftConfig,
   type ReplicaId,
-  type Restored,
   replicaId,
   term,
 } from 'rkv/raft';
@@ -38,7 +38,7 @@ const CONFIG: Omit<RaftConfig, 'self'> = {
 };
 
 /** Bootstrap state of a new group. After a restart, pass the persisted state instead. */
-const BOOTSTRAP_STATE: Restored = {
+const BOOTSTRAP_STATE: InitialState = {
   hardState: { term: term(0), vote: null, commit: logIndex(0) },
   floor: { index: logIndex(0), term: term(0) },
   entries: [],
@@ -126,7 +126,7 @@ class Replica {
 
   /** Discards applied entries from the log. */
   compact(): void {
-    const { applied } = this.raft.view();
+    const { applied } = this.raft.status();
     this.raft.compact(applied);
     for (const entry of this.#log.values()) {
       if (entry.index > applied) continue;
@@ -162,7 +162,7 @@ function tick(): void {
 function waitForLeader(): { readonly id: ReplicaId; readonly replica: Replica } {
   for (;;) {
     for (const [id, replica] of replicas) {
-      if (!isolated.has(id) && replica.raft.view().role === 'leader') return { id, replica };
+      if (!isolated.has(id) && replica.raft.status().role === 'leader') return { id, replica };
     }
     tick();
   }
@@ -173,7 +173,7 @@ function write(...words: readonly string[]): void {
   for (const word of words) replica.propose(word);
   stabilize();
   console.log(
-    `replica ${id} leads in term ${replica.raft.view().term}: ${replica.words.join(' ')}`,
+    `replica ${id} leads in term ${replica.raft.status().term}: ${replica.words.join(' ')}`,
   );
 }
 

@@ -21,7 +21,7 @@ export function step(core: Core, message: Message): void {
     traceIgnored(core, message, 'addressed to another replica');
     return;
   }
-  switch (staleness(core, message)) {
+  switch (classifyTerm(core, message)) {
     case 'local':
       traceIgnored(core, message, 'sent by this replica');
       return;

@@ -11,7 +11,7 @@ export interface HandshakeContext {
 }
 
 export function toPeerHello(hello: HelloFrame): PeerHello {
-  const { to: _to, dialAttempt: _link, ...rest } = hello;
+  const { to: _to, dialAttempt: _dialAttempt, ...rest } = hello;
   return rest;
 }
 

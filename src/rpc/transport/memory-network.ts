@@ -329,7 +329,7 @@ export class MemoryNode implements MemoryTransport {
       onOffer: () => undefined,
       onViolation: (reason) => this.disconnect(node, reason),
     });
-    const peer = { lanes: queues, link: null };
+    const peer = { queues, link: null };
     this.peers.set(node, peer);
     return peer;
   }

@@ -148,7 +148,7 @@ export class Peer {
     this.isUp = false;
     this.closeSendStreams();
     const { logger, handler } = this.options;
-    logger.info({ peer: this.node, why: reason }, 'peer down');
+    logger.info({ peer: this.node, reason }, 'peer down');
     this.queues.disconnect(reason);
     this.context.onDown(this);
     handler.onPeerDown(this.node);

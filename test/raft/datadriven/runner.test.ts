@@ -32,7 +32,7 @@ describe('transcript parser', () => {
 describe('runner', () => {
   it('prints errors and continues', () => {
     const [added, ...rest] = run(
-      'add-nodes 1 voters=1\n\nfly 1\n\nadd-nodes 2 voters=1 fast\n\nstate 7\n\nlose\n\ncampaign x\n',
+      'add-nodes 1 voters=1\n\nfly 1\n\nadd-nodes 2 voters=1 fast\n\nstate 7\n\ndrop\n\ncampaign x\n',
     );
     expect(added).toMatch(/^1 follower t0/);
     expect(rest).toEqual([
