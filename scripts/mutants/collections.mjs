@@ -51,7 +51,7 @@ export const COLLECTION_MUTANTS = [
       },
     ],
     // Mostly another judge is first.
-    caughtBy: [{ seeds: 40, breaks: 'transactions are in one order' }],
+    caughtBy: [{ seeds: 40, breaks: 'strict serializability' }],
   },
   {
     name: 'a hash that is renamed stays under its old name too',
@@ -68,7 +68,7 @@ export const COLLECTION_MUTANTS = [
         replace: 'row.moves === true && rules > TAKING_RULES',
       },
     ],
-    caughtBy: [{ seeds: 8, breaks: 'reads are of one instant' }],
+    caughtBy: [{ seeds: 8, breaks: 'atomic reads' }],
   },
   {
     name: "a field's deadline is set and never looked at",
@@ -84,7 +84,7 @@ export const COLLECTION_MUTANTS = [
         replace: 'if (deadline < 0) hash.delete(field);',
       },
     ],
-    caughtBy: [{ seeds: 8, breaks: 'deadlines' }],
+    caughtBy: [{ seeds: 8, breaks: 'expiry' }],
   },
   {
     name: 'rows of a flushed database are read again',

@@ -111,9 +111,13 @@ describe('rkv verify', () => {
     [
       'a file that is not a valid history',
       ['# README', 'hello'],
-      'is not a valid history: line 1: it is not JSON',
+      'is not a valid history: line 1: invalid JSON',
     ],
-    ['a malformed line', [STALE[0] as HistoryOp, '{"op":"get"}'], 'line 2: client is no whole'],
+    [
+      'a malformed line',
+      [STALE[0] as HistoryOp, '{"op":"get"}'],
+      'line 2: client must be an integer',
+    ],
     ['an empty file', [], 'contains no operations'],
     ['nothing but faults', [FAULT], 'contains no operations'],
   ])('exits 2 with a one-line error for %s', async (name, lines, problem) => {

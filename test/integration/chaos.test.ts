@@ -319,7 +319,7 @@ describe('a cluster that is not proxied', () => {
     await refused(['--kill', '--rate', 'delay=9'], '--delay: cluster');
     await refused(['--seed', 'seven'], "--seed: 'seven' must be an integer");
     await refused(['--via', 'http'], '--via');
-    await refused(['--rate', 'kill=often'], "--rate: 'kill=often' is not a fault");
+    await refused(['--rate', 'kill=often'], "Invalid --rate 'kill=often'");
     await refused(['--record', sandbox.path('no', 'folder', 'h')], '--record:');
     const lines = await chaos('--pause', '--rate', 'pause=60', '--verify', '--ops', '20');
     expect(lines.code).toBe(5);

@@ -4,10 +4,7 @@
  * without a replica.
  */
 import type { GroupId, NodeId, ShardId } from '../../src/common/ids.js';
-import type {
-  DesiredSplit,
-  DesiredState as HostWishes,
-} from '../../src/raftstore/desired-state.js';
+import type { DesiredSplit, DesiredState } from '../../src/raftstore/desired-state.js';
 import type { Placement } from '../../src/raftstore/membership-planner.js';
 import type { RaftStore } from '../../src/raftstore/raft-store.js';
 
@@ -88,15 +85,13 @@ export class PlacementOverrides {
   /** Makes a `RaftStore` use the overrides. */
   install(raftStore: RaftStore): void {
     const setOriginal = raftStore.setDesiredState.bind(raftStore);
-    const withOverrides = (desired: HostWishes): HostWishes => ({
+    const withOverrides = (desired: DesiredState): DesiredState => ({
       ...desired,
       split: (group) => this.requestedSplit(group) ?? desired.split(group),
       members: (group) =>
         this.get(group) ?? (this.#manual.has(group) ? null : desired.members(group)),
     });
-    Object.assign(raftStore, {
-      setWishes: (desired: HostWishes) => setOriginal(withOverrides(desired)),
-    });
+    raftStore.setDesiredState = (desired) => setOriginal(withOverrides(desired));
   }
 
   /** Describes a group that has not reached its desired placement, or returns null. */

@@ -103,9 +103,9 @@ function parseLocation(reply: Reply): {
   readonly location: string | null;
   readonly problem: string | null;
 } {
-  const found = KEYS.map(
-    (key, location) => [key, replyFields(replyAt(reply, location))] as const,
-  ).filter(([, fields]) => fields !== null && fields.size > 0);
+  const found = KEYS.map((key, index) => [key, replyFields(replyAt(reply, index))] as const).filter(
+    ([, fields]) => fields !== null && fields.size > 0,
+  );
   const isIntact = found.every(
     ([, fields]) => fields?.size === FIELDS.length && new Set(fields.values()).size === 1,
   );
