@@ -58,7 +58,7 @@ async function* failover({ scope, root, quick }: BenchContext): AsyncGenerator<S
     await sleep(2_000);
     const { shards } = await client.admin.status();
     const shard = shards[i % shards.length]!;
-    const { firstBucket, lastBucket } = client.topology.shards.find(({ id }) => id === shard.id)!;
+    const { firstBucket, lastBucket } = client.topology!.shards.find(({ id }) => id === shard.id)!;
     const key = keyInBuckets('failover:', firstBucket, lastBucket);
     const write = () => client.set(key, 'x', { timeoutMs: 10_000 });
     await write();

@@ -1,9 +1,9 @@
-import { bucketOf } from '../../src/common/shard/slot.js';
+import { keyBucket } from '../../src/common/shard/slot.js';
 
 /** Finds a key with the given prefix that hashes into an inclusive range of buckets. */
 export function keyInBuckets(prefix: string, firstBucket: number, lastBucket: number): string {
   for (let i = 0; ; i++) {
-    const bucket = bucketOf(Buffer.from(`${prefix}${i}`));
+    const bucket = keyBucket(Buffer.from(`${prefix}${i}`));
     if (bucket >= firstBucket && bucket <= lastBucket) return `${prefix}${i}`;
   }
 }

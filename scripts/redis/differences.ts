@@ -5,13 +5,13 @@
 
 interface ReplyPair {
   /** The command name and its arguments. */
-  readonly args: readonly string[];
+  readonly tokens: readonly string[];
   /** The raw RESP reply from rkv, decoded as latin1. */
   readonly ours: string;
   /** The raw RESP reply from Redis, decoded as latin1. */
   readonly theirs: string;
-  /** Time taken to get both replies. */
-  readonly elapsedMs: number;
+  /** The higher latency of the two servers. */
+  readonly tookMs: number;
 }
 
 interface Difference {
@@ -75,9 +75,9 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: ['client|info', 'client|list'],
     description: 'IDs, addresses and sizes differ. Includes fields added in Redis 7.2 and later.',
-    covers: ({ args, ours, theirs }) => {
+    covers: ({ tokens, ours, theirs }) => {
       const [ourLines, theirLines] = [clientLines(ours), clientLines(theirs)];
-      const isClientInfo = /info/i.test(args[1] ?? '');
+      const isClientInfo = /info/i.test(tokens[1] ?? '');
       return ourLines.length > 0 && theirLines.length > 0 && isClientInfo
         ? sameClient(ourLines[0]!, theirLines[0]!)
         : ourLines.every((line) => sameNames(line, theirLines[0] ?? line));
@@ -109,7 +109,7 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: ['command|getkeys', 'command|getkeysandflags'],
     description: 'Accepts a command with no arguments, as in Redis 7.2.',
-    covers: ({ args, ours, theirs }) => args.length === 3 && isError(ours) && isError(theirs),
+    covers: ({ tokens, ours, theirs }) => tokens.length === 3 && isError(ours) && isError(theirs),
   },
   {
     commands: ['client|kill', 'client|unblock', 'client|pause'],
@@ -139,8 +139,8 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: ['time'],
     description: 'Returns the cluster time.',
-    covers: ({ ours, theirs, elapsedMs }) =>
-      Math.abs(parseTime(ours) - parseTime(theirs)) < 1 + elapsedMs / 1000,
+    covers: ({ ours, theirs, tookMs }) =>
+      Math.abs(parseTime(ours) - parseTime(theirs)) < 1 + tookMs / 1000,
   },
   {
     commands: ['memory|stats', 'memory|doctor', 'latency|doctor'],
@@ -199,7 +199,8 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: ['hscan'],
     description: 'An invalid cursor ends the scan; Redis restarts it for small hashes.',
-    covers: ({ args, ours }) => !/^\d+$/.test(args[2] ?? '') && ours === '*2\r\n$1\r\n0\r\n*0\r\n',
+    covers: ({ tokens, ours }) =>
+      !/^\d+$/.test(tokens[2] ?? '') && ours === '*2\r\n$1\r\n0\r\n*0\r\n',
   },
   {
     commands: ['wait'],

@@ -12,6 +12,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import type { ClusterStatus } from '../../src/common/status.js';
+import { skipUnlessCi } from '../support/dependencies.js';
 import { NO_REDIS, useSandbox, waitFor } from './support.js';
 import { connectToCluster } from './writers.js';
 
@@ -27,7 +28,7 @@ beforeEach(async () => {
   await mkdir(disk);
   skipReason = await run('mount', ['-t', 'tmpfs', '-o', `size=${DISK_MIB}m`, 'tmpfs', disk]).then(
     () => null,
-    (error: Error) => `no file system could be mounted: ${error.message.trim()}`,
+    (error: Error) => skipUnlessCi(`no file system could be mounted: ${error.message.trim()}`),
   );
 });
 afterEach(async () => {

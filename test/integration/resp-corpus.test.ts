@@ -1,5 +1,5 @@
 /** Checks the parser's hostile-input corpus and random inline commands against a real Redis. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -11,8 +11,9 @@ import { ReplyParser } from '../../src/server/resp/codec/reply-parser.js';
 import { RequestParser } from '../../src/server/resp/codec/request-parser.js';
 import { type RespValue, toPlain } from '../../src/server/resp/codec/resp-value.js';
 import { HOSTILE } from '../server/resp/corpus/hostile.js';
+import { canRun } from '../support/dependencies.js';
 
-const installed = spawnSync('redis-server', ['--version']).status === 0;
+const installed = canRun('redis-server', ['--version']);
 const SENTINEL = Buffer.from('*2\r\n$4\r\nECHO\r\n$9\r\nthe end 7\r\n');
 
 let folder = '';

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
+import { skipUnlessCi } from '../support/dependencies.js';
 
 const run = promisify(execFile);
 const CALLS = 'openat,pwrite64,write,fdatasync,fsync,ftruncate,rename,unlink';
@@ -22,7 +23,7 @@ export interface SystemCall {
 export function straceUnavailableReason(): Promise<string | null> {
   return run('strace', ['-f', '-o', '/dev/null', 'true']).then(
     () => null,
-    (error: Error) => `strace cannot trace here: ${error.message.split('\n')[0]}`,
+    (error: Error) => skipUnlessCi(`strace cannot trace here: ${error.message.split('\n')[0]}`),
   );
 }
 

@@ -1,24 +1,22 @@
 /**
  * Runs a redis-server in a temporary directory on a free port. `.ci/run` installs Debian's package;
- * tests that need it are skipped if it is missing.
+ * tests that need it are skipped if it is missing, except in CI.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-
-const works = (command: string, args: readonly string[]): boolean =>
-  spawnSync(command, args, { stdio: 'ignore' }).status === 0;
+import { canRun } from '../../../support/dependencies.js';
 
 /** Debian's packages redis-server, redis-tools and python3-redis. */
-export const REDIS_SERVER = works('redis-server', ['--version']);
-export const REDIS_CLI = works('redis-cli', ['--version']);
-export const REDIS_BENCHMARK = works('redis-benchmark', ['--version']);
+export const REDIS_SERVER = canRun('redis-server', ['--version']);
+export const REDIS_CLI = canRun('redis-cli', ['--version']);
+export const REDIS_BENCHMARK = canRun('redis-benchmark', ['--version']);
 /** Debian's Python: the one its python3-redis belongs to. */
 export const PYTHON = '/usr/bin/python3';
-export const PYTHON_REDIS = works(PYTHON, ['-c', 'import redis']);
+export const PYTHON_REDIS = canRun(PYTHON, ['-c', 'import redis']);
 
 export const SKIP_REASONS = {
   server: 'redis-server is not installed',

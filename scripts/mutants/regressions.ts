@@ -1,0 +1,188 @@
+import type { Mutant } from './mutant.js';
+
+/** Real bugs that have been fixed. Each mutant reverts one fix. */
+export const REGRESSION_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'regression: isolated node adjusts the cluster clock',
+    edits: [
+      {
+        file: 'src/raftstore/cluster-clock.ts',
+        find: 'offsets.length * 2 <= votingNodes &&',
+        replace: '!this.#trusted && offsets.length * 2 <= votingNodes &&',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/clocks.test.ts',
+        test: 'on an isolated node does not expire keys when that node later leads',
+      },
+    ],
+  },
+  {
+    name: 'regression: restarted node slews its clock instead of stepping',
+    edits: [
+      {
+        file: 'src/raftstore/cluster-clock.ts',
+        find: 'isInitialSync && skew > 0',
+        replace: 'isInitialSync && skew > STEP_THRESHOLD_MS',
+      },
+      {
+        file: 'src/raftstore/cluster-clock.ts',
+        find: 'samples.flatMap(({ clusterOffset }) => clusterOffset ?? [])',
+        replace: '[]',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/clocks.test.ts',
+        test: 'assigns expiry times that remain valid under the next leader',
+      },
+    ],
+  },
+  {
+    name: 'regression: slower of two clocks wins',
+    edits: [
+      {
+        file: 'src/raftstore/cluster-clock.ts',
+        find: 'return Math.max(lower, Math.min(upper, offset)) - offset;',
+        replace: 'return Math.min(lower, upper) - offset;',
+      },
+    ],
+    caughtBy: [
+      { file: 'test/sim/scenarios/clocks.test.ts', test: 'while another node is down' },
+      { file: 'test/raftstore/cluster-clock.test.ts', test: 'of two clocks that disagree' },
+    ],
+  },
+  {
+    name: 'regression: expiry computed from an untrusted clock',
+    edits: [
+      {
+        file: 'src/raftstore/replica/pending-requests.ts',
+        find: 'write !== pending.write && !this.#deps.clusterClock.trusted',
+        replace: 'false',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/clocks.test.ts',
+        test: 'assigns no expiry time before sampling a majority of clocks',
+      },
+    ],
+  },
+  {
+    name: 'regression: broken snapshot stream deletes installed data',
+    edits: [
+      {
+        file: 'src/raftstore/snapshot-manager.ts',
+        find: 'if (abortReason !== null) { await incoming.abort(); throw new Error(abortReason); }',
+        replace: '',
+      },
+      {
+        file: 'src/raftstore/snapshot-manager.ts',
+        find: 'if (!finishing) incoming.abort()',
+        replace: 'incoming.abort()',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/snapshots.test.ts',
+        test: 'keeps it if the stream breaks while the WAL record is being written',
+      },
+      { seeds: 40 },
+    ],
+  },
+  {
+    name: 'regression: snapshot reinstalled after a merge',
+    edits: [
+      {
+        file: 'src/storage/store/node-state.ts',
+        find: 'if (previous) return previous;',
+        replace: '',
+      },
+      {
+        file: 'src/server/node/storage.ts',
+        find: 'log.write([done], false, () => undefined);',
+        replace: 'void done;',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/merges.test.ts',
+        test: 'does not reinstall, after a merge, a snapshot completed during startup',
+      },
+    ],
+  },
+  {
+    name: 'regression: parent data deleted before the split is durable',
+    edits: [
+      {
+        file: 'src/storage/store/gc/span-gc.ts',
+        find: 'async remove(spans: readonly Span[]): Promise<void> { await this.deps.flush();',
+        replace: 'async remove(spans: readonly Span[]): Promise<void> {',
+      },
+      {
+        file: 'src/storage/store/node-state.ts',
+        find: 'as part of this replica. await this.flush();',
+        replace: 'as part of this replica.',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/splits.test.ts',
+        test: 'a node that loses power before flushing the split replays the preceding entries',
+      },
+      {
+        file: 'test/storage/store/split.test.ts',
+        test: 'persists the child if the parent is dropped',
+      },
+    ],
+  },
+  {
+    name: 'regression: wiped node rejoins before all shards report their placement',
+    edits: [
+      {
+        file: 'src/cluster/membership/join-handler.ts',
+        find: 'await findShardBlockingRejoin(deps, id)',
+        replace: 'null',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/replica-lifecycle.test.ts',
+        test: 'waits while a shard may have a replica there that the metadata does not list',
+      },
+    ],
+  },
+  {
+    name: 'regression: lease trusted despite missed ticks',
+    edits: [
+      {
+        file: 'src/raftstore/ticker.ts',
+        find: 'get upToDate(): boolean {',
+        replace: 'get upToDate(): boolean { return true;',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/leases.test.ts',
+        test: 'does not outlive a pause of the process',
+      },
+    ],
+  },
+  {
+    name: 'regression: lease promise shortened by a pause',
+    edits: [
+      {
+        file: 'src/raftstore/raft-store.ts',
+        find: 'if (this.#deps.limits.leaseReads) this.#ticker.catchUp();',
+        replace: '',
+      },
+    ],
+    caughtBy: [
+      {
+        file: 'test/sim/scenarios/leases.test.ts',
+        test: 'is honored by a follower that grants it right after a pause, despite delayed ticks',
+      },
+    ],
+  },
+];

@@ -1,0 +1,15 @@
+import { KV_MUTANTS } from './kv.js';
+import { RAFT_MUTANTS } from './raft.js';
+import { REGRESSION_MUTANTS } from './regressions.js';
+import { SHARD_MUTANTS } from './shards.js';
+import { STORE_MUTANTS } from './store.js';
+import { WAL_MUTANTS } from './wal.js';
+
+export const MUTANTS = [
+  ...RAFT_MUTANTS,
+  ...WAL_MUTANTS,
+  ...STORE_MUTANTS,
+  ...KV_MUTANTS,
+  ...SHARD_MUTANTS,
+  ...REGRESSION_MUTANTS,
+];
