@@ -8,7 +8,7 @@ const request = (name: string, ...args: string[]) => ({
   command: { code: commandCode(name), database: 0, args: args.map((word) => Buffer.from(word)) },
   requestId: null,
   read: LINEARIZABLE,
-  expiresAt: 1 as MonoMs,
+  deadline: 1 as MonoMs,
 });
 
 describe('extractBucketRange', () => {
