@@ -223,7 +223,7 @@ function writeMeta(out: ByteWriter, payload: PayloadOf<'meta'>): void {
 
 const writer = new ByteWriter();
 
-/** Only command entries carry an apply version; all other kinds are at version 1. */
+/** Only command entries carry an apply version; all other kinds use the minimum. */
 const entryVersion = (payload: EntryPayload): number =>
   payload.kind === 'commands'
     ? Math.max(payload.applyVersion ?? 0, MIN_ENTRY_VERSION)

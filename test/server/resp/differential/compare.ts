@@ -96,7 +96,7 @@ export function mismatch(exchange: Exchange): string | null {
   for (const { commands, rule, covers } of DIFFERENCES) {
     if (!commands.includes(name) && !commands.includes('*')) continue;
     if (rule !== undefined && equal(rule, exchange)) return null;
-    if (covers?.({ ...exchange, args: tokens, elapsedMs: exchange.tookMs })) return null;
+    if (covers?.(exchange)) return null;
   }
   return `${JSON.stringify(tokens)}\n  rkv   ${show(ours)}\n  Redis ${show(theirs)}`;
 }
