@@ -152,7 +152,10 @@ it('a node that receives nothing from its peers fails requests within seconds', 
   const write = scenario.send(command('set', 'k', 'new'), scenario.node(1));
   await scenario.advance(3 * SOON_MS);
   for (const { reply } of [read, write]) {
-    expect(reply).toMatchObject({ code: 'NO_LEADER', message: expect.stringContaining('hear') });
+    expect(reply).toMatchObject({
+      code: 'NO_LEADER',
+      message: expect.stringContaining('cannot reach a majority'),
+    });
   }
   scenario.reconnect(1);
   await scenario.converge();
