@@ -56,7 +56,7 @@ export class Results {
     const rows = [...this.#rows.values()].map(({ workload, metric, bySystem }) => {
       // A median would hide errors that occur in only one round.
       const summaries = bySystem.map((values) =>
-        metric === 'errors' ? Math.max(...values) : median(values),
+        metric === 'errors' && values.length > 0 ? Math.max(...values) : median(values),
       );
       const ratios = summaries.slice(1).map((other) => summaries[0]! / other);
       return [workload, metric, ...[...summaries, ...ratios].map(formatNumber)];

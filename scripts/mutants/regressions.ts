@@ -157,9 +157,14 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'regression: lease trusted despite missed ticks',
     edits: [
       {
-        file: 'src/raftstore/ticker.ts',
-        find: 'get upToDate(): boolean {',
-        replace: 'get upToDate(): boolean { return true;',
+        file: 'src/raftstore/replica/pending-requests.ts',
+        find: 'ticker.upToDate && raft',
+        replace: 'raft',
+      },
+      {
+        file: 'src/raftstore/replica/pending-requests.ts',
+        find: '&& ticker.upToDate ?',
+        replace: '?',
       },
     ],
     caughtBy: [
