@@ -40,7 +40,7 @@ const CONFIG: Omit<RaftConfig, 'self'> = {
 /** Bootstrap state of a new group. After a restart, pass the persisted state instead. */
 const BOOTSTRAP_STATE: InitialState = {
   hardState: { term: term(0), vote: null, commit: logIndex(0) },
-  floor: { index: logIndex(0), term: term(0) },
+  lastCompacted: { index: logIndex(0), term: term(0) },
   entries: [],
   applied: logIndex(0),
   members: { voters: IDS, outgoing: [], learners: [], learnersNext: [], autoLeave: false },

@@ -1,5 +1,5 @@
 /** Formats cluster status: node and shard tables and a one-line health summary. */
-import { toRkvError } from '../common/errors.js';
+import { ERRORS, toRkvError } from '../common/errors.js';
 import type { Addresses, ClusterStatus, NodeStatus, ShardStatus } from '../common/status.js';
 import { oneLine } from './bytes.js';
 import type { Cell, TableRenderer } from './table.js';
@@ -80,7 +80,7 @@ export function describeProbeFailure(thrown: unknown): string {
   if (error.kind === 'unknown') {
     return `${shard === undefined ? 'a shard' : `shard ${shard}`} did not acknowledge a write`;
   }
-  if (error.exitCode !== 5) throw error;
+  if (error.exitCode !== ERRORS.NO_LEADER.exitCode) throw error;
   return error.message;
 }
 

@@ -185,7 +185,7 @@ export class Connection implements ServerFrameHandler {
       // A rejected attempt leaves no trace, so it gets a fresh timestamp. Once an attempt may have
       // been applied, all retries must be identical.
       if (!pending.maybeApplied) {
-        pending.firstAttempt = time;
+        pending.firstAttemptAt = time;
         // Set together: shards assume that sequences below the watermark are no newer than this.
         pending.ackWatermark = ackWatermark;
       }

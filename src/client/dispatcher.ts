@@ -309,7 +309,7 @@ export class Dispatcher implements ConnectionOwner {
     this.#activeBytes -= pending.bytes;
     if (pending.isWrite) {
       const wasRejected = response instanceof RkvError && response.kind === 'refused';
-      this.#clientSession.complete(pending.sequence, wasRejected ? null : pending.firstAttempt);
+      this.#clientSession.complete(pending.sequence, wasRejected ? null : pending.firstAttemptAt);
     }
     pending.done(response);
   }

@@ -24,7 +24,7 @@ export class PendingRequest implements WireRequest {
   id = 0;
   ackWatermark = 0;
   /** Cluster time of the first attempt that was not rejected. */
-  firstAttempt = 0 as EpochMs;
+  firstAttemptAt = 0 as EpochMs;
   timeoutMs = 0;
 
   /** The connection on which the request is queued or was last sent. */

@@ -35,15 +35,15 @@ export class ClientSession {
   /**
    * Marks a write as no longer pending, whatever its outcome.
    *
-   * @param firstAttempt - The write's timestamp, or null if it was definitely not applied.
+   * @param firstAttemptAt - The write's timestamp, or null if it was definitely not applied.
    */
-  complete(sequence: number, firstAttempt: EpochMs | null): void {
+  complete(sequence: number, firstAttemptAt: EpochMs | null): void {
     assert(
       sequence >= this.#ackWatermark && sequence < this.#next,
       'sequence number is not pending',
     );
-    if (firstAttempt !== null && firstAttempt > this.#latestTimestamp)
-      this.#latestTimestamp = firstAttempt;
+    if (firstAttemptAt !== null && firstAttemptAt > this.#latestTimestamp)
+      this.#latestTimestamp = firstAttemptAt;
     if (sequence !== this.#ackWatermark) {
       this.#completed.add(sequence);
       return;

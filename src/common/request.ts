@@ -22,7 +22,7 @@ export interface RequestId {
   /** Lowest sequence number the client was still waiting for at the first attempt. */
   readonly ackWatermark: number;
   /** Time of the first attempt. */
-  readonly firstAttempt: EpochMs;
+  readonly firstAttemptAt: EpochMs;
 }
 
 /**

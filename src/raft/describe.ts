@@ -98,7 +98,7 @@ function describeBody(message: Message): string {
     case 'read-index-reply':
       return `ctx=${message.context} index=${message.index}`;
     case 'snapshot':
-      return `${describeEntryId(message.floor)} ${describeConfState(message.members)}`;
+      return `${describeEntryId(message.lastCompacted)} ${describeConfState(message.members)}`;
     case 'quiesce':
       return `commit=${message.commit}`;
     case 'timeout-now':
@@ -122,9 +122,11 @@ export function describeReady(ready: Ready): string {
   if (ready.softState !== null) lines.push(`  soft ${describeSoftState(ready.softState)}`);
   if (ready.hardState !== null) lines.push(`  hard ${describeHardState(ready.hardState)}`);
   if (ready.snapshot !== null) {
-    const { floor, members, keepsAbove } = ready.snapshot;
+    const { lastCompacted, members, keepsAbove } = ready.snapshot;
     const suffix = keepsAbove ? ' keeps above' : '';
-    lines.push(`  snapshot ${describeEntryId(floor)} ${describeConfState(members)}${suffix}`);
+    lines.push(
+      `  snapshot ${describeEntryId(lastCompacted)} ${describeConfState(members)}${suffix}`,
+    );
   }
   if (ready.entries.length > 0) lines.push(`  entries ${describeEntries(ready.entries)}`);
   if (ready.committed !== null) {
@@ -144,11 +146,11 @@ export const describeProgress = ({ replica, role, state, match, active }: Progre
 
 /** Formats a replica's status on one line, without follower progress. */
 export function describeStatus(status: RaftStatus): string {
-  const { role, term, leader, commit, applied, lastIndex, floor, members } = status;
+  const { role, term, leader, commit, applied, lastIndex, lastCompacted, members } = status;
   const quiesced = status.quiesced ? ' quiesced' : '';
   const transfer = status.transferTo === null ? '' : ` transfer>${status.transferTo}`;
   return (
-    `${role} t${term} leader=${leader ?? '-'} log=${describeEntryId(floor)}..${lastIndex} ` +
+    `${role} t${term} leader=${leader ?? '-'} log=${describeEntryId(lastCompacted)}..${lastIndex} ` +
     `commit=${commit} applied=${applied} ${describeConfState(members)}${quiesced}${transfer}`
   );
 }

@@ -113,15 +113,16 @@ export function handleHeartbeat(core: Core, message: MessageOf<'heartbeat'>): vo
 export function handleSnapshot(core: Core, message: MessageOf<'snapshot'>): void {
   const follower = recordLeaderContact(core, message.from);
   const { log } = core;
-  const { floor, members } = message;
-  const shouldRestore = floor.index > log.applied && (floor.index > log.committed || !core.mayLead);
+  const { lastCompacted, members } = message;
+  const shouldRestore =
+    lastCompacted.index > log.applied && (lastCompacted.index > log.committed || !core.mayLead);
   const step = shouldRestore ? 'restored' : 'refused';
-  core.trace({ kind: 'snapshot', step, replica: core.self, index: floor.index });
+  core.trace({ kind: 'snapshot', step, replica: core.self, index: lastCompacted.index });
   if (shouldRestore) {
-    log.restore({ floor, members });
-    core.membersIndex = floor.index;
+    log.restore({ lastCompacted, members });
+    core.membersIndex = lastCompacted.index;
     switchToConfig(core, members);
-    core.trace({ kind: 'config', members, index: floor.index });
+    core.trace({ kind: 'config', members, index: lastCompacted.index });
   }
-  acknowledge(core, follower, shouldRestore ? floor.index : log.committed, follower.round);
+  acknowledge(core, follower, shouldRestore ? lastCompacted.index : log.committed, follower.round);
 }

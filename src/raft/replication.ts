@@ -144,7 +144,7 @@ function sendSnapshot(core: Core, progress: Progress): void {
     from: core.self,
     to: progress.replica,
     term: core.term,
-    floor: { index, term },
+    lastCompacted: { index, term },
     members: core.members,
   });
   core.trace({ kind: 'snapshot', step: 'sent', replica: progress.replica, index });
@@ -170,7 +170,7 @@ export function onAppendReply(
   } else {
     // Skip all entries with a term above the follower's hint (Raft paper, §5.3).
     const { hintIndex, hintTerm } = result;
-    const compacted = hintIndex < core.log.floor.index;
+    const compacted = hintIndex < core.log.lastCompacted.index;
     const hint = compacted ? hintIndex : core.log.findConflictByTerm(hintIndex, hintTerm);
     if (maybeDecrTo(progress, result.rejected, hint)) leader.appendDue = true;
   }

@@ -11,7 +11,7 @@ export function getStatus(core: Core): RaftStatus {
     commit: log.committed,
     applied: log.applied,
     lastIndex: log.last,
-    floor: log.floor,
+    lastCompacted: log.lastCompacted,
     members,
     quiesced: core.quiesced,
     transferTo: role.name === 'leader' ? (role.transfer?.to ?? null) : null,

@@ -62,7 +62,7 @@ export type ConfChange =
   | { readonly kind: 'leave' };
 
 /**
- * Identifies a log entry. Fields named `floor` hold the last entry covered by a snapshot or
+ * Identifies a log entry. Fields named `lastCompacted` hold the last entry covered by a snapshot or
  * compaction.
  */
 export interface EntryId {
@@ -142,9 +142,9 @@ export type Message =
       /**
        * The last entry included in the snapshot. The application sends the data separately, and it
        * must reflect exactly this index: the receiver cannot detect an older snapshot and would
-       * diverge. To send a newer snapshot, update `floor` and `members` to match it.
+       * diverge. To send a newer snapshot, update `lastCompacted` and `members` to match it.
        */
-      readonly floor: EntryId;
+      readonly lastCompacted: EntryId;
       readonly members: ConfState;
     })
   | (MessageHeader & { readonly kind: 'timeout-now' })
@@ -208,13 +208,13 @@ export interface Ready {
   readonly softState: SoftState | null;
 }
 
-/** A snapshot that replaces the state machine and the log up to `floor`. */
+/** A snapshot that replaces the state machine and the log up to `lastCompacted`. */
 export interface SnapshotToInstall {
   /** The last entry included in the snapshot. */
-  readonly floor: EntryId;
+  readonly lastCompacted: EntryId;
   readonly members: ConfState;
   /**
-   * If true, stored entries after `floor` must be retained: they may be acknowledged and committed
+   * If true, stored entries after `lastCompacted` must be retained: they may be acknowledged and committed
    * without appearing in another Ready. If false, they must be durably discarded.
    */
   readonly keepsAbove: boolean;
@@ -260,8 +260,8 @@ export type ProposalResult =
 export interface InitialState {
   readonly hardState: HardState;
   /** The last compacted entry; index 0 and term 0 for a new log. */
-  readonly floor: EntryId;
-  /** The contiguous entries after `floor`. */
+  readonly lastCompacted: EntryId;
+  /** The contiguous entries after `lastCompacted`. */
   readonly entries: readonly EntryMeta[];
   /** The state machine's applied index. The commit index starts no lower than this. */
   readonly applied: LogIndex;
@@ -296,7 +296,7 @@ export interface RaftStatus {
   readonly applied: LogIndex;
   readonly lastIndex: LogIndex;
   /** The last compacted entry. */
-  readonly floor: EntryId;
+  readonly lastCompacted: EntryId;
   readonly members: ConfState;
   readonly quiesced: boolean;
   /** Target of the leadership transfer in progress, or null. */

@@ -17,11 +17,11 @@ import { Replica } from './replica/replica.js';
 import type { ReplicaServices } from './replica/types.js';
 import type { RaftStoreDeps, RaftStoreLimits } from './types.js';
 
-type LogState = Pick<InitialState, 'hardState' | 'floor' | 'entries'>;
+type LogState = Pick<InitialState, 'hardState' | 'lastCompacted' | 'entries'>;
 
 const EMPTY_LOG: LogState = {
   hardState: { term: ZERO_TERM, vote: null, commit: ZERO_INDEX },
-  floor: { index: ZERO_INDEX, term: ZERO_TERM },
+  lastCompacted: { index: ZERO_INDEX, term: ZERO_TERM },
   entries: [],
 };
 /** A replica with an empty configuration never campaigns, but it votes and acknowledges appends. */
@@ -71,16 +71,16 @@ export class ReplicaFactory {
     assert(logState !== undefined, `group ${group} has a descriptor but no log`);
     // The store has lost entries that the log has already compacted. Only a snapshot can repair
     // that.
-    const storeLost = descriptor.applied.index < logState.floor.index;
+    const storeLost = descriptor.applied.index < logState.lastCompacted.index;
     const restored: InitialState = {
       hardState: logState.hardState,
-      floor: logState.floor,
+      lastCompacted: logState.lastCompacted,
       entries: logState.entries,
-      applied: storeLost ? logState.floor.index : descriptor.applied.index,
+      applied: storeLost ? logState.lastCompacted.index : descriptor.applied.index,
       members: toRaftMembers(descriptor),
     };
     const replica = this.#create({ group, self: descriptor.replica }, restored, machine);
-    if (descriptor.state === 'fenced' || storeLost) replica.quarantine();
+    if (descriptor.state === 'quarantined' || storeLost) replica.quarantine();
     return replica;
   }
 
@@ -88,10 +88,16 @@ export class ReplicaFactory {
    * Opens a replica found only in the WAL. If its log has been initialized, it is quarantined so
    * that it requests a snapshot. Otherwise it stays uninitialized.
    */
-  fromWal({ group, replica: self, hardState, floor, entries }: RestoredGroup): Replica {
-    const restored = { hardState, floor, entries, applied: floor.index, members: NO_MEMBERS };
+  fromWal({ group, replica: self, hardState, lastCompacted, entries }: RestoredGroup): Replica {
+    const restored = {
+      hardState,
+      lastCompacted,
+      entries,
+      applied: lastCompacted.index,
+      members: NO_MEMBERS,
+    };
     const replica = this.#create({ group, self }, restored, null);
-    if (floor.index > ZERO_INDEX) replica.quarantine();
+    if (lastCompacted.index > ZERO_INDEX) replica.quarantine();
     return replica;
   }
 
@@ -148,5 +154,9 @@ function raftConfig(limits: RaftStoreLimits, group: GroupId, self: ReplicaId): R
 
 function initialLogState(descriptor: Descriptor): LogState {
   const { index, term } = descriptor.applied;
-  return { hardState: { term, vote: null, commit: index }, floor: { index, term }, entries: [] };
+  return {
+    hardState: { term, vote: null, commit: index },
+    lastCompacted: { index, term },
+    entries: [],
+  };
 }

@@ -212,7 +212,7 @@ export class SnapshotManager {
         from: header.from,
         to: header.to,
         term: header.term,
-        floor: { index, term: indexTerm },
+        lastCompacted: { index, term: indexTerm },
         members: toRaftMembers(descriptor),
       };
       replica.offerSnapshot(received, message);

@@ -151,7 +151,7 @@ export class SplitManager {
     const logState = wal.groupState(group);
     const initial = { term, vote: null, commit: index };
     const records: LogRecord[] = [];
-    if ((logState?.floor.index ?? 0) < index)
+    if ((logState?.lastCompacted.index ?? 0) < index)
       records.push({ kind: 'floor', ...identity, index, term });
     // Preserve any term and vote from the uninitialized replica. This write makes them durable.
     const hardState =

@@ -111,7 +111,7 @@ function reportGroups(state: LogState): WalGroupReport[] {
       replica: log.replica,
       term: hardState?.kind === 'hard-state' ? hardState.state.term : 0,
       commit: hardState?.kind === 'hard-state' ? hardState.state.commit : 0,
-      floor: log.floor.index,
+      floor: log.lastCompacted.index,
       last: log.last,
       bytes: log.bytes,
       unfinishedSnapshot: snapshot?.kind === 'snapshot' ? snapshot.index : null,

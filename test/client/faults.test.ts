@@ -255,7 +255,7 @@ describe('sessions', () => {
       [2, 1],
       [2, mark],
     ]);
-    const [, once, again] = node.requests.map(({ requestId }) => requestId!.firstAttempt);
+    const [, once, again] = node.requests.map(({ requestId }) => requestId!.firstAttemptAt);
     expect(again! - once! > 50_000).toBe(mark === 2);
   });
 
@@ -298,7 +298,7 @@ describe('sessions', () => {
     await client.get('k');
     await client.set('k', 'v');
     expect(node.requests[0]!.requestId).toBeNull();
-    expect(Math.abs(node.requests[1]!.requestId!.firstAttempt - Date.now())).toBeLessThan(5000);
+    expect(Math.abs(node.requests[1]!.requestId!.firstAttemptAt - Date.now())).toBeLessThan(5000);
   });
 });
 
@@ -308,7 +308,7 @@ describe('cluster time', () => {
     node.setNow(null);
     const client = await connectTo([node]);
     await client.set('k', 'v');
-    expect(Math.abs(node.requests[0]!.requestId!.firstAttempt - Date.now())).toBeLessThan(5000);
+    expect(Math.abs(node.requests[0]!.requestId!.firstAttemptAt - Date.now())).toBeLessThan(5000);
   });
 
   it('retries writes with a new timestamp after a suspend', async () => {
@@ -317,7 +317,7 @@ describe('cluster time', () => {
     const later = Date.now() + 3_600_000;
     node.setNow(later);
     node.setHandler((request, respond, store) => {
-      const late = request.requestId!.firstAttempt < later - 600_000;
+      const late = request.requestId!.firstAttemptAt < later - 600_000;
       respond(late ? new RkvError('EXPIRED', 'below the horizon') : store.run(request));
     });
     const writes = await Promise.all([client.incr('n'), client.incr('n')]);
@@ -335,7 +335,7 @@ describe('cluster time', () => {
     node.setNow(Date.now());
     let rejections = 2;
     node.setHandler((request, respond, store) => {
-      const isWrong = Math.abs(request.requestId!.firstAttempt - Date.now()) > 600_000;
+      const isWrong = Math.abs(request.requestId!.firstAttemptAt - Date.now()) > 600_000;
       if (rejections-- > 0) respond(new RkvError('NO_LEADER', 'election', { shard: 1 }));
       else respond(isWrong ? new RkvError('EXPIRED', 'out of the window') : store.run(request));
     });
@@ -350,7 +350,7 @@ describe('cluster time', () => {
       respond(new RkvError(code, 'it took too long'));
     });
     await expect(client.set('k', 'v')).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
-    expect(new Set(node.requests.map(({ requestId }) => requestId?.firstAttempt)).size).toBe(1);
+    expect(new Set(node.requests.map(({ requestId }) => requestId?.firstAttemptAt)).size).toBe(1);
     expect(node.requests.length).toBe(2);
   });
 });

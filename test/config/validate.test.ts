@@ -6,7 +6,7 @@ import {
   NUMBERED_BATCH_BYTES,
   plannedMemoryBytes,
 } from '../../src/config/validate.js';
-import { NUMBERED_BYTES } from '../../src/storage/store/batch-writer.js';
+import { LOSS_DETECTION_WINDOW_BYTES } from '../../src/storage/store/batch-writer.js';
 
 const MIB = 1024 * 1024;
 
@@ -68,7 +68,7 @@ describe('option constraints', () => {
   });
 
   it('use the same batch retention size as the store', () => {
-    expect(NUMBERED_BATCH_BYTES).toBe(NUMBERED_BYTES);
+    expect(NUMBERED_BATCH_BYTES).toBe(LOSS_DETECTION_WINDOW_BYTES);
   });
 
   it('keep the default memory use within 180 MB', () => {

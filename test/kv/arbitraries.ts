@@ -113,7 +113,7 @@ const requestId: fc.Arbitrary<RequestId> = fc.record({
   session: fc.constantFrom('one', 'two', 'three').map(session),
   sequence: fc.integer({ min: 0, max: 12 }),
   ackWatermark: fc.oneof(fc.integer({ min: 0, max: 6 }), fc.constant(Number.MAX_SAFE_INTEGER - 1)),
-  firstAttempt: time as unknown as fc.Arbitrary<EpochMs>,
+  firstAttemptAt: time as unknown as fc.Arbitrary<EpochMs>,
 });
 
 const write: fc.Arbitrary<ShardWrite> = fc.record({

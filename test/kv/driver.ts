@@ -125,7 +125,7 @@ export class Driver {
       session: session('driver'),
       sequence: this.#sequence,
       ackWatermark: this.#sequence,
-      firstAttempt: at(this.time),
+      firstAttemptAt: at(this.time),
       ...change,
     };
   }

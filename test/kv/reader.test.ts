@@ -18,7 +18,7 @@ async function machineWith(name: string, ...args: string[]) {
   const machine = await createStateMachine({ state: shard });
   const commands = Array.from({ length: KEYS }, (_, i) => ({
     command: command(name, `k${i}`, ...args),
-    requestId: { session: session('s'), sequence: i + 1, ackWatermark: 1, firstAttempt: NOW },
+    requestId: { session: session('s'), sequence: i + 1, ackWatermark: 1, firstAttemptAt: NOW },
     rangeEpoch: 1 as Epoch,
   }));
   const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });

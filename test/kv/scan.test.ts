@@ -26,7 +26,7 @@ async function set(
       session: session('s'),
       sequence: index * 1000 + i,
       ackWatermark: 1,
-      firstAttempt: TIME,
+      firstAttemptAt: TIME,
     },
     rangeEpoch: 1 as Epoch,
   }));

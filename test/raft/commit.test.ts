@@ -107,7 +107,9 @@ describe('commit', () => {
 
   it('bootstraps a group from a non-zero index and term', () => {
     const net = new Network([1, 2, 3], {
-      states: Object.fromEntries([1, 2, 3].map((n) => [n, { floor: [10, 5] as const, term: 5 }])),
+      states: Object.fromEntries(
+        [1, 2, 3].map((n) => [n, { lastCompacted: [10, 5] as const, term: 5 }]),
+      ),
     });
     net.campaign(1).propose(1);
     expect(net.status(1)).toMatchObject({ role: 'leader', term: 6, commit: 12, applied: 12 });
@@ -115,7 +117,7 @@ describe('commit', () => {
   });
 
   it('adopts the last log term if the hard state is older', () => {
-    const node = new TestReplica({ floor: [10, 5], term: 3, vote: 2 });
+    const node = new TestReplica({ lastCompacted: [10, 5], term: 3, vote: 2 });
     expect(node.describeNextReady()).toBe(
       'ready 1 sync\n  soft follower t5 leader=-\n  hard t5 vote=- commit=10',
     );

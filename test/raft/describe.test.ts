@@ -50,7 +50,7 @@ describe('describe', () => {
       message('read-index', 2, 1, 3, { context: 7 }),
       message('read-index-reply', 1, 2, 3, { context: 7, index: at(4) }),
       message('snapshot', 1, 2, 3, {
-        floor: { index: at(4), term: term(2) },
+        lastCompacted: { index: at(4), term: term(2) },
         members: members([1, 2]),
       }),
       message('timeout-now', 1, 2, 3, {}),

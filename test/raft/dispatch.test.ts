@@ -36,7 +36,7 @@ function sample(kind: MessageKind, t: number): Message {
     'read-index': message('read-index', 2, 1, t, { context: 1 }),
     'read-index-reply': message('read-index-reply', 2, 1, t, { context: 1, index: at(1) }),
     snapshot: message('snapshot', 2, 1, t, {
-      floor: { index: at(1), term: term(4) },
+      lastCompacted: { index: at(1), term: term(4) },
       members: members([1, 2, 3]),
     }),
     'timeout-now': message('timeout-now', 2, 1, t, {}),

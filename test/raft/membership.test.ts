@@ -343,7 +343,7 @@ describe('members in a snapshot', () => {
   const install = (text: Parameters<typeof members>[1], voters: number[]): string => {
     const node = new TestReplica({ term: 1 });
     node.step('snapshot', 2, 11, {
-      floor: { index: at(11), term: term(11) },
+      lastCompacted: { index: at(11), term: term(11) },
       members: members(voters, text),
     });
     node.drain();

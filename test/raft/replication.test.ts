@@ -19,7 +19,7 @@ const progress = (node: TestReplica, n: number): string =>
 /** A term-2 leader compacted to index 11, whose follower 2 needs earlier entries. */
 const leaderWithLaggingFollower = (): TestReplica => {
   const node = new TestReplica({
-    floor: [11, 1],
+    lastCompacted: [11, 1],
     log: [1],
     term: 1,
     members: members([1, 2]),
@@ -114,7 +114,11 @@ describe('providing a snapshot', () => {
     for (let i = 0; i < 20; i++) net.propose(1);
     net.raft(1).compact(at(15));
     net.heal().tickAll(4);
-    expect(net.status(3)).toMatchObject({ commit: 21, lastIndex: 21, floor: { index: 21 } });
+    expect(net.status(3)).toMatchObject({
+      commit: 21,
+      lastIndex: 21,
+      lastCompacted: { index: 21 },
+    });
     net.propose(1);
     expect(net.status(3).commit).toBe(22);
   });
@@ -123,7 +127,7 @@ describe('providing a snapshot', () => {
 describe('receiving a snapshot', () => {
   const offer = (node: TestReplica, index: number, t: number): string[] => {
     node.step('snapshot', 2, 3, {
-      floor: { index: at(index), term: term(t) },
+      lastCompacted: { index: at(index), term: term(t) },
       members: members([1, 2, 3]),
     });
     return node.describeNextReady().split('\n');
@@ -153,14 +157,17 @@ describe('receiving a snapshot', () => {
     expect(node.raft.ready().committed).toBeNull();
     node.raft.advance({ kind: 'durable', number: 2 });
     expect(node.raft.ready().committed).toEqual({ from: 12, to: 12 });
-    expect(node.raft.status()).toMatchObject({ floor: { index: 11, term: 2 }, lastIndex: 12 });
+    expect(node.raft.status()).toMatchObject({
+      lastCompacted: { index: 11, term: 2 },
+      lastIndex: 12,
+    });
   });
 
   it('RestoreIgnoreSnapshot: ignores a stale snapshot and acknowledges the commit index', () => {
     const node = new TestReplica({ term: 3, log: [1, 1, 1], commit: 2, applied: 1 });
     expect(offer(node, 2, 1)).toContain('  after append-reply 1>2 t3 match=2');
     expect(node.traced).toContain('snapshot refused 1 at 2');
-    expect(node.raft.status().floor.index).toBe(0);
+    expect(node.raft.status().lastCompacted.index).toBe(0);
   });
 
   it('retains later entries if the log matches the snapshot', () => {

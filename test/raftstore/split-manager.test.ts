@@ -47,7 +47,7 @@ it.each([true, false])(
       wrapChildMachine: (_group: number, machine: StateMachine) => machine,
       onFatal: expect.unreachable,
     };
-    // The factory quarantines a replica whose applied index is below its log floor.
+    // The factory quarantines a replica whose applied index is below its log compaction point.
     const child = { quarantined: isAhead, awaitingInitialSnapshot: false } as Replica;
     const splits = new SplitManager({
       ...components,
@@ -85,7 +85,7 @@ it('a child opens from its snapshot if the parent is removed during the split', 
       wake: () => undefined,
     },
   };
-  const logState = { floor: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
+  const logState = { lastCompacted: { index: 11 }, hardState: { term: 6, vote: null, commit: 11 } };
   const deferred: (() => void)[] = [];
   const deps = {
     store: { descriptors },

@@ -155,7 +155,10 @@ describe('a membership change', () => {
     lagging?.kill('the test', false);
     expect(change(cluster, changeTo(demote(first)))).toMatchObject({ ok: true });
     const appliedBefore = groupLeader(cluster, GROUP).applied;
-    await until(cluster, () => groupLeader(cluster, GROUP).view().floor.index > appliedBefore + 1);
+    await until(
+      cluster,
+      () => groupLeader(cluster, GROUP).view().lastCompacted.index > appliedBefore + 1,
+    );
     lagging?.start();
     const laggingReplica = (): Replica | undefined =>
       lagging?.running?.raftStore?.replicas.get(GROUP);

@@ -44,7 +44,7 @@ it('quarantines and rebuilds a replica whose snapshot is corrupted during instal
     lagging?.running?.raftStore?.replicas.get(GROUP);
   lagging?.kill('the test', false);
   const from = leader()?.applied ?? 0;
-  await until(() => (leader()?.view().floor.index ?? 0) > from);
+  await until(() => (leader()?.view().lastCompacted.index ?? 0) > from);
   lagging?.start();
   await until(() => laggingReplica() !== undefined);
 
@@ -121,7 +121,7 @@ it('rejects a snapshot older than one already recorded in the WAL', async () => 
       from: must(replica.view().leader, 'a leader'),
       to: replica.self,
       term,
-      floor: { index, term },
+      lastCompacted: { index, term },
       members: toRaftMembers(replica.descriptor),
     });
   };

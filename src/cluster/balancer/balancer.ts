@@ -82,7 +82,7 @@ export class Balancer {
         const view = this.#smoothLoads(await this.#collectView(TIMEOUT_MS));
         const started = await this.#startSteps({
           ...view,
-          stableBoundaries: this.#stableBoundaries(view),
+          mergeableBoundaries: this.#mergeableBoundaries(view),
         });
         busy = started.length > 0 || this.#activeJobs().length > 0;
       } catch (error) {
@@ -125,7 +125,7 @@ export class Balancer {
       shards: aggregateShardStats(reports),
       policy: options,
       // Operator-requested runs skip the merge delay.
-      stableBoundaries: null,
+      mergeableBoundaries: null,
     };
   }
 
@@ -147,7 +147,7 @@ export class Balancer {
   }
 
   /** Boundaries that have been merge candidates in every round for `mergeAfterMs`. */
-  #stableBoundaries(view: ClusterView): ReadonlySet<number> {
+  #mergeableBoundaries(view: ClusterView): ReadonlySet<number> {
     const now = this.#deps.clock.monotonic();
     const small = new Set(mergeCandidates(view).map(({ boundary }) => boundary));
     for (const boundary of this.#smallSince.keys()) {

@@ -41,7 +41,7 @@ export interface ClusterView {
   readonly shards: ReadonlyMap<number, ShardStats>;
   readonly policy: BalancePolicy;
   /** Boundaries whose two shards have been small for `mergeAfterMs`. Null waives the wait. */
-  readonly stableBoundaries: ReadonlySet<number> | null;
+  readonly mergeableBoundaries: ReadonlySet<number> | null;
 }
 
 const EMPTY_STATS: ShardStats = { bytes: 0, load: 0, loadSplit: null };

@@ -3,7 +3,7 @@
  * operator-made boundaries stay.
  *
  * Hysteresis prevents split/merge cycles: the merged shard must be well below every split
- * threshold, and must have been so for a while (`ClusterView.stableBoundaries`).
+ * threshold, and must have been so for a while (`ClusterView.mergeableBoundaries`).
  */
 
 import { MAX_MERGE_ATTEMPTS } from '../jobs/merges.js';
@@ -33,7 +33,7 @@ export function mergeCandidates(view: ClusterView): readonly Merge[] {
     const left = shards[i - 1];
     const boundary = right.range.first;
     if (left === undefined || left.range.last + 1 !== boundary) return [];
-    if (!metadata.autoBoundaries.includes(boundary) || !isSmall(view, left, right)) return [];
+    if (!metadata.autoSplitBoundaries.includes(boundary) || !isSmall(view, left, right)) return [];
     // The older shard (the parent of the split) keeps its ID.
     const [target, source] = left.id < right.id ? [left, right] : [right, left];
     return [{ target, source, boundary }];
@@ -67,10 +67,10 @@ export function nextMerge(view: ClusterView): Merge | null {
         args.target === target.id &&
         args.source === source.id,
     );
-  const { stableBoundaries } = view;
+  const { mergeableBoundaries } = view;
   const available = mergeCandidates(view).filter(
     (merge) =>
-      (stableBoundaries === null || stableBoundaries.has(merge.boundary)) &&
+      (mergeableBoundaries === null || mergeableBoundaries.has(merge.boundary)) &&
       isAvailable(merge.target) &&
       isAvailable(merge.source) &&
       !hasExhaustedAttempts(merge),

@@ -105,10 +105,10 @@ function simulateSplit(view: ClusterView, shard: ShardRecord, at: number): Clust
   const parent = { ...shard, range: { first: shard.range.first, last: at - 1 } };
   const range = { first: at, last: shard.range.last };
   const shards = upsertById(upsertById(metadata.shards, parent), { ...shard, id: child, range });
-  const autoBoundaries = [...metadata.autoBoundaries, at];
+  const autoSplitBoundaries = [...metadata.autoSplitBoundaries, at];
   return {
     ...view,
-    metadata: { ...metadata, shards, nextShard: child + 1, autoBoundaries },
+    metadata: { ...metadata, shards, nextShard: child + 1, autoSplitBoundaries },
     shards: new Map([...view.shards, [shard.id, half], [child, half]]),
   };
 }

@@ -245,17 +245,17 @@ function applyStep(
   return {
     ...next,
     nextShard: child + 1,
-    autoBoundaries: updateAutoBoundaries(metadata, job, step.at),
+    autoSplitBoundaries: updateAutoBoundaries(metadata, job, step.at),
   };
 }
 
 /** The most recent split at a boundary determines whether the balancer may merge across it. */
 function updateAutoBoundaries(
-  { autoBoundaries }: ClusterMetadata,
+  { autoSplitBoundaries }: ClusterMetadata,
   job: JobRecord,
   at: number,
 ): readonly number[] {
-  const others = autoBoundaries.filter((candidate) => candidate !== at);
+  const others = autoSplitBoundaries.filter((candidate) => candidate !== at);
   return isAutomaticJob(job) ? [...others, at].sort((a, b) => a - b) : others;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Creates this node's share of a new cluster: each group gets a start position (floor) in the WAL,
+ * Creates this node's share of a new cluster: each group gets a start position (compaction point) in the WAL,
  * then a descriptor in the store. Every step can be repeated after a crash, because nothing is
  * voted on or acknowledged before `markBootstrapped`.
  */
@@ -70,7 +70,7 @@ export function initialMetadata(
     jobs: [],
     nextJob: 1,
     balancing: true,
-    autoBoundaries: [],
+    autoSplitBoundaries: [],
     merges: [],
     nextAttempt: 1,
     merged: [],
@@ -111,7 +111,7 @@ export async function createInitialGroups(
   state: NodeState,
 ): Promise<void> {
   const localPlans = plans.filter((plan) => plan.members.some((member) => member.node === node));
-  await writeFloors(node, localPlans, log);
+  await writeCompactionPoints(node, localPlans, log);
   for (const plan of localPlans) {
     const descriptor = initialDescriptor(plan, node, state);
     if (descriptor === null) continue;
@@ -121,7 +121,7 @@ export async function createInitialGroups(
   await state.flush();
 }
 
-function writeFloors(node: NodeId, plans: readonly GroupPlan[], log: Log): Promise<void> {
+function writeCompactionPoints(node: NodeId, plans: readonly GroupPlan[], log: Log): Promise<void> {
   const index = logIndex(INITIAL_LOG_INDEX);
   const initialTerm = term(INITIAL_LOG_TERM);
   const records: LogRecord[] = [];

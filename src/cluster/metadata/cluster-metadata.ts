@@ -132,7 +132,7 @@ export interface ClusterMetadata {
    * Shard boundaries (buckets, ascending) that the balancer created and may therefore merge away.
    * All other boundaries come from bootstrap or an operator.
    */
-  readonly autoBoundaries: readonly number[];
+  readonly autoSplitBoundaries: readonly number[];
   /** Merges in progress, at most one per shard. */
   readonly merges: readonly MergeRecord[];
   readonly nextAttempt: number;

@@ -32,7 +32,7 @@ export type MetaCommand =
       readonly node: Omit<NodeInfo, 'id'> & { readonly diskId: string };
     }
   /** Cancels or reverses a drain, so that the node receives replicas again. */
-  | { readonly op: 'serve-node'; readonly node: number }
+  | { readonly op: 'undrain-node'; readonly node: number }
   /** The nodes that the metadata leader cannot reach, ascending. */
   | { readonly op: 'report-unreachable'; readonly nodes: readonly number[] }
   /** Removes a node permanently. Rejected while it hosts replicas. */
@@ -100,7 +100,7 @@ function execute(
       return registerNode(metadata, command.node);
     case 'join-node':
       return joinNode(metadata, command.id, command.node, metaGroupNodes);
-    case 'serve-node':
+    case 'undrain-node':
       return undrainNode(metadata, command.node);
     case 'report-unreachable':
       return reportUnreachable(metadata, command.nodes);

@@ -22,7 +22,7 @@ class NodeSession {
       session: this.#session,
       sequence,
       ackWatermark: this.#ackWatermark,
-      firstAttempt: now,
+      firstAttemptAt: now,
     };
   }
 

@@ -45,7 +45,7 @@ export interface Member {
 }
 
 /** `installing`: waiting for a snapshot or a split. `fenced`: quarantined. */
-export type ReplicaState = 'live' | 'installing' | 'fenced';
+export type ReplicaState = 'live' | 'installing' | 'quarantined';
 
 /** A shard's role in a merge. `attempt` is the latest merge attempt it has seen. */
 export type MergeState =

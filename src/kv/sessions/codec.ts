@@ -60,18 +60,18 @@ export function decodeWatermark(bytes: Uint8Array): { watermark: number; time: E
   return { watermark, time };
 }
 
-export function encodeRecord(firstAttempt: EpochMs, reply: Reply): Buffer {
+export function encodeRecord(firstAttemptAt: EpochMs, reply: Reply): Buffer {
   writer.reset();
   writer.byte(VERSION);
-  writer.varint(firstAttempt);
+  writer.varint(firstAttemptAt);
   appendReply(writer, reply);
   return writer.finish();
 }
 
-export function decodeRecord(bytes: Uint8Array): { firstAttempt: EpochMs; reply: Reply } {
+export function decodeRecord(bytes: Uint8Array): { firstAttemptAt: EpochMs; reply: Reply } {
   const reader = open(bytes);
-  const firstAttempt = epochMs(reader.varint());
+  const firstAttemptAt = epochMs(reader.varint());
   const reply = decodeReply(reader.bytes());
   reader.end();
-  return { firstAttempt, reply };
+  return { firstAttemptAt, reply };
 }

@@ -5,7 +5,7 @@ import type { Reply } from '../../common/reply.js';
 /** One bucket's reply to a request. `next` links the request's records for other buckets. */
 export interface DedupRecord {
   readonly bucket: number;
-  readonly firstAttempt: EpochMs;
+  readonly firstAttemptAt: EpochMs;
   readonly reply: Reply;
   /** Whether the record has been handed to the store. */
   saved: boolean;

@@ -113,26 +113,27 @@ export class Sessions {
    * evicted in time.
    */
   admit(requestId: RequestId, time: EpochMs): Session | 'acknowledged' | 'expired' {
-    const { firstAttempt, ackWatermark } = requestId;
-    if (firstAttempt < this.#horizon || firstAttempt > time + SESSION_WINDOW_MS) return 'expired';
+    const { firstAttemptAt, ackWatermark } = requestId;
+    if (firstAttemptAt < this.#horizon || firstAttemptAt > time + SESSION_WINDOW_MS)
+      return 'expired';
     const table = this.#table;
     this.#isFull = table.counts.bytes > this.#limits.maxBytes;
     let session = table.get(requestId.session);
     if (session === undefined) {
-      session = table.create(requestId.session, ackWatermark, firstAttempt);
-      table.scheduleExpiry(session, firstAttempt);
+      session = table.create(requestId.session, ackWatermark, firstAttemptAt);
+      table.scheduleExpiry(session, firstAttemptAt);
       table.markDirty(session);
     } else if (ackWatermark > session.watermark) {
-      this.#raiseWatermark(session, ackWatermark, firstAttempt);
+      this.#raiseWatermark(session, ackWatermark, firstAttemptAt);
     }
     return requestId.sequence < session.watermark ? 'acknowledged' : session;
   }
 
   /** Records one bucket's reply. Call `finishRequest` after the last bucket. */
   record(session: Session, requestId: RequestId, bucket: number, reply: Reply): void {
-    const { sequence, firstAttempt } = requestId;
+    const { sequence, firstAttemptAt } = requestId;
     const next = session.get(sequence) ?? null;
-    const record = { bucket, firstAttempt, reply: this.#retain(reply), saved: false, next };
+    const record = { bucket, firstAttemptAt, reply: this.#retain(reply), saved: false, next };
     this.#table.add(session, sequence, record);
     this.#table.markDirty(session);
   }
@@ -213,11 +214,11 @@ export class Sessions {
   /**
    * Watermarks usually advance by one or two. For a large jump, iterate over the records instead.
    */
-  #raiseWatermark(session: Session, watermark: number, firstAttempt: EpochMs): void {
+  #raiseWatermark(session: Session, watermark: number, firstAttemptAt: EpochMs): void {
     const from = session.watermark;
     session.watermark = watermark;
     session.watermarkSaved = false;
-    if (firstAttempt > session.watermarkTime) session.watermarkTime = firstAttempt;
+    if (firstAttemptAt > session.watermarkTime) session.watermarkTime = firstAttemptAt;
     this.#table.scheduleExpiry(session, session.watermarkTime);
     this.#table.markDirty(session);
     if (watermark - from > session.size) {

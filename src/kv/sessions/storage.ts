@@ -30,9 +30,9 @@ export function loadRecord(table: SessionTable, { bucket, key, value }: StoredSe
     session.watermarkSaved = true;
   }
   if (sequence !== null) {
-    const { firstAttempt, reply } = decodeRecord(value);
+    const { firstAttemptAt, reply } = decodeRecord(value);
     const next = session.stored.get(sequence) ?? null;
-    table.add(session, sequence, { bucket, firstAttempt, reply, saved: true, next });
+    table.add(session, sequence, { bucket, firstAttemptAt, reply, saved: true, next });
     return;
   }
   const { watermark, time } = decodeWatermark(value);
@@ -64,7 +64,7 @@ function storeRecords(state: ShardState, session: Session): void {
     for (let record: DedupRecord | null = first; record !== null; record = record.next) {
       if (record.saved) continue;
       record.saved = true;
-      const value = encodeRecord(record.firstAttempt, record.reply);
+      const value = encodeRecord(record.firstAttemptAt, record.reply);
       state.putRecord('s', record.bucket, recordKey(session.name, sequence), value, false);
     }
   }

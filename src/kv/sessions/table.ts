@@ -101,7 +101,7 @@ export class SessionTable {
     records.set(sequence, record);
     this.#records++;
     this.#bytes += recordBytes(record.reply);
-    this.scheduleExpiry(session, record.firstAttempt);
+    this.scheduleExpiry(session, record.firstAttemptAt);
   }
 
   drop(session: Session, sequence: number): void {
@@ -209,11 +209,11 @@ export class SessionTable {
     for (const [sequence, first] of records) {
       let remaining: DedupRecord | null = null;
       for (let record: DedupRecord | null = first; record !== null; record = record.next) {
-        if (record.firstAttempt < horizon) {
+        if (record.firstAttemptAt < horizon) {
           this.#deleteRecord(session, sequence, record);
         } else {
           remaining = { ...record, next: remaining };
-          this.scheduleExpiry(session, record.firstAttempt);
+          this.scheduleExpiry(session, record.firstAttemptAt);
         }
       }
       if (remaining === null) records.delete(sequence);

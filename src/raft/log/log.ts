@@ -1,9 +1,9 @@
 /**
- * The Raft log's metadata and cursors. Entry payloads are stored by the application. The floor is
+ * The Raft log's metadata and cursors. Entry payloads are stored by the application. The compaction point is
  * the last compacted entry; `submitted` is the last entry passed to storage in a Ready.
  *
  * Invariants:
- * - `floor ≤ applied ≤ applying ≤ committed ≤ last` and `durable ≤ submitted ≤ last`.
+ * - `lastCompacted ≤ applied ≤ applying ≤ committed ≤ last` and `durable ≤ submitted ≤ last`.
  * - Committed entries are never truncated.
  * - A completed write marks entries durable only if they were not overwritten in the meantime.
  */
@@ -33,7 +33,7 @@ interface PendingWrite {
 }
 
 export interface PendingSnapshot {
-  readonly floor: EntryId;
+  readonly lastCompacted: EntryId;
   readonly members: ConfState;
 }
 
@@ -41,10 +41,10 @@ const before = (index: LogIndex): LogIndex => (index - 1) as LogIndex;
 const after = (index: LogIndex): LogIndex => (index + 1) as LogIndex;
 
 export class RaftLog {
-  #floor: EntryId;
+  #lastCompacted: EntryId;
   #runs: TermRuns;
   #sizes: EntrySizes;
-  /** Config and no-op entries above the floor, in index order. All other entries are normal. */
+  /** Config and no-op entries above the compaction point, in index order. All other entries are normal. */
   #controlEntries: ControlEntry[] = [];
   #pendingWrites: PendingWrite[] = [];
   #committed: LogIndex;
@@ -56,12 +56,12 @@ export class RaftLog {
   #snapshot: { readonly snapshot: PendingSnapshot; number: number | null } | null = null;
 
   constructor(initial: InitialState) {
-    const { floor, hardState, applied } = initial;
-    this.#floor = floor;
-    this.#runs = new TermRuns(floor.index, floor.term);
-    this.#sizes = new EntrySizes(floor.index);
+    const { lastCompacted, hardState, applied } = initial;
+    this.#lastCompacted = lastCompacted;
+    this.#runs = new TermRuns(lastCompacted.index, lastCompacted.term);
+    this.#sizes = new EntrySizes(lastCompacted.index);
     for (const entry of initial.entries) this.#push(entry);
-    this.#applied = Math.max(applied, floor.index) as LogIndex;
+    this.#applied = Math.max(applied, lastCompacted.index) as LogIndex;
     this.#applying = this.#applied;
     this.#committed = Math.max(hardState.commit, this.#applied) as LogIndex;
     this.#durable = this.last;
@@ -69,8 +69,8 @@ export class RaftLog {
     this.checkInvariants();
   }
 
-  get floor(): EntryId {
-    return this.#floor;
+  get lastCompacted(): EntryId {
+    return this.#lastCompacted;
   }
   get last(): LogIndex {
     return this.#runs.last;
@@ -131,7 +131,7 @@ export class RaftLog {
     const entries: EntryMeta[] = [];
     for (let i = from; i <= to; i++) {
       const term = this.#runs.at(i);
-      assert(term !== null && i > this.#floor.index, 'slice is out of the log bounds');
+      assert(term !== null && i > this.#lastCompacted.index, 'slice is out of the log bounds');
       entries.push({ index: i, term, kind: this.#kindAt(i), size: this.#sizes.sizeAt(i) });
     }
     return entries;
@@ -213,8 +213,8 @@ export class RaftLog {
   takeSnapshot(number: number): SnapshotToInstall | null {
     if (this.#snapshot === null || this.#snapshot.number !== null) return null;
     this.#snapshot.number = number;
-    const { floor, members } = this.#snapshot.snapshot;
-    return { floor, members, keepsAbove: this.#submitted > floor.index };
+    const { lastCompacted, members } = this.#snapshot.snapshot;
+    return { lastCompacted, members, keepsAbove: this.#submitted > lastCompacted.index };
   }
 
   /** Records that all Readys up to `number` have been persisted. */
@@ -225,7 +225,7 @@ export class RaftLog {
     }
     const installingSnapshot = this.#snapshot;
     if (installingSnapshot?.number != null && installingSnapshot.number <= number) {
-      const { index } = installingSnapshot.snapshot.floor;
+      const { index } = installingSnapshot.snapshot.lastCompacted;
       if (index > this.#applied) this.#applied = index;
       this.#snapshot = null;
     }
@@ -233,7 +233,7 @@ export class RaftLog {
 
   /** Discards entries up to and including `index`. */
   compact(index: LogIndex): void {
-    if (index <= this.#floor.index) return;
+    if (index <= this.#lastCompacted.index) return;
     assert(index <= this.#applied, 'cannot compact beyond the applied index');
     const term = this.#runs.at(index);
     assert(term !== null, 'compaction index is out of the log bounds');
@@ -245,18 +245,18 @@ export class RaftLog {
    * contains the snapshot's (index, term).
    */
   restore(snapshot: PendingSnapshot): void {
-    const { floor } = snapshot;
-    assert(floor.index > this.#applied, 'snapshot must be ahead of the applied index');
-    if (this.matchTerm(floor.index, floor.term)) this.#compactTo(floor);
-    else this.#clear(floor);
-    this.#committed = Math.max(this.#committed, floor.index) as LogIndex;
-    this.#applying = floor.index;
-    this.#applied = floor.index;
+    const { lastCompacted } = snapshot;
+    assert(lastCompacted.index > this.#applied, 'snapshot must be ahead of the applied index');
+    if (this.matchTerm(lastCompacted.index, lastCompacted.term)) this.#compactTo(lastCompacted);
+    else this.#clear(lastCompacted);
+    this.#committed = Math.max(this.#committed, lastCompacted.index) as LogIndex;
+    this.#applying = lastCompacted.index;
+    this.#applied = lastCompacted.index;
     this.#snapshot = { snapshot, number: null };
   }
 
   checkInvariants(): void {
-    assert(this.#floor.index <= this.#applied, 'floor ≤ applied');
+    assert(this.#lastCompacted.index <= this.#applied, 'floor ≤ applied');
     assert(this.#applied <= this.#applying, 'applied ≤ applying');
     assert(this.#applying <= this.#committed, 'applying ≤ committed');
     assert(this.#committed <= this.last, 'committed ≤ last');
@@ -289,26 +289,28 @@ export class RaftLog {
     for (const write of this.#pendingWrites) write.last = Math.min(write.last, last) as LogIndex;
   }
 
-  #compactTo(floor: EntryId): void {
-    this.#runs.compact(floor.index);
-    this.#sizes.compact(floor.index);
-    const firstRetained = this.#controlEntries.findIndex((entry) => entry.index > floor.index);
+  #compactTo(lastCompacted: EntryId): void {
+    this.#runs.compact(lastCompacted.index);
+    this.#sizes.compact(lastCompacted.index);
+    const firstRetained = this.#controlEntries.findIndex(
+      (entry) => entry.index > lastCompacted.index,
+    );
     this.#controlEntries.splice(0, firstRetained < 0 ? this.#controlEntries.length : firstRetained);
-    this.#floor = floor;
+    this.#lastCompacted = lastCompacted;
     // Entries covered by a snapshot count as durable: acks and apply wait for the snapshot's Ready.
-    this.#durable = Math.max(this.#durable, floor.index) as LogIndex;
-    this.#submitted = Math.max(this.#submitted, floor.index) as LogIndex;
+    this.#durable = Math.max(this.#durable, lastCompacted.index) as LogIndex;
+    this.#submitted = Math.max(this.#submitted, lastCompacted.index) as LogIndex;
   }
 
-  #clear(floor: EntryId): void {
-    this.#floor = floor;
-    this.#runs = new TermRuns(floor.index, floor.term);
-    this.#sizes = new EntrySizes(floor.index);
+  #clear(lastCompacted: EntryId): void {
+    this.#lastCompacted = lastCompacted;
+    this.#runs = new TermRuns(lastCompacted.index, lastCompacted.term);
+    this.#sizes = new EntrySizes(lastCompacted.index);
     this.#controlEntries = [];
-    this.#durable = floor.index;
-    this.#submitted = floor.index;
+    this.#durable = lastCompacted.index;
+    this.#submitted = lastCompacted.index;
     for (const write of this.#pendingWrites)
-      write.last = Math.min(write.last, floor.index) as LogIndex;
+      write.last = Math.min(write.last, lastCompacted.index) as LogIndex;
   }
 
   #kindAt(index: LogIndex): EntryKind {

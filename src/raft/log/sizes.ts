@@ -13,8 +13,8 @@ export class EntrySizes {
   #sums: number[] = [0];
   #base: LogIndex;
 
-  constructor(floor: LogIndex) {
-    this.#base = floor;
+  constructor(lastCompacted: LogIndex) {
+    this.#base = lastCompacted;
   }
 
   append(size: number): void {

@@ -1,13 +1,13 @@
 /**
  * Run-length encoding of entry terms, so memory grows per election rather than per entry. Runs are
  * contiguous, their terms strictly increase, and the first starts at the last compacted entry (the
- * floor).
+ * compaction point).
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, Term } from '../../common/ids.js';
 
 export class TermRuns {
-  /** First index of each run; the first is the floor itself. */
+  /** First index of each run; the first is the compaction point itself. */
   readonly #starts: LogIndex[];
   readonly #terms: Term[];
   #last: LogIndex;
@@ -26,7 +26,7 @@ export class TermRuns {
     return this.#terms[this.#terms.length - 1]!;
   }
 
-  /** The term at `index`, or null if it is below the floor or beyond the last index. */
+  /** The term at `index`, or null if it is below the compaction point or beyond the last index. */
   at(index: LogIndex): Term | null {
     if (index > this.#last || index < this.#starts[0]!) return null;
     return this.#terms[this.#findRun(index)]!;
@@ -52,7 +52,7 @@ export class TermRuns {
     this.#last = last;
   }
 
-  /** Advances the floor to `index`, which must be in the log. */
+  /** Advances the compaction point to `index`, which must be in the log. */
   compact(index: LogIndex): void {
     const run = this.#findRun(index);
     this.#starts.splice(0, run);

@@ -346,9 +346,10 @@ export class Replica implements ReplicaStatus {
 
   /** Tells the Raft core which entries the WAL has discarded. */
   compact(): void {
-    const floor = this.#deps.wal.floor(this.group);
-    if (this.#stopped || floor === null || floor.index > this.#applier.applied) return;
-    this.raft.compact(floor.index);
+    const lastCompacted = this.#deps.wal.lastCompacted(this.group);
+    if (this.#stopped || lastCompacted === null || lastCompacted.index > this.#applier.applied)
+      return;
+    this.raft.compact(lastCompacted.index);
   }
 
   get quarantined(): boolean {
@@ -362,7 +363,7 @@ export class Replica implements ReplicaStatus {
     if (this.#quarantined) return;
     this.#quarantined = true;
     this.#applier.pause();
-    this.#machine?.state.update({ state: 'fenced' });
+    this.#machine?.state.update({ state: 'quarantined' });
     this.raft.setMayLead(false);
     this.#requests.rejectAll();
     this.#deps.scheduler.wake(this.group);
@@ -376,17 +377,17 @@ export class Replica implements ReplicaStatus {
     }
     const { index } = received.record;
     const { commit, applied, term } = this.raft.status();
-    const floor = this.#deps.wal.floor(this.group)?.index ?? 0;
+    const lastCompacted = this.#deps.wal.lastCompacted(this.group)?.index ?? 0;
     // If the log already covers the snapshot, install it without the Raft core. While this node may
     // not lead, the core would accept it and then redeliver entries that the applier already has.
     const maySkipAhead = this.#applier.blocked || !this.#deps.health.mayLead;
     const isUseful = this.#quarantined ? index >= applied : maySkipAhead && index > applied;
-    if (isUseful && index <= commit && index >= floor) {
+    if (isUseful && index <= commit && index >= lastCompacted) {
       this.#installer.rebuild(() => this.#onBatchApplied(index), this.#fail);
       return;
     }
-    // A snapshot below the log floor has been superseded by a later one.
-    if (index >= floor) {
+    // A snapshot below the log compaction point has been superseded by a later one.
+    if (index >= lastCompacted) {
       this.raft.step(message);
       // Skip apply, so that an unrelated corrupt record cannot fail the snapshot.
       this.process(false);

@@ -80,7 +80,7 @@ export interface ReplicaServices {
   readonly ticker: Pick<Ticker, 'upToDate' | 'resumeFullRate'>;
   readonly scheduler: Pick<Scheduler, 'wake' | 'write'>;
   readonly readBatcher: Pick<ReadIndexBatcher, 'canStartRound' | 'startRound' | 'endRound'>;
-  readonly wal: Pick<Log, 'busy' | 'floor'>;
+  readonly wal: Pick<Log, 'busy' | 'lastCompacted'>;
   /** See `NodeHealth`. */
   readonly health: { readonly mayLead: boolean; readonly diskSpaceLow: boolean };
   readonly transport: ReplicaTransport;

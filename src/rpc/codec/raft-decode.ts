@@ -195,8 +195,8 @@ function readSnapshot({ from: sender, to, term }: Header, reader: ProtoReader): 
     else if (tag === 26) members = readMembers(reader);
     else reader.skip(tag);
   }
-  const floor = { index: index(floorIndex), term: validateField(toTerm, floorTerm) };
-  return { kind: 'snapshot', from: sender, to, term, floor, members };
+  const lastCompacted = { index: index(floorIndex), term: validateField(toTerm, floorTerm) };
+  return { kind: 'snapshot', from: sender, to, term, lastCompacted, members };
 }
 
 /** Reads a message whose body has only varint fields. */

@@ -125,9 +125,9 @@ const sizeOfMembers = (members: ConfState): number =>
   sizeOfPacked(members.learnersNext) +
   (members.autoLeave ? 2 : 0);
 
-function writeSnapshot(out: ProtoWriter, { floor, members }: MessageOf<'snapshot'>): void {
-  out.number(varintField(1), floor.index);
-  out.number(varintField(2), floor.term);
+function writeSnapshot(out: ProtoWriter, { lastCompacted, members }: MessageOf<'snapshot'>): void {
+  out.number(varintField(1), lastCompacted.index);
+  out.number(varintField(2), lastCompacted.term);
   out.tag(bytesField(3));
   out.varint(sizeOfMembers(members));
   writePacked(out, 1, members.voters);
@@ -165,8 +165,8 @@ function sizeOfBody({ message, payloads }: GroupMessage): number {
     case 'vote-reply':
       return sizeOfBool(message.granted);
     case 'snapshot': {
-      const { floor, members } = message;
-      const floorSize = sizeOfNumber(floor.index) + sizeOfNumber(floor.term);
+      const { lastCompacted, members } = message;
+      const floorSize = sizeOfNumber(lastCompacted.index) + sizeOfNumber(lastCompacted.term);
       return floorSize + sizeOfBytes(sizeOfMembers(members));
     }
     case 'timeout-now':

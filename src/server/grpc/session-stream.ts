@@ -296,5 +296,5 @@ const toRequestId = (session: string, request: WireRequest): RequestId => ({
   session,
   sequence: request.sequence,
   ackWatermark: request.ackWatermark,
-  firstAttempt: request.firstAttempt,
+  firstAttemptAt: request.firstAttemptAt,
 });

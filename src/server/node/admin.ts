@@ -82,7 +82,7 @@ export function createAdmin(deps: AdminDeps): Admin {
     jobs: new JobService(deps),
     balance: (verb, timeoutMs) => deps.balancer.handleRequest(verb, timeoutMs),
     async serveNode(node, timeoutMs) {
-      const reply = await deps.metaClient.propose({ op: 'serve-node', node }, timeoutMs);
+      const reply = await deps.metaClient.propose({ op: 'undrain-node', node }, timeoutMs);
       if (!reply.ok) throw new RkvError(reply.code, reply.message);
     },
     removeNode: (node, timeoutMs) => removeNode(deps, node, timeoutMs),

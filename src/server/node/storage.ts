@@ -121,9 +121,9 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     hashSeed: environment.random(MAX_SEED),
     ...(environment.cleanupBatchRecords === undefined
       ? {}
-      : { gcSliceRecords: environment.cleanupBatchRecords }),
+      : { gcBatchSize: environment.cleanupBatchRecords }),
   });
-  if (!state.lostBatch) return state;
+  if (!state.isDamaged) return state;
   await state.close();
   const damage = state.damage ?? 'the store has lost a synced batch';
   throw new RkvError('CORRUPT', `${damage}, so the node cannot start from this data`, {
@@ -177,7 +177,9 @@ async function reconcileWalAndStore(
     log.write([done], false, () => undefined);
   }
   // An uninitialized replica has no records, but one whose log starts above index 0 must have some.
-  const hasInitializedLog = [...log.restored.groups.values()].some(({ floor }) => floor.index > 0);
+  const hasInitializedLog = [...log.restored.groups.values()].some(
+    ({ lastCompacted }) => lastCompacted.index > 0,
+  );
   if (!request.isBootstrapping && state.descriptors.size === 0 && hasInitializedLog) {
     const db = join(request.dir, 'db');
     throw new RkvError(
@@ -189,7 +191,7 @@ async function reconcileWalAndStore(
   for (const [group, descriptor] of state.descriptors) {
     const restored = log.restored.groups.get(group);
     const end =
-      restored === undefined ? 0 : (restored.entries.at(-1)?.index ?? restored.floor.index);
+      restored === undefined ? 0 : (restored.entries.at(-1)?.index ?? restored.lastCompacted.index);
     // An interrupted bootstrap recreates the missing logs.
     if (restored === undefined && request.isBootstrapping) continue;
     if (descriptor.applied.index > end)

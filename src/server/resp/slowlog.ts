@@ -93,11 +93,13 @@ export class Slowlog {
     this.#threshold = slow;
     this.#latencyThresholdMs = latencyThresholdMs;
     this.#maxLength = this.#settings.number(SLOWLOG_LENGTH);
-    const floors = [
+    const compactionPoints = [
       slow < 0 ? null : slow,
       latencyThresholdMs === 0 ? null : latencyThresholdMs * 1000,
     ];
-    this.#minMicroseconds = Math.min(...floors.map((floor) => floor ?? Number.POSITIVE_INFINITY));
+    this.#minMicroseconds = Math.min(
+      ...compactionPoints.map((lastCompacted) => lastCompacted ?? Number.POSITIVE_INFINITY),
+    );
     this.#trim(this.#maxLength);
   }
 

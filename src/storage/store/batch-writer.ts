@@ -13,7 +13,7 @@ import { decodeRecord, encodeRecord } from './encoding/records.js';
 import type { KeyFilter } from './read/key-filter.js';
 
 /** Exceeds the capacity of LevelDB's two logs, so older batches are already in SSTables. */
-export const NUMBERED_BYTES = 64 * 1024 * 1024;
+export const LOSS_DETECTION_WINDOW_BYTES = 64 * 1024 * 1024;
 
 export interface BatchSequence {
   readonly number: number;
@@ -46,8 +46,8 @@ export interface BatchWriterOptions {
   /** Updated with each key before the key is written. */
   readonly keyFilter: KeyFilter;
   readonly onFatal: (error: unknown) => void;
-  /** For tests; see NUMBERED_BYTES. */
-  readonly numberedBytes?: number;
+  /** For tests; see LOSS_DETECTION_WINDOW_BYTES. */
+  readonly lossDetectionWindowBytes?: number;
 }
 
 export class BatchWriter {
@@ -125,14 +125,18 @@ export class BatchWriter {
 
   /** Adds the batch's sequence number, deletes obsolete ones, and persists the prefix counter. */
   private seal(batch: TrackedBatch): void {
-    const { prefixes, numberedBytes = NUMBERED_BYTES } = this.options;
+    const { prefixes, lossDetectionWindowBytes = LOSS_DETECTION_WINDOW_BYTES } = this.options;
     const number = this.nextNumber++;
     const { bytes } = batch;
     this.retained.push({ number, bytes });
     this.retainedBytes += bytes;
     for (;;) {
       const oldest = this.retained[0] as BatchSequence;
-      if (this.retained.length === 1 || this.retainedBytes - oldest.bytes < numberedBytes) break;
+      if (
+        this.retained.length === 1 ||
+        this.retainedBytes - oldest.bytes < lossDetectionWindowBytes
+      )
+        break;
       this.retained.shift();
       this.retainedBytes -= oldest.bytes;
       batch.del(nodeKey(NODE_RECORDS.batch, oldest.number));

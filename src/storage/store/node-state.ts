@@ -66,9 +66,9 @@ export interface NodeStateOptions {
   /** Time allowed for blocking reads per event-loop iteration. Default: 3 ms. */
   readonly syncReadBudgetMs?: number;
   /** Records per GC batch. For tests. */
-  readonly gcSliceRecords?: number;
-  /** Overrides `NUMBERED_BYTES`. For tests. */
-  readonly numberedBytes?: number;
+  readonly gcBatchSize?: number;
+  /** Overrides `LOSS_DETECTION_WINDOW_BYTES`. For tests. */
+  readonly lossDetectionWindowBytes?: number;
 }
 
 /** `NodeState` plus the maintenance operations used by the server. */
@@ -77,7 +77,7 @@ export interface OpenedNodeState extends NodeState {
    * True if the store has lost a batch or a node-level record. The state is then unusable: either
    * delete the store and restore it from peers' snapshots, or refuse to start (exit code 8).
    */
-  readonly lostBatch: boolean;
+  readonly isDamaged: boolean;
   /** Describes the loss, or null if there is none. */
   readonly damage: string | null;
   /** Groups with corrupt records, including those found at startup. They must be quarantined. */
@@ -142,7 +142,9 @@ class StoreBackedState implements OpenedNodeState {
       numbers: opened.numbers,
       prefixes: this.prefixes,
       onFatal: (error) => hooks.onFatal(error),
-      ...(options.numberedBytes === undefined ? {} : { numberedBytes: options.numberedBytes }),
+      ...(options.lossDetectionWindowBytes === undefined
+        ? {}
+        : { lossDetectionWindowBytes: options.lossDetectionWindowBytes }),
     });
     this.flusher = new Flusher({
       options: flusherOptions(options),
@@ -172,7 +174,7 @@ class StoreBackedState implements OpenedNodeState {
     const gcDeps = {
       stopped: () => this.closed,
       runInBackground,
-      sliceRecords: options.gcSliceRecords,
+      sliceRecords: options.gcBatchSize,
     };
     this.collectionGc = new CollectionGc({
       store,
@@ -218,7 +220,7 @@ class StoreBackedState implements OpenedNodeState {
     return this.replicas.descriptors;
   }
 
-  get lostBatch(): boolean {
+  get isDamaged(): boolean {
     return this.damage !== null;
   }
 

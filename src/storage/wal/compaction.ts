@@ -81,7 +81,7 @@ export class Compactor {
     while (!this.#stopped && this.#hasExcessSegments()) {
       const oldest = this.#options.segments.oldest;
       if (oldest === null) return;
-      this.#raiseFloors(oldest);
+      this.#advanceCompactionPoints(oldest);
       while (!this.#stopped && (await this.#relocateLive(oldest)));
       if (this.#stopped) return;
       await this.#writeDurably([]);
@@ -90,12 +90,13 @@ export class Compactor {
     }
   }
 
-  #raiseFloors(oldest: SegmentRef): void {
+  #advanceCompactionPoints(oldest: SegmentRef): void {
     const { state, retention } = this.#options;
     for (const log of state.groups.values()) {
-      const floor = retention.floorToFreeSegment(log, oldest);
+      const lastCompacted = retention.compactionPointToFreeSegment(log, oldest);
       const { group, replica } = log;
-      if (floor !== null) this.#rewrite({ kind: 'floor', group, replica, ...floor }, false);
+      if (lastCompacted !== null)
+        this.#rewrite({ kind: 'floor', group, replica, ...lastCompacted }, false);
     }
   }
 
@@ -124,10 +125,16 @@ export class Compactor {
     for (const log of state.groups.values()) {
       collect(log.hardState);
       collect(log.snapshotRef);
-      if (log.floorRef !== log.snapshotRef && log.floorRef?.frame?.segment === oldest) {
-        const { group, replica, floor } = log;
+      if (log.compactionRef !== log.snapshotRef && log.compactionRef?.frame?.segment === oldest) {
+        const { group, replica, lastCompacted } = log;
         found.add({
-          record: { kind: 'floor', group, replica, index: floor.index, term: floor.term },
+          record: {
+            kind: 'floor',
+            group,
+            replica,
+            index: lastCompacted.index,
+            term: lastCompacted.term,
+          },
           relocated: false,
           frame: null,
         });

@@ -278,9 +278,9 @@ export class FileLog implements Log {
     const log = this.#state.groups.get(group);
     if (log === undefined || this.#closing !== null) return;
     log.release(index);
-    const floor = this.#retention.floorForSizeLimit(log);
-    if (floor !== null) {
-      const record: MetaRecord = { kind: 'floor', group, replica: log.replica, ...floor };
+    const lastCompacted = this.#retention.compactionPointForSizeLimit(log);
+    if (lastCompacted !== null) {
+      const record: MetaRecord = { kind: 'floor', group, replica: log.replica, ...lastCompacted };
       this.#writer.push({ items: [this.#applyRecord(record)], onDurable: null }, false);
     }
     this.#compactor.maybeRun();
@@ -299,8 +299,8 @@ export class FileLog implements Log {
     return this.#state.groupState(group);
   }
 
-  floor(group: GroupId): EntryId | null {
-    return this.#state.floor(group);
+  lastCompacted(group: GroupId): EntryId | null {
+    return this.#state.lastCompacted(group);
   }
 
   liveBytes(group: GroupId): number {

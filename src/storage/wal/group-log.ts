@@ -1,5 +1,5 @@
 /**
- * The in-memory index of one group's log: its hard state, its floor (the last compacted index and
+ * The in-memory index of one group's log: its hard state, its compaction point (the last compacted index and
  * term), and the location of each live entry. Writes and replay use the same methods, so they
  * always agree. During replay there may be gaps, which relocated entries fill later.
  */
@@ -8,22 +8,22 @@ import { ZERO_INDEX, ZERO_TERM } from '../../common/ids.js';
 import type { EntryId } from '../../raft/types.js';
 import type { EntryRef, MetaRef, SnapshotRecord } from './refs.js';
 
-export const ZERO_FLOOR: EntryId = { index: ZERO_INDEX, term: ZERO_TERM };
+export const NOTHING_COMPACTED: EntryId = { index: ZERO_INDEX, term: ZERO_TERM };
 
 export class GroupLog {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   hardState: MetaRef | null = null;
-  floor: EntryId = ZERO_FLOOR;
-  /** The floor or snapshot record that set the floor. */
-  floorRef: MetaRef | null = null;
+  lastCompacted: EntryId = NOTHING_COMPACTED;
+  /** The compaction point or snapshot record that set the compaction point. */
+  compactionRef: MetaRef | null = null;
   /** A snapshot record that has no matching `installed` record yet. */
   snapshotRef: MetaRef | null = null;
   #released: LogIndex = ZERO_INDEX;
   #held: LogIndex | null = null;
   #discardable: LogIndex = ZERO_INDEX;
   #bytesToKeep = 0;
-  /** Index of the newest entry; the floor's when there is none. */
+  /** Index of the newest entry; the compaction point's when there is none. */
   last = 0;
   /** Bytes of the entries. */
   bytes = 0;
@@ -34,7 +34,7 @@ export class GroupLog {
     this.replica = replica;
   }
 
-  /** The state machine is durable up to this index, so the floor may advance to it. */
+  /** The state machine is durable up to this index, so the compaction point may advance to it. */
   get released(): LogIndex {
     return this.#released;
   }
@@ -78,10 +78,11 @@ export class GroupLog {
     return this.#entries.values();
   }
 
-  /** The first missing index between floor and end; null when there is none. */
+  /** The first missing index between compaction point and end; null when there is none. */
   firstMissingIndex(): number | null {
-    if (this.#entries.size === this.last - this.floor.index) return null;
-    for (let i = this.floor.index + 1; i <= this.last; i++) if (!this.#entries.has(i)) return i;
+    if (this.#entries.size === this.last - this.lastCompacted.index) return null;
+    for (let i = this.lastCompacted.index + 1; i <= this.last; i++)
+      if (!this.#entries.has(i)) return i;
     return null;
   }
 
@@ -98,11 +99,11 @@ export class GroupLog {
     this.#put(ref);
   }
 
-  /** Discards entries up to and including `floor`. A lower floor is ignored. */
-  raiseFloor(floor: EntryId, ref: MetaRef): void {
-    if (floor.index < this.floor.index) return;
-    this.floorRef = ref;
-    this.#setFloor(floor);
+  /** Discards entries up to and including `lastCompacted`. A lower compaction point is ignored. */
+  advanceCompactionPoint(lastCompacted: EntryId, ref: MetaRef): void {
+    if (lastCompacted.index < this.lastCompacted.index) return;
+    this.compactionRef = ref;
+    this.#setCompactionPoint(lastCompacted);
   }
 
   /** The commit point of a snapshot's installation. */
@@ -111,11 +112,11 @@ export class GroupLog {
     this.snapshotRef = ref;
     if (!record.keepsAbove && !ref.relocated) {
       this.#dropFrom(0);
-      this.floorRef = ref;
-      this.floor = { index, term };
+      this.compactionRef = ref;
+      this.lastCompacted = { index, term };
       this.last = index;
     } else {
-      this.raiseFloor({ index, term }, ref);
+      this.advanceCompactionPoint({ index, term }, ref);
     }
   }
 
@@ -126,7 +127,7 @@ export class GroupLog {
   }
 
   #put(ref: EntryRef): void {
-    if (ref.index <= this.floor.index) return;
+    if (ref.index <= this.lastCompacted.index) return;
     this.#delete(ref.index);
     this.#entries.set(ref.index, ref);
     this.#addBytes(ref.index, ref.size);
@@ -153,7 +154,7 @@ export class GroupLog {
     const before = this.#discardable;
     const after = Math.min(this.#released, this.#held ?? this.#released) as LogIndex;
     const top = Math.min(Math.max(before, after), this.last);
-    for (let i = Math.max(Math.min(before, after), this.floor.index) + 1; i <= top; i++) {
+    for (let i = Math.max(Math.min(before, after), this.lastCompacted.index) + 1; i <= top; i++) {
       const bytes = this.#entries.get(i)?.size ?? 0;
       this.#bytesToKeep += after > before ? -bytes : bytes;
     }
@@ -161,19 +162,19 @@ export class GroupLog {
   }
 
   #dropFrom(index: number): void {
-    const first = Math.max(index, this.floor.index + 1);
+    const first = Math.max(index, this.lastCompacted.index + 1);
     if (first > this.last) return;
     this.#dropRange(first, this.last);
     this.last = first - 1;
   }
 
-  #setFloor(floor: EntryId): void {
-    this.#dropRange(this.floor.index + 1, Math.min(floor.index, this.last));
-    this.floor = floor;
-    if (this.last < floor.index) this.last = floor.index;
+  #setCompactionPoint(lastCompacted: EntryId): void {
+    this.#dropRange(this.lastCompacted.index + 1, Math.min(lastCompacted.index, this.last));
+    this.lastCompacted = lastCompacted;
+    if (this.last < lastCompacted.index) this.last = lastCompacted.index;
   }
 
-  /** Iterates over the map when the range is sparse, as when replay has not seen the floor yet. */
+  /** Iterates over the map when the range is sparse, as when replay has not seen the compaction point yet. */
   #dropRange(from: number, to: number): void {
     if (to - from < this.#entries.size) {
       for (let i = from; i <= to; i++) this.#delete(i);
@@ -185,8 +186,8 @@ export class GroupLog {
   }
 }
 
-/** The term at `index`, or null if it is neither a live entry nor the floor. */
+/** The term at `index`, or null if it is neither a live entry nor the compaction point. */
 export function termAt(log: GroupLog, index: LogIndex): Term | null {
-  if (index === log.floor.index) return log.floor.term;
+  if (index === log.lastCompacted.index) return log.lastCompacted.term;
   return log.get(index)?.term ?? null;
 }

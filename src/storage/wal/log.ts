@@ -62,8 +62,8 @@ export interface RestoredGroup {
   /** The newest replica of the group that wrote here. */
   readonly replica: ReplicaId;
   readonly hardState: HardState;
-  readonly floor: { readonly index: LogIndex; readonly term: Term };
-  /** Metadata of the entries above the floor; their bytes are read by `entries`. */
+  readonly lastCompacted: { readonly index: LogIndex; readonly term: Term };
+  /** Metadata of the entries above the compaction point; their bytes are read by `entries`. */
   readonly entries: readonly {
     readonly index: LogIndex;
     readonly term: Term;
@@ -121,7 +121,7 @@ export interface Log {
   ): readonly LogEntry[] | null;
   /**
    * Allows compaction up to `index`, which must be durable in the state machine. Entries are
-   * retained for slow followers until a size limit is reached; `floor` reports what was discarded.
+   * retained for slow followers until a size limit is reached; `lastCompacted` reports what was discarded.
    */
   release(group: GroupId, index: LogIndex, term: Term): void;
   /**
@@ -133,8 +133,8 @@ export interface Log {
   /** The group's current state, including unsynced records, or null if unknown. O(log length). */
   groupState(group: GroupId): RestoredGroup | null;
   /** The last compacted index and term, or null if the group is unknown. */
-  floor(group: GroupId): { readonly index: LogIndex; readonly term: Term } | null;
-  /** Bytes of live entries above the floor. */
+  lastCompacted(group: GroupId): { readonly index: LogIndex; readonly term: Term } | null;
+  /** Bytes of live entries above the compaction point. */
   liveBytes(group: GroupId): number;
   stats(): LogStats;
   /**

@@ -106,9 +106,13 @@ class MemoryLog implements Log {
     if (log === undefined || this.#closed) return;
     log.release(index);
     this.#retention.maxSegments(this.#state.groups.values());
-    const floor = this.#retention.floorForSizeLimit(log);
-    if (floor !== null) {
-      this.write([{ kind: 'floor', group, replica: log.replica, ...floor }], false, () => {});
+    const lastCompacted = this.#retention.compactionPointForSizeLimit(log);
+    if (lastCompacted !== null) {
+      this.write(
+        [{ kind: 'floor', group, replica: log.replica, ...lastCompacted }],
+        false,
+        () => {},
+      );
     }
   }
 
@@ -122,8 +126,8 @@ class MemoryLog implements Log {
     return this.#state.groupState(group);
   }
 
-  floor(group: GroupId): EntryId | null {
-    return this.#state.floor(group);
+  lastCompacted(group: GroupId): EntryId | null {
+    return this.#state.lastCompacted(group);
   }
 
   liveBytes(group: GroupId): number {
@@ -187,12 +191,12 @@ function cloneState(from: LogState): LogState {
 
 function cloneGroup(log: GroupLog, into: LogState): void {
   const meta = (record: MetaRecord) => into.meta({ record, relocated: true, frame: null });
-  const { group, replica, floor } = log;
-  meta({ kind: 'floor', group, replica, ...floor });
+  const { group, replica, lastCompacted } = log;
+  meta({ kind: 'floor', group, replica, ...lastCompacted });
   if (log.snapshotRef !== null) meta(log.snapshotRef.record);
   if (log.hardState !== null) meta(log.hardState.record);
   const refs: EntryRef[] = [];
-  for (let i = floor.index + 1; i <= log.last; i++) {
+  for (let i = lastCompacted.index + 1; i <= log.last; i++) {
     const ref = log.get(i);
     if (ref !== undefined) refs.push({ ...ref });
   }

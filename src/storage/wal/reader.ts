@@ -21,7 +21,7 @@ export interface EntryRange {
 
 /** Selects the entries of a range, up to its byte limit. Returns null if any has been compacted. */
 export function pickRefs(log: GroupLog, range: EntryRange): EntryRef[] | null {
-  if (range.from <= log.floor.index) return null;
+  if (range.from <= log.lastCompacted.index) return null;
   const refs: EntryRef[] = [];
   const to = Math.min(range.to, log.last);
   let bytes = 0;

@@ -74,7 +74,7 @@ function applyDecoded(state: LogState, decoded: DecodedRecord, frame: FrameRef):
   }
 }
 
-/** Throws `LogCorruption` if any group is missing an entry between its floor and its last index. */
+/** Throws `LogCorruption` if any group is missing an entry between its compaction point and its last index. */
 export function verifyNoGaps(state: LogState, dir: string): void {
   for (const log of state.groups.values()) {
     const missing = log.firstMissingIndex();
@@ -83,4 +83,4 @@ export function verifyNoGaps(state: LogState, dir: string): void {
 }
 
 export const describeGap = (log: GroupLog, missing: number): string =>
-  `group ${log.group} lacks entry ${missing} of ${log.floor.index + 1} to ${log.last}`;
+  `group ${log.group} lacks entry ${missing} of ${log.lastCompacted.index + 1} to ${log.last}`;

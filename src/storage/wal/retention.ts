@@ -40,8 +40,8 @@ export class Retention {
     return this.diskLow ? Math.min(LOW_DISK_SEGMENTS, keepSegments) : keepSegments;
   }
 
-  /** The highest index the group's floor may have. */
-  maxFloor(log: GroupLog): LogIndex {
+  /** The highest index the group's compaction point may have. */
+  maxCompactionIndex(log: GroupLog): LogIndex {
     return Math.min(this.#ignoreHolds ? log.released : log.discardable, log.last) as LogIndex;
   }
 
@@ -57,29 +57,29 @@ export class Retention {
     return this.keepSegments + Math.ceil((2 * requiredBytes) / this.#limits.segmentBytes);
   }
 
-  /** The floor that brings a group toward its size limit, or null if the floor should not move. */
-  floorForSizeLimit(log: GroupLog): EntryId | null {
-    const maxFloor = this.maxFloor(log);
+  /** The compaction point that brings a group toward its size limit, or null if the compaction point should not move. */
+  compactionPointForSizeLimit(log: GroupLog): EntryId | null {
+    const maxCompactionIndex = this.maxCompactionIndex(log);
     let bytes = log.bytes;
-    let index: number = log.floor.index;
-    while (bytes > this.#limits.maxLogBytesPerGroup && index < maxFloor) {
+    let index: number = log.lastCompacted.index;
+    while (bytes > this.#limits.maxLogBytesPerGroup && index < maxCompactionIndex) {
       index += 1;
       bytes -= log.get(index)?.size ?? 0;
     }
-    return floorAt(log, index as LogIndex);
+    return compactionPointAt(log, index as LogIndex);
   }
 
-  /** The floor that frees a group's released entries from a segment; null when none is there. */
-  floorToFreeSegment(log: GroupLog, segment: SegmentRef): EntryId | null {
-    for (let i: number = this.maxFloor(log); i > log.floor.index; i--) {
-      if (log.get(i)?.frame?.segment === segment) return floorAt(log, i as LogIndex);
+  /** The compaction point that frees a group's released entries from a segment; null when none is there. */
+  compactionPointToFreeSegment(log: GroupLog, segment: SegmentRef): EntryId | null {
+    for (let i: number = this.maxCompactionIndex(log); i > log.lastCompacted.index; i--) {
+      if (log.get(i)?.frame?.segment === segment) return compactionPointAt(log, i as LogIndex);
     }
     return null;
   }
 }
 
-function floorAt(log: GroupLog, index: LogIndex): EntryId | null {
-  if (index <= log.floor.index || index === ZERO_INDEX) return null;
+function compactionPointAt(log: GroupLog, index: LogIndex): EntryId | null {
+  if (index <= log.lastCompacted.index || index === ZERO_INDEX) return null;
   const term = termAt(log, index);
   return term === null ? null : { index, term };
 }

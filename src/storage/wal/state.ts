@@ -39,7 +39,7 @@ export class LogState {
         log.hardState = ref;
         return;
       case 'floor':
-        log.raiseFloor({ index: record.index, term: record.term }, ref);
+        log.advanceCompactionPoint({ index: record.index, term: record.term }, ref);
         return;
       case 'snapshot':
         log.installSnapshot(record, ref);
@@ -67,8 +67,8 @@ export class LogState {
     return log === undefined ? null : restoreGroup(log);
   }
 
-  floor(group: GroupId): EntryId | null {
-    return this.groups.get(group)?.floor ?? null;
+  lastCompacted(group: GroupId): EntryId | null {
+    return this.groups.get(group)?.lastCompacted ?? null;
   }
 
   liveBytes(group: GroupId): number {
@@ -115,7 +115,7 @@ export class LogState {
 
 function restoreGroup(log: GroupLog): RestoredGroup {
   const entries: RestoredGroup['entries'][number][] = [];
-  for (let i = log.floor.index + 1; i <= log.last; i++) {
+  for (let i = log.lastCompacted.index + 1; i <= log.last; i++) {
     const ref = log.get(i);
     if (ref === undefined) continue;
     entries.push({ index: i as LogIndex, term: ref.term, kind: ref.kind, size: ref.size });
@@ -126,7 +126,7 @@ function restoreGroup(log: GroupLog): RestoredGroup {
     group: log.group,
     replica: log.replica,
     hardState: hard?.kind === 'hard-state' ? hard.state : NO_HARD_STATE,
-    floor: log.floor,
+    lastCompacted: log.lastCompacted,
     entries,
     snapshot: snapshot?.kind === 'snapshot' ? snapshot : null,
   };

@@ -34,8 +34,8 @@ export interface Survivor {
   readonly boots: ReadonlyMap<number, PeerBoot>;
 }
 
-export const lastPosition = ({ entries, floor }: RestoredGroup): Position =>
-  entries.at(-1) ?? floor;
+export const lastPosition = ({ entries, lastCompacted }: RestoredGroup): Position =>
+  entries.at(-1) ?? lastCompacted;
 
 export function inspectSurvivor(dir: string): Promise<Survivor> {
   return withStorage(dir, async ({ log, state }, identity) => {
@@ -57,10 +57,11 @@ export function inspectSurvivor(dir: string): Promise<Survivor> {
       const { index, term } = lastPosition(groupLog);
       const store = state.shard(group);
       // Same rule as at startup, where such a replica is rebuilt from its peers.
-      const isDamaged = state.corrupt.has(group) || descriptor.applied.index < groupLog.floor.index;
+      const isDamaged =
+        state.corrupt.has(group) || descriptor.applied.index < groupLog.lastCompacted.index;
       replicas.push({
         node: identity.nodeId,
-        descriptor: isDamaged ? { ...descriptor, state: 'fenced' } : descriptor,
+        descriptor: isDamaged ? { ...descriptor, state: 'quarantined' } : descriptor,
         last: { index, term },
         term: Math.max(term, groupLog.hardState.term),
         rangeSize: (buckets) => store.counts(undefined, buckets),

@@ -44,7 +44,7 @@ const viewWithSizes = (
   nodes: new Map(metadata.nodes.map(({ id }) => [id, { state: 'up', availableBytes: null }])),
   shards: new Map(metadata.shards.map(({ id }) => [id, sizes[id] ?? SMALL])),
   policy: POLICY,
-  stableBoundaries: null,
+  mergeableBoundaries: null,
 });
 
 const plannedMerges = (view: ClusterView) =>
@@ -53,7 +53,7 @@ const plannedMerges = (view: ClusterView) =>
 describe('small adjacent shards', () => {
   it('merge across a balancer split, and the older shard keeps its ID', () => {
     const twice = split(split(newMetadata(), 1, 'balancer'), 1, 'balancer');
-    expect(twice.autoBoundaries).toEqual([16, 32]);
+    expect(twice.autoSplitBoundaries).toEqual([16, 32]);
     const view = viewWithSizes(twice);
     expect(nextSteps(view)).toEqual([
       { do: 'merge', shard: 6, into: 1, why: 'small adjacent shards' },
@@ -103,8 +103,8 @@ describe('a merge', () => {
 
   it('waits for the merge delay and for all other work', () => {
     const view = viewWithSizes(metadata);
-    expect(plannedMerges({ ...view, stableBoundaries: new Set() })).toEqual([]);
-    expect(plannedMerges({ ...view, stableBoundaries: new Set([32]) })).toEqual([[5, 1]]);
+    expect(plannedMerges({ ...view, mergeableBoundaries: new Set() })).toEqual([]);
+    expect(plannedMerges({ ...view, mergeableBoundaries: new Set([32]) })).toEqual([[5, 1]]);
     const large = { 3: { ...SMALL, bytes: 1_100 * MIB } };
     const steps = [...planAll(viewWithSizes(metadata, large))].map((step) => step.do);
     expect(steps.indexOf('split')).toBe(0);
@@ -162,11 +162,15 @@ describe('a merge', () => {
     ].map((nodeIndexes) => ({ ...SMALL, nodeIndexes, preferredLeader: null }));
     const view = buildView(Array(4).fill(HEALTHY_NODE), specs, null, POLICY);
     const ranges = view.metadata.shards.map(({ range }) => range.first);
-    const nextMergeWith = (autoBoundaries: number[], availableBytes: number | null = null) => {
+    const nextMergeWith = (autoSplitBoundaries: number[], availableBytes: number | null = null) => {
       const nodes = new Map(
         [1, 2, 3, 4].map((id) => [id, { state: 'up', availableBytes }] as const),
       );
-      const next = nextMerge({ ...view, nodes, metadata: { ...view.metadata, autoBoundaries } });
+      const next = nextMerge({
+        ...view,
+        nodes,
+        metadata: { ...view.metadata, autoSplitBoundaries },
+      });
       return next === null ? null : [next.source.id, next.target.id];
     };
     expect(nextMergeWith(ranges)).toEqual([4, 3]);

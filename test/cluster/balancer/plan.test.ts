@@ -46,8 +46,8 @@ const anyView = fc
   )
   .map(([nodes, shards, zone, policy, boundaries]): ClusterView => {
     const view = buildView(nodes, shards, zone, policy);
-    const autoBoundaries = boundaries.map((at) => view.metadata.shards[at]?.range.first ?? 0);
-    return { ...view, metadata: { ...view.metadata, autoBoundaries } };
+    const autoSplitBoundaries = boundaries.map((at) => view.metadata.shards[at]?.range.first ?? 0);
+    return { ...view, metadata: { ...view.metadata, autoSplitBoundaries } };
   });
 
 const placementKey = ({ metadata: { shards } }: ClusterView): string =>

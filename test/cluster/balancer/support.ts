@@ -88,7 +88,7 @@ export function buildView(
       shards.map(({ bytes, load, loadSplit }, i) => [i + 1, { bytes, load, loadSplit }]),
     ),
     policy: { leaderZone, splitBytes: 0, splitLoad: 0, mergeAfterMs: 0, ...policy },
-    stableBoundaries: null,
+    mergeableBoundaries: null,
   };
 }
 

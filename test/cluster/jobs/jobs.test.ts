@@ -214,7 +214,7 @@ describe('a drain', () => {
     expect(memberNodes(inProgress, 1)).toEqual([1, 2, 3, 4]);
     const again = start(inProgress, drain);
     expect(again.reply).toMatchObject({ ok: true, job: 1 });
-    const back = applyAll(again.metadata, { op: 'serve-node', node: 2 });
+    const back = applyAll(again.metadata, { op: 'undrain-node', node: 2 });
     expect(converge(back).nodes.every(({ lifecycle }) => lifecycle === 'serving')).toBe(true);
   });
 
@@ -245,14 +245,14 @@ describe('a drained node', () => {
   it('can return to service during or after the drain', () => {
     const running = started(fourNodes(), drain(2));
     for (const drained of [running, converge(running)]) {
-      const back = applyAll(drained, { op: 'serve-node', node: 2 });
+      const back = applyAll(drained, { op: 'undrain-node', node: 2 });
       expect(nodeLifecycle(back, 2)).toBe('serving');
       expect(converge(back).shards.every(({ members }) => members.length === 3)).toBe(true);
       expect(start(back, move(1, 1, 2)).reply).not.toMatchObject({ code: 'NOT_FOUND' });
-      expect(applyMetaCommand(back, { op: 'serve-node', node: 2 }).metadata).toBe(back);
+      expect(applyMetaCommand(back, { op: 'undrain-node', node: 2 }).metadata).toBe(back);
     }
-    expect(getJob(applyAll(running, { op: 'serve-node', node: 2 })).state).toBe('cancelled');
-    expect(applyMetaCommand(running, { op: 'serve-node', node: 9 }).reply).toMatchObject({
+    expect(getJob(applyAll(running, { op: 'undrain-node', node: 2 })).state).toBe('cancelled');
+    expect(applyMetaCommand(running, { op: 'undrain-node', node: 9 }).reply).toMatchObject({
       code: 'NOT_FOUND',
     });
   });

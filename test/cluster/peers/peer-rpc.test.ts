@@ -24,7 +24,7 @@ const requestId = {
   session: 's'.repeat(16),
   sequence: 1,
   ackWatermark: 1,
-  firstAttempt: 1 as EpochMs,
+  firstAttemptAt: 1 as EpochMs,
 };
 const group = groupId(1);
 const READ: ForwardRequest = { kind: 'read', group, command, mode: LINEARIZABLE };

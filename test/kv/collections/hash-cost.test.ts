@@ -77,7 +77,7 @@ async function measureCosts(size: number): Promise<Record<string, Partial<Cost>>
       session: session('s'),
       sequence,
       ackWatermark: sequence,
-      firstAttempt: time,
+      firstAttemptAt: time,
     };
     const commands = [{ command: cmd, requestId, rangeEpoch: 1 as Epoch }];
     const entry = {

@@ -211,12 +211,12 @@ describe('hashes on two stores', () => {
             if (action === 'snapshot') await second.reinstallSnapshot();
             const writes = commands.map((each) => {
               sequence++;
-              const firstAttempt = TIME as EpochMs;
+              const firstAttemptAt = TIME as EpochMs;
               const requestId = {
                 session: session('s'),
                 sequence,
                 ackWatermark: sequence,
-                firstAttempt,
+                firstAttemptAt,
               };
               return { command: each, requestId, rangeEpoch: 1 as Epoch };
             });

@@ -73,7 +73,7 @@ class Node {
       session: session('s'),
       sequence,
       ackWatermark: sequence,
-      firstAttempt: this.time,
+      firstAttemptAt: this.time,
     };
     const commands = [{ command: cmd, requestId, rangeEpoch: 1 as Epoch }];
     return this.apply({ kind: 'commands', timestamp: this.time, commands });

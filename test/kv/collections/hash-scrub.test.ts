@@ -62,7 +62,7 @@ it('passes the scrub with expiring fields and random flushes', async () => {
         session: session('s'),
         sequence,
         ackWatermark: sequence,
-        firstAttempt: time as EpochMs,
+        firstAttemptAt: time as EpochMs,
       };
       const commands = [{ command: command(name, ...args), requestId, rangeEpoch: 1 as Epoch }];
       return apply({ kind: 'commands', timestamp: time as EpochMs, commands });

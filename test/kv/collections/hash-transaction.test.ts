@@ -30,7 +30,7 @@ async function open() {
       session: session('s'),
       sequence,
       ackWatermark: sequence,
-      firstAttempt: NOW,
+      firstAttemptAt: NOW,
     };
     const commands = [{ command: cmd, requestId, rangeEpoch: 1 as Epoch }];
     const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });

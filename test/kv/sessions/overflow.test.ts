@@ -8,12 +8,12 @@ import { at, bytes, command, Driver, session } from '../driver.js';
 const requestId = (
   sequence: number,
   ackWatermark: number,
-  firstAttempt = 1_000_000,
+  firstAttemptAt = 1_000_000,
 ): RequestId => ({
   session: session('s'),
   sequence,
   ackWatermark,
-  firstAttempt: at(firstAttempt),
+  firstAttemptAt: at(firstAttemptAt),
 });
 const incr = command('incr', 'n', 1);
 

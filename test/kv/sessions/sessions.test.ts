@@ -8,11 +8,11 @@ import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { at, bytes, command, Driver, session } from '../driver.js';
 
-const makeId = (sequence: number, ackWatermark: number, firstAttempt = 1_000_000): RequestId => ({
+const makeId = (sequence: number, ackWatermark: number, firstAttemptAt = 1_000_000): RequestId => ({
   session: session('s'),
   sequence,
   ackWatermark,
-  firstAttempt: at(firstAttempt),
+  firstAttemptAt: at(firstAttemptAt),
 });
 const incr = command('incr', 'n', 1);
 
@@ -158,7 +158,7 @@ describe('session horizon', () => {
       session: session(`shell ${i}`),
       sequence: 1,
       ackWatermark: 1,
-      firstAttempt: at(1_000_000 + i * 1_000),
+      firstAttemptAt: at(1_000_000 + i * 1_000),
     });
     for (let i = 0; i < 6; i++) {
       driver.time = 1_000_000 + i * 1_000;

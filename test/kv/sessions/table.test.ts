@@ -8,9 +8,9 @@ import { at, session } from '../driver.js';
 import { FakeState } from '../fake-state.js';
 
 const open = (): SessionTable => new SessionTable(new FakeState(descriptorWith()));
-const recordAt = (firstAttempt: number): DedupRecord => ({
+const recordAt = (firstAttemptAt: number): DedupRecord => ({
   bucket: 0,
-  firstAttempt: at(firstAttempt),
+  firstAttemptAt: at(firstAttemptAt),
   reply: { kind: 'null' },
   saved: false,
   next: null,

@@ -30,12 +30,12 @@ export function targets(env: InteractionEnv, command: Command): ReplicaId[] {
 }
 
 /** `10/2`: index and term. */
-export function floor(text: string | undefined): EntryId {
+export function lastCompacted(text: string | undefined): EntryId {
   const [at, term] = (text ?? '0/0').split('/');
   return { index: index(at), term: number(term) as Term };
 }
 
-/** `1!,1,2`: terms of entries above the floor; `!` marks a no-op. */
+/** `1!,1,2`: terms of entries above the compaction point; `!` marks a no-op. */
 export function log(text: string | undefined, first: number): EntryMeta[] {
   if (text === undefined || text === 'none') return [];
   return text.split(',').map((part, i) => ({

@@ -12,7 +12,7 @@ import type {
 
 export class Disk {
   hardState: HardState;
-  floor: EntryId;
+  lastCompacted: EntryId;
   entries: EntryMeta[];
   /** Configuration history, ordered by the index at which each was applied. */
   readonly #configs: { readonly index: number; readonly members: ConfState }[];
@@ -20,7 +20,7 @@ export class Disk {
 
   constructor(start: InitialState) {
     this.hardState = start.hardState;
-    this.floor = start.floor;
+    this.lastCompacted = start.lastCompacted;
     this.entries = [...start.entries];
     this.applied = start.applied;
     this.#configs = [{ index: start.applied, members: start.members }];
@@ -30,17 +30,19 @@ export class Disk {
   wipe(): void {
     const none = 0 as LogIndex;
     this.hardState = { term: 0 as Term, vote: null, commit: none };
-    this.floor = { index: none, term: 0 as Term };
+    this.lastCompacted = { index: none, term: 0 as Term };
     this.entries = [];
     this.applied = none;
   }
 
   write({ snapshot, entries, hardState }: Ready): void {
     if (snapshot !== null) {
-      const { floor, members, keepsAbove } = snapshot;
-      this.entries = keepsAbove ? this.entries.filter(({ index }) => index > floor.index) : [];
-      this.floor = floor;
-      this.onApplied(floor.index, members);
+      const { lastCompacted, members, keepsAbove } = snapshot;
+      this.entries = keepsAbove
+        ? this.entries.filter(({ index }) => index > lastCompacted.index)
+        : [];
+      this.lastCompacted = lastCompacted;
+      this.onApplied(lastCompacted.index, members);
     }
     const first = entries[0];
     if (first !== undefined) {
@@ -55,13 +57,13 @@ export class Disk {
   }
 
   compact(index: LogIndex): void {
-    if (index <= this.floor.index) return;
-    this.floor = { index, term: this.termAt(index)! };
+    if (index <= this.lastCompacted.index) return;
+    this.lastCompacted = { index, term: this.termAt(index)! };
     this.entries = this.entries.filter((entry) => entry.index > index);
   }
 
   termAt(index: LogIndex): Term | null {
-    if (index === this.floor.index) return this.floor.term;
+    if (index === this.lastCompacted.index) return this.lastCompacted.term;
     return this.entries.find((entry) => entry.index === index)?.term ?? null;
   }
 
@@ -69,13 +71,13 @@ export class Disk {
   recover(applied: LogIndex): InitialState {
     while (this.#configs.length > 1 && this.#configs.at(-1)!.index > applied) this.#configs.pop();
     this.applied = applied;
-    const { hardState, floor, entries } = this;
-    return { hardState, floor, entries, applied, members: this.#configs.at(-1)!.members };
+    const { hardState, lastCompacted, entries } = this;
+    return { hardState, lastCompacted, entries, applied, members: this.#configs.at(-1)!.members };
   }
 
   describe(): string {
-    const { hardState, floor, entries, applied } = this;
-    const log = `${describeEntryId(floor)} ${describeEntries(entries)}`;
+    const { hardState, lastCompacted, entries, applied } = this;
+    const log = `${describeEntryId(lastCompacted)} ${describeEntries(entries)}`;
     return `disk ${describeHardState(hardState)} applied=${applied} log ${log}`;
   }
 }

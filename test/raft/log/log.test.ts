@@ -7,10 +7,18 @@ import { EntrySizes } from '../../../src/raft/log/sizes.js';
 import type { EntryMeta } from '../../../src/raft/types.js';
 import { at, entries, initialState, members, term } from '../support/build.js';
 
-const createLog = (terms: number[], floor: [number, number] = [0, 0], commit?: number): RaftLog =>
+const createLog = (
+  terms: number[],
+  lastCompacted: [number, number] = [0, 0],
+  commit?: number,
+): RaftLog =>
   new RaftLog(
     initialState(
-      { log: terms, floor, ...(commit === undefined ? {} : { commit, applied: floor[0] }) },
+      {
+        log: terms,
+        lastCompacted,
+        ...(commit === undefined ? {} : { commit, applied: lastCompacted[0] }),
+      },
       members([1]),
     ),
   );
@@ -37,7 +45,7 @@ const op: fc.Arbitrary<Op> = fc.oneof(
 class Model {
   all: EntryMeta[] = [];
   disk: EntryMeta[] = [];
-  floor = 0;
+  lastCompacted = 0;
   committed = 0;
   applied = 0;
   writing: { number: number; entries: EntryMeta[] }[] = [];
@@ -90,8 +98,8 @@ function run(log: RaftLog, model: Model, step: Op, number: number): void {
       return;
     }
     case 'compact':
-      model.floor += Math.floor(((model.applied - model.floor) * step.part) / 100);
-      log.compact(at(model.floor));
+      model.lastCompacted += Math.floor(((model.applied - model.lastCompacted) * step.part) / 100);
+      log.compact(at(model.lastCompacted));
       return;
     case 'write': {
       const list = log.takeUnstableEntries(number);
@@ -122,7 +130,9 @@ describe('log', () => {
           if (model.writing.length === 0 && !log.hasUnstableEntries) {
             expect(log.durable).toBe(model.durable);
           }
-          expect(log.slice(at(model.floor + 1), log.last)).toEqual(model.all.slice(model.floor));
+          expect(log.slice(at(model.lastCompacted + 1), log.last)).toEqual(
+            model.all.slice(model.lastCompacted),
+          );
           const waiting = model.all.slice(model.committed).reduce((sum, e) => sum + e.size, 0);
           expect(log.uncommittedBytes).toBe(waiting);
         });
@@ -159,23 +169,25 @@ describe('log', () => {
 
   it('starts its cursors at a non-zero floor', () => {
     const log = createLog([5, 6], [10, 5]);
-    expect([log.floor.index, log.applied, log.committed, log.last]).toEqual([10, 10, 10, 12]);
+    expect([log.lastCompacted.index, log.applied, log.committed, log.last]).toEqual([
+      10, 10, 10, 12,
+    ]);
     expect([log.termAt(at(9)), log.termAt(at(10)), log.termAt(at(12))]).toEqual([null, 5, 6]);
   });
 
   it('retains entries after a snapshot only if its index and term match', () => {
     const matching = createLog([1, 1, 1, 2], [0, 0], 1);
-    matching.restore({ floor: { index: at(3), term: term(1) }, members: members([1]) });
-    expect([matching.last, matching.committed, matching.floor.index]).toEqual([4, 3, 3]);
+    matching.restore({ lastCompacted: { index: at(3), term: term(1) }, members: members([1]) });
+    expect([matching.last, matching.committed, matching.lastCompacted.index]).toEqual([4, 3, 3]);
     const other = createLog([1, 1, 1, 2], [0, 0], 1);
-    other.restore({ floor: { index: at(3), term: term(2) }, members: members([1]) });
+    other.restore({ lastCompacted: { index: at(3), term: term(2) }, members: members([1]) });
     expect([other.last, other.committed, other.lastTerm]).toEqual([3, 3, 2]);
     expect(other.nextCommitted).toBeNull();
   });
 
   it('reports whether stored entries after a snapshot must be retained', () => {
     const restore = (log: RaftLog, index: number, t: number): void =>
-      log.restore({ floor: { index: at(index), term: term(t) }, members: members([1]) });
+      log.restore({ lastCompacted: { index: at(index), term: term(t) }, members: members([1]) });
     const matching = createLog([1, 1, 1, 2]);
     restore(matching, 3, 1);
     expect(matching.takeSnapshot(1)?.keepsAbove).toBe(true);
@@ -195,7 +207,7 @@ describe('log', () => {
 
   it('returns no committed entries while a snapshot is being installed', () => {
     const log = createLog([1, 1, 1, 1], [0, 0], 0);
-    log.restore({ floor: { index: at(2), term: term(1) }, members: members([1]) });
+    log.restore({ lastCompacted: { index: at(2), term: term(1) }, members: members([1]) });
     log.commitTo(at(4));
     expect(log.nextCommitted).toBeNull();
     log.takeSnapshot(7);

@@ -60,15 +60,15 @@ export interface State {
   readonly term?: number;
   readonly vote?: number | null;
   readonly commit?: number;
-  readonly floor?: readonly [index: number, term: number];
-  /** Terms of the entries above the floor, or the entries. */
+  readonly lastCompacted?: readonly [index: number, term: number];
+  /** Terms of the entries above the compaction point, or the entries. */
   readonly log?: number[] | EntryMeta[];
   readonly applied?: number;
   readonly members?: ConfState;
 }
 
 export function initialState(state: State, fallback: ConfState): InitialState {
-  const [index, floorTerm] = state.floor ?? [0, 0];
+  const [index, floorTerm] = state.lastCompacted ?? [0, 0];
   const log = state.log ?? [];
   const list = log.every((item) => typeof item === 'number')
     ? entries(log as number[], index + 1)
@@ -79,7 +79,7 @@ export function initialState(state: State, fallback: ConfState): InitialState {
       vote: (state.vote ?? null) as ReplicaId | null,
       commit: at(state.commit ?? index),
     },
-    floor: { index: at(index), term: term(floorTerm) },
+    lastCompacted: { index: at(index), term: term(floorTerm) },
     entries: list,
     applied: at(state.applied ?? state.commit ?? index),
     members: state.members ?? fallback,

@@ -69,9 +69,10 @@ export class SafetyChecker {
   #checkComplete(replica: Replica, ready: Ready): void {
     const log = new Map(replica.log.map((entry) => [entry.index, entry.term]));
     for (const entry of ready.entries) log.set(entry.index, entry.term);
-    const { floor } = replica.raft!.status();
+    const { lastCompacted } = replica.raft!.status();
     for (const [index, term] of this.#committed) {
-      if (index > floor.index) check(log.get(index) === term, `leader completeness at ${index}`);
+      if (index > lastCompacted.index)
+        check(log.get(index) === term, `leader completeness at ${index}`);
     }
   }
 
@@ -79,8 +80,8 @@ export class SafetyChecker {
   onLeaderCommit(replica: Replica, index: LogIndex, term: Term): void {
     const holds = (id: ReplicaId): boolean => {
       const { disk } = this.#replicas[id - 1]!;
-      if (index <= disk.floor.index) return true;
-      return disk.entries[index - disk.floor.index - 1]?.term === term;
+      if (index <= disk.lastCompacted.index) return true;
+      return disk.entries[index - disk.lastCompacted.index - 1]?.term === term;
     };
     const { voters, outgoing } = replica.raft!.status().members;
     for (const half of [voters, outgoing]) {
@@ -93,18 +94,25 @@ export class SafetyChecker {
   write(replica: Replica, ready: Ready): void {
     const { disk } = replica;
     if (ready.snapshot !== null) {
-      const { floor, members, keepsAbove } = ready.snapshot;
-      const held = disk.entries.find(({ index }) => index === floor.index)?.term === floor.term;
+      const { lastCompacted, members, keepsAbove } = ready.snapshot;
+      const held =
+        disk.entries.find(({ index }) => index === lastCompacted.index)?.term ===
+        lastCompacted.term;
       check(held || !keepsAbove, 'keepsAbove requires a log that matches the snapshot');
-      disk.entries = keepsAbove ? disk.entries.filter(({ index }) => index > floor.index) : [];
-      disk.floor = floor;
-      disk.applied = floor.index;
+      disk.entries = keepsAbove
+        ? disk.entries.filter(({ index }) => index > lastCompacted.index)
+        : [];
+      disk.lastCompacted = lastCompacted;
+      disk.applied = lastCompacted.index;
       disk.members = members;
     }
     const first = ready.entries[0];
     if (first !== undefined) {
       const kept = disk.entries.filter(({ index }) => index < first.index);
-      disk.entries = [...kept, ...ready.entries.filter(({ index }) => index > disk.floor.index)];
+      disk.entries = [
+        ...kept,
+        ...ready.entries.filter(({ index }) => index > disk.lastCompacted.index),
+      ];
     }
     if (ready.hardState === null) return;
     const { term, vote, commit } = ready.hardState;

@@ -34,7 +34,7 @@ export interface FuzzerOptions {
 
 export interface Disk {
   hardState: HardState;
-  floor: EntryId;
+  lastCompacted: EntryId;
   entries: EntryMeta[];
   /** The state machine as of its last flush. */
   applied: LogIndex;
@@ -45,7 +45,7 @@ export interface Replica {
   readonly id: ReplicaId;
   readonly disk: Disk;
   raft: Raft | null;
-  /** Mirror of the log in memory, from the floor on. */
+  /** Mirror of the log in memory, from the compaction point on. */
   log: EntryMeta[];
   writing: Ready[];
   applied: LogIndex;
@@ -89,7 +89,7 @@ export function newReplica(id: ReplicaId, members: ConfState): Replica {
     id,
     disk: {
       hardState: { term: 0 as Term, vote: null, commit: NONE },
-      floor: { index: NONE, term: 0 as Term },
+      lastCompacted: { index: NONE, term: 0 as Term },
       entries: [],
       applied: NONE,
       members,

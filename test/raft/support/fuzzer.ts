@@ -227,15 +227,17 @@ export class Fuzzer {
   /** Flushes the state machine and compacts the log to a random applied index. */
   #flush(replica: Replica, raft: Raft): void {
     const { disk } = replica;
-    if (raft.status().applied < replica.applied || disk.floor.index > replica.applied) return;
-    if (replica.applied > disk.entries.length + disk.floor.index) return;
+    if (raft.status().applied < replica.applied || disk.lastCompacted.index > replica.applied)
+      return;
+    if (replica.applied > disk.entries.length + disk.lastCompacted.index) return;
     disk.applied = replica.applied;
     disk.members = replica.members;
-    const to = this.random.below(replica.applied - disk.floor.index + 1) + disk.floor.index;
-    if (to <= disk.floor.index) return;
-    const term = disk.entries[to - disk.floor.index - 1]!.term;
+    const to =
+      this.random.below(replica.applied - disk.lastCompacted.index + 1) + disk.lastCompacted.index;
+    if (to <= disk.lastCompacted.index) return;
+    const term = disk.entries[to - disk.lastCompacted.index - 1]!.term;
     disk.entries = disk.entries.filter(({ index }) => index > to);
-    disk.floor = { index: to as LogIndex, term };
+    disk.lastCompacted = { index: to as LogIndex, term };
     replica.log = replica.log.filter(({ index }) => index > to);
     raft.compact(to as LogIndex);
   }
@@ -289,9 +291,11 @@ export class Fuzzer {
     const ready = raft.ready();
     this.#checker.onReady(replica, ready, before.role === 'leader');
     if (ready.snapshot !== null) {
-      const { floor, members, keepsAbove } = ready.snapshot;
-      replica.log = keepsAbove ? replica.log.filter(({ index }) => index > floor.index) : [];
-      replica.applied = floor.index;
+      const { lastCompacted, members, keepsAbove } = ready.snapshot;
+      replica.log = keepsAbove
+        ? replica.log.filter(({ index }) => index > lastCompacted.index)
+        : [];
+      replica.applied = lastCompacted.index;
       replica.members = members;
       this.stats.snapshots++;
     }

@@ -153,8 +153,8 @@ export class Network {
   #complete(node: NetworkNode): Message[] {
     const ready = node.raft.ready();
     if (ready.snapshot !== null) {
-      const { floor, keepsAbove } = ready.snapshot;
-      const { index } = floor;
+      const { lastCompacted, keepsAbove } = ready.snapshot;
+      const { index } = lastCompacted;
       node.log = keepsAbove ? node.log.filter((entry) => entry.index > index) : [];
       node.applied = index;
     }

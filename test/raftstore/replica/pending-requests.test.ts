@@ -69,7 +69,7 @@ function submitWrite(
         session: 's'.repeat(16),
         sequence: 1,
         ackWatermark: 1,
-        firstAttempt: 1 as EpochMs,
+        firstAttemptAt: 1 as EpochMs,
       },
       rangeEpoch: epoch(1),
     },

@@ -61,7 +61,7 @@ export const anyPlain: fc.Arbitrary<Message> = fc.oneof(
   fc.record({
     ...head,
     kind: literal('snapshot'),
-    floor: fc.record({ index: anyIndex, term: anyTerm }),
+    lastCompacted: fc.record({ index: anyIndex, term: anyTerm }),
     members: anyMembers,
   }),
   fc.record({ ...head, kind: literal('timeout-now') }),

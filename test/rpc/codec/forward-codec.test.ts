@@ -43,7 +43,7 @@ const forward: fc.Arbitrary<ForwardRequest> = fc.oneof(
           .map((id) => Buffer.from(id).toString('latin1')),
         sequence: natural,
         ackWatermark: natural,
-        firstAttempt: natural.map(epochMs),
+        firstAttemptAt: natural.map(epochMs),
       }),
       rangeEpoch: natural.map(epoch),
     }),

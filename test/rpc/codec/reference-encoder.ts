@@ -47,8 +47,15 @@ function encodeMembers(members: ConfState): rkv.raft.ConfState.$Properties {
   };
 }
 
-function encodeSnapshot({ floor, members }: MessageOf<'snapshot'>): rkv.raft.Snapshot.$Properties {
-  return { floorIndex: floor.index, floorTerm: floor.term, members: encodeMembers(members) };
+function encodeSnapshot({
+  lastCompacted,
+  members,
+}: MessageOf<'snapshot'>): rkv.raft.Snapshot.$Properties {
+  return {
+    floorIndex: lastCompacted.index,
+    floorTerm: lastCompacted.term,
+    members: encodeMembers(members),
+  };
 }
 
 export function toGeneratedMessage({ group, message, payloads }: GroupMessage): WireMessage {

@@ -80,7 +80,7 @@ const request = (id: number, name: string, args: readonly Uint8Array[]): WireReq
   command: { code: commandCode(name), database: 0, args },
   sequence: 0,
   ackWatermark: 0,
-  firstAttempt: 0 as WireRequest['firstAttempt'],
+  firstAttemptAt: 0 as WireRequest['firstAttemptAt'],
   timeoutMs: 1000,
   read: { kind: 'linearizable' },
 });

@@ -18,7 +18,7 @@ const get = (id: number): WireRequest => ({
   command: { code: commandCode('get'), database: 0, args: [Buffer.from(`${id}`)] },
   sequence: 0,
   ackWatermark: 0,
-  firstAttempt: 0 as WireRequest['firstAttempt'],
+  firstAttemptAt: 0 as WireRequest['firstAttemptAt'],
   timeoutMs: 1000,
   read: { kind: 'linearizable' },
 });

@@ -69,7 +69,7 @@ export class AcknowledgedIsDurable implements Invariant {
       const mirror = this.#deps.mirror.get(node, group);
       const terms = new Map(restored.entries.map((entry) => [entry.index as number, entry.term]));
       for (const [index, { term }] of mirror.durable) {
-        if (index <= restored.floor.index) continue;
+        if (index <= restored.lastCompacted.index) continue;
         this.checks++;
         assertInvariant(this.name, terms.get(index) === term, () => {
           const found = terms.get(index) ?? 'nothing';
@@ -116,7 +116,7 @@ export class AcknowledgedIsDurable implements Invariant {
 
   #holds(node: NodeId, { group, index, term, bytes }: Entry, sampled: boolean): boolean {
     const mirror = this.#deps.mirror.get(node, group);
-    if (index <= mirror.floor || index <= mirror.removedUpTo) return true;
+    if (index <= mirror.lastCompacted || index <= mirror.removedUpTo) return true;
     if (mirror.durable.get(index)?.term !== term) return false;
     const isStored = index <= (this.#stored.get(`${node}/${group}`) ?? 0);
     return isStored || !sampled || this.#deps.onDisk(node, bytes);

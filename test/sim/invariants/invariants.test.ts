@@ -70,7 +70,7 @@ const restored = (entries: readonly { index: number; term: number }[]): Log =>
         [
           group,
           {
-            floor: { index: 0, term: 0 },
+            lastCompacted: { index: 0, term: 0 },
             entries,
             hardState: { term: 9, vote: null, commit: 9 },
             snapshot: null,
@@ -197,7 +197,7 @@ describe('durability invariants detect', () => {
     const outcome = {
       result: 'ok',
       client: 100,
-      requestId: { session: 's', sequence: 1, ackWatermark: 1, firstAttempt: 0 },
+      requestId: { session: 's', sequence: 1, ackWatermark: 1, firstAttemptAt: 0 },
     } as unknown as Outcome;
     const acknowledge = (
       durableOn: readonly NodeId[],

@@ -64,7 +64,7 @@ export class LeaderCompleteness implements Invariant {
   #onCommit(node: NodeId, group: GroupId, to: number, leaderTerm: number): void {
     const commits = this.#groupCommits(group);
     const mirror = this.#mirror.get(node, group);
-    for (let index = Math.max(commits.last, mirror.floor) + 1; index <= to; index++) {
+    for (let index = Math.max(commits.last, mirror.lastCompacted) + 1; index <= to; index++) {
       const term = mirror.termAt(index);
       if (term !== null) commits.entries.push({ index, term, commitTerm: leaderTerm });
     }
@@ -74,7 +74,7 @@ export class LeaderCompleteness implements Invariant {
   #onLeader(node: NodeId, group: GroupId, term: number): void {
     const mirror = this.#mirror.get(node, group);
     for (const committed of this.#groupCommits(group).entries) {
-      if (committed.commitTerm >= term || committed.index <= mirror.floor) continue;
+      if (committed.commitTerm >= term || committed.index <= mirror.lastCompacted) continue;
       this.checks++;
       const actualTerm = mirror.termAt(committed.index);
       assertInvariant(this.name, actualTerm === committed.term, () => {

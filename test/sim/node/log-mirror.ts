@@ -12,7 +12,7 @@ export interface MirroredEntry {
 
 export class GroupMirror {
   /** The log is compacted up to this index. */
-  floor = 0;
+  lastCompacted = 0;
   floorTerm = 0;
   last = 0;
   readonly written = new Map<number, MirroredEntry>();
@@ -43,13 +43,13 @@ export class GroupMirror {
     }
   }
 
-  setFloor(index: number, term: number, keepsAbove: boolean): void {
+  setCompactionPoint(index: number, term: number, keepsAbove: boolean): void {
     if (!keepsAbove) {
       this.written.clear();
       this.durable.clear();
       this.last = index;
-    } else if (index < this.floor) return;
-    this.floor = index;
+    } else if (index < this.lastCompacted) return;
+    this.lastCompacted = index;
     this.floorTerm = term;
     this.last = Math.max(this.last, index);
   }
@@ -58,7 +58,7 @@ export class GroupMirror {
     this.removedUpTo = Math.max(this.removedUpTo, this.last);
     this.written.clear();
     this.durable.clear();
-    this.floor = 0;
+    this.lastCompacted = 0;
     this.floorTerm = 0;
     this.last = 0;
     this.hardState = null;
@@ -66,7 +66,7 @@ export class GroupMirror {
 
   /** Returns the term at `index`, or null if unknown. */
   termAt(index: number): number | null {
-    if (index === this.floor) return this.floorTerm;
+    if (index === this.lastCompacted) return this.floorTerm;
     return this.written.get(index)?.term ?? null;
   }
 }
@@ -90,9 +90,9 @@ export class LogMirror implements Watcher {
       const mirror = this.get(node, group);
       mirror.written.clear();
       mirror.durable.clear();
-      mirror.floor = restored.floor.index;
-      mirror.floorTerm = restored.floor.term;
-      mirror.last = restored.floor.index;
+      mirror.lastCompacted = restored.lastCompacted.index;
+      mirror.floorTerm = restored.lastCompacted.term;
+      mirror.last = restored.lastCompacted.index;
       // Only terms are restored; the contents were checked when written.
       for (const { index, term } of restored.entries) {
         mirror.written.set(index, { term, crc: 0 });
@@ -108,9 +108,9 @@ export class LogMirror implements Watcher {
       const mirror = this.get(node, record.group);
       if (record.kind === 'append') mirror.append(record.entries);
       else if (record.kind === 'tombstone') mirror.onRemoved();
-      else if (record.kind === 'floor') mirror.setFloor(record.index, record.term, false);
+      else if (record.kind === 'floor') mirror.setCompactionPoint(record.index, record.term, false);
       else if (record.kind === 'snapshot') {
-        mirror.setFloor(record.index, record.term, record.keepsAbove);
+        mirror.setCompactionPoint(record.index, record.term, record.keepsAbove);
       }
     }
   }

@@ -215,7 +215,7 @@ function interceptWal(
     setDiskLow: (low) => log.setDiskLow(low),
     hold: (group, index) => log.hold?.(group, index),
     groupState: (group) => log.groupState(group),
-    floor: (group) => log.floor?.(group) ?? null,
+    lastCompacted: (group) => log.lastCompacted?.(group) ?? null,
     liveBytes: (group) => log.liveBytes(group),
     stats: () => log.stats(),
     close: () => log.close(),

@@ -60,8 +60,8 @@ export class ScenarioClient {
   nextRequestId(node: SimNode): RequestId {
     const sequence = this.#next++;
     const { grpc, process } = node.running ?? {};
-    const firstAttempt = Math.floor(grpc?.now() ?? process?.wall() ?? 0) as EpochMs;
-    return { session: this.#session, sequence, ackWatermark: sequence, firstAttempt };
+    const firstAttemptAt = Math.floor(grpc?.now() ?? process?.wall() ?? 0) as EpochMs;
+    return { session: this.#session, sequence, ackWatermark: sequence, firstAttemptAt };
   }
 
   attempt(

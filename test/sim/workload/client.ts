@@ -228,12 +228,12 @@ export class Client {
   }
 
   #newRequestId(sequence: number, now: number): RequestId {
-    const firstAttempt = Math.floor((this.#clockOffset ?? 0) + now) as EpochMs;
+    const firstAttemptAt = Math.floor((this.#clockOffset ?? 0) + now) as EpochMs;
     return {
       session: this.#session,
       sequence,
-      ackWatermark: this.#sequences.ackWatermarkAt(firstAttempt),
-      firstAttempt,
+      ackWatermark: this.#sequences.ackWatermarkAt(firstAttemptAt),
+      firstAttemptAt,
     };
   }
 
@@ -354,7 +354,7 @@ export class Client {
     const { coverage, onDone, timeline, id } = this.#deps;
     const { operation, call, requestId } = pending;
     this.#inFlight.delete(pending);
-    if (requestId !== null) this.#sequences.complete(requestId.sequence, requestId.firstAttempt);
+    if (requestId !== null) this.#sequences.complete(requestId.sequence, requestId.firstAttemptAt);
     const failed = reply?.kind === 'failed';
     const finalResult = failed ? 'refused' : result;
     coverage.hitKind('outcome', finalResult);

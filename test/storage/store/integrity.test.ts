@@ -103,14 +103,14 @@ describe('a flipped bit in a stored record', () => {
 
   it('in a node-level record marks the entire store as damaged', async () => {
     const clean = await openState({ store: await populatedStore() });
-    expect(clean.state.lostBatch).toBe(false);
+    expect(clean.state.isDamaged).toBe(false);
     await clean.state.close();
     for (const kind of 'bpnr') {
       const store = await populatedStore();
       const pick = (key: Buffer) => prefixOfKey(key) === 0 && key[4] === kind.charCodeAt(0);
       expect(await damage(store, pick, flip(12))).toBeGreaterThan(0);
       const { state } = await openState({ store });
-      expect(state.lostBatch).toBe(true);
+      expect(state.isDamaged).toBe(true);
       expect(state.damage).toMatch(/damaged|check/);
       await state.close();
     }
@@ -170,14 +170,14 @@ describe('a batch that is lost', () => {
       await state.close();
       expect(await damage(store, isNumber(lost), () => null)).toBe(1);
       const again = await openState({ store });
-      expect(again.state.lostBatch).toBe(true);
+      expect(again.state.isDamaged).toBe(true);
       expect(again.state.damage).toContain(`batch ${lost}`);
       await again.state.close();
     }
   });
 
   it('is not reported when old sequence numbers were pruned', async () => {
-    const { state, shard, store } = await openShard({ numberedBytes: 2000 });
+    const { state, shard, store } = await openShard({ lossDetectionWindowBytes: 2000 });
     for (let i = 0; i < 20; i++) {
       await put(shard, `k${i}`, Buffer.alloc(300));
       await state.flush();
@@ -194,12 +194,12 @@ describe('a batch that is lost', () => {
     );
     expect(numbers).toBeLessThan(10);
     expect(numbers).toBeGreaterThan(1);
-    const again = await openState({ store, numberedBytes: 2000 });
-    expect(again.state.lostBatch).toBe(false);
+    const again = await openState({ store, lossDetectionWindowBytes: 2000 });
+    expect(again.state.isDamaged).toBe(false);
     await put(again.state.shard(GROUP), 'more', 'v');
     await again.state.flush();
     await again.state.close();
-    const third = await openState({ store, numberedBytes: 2000 });
+    const third = await openState({ store, lossDetectionWindowBytes: 2000 });
     expect(third.state.damage).toBeNull();
     await third.state.close();
   });
@@ -309,7 +309,7 @@ describe('on LevelDB', () => {
       await writeFile(join(copy, log), bytes);
       const corrupted = await openLevelStore(copy);
       const opened = await openState({ store: corrupted });
-      if (opened.state.lostBatch) {
+      if (opened.state.isDamaged) {
         lost++;
       } else if (opened.state.descriptors.size > 0) {
         const found = opened.state.shard(GROUP);

@@ -134,7 +134,7 @@ const write = (sequence: number, name: string, ...args: Arg[]): EntryPayload => 
     {
       command: command(name, ...args),
       rangeEpoch: 1 as Epoch,
-      requestId: { session: session('one'), sequence, ackWatermark: 1, firstAttempt: 0 as never },
+      requestId: { session: session('one'), sequence, ackWatermark: 1, firstAttemptAt: 0 as never },
     },
   ],
 });

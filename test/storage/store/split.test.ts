@@ -140,7 +140,7 @@ const set = (key: string): EntryPayload => {
     session: session('one'),
     sequence: 0,
     ackWatermark: 0,
-    firstAttempt: 0 as never,
+    firstAttemptAt: 0 as never,
   };
   const write = { command: command('set', key, 'v'), rangeEpoch: 1 as Epoch, requestId };
   return { kind: 'commands', timestamp: 0 as never, commands: [write] };

@@ -36,7 +36,7 @@ test('never discards unreleased entries', async () => {
   const files = new CrashFs();
   const opened = await openOn(files, OPTIONS);
   await appendMany(opened, 1, 200);
-  expect(opened.log.floor(G(1))?.index).toBe(0);
+  expect(opened.log.lastCompacted(G(1))?.index).toBe(0);
   expect(opened.log.stats().segments).toBeGreaterThan(10);
   const read = await awaitWithClock(opened.clock, opened.log.entries(G(1), I(1), I(200), 1e9));
   expect(read?.length).toBe(200);
@@ -52,17 +52,17 @@ test('bounds the segment count as entries are released', async () => {
   }
   await until(() => log.stats().segments <= 6, clock);
   expect(files.names()).not.toContain(`${DIR}/${segmentName(1)}`);
-  const floor = log.floor(G(1))?.index ?? 0;
-  expect(floor).toBeGreaterThan(200);
-  expect(floor).toBeLessThanOrEqual(291);
-  expect(await log.entries(G(1), I(floor), I(300), 1)).toBeNull();
+  const lastCompacted = log.lastCompacted(G(1))?.index ?? 0;
+  expect(lastCompacted).toBeGreaterThan(200);
+  expect(lastCompacted).toBeLessThanOrEqual(291);
+  expect(await log.entries(G(1), I(lastCompacted), I(300), 1)).toBeNull();
   await awaitWithClock(clock, log.close());
   const again = await openOn(files, OPTIONS);
   const read = await awaitWithClock(
     again.clock,
-    again.log.entries(G(1), I(floor + 1), I(300), 1e9),
+    again.log.entries(G(1), I(lastCompacted + 1), I(300), 1e9),
   );
-  expect(read?.length).toBe(300 - floor);
+  expect(read?.length).toBe(300 - lastCompacted);
 });
 
 test('retains no segments for slow followers when disk space is low', async () => {
@@ -142,16 +142,22 @@ test('relocates the entries, hard state, floor, snapshot and tombstone of an idl
   };
   expect(recovered.groups['2']).toMatchObject({
     hard: { term: 2, commit: 1 },
-    floor: { index: 0, term: 0 },
+    lastCompacted: { index: 0, term: 0 },
     entries: ['1/1/normal/old', '2/2/normal/newer'],
   });
-  expect(recovered.groups['3']).toMatchObject({ floor: { index: 10, term: 5 }, entries: [] });
+  expect(recovered.groups['3']).toMatchObject({
+    lastCompacted: { index: 10, term: 5 },
+    entries: [],
+  });
   expect(recovered.groups['4']).toMatchObject({
-    floor: { index: 50, term: 6 },
+    lastCompacted: { index: 50, term: 6 },
     snapshot: { index: 50, storagePrefix: 7, keepsAbove: false, descriptor: 'descriptor 50' },
     entries: ['51/6/normal/above the snapshot'],
   });
-  expect(recovered.groups['5']).toMatchObject({ floor: { index: 20, term: 3 }, snapshot: null });
+  expect(recovered.groups['5']).toMatchObject({
+    lastCompacted: { index: 20, term: 3 },
+    snapshot: null,
+  });
   expect(recovered.tombstones).toEqual([[6, 8]]);
 });
 
@@ -185,9 +191,9 @@ test('discards only released entries when a group exceeds its size limit', async
   await appendMany(opened, 1, 50);
   expect(log.liveBytes(G(1))).toBe(5000);
   log.release(G(1), I(20), T(1));
-  expect(log.floor(G(1))).toEqual({ index: 20, term: 1 });
+  expect(log.lastCompacted(G(1))).toEqual({ index: 20, term: 1 });
   log.release(G(1), I(49), T(1));
-  expect(log.floor(G(1))).toEqual({ index: 40, term: 1 });
+  expect(log.lastCompacted(G(1))).toEqual({ index: 40, term: 1 });
   expect(log.liveBytes(G(1))).toBe(1000);
 });
 
@@ -205,14 +211,14 @@ test('retains held entries up to maxHeldBytes', async () => {
     await appendMany(opened, i, i + 9);
     log.release(G(1), I(i + 9), T(1));
   }
-  expect(log.floor(G(1))?.index).toBe(5);
+  expect(log.lastCompacted(G(1))?.index).toBe(5);
   const read = await awaitWithClock(clock, log.entries(G(1), I(6), I(100), 1e9));
   expect(read?.length).toBe(95);
   for (let i = 101; i <= 200; i += 10) {
     await appendMany(opened, i, i + 9);
     log.release(G(1), I(i + 9), T(1));
   }
-  await until(() => (log.floor(G(1))?.index ?? 0) > 100, clock);
+  await until(() => (log.lastCompacted(G(1))?.index ?? 0) > 100, clock);
   log.hold(G(1), null);
   log.release(G(1), I(200), T(1));
   expect(log.liveBytes(G(1))).toBeLessThanOrEqual(1000);
@@ -246,12 +252,12 @@ test('keeps only the tombstone of a removed replica and starts a newer one empty
     writeDurably(log, [append(1, [entry(1, 1, 'old')], 4), hardState(1, 3, 1, 4)]),
   );
   await awaitWithClock(clock, writeDurably(log, [tombstone(1, 4)]));
-  expect(log.floor(G(1))).toBeNull();
+  expect(log.lastCompacted(G(1))).toBeNull();
   await awaitWithClock(
     clock,
     writeDurably(log, [append(1, [entry(1, 1, 'late')], 4), hardState(1, 9, 1, 3)]),
   );
-  expect(log.floor(G(1))).toBeNull();
+  expect(log.lastCompacted(G(1))).toBeNull();
   await awaitWithClock(clock, writeDurably(log, [append(1, [entry(1, 7, 'new')], 5)]));
   await awaitWithClock(clock, log.close());
   const again = await openOn(files, OPTIONS);
@@ -260,7 +266,7 @@ test('keeps only the tombstone of a removed replica and starts a newer one empty
       1: {
         replica: 5,
         hard: { term: 0, vote: null, commit: 0 },
-        floor: { index: 0, term: 0 },
+        lastCompacted: { index: 0, term: 0 },
         snapshot: null,
         entries: ['1/7/normal/new'],
       },

@@ -334,10 +334,10 @@ test('repeated restarts preserve the contents and old segments are removed', asy
       opened.log.restored.groups.get(G(1))?.entries[0]?.term ?? fail(),
     );
     await until(() => opened.log.stats().segments <= 9, opened.clock);
-    const floor = opened.log.floor(G(1))?.index ?? 0;
-    if (floor > 0) break;
+    const lastCompacted = opened.log.lastCompacted(G(1))?.index ?? 0;
+    if (lastCompacted > 0) break;
   }
-  expect(opened.log.floor(G(1))?.index).toBe(1);
+  expect(opened.log.lastCompacted(G(1))?.index).toBe(1);
 
   async function reread(): Promise<{ recovered: unknown }> {
     await awaitWithClock(opened.clock, opened.log.close());

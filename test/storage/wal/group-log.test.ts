@@ -23,7 +23,7 @@ test('bytesToKeep equals the size of unreleased or held entries', () => {
   const property = fc.property(fc.array(move, { maxLength: 40 }), (moves) => {
     const log = new GroupLog(G(1), R(1));
     for (const { kind, at, size } of moves) {
-      const index = log.floor.index + at;
+      const index = log.lastCompacted.index + at;
       const record = { group: G(1), replica: R(1), index: I(index), term: T(1) };
       const ref = { record: { kind: 'floor', ...record }, relocated: false, frame: null } as const;
       if (kind === 'append') {
@@ -32,7 +32,7 @@ test('bytesToKeep equals the size of unreleased or held entries', () => {
       } else if (kind === 'release') log.release(I(index));
       else if (kind === 'hold') log.hold(I(index));
       else if (kind === 'unhold') log.hold(null);
-      else if (kind === 'floor') log.raiseFloor({ index: I(index), term: T(1) }, ref);
+      else if (kind === 'floor') log.advanceCompactionPoint({ index: I(index), term: T(1) }, ref);
       else {
         const more = { storagePrefix: 1 as never, keepsAbove: false, descriptor: Buffer.alloc(0) };
         log.installSnapshot({ kind: 'snapshot', ...record, ...more }, ref);

@@ -95,21 +95,21 @@ class Workload {
     const id = 1 + below(3);
     const group = model.groups.get(id);
     const replica = group?.replica ?? (model.tombstones.get(id) ?? 0) + 1;
-    const floor = group?.floor.index ?? 0;
-    const last = floor + (group?.entries.size ?? 0);
+    const lastCompacted = group?.lastCompacted.index ?? 0;
+    const last = lastCompacted + (group?.entries.size ?? 0);
     const term = 1 + Math.floor(this.writes.length / 10);
     const makeEntries = (from: number, count: number) =>
       Array.from({ length: count }, (_, i) => entry(from + i, term, this.#bytes(below(6))));
-    if (below(12) === 0) this.#hold(id, floor, last);
+    if (below(12) === 0) this.#hold(id, lastCompacted, last);
     const dice = below(40);
     if (dice < 22)
       this.write([append(id, makeEntries(last + 1, 1 + below(4)), replica)], below(3) > 0);
     else if (dice < 26) {
-      const from = Math.max(floor + 1, this.#firstUnreleased(id, replica), last - below(4));
+      const from = Math.max(lastCompacted + 1, this.#firstUnreleased(id, replica), last - below(4));
       const records = [append(id, makeEntries(from, 1 + below(3)), replica)];
-      this.write([...records, hardState(id, term, floor, replica)], true);
+      this.write([...records, hardState(id, term, lastCompacted, replica)], true);
     } else if (dice < 31) this.write([hardState(id, term, last, replica)], below(2) > 0);
-    else if (dice < 36) this.#release(model, id, floor, last);
+    else if (dice < 36) this.#release(model, id, lastCompacted, last);
     else if (dice < 37) {
       this.write([snapshot(id, last + below(3), term, below(2) > 0, replica)], true);
     } else if (dice < 38) this.write([installed(id, last, replica)], true);
@@ -128,8 +128,8 @@ class Workload {
   }
 
   /** Simulates the start or end of a snapshot transfer. */
-  #hold(id: number, floor: number, last: number): void {
-    const above = floor + this.#prng.below(last - floor + 1);
+  #hold(id: number, lastCompacted: number, last: number): void {
+    const above = lastCompacted + this.#prng.below(last - lastCompacted + 1);
     this.opened.log.hold(G(id), this.#prng.below(2) === 0 ? null : I(above));
   }
 
@@ -138,11 +138,11 @@ class Workload {
     return (this.released.get(`${id}.${replica}`) ?? 0) + 1;
   }
 
-  #release(model: Model, id: number, floor: number, last: number): void {
+  #release(model: Model, id: number, lastCompacted: number, last: number): void {
     const durable = Model.of(this.writes.slice(0, this.acked)).groups.get(id);
     const group = model.groups.get(id);
-    if (group === undefined || durable?.replica !== group.replica || last === floor) return;
-    const index = floor + 1 + this.#prng.below(last - floor);
+    if (group === undefined || durable?.replica !== group.replica || last === lastCompacted) return;
+    const index = lastCompacted + 1 + this.#prng.below(last - lastCompacted);
     const text = group.entries.get(index);
     if (text === undefined || durable.entries.get(index) !== text) return;
     const key = `${id}.${group.replica}`;

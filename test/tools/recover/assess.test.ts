@@ -76,7 +76,7 @@ describe('assess', () => {
     const damaged = replica(1, META_GROUP, [0, 0], {
       nodes,
       last: 21,
-      change: { state: 'fenced' },
+      change: { state: 'quarantined' },
     });
     expect(
       metadataOutcome([{ ...one, replicas: [damaged, ...one.replicas.slice(1)] }, ...others]),
@@ -155,7 +155,7 @@ describe('assess', () => {
   });
 
   it('refuses to recover from a damaged replica', () => {
-    const one = survivor(1, [replica(1, 1, [0, 255], { change: { state: 'fenced' } })]);
+    const one = survivor(1, [replica(1, 1, [0, 255], { change: { state: 'quarantined' } })]);
     expect(() => outcomes([one])).toThrow('all surviving replicas of shard 1 are damaged');
   });
 });

@@ -26,7 +26,7 @@ export interface WireRequest {
   readonly command: Command;
   readonly sequence: number;
   readonly ackWatermark: number;
-  readonly firstAttempt: EpochMs;
+  readonly firstAttemptAt: EpochMs;
   /** 0 selects the server default. */
   readonly timeoutMs: number;
   readonly read: ReadMode;
@@ -82,7 +82,7 @@ export function sizeOfRequest(request: WireRequest): number {
     size +=
       sizeOfNumber(request.sequence) +
       sizeOfNumber(request.ackWatermark) +
-      sizeOfNumber(request.firstAttempt);
+      sizeOfNumber(request.firstAttemptAt);
   }
   for (const arg of command.args) size += sizeOfBytes(arg.length);
   return size;
@@ -97,7 +97,7 @@ function writeRequest(writer: ProtoWriter, request: WireRequest): void {
   if (request.sequence !== 0) {
     writer.number(SEQUENCE, request.sequence);
     writer.number(ACK_WATERMARK, request.ackWatermark);
-    writer.number(FIRST_ATTEMPT, request.firstAttempt);
+    writer.number(FIRST_ATTEMPT, request.firstAttemptAt);
   }
   writer.number(TIMEOUT, request.timeoutMs);
   writer.number(READ, READ_NUMBERS[read.kind]);
@@ -144,7 +144,7 @@ function readRequest(reader: ProtoReader): WireRequest {
   let database = 0;
   let sequence = 0;
   let ackWatermark = 0;
-  let firstAttempt = 0;
+  let firstAttemptAt = 0;
   let timeoutMs = 0;
   let read = 0;
   let maxStalenessMs = 0;
@@ -157,7 +157,7 @@ function readRequest(reader: ProtoReader): WireRequest {
     else if (tag === DATABASE) database = reader.uint32();
     else if (tag === SEQUENCE) sequence = reader.varint();
     else if (tag === ACK_WATERMARK) ackWatermark = reader.varint();
-    else if (tag === FIRST_ATTEMPT) firstAttempt = reader.varint();
+    else if (tag === FIRST_ATTEMPT) firstAttemptAt = reader.varint();
     else if (tag === TIMEOUT) timeoutMs = reader.uint32();
     else if (tag === READ) read = reader.uint32();
     else if (tag === STALENESS) maxStalenessMs = reader.uint32();
@@ -168,7 +168,7 @@ function readRequest(reader: ProtoReader): WireRequest {
     command: { code, database, args },
     sequence,
     ackWatermark,
-    firstAttempt: firstAttempt as EpochMs,
+    firstAttemptAt: firstAttemptAt as EpochMs,
     timeoutMs,
     read: toReadMode(read, maxStalenessMs),
   };

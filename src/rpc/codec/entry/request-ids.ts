@@ -11,10 +11,13 @@ import type { ByteWriter } from './writer.js';
 
 export const SESSION_BYTES = 16;
 
-function writeNumbers(out: ByteWriter, { sequence, ackWatermark, firstAttempt }: RequestId): void {
+function writeNumbers(
+  out: ByteWriter,
+  { sequence, ackWatermark, firstAttemptAt }: RequestId,
+): void {
   out.varint(sequence);
   out.varint(ackWatermark);
-  out.varint(firstAttempt);
+  out.varint(firstAttemptAt);
 }
 
 function writeSession(out: ByteWriter, session: string): void {
@@ -63,7 +66,7 @@ export class RequestIdReader {
     const session = this.#session(reader.varint());
     const sequence = reader.varint();
     const ackWatermark = reader.varint();
-    return { session, sequence, ackWatermark, firstAttempt: epochMs(reader.varint()) };
+    return { session, sequence, ackWatermark, firstAttemptAt: epochMs(reader.varint()) };
   }
 
   #session(number: number): string {

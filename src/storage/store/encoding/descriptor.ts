@@ -18,7 +18,7 @@ import type {
 
 export const DESCRIPTOR_VERSION = 1;
 
-const STATES: readonly ReplicaState[] = ['live', 'installing', 'fenced'];
+const STATES: readonly ReplicaState[] = ['live', 'installing', 'quarantined'];
 const MERGE_STATE_KINDS: readonly MergeState['kind'][] = ['none', 'held', 'frozen'];
 const ROLES: readonly (MemberRole | null)[] = [null, 'voter', 'learner'];
 

@@ -70,7 +70,7 @@ export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
   const sent = decodeDescriptor(deps.descriptor);
   if (sent.shard !== deps.group)
     rejectSnapshot(`it belongs to shard ${sent.shard}, not ${deps.group}`);
-  if (sent.state === 'fenced' || sent.state === 'installing')
+  if (sent.state === 'quarantined' || sent.state === 'installing')
     rejectSnapshot(`its state is ${sent.state}`);
   const reader = new ChunkReader();
   const verifier = new RecordVerifier();

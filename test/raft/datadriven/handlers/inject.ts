@@ -4,7 +4,7 @@
  */
 import type { LogIndex, ReplicaId, Term } from '../../../../src/common/ids.js';
 import type { EntryMeta, Message } from '../../../../src/raft/types.js';
-import { floor, index, number } from '../args.js';
+import { index, lastCompacted, number } from '../args.js';
 import type { Command } from '../transcript.js';
 import type { Handlers } from './handler.js';
 
@@ -34,7 +34,7 @@ function parse({ args, options }: Command): Message {
   if (kind === 'heartbeat') return { ...addressed, kind, commit, round };
   if (kind === 'quiesce') return { ...addressed, kind, commit };
   if (kind !== 'append') throw new Error(`cannot inject a '${kind}' message`);
-  const prev = floor(options.get('prev'));
+  const prev = lastCompacted(options.get('prev'));
   const texts = list.join(' ').replace(/[[\]]/g, '').split(' ');
   const entries = texts.filter((text) => text !== '').map(entry);
   const first = entries[0];

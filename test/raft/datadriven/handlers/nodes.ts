@@ -1,12 +1,12 @@
 /**
- * Replica lifecycle commands: `add-nodes 1,2,3 voters=1,2,3 [learners=4] [floor=1/1] [term= vote=
+ * Replica lifecycle commands: `add-nodes 1,2,3 voters=1,2,3 [learners=4] [compaction point=1/1] [term= vote=
  * commit= applied= log=1!,1,2] [limits…] [pre-vote] [check-quorum] [lazy-commit] [async]`, `crash
  * 1`, `restart 1 [applied=N]`, `wipe 1`, `remove-node 1`.
  */
 import type { ReplicaId, Term } from '../../../../src/common/ids.js';
 import type { RaftConfig } from '../../../../src/raft/config.js';
 import type { InitialState } from '../../../../src/raft/types.js';
-import { floor, index, log, number, replicas, targets } from '../args.js';
+import { index, lastCompacted, log, number, replicas, targets } from '../args.js';
 import { members } from '../disk.js';
 import type { InteractionEnv } from '../interaction-env.js';
 import { Replica } from '../interaction-env.js';
@@ -47,7 +47,7 @@ function parseConfig({ args, options }: Command, self: ReplicaId): RaftConfig {
 }
 
 function parseInitialState({ options }: Command): InitialState {
-  const base = floor(options.get('floor'));
+  const base = lastCompacted(options.get('floor'));
   const entries = log(options.get('log'), base.index + 1);
   const commit = options.has('commit') ? index(options.get('commit')) : base.index;
   const lastTerm = entries.at(-1)?.term ?? base.term;
@@ -58,7 +58,7 @@ function parseInitialState({ options }: Command): InitialState {
       vote: vote ?? null,
       commit,
     },
-    floor: base,
+    lastCompacted: base,
     entries,
     applied: options.has('applied') ? index(options.get('applied')) : commit,
     members: members({

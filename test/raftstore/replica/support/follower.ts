@@ -108,7 +108,7 @@ export class Follower {
 
   /** Offers a snapshot at `index` from replica `from`. */
   offer(index: number, from = 1, inTerm = 1): this {
-    const floor = { index: at(index), term: term(1) };
+    const lastCompacted = { index: at(index), term: term(1) };
     const recordOutcome = (outcome: string) => () => void this.snapshots.push(outcome);
     this.replica.offerSnapshot(
       {
@@ -116,18 +116,18 @@ export class Follower {
           kind: 'snapshot',
           group: GROUP,
           replica: id(2),
-          ...floor,
+          ...lastCompacted,
           storagePrefix: storagePrefix(9),
           keepsAbove: false,
           descriptor: new Uint8Array(0),
         },
-        install: async () => this.#machineAt(floor.index),
+        install: async () => this.#machineAt(lastCompacted.index),
         onRejected: (reason) => recordOutcome(`refused: ${reason}`)(),
         onInstalled: recordOutcome('installed'),
         onFailed: (error) => recordOutcome(`failed: ${error.message}`)(),
       },
       message('snapshot', from, 2, inTerm, {
-        floor,
+        lastCompacted,
         members: members(VOTERS),
       }) as MessageOf<'snapshot'>,
     );
@@ -182,7 +182,7 @@ export class Follower {
         },
       },
       readBatcher: { canStartRound: () => true, startRound: () => 0, endRound: noop },
-      wal: { busy: false, floor: () => null },
+      wal: { busy: false, lastCompacted: () => null },
       health: {
         diskSpaceLow: false,
         get mayLead() {

@@ -53,7 +53,7 @@ const request: fc.Arbitrary<WireRequest> = fc
     command: { code, database, args },
     sequence: requestId?.sequence ?? 0,
     ackWatermark: requestId?.ackWatermark ?? 0,
-    firstAttempt: (requestId?.first ?? 0) as EpochMs,
+    firstAttemptAt: (requestId?.first ?? 0) as EpochMs,
     timeoutMs,
     read,
   }));
@@ -215,7 +215,7 @@ describe('client frames', () => {
         command: { code: 2, database: 0, args: [Buffer.from('key'), Buffer.alloc(200)] },
         sequence: 5,
         ackWatermark: 3,
-        firstAttempt: 1_700_000_000_000 as EpochMs,
+        firstAttemptAt: 1_700_000_000_000 as EpochMs,
         timeoutMs: 5000,
         read: { kind: 'linearizable' },
       },

@@ -39,7 +39,7 @@ const requestId = (sessionIds: readonly string[]): fc.Arbitrary<RequestId> =>
     session: fc.constantFrom(...sessionIds),
     sequence: safeInteger(),
     ackWatermark: safeInteger(),
-    firstAttempt: time,
+    firstAttemptAt: time,
   });
 
 const write = (sessionIds: readonly string[]): fc.Arbitrary<ShardWrite> =>

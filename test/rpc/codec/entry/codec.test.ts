@@ -30,7 +30,7 @@ const setBatch = (sequence: number): EntryPayload => ({
       session: 'x'.repeat(16),
       sequence,
       ackWatermark: sequence,
-      firstAttempt: 1_700_000_000_000 as EpochMs,
+      firstAttemptAt: 1_700_000_000_000 as EpochMs,
     },
     rangeEpoch: epoch(1),
   })),

@@ -229,7 +229,7 @@ describe('descriptors', () => {
     revision: safe,
     clusterTime: safe,
     sessionHorizon: safe,
-    state: fc.constantFrom('live', 'installing', 'fenced'),
+    state: fc.constantFrom('live', 'installing', 'quarantined'),
     mergeState: fc.oneof(
       fc.record({ kind: fc.constant('none'), attempt: safe }),
       fc.record({ kind: fc.constant('held'), attempt: safe, partner }),

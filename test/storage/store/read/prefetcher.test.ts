@@ -155,7 +155,7 @@ it('applies an entry identically regardless of the prefetch budget', async () =>
           session: session('s'),
           sequence: ++sequence,
           ackWatermark: 1,
-          firstAttempt: NOW,
+          firstAttemptAt: NOW,
         },
         rangeEpoch: 1 as Epoch,
       }));

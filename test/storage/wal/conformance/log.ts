@@ -54,7 +54,7 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     expect(log.restored.tornTail).toBeNull();
     expect(log.busy).toBe(false);
     expect(log.frameAgeMs()).toBe(0);
-    expect(log.floor(G(1))).toBeNull();
+    expect(log.lastCompacted(G(1))).toBeNull();
     expect(log.liveBytes(G(1))).toBe(0);
     expect(await log.entries(G(1), I(1), I(5), 100)).toBeNull();
     expect(log.cachedEntries(G(1), I(1), I(5), 100)).toBeNull();
@@ -103,14 +103,14 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
         1: {
           replica: 1,
           hard: { term: 1, vote: 1, commit: 2 },
-          floor: { index: 0, term: 0 },
+          lastCompacted: { index: 0, term: 0 },
           snapshot: null,
           entries: ['1/1/noop/', '2/1/normal/two', '3/1/normal/three'],
         },
         7: {
           replica: 12,
           hard: { term: 0, vote: null, commit: 0 },
-          floor: { index: 0, term: 0 },
+          lastCompacted: { index: 0, term: 0 },
           snapshot: null,
           entries: ['1/4/normal/elsewhere'],
         },
@@ -179,10 +179,10 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     let log = await fixture.open();
     await writeDurably(log, [floorRecord(4, 10, 5), hardState(4, 5, 10)]);
     await writeDurably(log, [append(4, [entry(11, 6, 'first')])]);
-    expect(log.floor(G(4))).toEqual({ index: 10, term: 5 });
+    expect(log.lastCompacted(G(4))).toEqual({ index: 10, term: 5 });
     log = await fixture.reopen();
     expect((await readContents(log)).groups[4]).toMatchObject({
-      floor: { index: 10, term: 5 },
+      lastCompacted: { index: 10, term: 5 },
       entries: ['11/6/normal/first'],
     });
     expect(await log.entries(G(4), I(10), I(11), 100)).toBeNull();
@@ -198,12 +198,12 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     log = await fixture.crash();
     let recovered = await readContents(log);
     expect(recovered.groups[1]).toMatchObject({
-      floor: { index: 3, term: 1 },
+      lastCompacted: { index: 3, term: 1 },
       entries: ['4/1/normal/4', '5/1/normal/5'],
       snapshot: { index: 3, keepsAbove: true, descriptor: 'descriptor 3' },
     });
     expect(recovered.groups[2]).toMatchObject({
-      floor: { index: 3, term: 1 },
+      lastCompacted: { index: 3, term: 1 },
       entries: ['4/9/normal/after'],
       snapshot: { index: 3, keepsAbove: false },
     });
@@ -255,10 +255,10 @@ export function logConformance(name: string, makeHarness: () => LogHarness): voi
     for (let i = 1; i <= 20; i++) await writeDurably(log, [append(1, [entry(i, 1, big)])]);
     log.hold(G(1), I(2));
     log.release(G(1), I(20), T(1));
-    expect(log.floor(G(1))).toEqual({ index: 2, term: 1 });
+    expect(log.lastCompacted(G(1))).toEqual({ index: 2, term: 1 });
     log.hold(G(1), null);
     log.release(G(1), I(20), T(1));
-    expect(log.floor(G(1))).toEqual({ index: 4, term: 1 });
+    expect(log.lastCompacted(G(1))).toEqual({ index: 4, term: 1 });
     expect(log.liveBytes(G(1))).toBe(16 << 20);
     expect(await log.entries(G(1), I(4), I(5), 1)).toBeNull();
     expect((await log.entries(G(1), I(5), I(20), 1e9))?.length).toBe(16);

@@ -164,14 +164,14 @@ export async function contents(log: Log): Promise<unknown> {
   const { groups, tombstones } = log.restored;
   const byGroup: Record<string, unknown> = {};
   for (const [group, it] of [...groups].sort((a, b) => a[0] - b[0])) {
-    const { replica, hardState: hard, floor, entries, snapshot: snap } = it;
+    const { replica, hardState: hard, lastCompacted, entries, snapshot: snap } = it;
     const first = entries[0];
     const last = entries.at(-1);
     const read = first && last ? await log.entries(group, first.index, last.index, 1e9) : [];
     byGroup[group] = {
       replica,
       hard,
-      floor: { ...floor },
+      lastCompacted: { ...lastCompacted },
       snapshot: snap === null ? null : { ...snap, descriptor: text(snap.descriptor) },
       entries: read?.map((item) => `${item.index}/${item.term}/${item.kind}/${text(item.bytes)}`),
     };

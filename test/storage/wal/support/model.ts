@@ -8,7 +8,7 @@ import type { Log, LogRecord, RestoredLog } from '../../../../src/storage/wal/lo
 interface ModelGroup {
   readonly replica: number;
   hard: string;
-  floor: { index: number; term: number };
+  lastCompacted: { index: number; term: number };
   snapshot: string;
   snapshotIndex: number;
   readonly entries: Map<number, string>;
@@ -45,7 +45,7 @@ export class Model {
     const created: ModelGroup = {
       replica,
       hard: '0 null 0',
-      floor: { index: 0, term: 0 },
+      lastCompacted: { index: 0, term: 0 },
       snapshot: '',
       snapshotIndex: 0,
       entries: new Map(),
@@ -61,8 +61,8 @@ function applyTo(group: ModelGroup, record: LogRecord): void {
     for (const index of [...entries.keys()]) if (which(index)) entries.delete(index);
   };
   const raise = (index: number, term: number) => {
-    if (index < group.floor.index) return;
-    group.floor = { index, term };
+    if (index < group.lastCompacted.index) return;
+    group.lastCompacted = { index, term };
     drop((it) => it <= index);
   };
   switch (record.kind) {
@@ -70,7 +70,7 @@ function applyTo(group: ModelGroup, record: LogRecord): void {
       const first = record.entries[0]?.index ?? Number.POSITIVE_INFINITY;
       drop((it) => it >= first);
       for (const { index, term, kind, bytes } of record.entries) {
-        if (index > group.floor.index) {
+        if (index > group.lastCompacted.index) {
           entries.set(index, `${index}/${term}/${kind}/${Buffer.from(bytes)}`);
         }
       }
@@ -88,7 +88,7 @@ function applyTo(group: ModelGroup, record: LogRecord): void {
       if (record.keepsAbove) raise(record.index, record.term);
       else {
         entries.clear();
-        group.floor = { index: record.index, term: record.term };
+        group.lastCompacted = { index: record.index, term: record.term };
       }
       return;
     case 'installed':
@@ -116,7 +116,7 @@ export async function observe(log: Log): Promise<Model> {
     seen.groups.set(id, {
       replica: it.replica,
       hard: `${it.hardState.term} ${it.hardState.vote} ${it.hardState.commit}`,
-      floor: { ...it.floor },
+      lastCompacted: { ...it.lastCompacted },
       snapshot: snap ? `${snap.index} ${snap.term} ${snap.storagePrefix} ${snap.keepsAbove}` : '',
       snapshotIndex: snap?.index ?? 0,
       entries,
@@ -152,9 +152,11 @@ function groupDifference(want: ModelGroup, got: ModelGroup, released: number): s
   if (want.replica !== got.replica) return `replica ${got.replica}, not ${want.replica}`;
   if (want.hard !== got.hard) return `hard state ${got.hard}, not ${want.hard}`;
   if (want.snapshot !== got.snapshot) return `snapshot ${got.snapshot}, not ${want.snapshot}`;
-  if (got.floor.index < want.floor.index) return `floor ${got.floor.index} went back`;
-  if (got.floor.index > Math.max(want.floor.index, released)) return `floor ${got.floor.index}`;
-  const above = [...want.entries].filter(([index]) => index > got.floor.index);
+  if (got.lastCompacted.index < want.lastCompacted.index)
+    return `floor ${got.lastCompacted.index} went back`;
+  if (got.lastCompacted.index > Math.max(want.lastCompacted.index, released))
+    return `floor ${got.lastCompacted.index}`;
+  const above = [...want.entries].filter(([index]) => index > got.lastCompacted.index);
   const texts = above.sort((a, b) => a[0] - b[0]).map(([, text]) => text);
   const seen = [...got.entries.values()];
   if (texts.join() === seen.join()) return null;
