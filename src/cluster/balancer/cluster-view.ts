@@ -7,7 +7,7 @@ import type { ClusterMetadata, JobRecord, ShardRecord } from '../metadata/cluste
 
 export interface NodeView {
   /**
-   * `unreachable`: not responding but expected back. `lost`: down long enough to be written off.
+   * `unreachable`: not responding but expected back. `lost`: down long enough to be considered lost.
    */
   readonly state: 'up' | 'unreachable' | 'lost';
   /** Remaining disk capacity, or null if unknown or unlimited. */
