@@ -10,7 +10,7 @@ import { toRaftMembers } from '../../src/common/shard/members.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import type { ReceivedSnapshot } from '../../src/raftstore/replica/snapshot-installer.js';
 import { encodeDescriptor } from '../../src/storage/store/encoding/descriptor.js';
-import { prefixOfKey, tableOfKey } from '../../src/storage/store/encoding/keys.js';
+import { storagePrefixOf, tableOfKey } from '../../src/storage/store/encoding/keys.js';
 import { Cluster } from './cluster.js';
 import { randomPlan } from './plan.js';
 
@@ -56,7 +56,7 @@ it('quarantines and rebuilds a replica whose snapshot is corrupted during instal
   const corrupt = (): void => {
     const key = lagging?.store.corruptRandom((candidate) => {
       const bytes = Buffer.from(candidate, 'latin1');
-      return prefixOfKey(bytes) > maxPrefix && tableOfKey(bytes) === SESSIONS;
+      return storagePrefixOf(bytes) > maxPrefix && tableOfKey(bytes) === SESSIONS;
     });
     if (key != null) corrupted++;
     else if (corrupted === 0) cluster.timeline.after(0.01, null, 'rot', corrupt);

@@ -19,7 +19,7 @@ export interface ShardStats {
   /** Reads plus writes per second. */
   readonly load: number;
   /** The bucket boundary that best halves the load, and the lighter half's fraction of it. */
-  readonly loadSplit: { readonly at: number; readonly part: number } | null;
+  readonly loadSplit: { readonly bucket: number; readonly lighterFraction: number } | null;
 }
 
 export interface BalancePolicy {

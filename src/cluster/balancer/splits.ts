@@ -56,11 +56,12 @@ function splitByLoad(
   const limit = Math.max(policy.splitLoad, (total / nodeCount) * OVERLOAD_FACTOR);
   const candidates = shards.filter(({ id, range }) => {
     const { load, loadSplit } = shardStats(view, id);
-    if (load <= limit || loadSplit === null || loadSplit.part < MIN_HALF_FRACTION) return false;
+    if (load <= limit || loadSplit === null || loadSplit.lighterFraction < MIN_HALF_FRACTION)
+      return false;
     // Samples taken before the last split may be outside the current range.
-    return range.first < loadSplit.at && loadSplit.at <= range.last;
+    return range.first < loadSplit.bucket && loadSplit.bucket <= range.last;
   });
   const shard = maxBy(candidates, ({ id }) => shardStats(view, id).load);
-  const at = shard === undefined ? undefined : shardStats(view, shard.id).loadSplit?.at;
+  const at = shard === undefined ? undefined : shardStats(view, shard.id).loadSplit?.bucket;
   return shard === undefined || at === undefined ? null : { shard: shard.id, at, reason: 'load' };
 }

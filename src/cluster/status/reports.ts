@@ -46,7 +46,7 @@ export interface GroupReport {
   /**
    * The bucket boundary that best halves the load, and the lighter half's fraction. Leaders only.
    */
-  readonly loadSplit: { readonly at: number; readonly part: number } | null;
+  readonly loadSplit: { readonly bucket: number; readonly lighterFraction: number } | null;
   /** Based on the requests that this node served. */
   readonly hottest: readonly HotKey[];
   readonly members: readonly ShardMember[];

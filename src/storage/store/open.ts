@@ -11,7 +11,7 @@ import type { OrderedStore } from '../engine/ordered-store.js';
 import { type BatchHistory, decodeBatchHistory } from './batch-writer.js';
 import { type BucketCounters, decodeCounts } from './counters.js';
 import { decodeDescriptor } from './encoding/descriptor.js';
-import { ALL_PREFIXES, decodeNodeKey, NODE_RECORDS, prefixOfKey } from './encoding/keys.js';
+import { ALL_PREFIXES, decodeNodeKey, NODE_RECORDS, storagePrefixOf } from './encoding/keys.js';
 import { decodeRecord } from './encoding/records.js';
 
 export interface OpenedStore {
@@ -80,7 +80,7 @@ async function highestPrefix(store: OrderedStore): Promise<number> {
   const iterator = store.iterate({ ...ALL_PREFIXES, reverse: true });
   try {
     const [last] = await iterator.next(1);
-    return last === undefined ? 0 : prefixOfKey(asBuffer(last[0]));
+    return last === undefined ? 0 : storagePrefixOf(asBuffer(last[0]));
   } finally {
     await iterator.close();
   }

@@ -250,7 +250,9 @@ describe('the balancer', () => {
       );
     expect(nextMovesWith(busy, small)).toMatchObject([{ do: 'split', shard: 1, at: 40 * 64 }]);
     // No split for a single hot key, for load below the threshold, or for uniform load.
-    expect(nextMovesWith({ ...busy, loadSplit: { at: 40, part: 0.1 } }, small)).toEqual([]);
+    expect(
+      nextMovesWith({ ...busy, loadSplit: { bucket: 40, lighterFraction: 0.1 } }, small),
+    ).toEqual([]);
     expect(nextMovesWith({ ...busy, load: 9_000 }, small)).toEqual([]);
     const uniform = buildView(Array(3).fill(HEALTHY_NODE), Array(4).fill(busy), null, {
       splitLoad: 10_000,

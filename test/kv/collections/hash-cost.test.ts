@@ -6,7 +6,7 @@ import { createStateMachine } from '../../../src/kv/state-machine.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { prefixOfKey } from '../../../src/storage/store/encoding/keys.js';
+import { storagePrefixOf } from '../../../src/storage/store/encoding/keys.js';
 import { descriptorAt, openState } from '../../storage/store/helpers.js';
 import { descriptorWith } from '../../support/descriptor.js';
 import { command, outcome, session, show } from '../driver.js';
@@ -44,11 +44,11 @@ function countingStore(store: OrderedStore): { store: OrderedStore; cost: Cost }
       const isFlush = cost.batches++ === 0;
       return {
         put: (key, value) => {
-          if (isFlush && prefixOfKey(key) > 0) cost.puts++;
+          if (isFlush && storagePrefixOf(key) > 0) cost.puts++;
           batch.put(key, value);
         },
         del: (key) => {
-          if (isFlush && prefixOfKey(key) > 0) cost.dels++;
+          if (isFlush && storagePrefixOf(key) > 0) cost.dels++;
           batch.del(key);
         },
         get length() {

@@ -24,7 +24,7 @@ import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
   decodeExpiryKey,
-  prefixOfKey,
+  storagePrefixOf,
   TABLE_CODES,
   TABLE_PREFIX_BYTES,
   tableOfKey,
@@ -82,7 +82,7 @@ interface Collection {
 const userKey = (key: Buffer): ByteKey => key.toString('latin1', DATA_KEY_HEADER_BYTES);
 
 /** Identifies a key's storage prefix and bucket. */
-const bucketName = (key: Buffer): string => `${prefixOfKey(key)}/${bucketOfKey(key)}/`;
+const bucketName = (key: Buffer): string => `${storagePrefixOf(key)}/${bucketOfKey(key)}/`;
 
 /** Groups a store's records by owner and cross-checks them. */
 class StoreAudit {
@@ -98,7 +98,7 @@ class StoreAudit {
 
   /** Returns a problem detectable from this record alone, or null. */
   add(key: Buffer, value: Buffer): string | null {
-    const prefix = prefixOfKey(key);
+    const prefix = storagePrefixOf(key);
     if (prefix === 0) return null;
     if (!this.#prefixes.has(prefix)) return `orphaned record with storage prefix ${prefix}`;
     switch (tableOfKey(key)) {

@@ -3,7 +3,7 @@ import { fromByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import { logIndex, revision, term } from '../../../src/common/ids.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { prefixOfKey, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
+import { storagePrefixOf, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
 import { refFor } from './helpers.js';
 
@@ -91,7 +91,7 @@ export async function countRecords(store: OrderedStore, table: number): Promise<
   for (;;) {
     const pairs = await iterator.next(1000);
     if (pairs.length === 0) break;
-    for (const [key] of pairs) if (prefixOfKey(key) > 0 && tableOfKey(key) === table) records++;
+    for (const [key] of pairs) if (storagePrefixOf(key) > 0 && tableOfKey(key) === table) records++;
   }
   await iterator.close();
   return records;

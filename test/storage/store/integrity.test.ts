@@ -9,7 +9,7 @@ import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import {
   bucketOfKey,
-  prefixOfKey,
+  storagePrefixOf,
   TABLE_CODES,
   tableOfKey,
 } from '../../../src/storage/store/encoding/keys.js';
@@ -30,7 +30,7 @@ const flip = (bit: number) => (value: Buffer) => {
   return value;
 };
 const isKeyRecord = (key: Buffer): boolean =>
-  prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+  storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
 
 /** A store with three keys, flushed and closed. */
 async function populatedStore(): Promise<OrderedStore> {
@@ -70,7 +70,7 @@ describe('a flipped bit in a stored record', () => {
   it('is found by the scrub in any table', async () => {
     for (const table of [TABLE_CODES.d, TABLE_CODES.x, TABLE_CODES.s]) {
       const store = await populatedStore();
-      const pick = (key: Buffer) => prefixOfKey(key) > 0 && tableOfKey(key) === table;
+      const pick = (key: Buffer) => storagePrefixOf(key) > 0 && tableOfKey(key) === table;
       expect(await damage(store, pick, flip(3))).toBeGreaterThan(0);
       const { state, hooks } = await openState({ store });
       const result = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
@@ -107,7 +107,7 @@ describe('a flipped bit in a stored record', () => {
     await clean.state.close();
     for (const kind of 'bpnr') {
       const store = await populatedStore();
-      const pick = (key: Buffer) => prefixOfKey(key) === 0 && key[4] === kind.charCodeAt(0);
+      const pick = (key: Buffer) => storagePrefixOf(key) === 0 && key[4] === kind.charCodeAt(0);
       expect(await damage(store, pick, flip(12))).toBeGreaterThan(0);
       const { state } = await openState({ store });
       expect(state.isDamaged).toBe(true);
@@ -123,7 +123,7 @@ describe('a lost record', () => {
       const store = await populatedStore();
       let first = true;
       const pick = (key: Buffer) => {
-        const hit = first && prefixOfKey(key) > 0 && tableOfKey(key) === table;
+        const hit = first && storagePrefixOf(key) > 0 && tableOfKey(key) === table;
         if (hit) first = false;
         return hit;
       };
@@ -158,7 +158,7 @@ describe('a lost record', () => {
 
 describe('a batch that is lost', () => {
   const isNumber = (n: number) => (key: Buffer) =>
-    prefixOfKey(key) === 0 && key[4] === 0x62 && key.readBigUInt64BE(5) === BigInt(n);
+    storagePrefixOf(key) === 0 && key[4] === 0x62 && key.readBigUInt64BE(5) === BigInt(n);
 
   it('is detected by a gap in the sequence numbers', async () => {
     for (let lost = 1; lost <= 4; lost++) {
@@ -186,7 +186,7 @@ describe('a batch that is lost', () => {
     let numbers = 0;
     await damage(
       store,
-      (key) => prefixOfKey(key) === 0 && key[4] === 0x62,
+      (key) => storagePrefixOf(key) === 0 && key[4] === 0x62,
       (value) => {
         numbers++;
         return value;
@@ -208,7 +208,7 @@ describe('a batch that is lost', () => {
     const store = await populatedStore();
     await damage(
       store,
-      (key) => prefixOfKey(key) === 0 && key[4] === 0x62,
+      (key) => storagePrefixOf(key) === 0 && key[4] === 0x62,
       () => null,
     );
     const { state } = await openState({ store });

@@ -2,7 +2,11 @@ import { setImmediate as endOfTurn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { prefixOfKey, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
+import {
+  storagePrefixOf,
+  TABLE_CODES,
+  tableOfKey,
+} from '../../../src/storage/store/encoding/keys.js';
 import { damage, descriptorAt, GROUP, openShard, openState, put } from './helpers.js';
 
 /** A store that counts the snapshots taken of it. */
@@ -38,7 +42,8 @@ describe('the scrub', () => {
     const { state, shard } = await openShard({ store });
     for (let i = 0; i < 60; i++) await put(shard, `key ${i}`, Buffer.alloc(30_000, i));
     await state.close();
-    const isKeyRecord = (key: Buffer) => prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+    const isKeyRecord = (key: Buffer) =>
+      storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
     for (const target of [0, 29, 59]) {
       let at = 0;
       const pick = (key: Buffer) => isKeyRecord(key) && at++ === target;

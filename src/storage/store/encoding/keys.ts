@@ -143,7 +143,7 @@ export const ALL_PREFIXES = {
   lt: bucketStart(0xffff_ffff as StoragePrefix, BUCKETS),
 };
 
-export const prefixOfKey = (key: Uint8Array): number => getUint32(key, 0);
+export const storagePrefixOf = (key: Uint8Array): number => getUint32(key, 0);
 export const bucketOfKey = (key: Uint8Array): number =>
   ((key[4] as number) << 8) | (key[5] as number);
 export const tableOfKey = (key: Uint8Array): number => key[6] as number;

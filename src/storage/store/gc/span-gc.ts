@@ -14,7 +14,7 @@ import {
   decodeNodeKey,
   NODE_RECORDS,
   nodeKey,
-  prefixOfKey,
+  storagePrefixOf,
 } from '../encoding/keys.js';
 
 const SLICE_RECORDS = 1000;
@@ -158,7 +158,7 @@ export class SpanGc {
       const [pair] = await iterator.next(1);
       if (pair === undefined) return null;
       const key = asBuffer(pair[0]);
-      return { storagePrefix: prefixOfKey(key) as StoragePrefix, bucket: bucketOfKey(key) };
+      return { storagePrefix: storagePrefixOf(key) as StoragePrefix, bucket: bucketOfKey(key) };
     } finally {
       await iterator.close();
     }

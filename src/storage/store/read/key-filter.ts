@@ -15,7 +15,7 @@ import { BUCKETS } from '../../../common/shard/slot.js';
 import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
-  prefixOfKey,
+  storagePrefixOf,
   TABLE_CODES,
   tableOfKey,
 } from '../encoding/keys.js';
@@ -58,7 +58,7 @@ export class KeyFilter {
   mayContain(key: Uint8Array): boolean {
     const bits = this.hash(key, key.length);
     if (((this.words[this.wordIndex] as number) & bits) === bits) return true;
-    return !this.covers(prefixOfKey(key), bucketOfKey(key));
+    return !this.covers(storagePrefixOf(key), bucketOfKey(key));
   }
 
   /** Declares that every key of this span in a store snapshot has been added. */

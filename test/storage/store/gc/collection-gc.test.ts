@@ -13,7 +13,7 @@ import { openLevelStore } from '../../../../src/storage/engine/level-store.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
 import {
-  prefixOfKey,
+  storagePrefixOf,
   TABLE_CODES,
   tableOfKey,
 } from '../../../../src/storage/store/encoding/keys.js';
@@ -34,7 +34,7 @@ function countOperations(store: OrderedStore): { store: OrderedStore; batches: O
       const batch = store.batch();
       const ops: Ops = {};
       const count = (operation: string, key: Uint8Array): void => {
-        if (prefixOfKey(key) === 0) return;
+        if (storagePrefixOf(key) === 0) return;
         const name = `${operation} ${String.fromCharCode(tableOfKey(key))}`;
         ops[name] = (ops[name] ?? 0) + 1;
       };
@@ -121,7 +121,7 @@ describe('GC markers', () => {
     const batch = () => {
       const inner = base.batch();
       const del = (key: Uint8Array): void => {
-        if (prefixOfKey(key) !== 0 && tableOfKey(key) === TABLE_CODES.c)
+        if (storagePrefixOf(key) !== 0 && tableOfKey(key) === TABLE_CODES.c)
           deleted.push(asBuffer(key));
         inner.del(key);
       };
@@ -246,7 +246,7 @@ describe('GC markers', () => {
 
 describe('a stored element', () => {
   const isElement = (key: Buffer): boolean =>
-    prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.c;
+    storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.c;
 
   async function populatedStore(): Promise<OrderedStore> {
     const { state, shard, store } = await openShard();

@@ -4,7 +4,7 @@ import { revision, storagePrefix } from '../../../../src/common/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { StoreRange } from '../../../../src/storage/engine/ordered-store.js';
 import { BucketCounters } from '../../../../src/storage/store/counters.js';
-import { bucketOfKey, prefixOfKey } from '../../../../src/storage/store/encoding/keys.js';
+import { bucketOfKey, storagePrefixOf } from '../../../../src/storage/store/encoding/keys.js';
 import { ReaderTracker } from '../../../../src/storage/store/gc/reader-tracker.js';
 import { Reclaimer } from '../../../../src/storage/store/gc/reclaimer.js';
 import type { ShardStore } from '../../../../src/storage/store/shard-store.js';
@@ -49,7 +49,10 @@ function expectFullyCompacted(compacted: readonly StoreRange[], shard: ShardStat
   const { storagePrefix: space } = shard.descriptor.spans[0] ?? expect.fail('a piece');
   let next = 0;
   for (const { gte, lt } of compacted) {
-    expect([prefixOfKey(Buffer.from(gte)), bucketOfKey(Buffer.from(gte))]).toEqual([space, next]);
+    expect([storagePrefixOf(Buffer.from(gte)), bucketOfKey(Buffer.from(gte))]).toEqual([
+      space,
+      next,
+    ]);
     next = bucketOfKey(Buffer.from(lt));
   }
   expect(next).toBe(256);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
-  prefixOfKey,
+  storagePrefixOf,
   TABLE_CODES,
   tableOfKey,
 } from '../../../../src/storage/store/encoding/keys.js';
@@ -8,7 +8,7 @@ import type { ShardState } from '../../../../src/storage/store/types.js';
 import { damage, del, openShard, put, refFor } from '../helpers.js';
 
 const isKeyRecord = (key: Buffer): boolean =>
-  prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+  storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
 
 function read(shard: ShardState, key: string): string | null | undefined {
   const keyRecord = shard.readKeyRecord(refFor(key));

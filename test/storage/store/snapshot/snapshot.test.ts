@@ -7,7 +7,7 @@ import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.
 import {
   NODE_RECORDS,
   nodeKey,
-  prefixOfKey,
+  storagePrefixOf,
   TABLE_CODES,
   tableOfKey,
 } from '../../../../src/storage/store/encoding/keys.js';
@@ -246,7 +246,7 @@ describe('snapshots', () => {
     await from.state.flush();
     let once = true;
     const pick = (key: Buffer) => {
-      const hit = once && prefixOfKey(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+      const hit = once && storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
       if (hit) once = false;
       return hit;
     };
@@ -302,7 +302,7 @@ describe('snapshots', () => {
     const corrupted = await receive();
     const space = corrupted.spans[0]?.storagePrefix;
     const isExpiryRecord = (key: Buffer): boolean =>
-      prefixOfKey(key) === space && tableOfKey(key) === TABLE_CODES.x;
+      storagePrefixOf(key) === space && tableOfKey(key) === TABLE_CODES.x;
     await damage(to.store, isExpiryRecord, (value) => Buffer.from(value.map((byte) => byte ^ 1)));
     await expect(to.state.install(GROUP, corrupted)).rejects.toMatchObject({ code: 'CORRUPT' });
     const shard = await to.state.install(GROUP, await receive());
