@@ -5,7 +5,7 @@
 
 import { unreachable } from '../common/assert.js';
 import { commandKeys } from '../common/commands/route.js';
-import { decodePosition } from '../common/commands/scan-cursor.js';
+import { decodePosition } from '../kv/scan-cursor.js';
 import type { CommandSpec } from '../common/commands/spec.js';
 import type { Command } from '../common/request.js';
 import { BUCKETS, keyBucket } from '../common/shard/slot.js';

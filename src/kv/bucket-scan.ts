@@ -6,13 +6,13 @@
 import { must } from '../common/assert.js';
 import { asBuffer, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
 import { bytesOption, integerOption } from '../common/commands/grammar.js';
-import { parseInteger } from '../common/commands/integer.js';
+import { parseInteger } from '../common/decimal.js';
 import {
   decodePosition,
   encodePosition,
   keyHash,
   type ScanPosition,
-} from '../common/commands/scan-cursor.js';
+} from './scan-cursor.js';
 import type { MonoMs } from '../common/ids.js';
 import type { PageItem, Reply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
@@ -22,7 +22,7 @@ import type { ScanPage, ShardState } from '../storage/store/types.js';
 import type { Call } from './apply/call.js';
 import type { Keyspace } from './apply/keyspace.js';
 import { maxKey, prefixEnd, type ScanLimits } from './scan.js';
-import type { ReadResult, ReadTime } from './types.js';
+import type { ReadResult, ReadTime } from './state-machine-types.js';
 import { parseTypeName } from './value-type.js';
 
 /** Page size when searching for a key hash or skipping keys. */

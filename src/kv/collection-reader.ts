@@ -32,7 +32,7 @@ import {
   scanReply,
 } from './commands/hash-reads.js';
 import { failed } from './commands/replies.js';
-import type { ReadResult, ReadTime } from './types.js';
+import type { ReadResult, ReadTime } from './state-machine-types.js';
 
 const TWO_32 = 2 ** 32;
 const PAGE_BYTES = 1024 * 1024;

@@ -19,7 +19,7 @@ import { missingKeyReply } from './commands/hash-reads.js';
 import { failed } from './commands/replies.js';
 import { getHandler } from './commands/table.js';
 import { parseScanRange, type ScanLimits, scan } from './scan.js';
-import type { ReadResult, ReadTime } from './types.js';
+import type { ReadResult, ReadTime } from './state-machine-types.js';
 import { HASH } from './value-type.js';
 
 const MOVED: ReadResult = { kind: 'moved' };

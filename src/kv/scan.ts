@@ -11,7 +11,7 @@ import type { BucketRange } from '../common/shard/descriptor.js';
 import type { ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
 import type { Call } from './apply/call.js';
 import type { Keyspace } from './apply/keyspace.js';
-import type { ReadResult, ReadTime } from './types.js';
+import type { ReadResult, ReadTime } from './state-machine-types.js';
 import { STRING, typeName } from './value-type.js';
 
 /** Limits on a single page from one shard. */

@@ -33,7 +33,7 @@ import type {
   Outcome,
   ReadResult,
   StateMachine,
-} from './types.js';
+} from './state-machine-types.js';
 
 export interface StateMachineOptions {
   readonly state: ShardState;

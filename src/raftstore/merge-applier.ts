@@ -20,7 +20,7 @@ import {
   canCommitMerge,
   isAttemptFinished,
 } from '../common/shard/merge.js';
-import type { CommittedEntry } from '../kv/types.js';
+import type { CommittedEntry } from '../kv/state-machine-types.js';
 import { decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { CompletedMerge, DesiredState } from './desired-state.js';
 import type { LeaderCache } from './leader-cache.js';

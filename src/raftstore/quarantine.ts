@@ -5,7 +5,7 @@
 
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
-import type { StateMachine } from '../kv/types.js';
+import type { StateMachine } from '../kv/state-machine-types.js';
 import type { Message } from '../raft/types.js';
 import type { LeaderCache } from './leader-cache.js';
 import type { NodeHealth } from './node-health.js';

@@ -8,7 +8,7 @@ import { type GroupId, META_GROUP, type ReplicaId, ZERO_INDEX, ZERO_TERM } from 
 import type { Prng } from '../common/prng.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { toRaftMembers } from '../common/shard/members.js';
-import type { StateMachine } from '../kv/types.js';
+import type { StateMachine } from '../kv/state-machine-types.js';
 import type { RaftConfig } from '../raft/config.js';
 import { createRaft } from '../raft/raw-node.js';
 import type { ConfState, InitialState } from '../raft/types.js';

@@ -7,7 +7,7 @@ import { type GroupId, META_GROUP, type NodeId, type ReplicaId } from '../common
 import type { RateLimiter } from '../common/rate-limiter.js';
 import type { Descriptor } from '../common/shard/descriptor.js';
 import { toRaftMembers } from '../common/shard/members.js';
-import type { StateMachine } from '../kv/types.js';
+import type { StateMachine } from '../kv/state-machine-types.js';
 import type { MessageOf } from '../raft/types.js';
 import type { SnapshotHeader, SnapshotSink, Transport } from '../rpc/transport/transport.js';
 import type { IncomingSnapshot, NodeState } from '../storage/store/types.js';

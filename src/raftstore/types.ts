@@ -1,7 +1,7 @@
 /** Configuration and external dependencies of the RaftStore. */
 import type { Clock } from '../common/clock.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../common/ids.js';
-import type { StateMachine } from '../kv/types.js';
+import type { StateMachine } from '../kv/state-machine-types.js';
 import type { TraceEvent } from '../raft/types.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import type { NodeState, ShardState } from '../storage/store/types.js';

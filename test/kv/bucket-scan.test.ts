@@ -11,7 +11,7 @@ import {
   encodeCursor,
   encodePosition,
   keyHash,
-} from '../../src/common/commands/scan-cursor.js';
+} from '../../src/kv/scan-cursor.js';
 import type { PageItem } from '../../src/common/reply.js';
 import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
 import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';

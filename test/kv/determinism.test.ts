@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { LogIndex, Term } from '../../src/common/ids.js';
 import { createStateMachine } from '../../src/kv/state-machine.js';
-import type { CommittedEntry } from '../../src/kv/types.js';
+import type { CommittedEntry } from '../../src/kv/state-machine-types.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../src/storage/engine/memory-store.js';

@@ -12,7 +12,7 @@ import {
   type ShardStateMachine,
   type StateMachineOptions,
 } from '../../src/kv/state-machine.js';
-import type { AppliedEntry, CommittedEntry, Outcome, ReadResult } from '../../src/kv/types.js';
+import type { AppliedEntry, CommittedEntry, Outcome, ReadResult } from '../../src/kv/state-machine-types.js';
 import type { EntryKind } from '../../src/raft/types.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../src/common/assert.js';
 import { RkvError } from '../../src/common/errors.js';
 import type { Epoch, EpochMs, LogIndex, NodeId, ReplicaId, Term } from '../../src/common/ids.js';
-import type { MetadataApplier } from '../../src/kv/types.js';
+import type { MetadataApplier } from '../../src/kv/state-machine-types.js';
 import { ENTRY_VERSION } from '../../src/rpc/codec/entry/types.js';
 import { UnknownEntryError } from '../../src/rpc/codec/entry/unknown.js';
 import { at, bytes, command, Driver } from './driver.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, type MonoMs } from '../../src/common/ids.js';
-import type { StateMachine } from '../../src/kv/types.js';
+import type { StateMachine } from '../../src/kv/state-machine-types.js';
 import { Quarantine, type QuarantineDeps } from '../../src/raftstore/quarantine.js';
 
 const GROUP = groupId(1);

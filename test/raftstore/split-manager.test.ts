@@ -8,7 +8,7 @@ import {
   shardId,
 } from '../../src/common/ids.js';
 import { createSplitRequest, planSplit } from '../../src/common/shard/split.js';
-import type { CommittedEntry, StateMachine } from '../../src/kv/types.js';
+import type { CommittedEntry, StateMachine } from '../../src/kv/state-machine-types.js';
 import type { Replica } from '../../src/raftstore/replica/replica.js';
 import { SplitManager, type SplitManagerDeps } from '../../src/raftstore/split-manager.js';
 import { descriptorWith } from '../support/descriptor.js';

@@ -3,7 +3,7 @@ import { unreachable } from '../../common/assert.js';
 import type { Buckets } from '../../common/commands/buckets.js';
 import { bytesOption, isProblem, parseOptions } from '../../common/commands/grammar.js';
 import { commandKeys, splitCommand } from '../../common/commands/route.js';
-import { decodePosition } from '../../common/commands/scan-cursor.js';
+import { decodePosition } from '../../kv/scan-cursor.js';
 import type { CommandSpec } from '../../common/commands/spec.js';
 import type { Command, RequestId } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';

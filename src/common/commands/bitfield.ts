@@ -3,7 +3,7 @@
  * parses them again to execute them.
  */
 import { toByteKey } from '../bytes.js';
-import { parseInteger } from './integer.js';
+import { parseInteger } from '../decimal.js';
 
 export interface BitfieldType {
   readonly signed: boolean;

@@ -5,7 +5,7 @@ import { toByteKey } from '../bytes.js';
 import type { EpochMs } from '../ids.js';
 import type { Command } from '../request.js';
 import { encodeExec, parseTransaction } from './exec.js';
-import { formatInteger, parseSafeInteger } from './integer.js';
+import { formatInteger, parseSafeInteger } from '../decimal.js';
 import type { CommandSpec } from './spec.js';
 import { specByCode } from './table.js';
 

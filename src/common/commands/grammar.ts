@@ -8,9 +8,9 @@ import { RkvError } from '../errors.js';
 import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import type { Command } from '../request.js';
 import { decodeExec, parseTransaction } from './exec.js';
-import { parseInteger, parseSafeInteger } from './integer.js';
-import { parseLongDouble } from './long-double.js';
-import { decodePosition } from './scan-cursor.js';
+import { parseInteger, parseSafeInteger } from '../decimal.js';
+import { parseLongDouble } from '../../kv/values/long-double.js';
+import { decodePosition } from '../../kv/scan-cursor.js';
 import type { CommandSpec, OptionSpec, Positional } from './spec.js';
 import { specByCode } from './table.js';
 

@@ -9,7 +9,7 @@ import { ITEM_OVERHEAD_BYTES } from '../reply.js';
 import type { Command } from '../request.js';
 import { decodeExec, parseTransaction } from './exec.js';
 import { integerOption, isProblem, parseOptions } from './grammar.js';
-import { parseInteger } from './integer.js';
+import { parseInteger } from '../decimal.js';
 import type { CommandSpec, Positional } from './spec.js';
 import { specByCode } from './table.js';
 

@@ -5,7 +5,7 @@ import { contains } from '../../common/shard/descriptor.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
 import { Hash } from '../collections/hash.js';
-import type { Outcome } from '../types.js';
+import type { Outcome } from '../state-machine-types.js';
 import { type ApplyContext, admit, CONFLICT, MOVED } from './write.js';
 
 export type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { kind: K }>;

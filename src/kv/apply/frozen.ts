@@ -5,7 +5,7 @@
 import type { Descriptor } from '../../common/shard/descriptor.js';
 import { planMergeStep } from '../../common/shard/merge.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
-import type { Outcome } from '../types.js';
+import type { Outcome } from '../state-machine-types.js';
 import { MOVED } from './write.js';
 
 /** Whether the shard is frozen and this entry does not unfreeze it. */

@@ -4,7 +4,7 @@ import { decodeConfig, decodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import type { PrefetchRequest } from '../../storage/store/types.js';
 import { memberName } from '../collections/element-names.js';
-import type { CommittedEntry } from '../types.js';
+import type { CommittedEntry } from '../state-machine-types.js';
 import { type Call, prefetchKey, prepareCall } from './call.js';
 
 export interface PreparedEntry {

@@ -16,7 +16,7 @@ import { failed, ZERO } from '../commands/replies.js';
 import { getHandler } from '../commands/table.js';
 import type { Session } from '../sessions/session.js';
 import type { Sessions } from '../sessions/sessions.js';
-import type { Outcome } from '../types.js';
+import type { Outcome } from '../state-machine-types.js';
 import { type Call, splitByBucket } from './call.js';
 import type { Keyspace } from './keyspace.js';
 

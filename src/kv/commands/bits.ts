@@ -2,7 +2,7 @@
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { bitOffset } from '../../common/commands/bitfield.js';
 import { integerOption } from '../../common/commands/grammar.js';
-import { parseInteger } from '../../common/commands/integer.js';
+import { parseInteger } from '../../common/decimal.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRecord, KeyRef } from '../../storage/store/types.js';

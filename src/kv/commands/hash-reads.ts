@@ -3,7 +3,7 @@
  * requests page through the store (`kv/collection-reader.ts`). Both share these reply builders.
  */
 import { integerOption } from '../../common/commands/grammar.js';
-import { parseInteger } from '../../common/commands/integer.js';
+import { parseInteger } from '../../common/decimal.js';
 import { MAX_REPLY_ELEMENTS } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { ElementPage, KeyRef } from '../../storage/store/types.js';

@@ -1,6 +1,6 @@
 /** Handlers for GETRANGE and SETRANGE. Offsets are in bytes. */
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
-import { parseInteger } from '../../common/commands/integer.js';
+import { parseInteger } from '../../common/decimal.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';

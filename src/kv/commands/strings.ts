@@ -6,13 +6,13 @@ import {
   INT64_MAX,
   INT64_MIN,
   parseInteger,
-} from '../../common/commands/integer.js';
+} from '../../common/decimal.js';
 import {
   addLongDoubles,
   formatLongDouble,
   LONG_DOUBLE_ZERO,
   parseLongDouble,
-} from '../../common/commands/long-double.js';
+} from '../values/long-double.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Reply } from '../../common/reply.js';

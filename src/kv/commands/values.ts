@@ -1,7 +1,7 @@
 /** Handlers for DUMP, RESTORE, OBJECT and SORT. */
 
 import { integerOption } from '../../common/commands/grammar.js';
-import { parseInteger } from '../../common/commands/integer.js';
+import { parseInteger } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import { storedBytes } from '../../storage/store/encoding/stored-bytes.js';

@@ -3,7 +3,7 @@
  * field expiries require 7.4. Decoding also accepts the listpack encodings of Redis 7.0 and 7.4.
  */
 import { toByteKey } from '../../common/bytes.js';
-import { parseInteger } from '../../common/commands/integer.js';
+import { parseInteger } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_ELEMENT_BYTES } from '../../common/limits.js';
 import { fitsInMemory } from '../../storage/store/encoding/records.js';

@@ -1,7 +1,7 @@
 /**
  * Decodes listpacks, which Redis 7 uses for small hashes (listpack specification, S. Sanfilippo).
  */
-import { formatInteger } from '../../common/commands/integer.js';
+import { formatInteger } from '../../common/decimal.js';
 
 const HEADER_BYTES = 6;
 const END = 0xff;

@@ -3,7 +3,7 @@
  * untrusted: it checks lengths before allocating and limits the total decompressed size per
  * payload.
  */
-import { formatInteger, parseInteger } from '../../common/commands/integer.js';
+import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import { decompress } from './lzf.js';
 

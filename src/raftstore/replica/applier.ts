@@ -5,7 +5,7 @@
  */
 import { assert } from '../../common/assert.js';
 import type { LogIndex, MonoMs } from '../../common/ids.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 
 export interface ApplierDeps {
   machine(): StateMachine | null;

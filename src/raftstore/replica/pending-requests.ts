@@ -9,7 +9,7 @@ import { growsData } from '../../common/commands/route.js';
 import type { GroupId, LogIndex, MonoMs } from '../../common/ids.js';
 import type { ShardWrite } from '../../common/request.js';
 import { LoadSampler } from '../../common/shard/load-sampler.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type { Raft, ReadState } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { InternalProposals } from './internal-proposals.js';

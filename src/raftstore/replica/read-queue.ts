@@ -10,7 +10,7 @@
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, LogIndex, MonoMs } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
-import type { ReadResult, StateMachine } from '../../kv/types.js';
+import type { ReadResult, StateMachine } from '../../kv/state-machine-types.js';
 import type { ReadState } from '../../raft/types.js';
 import type { PendingRead, ReplicaLimits } from './types.js';
 

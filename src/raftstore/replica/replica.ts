@@ -10,7 +10,7 @@ import type { Descriptor } from '../../common/shard/descriptor.js';
 import { emptyDescriptor } from '../../common/shard/descriptor.js';
 import type { LoadSampler } from '../../common/shard/load-sampler.js';
 import { type ReplicaLocation, toRaftMembers } from '../../common/shard/members.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type {
   ConfChange,
   EntryId,

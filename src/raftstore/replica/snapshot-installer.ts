@@ -5,7 +5,7 @@
 
 import { assert, must } from '../../common/assert.js';
 import type { GroupId, LogIndex, ReplicaId } from '../../common/ids.js';
-import type { StateMachine } from '../../kv/types.js';
+import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import type { ReplicaServices } from './types.js';
 

@@ -6,7 +6,7 @@ import type { Epoch, GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../../
 import type { Command, ReadConsistency, ShardWrite } from '../../common/request.js';
 import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
-import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/types.js';
+import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type { Message, Raft, SoftState } from '../../raft/types.js';
 import type { Log, LogEntry } from '../../storage/wal/log.js';
 import type { ClusterClock } from '../cluster-clock.js';

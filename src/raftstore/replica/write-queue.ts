@@ -3,7 +3,7 @@
  */
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
 import type { ShardWrite } from '../../common/request.js';
-import type { Outcome } from '../../kv/types.js';
+import type { Outcome } from '../../kv/state-machine-types.js';
 import type { ProposalResult } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import { ENTRY_VERSION, type EntryPayload } from '../../rpc/codec/entry/types.js';

@@ -13,7 +13,7 @@ import type { PreJoinTransport } from '../../cluster/membership/join-client.js';
 import { type Clock, systemClock } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
 import type { Options } from '../../config/options.js';
-import type { StateMachine } from '../../kv/types.js';
+import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { TraceEvent } from '../../raft/types.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import { type GrpcTransport, openGrpcTransport } from '../../rpc/transport/grpc-transport.js';

@@ -23,7 +23,7 @@ import { type Logger, silentLogger } from '../../common/logging/logger.js';
 import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
 import { createStateMachine, type StateMachineOptions } from '../../kv/state-machine.js';
-import type { MetadataApplyContext, StateMachine } from '../../kv/types.js';
+import type { MetadataApplyContext, StateMachine } from '../../kv/state-machine-types.js';
 import { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import type { RespServer } from '../resp/types.js';

@@ -1,5 +1,5 @@
 /** Validates database selection for SELECT, COPY and MOVE. */
-import { parseInteger } from '../../common/commands/integer.js';
+import { parseInteger } from '../../common/decimal.js';
 import type { Command } from '../../common/request.js';
 import { MAX_USER_DATABASE } from '../validator.js';
 import type { Mode } from './client.js';

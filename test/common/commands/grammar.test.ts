@@ -8,7 +8,7 @@ import {
   isProblem,
   parseOptions,
 } from '../../../src/common/commands/grammar.js';
-import { parseInteger, parseSafeInteger } from '../../../src/common/commands/integer.js';
+import { parseInteger, parseSafeInteger } from '../../../src/common/decimal.js';
 import {
   COMMAND_TABLE,
   commandCode,

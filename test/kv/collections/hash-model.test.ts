@@ -11,7 +11,7 @@ import type { Epoch, EpochMs, LogIndex, Term } from '../../../src/common/ids.js'
 import { replicaId } from '../../../src/common/ids.js';
 import type { Command } from '../../../src/common/request.js';
 import { createStateMachine, type ShardStateMachine } from '../../../src/kv/state-machine.js';
-import type { CommittedEntry } from '../../../src/kv/types.js';
+import type { CommittedEntry } from '../../../src/kv/state-machine-types.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import { openLevelStore } from '../../../src/storage/engine/level-store.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';

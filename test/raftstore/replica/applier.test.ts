@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type LogIndex, logIndex, type MonoMs, term } from '../../../src/common/ids.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/state-machine-types.js';
 import { Applier } from '../../../src/raftstore/replica/applier.js';
 
 interface Setup {

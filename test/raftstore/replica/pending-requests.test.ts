@@ -10,7 +10,7 @@ import {
 } from '../../../src/common/ids.js';
 import { PROBE_DATABASE } from '../../../src/common/limits.js';
 import { NOT_MERGING } from '../../../src/common/shard/descriptor.js';
-import type { StateMachine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/state-machine-types.js';
 import type { Raft } from '../../../src/raft/types.js';
 import { PendingRequests } from '../../../src/raftstore/replica/pending-requests.js';
 import type {

@@ -4,7 +4,7 @@ import type { EpochMs, LogIndex, MonoMs } from '../../../src/common/ids.js';
 import { logIndex, shardId, term } from '../../../src/common/ids.js';
 import { LINEARIZABLE, type ReadConsistency } from '../../../src/common/request.js';
 import { type MergeState, NOT_MERGING } from '../../../src/common/shard/descriptor.js';
-import type { ReadResult, StateMachine } from '../../../src/kv/types.js';
+import type { ReadResult, StateMachine } from '../../../src/kv/state-machine-types.js';
 import { ReadQueue } from '../../../src/raftstore/replica/read-queue.js';
 import type { PendingRead, ReplicaLimits } from '../../../src/raftstore/replica/types.js';
 

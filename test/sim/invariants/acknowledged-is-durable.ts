@@ -4,7 +4,7 @@
  * sections 3.8 and 10.2.1.
  */
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
-import type { StateMachine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/state-machine-types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { Log } from '../../../src/storage/wal/log.js';
 import type { LogMirror } from '../node/log-mirror.js';

@@ -2,7 +2,7 @@
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import { META_GROUP } from '../../../src/common/ids.js';
 import { BUCKETS } from '../../../src/common/shard/slot.js';
-import type { StateMachine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/state-machine-types.js';
 import type { Applied } from '../node/observer.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 

@@ -9,7 +9,7 @@ import {
   replicaId,
   type Term,
 } from '../../../src/common/ids.js';
-import type { StateMachine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/state-machine-types.js';
 import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import { isQuorum, VotingHistory } from './voting.js';
 

@@ -5,7 +5,7 @@
  */
 import type { GroupId, NodeId, ReplicaId } from '../../../src/common/ids.js';
 import { type ReplicaLocation, toRaftMembers } from '../../../src/common/shard/members.js';
-import type { StateMachine } from '../../../src/kv/types.js';
+import type { StateMachine } from '../../../src/kv/state-machine-types.js';
 import type { ConfState, TraceEvent } from '../../../src/raft/types.js';
 import type { Watcher } from '../node/observer.js';
 

@@ -3,7 +3,7 @@
  * without changing behavior.
  */
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/types.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/state-machine-types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { GrpcServerOptions } from '../../../src/server/grpc/types.js';

@@ -3,7 +3,7 @@
  * present when a scan starts must appear on some page, despite splits, merges, moves and leader
  * changes between pages.
  */
-import { encodePosition } from '../../../src/common/commands/scan-cursor.js';
+import { encodePosition } from '../../../src/kv/scan-cursor.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import {

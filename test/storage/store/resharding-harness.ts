@@ -12,7 +12,7 @@ import {
 import { createSplitRequest } from '../../../src/common/shard/split.js';
 import { SESSION_LIMITS, type SessionLimits } from '../../../src/kv/sessions/sessions.js';
 import { createStateMachine, type ShardStateMachine } from '../../../src/kv/state-machine.js';
-import type { AppliedEntry } from '../../../src/kv/types.js';
+import type { AppliedEntry } from '../../../src/kv/state-machine-types.js';
 import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';

@@ -23,7 +23,7 @@ import {
   TILDE,
   ZERO,
 } from './ascii.js';
-import { formatDouble } from './double.js';
+import { formatDouble } from '../../../common/double.js';
 import { ReplyBuffer } from './reply-buffer.js';
 import type { Collection, RespValue } from './resp-value.js';
 

@@ -2,7 +2,7 @@
  * An in-memory representation of RESP replies, for clients, tests and handlers off the hot path.
  */
 import { unreachable } from '../../../common/assert.js';
-import { formatDouble } from './double.js';
+import { formatDouble } from '../../../common/double.js';
 
 export type RespValue =
   | { readonly kind: 'simple'; readonly text: string }

@@ -6,7 +6,7 @@ import {
   parseBitfield,
 } from '../../../common/commands/bitfield.js';
 import { BIT_OPERATIONS } from '../../../common/commands/bits.js';
-import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
+import { formatInteger, parseInteger } from '../../../common/decimal.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { BUDGET_FAILURES } from '../errors.js';

@@ -1,6 +1,6 @@
 /** CLIENT LIST, CLIENT INFO and CLIENT KILL, for this node's connections. */
 import { toByteKey } from '../../../common/bytes.js';
-import { parseInteger } from '../../../common/commands/integer.js';
+import { parseInteger } from '../../../common/decimal.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
 import type { Client } from '../client.js';
 import type { LocalCall } from '../registry.js';

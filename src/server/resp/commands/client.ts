@@ -1,6 +1,6 @@
 /** The CLIENT subcommands. */
 import { toByteKey } from '../../../common/bytes.js';
-import { parseInteger } from '../../../common/commands/integer.js';
+import { parseInteger } from '../../../common/decimal.js';
 import type { Client } from '../client.js';
 import type { ContainerSpec, LocalCall, LocalSpec } from '../registry.js';
 import { formatClients, kill, list, text } from './client-list.js';

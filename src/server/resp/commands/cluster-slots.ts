@@ -1,11 +1,11 @@
 /** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT, implemented by scanning the slot's bucket. */
 
-import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
+import { formatInteger, parseInteger } from '../../../common/decimal.js';
 import {
   decodePosition,
   encodePosition,
   type ScanPosition,
-} from '../../../common/commands/scan-cursor.js';
+} from '../../../kv/scan-cursor.js';
 import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../../common/shard/slot.js';

@@ -1,7 +1,7 @@
 /** The COMMAND subcommands, which describe the command table to clients and proxies. */
 import { toByteKey } from '../../../common/bytes.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
-import { glob } from '../glob.js';
+import { glob } from '../../../common/glob.js';
 import type { ContainerSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';
 import { type CommandRegistry, keyIndexes, type RegisteredCommand } from '../registry.js';
 import { fitsArity } from '../resolve.js';

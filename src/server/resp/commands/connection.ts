@@ -1,6 +1,6 @@
 /** Connection commands other than CLIENT. */
 import { toByteKey } from '../../../common/bytes.js';
-import { parseInteger } from '../../../common/commands/integer.js';
+import { parseInteger } from '../../../common/decimal.js';
 import { parseDatabase } from '../database.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { REDIS_VERSION } from '../types.js';

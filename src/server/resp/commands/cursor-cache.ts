@@ -4,7 +4,7 @@
  * servers in the process share the cache.
  */
 import { asBuffer, copyBytes } from '../../../common/bytes.js';
-import { encodeCursor, type ScanPosition } from '../../../common/commands/scan-cursor.js';
+import { encodeCursor, type ScanPosition } from '../../../kv/scan-cursor.js';
 
 const MAX_CURSORS = 4096;
 const MAX_BYTES = 4 * 1024 * 1024;

@@ -2,7 +2,7 @@
 import { toByteKey } from '../../../common/bytes.js';
 import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
-import { glob } from '../glob.js';
+import { glob } from '../../../common/glob.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { type HelpEntry, writeHelp } from './help.js';
 import { optionToken } from './parse.js';

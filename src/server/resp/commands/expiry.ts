@@ -1,6 +1,6 @@
 /** Commands on the expiry of keys (Redis documentation, group "generic"). */
 
-import { formatInteger } from '../../../common/commands/integer.js';
+import { formatInteger } from '../../../common/decimal.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { READ, UPDATE } from './key-positions.js';

@@ -1,6 +1,6 @@
 /** RESP commands for hash field expiry (Redis 7.4), plus HGETEX, HSETEX and HGETDEL. */
 
-import { formatInteger, parseInteger } from '../../../common/commands/integer.js';
+import { formatInteger, parseInteger } from '../../../common/decimal.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { BUDGET_FAILURES } from '../errors.js';

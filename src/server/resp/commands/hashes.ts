@@ -1,8 +1,8 @@
 /** RESP hash commands. Field expiry is in `hash-expiry.ts`. */
 
 import { toByteKey } from '../../../common/bytes.js';
-import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands/integer.js';
-import { parseLongDouble } from '../../../common/commands/long-double.js';
+import { formatInteger, INT64_MIN, parseInteger } from '../../../common/decimal.js';
+import { parseLongDouble } from '../../../kv/values/long-double.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';

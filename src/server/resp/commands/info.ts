@@ -1,6 +1,6 @@
 /** INFO and CONFIG (Redis documentation, group "server"). */
 import { toByteKey } from '../../../common/bytes.js';
-import { glob } from '../glob.js';
+import { glob } from '../../../common/glob.js';
 import { infoText } from '../info.js';
 import type { ContainerSpec, LocalCall, RespSpec } from '../registry.js';
 import { withHelp } from './help.js';

@@ -5,14 +5,14 @@
  */
 import { copyBytes, EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import type { Buckets } from '../../../common/commands/buckets.js';
-import { formatInteger } from '../../../common/commands/integer.js';
+import { formatInteger } from '../../../common/decimal.js';
 import {
   decodeCursor,
   decodePosition,
   encodePosition,
   keyHash,
   type ScanPosition,
-} from '../../../common/commands/scan-cursor.js';
+} from '../../../kv/scan-cursor.js';
 import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
@@ -20,7 +20,7 @@ import type { Command } from '../../../common/request.js';
 import { contains } from '../../../common/shard/descriptor.js';
 import { keyBucket } from '../../../common/shard/slot.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
-import { glob, literalPrefix } from '../glob.js';
+import { glob, literalPrefix } from '../../../common/glob.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { ALL_BUCKETS, visibleBuckets } from '../topology.js';
 import { cacheCursor, cachedKey, hasCursorCollision } from './cursor-cache.js';

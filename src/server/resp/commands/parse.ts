@@ -1,6 +1,6 @@
 /** Parses numeric and option arguments, with Redis's error texts. */
 import { toByteKey } from '../../../common/bytes.js';
-import { formatInteger, INT64_MAX, parseInteger } from '../../../common/commands/integer.js';
+import { formatInteger, INT64_MAX, parseInteger } from '../../../common/decimal.js';
 
 /** Limits amplification in COMMAND and CONFIG GET, where each name produces a much larger reply. */
 export const MAX_NAMES = 512;

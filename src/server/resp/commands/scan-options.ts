@@ -1,6 +1,6 @@
 /** Parses the options of SCAN and HSCAN. */
 import { EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
-import { glob, literalPrefix } from '../glob.js';
+import { glob, literalPrefix } from '../../../common/glob.js';
 import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR, safeInteger } from './parse.js';
 import type { Args } from './spec.js';
 

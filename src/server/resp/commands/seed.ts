@@ -3,7 +3,7 @@
  * result.
  */
 import { randomInt } from 'node:crypto';
-import { formatInteger } from '../../../common/commands/integer.js';
+import { formatInteger } from '../../../common/decimal.js';
 
 const SEEDS = 2 ** 47;
 

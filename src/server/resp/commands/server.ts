@@ -1,5 +1,5 @@
 /** TIME, LASTSAVE, ROLE, WAIT, WAITAOF and MONITOR. */
-import { parseInteger } from '../../../common/commands/integer.js';
+import { parseInteger } from '../../../common/decimal.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { ADMIN_ACL, NODE_LOCAL_NOTE } from './admin.js';
 import { NOT_AN_INTEGER } from './parse.js';

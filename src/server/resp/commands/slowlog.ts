@@ -1,5 +1,5 @@
 /** The SLOWLOG and LATENCY subcommands. */
-import { parseInteger } from '../../../common/commands/integer.js';
+import { parseInteger } from '../../../common/decimal.js';
 import type { ContainerSpec, LocalCall } from '../registry.js';
 import { COMMAND_EVENT } from '../slowlog.js';
 import { admin, container, NODE_LOCAL_NOTE } from './admin.js';

@@ -1,6 +1,6 @@
 /** RESP substring commands and LCS. */
 
-import { parseInteger } from '../../../common/commands/integer.js';
+import { parseInteger } from '../../../common/decimal.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Reply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';

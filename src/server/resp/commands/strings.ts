@@ -1,6 +1,6 @@
 /** Commands on strings (Redis documentation, group "string"). */
 
-import { formatInteger, INT64_MIN, parseInteger } from '../../../common/commands/integer.js';
+import { formatInteger, INT64_MIN, parseInteger } from '../../../common/decimal.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import { ONE_KEY, OVERWRITE, READ, READ_AND_UPDATE } from './key-positions.js';

@@ -1,6 +1,6 @@
 /** DUMP, RESTORE, OBJECT, SORT (Redis documentation, group "generic"). */
 
-import { formatInteger } from '../../../common/commands/integer.js';
+import { formatInteger } from '../../../common/decimal.js';
 import { commandCode } from '../../../common/commands/table.js';
 import type { Command } from '../../../common/request.js';
 import type { ContainerSpec, RespSpec } from '../registry.js';

@@ -10,7 +10,7 @@ import {
 import { createPrng } from '../../../../src/common/prng.js';
 import type { Descriptor } from '../../../../src/common/shard/descriptor.js';
 import { emptyDescriptor } from '../../../../src/common/shard/descriptor.js';
-import type { CommittedEntry, StateMachine } from '../../../../src/kv/types.js';
+import type { CommittedEntry, StateMachine } from '../../../../src/kv/state-machine-types.js';
 import { createRaft } from '../../../../src/raft/raw-node.js';
 import type { Message, MessageOf } from '../../../../src/raft/types.js';
 import { Replica } from '../../../../src/raftstore/replica/replica.js';

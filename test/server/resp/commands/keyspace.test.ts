@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Router } from '../../../../src/cluster/router/types.js';
 import { withBucketRange } from '../../../../src/common/commands/buckets.js';
-import { encodePosition, keyHash } from '../../../../src/common/commands/scan-cursor.js';
+import { encodePosition, keyHash } from '../../../../src/kv/scan-cursor.js';
 import { RkvError } from '../../../../src/common/errors.js';
 import type { Revision } from '../../../../src/common/ids.js';
 import type { PageItem } from '../../../../src/common/reply.js';

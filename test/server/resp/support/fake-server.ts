@@ -7,7 +7,7 @@ import type { RoutedResponse, Router } from '../../../../src/cluster/router/type
 import { toByteKey } from '../../../../src/common/bytes.js';
 import { systemClock } from '../../../../src/common/clock.js';
 import { parseTransaction } from '../../../../src/common/commands/exec.js';
-import { formatInteger, parseInteger } from '../../../../src/common/commands/integer.js';
+import { formatInteger, parseInteger } from '../../../../src/common/decimal.js';
 import { specByCode } from '../../../../src/common/commands/table.js';
 import { RkvError } from '../../../../src/common/errors.js';
 import type { Revision } from '../../../../src/common/ids.js';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatDouble } from '../../../../src/server/resp/codec/double.js';
+import { formatDouble } from '../../src/common/double.js';
 
 describe('doubles', () => {
   it('are written as Redis 7.2 writes them', () => {

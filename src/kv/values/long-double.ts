@@ -3,7 +3,7 @@
  * round-to-nearest-even addition, and `%.17Lf` formatting without trailing zeros. Uses bigints so
  * that replicas agree on any processor. A finite value is a signed mantissa × 2^exponent.
  */
-import { toByteKey } from '../bytes.js';
+import { toByteKey } from '../../common/bytes.js';
 
 export interface FiniteLongDouble {
   readonly kind: 'finite';

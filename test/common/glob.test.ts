@@ -1,8 +1,8 @@
 /** Redis-compatible glob patterns (stringmatchlen in util.c). */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { toByteKey } from '../../../src/common/bytes.js';
-import { glob, literalPrefix } from '../../../src/server/resp/glob.js';
+import { toByteKey } from '../../src/common/bytes.js';
+import { glob, literalPrefix } from '../../src/common/glob.js';
 
 const matches = (pattern: string, text: string, ignoreCase = false): boolean =>
   glob(Buffer.from(pattern, 'latin1'), ignoreCase)(text);

@@ -3,9 +3,9 @@
  * A pattern is compiled once and backtracks only to its last star. That is still quadratic in the
  * worst case, so each compiled pattern has a step budget shared by all its inputs.
  */
-import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
-import { RkvError } from '../../common/errors.js';
-import { MAX_KEY_BYTES } from '../../common/limits.js';
+import { EMPTY_BYTES, toByteKey } from './bytes.js';
+import { RkvError } from './errors.js';
+import { MAX_KEY_BYTES } from './limits.js';
 
 /** A literal byte, `STAR`, `ANY`, or a character class as a 256-entry table. */
 type Element = number | Uint8Array;

@@ -5,7 +5,7 @@ import {
   addLongDoubles,
   formatLongDouble,
   parseLongDouble,
-} from '../../../src/common/commands/long-double.js';
+} from '../../../src/kv/values/long-double.js';
 
 const parse = (text: string) => parseLongDouble(Buffer.from(text, 'latin1'));
 function show(text: string): string {

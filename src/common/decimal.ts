@@ -1,7 +1,7 @@
 /**
  * Parses and formats canonical decimal integers. As in Redis, `+` and leading zeros are invalid.
  */
-import { toByteKey } from '../bytes.js';
+import { toByteKey } from './bytes.js';
 
 export const INT64_MIN = -(2n ** 63n);
 export const INT64_MAX = 2n ** 63n - 1n;

@@ -6,7 +6,7 @@
  * the key. A node that has the key cached resumes after it. Otherwise the shard searches for the
  * hash, and restarts the bucket if the key was deleted. Keys may repeat, but none is missed.
  */
-import { asBuffer } from '../bytes.js';
+import { asBuffer } from '../common/bytes.js';
 
 export interface ScanPosition {
   readonly bucket: number;
