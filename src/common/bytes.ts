@@ -13,3 +13,21 @@ export const copyBytes = (bytes: Uint8Array): Buffer => Buffer.from(bytes);
 export { asBuffer };
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
+
+/** Bytes to write at an offset of a string. */
+export interface Patch {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
+/** Returns a patched copy of `value`, padded with zeros where a patch starts beyond its end. */
+export function applyPatches(value: Uint8Array, patches: readonly Patch[]): Uint8Array {
+  if (patches.length === 0) return value;
+  const length = patches.reduce(
+    (max, { offset, bytes }) => Math.max(max, offset + bytes.length),
+    value.length,
+  );
+  const patched = Buffer.concat([value], length);
+  for (const { offset, bytes } of patches) patched.set(bytes, offset);
+  return patched;
+}

@@ -1,95 +1,82 @@
-/** Protocol-independent command replies, shared by the RESP, gRPC and HTTP servers. */
+/** Command replies. They follow the RESP3 data model, and every API is built on them. */
+import type { ErrorCode } from './errors.js';
 
-import { unreachable } from './assert.js';
-import type { EpochMs, Revision } from './ids.js';
-
-/** A value and its key's metadata. */
-export interface Item {
-  readonly value: Uint8Array;
-  /** Revision of the last change to the key. */
-  readonly revision: Revision;
-  /** Expiry time in Unix milliseconds, or null if the key does not expire. */
-  readonly expiresAt: EpochMs | null;
-}
-
-/** One key in a page of scan results. */
-export interface PageItem extends Item {
-  readonly key: Uint8Array;
-  /** The type as reported by TYPE; absent for strings. For other types `value` is empty. */
-  readonly type?: string;
-}
-
-/** The result of a command, discriminated by `kind`. */
+/**
+ * The result of a command. The common shapes are plain values, so they need no allocation:
+ *
+ * - `number` (a safe integer) and `bigint` (64 bits) are integers;
+ * - `Uint8Array` is a bulk string;
+ * - `string` is a status such as `OK`, in latin1.
+ */
 export type Reply =
-  | { readonly kind: 'null' }
-  | { readonly kind: 'integer'; readonly value: bigint }
-  | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
-  | ({ readonly kind: 'item' } & Item)
-  /**
-   * Result of a write. If `applied` is false, its condition failed and `revision` is the key's
-   * current revision (0 if the key does not exist).
-   */
-  | {
-      readonly kind: 'written';
-      readonly applied: boolean;
-      readonly revision: Revision;
-      readonly previous: Uint8Array | null;
-    }
-  | { readonly kind: 'list'; readonly items: readonly Reply[] }
-  /**
-   * A scan page. `next` is the cursor (the last key visited), or null on the last page. Values are
-   * empty in keys-only scans.
-   */
-  | { readonly kind: 'page'; readonly items: readonly PageItem[]; readonly next: Uint8Array | null }
-  /** Reply to a retry: the command was already applied, but its reply was too large to cache. */
-  | { readonly kind: 'applied' }
-  /** The command is invalid for the stored data (a type error, for example). Nothing changed. */
-  | { readonly kind: 'failed'; readonly code: FailureCode };
+  | null
+  | boolean
+  | number
+  | bigint
+  | string
+  | Uint8Array
+  | readonly Reply[]
+  | TaggedReply;
 
-/** Each is also an `ErrorCode`. The reply codec in src/rpc assigns their wire numbers. */
-export const FAILURE_CODES = [
-  'NOT_INTEGER',
-  'OVERFLOW',
-  'WRONG_TYPE',
-  'TOO_LARGE',
-  'SYNTAX',
-  'NOT_FLOAT',
-  'NAN_OR_INFINITY',
-  'NO_SUCH_KEY',
-  'BUSY_KEY',
-  'BAD_PAYLOAD',
-  'BAD_FORMAT',
-  'OUT_OF_RANGE',
-  'NOT_HLL',
-  'CORRUPT_HLL',
-  'REPLY_TOO_LARGE',
-] as const;
+export type TaggedReply =
+  | ErrorReply
+  | AggregateReply
+  | { readonly kind: 'double'; readonly value: number }
+  /** RESP2 distinguishes a null array from a null bulk string. */
+  | { readonly kind: 'null-array' };
 
-/** Why a command failed during execution. A subset of `ErrorCode`. */
-export type FailureCode = (typeof FAILURE_CODES)[number];
+/** The command failed. */
+export interface ErrorReply {
+  readonly kind: 'error';
+  /** The code that typed APIs report. */
+  readonly code: ErrorCode;
+  /** Redis's error text in latin1, including its prefix (`ERR`, `WRONGTYPE`). */
+  readonly text: string;
+}
 
-/** Upper bound on an item's encoding overhead: kind, length, revision and expiry. */
-export const ITEM_OVERHEAD_BYTES = 32;
+/**
+ * A flat array in RESP2. In RESP3, a set, a map of alternating keys and values, or (`pairs`) an
+ * array of two-item arrays.
+ */
+export interface AggregateReply {
+  readonly kind: 'set' | 'map' | 'pairs';
+  readonly items: readonly Reply[];
+}
 
-/** Returns the total size of a reply's keys and values, plus `itemBytes` per list item. */
-export function replyBytes(reply: Reply, itemBytes: number): number {
-  switch (reply.kind) {
-    case 'null':
-    case 'integer':
-    case 'applied':
-    case 'failed':
-      return 0;
-    case 'bytes':
-      return reply.bytes.length;
-    case 'item':
-      return reply.value.length;
-    case 'written':
-      return reply.previous === null ? 0 : reply.previous.length;
-    case 'list':
-      return reply.items.reduce((sum, item) => sum + itemBytes + replyBytes(item, itemBytes), 0);
-    case 'page':
-      return reply.items.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    default:
-      return unreachable(reply);
+export const OK = 'OK';
+export const NULL_ARRAY: Reply = { kind: 'null-array' };
+
+/** A bulk string from latin1 text. */
+export const bulk = (text: string): Buffer => Buffer.from(text, 'latin1');
+export const doubleReply = (value: number): Reply => ({ kind: 'double', value });
+export const setReply = (items: readonly Reply[]): Reply => ({ kind: 'set', items });
+export const mapReply = (items: readonly Reply[]): Reply => ({ kind: 'map', items });
+export const pairsReply = (items: readonly Reply[]): Reply => ({ kind: 'pairs', items });
+export const errorReply = (code: ErrorCode, text: string): ErrorReply => ({
+  kind: 'error',
+  code,
+  text,
+});
+
+export const isArrayReply = (reply: Reply | undefined): reply is readonly Reply[] =>
+  Array.isArray(reply);
+
+export const isErrorReply = (reply: Reply | undefined): reply is ErrorReply =>
+  typeof reply === 'object' && reply !== null && (reply as TaggedReply).kind === 'error';
+
+/** Upper bound on the encoding overhead of one item of an aggregate. */
+export const ITEM_OVERHEAD_BYTES = 16;
+
+/** Returns the total size of a reply's strings, plus `itemBytes` per item of an aggregate. */
+export function replyBytes(reply: Reply, itemBytes = ITEM_OVERHEAD_BYTES): number {
+  if (typeof reply === 'string') return reply.length;
+  if (typeof reply !== 'object' || reply === null) return 0;
+  if (reply instanceof Uint8Array) return reply.length;
+  if (isArrayReply(reply)) {
+    let bytes = 0;
+    for (const item of reply) bytes += itemBytes + replyBytes(item, itemBytes);
+    return bytes;
   }
+  if (reply.kind === 'error') return reply.text.length;
+  return 'items' in reply ? replyBytes(reply.items, itemBytes) : 0;
 }

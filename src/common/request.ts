@@ -3,14 +3,11 @@ import type { Epoch, EpochMs } from './ids.js';
 
 /** A command from the command table, with its arguments. */
 export interface Command {
-  /** Numeric code of the command in the command table. */
-  readonly code: number;
+  /** Lowercase. A subcommand is joined to its container: `object|encoding`. */
+  readonly name: string;
   /** Database number: 0 to 15 for clients, or `PROBE_DATABASE`. */
   readonly database: number;
-  /**
-   * Keys, values and option tokens in the order the command spec defines. This differs from Redis's
-   * grammar; the RESP server translates.
-   */
+  /** The arguments after the name, in Redis's grammar. */
   readonly args: readonly Uint8Array[];
 }
 

@@ -1,48 +1,17 @@
-/** Maps each command to its handler. Range reads are in `kv/scan.ts`. */
+/** The command table: every data command that any API can run. */
 import { assert, must } from '../../common/assert.js';
-import { COMMAND_TABLE } from '../../common/commands/table.js';
-import type { Call, Handler } from '../apply/call.js';
-import { bitfield, bitfieldro } from './bitfield.js';
-import { bitop } from './bitop.js';
-import { bitcount, bitpos, getbit, setbit } from './bits.js';
-import { HASH_HANDLERS } from './hash-handlers.js';
-import * as hyperloglog from './hyperloglog.js';
-import * as keys from './keys.js';
-import { flush } from './keyspace.js';
-import { lcs } from './lcs.js';
-import { getrange, setrange } from './string-ranges.js';
-import * as strings from './strings.js';
-import { execWith } from './transaction.js';
-import * as values from './values.js';
+import type { Command } from '../../common/request.js';
+import type { CommandSpec } from './spec.js';
+import { STRING_COMMANDS } from './strings.js';
+import { TRANSACTION_COMMANDS } from './transaction.js';
 
-const HANDLERS = new Map<string, Handler>(
-  Object.entries<Handler>({
-    ...strings,
-    ...keys,
-    getrange,
-    setrange,
-    lcs,
-    flush,
-    ...values,
-    setbit,
-    getbit,
-    bitcount,
-    bitpos,
-    bitop,
-    bitfield,
-    bitfieldro,
-    ...hyperloglog,
-    ...HASH_HANDLERS,
-    exec: execWith((call) => getHandler(call)),
-  }),
-);
+export const COMMAND_TABLE: readonly CommandSpec[] = [...STRING_COMMANDS, ...TRANSACTION_COMMANDS];
 
-const byCode: (Handler | undefined)[] = [];
-for (const spec of COMMAND_TABLE) {
-  const handler = HANDLERS.get(spec.name);
-  const atReader = spec.reads === 'range' || spec.reads === 'counts';
-  assert((handler === undefined) === atReader, `${spec.name} has no handler`);
-  byCode[spec.code] = handler;
-}
+const byName = new Map(COMMAND_TABLE.map((spec) => [spec.name, spec]));
+assert(byName.size === COMMAND_TABLE.length, 'command names must be unique');
 
-export const getHandler = (call: Call): Handler => must(byCode[call.spec.code], call.spec.name);
+/** Looks up a lowercase command name. */
+export const findSpec = (name: string): CommandSpec | undefined => byName.get(name);
+
+/** Returns the spec of a validated command. */
+export const getSpec = ({ name }: Command): CommandSpec => must(byName.get(name), 'command spec');

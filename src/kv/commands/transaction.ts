@@ -1,34 +1,98 @@
-/**
- * EXEC handler. Aborts if a watched key has changed; otherwise runs the commands in order. As in
- * Redis, a failing command does not stop the others.
- */
-import type { Reply } from '../../common/reply.js';
-import type { KeyRef } from '../../storage/store/types.js';
-import type { Call, Handler } from '../apply/call.js';
-import { MAX_READ_BYTES } from '../apply/execution-budget.js';
-import type { Keyspace } from '../apply/keyspace.js';
-import { failed, NULL } from './replies.js';
+/** The commands behind MULTI, EXEC and WATCH. */
+import { toByteKey } from '../../common/bytes.js';
+import { formatInteger } from '../../common/decimal.js';
+import { bulk, NULL_ARRAY } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { SYNTAX_ERROR } from '../txn/errors.js';
+import { arg, integerArg } from './args.js';
+import type { Args, CommandSpec } from './spec.js';
 
-const TOO_LARGE = failed('REPLY_TOO_LARGE');
-const TOO_MUCH = failed('TOO_LARGE');
+export const EXEC = 'rkv.exec';
 
-export function execWith(handlerOf: (call: Call) => Handler): Handler {
-  return (keyspace: Keyspace, call: Call): Reply => {
-    const { inner, watched } = call;
-    if (inner === undefined || watched === undefined) return failed('SYNTAX');
-    const changed = watched.some(({ revision }, i) => {
-      return keyspace.watchRevision(call.prefetches[i] as KeyRef) !== revision;
-    });
-    if (changed) return NULL;
-    keyspace.useLogTime();
-    const before = keyspace.budget.readBytes;
-    const answer = (one: Call): Reply => {
-      if (keyspace.budget.readBytes - before > MAX_READ_BYTES) return TOO_MUCH;
-      const reply = handlerOf(one)(keyspace, one);
-      // What a write has done cannot be taken back; it has asked before, if its answer matters.
-      return keyspace.budget.reserveReply(reply) || one.spec.access === 'write' ? reply : TOO_LARGE;
-    };
-    const items = keyspace.inTransaction(inner.length, () => inner.map(answer));
-    return { kind: 'list', items };
-  };
+/** A key and the number that RKV.REVISION returned for it. */
+export interface Watched {
+  readonly database: number;
+  readonly key: Uint8Array;
+  readonly revision: number;
 }
+
+export interface Transaction {
+  readonly watched: readonly Watched[];
+  readonly commands: readonly Command[];
+}
+
+/** Encodes a transaction as one command. Each nested command has its own database. */
+export function encodeExec({ watched, commands }: Transaction, database: number): Command {
+  const args: Uint8Array[] = [formatInteger(watched.length)];
+  for (const watch of watched)
+    args.push(formatInteger(watch.database), watch.key, formatInteger(watch.revision));
+  for (const command of commands) {
+    args.push(
+      formatInteger(command.database),
+      bulk(command.name),
+      formatInteger(command.args.length),
+    );
+    for (const value of command.args) args.push(value);
+  }
+  return { name: EXEC, database, args };
+}
+
+/** @throws {CommandError} If the arguments are malformed or transactions are nested. */
+export function decodeExec(args: Args): Transaction {
+  let at = 0;
+  const number = (max: number): number => {
+    const value = integerArg(args, at++);
+    if (value < 0 || value > max) throw SYNTAX_ERROR;
+    return value;
+  };
+  const watched = Array.from({ length: number(args.length) }, () => ({
+    database: number(255),
+    key: arg(args, at++),
+    revision: number(Number.MAX_SAFE_INTEGER),
+  }));
+  const commands: Command[] = [];
+  while (at < args.length) {
+    const database = number(255);
+    const name = toByteKey(arg(args, at++)).toLowerCase();
+    if (name === EXEC) throw SYNTAX_ERROR;
+    const count = number(args.length - at - 1);
+    commands.push({ name, database, args: args.slice(at, at + count) });
+    at += count;
+  }
+  return { watched, commands };
+}
+
+export const TRANSACTION_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: EXEC,
+    arity: -2,
+    flags: ['write', 'noscript', 'no_multi'],
+    acl: ['@transaction', '@write', '@slow'],
+    group: 'rkv',
+    since: '1.0.0',
+    complexity: 'The sum of its commands',
+    summary: 'Runs commands atomically, unless a watched key has changed.',
+    usage: 'numwatched [db key revision ...] [db command numargs [arg ...] ...]',
+    handler(txn, args) {
+      const { watched, commands } = decodeExec(args);
+      for (const { key, database, revision } of watched) {
+        if (txn.key(key, database).watchRevision !== revision) return NULL_ARRAY;
+      }
+      return commands.map((command) => txn.call(command));
+    },
+  },
+  {
+    name: 'rkv.revision',
+    arity: -2,
+    flags: ['readonly', 'fast'],
+    keys: { first: 1, last: -1, step: 1, flags: ['RO'] },
+    fanOut: 'in-order',
+    acl: ['@transaction', '@read', '@fast'],
+    group: 'rkv',
+    since: '1.0.0',
+    complexity: 'O(N) with N keys',
+    summary: 'Returns a number for each key that changes whenever the key does.',
+    usage: 'key [key ...]',
+    handler: (txn, args) => args.map((name) => txn.key(name).watchRevision),
+  },
+];

@@ -1,0 +1,31 @@
+/** Parses command arguments, throwing Redis's errors. */
+import { toByteKey } from '../../common/bytes.js';
+import { parseInteger } from '../../common/decimal.js';
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
+import type { Args } from './spec.js';
+
+const MAX_OPTION_BYTES = 32;
+
+/** Returns an argument, or throws a syntax error if it is missing. */
+export function arg(args: Args, index: number): Uint8Array {
+  const value = args[index];
+  if (value === undefined) throw SYNTAX_ERROR;
+  return value;
+}
+
+/** Returns the argument in uppercase, or an empty string if it cannot be an option. */
+export const optionToken = (value: Uint8Array | undefined): string =>
+  value === undefined || value.length > MAX_OPTION_BYTES ? '' : toByteKey(value).toUpperCase();
+
+/** Parses a signed 64-bit integer. */
+export function int64Arg(args: Args, index: number, error = NOT_AN_INTEGER): bigint {
+  const value = parseInteger(arg(args, index));
+  if (value === null) throw error;
+  return value;
+}
+
+/** Parses a signed 64-bit integer and clamps it to the safe integer range. */
+export function integerArg(args: Args, index: number, error = NOT_AN_INTEGER): number {
+  const value = Number(int64Arg(args, index, error));
+  return Math.max(Math.min(value, Number.MAX_SAFE_INTEGER), Number.MIN_SAFE_INTEGER);
+}

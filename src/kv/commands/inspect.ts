@@ -1,0 +1,24 @@
+/** What routing and admission need to know about a validated command without running it. */
+import { PROBE_DATABASE } from '../../common/limits.js';
+import type { Command } from '../../common/request.js';
+import { keyIndexes } from './spec.js';
+import { getSpec } from './table.js';
+import { decodeExec, EXEC } from './transaction.js';
+
+/** Returns the keys that a command names, in order and including duplicates. */
+export function commandKeys(command: Command): readonly Uint8Array[] {
+  const { name, args } = command;
+  if (name !== EXEC) return keyIndexes(getSpec(command), args).map((i) => args[i] as Uint8Array);
+  const { watched, commands } = decodeExec(args);
+  return [...watched.map(({ key }) => key), ...commands.flatMap(commandKeys)];
+}
+
+/**
+ * Whether a nearly full disk rejects the command. Readiness probes are exempt, so that a cluster
+ * can start on such a disk and have keys deleted.
+ */
+export function growsData(command: Command): boolean {
+  if (command.database === PROBE_DATABASE) return false;
+  if (command.name === EXEC) return decodeExec(command.args).commands.some(growsData);
+  return getSpec(command).flags.includes('denyoom');
+}

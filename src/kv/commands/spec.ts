@@ -1,0 +1,141 @@
+/** Command specs, which drive validation, routing, execution, COMMAND and the reference. */
+import type { Reply } from '../../common/reply.js';
+import type { Txn } from '../txn/txn.js';
+
+/** Flags reported by COMMAND INFO in Redis 7. */
+export type CommandFlag =
+  | 'write'
+  | 'readonly'
+  | 'denyoom'
+  | 'admin'
+  | 'pubsub'
+  | 'noscript'
+  | 'blocking'
+  | 'loading'
+  | 'stale'
+  | 'skip_monitor'
+  | 'skip_slowlog'
+  | 'asking'
+  | 'fast'
+  | 'no_auth'
+  | 'no_multi'
+  | 'movablekeys'
+  | 'allow_busy';
+
+/** Key access flags reported by COMMAND GETKEYSANDFLAGS. */
+export type KeyFlag = 'RO' | 'RW' | 'OW' | 'RM' | 'ACCESS' | 'UPDATE' | 'INSERT' | 'DELETE';
+
+export type CommandGroup =
+  | 'bitmap'
+  | 'cluster'
+  | 'connection'
+  | 'generic'
+  | 'hash'
+  | 'hyperloglog'
+  | 'list'
+  | 'rkv'
+  | 'server'
+  | 'set'
+  | 'sorted-set'
+  | 'stream'
+  | 'string'
+  | 'transactions';
+
+/**
+ * Keys are at `first`, `first + step`, and so on up to `last`. As in Redis, the command name is
+ * position 0 and negative positions count from the end.
+ */
+export interface KeyPositions {
+  readonly first: number;
+  readonly last: number;
+  readonly step: number;
+  readonly flags: readonly KeyFlag[];
+  /** Flags of the keys after the first, if different. */
+  readonly otherKeyFlags?: readonly KeyFlag[];
+}
+
+/** The arguments after the command and subcommand names. The key of GET is `args[0]`. */
+export type Args = readonly Uint8Array[];
+
+/** What COMMAND and the generated reference report about a command. */
+export interface BaseSpec {
+  /** Lowercase. In the command table, a subcommand includes its container: `object|encoding`. */
+  readonly name: string;
+  /** Includes the command and subcommand names. A negative arity is a minimum. */
+  readonly arity: number;
+  readonly flags: readonly CommandFlag[];
+  /** Absent if the command has no keys. */
+  readonly keys?: KeyPositions;
+  /**
+   * Returns the indexes in `args` of keys whose positions vary (a count, STORE). Called after the
+   * arity check. Returns null for invalid arguments, which the handler then reports.
+   */
+  readonly movableKeys?: (args: Args) => readonly number[] | null;
+  /** Computes key flags that depend on the arguments. */
+  readonly keyFlags?: (args: Args) => readonly KeyFlag[];
+  /** Returns the indexes of the arguments to redact in MONITOR and SLOWLOG. */
+  readonly secrets?: (args: Args) => readonly number[];
+  /** ACL categories, including the `@`. */
+  readonly acl: readonly string[];
+  readonly group: CommandGroup;
+  /** The Redis version that added the command. */
+  readonly since: string;
+  readonly complexity: string;
+  readonly summary: string;
+  /** The argument synopsis shown by HELP. */
+  readonly usage?: string;
+  /** Differences from Redis, for the generated reference. */
+  readonly differs?: string;
+}
+
+/**
+ * Parses the arguments and executes the command. The arity has been checked.
+ *
+ * @throws {CommandError} To fail the command and roll back its writes.
+ */
+export type Handler = (txn: Txn, args: Args) => Reply;
+
+/** A data command. The `write` flag sends it through the log; `denyoom` rejects it on a full disk. */
+export interface CommandSpec extends BaseSpec {
+  /** Absent only for keyspace-wide commands, which cannot run in a transaction. */
+  readonly handler?: Handler;
+  /**
+   * Lets the router divide the command among shards. The arguments must be groups of `keys.step`,
+   * each starting with a key. The replies are added up, put in key order, or all equal.
+   */
+  readonly fanOut?: 'sum' | 'in-order' | 'same';
+}
+
+export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;
+
+/** The reply contains or is derived from the value. */
+export const READ: KeyPositions = { ...ONE_KEY, flags: ['RO', 'ACCESS'] };
+/** The reply reveals only metadata, such as existence, type or size. */
+export const READ_METADATA: KeyPositions = { ...ONE_KEY, flags: ['RO'] };
+/** Modifies the value without returning it. */
+export const UPDATE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'UPDATE'] };
+export const READ_AND_UPDATE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'ACCESS', 'UPDATE'] };
+/** Replaces the value without reading it. */
+export const OVERWRITE: KeyPositions = { ...ONE_KEY, flags: ['OW', 'UPDATE'] };
+
+export const isWrite = (spec: BaseSpec): boolean => spec.flags.includes('write');
+
+const nameTokens = (spec: CommandSpec): number => (spec.name.includes('|') ? 2 : 1);
+
+export function fitsArity(spec: CommandSpec, args: Args): boolean {
+  const count = args.length + nameTokens(spec);
+  return spec.arity < 0 ? count >= -spec.arity : count === spec.arity;
+}
+
+/** Returns the indexes in `args` of a command's keys. The arity must have been checked. */
+export function keyIndexes(spec: CommandSpec, args: Args): readonly number[] {
+  const movable = spec.movableKeys?.(args);
+  if (movable) return movable;
+  if (spec.keys === undefined || spec.keys.first === 0) return [];
+  const { first, last, step } = spec.keys;
+  const offset = nameTokens(spec);
+  const end = last < 0 ? args.length + last : last - offset;
+  const indexes: number[] = [];
+  for (let i = first - offset; i <= end; i += step) indexes.push(i);
+  return indexes;
+}

@@ -1,0 +1,17 @@
+/**
+ * The execution budget. A transaction blocks the event loop, and a short command can request a lot
+ * of work, so each transaction is limited to a fraction of an election timeout.
+ */
+
+/** CPU limit of one transaction, in steps of about 10 ns. */
+export const MAX_STEPS = 24 * 1024 * 1024;
+/** Limit on the strings that one transaction leaves in memory. */
+export const MAX_WRITTEN_BYTES = 64 * 1024 * 1024;
+
+/** Bytes that can be copied and checksummed in one step. */
+export const BYTES_PER_STEP = 16;
+export const KEY_STEPS = 100;
+export const ELEMENT_LOOKUP_STEPS = 60;
+export const ELEMENT_SCAN_STEPS = 40;
+/** Includes encoding and applying the write. */
+export const WRITE_STEPS = 120;

@@ -1,0 +1,145 @@
+/** Runs commands against a `TxnSource` and collects their writes as mutations. */
+import { toByteKey } from '../../common/bytes.js';
+import type { EpochMs } from '../../common/ids.js';
+import { MAX_REPLY_BYTES } from '../../common/limits.js';
+import { createPrng, type Prng } from '../../common/prng.js';
+import { type Reply, replyBytes } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { keyBucket } from '../../common/shard/slot.js';
+import { fitsArity } from '../commands/spec.js';
+import { findSpec } from '../commands/table.js';
+import { KEY_STEPS, MAX_STEPS, MAX_WRITTEN_BYTES } from './budget.js';
+import { BufferedKey, type KeyOwner } from './buffered-key.js';
+import {
+  CommandError,
+  OVER_BUDGET,
+  REPLY_TOO_LARGE,
+  TxnAbortedError,
+  wrongArity,
+} from './errors.js';
+import type { Mutation, TxnSource } from './source.js';
+import type { Key, Txn } from './txn.js';
+
+const NO_MUTATIONS: readonly Mutation[] = [];
+
+/** One attempt at a request. */
+export class BufferedTxn implements Txn, KeyOwner {
+  readonly source: TxnSource;
+  database = 0;
+  undoLog: (() => void)[] | null = null;
+  /** Execution budget used so far. */
+  steps = 0;
+  /** The writes of a successful `run`. */
+  mutations = NO_MUTATIONS;
+  readonly #seed: number;
+  #random: Prng | null = null;
+  #retainedBytes = 0;
+  /** Most commands open one key, and need no map. */
+  #firstKey: BufferedKey | null = null;
+  #otherKeys: Map<string, BufferedKey> | null = null;
+
+  /** @param seed - Must be the same for every attempt, so that a rerun reads what was loaded. */
+  constructor(source: TxnSource, seed: number) {
+    this.source = source;
+    this.#seed = seed;
+  }
+
+  get now(): EpochMs {
+    return this.source.now;
+  }
+
+  get wallOffsetMs(): number {
+    return this.source.wallOffsetMs;
+  }
+
+  get random(): Prng {
+    this.#random ??= createPrng(this.#seed);
+    return this.#random;
+  }
+
+  /**
+   * Runs the request and sets `mutations`. Call once.
+   *
+   * @returns The reply, which is an error if the command failed or exceeded a limit.
+   * @throws Whatever the source throws.
+   */
+  run(command: Command): Reply {
+    try {
+      const reply = this.#dispatch(command);
+      if (replyBytes(reply) > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
+      this.mutations = this.#collectMutations();
+      return reply;
+    } catch (error) {
+      if (error instanceof CommandError || error instanceof TxnAbortedError) return error.reply;
+      throw error;
+    }
+  }
+
+  call(command: Command): Reply {
+    const { database, undoLog: outerLog } = this;
+    const undoLog = outerLog ?? [];
+    const savepoint = undoLog.length;
+    this.undoLog = undoLog;
+    try {
+      return this.#dispatch(command);
+    } catch (error) {
+      if (!(error instanceof CommandError)) throw error;
+      for (const undo of undoLog.splice(savepoint).reverse()) undo();
+      return error.reply;
+    } finally {
+      this.database = database;
+      this.undoLog = outerLog;
+    }
+  }
+
+  key(name: Uint8Array, database = this.database): Key {
+    this.charge(KEY_STEPS);
+    const key = toByteKey(name);
+    const first = this.#firstKey;
+    if (first === null) {
+      this.#firstKey = new BufferedKey(this, { bucket: keyBucket(name), database, key });
+      return this.#firstKey;
+    }
+    if (first.ref.key === key && first.ref.database === database) return first;
+    this.#otherKeys ??= new Map();
+    const id = String.fromCharCode(database) + key;
+    let opened = this.#otherKeys.get(id);
+    if (opened === undefined) {
+      opened = new BufferedKey(this, { bucket: keyBucket(name), database, key });
+      this.#otherKeys.set(id, opened);
+    }
+    return opened;
+  }
+
+  isExpired(expiresAt: EpochMs | null): boolean {
+    return expiresAt !== null && this.source.isExpired(expiresAt);
+  }
+
+  charge(steps: number): void {
+    this.steps += Math.ceil(steps);
+    if (this.steps > MAX_STEPS) throw OVER_BUDGET;
+  }
+
+  retain(bytes: number): void {
+    this.#retainedBytes += bytes;
+    if (this.#retainedBytes > MAX_WRITTEN_BYTES) throw OVER_BUDGET;
+  }
+
+  #dispatch({ name, database, args }: Command): Reply {
+    const spec = findSpec(name);
+    if (spec === undefined)
+      throw new CommandError(`ERR unknown command '${name}'`, 'UNKNOWN_COMMAND');
+    if (!fitsArity(spec, args)) throw wrongArity(name);
+    if (spec.handler === undefined)
+      throw new CommandError(`ERR '${name}' is not allowed in a transaction`, 'NOT_ALLOWED');
+    this.database = database;
+    return spec.handler(this, args);
+  }
+
+  #collectMutations(): readonly Mutation[] {
+    const first = this.#firstKey?.mutation() ?? null;
+    if (this.#otherKeys === null) return first === null ? NO_MUTATIONS : [first];
+    const others = Array.from(this.#otherKeys.values(), (key) => key.mutation());
+    return [first, ...others].filter((mutation) => mutation !== null);
+  }
+}
