@@ -17,15 +17,10 @@ export const MAX_REPLY_BYTES = 16 * 1024 * 1024 - 64 * 1024;
 export const MAX_REPLY_ELEMENTS = 250_000;
 export const MAX_REQUEST_BYTES = 16 * 1024 * 1024;
 /** Largest write batch of one command or transaction, including its reply. */
-export const MAX_BATCH_BYTES = 17 * 1024 * 1024;
+export const MAX_BATCH_BYTES = MAX_REQUEST_BYTES + MAX_KEY_BYTES;
 /** Higher database numbers are reserved for internal use. */
 export const MAX_USER_DATABASE = 15;
-/**
- * Largest list reply (from EXEC) cached for deduplication. The reply is stored in every bucket the
- * request touches, so a larger one is recorded only as "applied". Single values are always cached:
- * after GETDEL, the cached reply is the only copy a retry can return.
- */
-export const MAX_CACHED_LIST_REPLY_BYTES = 1024 * 1024;
+
 /** Hidden database used by readiness probes. Databases are numbered 0 to 255. */
 export const PROBE_DATABASE = 255;
 /** Deduplication window. A retry arriving later than this after its first attempt is rejected. */

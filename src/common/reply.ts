@@ -67,16 +67,22 @@ export const isErrorReply = (reply: Reply | undefined): reply is ErrorReply =>
 /** Upper bound on the encoding overhead of one item of an aggregate. */
 export const ITEM_OVERHEAD_BYTES = 16;
 
-/** Returns the total size of a reply's strings, plus `itemBytes` per item of an aggregate. */
-export function replyBytes(reply: Reply, itemBytes = ITEM_OVERHEAD_BYTES): number {
+export const MAX_REPLY_DEPTH = 128;
+
+/**
+ * Returns the total size of a reply's strings, plus `itemBytes` per item of an aggregate. A reply
+ * that is nested too deeply to be decoded has infinite size.
+ */
+export function replyBytes(reply: Reply, itemBytes = ITEM_OVERHEAD_BYTES, depth = 0): number {
+  if (depth > MAX_REPLY_DEPTH) return Infinity;
   if (typeof reply === 'string') return reply.length;
   if (typeof reply !== 'object' || reply === null) return 0;
   if (reply instanceof Uint8Array) return reply.length;
   if (isArrayReply(reply)) {
     let bytes = 0;
-    for (const item of reply) bytes += itemBytes + replyBytes(item, itemBytes);
+    for (const item of reply) bytes += itemBytes + replyBytes(item, itemBytes, depth + 1);
     return bytes;
   }
-  if (reply.kind === 'error') return reply.text.length;
-  return 'items' in reply ? replyBytes(reply.items, itemBytes) : 0;
+  if (reply.kind === 'error') return reply.code.length + reply.text.length;
+  return 'items' in reply ? replyBytes(reply.items, itemBytes, depth) : 0;
 }

@@ -1,5 +1,6 @@
 /** Requests as passed from an API server to the shard that executes them. */
-import type { Epoch, EpochMs } from './ids.js';
+import type { EpochMs } from './ids.js';
+import type { BucketRange } from './shard/descriptor.js';
 
 /** A command from the command table, with its arguments. */
 export interface Command {
@@ -9,6 +10,8 @@ export interface Command {
   readonly database: number;
   /** The arguments after the name, in Redis's grammar. */
   readonly args: readonly Uint8Array[];
+  /** Set by the router on a keyspace-wide command: the buckets that one shard must cover. */
+  readonly buckets?: BucketRange;
 }
 
 /** Identifies a write for deduplication. Every retry carries the same values. */
@@ -47,5 +50,4 @@ export const LINEARIZABLE = { kind: 'linearizable' } as const satisfies ReadMode
 export interface ShardWrite {
   readonly command: Command;
   readonly requestId: RequestId;
-  readonly rangeEpoch: Epoch;
 }

@@ -17,7 +17,7 @@ interface Named {
 const CHUNK_ITEMS = 128;
 
 /** Returns the first index in [0, length] for which `isBefore` is false. */
-function partitionPoint(length: number, isBefore: (index: number) => boolean): number {
+export function partitionPoint(length: number, isBefore: (index: number) => boolean): number {
   let low = 0;
   let high = length;
   while (low < high) {

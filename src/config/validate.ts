@@ -5,7 +5,7 @@
 import { isLoopback, isWildcard, splitAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
 import {
-  MAX_CACHED_LIST_REPLY_BYTES,
+  MAX_BATCH_BYTES,
   MAX_FORWARDED_REPLY_BYTES,
   MAX_KEY_BYTES,
   MAX_REPLY_BYTES,
@@ -63,9 +63,9 @@ export function evaluateConstraints(options: Options): readonly Constraint[] {
       'the largest key and value must fit in one request',
     ),
     constraint(
-      'MAX_KEPT_LIST_BYTES <= MAX_VALUE_BYTES',
-      MAX_CACHED_LIST_REPLY_BYTES <= MAX_VALUE_BYTES,
-      'a cached reply must not exceed the largest value',
+      'MAX_BATCH_BYTES < MAX_REQUEST_BYTES + framing',
+      MAX_BATCH_BYTES < largestEntry,
+      'the largest write batch must fit wherever the largest request does',
     ),
     constraint(
       'MAX_KEY_BYTES + MAX_VALUE_BYTES <= MAX_REPLY_BYTES <= MAX_FORWARDED_REPLY_BYTES',

@@ -4,26 +4,17 @@
  * splits and merges.
  */
 import { must } from '../common/assert.js';
-import { asBuffer, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
-import { bytesOption, integerOption } from '../common/commands/grammar.js';
-import { parseInteger } from '../common/decimal.js';
-import {
-  decodePosition,
-  encodePosition,
-  keyHash,
-  type ScanPosition,
-} from './scan-cursor.js';
+import { asBuffer, EMPTY_BYTES } from '../common/bytes.js';
 import type { MonoMs } from '../common/ids.js';
-import type { PageItem, Reply } from '../common/reply.js';
+import type { Prng } from '../common/prng.js';
 import type { Command } from '../common/request.js';
 import { type BucketRange, contains } from '../common/shard/descriptor.js';
 import { BUCKETS, keySlot } from '../common/shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
-import type { Call } from './apply/call.js';
-import type { Keyspace } from './apply/keyspace.js';
-import { maxKey, prefixEnd, type ScanLimits } from './scan.js';
+import { parseWalk, type RandomKeyReply, type WalkOptions } from './commands/keyspace.js';
+import { hasExpired, maxKey, prefixEnd, type ScanLimits } from './scan.js';
+import { encodePosition, keyHash, type ScanPosition } from './scan-cursor.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
-import { parseTypeName } from './value-type.js';
 
 /** Page size when searching for a key hash or skipping keys. */
 const SEARCH_PAGE = 1000;
@@ -35,37 +26,14 @@ const MAX_RANDOM_SKIP = 4096;
 const MOVED: ReadResult = { kind: 'moved' };
 const NEEDS_TIME: ReadResult = { kind: 'needs-time' };
 
-export interface BucketScan {
+export interface BucketScan extends Readonly<WalkOptions> {
   readonly database: number;
-  readonly position: ScanPosition;
-  /** Hash of the last key returned, if the key itself is unknown; otherwise 0. */
-  readonly hash: number;
-  /** Maximum number of keys to examine. */
-  readonly count: number;
-  /** Type filter. Null matches every type and `NO_TYPE` matches none. */
-  readonly type: number | null;
-  /** Only keys with this prefix are examined. */
-  readonly prefix: Uint8Array;
-  /** Slot filter. If set, the scan ends with the current bucket. */
-  readonly slot: number | null;
   readonly limits: ScanLimits;
 }
 
-const NO_TYPE = -1;
-
-/** The call must have passed validation. */
-export function parseBucketScan({ command, options }: Call, limits: ScanLimits): BucketScan {
-  const type = bytesOption(options, 'TYPE');
-  return {
-    database: command.database,
-    position: must(decodePosition(command.args[0] as Uint8Array), 'a position'),
-    hash: integerOption(options, 'HASH') ?? 0,
-    count: Math.min(integerOption(options, 'LIMIT') ?? limits.maxKeys, limits.maxKeys),
-    type: type === undefined ? null : (parseTypeName(toByteKey(type)) ?? NO_TYPE),
-    prefix: bytesOption(options, 'PREFIX') ?? EMPTY_BYTES,
-    slot: integerOption(options, 'SLOT') ?? null,
-    limits,
-  };
+export function parseBucketScan({ database, args }: Command, limits: ScanLimits): BucketScan {
+  const options = parseWalk(args);
+  return { ...options, count: Math.min(options.count, limits.maxKeys), database, limits };
 }
 
 const owns = (state: ShardState, bucket: number): boolean =>
@@ -124,7 +92,6 @@ async function seekPastHash(
 /** Reads one page. Its `next` is an encoded position, or null at the end of the keyspace. */
 export async function scanBuckets(
   state: ShardState,
-  keyspace: Keyspace,
   request: BucketScan,
   time: ReadTime,
 ): Promise<ReadResult> {
@@ -132,7 +99,7 @@ export async function scanBuckets(
   if (!owns(state, position.bucket)) return MOVED;
   let cursor: ScanPosition =
     hash !== 0 && position.after === null ? await seekPastHash(state, request, time) : position;
-  const items: PageItem[] = [];
+  const items: Uint8Array[] = [];
   let remaining = count;
   while (remaining > 0 && cursor.bucket < BUCKETS) {
     const { bucket } = cursor;
@@ -145,12 +112,12 @@ export async function scanBuckets(
       const page = await readPage(state, request, cursor, remaining, time.deadline, prefix);
       remaining -= page.items.length;
       for (const { key, meta } of page.items) {
-        const { expiresAt, revision } = meta;
-        if (keyspace.isExpired(meta)) continue;
+        const { expiresAt } = meta;
+        if (hasExpired(state, meta)) continue;
         if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
         if (type !== null && meta.type !== type) continue;
         if (slot !== null && keySlot(key) !== slot) continue;
-        items.push({ key, value: EMPTY_BYTES, revision, expiresAt });
+        items.push(key);
       }
       if (!page.done) {
         cursor = { bucket, after: resumeKey(page) };
@@ -158,29 +125,28 @@ export async function scanBuckets(
       }
     }
     cursor = { bucket: bucket + 1, after: null };
-    if (slot !== null) return { kind: 'reply', reply: { kind: 'page', items, next: null } };
+    if (slot !== null) return { kind: 'reply', reply: [null, items] };
   }
   const next = cursor.bucket < BUCKETS ? encodePosition(cursor) : null;
-  return { kind: 'reply', reply: { kind: 'page', items, next } };
+  return { kind: 'reply', reply: [next, items] };
 }
 
 interface RandomKeyRequest {
-  readonly command: Command;
+  readonly database: number;
+  readonly random: Prng;
   readonly buckets: BucketRange;
   readonly limits: ScanLimits;
 }
 
-const GOLDEN_RATIO = 0x9e3779b97f4a7c15n;
-
-/** Maps a seed to a bucket and a number of keys to skip in it. */
+/** Picks a bucket and a number of keys to skip in it. */
 function pick(
   state: ShardState,
   database: number,
   { first, last }: BucketRange,
-  seed: bigint,
+  random: Prng,
 ): { bucket: number; skip: number } {
   const { keys } = state.counts(database, { first, last });
-  let index = Number((BigInt.asUintN(64, seed * GOLDEN_RATIO) >> 11n) % BigInt(keys));
+  let index = random.below(keys);
   for (let bucket = first; bucket <= last; bucket++) {
     const bucketKeys = state.keyCount(bucket, database);
     if (index < bucketKeys) return { bucket, skip: index % MAX_RANDOM_SKIP };
@@ -195,19 +161,16 @@ function pick(
  */
 export async function randomKey(
   state: ShardState,
-  keyspace: Keyspace,
-  { command, buckets, limits }: RandomKeyRequest,
+  { database, random, buckets, limits }: RandomKeyRequest,
   time: ReadTime,
 ): Promise<ReadResult> {
-  const { database, args } = command;
   const { keys } = state.counts(database, buckets);
-  const toResult = (key: Reply): ReadResult => ({
+  const toResult = (key: Uint8Array | null): ReadResult => ({
     kind: 'reply',
-    reply: { kind: 'list', items: [{ kind: 'integer', value: BigInt(keys) }, key] },
+    reply: [keys, key, random.below(2 ** 32)] satisfies RandomKeyReply,
   });
-  if (keys === 0) return toResult({ kind: 'null' });
-  const seed = parseInteger(args[0] as Uint8Array) ?? 0n;
-  const { bucket, skip } = pick(state, database, buckets, seed);
+  if (keys === 0) return toResult(null);
+  const { bucket, skip } = pick(state, database, buckets, random);
   const request = { database, limits };
   let cursor: ScanPosition = { bucket, after: null };
   let remaining = skip;
@@ -231,9 +194,9 @@ export async function randomKey(
       const page = await readPage(state, request, cursor, pageKeys, time.deadline);
       for (const { key, meta } of page.items) {
         const { expiresAt } = meta;
-        if (keyspace.isExpired(meta)) continue;
+        if (hasExpired(state, meta)) continue;
         if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now) return NEEDS_TIME;
-        return toResult({ kind: 'bytes', bytes: key });
+        return toResult(key);
       }
       if (page.done) break;
       cursor = { bucket: cursor.bucket, after: resumeKey(page) };
@@ -241,5 +204,5 @@ export async function randomKey(
     }
     cursor = { bucket: first + ((cursor.bucket - first + 1) % count), after: null };
   }
-  return toResult({ kind: 'null' });
+  return toResult(null);
 }

@@ -4,15 +4,13 @@
  */
 import { must } from '../common/assert.js';
 import { asBuffer, EMPTY_BYTES } from '../common/bytes.js';
-import { bytesOption, integerOption } from '../common/commands/grammar.js';
 import type { MonoMs } from '../common/ids.js';
-import type { PageItem } from '../common/reply.js';
+import type { Command } from '../common/request.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
-import type { ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
-import type { Call } from './apply/call.js';
-import type { Keyspace } from './apply/keyspace.js';
+import type { KeyMeta, ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
+import { parseScan, type ScanItem } from './commands/keyspace.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
-import { STRING, typeName } from './value-type.js';
+import { STRING, TYPE_NAMES } from './txn/txn.js';
 
 /** Limits on a single page from one shard. */
 export interface ScanLimits {
@@ -41,24 +39,17 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | null {
 
 /** Returns null if the requested range is empty. */
 export function parseScanRange(
-  call: Call,
+  command: Command,
   buckets: BucketRange,
   limits: ScanLimits,
   deadline?: MonoMs,
 ): ScanRange | null {
-  const { options, command } = call;
-  let from = command.args[0] as Uint8Array;
-  const end = command.args[1] as Uint8Array;
-  let to: Uint8Array | null = end.length === 0 ? null : end;
-  const prefix = bytesOption(options, 'PREFIX');
-  if (prefix !== undefined) {
-    from = maxKey(from, prefix);
-    to = minEnd(to, prefixEnd(prefix));
-  }
-  const reverse = options.has('REVERSE');
-  const cursor = bytesOption(options, 'CURSOR');
-  if (cursor !== undefined && reverse) to = minEnd(to, cursor);
-  if (cursor !== undefined && !reverse) {
+  const options = parseScan(command.args);
+  const { prefix, reverse, cursor } = options;
+  let from = maxKey(options.from, prefix);
+  let to = minEnd(options.to.length === 0 ? null : options.to, prefixEnd(prefix));
+  if (cursor !== null && reverse) to = minEnd(to, cursor);
+  if (cursor !== null && !reverse) {
     from = maxKey(from, Buffer.concat([asBuffer(cursor), Buffer.of(0)]));
   }
   if (to !== null && compare(from, to) >= 0) return null;
@@ -68,10 +59,10 @@ export function parseScanRange(
     from,
     to,
     reverse,
-    count: Math.min(integerOption(options, 'LIMIT') ?? limits.maxKeys, limits.maxKeys),
+    count: Math.min(options.limit, limits.maxKeys),
     bytes: limits.maxBytes,
     budgetMs: limits.budgetMs,
-    keysOnly: options.has('KEYSONLY') || options.has('COUNTONLY'),
+    keysOnly: options.output !== 'ITEMS',
     ...(deadline === undefined ? {} : { deadline }),
   };
 }
@@ -81,24 +72,29 @@ function nextCursor(page: ScanPage): Uint8Array | null {
   return page.resume ?? must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 }
 
+/** Whether a key has expired in log time. */
+export const hasExpired = (state: ShardState, { expiresAt }: KeyMeta): boolean =>
+  expiresAt !== null && expiresAt <= state.descriptor.clusterTime;
+
 /** Reads a page, omitting keys that have expired in log time. See `StateMachine.read`. */
 export async function scan(
   state: ShardState,
-  keyspace: Keyspace,
+
   range: ScanRange | null,
   time: ReadTime,
 ): Promise<ReadResult> {
-  if (range === null) return { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
+  if (range === null) return { kind: 'reply', reply: [null, []] };
   const page = await state.scan(range);
-  const items: PageItem[] = [];
+  const items: ScanItem[] = [];
   for (const { key, meta, value } of page.items) {
-    if (keyspace.isExpired(meta)) continue;
+    if (hasExpired(state, meta)) continue;
     const { expiresAt, revision, type } = meta;
     if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now)
       return { kind: 'needs-time' };
     const found = (type === STRING ? value : null) ?? EMPTY_BYTES;
-    const item = { key, value: found, revision, expiresAt };
-    items.push(type === STRING ? item : { ...item, type: typeName(type) });
+    const wallExpiry =
+      expiresAt === null ? null : Math.min(expiresAt + time.wallOffsetMs, Number.MAX_SAFE_INTEGER);
+    items.push([key, found, revision, wallExpiry, TYPE_NAMES[type] as string]);
   }
-  return { kind: 'reply', reply: { kind: 'page', items, next: nextCursor(page) } };
+  return { kind: 'reply', reply: [nextCursor(page), items] };
 }

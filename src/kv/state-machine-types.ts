@@ -1,7 +1,6 @@
 /**
- * The interface between a replica and its state machine. `storage/store` holds the records;
- * `kv/apply` and `kv/commands` define how entries change them. Everything from the end of prefetch
- * to the end of `apply` is synchronous and deterministic.
+ * The interface between a replica and its state machine. Commands run on the leader (see
+ * `evaluation/`); the state machine applies the resulting write batches and serves reads.
  */
 import type { EpochMs, LogIndex, MonoMs, Term } from '../common/ids.js';
 import type { Reply } from '../common/reply.js';
@@ -22,20 +21,6 @@ export interface CommittedEntry {
   readonly payload?: EntryPayload;
 }
 
-/** The result of applying one command. */
-export type Outcome =
-  | { readonly kind: 'reply'; readonly reply: Reply }
-  /**
-   * The key left the shard or the entry's budget ran out. Nothing was changed or recorded; retry.
-   */
-  | { readonly kind: 'moved' }
-  /** A late duplicate of a request below the session's ack watermark. */
-  | { readonly kind: 'acknowledged' }
-  /** Older than the session horizon; not executed. */
-  | { readonly kind: 'expired' }
-  /** The effects were evaluated against state that has since changed. */
-  | { readonly kind: 'conflict' };
-
 /** The local result of applying a split. */
 export interface AppliedSplit {
   readonly child: Descriptor;
@@ -44,8 +29,6 @@ export interface AppliedSplit {
 }
 
 export interface AppliedEntry {
-  /** One per command, one for an `effects` entry, and none for other entries. */
-  readonly outcomes: readonly Outcome[];
   /** For a digest entry, this replica's digest at that index. */
   readonly digest?: string;
   /** Set if a split took effect. */
@@ -72,16 +55,7 @@ export interface StateMachine {
    * replica then commits a time entry and retries with `logTimeSynced` set, so that log time alone
    * decides.
    */
-  read(
-    command: Command,
-    now: EpochMs,
-    logTimeSynced: boolean,
-    deadline?: MonoMs,
-  ): ReadResult | Promise<ReadResult>;
-  /**
-   * Returns the expiry entry that the leader should propose, with at most `count` keys or fields.
-   */
-  nextExpiryEntry(now: EpochMs, count: number): Promise<EntryPayload | null>;
+  read(command: Command, time: ReadTime): ReadResult | Promise<ReadResult>;
 }
 
 export type ReadResult =
@@ -102,11 +76,9 @@ export interface MetadataApplyContext {
   readonly state: ShardState;
 }
 
-/**
- * Timing parameters of an asynchronous read. Point reads pass them as separate arguments to avoid
- * an allocation on the hot path.
- */
 export interface ReadTime {
+  /** Wall-clock time minus cluster time. */
+  readonly wallOffsetMs: number;
   /** The cluster clock when the read started. */
   readonly now: EpochMs;
   /** Log time has been advanced for this read and alone decides what has expired. */

@@ -4,9 +4,9 @@
  * revision counter, log time and session horizon are written in the same batch as the data.
  */
 import { assert, must, unreachable } from '../common/assert.js';
-import { fromByteKey } from '../common/bytes.js';
-import type { EpochMs, GroupId, LogIndex, MonoMs } from '../common/ids.js';
+import type { EpochMs, GroupId, LogIndex } from '../common/ids.js';
 import type { Command } from '../common/request.js';
+import type { Descriptor } from '../common/shard/descriptor.js';
 import {
   type CommitMergeRequest,
   canCommitMerge,
@@ -14,15 +14,10 @@ import {
   planMergeStep,
 } from '../common/shard/merge.js';
 import { planSplit, type SplitRequest } from '../common/shard/split.js';
-import type { EntryPayload, ExpiredKey } from '../rpc/codec/entry/types.js';
-import type { KeyRef, ShardState } from '../storage/store/types.js';
-import { applyEffects, applyExpire, applyExpireFields } from './apply/effects.js';
-import { MAX_ALLOCATED_BYTES, MAX_READ_BYTES } from './apply/execution-budget.js';
-import { frozenOutcomes, staysFrozen } from './apply/frozen.js';
-import { Keyspace } from './apply/keyspace.js';
-import { type PreparedEntry, prefetchRequests, prepareEntry } from './apply/prepare.js';
-import { type ApplyContext, applyWrite } from './apply/write.js';
-import { findExpiredFields } from './expired-fields.js';
+import { decodeConfig, decodeEntry } from '../rpc/codec/entry/codec.js';
+import type { EntryPayload } from '../rpc/codec/entry/types.js';
+import type { ShardState } from '../storage/store/types.js';
+import { applyBatches, keysToPrefetch } from './apply.js';
 import { Reader } from './reader.js';
 import type { ScanLimits } from './scan.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
@@ -30,8 +25,8 @@ import type {
   AppliedEntry,
   CommittedEntry,
   MetadataApplier,
-  Outcome,
   ReadResult,
+  ReadTime,
   StateMachine,
 } from './state-machine-types.js';
 
@@ -49,8 +44,6 @@ export interface StateMachineOptions {
 /** Keeps a scan page within one peer message and one event-loop time slice. */
 export const SCAN_LIMITS: ScanLimits = { maxKeys: 1000, maxBytes: 1024 * 1024, budgetMs: 5 };
 
-const NO_OUTCOMES: readonly Outcome[] = [];
-
 /** Loads the session table and returns a state machine at `state.descriptor.applied`. */
 export async function createStateMachine(options: StateMachineOptions): Promise<ShardStateMachine> {
   const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
@@ -63,10 +56,9 @@ export class ShardStateMachine implements StateMachine {
   readonly #options: StateMachineOptions;
   readonly #meta: MetadataApplier | null;
   readonly #mergeSource: (group: GroupId) => StateMachine | undefined;
-  readonly #keyspace: Keyspace;
   readonly #reader: Reader;
   /** Prefetched and not yet applied. */
-  readonly #prepared = new Map<LogIndex, PreparedEntry>();
+  readonly #prepared = new Map<LogIndex, EntryPayload | null>();
 
   constructor(options: StateMachineOptions, sessions: Sessions) {
     this.#options = options;
@@ -74,47 +66,39 @@ export class ShardStateMachine implements StateMachine {
     this.sessions = sessions;
     this.#meta = options.meta ?? null;
     this.#mergeSource = options.mergeSource ?? (() => undefined);
-    this.#keyspace = new Keyspace(options.state);
-    this.#reader = new Reader(options.state, this.#keyspace, options.scan ?? SCAN_LIMITS, () =>
+    this.#reader = new Reader(options.state, options.scan ?? SCAN_LIMITS, () =>
       this.#maybeUnpin('read'),
     );
   }
 
   get clusterTime(): EpochMs {
-    return this.#keyspace.time;
+    return this.state.descriptor.clusterTime;
   }
 
   /** @throws If the entry is corrupt or was written by a newer build. */
   prefetch(entry: CommittedEntry): Promise<void> | undefined {
-    const prepared = prepareEntry(entry);
-    this.#prepared.set(entry.index, prepared);
-    const prefetches = prefetchRequests(prepared, this.state.descriptor.range);
-    if (prefetches.length === 0) return undefined;
-    // A short entry can reference gigabytes. Only a multi-key command needs the higher limit.
-    const hasMultiKeyCall = prepared.calls.some(
-      (call) => call !== null && call.prefetches.length > 1,
-    );
-    return this.state.load(prefetches, hasMultiKeyCall ? MAX_READ_BYTES : MAX_ALLOCATED_BYTES);
+    const payload = decodePayload(entry);
+    this.#prepared.set(entry.index, payload);
+    return payload?.kind === 'writes'
+      ? this.state.load(keysToPrefetch(payload.batches))
+      : undefined;
   }
 
   apply(entry: CommittedEntry): AppliedEntry {
     const { applied } = this.state.descriptor;
     assert(entry.index === applied.index + 1, 'entries must be applied in index order');
     assert(entry.term >= applied.term, 'entry terms must not decrease');
-    const prepared = this.#prepared.get(entry.index) ?? prepareEntry(entry);
+    const payload = this.#prepared.get(entry.index) ?? decodePayload(entry);
     this.#prepared.delete(entry.index);
-    const { payload } = prepared;
     if (staysFrozen(this.state.descriptor, payload)) return this.#applyWhileFrozen(entry, payload);
     if (payload !== null && payload.kind !== 'config') {
-      this.#keyspace.advance(payload.timestamp);
-      this.sessions.advance(this.#keyspace.time);
+      if (payload.timestamp > this.clusterTime)
+        this.state.update({ clusterTime: payload.timestamp });
+      this.sessions.advance(this.clusterTime);
     }
-    this.#keyspace.beginEntry(prepared.wholeCollections);
-    const result = this.#applyPayload(entry, prepared);
+    const result = this.#applyPayload(entry, payload);
     this.state.update({
       applied: { index: entry.index, term: entry.term },
-      revision: this.#keyspace.revision,
-      clusterTime: this.#keyspace.time,
       sessionHorizon: this.sessions.horizon,
     });
     this.#maybeUnpin();
@@ -124,100 +108,41 @@ export class ShardStateMachine implements StateMachine {
   #applyWhileFrozen({ index, term }: CommittedEntry, payload: EntryPayload | null): AppliedEntry {
     this.state.update({ applied: { index, term } });
     this.#maybeUnpin();
-    const outcomes = frozenOutcomes(payload);
-    return payload?.kind === 'digest'
-      ? { outcomes, payload, digest: this.state.digest() }
-      : { outcomes, payload };
+    assert(payload?.kind !== 'writes', 'no write may be evaluated after a freeze');
+    return payload?.kind === 'digest' ? { payload, digest: this.state.digest() } : { payload };
   }
 
-  read(
-    command: Command,
-    now: EpochMs,
-    logTimeSynced: boolean,
-    deadline?: MonoMs,
-  ): ReadResult | Promise<ReadResult> {
-    return this.#reader.read(command, now, logTimeSynced, deadline);
+  read(command: Command, time: ReadTime): ReadResult | Promise<ReadResult> {
+    return this.#reader.read(command, time);
   }
 
-  async nextExpiryEntry(now: EpochMs, count: number): Promise<EntryPayload | null> {
-    if (this.state.descriptor.mergeState.kind === 'frozen') return null;
-    const next = this.state.nextExpiry();
-    if (next === null || next > now) return null;
-    const candidates = await this.state.findExpired(now, count);
-    if (candidates.length === 0) return null;
-    // The metadata shows whether the key or only some fields expired. Apply needs it next anyway.
-    await this.state.load(candidates.map(({ ref }) => ({ ...ref, need: 'meta' })));
-    const expiredKeys: ExpiredKey[] = [];
-    const hashRefs: KeyRef[] = [];
-    let keysFirst = false;
-    for (const { ref } of candidates) {
-      const keyMeta = this.state.meta(ref);
-      if (!keyMeta) continue;
-      const { expiresAt } = keyMeta;
-      // Key expiry takes precedence: apply cannot see the fields of an expired hash.
-      if (expiresAt !== null && expiresAt <= now) {
-        keysFirst ||= hashRefs.length === 0;
-        expiredKeys.push({
-          database: ref.database,
-          key: fromByteKey(ref.key),
-          expiresAt,
-        });
-      } else hashRefs.push(ref);
-    }
-    this.#maybeUnpin('read');
-    // Handle the oldest expiry first, so that keys cannot starve fields.
-    if (keysFirst) return { kind: 'expire', timestamp: now, expired: expiredKeys };
-    const hashes = await findExpiredFields(this.state, hashRefs, now, count);
-    this.#maybeUnpin('read');
-    if (hashes.length > 0) return { kind: 'expireFields', timestamp: now, hashes };
-    return expiredKeys.length === 0
-      ? null
-      : { kind: 'expire', timestamp: now, expired: expiredKeys };
-  }
-
-  #applyPayload(entry: CommittedEntry, { payload, calls, keyRefs }: PreparedEntry): AppliedEntry {
-    if (payload === null) return { outcomes: NO_OUTCOMES, payload };
-    const shard: ApplyContext = {
-      keyspace: this.#keyspace,
-      sessions: this.sessions,
-      range: this.state.descriptor.range,
-      rangeEpoch: this.state.descriptor.rangeEpoch,
-    };
+  #applyPayload(entry: CommittedEntry, payload: EntryPayload | null): AppliedEntry {
+    if (payload === null) return { payload };
     switch (payload.kind) {
-      case 'commands': {
-        const outcomes = payload.commands.map((write, i) =>
-          applyWrite(shard, calls[i] ?? null, write),
-        );
-        return { outcomes, payload };
-      }
-      case 'effects':
-        return { outcomes: [applyEffects(shard, payload, keyRefs, entry.term)], payload };
-      case 'expire':
-        applyExpire(shard, payload, keyRefs);
-        return { outcomes: NO_OUTCOMES, payload };
-      case 'expireFields':
-        applyExpireFields(shard, payload, keyRefs);
-        return { outcomes: NO_OUTCOMES, payload };
+      case 'writes':
+        assert(payload.timestamp === this.clusterTime, 'writes must not be evaluated in the past');
+        applyBatches(this.state, this.sessions, payload.batches);
+        return { payload };
       case 'split':
-        return { outcomes: NO_OUTCOMES, payload, ...this.#split(payload.request) };
+        return { payload, ...this.#split(payload.request) };
       case 'mergeStep': {
         const { index, term } = entry;
         const change = planMergeStep(this.state.descriptor, payload.request, { index, term });
         if (change !== null) this.state.update(change);
-        return { outcomes: NO_OUTCOMES, payload };
+        return { payload };
       }
       case 'commitMerge':
-        return { outcomes: NO_OUTCOMES, payload, ...this.#commitMerge(payload.request) };
+        return { payload, ...this.#commitMerge(payload.request) };
       case 'digest':
-        return { outcomes: NO_OUTCOMES, payload, digest: this.state.digest() };
+        return { payload, digest: this.state.digest() };
       case 'time':
       case 'config':
-        return { outcomes: NO_OUTCOMES, payload };
+        return { payload };
       case 'meta': {
         const meta = must(this.#meta, 'metadata state machine');
-        const context = { time: this.#keyspace.time, index: entry.index, state: this.state };
+        const context = { time: this.clusterTime, index: entry.index, state: this.state };
         const replies = payload.commands.map((command) => meta.apply(command, context));
-        return { outcomes: NO_OUTCOMES, payload, metadataReplies: replies };
+        return { payload, metadataReplies: replies };
       }
       default:
         return unreachable(payload);
@@ -231,8 +156,8 @@ export class ShardStateMachine implements StateMachine {
     if (plan === null) return {};
     const child = {
       ...plan.child,
-      revision: this.#keyspace.revision,
-      clusterTime: this.#keyspace.time,
+      revision: state.descriptor.revision,
+      clusterTime: this.clusterTime,
       sessionHorizon: sessions.horizon,
     };
     sessions.beforeSplit(request.at);
@@ -260,8 +185,7 @@ export class ShardStateMachine implements StateMachine {
     const merged = must(planMerge(state.descriptor, source, request), 'merge plan');
     sessions.beforeMerge(mergeSource.sessions);
     state.merge(request.source, merged);
-    this.#keyspace.advancePastMerge(merged);
-    sessions.afterMerge(mergeSource.sessions, this.#keyspace.time);
+    sessions.afterMerge(mergeSource.sessions, this.clusterTime);
     return { merge: { request, source } };
   }
 
@@ -269,4 +193,21 @@ export class ShardStateMachine implements StateMachine {
   #maybeUnpin(after?: 'read'): void {
     if (this.#prepared.size === 0) this.state.advancePinEpoch(after);
   }
+}
+
+/** Returns null for the no-op that opens a term. */
+function decodePayload({ kind, bytes, payload }: CommittedEntry): EntryPayload | null {
+  if (kind === 'noop') return null;
+  return payload ?? (kind === 'config' ? decodeConfig(bytes) : decodeEntry(bytes));
+}
+
+/**
+ * Whether the shard is frozen for a merge and this entry does not release it. Such an entry changes
+ * nothing, not even log time: the source's replicas may be at different applied indexes when the
+ * merge commits, but their state must be identical.
+ */
+function staysFrozen(shard: Descriptor, payload: EntryPayload | null): boolean {
+  const { mergeState, applied } = shard;
+  if (mergeState.kind !== 'frozen') return false;
+  return payload?.kind !== 'mergeStep' || planMergeStep(shard, payload.request, applied) === null;
 }

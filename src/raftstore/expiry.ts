@@ -1,11 +1,16 @@
 /**
- * Active expiry: on each tick, every leader scans for expired keys and proposes deleting a batch.
+ * Active expiry: on each tick, every leader scans for expired keys and queues a purge for each.
+ * The purge is evaluated like any write, so it spares a key that was rewritten in the meantime.
  */
 
+import { fromByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
-import type { GroupId } from '../common/ids.js';
+import type { GroupId, MonoMs } from '../common/ids.js';
+import { PURGE_COMMAND } from '../kv/commands/purge.js';
+import type { ExpiredKey } from '../storage/store/types.js';
 import type { ClusterClock } from './cluster-clock.js';
 import type { Quarantine } from './quarantine.js';
+import { isFrozen } from './replica/read-queue.js';
 import type { Replica } from './replica/replica.js';
 
 const EXPIRY_BATCH = 256;
@@ -20,9 +25,8 @@ export interface ExpirySchedulerDeps {
 
 export class ExpiryScheduler {
   readonly #deps: ExpirySchedulerDeps;
-  readonly #scanning = new Set<GroupId>();
-  /** Groups with a full batch in flight, which probably have more expired keys. */
-  readonly #backlogged = new Set<GroupId>();
+  /** Groups with a scan or purges in progress. Another scan would find the same keys. */
+  readonly #busy = new Set<GroupId>();
   #extraBatchesLeft = 0;
 
   constructor(deps: ExpirySchedulerDeps) {
@@ -32,39 +36,43 @@ export class ExpiryScheduler {
   onTick(): void {
     this.#extraBatchesLeft = MAX_EXTRA_BATCHES_PER_TICK;
     for (const replica of this.#deps.replicas.values()) {
-      // Skip a backlogged group, since a scan would find the same keys until its batch is applied.
-      // Skip it only once, in case the proposal was lost.
-      if (replica.isLeader && !this.#backlogged.delete(replica.group)) this.#expire(replica);
+      this.#expire(replica);
     }
   }
 
-  /** Starts the next batch immediately if there is a backlog. One per tick would be too slow. */
-  onExpired(group: GroupId): void {
-    const replica = this.#deps.replicas.get(group);
-    if (!this.#backlogged.delete(group) || !replica?.isLeader || this.#extraBatchesLeft === 0)
-      return;
-    this.#extraBatchesLeft--;
-    this.#expire(replica);
+  #purge(replica: Replica, expired: readonly ExpiredKey[]): void {
+    let remaining = expired.length;
+    if (remaining === 0) this.#busy.delete(replica.group);
+    const done = (): void => {
+      if (--remaining > 0) return;
+      this.#busy.delete(replica.group);
+      // A full batch suggests a backlog, for which one batch per tick would be too slow.
+      if (expired.length < EXPIRY_BATCH || this.#extraBatchesLeft === 0) return;
+      this.#extraBatchesLeft--;
+      this.#expire(replica);
+    };
+    for (const { ref } of expired) {
+      const command = {
+        name: PURGE_COMMAND.name,
+        database: ref.database,
+        args: [fromByteKey(ref.key)],
+      };
+      replica.write({ write: { command, requestId: null }, deadline: Infinity as MonoMs, done });
+    }
   }
 
   #expire(replica: Replica): void {
     const { machine, group } = replica;
-    if (machine === null || this.#scanning.has(group)) return;
+    if (!replica.isLeader || replica.unavailable || machine === null) return;
+    if (isFrozen(machine) || this.#busy.has(group)) return;
     const now = this.#deps.clusterClock.now();
     const next = machine.state.nextExpiry();
     if (next === null || next > now) return;
-    this.#scanning.add(group);
-    machine.nextExpiryEntry(now, EXPIRY_BATCH).then(
-      (payload) => {
-        this.#scanning.delete(group);
-        if (payload === null) return;
-        if (payload.kind === 'expire' && payload.expired.length === EXPIRY_BATCH) {
-          this.#backlogged.add(group);
-        }
-        replica.proposeInternal(payload);
-      },
+    this.#busy.add(group);
+    machine.state.findExpired(now, EXPIRY_BATCH).then(
+      (expired) => this.#purge(replica, expired),
       (error: unknown) => {
-        this.#scanning.delete(group);
+        this.#busy.delete(group);
         // Too many concurrent scans, or a snapshot replaced the data. The next tick retries.
         if (error instanceof RkvError && error.kind === 'refused') return;
         // Errors are expected if the replica was removed during the scan.

@@ -179,7 +179,6 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       this.mergeApplier.onMergeStepApplied(group);
       this.merges.onMergeStepApplied(group);
     },
-    onExpired: (group) => this.#expiry.onExpired(group),
     onConfigApplied: (group, before) => this.lifecycle.onConfigApplied(group, before),
     onDigest: (group, index, digest) => this.consistency.onLocalDigest(group, index, digest),
     onFatal: (group, error) => this.quarantine.onReplicaFatal(group, error),

@@ -8,8 +8,8 @@ import { type NodeId, nodeId } from '../../common/ids.js';
 import type { ImmutableOptions } from '../../config/options.js';
 import { SUPPORTED_VERSIONS } from './versions.js';
 
-/** Format of the data directory. Unreleased builds wrote 1 and 2, which cannot be migrated. */
-const FORMAT = 3;
+/** Format of the data directory. Unreleased builds wrote 1 to 3, which cannot be migrated. */
+const FORMAT = 4;
 
 export interface Identity {
   /**

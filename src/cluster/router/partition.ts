@@ -1,14 +1,10 @@
-/** Partitions a command by shard, according to the `routing` field of its command spec. */
-import { unreachable } from '../../common/assert.js';
-import type { Buckets } from '../../common/commands/buckets.js';
-import { bytesOption, isProblem, parseOptions } from '../../common/commands/grammar.js';
-import { commandKeys, splitCommand } from '../../common/commands/route.js';
-import { decodePosition } from '../../kv/scan-cursor.js';
-import type { CommandSpec } from '../../common/commands/spec.js';
+/** Partitions fan-out and keyspace-wide commands by shard. */
 import type { Command, RequestId } from '../../common/request.js';
-import { contains } from '../../common/shard/descriptor.js';
-import { BUCKETS, keyBucket, prefixSlot, slotToBucket } from '../../common/shard/slot.js';
-import type { RoutedRequest, RouterDeps } from './types.js';
+import type { BucketRange } from '../../common/shard/descriptor.js';
+import { keyBucket } from '../../common/shard/slot.js';
+import { splitCommand } from '../../kv/commands/fan-out.js';
+import { getSpec } from '../../kv/commands/table.js';
+import type { RouterDeps } from './types.js';
 
 export interface Part {
   readonly bucket: number;
@@ -17,10 +13,6 @@ export interface Part {
   readonly command: Command;
   /** Positions of this part's keys in the original command, or null if it has all of them. */
   readonly positions: readonly number[] | null;
-  /** For a shard-wide command: the last bucket that this part covers. */
-  readonly lastBucket?: number;
-  /** For a shard-wide command: the shard also has buckets outside this part. */
-  readonly isPartialShard?: true;
   /** Set if this part replaces part of a request that a shard split divided. */
   readonly parent?: ParentRequest;
 }
@@ -35,7 +27,6 @@ export interface ParentRequest {
 }
 
 const NO_BUCKETS: readonly number[] = [];
-const ALL_BUCKETS: Buckets = { first: 0, last: BUCKETS - 1 };
 
 /** Wraps an entire command as one part for the shard that owns `bucket`. */
 export const singlePart = (bucket: number, command: Command, otherBuckets = NO_BUCKETS): Part => ({
@@ -45,75 +36,29 @@ export const singlePart = (bucket: number, command: Command, otherBuckets = NO_B
   positions: null,
 });
 
-/** Returns one part per shard, or none if there is no routing table yet. */
-export function partitionCommand(
-  routing: RouterDeps,
-  spec: CommandSpec,
-  { command, buckets = ALL_BUCKETS }: RoutedRequest,
-): readonly Part[] {
-  switch (spec.routing) {
-    case 'one':
-      return [singlePart(keyBucket(command.args[0] as Uint8Array), command)];
-    case 'keys':
-      return partitionByKey(routing, spec, command);
-    case 'shards': {
-      const { first, last: lastBucket } = bucketsForPrefix(spec, command, buckets);
-      return partitionByRange(routing, command, first, lastBucket);
-    }
-    case 'bucket':
-      return [singlePart(decodePosition(command.args[0] as Uint8Array)?.bucket ?? 0, command)];
-    case 'atomic': {
-      const [first = 0, ...otherBuckets] = new Set<number>(
-        commandKeys(spec, command.args).map(keyBucket),
-      );
-      return [singlePart(first, command, otherBuckets)];
-    }
-    default:
-      return unreachable(spec.routing);
-  }
-}
+/** Returns one part per current shard. A keyspace-wide command needs a routing table to get any. */
+export const partitionCommand = (routing: RouterDeps, command: Command): readonly Part[] =>
+  command.buckets === undefined
+    ? partitionByKey(routing, command)
+    : partitionByRange(routing, command, command.buckets);
 
-/** Partitions a part again by the current shards, which may have split. */
-export function repartition(routing: RouterDeps, spec: CommandSpec, part: Part): readonly Part[] {
-  const { command, bucket, lastBucket } = part;
-  return spec.routing === 'shards'
-    ? partitionByRange(routing, command, bucket, lastBucket ?? bucket)
-    : partitionByKey(routing, spec, command);
-}
-
-/** A prefix that contains a complete hash tag can only match keys in one bucket. */
-function bucketsForPrefix(spec: CommandSpec, { args }: Command, buckets: Buckets): Buckets {
-  const options = parseOptions(spec, args);
-  const prefix = isProblem(options) ? undefined : bytesOption(options, 'PREFIX');
-  const slot = prefix === undefined ? null : prefixSlot(prefix);
-  if (slot === null) return buckets;
-  const bucket = slotToBucket(slot);
-  return contains(buckets, bucket) ? { first: bucket, last: bucket } : buckets;
-}
-
-/** Returns one part for each shard that overlaps the bucket range. */
 function partitionByRange(
   routing: RouterDeps,
   command: Command,
-  first: number,
-  lastBucket: number,
+  { first, last }: BucketRange,
 ): readonly Part[] {
   const shardStarts = routing.firstBuckets();
   if (shardStarts.length === 0) return [];
-  const isBoundary = (bucket: number): boolean =>
-    bucket === BUCKETS || shardStarts.includes(bucket);
-  const parts = [first, ...shardStarts.filter((bucket) => bucket > first && bucket <= lastBucket)];
-  return parts.map((bucket, i) => {
-    const end = parts[i + 1] ?? lastBucket + 1;
-    const isPartialShard =
-      isBoundary(bucket) && isBoundary(end) ? {} : { isPartialShard: true as const };
-    return { ...singlePart(bucket, command), lastBucket: end - 1, ...isPartialShard };
+  const starts = [first, ...shardStarts.filter((bucket) => bucket > first && bucket <= last)];
+  return starts.map((bucket, i) => {
+    const buckets = { first: bucket, last: (starts[i + 1] ?? last + 1) - 1 };
+    return singlePart(bucket, { ...command, buckets });
   });
 }
 
-function partitionByKey(routing: RouterDeps, spec: CommandSpec, command: Command): readonly Part[] {
+function partitionByKey(routing: RouterDeps, command: Command): readonly Part[] {
   const bucketByGroup = new Map<number, number>();
-  const split = splitCommand(spec, command, (key) => {
+  const split = splitCommand(getSpec(command), command, (key) => {
     const bucket = keyBucket(key);
     const group = routing.route(bucket)?.group ?? -1;
     if (!bucketByGroup.has(group)) bucketByGroup.set(group, bucket);

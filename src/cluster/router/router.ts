@@ -4,17 +4,21 @@
  * is neither atomic nor a snapshot.
  */
 
-import { getSpec } from '../../common/commands/route.js';
-import type { CommandSpec } from '../../common/commands/spec.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
-import { keyBucket } from '../../common/shard/slot.js';
-import { type Part, partitionCommand, repartition, singlePart } from './partition.js';
+import { contains } from '../../common/shard/descriptor.js';
+import { BUCKETS, keyBucket } from '../../common/shard/slot.js';
+import { fansOut, mergeFanOut, type ReplyPart } from '../../kv/commands/fan-out.js';
+import { commandKeys, hasSingleKey } from '../../kv/commands/inspect.js';
+import { type CommandSpec, isWrite, type KeyspacePlan } from '../../kv/commands/spec.js';
+import { getSpec } from '../../kv/commands/table.js';
+import { CommandError } from '../../kv/txn/errors.js';
+import { partitionCommand, singlePart } from './partition.js';
 import { Relays } from './relays.js';
 import { planChunks, type SendPart, scatterGather } from './scatter-gather.js';
 import { NodeSessions } from './sessions.js';
-import { ShardRequest, type ShardRequestDeps, type ShardRequestOptions } from './shard-request.js';
+import { ShardRequest, type ShardRequestDeps } from './shard-request.js';
 import type { RoutedRequest, RoutedResponse, Router, RouterDeps } from './types.js';
 
 /**
@@ -63,46 +67,72 @@ export function createRouter(deps: RouterDeps): Router {
     },
   };
 
-  const attempt: SendRequest = (request, spec, part, done, onRepartition = unexpectedRepartition) =>
-    new ShardRequest(
-      requestDeps,
-      shardRequestOptions(deps, request, spec, part, { done, onRepartition }),
-    ).run();
-
   return {
     execute(request, done) {
       const { command } = request;
       const spec = getSpec(command);
-      if (spec.routing === 'one') {
-        attempt(request, spec, singlePart(keyBucket(command.args[0] as Uint8Array), command), done);
-        return;
-      }
-      const shardParts = partitionCommand(deps, spec, request);
-      const firstPart = shardParts[0];
-      if (firstPart === undefined) {
-        done(new RkvError('NO_LEADER', 'there is no routing table yet', { hint: 'rkv status' }));
-        return;
-      }
-      const sendPart: SendPart = (part, onDone, onRepartition) =>
-        attempt(request, spec, part, onDone, onRepartition);
-      if (shardParts.length === 1 && spec.routing !== 'shards') {
-        attempt(request, spec, firstPart, done, (newParts) =>
-          scatterGather(
-            request,
-            spec,
-            { chunks: newParts, concurrency: newParts.length },
-            sendPart,
-            done,
-          ),
-        );
+      const send = partSender(requestDeps, request, spec);
+      if (hasSingleKey(spec)) {
+        send(singlePart(keyBucket(command.args[0] as Uint8Array), command), done, null);
+      } else if (spec.plan !== undefined) {
+        executeKeyspaceWide({ deps, scans, send }, request, spec, done);
+      } else if (fansOut(spec, command)) {
+        const chunks = planChunks(spec, partitionCommand(deps, command));
+        scatterGather(spec, (parts) => mergeFanOut(spec, parts), chunks, send, done);
       } else {
-        const work = (onDone: (response: RoutedResponse) => void): void =>
-          scatterGather(request, spec, planChunks(spec, shardParts), sendPart, onDone);
-        if (spec.reads === 'range') withPermit(scans, request.deadline, done, work);
-        else work(done);
+        const [first = 0, ...otherBuckets] = new Set<number>(commandKeys(command).map(keyBucket));
+        send(singlePart(first, command, otherBuckets), done, null);
       }
     },
   };
+}
+
+function partSender(deps: ShardRequestDeps, request: RoutedRequest, spec: CommandSpec): SendPart {
+  return ({ bucket, otherBuckets, command, parent = null }, done, onRepartition) =>
+    new ShardRequest(deps, {
+      bucket,
+      otherBuckets,
+      command,
+      access: isWrite(spec) ? 'write' : 'read',
+      requestId: parent?.requestId ?? request.requestId,
+      parent,
+      read: request.read,
+      deadline: request.deadline,
+      onRepartition,
+      done,
+    }).run();
+}
+
+function executeKeyspaceWide(
+  { deps, scans, send }: { deps: RouterDeps; scans: Semaphore; send: SendPart },
+  { command, deadline, buckets: requested = { first: 0, last: BUCKETS - 1 } }: RoutedRequest,
+  spec: CommandSpec,
+  done: (response: RoutedResponse) => void,
+): void {
+  let plan: KeyspacePlan;
+  try {
+    plan = spec.plan?.(command.args) as KeyspacePlan;
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    done(error.reply);
+    return;
+  }
+  if (plan.kind === 'bucket') {
+    send(singlePart(plan.bucket, command), done, null);
+    return;
+  }
+  const buckets =
+    plan.buckets && contains(requested, plan.buckets.first) ? plan.buckets : requested;
+  const parts = partitionCommand(deps, { ...command, buckets });
+  if (parts.length === 0) {
+    done(new RkvError('NO_LEADER', 'there is no routing table yet', { hint: 'rkv status' }));
+    return;
+  }
+  const merge = (replies: readonly ReplyPart[]) => plan.merge(replies.map(({ reply }) => reply));
+  const work = (onDone: (response: RoutedResponse) => void): void =>
+    scatterGather(spec, merge, planChunks(spec, parts), send, onDone);
+  if (plan.isScan) withPermit(scans, deadline, done, work);
+  else work(done);
 }
 
 /** Runs `work` while holding a permit, which is released when the work completes. */
@@ -128,41 +158,4 @@ function withPermit(
       ),
   });
   if (!accepted) done(new RkvError('OVERLOADED', 'too many scans are queued; retry later'));
-}
-
-const unexpectedRepartition = (): void => {
-  throw new Error('a single-key command cannot be repartitioned');
-};
-
-type SendRequest = (
-  request: RoutedRequest,
-  spec: CommandSpec,
-  part: Part,
-  done: (response: RoutedResponse) => void,
-  onRepartition?: (requestDeps: readonly Part[]) => void,
-) => void;
-
-function shardRequestOptions(
-  deps: RouterDeps,
-  { requestId, read, deadline }: RoutedRequest,
-  spec: CommandSpec,
-  part: Part,
-  callbacks: Pick<ShardRequestOptions, 'done' | 'onRepartition'>,
-): ShardRequestOptions {
-  const { bucket, otherBuckets, command, parent = null } = part;
-  const { access, routing } = spec;
-  const canRepartition = routing === 'keys' || routing === 'shards';
-  return {
-    bucket,
-    otherBuckets,
-    command,
-    access,
-    isShardWide: routing === 'shards',
-    requestId: parent?.requestId ?? requestId,
-    parent,
-    read,
-    deadline,
-    repartition: canRepartition ? () => repartition(deps, spec, part) : null,
-    ...callbacks,
-  };
 }

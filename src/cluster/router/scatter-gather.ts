@@ -1,16 +1,17 @@
 /** Sends the parts of a multi-shard command with bounded concurrency and merges their replies. */
-import { mergeReplies, type ReplyPart } from '../../common/commands/route.js';
-import type { CommandSpec } from '../../common/commands/spec.js';
+
 import { RkvError } from '../../common/errors.js';
 import type { Reply } from '../../common/reply.js';
+import { argsPerKey, type ReplyPart } from '../../kv/commands/fan-out.js';
+import { type CommandSpec, isWrite } from '../../kv/commands/spec.js';
 import { chunkParts } from './chunks.js';
 import type { Part } from './partition.js';
-import type { RoutedRequest, RoutedResponse } from './types.js';
+import type { RoutedResponse } from './types.js';
 
 export type SendPart = (
   part: Part,
   done: (response: RoutedResponse) => void,
-  onRepartition: (parts: readonly Part[]) => void,
+  onRepartition: ((parts: readonly Part[]) => void) | null,
 ) => void;
 
 /**
@@ -21,12 +22,11 @@ const READ_CONCURRENCY_PER_SHARD = 4;
 const WRITE_CONCURRENCY_PER_SHARD = 16;
 
 export function planChunks(spec: CommandSpec, parts: readonly Part[]): ChunkPlan {
-  const chunks = chunkParts(parts, spec.positionals.length);
+  const chunks = chunkParts(parts, argsPerKey(spec));
   return {
     chunks,
     concurrency:
-      parts.length *
-      (spec.access === 'write' ? WRITE_CONCURRENCY_PER_SHARD : READ_CONCURRENCY_PER_SHARD),
+      parts.length * (isWrite(spec) ? WRITE_CONCURRENCY_PER_SHARD : READ_CONCURRENCY_PER_SHARD),
   };
 }
 
@@ -42,8 +42,8 @@ interface ChunkPlan {
  * commands are not atomic.
  */
 export function scatterGather(
-  request: RoutedRequest,
   spec: CommandSpec,
+  merge: (parts: readonly ReplyPart[]) => Reply,
   { chunks: planned, concurrency }: ChunkPlan,
   send: SendPart,
   done: (response: RoutedResponse) => void,
@@ -59,8 +59,8 @@ export function scatterGather(
     for (const part of chunks.slice(started)) part.parent?.end();
     // Skip the array holes left by repartitioned chunks.
     const received = replies.filter(() => true);
-    if (error === null) done(mergeReplies(spec, request.command, received));
-    else if (spec.access === 'write' && applied && error.kind === 'refused') {
+    if (error === null) done(merge(received));
+    else if (isWrite(spec) && applied && error.kind === 'refused') {
       const message = `the command was only partly applied because one shard rejected it: ${error.message}`;
       done(new RkvError('OUTCOME_UNKNOWN', message, { cause: error }));
     } else done(error);

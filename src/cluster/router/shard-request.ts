@@ -4,12 +4,11 @@
  * passes.
  */
 import { unreachable } from '../../common/assert.js';
-import { withBucketRange } from '../../common/commands/buckets.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
-import type { ParentRequest, Part } from './partition.js';
+import { type ParentRequest, type Part, partitionCommand } from './partition.js';
 import type { Relays } from './relays.js';
 import type { NodeSessions } from './sessions.js';
 import type { LocalShard, RoutedResponse, RouterDeps, ShardRoute } from './types.js';
@@ -33,7 +32,7 @@ export interface ShardRequestDeps {
 const LOCAL_WAIT_MS = 1_000;
 
 const NO_PARTS: readonly Part[] = [];
-const NO_EPOCH = {};
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export interface ShardRequestOptions {
   readonly bucket: number;
@@ -41,24 +40,17 @@ export interface ShardRequestOptions {
   readonly otherBuckets: readonly number[];
   readonly command: Command;
   readonly access: 'read' | 'write';
-  /** Whether the command covers all keys of the shard, as a scan does. */
-  readonly isShardWide: boolean;
   readonly requestId: RequestId | null;
   readonly read: ReadMode;
   readonly deadline: MonoMs;
   /** Set if this request replaces part of one that a shard split divided. */
   readonly parent: ParentRequest | null;
-  /** Partitions the command by the current shards. Null if it always runs on a single shard. */
-  readonly repartition: (() => readonly Part[]) | null;
-  /** Called instead of `done` if the command now spans several shards. */
-  readonly onRepartition: (parts: readonly Part[]) => void;
+  /**
+   * Called instead of `done` if the command spans several shards after a split. Null for an atomic
+   * command.
+   */
+  readonly onRepartition: ((parts: readonly Part[]) => void) | null;
   readonly done: (response: RoutedResponse) => void;
-}
-
-/** Limits a shard-wide command to the part's buckets. After a merge, other parts cover the rest. */
-function restrictToPart(part: Part | undefined, { command }: ShardRequestOptions): Command {
-  if (part?.isPartialShard !== true) return command;
-  return withBucketRange(command, { first: part.bucket, last: part.lastBucket ?? part.bucket });
 }
 
 export class ShardRequest {
@@ -66,8 +58,6 @@ export class ShardRequest {
   readonly #request: ShardRequestOptions;
   #nodeRequestId: { readonly group: GroupId; readonly requestId: RequestId } | null = null;
   #mayBeApplied = false;
-  /** The command as sent, possibly restricted to a bucket range. */
-  #command: Command;
   #tries = 0;
   #changeCountAtLastTry = 0;
   /** End of the `LOCAL_WAIT_MS` period, or 0 if it has not started. */
@@ -76,13 +66,12 @@ export class ShardRequest {
   constructor(deps: ShardRequestDeps, request: ShardRequestOptions) {
     this.#deps = deps;
     this.#request = request;
-    this.#command = request.command;
     this.#mayBeApplied = request.parent?.mayBeApplied === true;
   }
 
   run(): void {
     const { routing } = this.#deps;
-    const { bucket, access, deadline, isShardWide, repartition } = this.#request;
+    const { bucket, access, deadline, command, onRepartition } = this.#request;
     if (this.#tries > 0) {
       const now = routing.monotonic();
       const isStuck = now >= this.#waitUntil && routing.isIsolated() && !this.#isOutcomeUnknown;
@@ -95,8 +84,7 @@ export class ShardRequest {
     this.#changeCountAtLastTry = this.#deps.changeCount();
     const route = routing.route(bucket);
     const parts =
-      repartition !== null && (isShardWide || this.#tries > 1) ? repartition() : NO_PARTS;
-    if (isShardWide) this.#command = restrictToPart(parts[0], this.#request);
+      onRepartition !== null && this.#tries > 1 ? partitionCommand(routing, command) : NO_PARTS;
     if (route === null) this.#retry();
     else if (parts.length > 1) this.#delegateToParts(parts);
     else if (this.#isCrossShard(route)) this.#finish(this.#crossShardError());
@@ -120,7 +108,7 @@ export class ShardRequest {
       this.#request.parent?.end();
     };
     const requestId = nodeRequestId?.requestId ?? this.#request.requestId;
-    this.#request.onRepartition(
+    this.#request.onRepartition?.(
       parts.map((part) => ({ ...part, parent: { requestId, mayBeApplied, end } })),
     );
   }
@@ -147,7 +135,7 @@ export class ShardRequest {
     const { routing } = this.#deps;
     const { deadline } = this.#request;
     const requestId = this.#requestId(route.group);
-    const write = { command: this.#command, requestId, rangeEpoch: route.rangeEpoch };
+    const write = { command: this.#request.command, requestId };
     const local = routing.local(route.group);
     if (local?.isLeader) {
       local.write({ write, deadline, done: this.#onResponse });
@@ -195,13 +183,13 @@ export class ShardRequest {
 
   #read(route: ShardRoute): void {
     const { routing } = this.#deps;
-    const { deadline, read } = this.#request;
-    const command = this.#command;
+    const { deadline, read, command } = this.#request;
     const mode = read.kind === 'follower' ? LINEARIZABLE : read;
     const local = routing.local(route.group);
     const node = this.#pickReadNode(route, local);
-    const epochCheck = this.#request.isShardWide ? { rangeEpoch: route.rangeEpoch } : NO_EPOCH;
-    const forward = { kind: 'read', group: route.group, command, mode, ...epochCheck } as const;
+    const forward: Mutable<ForwardRequest> = { kind: 'read', group: route.group, command, mode };
+    // A scan takes several steps, and must not span a split or merge.
+    if (command.buckets !== undefined) forward.rangeEpoch = route.rangeEpoch;
     if (node === null || (node === routing.node && this.#knowsNoLeader(route))) {
       this.#relay(route, forward);
     } else if (node === routing.node && local !== null) {
@@ -209,7 +197,10 @@ export class ShardRequest {
       const waitsUntilDeadline = local.isLeader || this.#tries > 1;
       if (!waitsUntilDeadline) this.#waitUntil = (routing.monotonic() + LOCAL_WAIT_MS) as MonoMs;
       const waitUntil = waitsUntilDeadline ? deadline : this.#waitUntil;
-      local.read({ command, mode, deadline, waitUntil, done: this.#onResponse, ...epochCheck });
+      const pending = { command, mode, deadline, waitUntil, done: this.#onResponse };
+      local.read(
+        command.buckets === undefined ? pending : { ...pending, rangeEpoch: route.rangeEpoch },
+      );
     } else {
       routing.forward(node, forward, deadline - routing.monotonic(), this.#onResponse);
     }

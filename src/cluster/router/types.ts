@@ -1,6 +1,5 @@
 /** The router's interface and dependencies. */
 
-import type { Buckets } from '../../common/commands/buckets.js';
 import type { RkvError } from '../../common/errors.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { Epoch, EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
@@ -12,6 +11,7 @@ import type {
   RequestId,
   ShardWrite,
 } from '../../common/request.js';
+import type { BucketRange } from '../../common/shard/descriptor.js';
 
 export interface RoutedRequest {
   readonly command: Command;
@@ -21,7 +21,7 @@ export interface RoutedRequest {
   /** On the node's monotonic clock. */
   readonly deadline: MonoMs;
   /** Restricts a shard-wide command to these buckets. */
-  readonly buckets?: Buckets;
+  readonly buckets?: BucketRange;
 }
 
 export type RoutedResponse = Reply | RkvError;

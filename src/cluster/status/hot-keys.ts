@@ -1,8 +1,8 @@
 /** The hottest keys of a shard, from the samples of all nodes that serve it. */
 import { isUtf8 } from 'node:buffer';
 import { fromByteKey } from '../../common/bytes.js';
-import type { LoadSampler } from '../../common/shard/load-sampler.js';
 import type { HotKey, ShardStatus } from '../../common/status.js';
+import type { LoadSampler } from '../../raftstore/replica/load-sampler.js';
 
 const MAX_HOT_KEYS = 5;
 /** Shards below this load report no hot keys. */

@@ -1,7 +1,8 @@
 /** What routing and admission need to know about a validated command without running it. */
 import { PROBE_DATABASE } from '../../common/limits.js';
 import type { Command } from '../../common/request.js';
-import { keyIndexes } from './spec.js';
+import { keyBucket } from '../../common/shard/slot.js';
+import { type CommandSpec, keyIndexes } from './spec.js';
 import { getSpec } from './table.js';
 import { decodeExec, EXEC } from './transaction.js';
 
@@ -21,4 +22,14 @@ export function growsData(command: Command): boolean {
   if (command.database === PROBE_DATABASE) return false;
   if (command.name === EXEC) return decodeExec(command.args).commands.some(growsData);
   return getSpec(command).flags.includes('denyoom');
+}
+
+/** Whether the first argument is the command's only key. */
+export const hasSingleKey = ({ keys, movableKeys }: CommandSpec): boolean =>
+  keys !== undefined && keys.last === 1 && movableKeys === undefined;
+
+/** The bucket that routes an atomic command and stores its deduplication record. */
+export function primaryBucket(spec: CommandSpec, command: Command): number {
+  const key = hasSingleKey(spec) ? command.args[0] : commandKeys(command)[0];
+  return key === undefined ? 0 : keyBucket(key);
 }

@@ -1,5 +1,6 @@
 /** Command specs, which drive validation, routing, execution, COMMAND and the reference. */
 import type { Reply } from '../../common/reply.js';
+import type { BucketRange } from '../../common/shard/descriptor.js';
 import type { Txn } from '../txn/txn.js';
 
 /** Flags reported by COMMAND INFO in Redis 7. */
@@ -95,10 +96,25 @@ export interface BaseSpec {
  */
 export type Handler = (txn: Txn, args: Args) => Reply;
 
+/** How the router runs a keyspace-wide command. */
+export type KeyspacePlan =
+  /** On the shard that owns a bucket. */
+  | { readonly kind: 'bucket'; readonly bucket: number }
+  | {
+      readonly kind: 'all-shards';
+      /** Set if no other buckets can contribute to the reply. */
+      readonly buckets?: BucketRange;
+      /** Whether the shards iterate over keys. Few such commands run at once. */
+      readonly isScan: boolean;
+      readonly merge: (replies: readonly Reply[]) => Reply;
+    };
+
 /** A data command. The `write` flag sends it through the log; `denyoom` rejects it on a full disk. */
 export interface CommandSpec extends BaseSpec {
   /** Absent only for keyspace-wide commands, which cannot run in a transaction. */
   readonly handler?: Handler;
+  /** Set instead of `handler`. Validates the arguments, throwing `CommandError`. */
+  readonly plan?: (args: Args) => KeyspacePlan;
   /**
    * Lets the router divide the command among shards. The arguments must be groups of `keys.step`,
    * each starting with a key. The replies are added up, put in key order, or all equal.

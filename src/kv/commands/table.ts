@@ -1,11 +1,18 @@
 /** The command table: every data command that any API can run. */
 import { assert, must } from '../../common/assert.js';
 import type { Command } from '../../common/request.js';
+import { KEYSPACE_COMMANDS } from './keyspace.js';
+import { PURGE_COMMAND } from './purge.js';
 import type { CommandSpec } from './spec.js';
 import { STRING_COMMANDS } from './strings.js';
 import { TRANSACTION_COMMANDS } from './transaction.js';
 
-export const COMMAND_TABLE: readonly CommandSpec[] = [...STRING_COMMANDS, ...TRANSACTION_COMMANDS];
+export const COMMAND_TABLE: readonly CommandSpec[] = [
+  ...STRING_COMMANDS,
+  ...KEYSPACE_COMMANDS,
+  PURGE_COMMAND,
+  ...TRANSACTION_COMMANDS,
+];
 
 const byName = new Map(COMMAND_TABLE.map((spec) => [spec.name, spec]));
 assert(byName.size === COMMAND_TABLE.length, 'command names must be unique');

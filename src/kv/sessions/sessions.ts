@@ -14,8 +14,8 @@
  */
 import type { EpochMs } from '../../common/ids.js';
 import { SESSION_WINDOW_MS } from '../../common/limits.js';
-import type { Reply } from '../../common/reply.js';
 import type { RequestId } from '../../common/request.js';
+import type { BucketReply } from '../../rpc/codec/entry/types.js';
 import type { ShardState } from '../../storage/store/types.js';
 import { retainReply } from './retained-reply.js';
 import type { Session } from './session.js';
@@ -27,7 +27,7 @@ import { SessionTable, slotOfTime, type TableCounts, timeOfSlot } from './table.
  *
  * The current and previous seconds are exempt, because evicting them would reject every new
  * request. The table can therefore overshoot by two seconds of writes: about half a million
- * records, or 64 MiB, since replies are not retained above `maxBytes`. If log time stalls,
+ * records, or 64 MiB, since large replies are refused above `maxBytes`. If log time stalls,
  * `HARD_LIMIT_FACTOR` bounds the overshoot.
  */
 export interface SessionLimits {
@@ -55,11 +55,6 @@ export class Sessions {
   #horizon: EpochMs;
   /** Log time of the entry being applied. */
   #time = 0 as EpochMs;
-  /** Whether the table was over its byte limit when the current request was admitted. */
-  #isFull = false;
-  /** Lets all buckets of one request share a single retained copy of the reply. */
-  #lastReply: Reply | null = null;
-  #lastRetained: Reply | null = null;
 
   private constructor(
     state: ShardState,
@@ -107,35 +102,47 @@ export class Sessions {
     if (horizon > this.#horizon) this.#raiseHorizon(horizon);
   }
 
+  /** Bytes of replies that fit before the table is over its limit. May be negative. */
+  get freeBytes(): number {
+    return this.#limits.maxBytes - this.#table.counts.bytes;
+  }
+
+  get(session: string): Session | undefined {
+    return this.#table.get(session);
+  }
+
   /**
-   * Returns the request's session after raising its watermark, or the reason for rejection. A first
-   * attempt more than one window ahead of log time is also `expired`, since its record could not be
-   * evicted in time.
+   * Whether a request is outside the deduplication window at `time`. That includes a first attempt
+   * more than one window ahead, since its record could not be evicted in time.
    */
-  admit(requestId: RequestId, time: EpochMs): Session | 'acknowledged' | 'expired' {
-    const { firstAttemptAt, ackWatermark } = requestId;
-    if (firstAttemptAt < this.#horizon || firstAttemptAt > time + SESSION_WINDOW_MS)
-      return 'expired';
+  isOutsideWindow({ firstAttemptAt }: RequestId, time: EpochMs): boolean {
+    const horizon = Math.max(this.#horizon, timeOfSlot(slotOfTime(time - SESSION_WINDOW_MS)));
+    return firstAttemptAt < horizon || firstAttemptAt > time + SESSION_WINDOW_MS;
+  }
+
+  /** Raises the session's watermark and stores the replies of an applied request. */
+  record(requestId: RequestId, replies: readonly BucketReply[]): void {
+    const { sequence, firstAttemptAt, ackWatermark } = requestId;
+    // The table overflowed after the request was evaluated. Any retry is outside the window.
+    if (firstAttemptAt < this.#horizon) return;
     const table = this.#table;
-    this.#isFull = table.counts.bytes > this.#limits.maxBytes;
     let session = table.get(requestId.session);
     if (session === undefined) {
       session = table.create(requestId.session, ackWatermark, firstAttemptAt);
-      table.scheduleExpiry(session, firstAttemptAt);
-      table.markDirty(session);
     } else if (ackWatermark > session.watermark) {
       this.#raiseWatermark(session, ackWatermark, firstAttemptAt);
     }
-    return requestId.sequence < session.watermark ? 'acknowledged' : session;
-  }
-
-  /** Records one bucket's reply. Call `finishRequest` after the last bucket. */
-  record(session: Session, requestId: RequestId, bucket: number, reply: Reply): void {
-    const { sequence, firstAttemptAt } = requestId;
-    const next = session.get(sequence) ?? null;
-    const record = { bucket, firstAttemptAt, reply: this.#retain(reply), saved: false, next };
-    this.#table.add(session, sequence, record);
-    this.#table.markDirty(session);
+    for (const { bucket, reply } of replies) {
+      const next = session.get(sequence) ?? null;
+      table.add(session, sequence, {
+        bucket,
+        firstAttemptAt,
+        reply: retainReply(reply),
+        saved: false,
+        next,
+      });
+    }
+    table.markDirty(session);
   }
 
   /** Saves all session state and copies the watermarks to the child's first bucket. */
@@ -168,13 +175,11 @@ export class Sessions {
     if (other.#horizon > this.#horizon) this.#horizon = other.#horizon;
     finishLoading(this.#table, this.#horizon);
     this.advance(time);
-    this.finishRequest();
+    this.enforceLimits();
   }
 
-  /** Ends the current request and enforces the table's limits. */
-  finishRequest(): void {
-    this.#lastReply = null;
-    this.#lastRetained = null;
+  /** Evicts the oldest records while the table is over a limit. */
+  enforceLimits(): void {
     const maxHorizon = timeOfSlot(slotOfTime(this.#time) - 1);
     while (this.#isOverLimit()) {
       const horizon = timeOfSlot(this.#table.oldestSlot + 1);
@@ -185,14 +190,6 @@ export class Sessions {
       }
       this.#raiseHorizon(horizon);
     }
-  }
-
-  #retain(reply: Reply): Reply {
-    if (this.#lastRetained === null || reply !== this.#lastReply) {
-      this.#lastReply = reply;
-      this.#lastRetained = retainReply(reply, this.#isFull);
-    }
-    return this.#lastRetained;
   }
 
   #isOverLimit(): boolean {

@@ -58,14 +58,18 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   /**
-   * Runs the request and sets `mutations`. Call once.
+   * Runs the request and sets `mutations`. Call once. Several commands succeed or fail together, and
+   * their replies form an array.
    *
    * @returns The reply, which is an error if the command failed or exceeded a limit.
    * @throws Whatever the source throws.
    */
-  run(command: Command): Reply {
+  run(request: Command | readonly Command[]): Reply {
     try {
-      const reply = this.#dispatch(command);
+      const reply =
+        'name' in request
+          ? this.#dispatch(request)
+          : request.map((command) => this.#dispatch(command));
       if (replyBytes(reply) > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
       this.mutations = this.#collectMutations();
       return reply;

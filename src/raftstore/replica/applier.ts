@@ -154,6 +154,6 @@ export class Applier {
     const applied = machine.apply(entry);
     this.#applied = entry.index;
     this.#deps.onEntryApplied(entry, applied);
-    return applied.outcomes.length + 1;
+    return 1 + (applied.payload?.kind === 'writes' ? applied.payload.batches.length : 0);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Proposals other than client writes: metadata commands, expiry, digests, splits, merges, and
+ * Proposals other than client writes: metadata commands, digests, splits, merges, and
  * entries that advance log time for reads that found an expired key. At most one entry of each kind
  * is queued.
  */
@@ -9,7 +9,7 @@ import { encodeEntry } from '../../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { PendingProposals } from './pending-proposals.js';
 import type { MetaResult, PendingMeta, PendingRead } from './types.js';
-import type { CacheEntry, Propose } from './write-queue.js';
+import type { Propose } from './write-queue.js';
 
 export class InternalProposals {
   readonly #metaProposals = new PendingProposals<MetaResult>();
@@ -39,13 +39,9 @@ export class InternalProposals {
     if (!this.#queued.some((waiting) => waiting.kind === payload.kind)) this.#queued.push(payload);
   }
 
-  propose(timestamp: EpochMs, propose: Propose, cacheEntry: CacheEntry): void {
-    const append = (payload: EntryPayload): ProposalResult => {
-      const bytes = encodeEntry(payload);
-      const proposal = propose([bytes.length]);
-      if (proposal.ok) cacheEntry(proposal.index, proposal.term, bytes, payload);
-      return proposal;
-    };
+  propose(timestamp: EpochMs, propose: Propose): void {
+    const append = (payload: EntryPayload): ProposalResult =>
+      propose(payload, encodeEntry(payload));
     if (this.#meta.length > 0) {
       const commands = this.#meta.map((pending) => pending.command);
       const proposal = append({ kind: 'meta', timestamp, commands });

@@ -4,15 +4,13 @@
  */
 
 import { isBatchLargeEnough } from '../../common/adaptive-batcher.js';
-import { resolveRelativeExpiry } from '../../common/commands/expiry.js';
-import { growsData } from '../../common/commands/route.js';
-import type { GroupId, LogIndex, MonoMs } from '../../common/ids.js';
-import type { ShardWrite } from '../../common/request.js';
-import { LoadSampler } from '../../common/shard/load-sampler.js';
+import type { EpochMs, GroupId, LogIndex, MonoMs } from '../../common/ids.js';
+import { growsData } from '../../kv/commands/inspect.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type { Raft, ReadState } from '../../raft/types.js';
 import type { EntryPayload } from '../../rpc/codec/entry/types.js';
 import { InternalProposals } from './internal-proposals.js';
+import { LoadSampler } from './load-sampler.js';
 import { isFrozen, ReadQueue } from './read-queue.js';
 import type {
   PendingMeta,
@@ -21,7 +19,7 @@ import type {
   ReplicaLimits,
   ReplicaServices,
 } from './types.js';
-import { type CacheEntry, WriteQueue } from './write-queue.js';
+import { type CacheEntry, type Propose, WriteQueue } from './write-queue.js';
 
 /** The replica state that decides whether requests are accepted. */
 export interface ReplicaStatus {
@@ -42,9 +40,13 @@ export interface PendingRequestsDeps
   readonly fail: (error: unknown) => void;
 }
 
+/** Entries that change which keys the shard may write. */
+const BARRIERS: ReadonlySet<EntryPayload['kind']> = new Set(['split', 'mergeStep', 'commitMerge']);
+
 export class PendingRequests {
   readonly #deps: PendingRequestsDeps;
-  readonly #writes: WriteQueue;
+  /** Created by the first write of a term. */
+  #writes: WriteQueue | null = null;
   readonly #reads: ReadQueue;
   readonly #internal = new InternalProposals();
   readonly loadSampler: LoadSampler;
@@ -55,12 +57,12 @@ export class PendingRequests {
     this.#deps = deps;
     this.loadSampler = new LoadSampler(deps.group);
     const { raft, clock, clusterClock, ticker, readBatcher, limits, replica } = deps;
-    this.#writes = new WriteQueue(limits, deps.clusterVersion);
     this.#reads = new ReadQueue(limits, {
       machine: () => replica.machine,
       applied: () => replica.applied,
       monotonic: () => clock.monotonic(),
       clusterNow: () => clusterClock.now(),
+      wallOffsetMs: () => clusterClock.wallOffsetMs,
       advanceLogTime: (read) => this.#advanceLogTime(read),
       leaseHolds: () => ticker.upToDate && raft.hasValidLease(),
       wake: deps.wake,
@@ -90,25 +92,21 @@ export class PendingRequests {
       pending.done({ kind: 'refused', code: 'FULL' });
       return;
     }
-    const write = this.#resolveTtls(pending.write, machine);
-    // A relative TTL needs a trusted clock. Make the router retry, here or on another node.
-    if (write !== pending.write && !this.#deps.clusterClock.trusted) {
-      pending.done({ kind: 'not-leader' });
-      return;
+    // Expiry is not client load.
+    if (pending.write.requestId !== null) {
+      this.#writeCount++;
+      this.loadSampler.record(pending.write.command);
     }
-    this.#writeCount++;
-    this.loadSampler.record(pending.write.command);
-    const resolved = write === pending.write ? pending : { ...pending, write };
-    if (this.#writes.add(resolved)) this.#deps.wake();
+    this.#writes ??= this.#createWriteQueue(machine);
+    if (this.#writes.add(pending)) this.#deps.wake();
     else pending.done({ kind: 'refused', code: 'OVERLOADED' });
   }
 
-  /** Converts relative TTLs to absolute expiry times, so that apply is deterministic. */
-  #resolveTtls(write: ShardWrite, machine: StateMachine): ShardWrite {
-    const now = this.#deps.clusterClock.upperBound();
-    const from = now > machine.clusterTime ? now : machine.clusterTime;
-    const command = resolveRelativeExpiry(write.command, from);
-    return command === write.command ? write : { ...write, command };
+  #createWriteQueue(machine: StateMachine): WriteQueue {
+    const { raft, clock, limits, clusterVersion, wake, fail } = this.#deps;
+    const { lastIndex } = raft.status();
+    const monotonic = (): MonoMs => clock.monotonic();
+    return new WriteQueue({ machine, lastIndex, limits, clusterVersion, monotonic, wake, fail });
   }
 
   read(pending: PendingRead): void {
@@ -152,22 +150,36 @@ export class PendingRequests {
   /** Proposes the queued writes and starts a ReadIndex round for the queued reads. */
   submit(cacheEntry: CacheEntry): void {
     const { raft, clusterClock, ticker, replica } = this.#deps;
-    if (replica.isLeader && clusterClock.trusted) {
-      const propose = (sizes: readonly number[]) => raft.propose(sizes);
-      const timestamp = clusterClock.now();
-      if (this.#mayPropose) this.#writes.propose(timestamp, propose, cacheEntry);
-      if (this.#internal.hasWork) this.#internal.propose(timestamp, propose, cacheEntry);
-    }
+    if (replica.isLeader && clusterClock.trusted) this.#propose(cacheEntry);
     // The lease is measured in ticks, so it may have expired if ticks are overdue.
     this.#reads.submit((context, mode) => {
       raft.readIndex(context, mode === 'lease' && ticker.upToDate ? 'lease' : 'confirmed');
     });
   }
 
+  #propose(cacheEntry: CacheEntry): void {
+    const { raft, clusterClock } = this.#deps;
+    const writes = this.#writes;
+    const propose: Propose = (payload, bytes) => {
+      const proposal = raft.propose([bytes.length]);
+      if (!proposal.ok) return proposal;
+      cacheEntry(proposal.index, proposal.term, bytes, payload);
+      if (BARRIERS.has(payload.kind)) writes?.setBarrier(proposal.index);
+      return proposal;
+    };
+    const now = Math.max(clusterClock.now(), writes?.machine.clusterTime ?? 0) as EpochMs;
+    if (writes !== null) {
+      if (this.#shouldEvaluate(writes))
+        writes.evaluate({ now, wallOffsetMs: clusterClock.wallOffsetMs });
+      if (!writes.propose(propose)) return;
+    }
+    if (this.#internal.hasWork) this.#internal.propose(now, propose);
+  }
+
   /** Lets the next batch grow while the WAL is busy or earlier entries are uncommitted. */
-  get #mayPropose(): boolean {
+  #shouldEvaluate(writes: WriteQueue): boolean {
     const { wal, limits } = this.#deps;
-    const { waiting, waitingBytes, entriesInFlight, writesInFlight } = this.#writes;
+    const { waiting, waitingBytes, entriesInFlight, writesInFlight } = writes;
     if (waitingBytes >= limits.maxBatchBytes) return true;
     if (wal.busy || entriesInFlight >= limits.maxEntriesInFlight) return false;
     return isBatchLargeEnough(waiting, writesInFlight);
@@ -175,7 +187,7 @@ export class PendingRequests {
 
   /** Whether any request is waiting for `submit`. */
   get hasWork(): boolean {
-    return this.#writes.waiting > 0 || this.#internal.hasWork || this.#reads.hasWork;
+    return this.#writes?.hasWork || this.#internal.hasWork || this.#reads.hasWork;
   }
 
   onReadState(state: ReadState): void {
@@ -183,7 +195,7 @@ export class PendingRequests {
   }
 
   onEntryApplied({ index, term }: CommittedEntry, applied: AppliedEntry): void {
-    this.#writes.onApplied(index, term, applied.outcomes);
+    this.#writes?.onApplied(index, term);
     this.#internal.onApplied(index, term, applied.metadataReplies ?? []);
   }
 
@@ -193,8 +205,15 @@ export class PendingRequests {
     for (const read of this.#internal.takeUnblockedReads(applied)) this.#reads.run(read, true);
   }
 
+  /** Discards the evaluated batches, which are only valid in their term and on their state machine. */
+  abandonWrites(): void {
+    const writes = this.#writes;
+    this.#writes = null;
+    writes?.close();
+  }
+
   onLeadershipLost(): void {
-    this.#writes.onLeadershipLost();
+    this.abandonWrites();
     this.#internal.onLeadershipLost();
   }
 
@@ -205,7 +224,7 @@ export class PendingRequests {
   }
 
   rejectTimedOut(now: MonoMs): void {
-    this.#writes.rejectTimedOut(now);
+    this.#writes?.rejectTimedOut(now);
     this.#reads.rejectTimedOut(now);
     this.#internal.rejectTimedOut(now);
   }

@@ -33,6 +33,7 @@ export interface ReadQueueDeps {
   applied(): LogIndex;
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
+  wallOffsetMs(): number;
   /** The read found an expired key. Advances log time and reruns the read. */
   advanceLogTime(read: PendingRead): void;
   leaseHolds(): boolean;
@@ -179,7 +180,12 @@ export class ReadQueue {
     }
     let result: ReadResult | Promise<ReadResult>;
     try {
-      result = machine.read(read.command, this.#deps.clusterNow(), timeAdvanced, read.deadline);
+      result = machine.read(read.command, {
+        now: this.#deps.clusterNow(),
+        wallOffsetMs: this.#deps.wallOffsetMs(),
+        logTimeSynced: timeAdvanced,
+        deadline: read.deadline,
+      });
     } catch (error) {
       this.#fail(read, error);
       return;

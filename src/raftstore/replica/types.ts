@@ -3,9 +3,10 @@
 import type { Clock } from '../../common/clock.js';
 import type { RouteResult } from '../../common/forward.js';
 import type { Epoch, GroupId, LogIndex, MonoMs, NodeId, ReplicaId } from '../../common/ids.js';
-import type { Command, ReadConsistency, ShardWrite } from '../../common/request.js';
+import type { Command, ReadConsistency } from '../../common/request.js';
 import type { Descriptor, Member } from '../../common/shard/descriptor.js';
 import type { AppliedMerge } from '../../common/shard/merge.js';
+import type { WriteRequest } from '../../kv/evaluation/evaluator.js';
 import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type { Message, Raft, SoftState } from '../../raft/types.js';
 import type { Log, LogEntry } from '../../storage/wal/log.js';
@@ -20,7 +21,7 @@ export type ShardResult = Exclude<RouteResult, { readonly kind: 'unreachable' }>
 export type ResultCallback = (result: ShardResult) => void;
 
 export interface PendingWrite {
-  readonly write: ShardWrite;
+  readonly write: WriteRequest;
   readonly deadline: MonoMs;
   readonly done: ResultCallback;
 }
@@ -64,8 +65,6 @@ export interface ReplicaObserver {
   onMerge(group: GroupId, merge: AppliedMerge): void;
   /** A hold, freeze or release entry was applied. */
   onMergeStep(group: GroupId): void;
-  /** A batch of expired keys was deleted. */
-  onExpired(group: GroupId): void;
   /** A membership change was applied. `before` lists the previous members. */
   onConfigApplied(group: GroupId, before: readonly Member[]): void;
   /** A consistency-check digest was computed at `index`. */
@@ -76,7 +75,7 @@ export interface ReplicaObserver {
 /** Services shared by all replicas on a node. */
 export interface ReplicaServices {
   readonly clock: Pick<Clock, 'monotonic'>;
-  readonly clusterClock: Pick<ClusterClock, 'now' | 'upperBound' | 'advanceTo' | 'trusted'>;
+  readonly clusterClock: Pick<ClusterClock, 'now' | 'wallOffsetMs' | 'advanceTo' | 'trusted'>;
   readonly ticker: Pick<Ticker, 'upToDate' | 'resumeFullRate'>;
   readonly scheduler: Pick<Scheduler, 'wake' | 'write'>;
   readonly readBatcher: Pick<ReadIndexBatcher, 'canStartRound' | 'startRound' | 'endRound'>;

@@ -1,13 +1,24 @@
 /**
- * Queues a shard's writes, batches them into log entries and tracks them until they are applied.
+ * A leader's writes. Each one is queued, evaluated into a write batch, proposed as part of a log
+ * entry, and answered when that entry is applied.
+ *
+ * A batch is valid only on top of those evaluated before it. Entries are therefore proposed in
+ * evaluation order and never dropped individually: one that Raft rejects is held and offered again.
+ * A queue serves one term and one state machine, and is then closed with everything in it.
  */
+import { assert } from '../../common/assert.js';
+import { RkvError } from '../../common/errors.js';
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
-import type { ShardWrite } from '../../common/request.js';
-import type { Outcome } from '../../kv/state-machine-types.js';
-import type { ProposalResult } from '../../raft/types.js';
+import {
+  type Evaluated,
+  type EvaluationTime,
+  Evaluator,
+  type Outcome,
+} from '../../kv/evaluation/evaluator.js';
+import type { StateMachine } from '../../kv/state-machine-types.js';
+import type { EntryId, ProposalResult } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
-import { ENTRY_VERSION, type EntryPayload } from '../../rpc/codec/entry/types.js';
-import { PendingProposals } from './pending-proposals.js';
+import { ENTRY_VERSION, type EntryPayload, type WriteBatch } from '../../rpc/codec/entry/types.js';
 import type { PendingWrite, ReplicaLimits, ShardResult } from './types.js';
 
 /** Receives the payload of an entry that was just appended. */
@@ -18,30 +29,71 @@ export type CacheEntry = (
   payload: EntryPayload,
 ) => void;
 
-export type Propose = (sizes: readonly number[]) => ProposalResult;
+/** Offers an entry to Raft. */
+export type Propose = (payload: EntryPayload, bytes: Uint8Array) => ProposalResult;
 
-interface Batch {
-  readonly payload: EntryPayload;
-  readonly bytes: Uint8Array;
-  readonly writes: readonly PendingWrite[];
+export interface WriteQueueDeps {
+  readonly machine: StateMachine;
+  /** The end of the log when the queue is created. For a new leader, its term's first entry. */
+  readonly lastIndex: LogIndex;
+  readonly limits: Pick<
+    ReplicaLimits,
+    'maxBatchCommands' | 'maxBatchBytes' | 'maxWaitingRequests' | 'maxWaitingBytes'
+  >;
+  readonly clusterVersion: () => number;
+  readonly monotonic: () => MonoMs;
+  readonly wake: () => void;
+  readonly fail: (error: unknown) => void;
 }
 
-const estimateSize = (write: ShardWrite): number => {
+/** Evaluation pauses while unapplied batches hold this much memory. */
+export const MAX_PROPOSED_BYTES = 32 * 1024 * 1024;
+/** Evaluation yields to the event loop after this long. */
+const EVALUATION_SLICE_MS = 10;
+
+/** Evaluated writes that share a log entry. */
+interface WriteEntry {
+  readonly timestamp: EpochMs;
+  readonly batches: WriteBatch[];
+  /** Null once that request has timed out. */
+  readonly requests: (PendingWrite | null)[];
+  readonly outcomes: Outcome[];
+  /** Encoded size, plus the full size of patched values. */
+  bytes: number;
+  encoded: Uint8Array | null;
+  id: EntryId | null;
+}
+
+function requestBytes({ write }: PendingWrite): number {
   let size = 48;
   for (const arg of write.command.args) size += arg.length + 4;
   return size;
-};
+}
+
+/** The proposed state cannot represent a cleared database, so FLUSHDB is a barrier. */
+const endsWithClear = (entry: WriteEntry | undefined): boolean =>
+  (entry?.batches.at(-1)?.clears.length ?? 0) > 0;
 
 export class WriteQueue {
-  readonly #limits: ReplicaLimits;
-  readonly #clusterVersion: () => number;
-  readonly #proposals = new PendingProposals<ShardResult>();
+  readonly machine: StateMachine;
+  readonly #deps: WriteQueueDeps;
+  readonly #evaluator: Evaluator;
   #waiting: PendingWrite[] = [];
   #waitingBytes = 0;
+  /** Evaluated, but not yet accepted by Raft. */
+  readonly #held: WriteEntry[] = [];
+  readonly #inFlight: WriteEntry[] = [];
+  #proposedBytes = 0;
+  /** Nothing is evaluated until this index is applied. */
+  #barrier: LogIndex;
+  #isLoading = false;
+  #isClosed = false;
 
-  constructor(limits: ReplicaLimits, clusterVersion: () => number) {
-    this.#limits = limits;
-    this.#clusterVersion = clusterVersion;
+  constructor(deps: WriteQueueDeps) {
+    this.#deps = deps;
+    this.machine = deps.machine;
+    this.#evaluator = new Evaluator(deps.machine.state, deps.machine.sessions);
+    this.#barrier = deps.lastIndex;
   }
 
   get waiting(): number {
@@ -52,110 +104,183 @@ export class WriteQueue {
     return this.#waitingBytes;
   }
 
+  get hasWork(): boolean {
+    return this.#held.length > 0 || (this.#waiting.length > 0 && this.#canEvaluate);
+  }
+
   /** Number of proposed entries whose outcome is not known yet. */
   get entriesInFlight(): number {
-    return this.#proposals.size;
+    return this.#inFlight.length;
   }
 
   /** Number of writes in those entries. */
   get writesInFlight(): number {
-    return this.#proposals.waiters;
+    return this.#inFlight.reduce((sum, { requests }) => sum + requests.length, 0);
   }
 
   /** Returns false if the queue is full. */
   add(pending: PendingWrite): boolean {
-    const size = estimateSize(pending.write);
-    const freeBytes = this.#limits.maxWaitingBytes - this.#waitingBytes;
-    if (this.#waiting.length >= this.#limits.maxWaitingRequests || size > freeBytes) return false;
+    const { maxWaitingBytes, maxWaitingRequests } = this.#deps.limits;
+    const bytes = this.#waitingBytes + requestBytes(pending);
+    if (this.#waiting.length >= maxWaitingRequests || bytes > maxWaitingBytes) return false;
     this.#waiting.push(pending);
-    this.#waitingBytes += size;
+    this.#waitingBytes = bytes;
     return true;
   }
 
-  /** Proposes all queued writes. They stay queued if Raft rejects the proposal. */
-  propose(timestamp: EpochMs, propose: Propose, cacheEntry: CacheEntry): ProposalResult | null {
-    if (this.#waiting.length === 0) return null;
-    const batches = this.#buildBatches(timestamp);
-    const proposal = propose(batches.map((batch) => batch.bytes.length));
-    if (!proposal.ok) return proposal;
-    batches.forEach((batch, i) => {
-      const index = (proposal.index + i) as LogIndex;
-      cacheEntry(index, proposal.term, batch.bytes, batch.payload);
-      this.#proposals.add(index, proposal.term, batch.writes);
-    });
-    this.#waiting = [];
-    this.#waitingBytes = 0;
-    return proposal;
+  /** Suspends evaluation until an entry that changes the shard in another way has been applied. */
+  setBarrier(index: LogIndex): void {
+    this.#barrier = index;
   }
 
-  #buildBatches(timestamp: EpochMs): Batch[] {
-    const applyVersion = Math.min(this.#clusterVersion(), ENTRY_VERSION);
-    const batches: Batch[] = [];
-    let writes: PendingWrite[] = [];
-    let bytes = 0;
-    const close = (): void => {
-      if (writes.length === 0) return;
-      const commands = writes.map((pending) => pending.write);
-      const payload: EntryPayload = { kind: 'commands', timestamp, commands, applyVersion };
-      batches.push({ payload, bytes: encodeEntry(payload), writes });
-      writes = [];
-      bytes = 0;
-    };
-    const { maxBatchCommands, maxBatchBytes } = this.#limits;
-    for (const pending of this.#waiting) {
-      const size = estimateSize(pending.write);
-      if (writes.length === maxBatchCommands || bytes + size > maxBatchBytes) close();
-      writes.push(pending);
-      bytes += size;
+  /** Evaluates queued writes in order, all at the same time. Call `propose` next. */
+  evaluate(time: EvaluationTime): void {
+    if (this.#waiting.length === 0 || this.#held.length > 0 || !this.#canEvaluate) return;
+    const { monotonic, wake } = this.#deps;
+    const sliceEnd = monotonic() + EVALUATION_SLICE_MS;
+    // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
+    for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
+      const evaluation = this.#evaluator.evaluate(pending.write, time, pending.deadline);
+      if (evaluation.kind === 'loading') {
+        this.#awaitLoad(pending, evaluation.loaded);
+        return;
+      }
+      this.#dequeue();
+      if (evaluation.kind === 'moved') pending.done(evaluation);
+      else this.#hold(pending, evaluation, time.now);
+      if (this.#proposedBytes >= MAX_PROPOSED_BYTES || endsWithClear(this.#held.at(-1))) return;
+      if (monotonic() > sliceEnd) {
+        wake();
+        return;
+      }
     }
-    close();
-    return batches;
   }
 
-  onApplied(index: LogIndex, term: Term, outcomes: readonly Outcome[]): void {
-    this.#proposals.onApplied(
-      index,
-      term,
-      outcomes.length,
-      (i) => toShardResult(outcomes[i] as Outcome),
-      {
-        kind: 'not-leader',
-      },
-    );
+  /**
+   * Proposes the evaluated writes.
+   *
+   * @returns False if Raft rejected some. No entry with a timestamp may be proposed before them.
+   */
+  propose(propose: Propose): boolean {
+    for (let entry = this.#held[0]; entry !== undefined; entry = this.#held[0]) {
+      const { timestamp, batches } = entry;
+      const applyVersion = Math.min(this.#deps.clusterVersion(), ENTRY_VERSION);
+      const payload: EntryPayload = { kind: 'writes', timestamp, batches, applyVersion };
+      entry.encoded ??= encodeEntry(payload);
+      const proposal = propose(payload, entry.encoded);
+      if (!proposal.ok) return false;
+      entry.id = proposal;
+      this.#held.shift();
+      this.#inFlight.push(entry);
+      if (endsWithClear(entry)) this.setBarrier(proposal.index);
+    }
+    return true;
   }
 
-  /** Queued writes were never proposed and are safe to retry. Proposed writes may still commit. */
-  onLeadershipLost(): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
-    for (const pending of waiting) pending.done({ kind: 'not-leader' });
-    this.#proposals.rejectAll({ kind: 'dropped' });
+  onApplied(index: LogIndex, term: Term): void {
+    const entry = this.#inFlight[0];
+    if (entry?.id?.index !== index) return;
+    assert(entry.id.term === term, "a leader's entries cannot be overwritten during its term");
+    this.#inFlight.shift();
+    this.#proposedBytes -= entry.bytes;
+    for (const batch of entry.batches) this.#evaluator.onApplied(batch);
+    entry.requests.forEach((pending, i) => {
+      pending?.done(entry.outcomes[i] as Outcome);
+    });
+  }
+
+  /** Fails all writes. Those that never reached the log are safe to retry; the rest may commit. */
+  close(): void {
+    this.#isClosed = true;
+    this.#evaluator.release();
+    const unproposed = [
+      ...this.#held.splice(0).flatMap(({ requests }) => requests),
+      ...this.#waiting.splice(0),
+    ];
+    const proposed = this.#inFlight.splice(0).flatMap(({ requests }) => requests);
+    for (const pending of unproposed) pending?.done({ kind: 'not-leader' });
+    for (const pending of proposed) pending?.done({ kind: 'dropped' });
   }
 
   rejectTimedOut(now: MonoMs): void {
-    this.#proposals.rejectTimedOut(now, { kind: 'late' });
-    if (!this.#waiting.some((pending) => pending.deadline <= now)) return;
-    const timedOut = this.#waiting.filter((pending) => pending.deadline <= now);
-    this.#waiting = this.#waiting.filter((pending) => pending.deadline > now);
-    this.#waitingBytes = this.#waiting.reduce(
-      (sum, pending) => sum + estimateSize(pending.write),
-      0,
-    );
-    for (const pending of timedOut) pending.done({ kind: 'refused', code: 'NOT_READY' });
+    for (const { requests } of [...this.#inFlight, ...this.#held]) {
+      requests.forEach((pending, i) => {
+        if (pending === null || pending.deadline > now) return;
+        requests[i] = null;
+        pending.done({ kind: 'late' });
+      });
+    }
+    // Raft does not signal that a leadership transfer was abandoned.
+    if (this.#held.length > 0) this.#deps.wake();
+    this.#rejectWaiting(({ deadline }) => deadline <= now, { kind: 'refused', code: 'NOT_READY' });
   }
-}
 
-function toShardResult(outcome: Outcome): ShardResult {
-  switch (outcome.kind) {
-    case 'reply':
-    case 'moved':
-      return outcome;
-    case 'acknowledged':
-      return { kind: 'refused', code: 'SETTLED' };
-    case 'expired':
-      return { kind: 'refused', code: 'EXPIRED' };
-    case 'conflict':
-      return { kind: 'refused', code: 'CONFLICT' };
+  get #canEvaluate(): boolean {
+    const { descriptor, detached } = this.machine.state;
+    if (detached || this.#isLoading || this.#proposedBytes >= MAX_PROPOSED_BYTES) return false;
+    return descriptor.applied.index >= this.#barrier;
+  }
+
+  #dequeue(): void {
+    this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
+  }
+
+  #hold(
+    pending: PendingWrite,
+    { outcome, batch, bytes: encodedBytes }: Evaluated,
+    timestamp: EpochMs,
+  ): void {
+    const { maxBatchCommands, maxBatchBytes } = this.#deps.limits;
+    let bytes = encodedBytes;
+    for (const { patches, value } of batch?.writes ?? [])
+      if (patches !== null) bytes += value.length;
+    let entry = this.#held.at(-1);
+    if (
+      entry === undefined ||
+      entry.requests.length >= maxBatchCommands ||
+      entry.bytes + bytes > maxBatchBytes
+    ) {
+      entry = {
+        timestamp,
+        batches: [],
+        requests: [],
+        outcomes: [],
+        bytes: 0,
+        encoded: null,
+        id: null,
+      };
+      this.#held.push(entry);
+    }
+    if (batch !== null) entry.batches.push(batch);
+    entry.requests.push(pending);
+    entry.outcomes.push(outcome);
+    entry.bytes += bytes;
+    this.#proposedBytes += bytes;
+  }
+
+  /** Later writes wait too, which keeps them in arrival order. */
+  #awaitLoad(pending: PendingWrite, loaded: Promise<void>): void {
+    this.#isLoading = true;
+    const resume = (): void => {
+      this.#isLoading = false;
+      if (!this.#isClosed) this.#deps.wake();
+    };
+    loaded.then(resume, (error: unknown) => {
+      if (error instanceof RkvError && error.kind === 'refused') {
+        this.#rejectWaiting((other) => other === pending, { kind: 'refused', code: error.code });
+      } else if (!this.#isClosed) this.#deps.fail(error);
+      resume();
+    });
+  }
+
+  #rejectWaiting(shouldReject: (pending: PendingWrite) => boolean, result: ShardResult): void {
+    const rejected = this.#waiting.filter(shouldReject);
+    if (rejected.length === 0) return;
+    if (rejected[0] === this.#waiting[0]) this.#evaluator.release();
+    this.#waiting = this.#waiting.filter((pending) => !shouldReject(pending));
+    for (const pending of rejected) {
+      this.#waitingBytes -= requestBytes(pending);
+      pending.done(result);
+    }
   }
 }

@@ -6,10 +6,9 @@ import { unreachable } from '../../common/assert.js';
 import { type ErrorCode, isErrorCode } from '../../common/errors.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import { epoch, type GroupId, groupId } from '../../common/ids.js';
-import type { PageItem, Reply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadConsistency } from '../../common/request.js';
 import { ByteReader, malformed } from './entry/reader.js';
-import { readReply, writeReply } from './entry/reply.js';
+import { readFlag, readReply, writeReply } from './entry/reply.js';
 import { RequestIdReader, writeRequestId } from './entry/request-ids.js';
 import { ByteWriter } from './entry/writer.js';
 
@@ -34,19 +33,23 @@ const RESPONSE_KINDS = [
 const writer = new ByteWriter();
 
 function writeCommand(out: ByteWriter, command: Command): void {
-  out.varint(command.code);
+  out.text(command.name);
   out.byte(command.database);
   out.varint(command.args.length);
   for (const arg of command.args) out.bytes(arg);
+  out.byte(command.buckets === undefined ? 0 : 1);
+  if (command.buckets === undefined) return;
+  out.byte(command.buckets.first);
+  out.byte(command.buckets.last);
 }
 
+const readArgument = (reader: ByteReader): Uint8Array => reader.bytes();
+
 function readCommand(reader: ByteReader): Command {
-  const code = reader.varint();
-  const database = reader.byte();
-  const count = reader.count();
-  const args: Uint8Array[] = [];
-  for (let i = 0; i < count; i++) args.push(reader.bytes());
-  return { code, database, args };
+  const command = { name: reader.text(), database: reader.byte(), args: reader.list(readArgument) };
+  return readFlag(reader)
+    ? { ...command, buckets: { first: reader.byte(), last: reader.byte() } }
+    : command;
 }
 
 function forwardKind(forward: ForwardRequest): number {
@@ -61,9 +64,8 @@ export function encodeForward(forward: ForwardRequest, timeoutMs: number): Buffe
   writer.varint(forward.group);
   writer.varint(Math.max(0, Math.ceil(timeoutMs)));
   if (forward.kind === 'write') {
-    const { command, requestId, rangeEpoch } = forward.write;
+    const { command, requestId } = forward.write;
     writeRequestId(writer, requestId);
-    writer.varint(rangeEpoch);
     writeCommand(writer, command);
   } else {
     if (forward.mode.kind === 'stale') writer.varint(Math.floor(forward.mode.maxStalenessMs));
@@ -82,8 +84,7 @@ export function decodeForward(bytes: Uint8Array): { forward: ForwardRequest; tim
     case WRITE:
     case RELAYED_WRITE: {
       const requestId = new RequestIdReader(reader).read();
-      const rangeEpoch = epoch(reader.varint());
-      const write = { requestId, rangeEpoch, command: readCommand(reader) };
+      const write = { command: readCommand(reader), requestId };
       const relay = kind === RELAYED_WRITE ? { relay: true as const } : {};
       return { forward: { kind: 'write', group, write, ...relay }, timeoutMs };
     }
@@ -113,38 +114,10 @@ function readForwardedRead(
   return rangeEpoch === 0 ? read : { ...read, rangeEpoch };
 }
 
-/** Appends the types of non-string page items, which the reply encoding does not include. */
-function writeTypes(out: ByteWriter, items: readonly PageItem[]): void {
-  const count = items.reduce((sum, { type }) => (type === undefined ? sum : sum + 1), 0);
-  if (count === 0) return;
-  out.varint(count);
-  items.forEach(({ type }, i) => {
-    if (type === undefined) return;
-    out.varint(i);
-    out.bytes(Buffer.from(type, 'latin1'));
-  });
-}
-
-function readTypes(reader: ByteReader, reply: Reply): Reply {
-  if (reply.kind !== 'page' || reader.remaining === 0) return reply;
-  const items = [...reply.items];
-  const count = reader.count();
-  for (let i = 0; i < count; i++) {
-    const itemIndex = reader.varint();
-    const item = items[itemIndex];
-    if (item === undefined) throw malformed(`type refers to missing page item ${itemIndex}`);
-    items[itemIndex] = { ...item, type: reader.bytes().toString('latin1') };
-  }
-  return { ...reply, items };
-}
-
 export function encodeForwardResponse(response: RouteResult): Buffer {
   writer.reset();
   writer.byte(RESPONSE_KINDS.indexOf(response.kind));
-  if (response.kind === 'reply') {
-    writeReply(writer, response.reply);
-    if (response.reply.kind === 'page') writeTypes(writer, response.reply.items);
-  }
+  if (response.kind === 'reply') writeReply(writer, response.reply);
   if (response.kind === 'refused') writer.bytes(Buffer.from(response.code, 'latin1'));
   return writer.finish();
 }
@@ -156,7 +129,7 @@ export function decodeForwardResponse(bytes: Uint8Array): RouteResult {
     case undefined:
       throw malformed('response kind');
     case 'reply':
-      return { kind, reply: readTypes(reader, readReply(reader)) };
+      return { kind, reply: readReply(reader) };
     case 'refused':
       return { kind, code: errorCode(reader.bytes().toString('latin1')) };
     case 'not-leader':

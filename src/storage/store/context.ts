@@ -1,9 +1,12 @@
 /** State shared by the components of the store, per node and per shard. */
+
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, StoragePrefix } from '../../common/ids.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import type { BucketCounters } from './counters.js';
+import type { ElementCache } from './elements/element-cache.js';
+import type { TombstoneTracker } from './elements/tombstones.js';
 import type { CachedKey } from './overlay/cached-records.js';
 import type { KeyFilter } from './read/key-filter.js';
 import type { KeyMetaCache } from './read/key-meta-cache.js';
@@ -30,6 +33,8 @@ export interface StoreContext {
   readonly metaCache: KeyMetaCache;
   /** Avoids store reads for most absent keys. */
   readonly keyFilter: KeyFilter;
+  readonly elementCache: ElementCache;
+  readonly tombstones: TombstoneTracker;
   readonly budget: ReadBudget;
   readonly scans: ScanLimiter;
   readonly overlay: Overlay;
@@ -62,4 +67,10 @@ export interface ShardAccess extends Pick<ShardState, 'descriptor' | 'load'> {
 export function reportCorruption(context: StoreContext, group: GroupId, reason: string): RkvError {
   context.hooks.onCorrupt(group, reason);
   return new RkvError('CORRUPT', reason, { shard: group });
+}
+
+/** Treats a read error from the storage engine as corruption of the replica. */
+export function toCorruptionError({ context, descriptor }: ShardAccess, error: unknown): RkvError {
+  if (error instanceof RkvError) return error;
+  return reportCorruption(context, descriptor.shard, `the store cannot be read: ${error}`);
 }

@@ -22,6 +22,8 @@ import { BatchWriter, type PrefixCounter } from './batch-writer.js';
 import type { StoreContext } from './context.js';
 import { type Overlay, reportCorruption } from './context.js';
 import { BucketCounters } from './counters.js';
+import { ElementCache } from './elements/element-cache.js';
+import { TombstoneTracker } from './elements/tombstones.js';
 import { decodeDescriptor, encodeDescriptor } from './encoding/descriptor.js';
 import { NODE_RECORDS, nodeKey } from './encoding/keys.js';
 import { ClearedKeyGc } from './gc/cleared-key-gc.js';
@@ -59,7 +61,10 @@ export interface NodeStateOptions {
   readonly flushAgeMs?: number;
   /** Pause apply when this many bytes are pending while a flush is running. Default: 16 MiB. */
   readonly saturateBytes?: number;
-  /** Memory shared by the key metadata cache and the key filter. Default: 16 MiB. */
+  /**
+   * Memory shared by the key metadata cache and the key filter. The element cache may use as much
+   * again. Default: 16 MiB.
+   */
   readonly headerCacheBytes?: number;
   /** Seed for the key metadata cache, below 2^53. Random, so that nodes do not share collisions. */
   readonly hashSeed: number;
@@ -160,6 +165,8 @@ class StoreBackedState implements OpenedNodeState {
       hooks,
       overlay,
       ...caches,
+      elementCache: new ElementCache(options.headerCacheBytes),
+      tombstones: new TombstoneTracker((range) => this.reclaimer.compactRange(range)),
       budget: new ReadBudget(clock, options.syncReadBudgetMs ?? 3),
       scans: new ScanLimiter(clock),
       onDirty: () => this.flusher.onDirty(),
@@ -451,8 +458,6 @@ export interface StoreStats {
   readonly metaCacheEntries: number;
   /** Generations of collections whose elements are still to be deleted. */
   readonly pendingGcMarkers: number;
-  /** Blocking reads of elements that were not prefetched, since startup. */
-  readonly syncElementReads: number;
 }
 
 function memoryStats(
@@ -460,17 +465,12 @@ function memoryStats(
   shards: Iterable<ShardStore>,
 ): Omit<StoreStats, 'flushes' | 'batches' | 'pendingGcMarkers'> {
   let recordsInMemory = 0;
-  let syncElementReads = 0;
-  for (const shard of shards) {
-    recordsInMemory += shard.recordsInMemory;
-    syncElementReads += shard.elementOverlay.syncReads;
-  }
+  for (const shard of shards) recordsInMemory += shard.recordsInMemory;
   return {
     activeBytes: overlay.activeBytes,
     flushingBytes: overlay.flushingBytes,
     recordsInMemory,
     metaCacheEntries: metaCache.size,
-    syncElementReads,
   };
 }
 

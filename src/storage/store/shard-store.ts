@@ -6,6 +6,7 @@
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
+import type { Clock } from '../../common/clock.js';
 import type { EpochMs, GroupId, Revision, StoragePrefix } from '../../common/ids.js';
 import { META_GROUP } from '../../common/ids.js';
 import { putUint56, UINT56_BYTES } from '../../common/integers.js';
@@ -17,7 +18,9 @@ import {
 } from '../../common/shard/descriptor.js';
 import type { ShardAccess, StoreContext } from './context.js';
 import type { BucketCounters } from './counters.js';
+import { ShardElements } from './elements/element-store.js';
 import { mergeStateFields } from './encoding/descriptor.js';
+import { collectionRef } from './encoding/elements.js';
 import {
   assertValidKeyRecord,
   earliestExpiry,
@@ -28,17 +31,13 @@ import {
 import { ExpiryIndex } from './expiry-index.js';
 import { AuxOverlay } from './overlay/aux-overlay.js';
 import { CachedKey, KeyMap } from './overlay/cached-records.js';
-import { ElementOverlay } from './overlay/element-overlay.js';
 import { Pins } from './overlay/pins.js';
 import { Prefetcher } from './read/prefetcher.js';
 import { ReadValidator } from './read/read-validator.js';
-import { readElementsIfCurrent } from './scan/element-scan.js';
 import { scanShard } from './scan/key-scan.js';
 import { streamTable } from './scan/table-scan.js';
 import { prefixesByBucket } from './spans.js';
 import type {
-  ElementPage,
-  ElementRange,
   ExpiredKey,
   KeyMeta,
   KeyRecord,
@@ -82,7 +81,8 @@ export class ShardStore implements ShardState, ShardAccess {
   readonly counters: BucketCounters;
   readonly aux: AuxOverlay;
   readonly expiryIndex: ExpiryIndex;
-  readonly elementOverlay: ElementOverlay;
+  readonly elements: ShardElements;
+  readonly clock: Clock;
   readonly prefetcher: Prefetcher;
   readonly pins = new Pins(this);
   readonly readValidator = new ReadValidator();
@@ -123,7 +123,8 @@ export class ShardStore implements ShardState, ShardAccess {
     this.unwritten = unwritten;
     this.aux = new AuxOverlay(context.overlay, counts);
     this.expiryIndex = new ExpiryIndex(this);
-    this.elementOverlay = new ElementOverlay(this);
+    this.elements = new ShardElements(this, this.aux);
+    this.clock = context.clock;
     this.prefetcher = new Prefetcher(this);
     this.prefixes = prefixesByBucket(this.current.spans);
   }
@@ -134,7 +135,6 @@ export class ShardStore implements ShardState, ShardAccess {
 
   update(change: Partial<Descriptor>): void {
     this.assertAlive();
-    this.elementOverlay.assertNoPartialUpdate();
     Object.assign(this.current, change);
     if (change.spans !== undefined) {
       this.prefixes = prefixesByBucket(this.current.spans);
@@ -148,7 +148,6 @@ export class ShardStore implements ShardState, ShardAccess {
 
   split(parent: Partial<Descriptor>, child: Descriptor): ShardStore | null {
     this.assertAlive();
-    this.elementOverlay.assertNoPartialUpdate();
     const childStore = this.context.createSplitChild(child, this.salt);
     transferBuckets(this, childStore, child.range.first);
     // Cached metadata stays valid, because bucket and salt together still identify one owner.
@@ -161,12 +160,10 @@ export class ShardStore implements ShardState, ShardAccess {
 
   merge(source: GroupId, change: Partial<Descriptor>): void {
     this.assertAlive();
-    this.elementOverlay.assertNoPartialUpdate();
     const from = must(
       this.context.detachReplica(source),
       `a local replica of merge source ${source}`,
     );
-    from.elementOverlay.assertNoPartialUpdate();
     transferBuckets(from, this, 0);
     from.prefixes = prefixesByBucket([]);
     this.mergedSources.push(source, ...from.mergedSources);
@@ -193,6 +190,10 @@ export class ShardStore implements ShardState, ShardAccess {
     return cachedKey === undefined ? this.prefetcher.read(ref, this.salt) : cachedKey.keyRecord();
   }
 
+  readMeta(ref: KeyRef, ignoreBudget: boolean): KeyMeta | null | undefined {
+    return this.prefetcher.readMeta(ref, ignoreBudget);
+  }
+
   load(requests: readonly PrefetchRequest[], maxValueBytes?: number): Promise<void> | undefined {
     return this.prefetcher.load(requests, maxValueBytes);
   }
@@ -206,13 +207,13 @@ export class ShardStore implements ShardState, ShardAccess {
     this.pins.advanceEpoch(after);
   }
 
-  putKey(ref: KeyRef, input: NewKeyRecord): KeyMeta {
+  putKey(ref: KeyRef, input: NewKeyRecord, elementsMoved = false): KeyMeta {
     assertValidKeyRecord(input);
     const cachedKey = this.getForUpdate(ref);
-    const stats = this.elementOverlay.prepareStats(cachedKey, input);
+    const stats = input.stats ?? null;
     const { meta, record } = encodeKeyRecord(this.prefixForBucket(ref.bucket), ref, input, stats);
     const before = this.beginKeyChange(cachedKey);
-    this.elementOverlay.switchGeneration(cachedKey, meta.generation);
+    if (!elementsMoved) this.dropElements(cachedKey, meta);
     const { bucket, database, key } = cachedKey;
     const bytes = key.length + totalBytes(meta);
     this.counters.add(bucket, database, bytes, totalDigest(meta), meta.expiresAt !== null);
@@ -224,12 +225,13 @@ export class ShardStore implements ShardState, ShardAccess {
     return meta;
   }
 
-  deleteKey(ref: KeyRef, revision: Revision): void {
+  deleteKey(ref: KeyRef, revision: Revision, elementsMoved = false): void {
     const cachedKey = this.getForUpdate(ref);
+    // WATCH must also notice a key that one transaction created and deleted.
+    this.counters.markRemoved(cachedKey.bucket, cachedKey.database, revision);
     if (cachedKey.meta === null) return;
     const before = this.beginKeyChange(cachedKey);
-    this.counters.markRemoved(cachedKey.bucket, cachedKey.database, revision);
-    this.elementOverlay.switchGeneration(cachedKey, 0);
+    if (!elementsMoved) this.dropElements(cachedKey, null);
     cachedKey.meta = null;
     cachedKey.record = null;
     cachedKey.value = null;
@@ -253,43 +255,12 @@ export class ShardStore implements ShardState, ShardAccess {
   /** Deletes a stored key that FLUSHDB removed. The counters already exclude it. */
   deleteCleared(cachedKey: CachedKey): void {
     if (cachedKey.beginChange(this.context.overlay.nextFlush)) this.dirtyKeys.push(cachedKey);
-    this.elementOverlay.switchGeneration(cachedKey, 0);
+    this.dropElements(cachedKey, null);
     cachedKey.meta = null;
     cachedKey.record = null;
     cachedKey.value = null;
     this.expiryIndex.onPut(cachedKey, null);
     this.markChanged(KEY_OVERHEAD_BYTES + cachedKey.key.length);
-  }
-
-  element(ref: KeyRef, generation: number, name: ByteKey, part?: 'start') {
-    return this.elementOverlay.get(ref, generation, name, part);
-  }
-
-  readElement(ref: KeyRef, generation: number, name: ByteKey): Uint8Array | null {
-    return this.elementOverlay.read(ref, generation, name);
-  }
-
-  cacheElement(ref: KeyRef, generation: number, name: ByteKey, value: Uint8Array | null): void {
-    this.elementOverlay.cacheKnown(ref, generation, name, value);
-  }
-
-  putElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array): void {
-    this.assertAlive();
-    this.elementOverlay.put(ref, generation, name, payload);
-  }
-
-  deleteElement(ref: KeyRef, generation: number, name: ByteKey): void {
-    this.assertAlive();
-    this.elementOverlay.delete(ref, generation, name);
-  }
-
-  allElements(ref: KeyRef, generation: number): ElementPage['items'] | null {
-    return this.elementOverlay.getAll(ref, generation);
-  }
-
-  elements(ref: KeyRef, generation: number, range: ElementRange): Promise<ElementPage | null> {
-    const read = () => readElementsIfCurrent(this, ref, generation, range);
-    return this.context.scans.run(range.deadline ?? null, read);
   }
 
   putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
@@ -399,6 +370,14 @@ export class ShardStore implements ShardState, ShardAccess {
     this.context.onDirty();
   }
 
+  /** Marks the key's collection for GC, unless its next version still refers to it. */
+  private dropElements(cachedKey: CachedKey, next: KeyMeta | null): void {
+    if (!cachedKey.meta?.stats) return;
+    const collection = collectionRef(cachedKey, cachedKey.meta);
+    if (next === null || collectionRef(cachedKey, next).id !== collection.id)
+      this.elements.markForGc(collection);
+  }
+
   private assertAlive(): void {
     assert(!this.detached, 'cannot write to a replica that was replaced or dropped');
   }
@@ -449,7 +428,7 @@ function transferBuckets(from: ShardStore, to: ShardStore | null, firstBucket: n
   for (const cachedKey of from.keys.removeFromBucket(firstBucket)) {
     // Clean keys can be reloaded. Pins do not transfer, because pin epochs are per shard.
     if (to === null || cachedKey.dirtyInFlush === 0) continue;
-    unpin(cachedKey);
+    cachedKey.pinEpoch = 0;
     to.keys.set(cachedKey);
   }
   const stays = (cachedKey: CachedKey): boolean => cachedKey.bucket < firstBucket;
@@ -462,16 +441,9 @@ function transferBuckets(from: ShardStore, to: ShardStore | null, firstBucket: n
   from.dirtyKeys = from.dirtyKeys.filter(stays);
   from.flushingKeys = from.flushingKeys.filter(stays);
   from.aux.transferTo(to?.aux ?? null, firstBucket);
-  from.elementOverlay.transferTo(to?.elementOverlay ?? null, firstBucket);
+  from.elements.transferTo(to?.elements ?? null, firstBucket);
   from.expiryIndex.transferTo(to?.expiryIndex ?? null, firstBucket);
   from.counters.transferTo(to?.counters ?? null, firstBucket);
-}
-
-function unpin(cachedKey: CachedKey): void {
-  cachedKey.pinEpoch = 0;
-  for (const collection of [cachedKey.collection, cachedKey.nextCollection]) {
-    for (const element of collection?.elements.values() ?? []) element.pinEpoch = 0;
-  }
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { ByteKey } from '../../common/bytes.js';
+import type { Clock } from '../../common/clock.js';
 import type {
   EpochMs,
   GroupId,
@@ -10,6 +11,7 @@ import type {
   Term,
 } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
+import type { NameRange } from '../../common/sorted-map.js';
 
 /**
  * The tables within a bucket:
@@ -45,15 +47,10 @@ export interface KeyRecord extends KeyMeta {
   readonly value: Uint8Array;
 }
 
-/** Input to `putKey`. The store computes the size, CRC and collection stats. */
+/** Input to `putKey`. The store computes the size and CRC. */
 export interface NewKeyRecord extends Omit<KeyRecord, 'size' | 'crc' | 'stats'> {
-  /** Lower bound on a collection's element expiry times. Unchanged if omitted. */
-  readonly nextElementExpiry?: EpochMs | null;
-  /**
-   * Takes the generation and elements of another key in the same bucket, in O(1). That key must be
-   * deleted next.
-   */
-  readonly moveElementsFrom?: KeyRef;
+  /** Required for a collection. The scrubber checks them against the stored elements. */
+  readonly stats?: CollectionStats | null;
 }
 
 /** Identifies a key, along with the bucket that its hash slot maps to. */
@@ -63,34 +60,59 @@ export interface KeyRef {
   readonly key: ByteKey;
 }
 
-/** A key to load. `meta` is enough to overwrite or delete it; `value` also loads its value. */
+/** A key to load. */
 export interface PrefetchRequest extends KeyRef {
-  readonly need: 'meta' | 'value';
-  /** Names of elements to load, if the key is a collection. */
-  readonly elements?: readonly ByteKey[];
-  /** Load all elements, provided that the collection passes `fitsInMemory`. */
-  readonly allElements?: boolean;
+  /** The default, `meta`, is enough to overwrite or delete the key. */
+  readonly need?: 'meta' | 'value';
 }
 
-/** A range of a collection's elements, ordered by name. */
-export interface ElementRange {
-  /** Inclusive start. */
-  readonly from: ByteKey;
-  /** Exclusive end, or null for no limit. */
-  readonly to: ByteKey | null;
-  readonly count: number;
-  /** Limit on the size of names and payloads. The first element is returned regardless. */
-  readonly bytes: number;
-  /** The read fails with `TIMEOUT` after this time. */
-  readonly deadline?: MonoMs;
+/** Identifies a collection's elements by the key and revision that it was created with. */
+export interface CollectionRef extends KeyRef {
+  readonly generation: number;
+  /** Unique within a shard. */
+  readonly id: string;
 }
 
-export interface ElementPage {
-  readonly items: readonly { readonly name: ByteKey; readonly value: Uint8Array }[];
-  /** False if more elements may follow. */
-  readonly done: boolean;
-  /** The shard's applied log time when the page was read. */
-  readonly time: EpochMs;
+export interface ElementWrite {
+  readonly name: ByteKey;
+  /** Null deletes the element. */
+  readonly value: Uint8Array | null;
+  /** The element did not exist, so deleting it before the next flush leaves no tombstone. */
+  readonly isNew: boolean;
+}
+
+/** A replica's collection elements. Reads throw `CORRUPT` if a record fails verification. */
+export interface ElementStore {
+  /** Applies writes without reading. The key must be put, with new stats, in the same log entry. */
+  write(ref: CollectionRef, writes: readonly ElementWrite[], isNewCollection: boolean): void;
+  /** Looks an element up in memory. */
+  peek(ref: CollectionRef, name: ByteKey): Cached<Uint8Array>;
+  /** Reads and caches an element for which `peek` returned undefined. Blocks the event loop. */
+  read(ref: CollectionRef, name: ByteKey): Uint8Array | null;
+  /**
+   * Iterates over a range as far as it is cached.
+   *
+   * @param onMiss - Called on reaching the uncached rest, with the number of elements yielded.
+   */
+  range(
+    ref: CollectionRef,
+    range: NameRange,
+    onMiss: (rest: NameRange, yielded: number) => never,
+  ): Iterable<{ readonly name: ByteKey; readonly value: Uint8Array }>;
+  /**
+   * Caches about `count` elements from the start of a range. The collection must be pinned.
+   *
+   * @returns The memory used, in bytes.
+   * @throws {RkvError} `OVERLOADED` or `TIMEOUT` if too many reads are queued.
+   */
+  load(
+    ref: CollectionRef,
+    range: NameRange,
+    count: number,
+    deadline: MonoMs | null,
+  ): Promise<number>;
+  /** Keeps the collection's cached elements in memory until the returned function is called. */
+  pin(ref: CollectionRef): () => void;
 }
 
 /** Result of an in-memory lookup: undefined if not loaded, null if known not to exist. */
@@ -99,6 +121,10 @@ export type Cached<T> = T | null | undefined;
 /** One replica's data: an in-memory overlay on top of the store. */
 export interface ShardState {
   readonly descriptor: Descriptor;
+  readonly elements: ElementStore;
+  readonly clock: Clock;
+  /** True once the replica is dropped, merged away or replaced by a snapshot. */
+  readonly detached: boolean;
   /** Replaces fields of the descriptor; becomes durable with the next flush. */
   update(change: Partial<Descriptor>): void;
 
@@ -126,10 +152,16 @@ export interface ShardState {
    */
   readKeyRecord(ref: KeyRef): Cached<KeyRecord>;
   /**
-   * Loads and pins keys and elements.
+   * Reads, caches and pins a key for which `meta` returned undefined. Blocks the event loop.
    *
-   * @param maxValueBytes - Beyond this total, only key metadata and truncated elements are loaded.
-   *   Use `readValue` and `readElement` to read the rest synchronously.
+   * @returns Undefined if the read budget is exhausted, unless `ignoreBudget` is set.
+   */
+  readMeta(ref: KeyRef, ignoreBudget: boolean): Cached<KeyMeta>;
+  /**
+   * Loads and pins keys.
+   *
+   * @param maxValueBytes - Beyond this total, only key metadata is loaded. Use `readValue` to read
+   *   the rest synchronously.
    * @returns Undefined if loading finished synchronously, otherwise a promise, which rejects with
    *   `CORRUPT` on a checksum mismatch.
    */
@@ -142,10 +174,11 @@ export interface ShardState {
 
   /**
    * `putKey` and `deleteKey` require the key's metadata to be loaded. They maintain the digest,
-   * counters and expiry index.
+   * counters and expiry index. The elements of a collection that the key no longer refers to are
+   * garbage-collected, unless `elementsMoved` says that another key has taken them.
    */
-  putKey(ref: KeyRef, keyRecord: NewKeyRecord): KeyMeta;
-  deleteKey(ref: KeyRef, revision: Revision): void;
+  putKey(ref: KeyRef, keyRecord: NewKeyRecord, elementsMoved?: boolean): KeyMeta;
+  deleteKey(ref: KeyRef, revision: Revision, elementsMoved?: boolean): void;
   /** Revision of the last key removal in a bucket and database, or 0 if there was none. */
   lastRemovalRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number;
   /**
@@ -153,38 +186,6 @@ export interface ShardState {
    * `revision` become invisible immediately and are deleted in the background.
    */
   clearDatabase(database: number | null, revision: Revision, buckets?: BucketRange): void;
-
-  /**
-   * Looks up a collection element in memory. The key must be loaded. Deleting the key, or putting
-   * it with another generation, deletes all elements of the old generation.
-   *
-   * @param generation - The key's current generation, or a new, empty one that it is about to get.
-   * @param part - With `'start'`, the result may be truncated to 16 bytes, which is enough to
-   *   delete or overwrite the element.
-   */
-  element(ref: KeyRef, generation: number, name: ByteKey, part?: 'start'): Cached<Uint8Array>;
-  /** Like `element`, but reads synchronously from the store on a miss. Throws `CORRUPT`. */
-  readElement(ref: KeyRef, generation: number, name: ByteKey): Uint8Array | null;
-  /**
-   * Caches an element's stored state that the caller derived from another element, saving a read.
-   */
-  cacheElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array | null): void;
-  /**
-   * `putElement` and `deleteElement` require the element to be loaded. The key must be put
-   * afterwards, within the same log entry, to record the new collection stats.
-   */
-  putElement(ref: KeyRef, generation: number, name: ByteKey, payload: Uint8Array): void;
-  deleteElement(ref: KeyRef, generation: number, name: ByteKey): void;
-  /** All elements sorted by name, or null if the collection is not fully in memory. */
-  allElements(ref: KeyRef, generation: number): ElementPage['items'] | null;
-  /**
-   * Reads a consistent page of elements from the overlay and the store.
-   *
-   * @returns Null if the key was deleted or replaced while the read was queued.
-   * @throws {RkvError} `CORRUPT`, `OVERLOADED`, `TIMEOUT`, or `NOT_READY` if the replica is
-   *   replaced.
-   */
-  elements(ref: KeyRef, generation: number, range: ElementRange): Promise<ElementPage | null>;
 
   /**
    * Writes to an auxiliary table. Set `isNew` if the record is known not to be stored, so that
@@ -316,9 +317,7 @@ export interface NodeStateHooks {
   onCorrupt(group: GroupId, reason: string): void;
 }
 
-/**
- * Totals over a collection's elements. The store maintains all fields except `nextElementExpiry`.
- */
+/** Totals over a collection's elements, computed by the leader. */
 export interface CollectionStats {
   readonly records: number;
   /** Total size of element names and payloads. */

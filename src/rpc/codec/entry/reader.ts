@@ -64,6 +64,23 @@ export class ByteReader {
     return value;
   }
 
+  double(): number {
+    if (this.remaining < 8) throw malformed('unexpected end of input');
+    this.#offset += 8;
+    return this.#buffer.readDoubleBE(this.#offset - 8);
+  }
+
+  text(): string {
+    return this.latin1(this.varint());
+  }
+
+  /** Reads a count followed by that many items. */
+  list<T>(readItem: (reader: ByteReader) => T): T[] {
+    const items = new Array<T>(this.count());
+    for (let i = 0; i < items.length; i++) items[i] = readItem(this);
+    return items;
+  }
+
   bytes(): Buffer {
     const length = this.varint();
     if (length > this.remaining) throw malformed('unexpected end of input');

@@ -1,71 +1,47 @@
 /**
- * Internal encoding of replies, used in session records, effects entries and forwarded responses: a
+ * Internal encoding of replies, used in session records, write batches and forwarded responses: a
  * version byte, then a tagged value. Decoded byte strings are views into the input.
  */
 import { unreachable } from '../../../common/assert.js';
-import { epochMs, revision } from '../../../common/ids.js';
+import { isErrorCode } from '../../../common/errors.js';
 import {
-  FAILURE_CODES,
-  type FailureCode,
-  type Item,
-  type PageItem,
+  doubleReply,
+  errorReply,
+  isArrayReply,
+  MAX_REPLY_DEPTH,
+  mapReply,
+  NULL_ARRAY,
+  OK,
+  pairsReply,
   type Reply,
+  setReply,
+  type TaggedReply,
 } from '../../../common/reply.js';
 import { ByteReader, malformed } from './reader.js';
 import { UnknownEntryError } from './unknown.js';
 import { ByteWriter } from './writer.js';
 
-const REPLY_VERSION = 1;
-const MAX_DEPTH = 8;
+const REPLY_VERSION = 2;
 
+/** Persisted tags. Never reuse a number. */
 const TAG = {
   null: 0,
-  smallInteger: 1,
-  integer: 2,
-  bytes: 3,
-  item: 4,
-  written: 5,
-  list: 6,
-  page: 7,
-  applied: 8,
-  failed: 9,
+  ok: 1,
+  status: 2,
+  unsigned: 3,
+  negative: 4,
+  int64: 5,
+  bulk: 6,
+  array: 7,
+  false: 8,
+  true: 9,
+  error: 10,
+  double: 11,
+  'null-array': 12,
+  set: 13,
+  map: 14,
+  pairs: 15,
 } as const;
-
-/** Persisted failure codes. Never reuse a number. */
-const FAILURE = {
-  NOT_INTEGER: 0,
-  OVERFLOW: 1,
-  WRONG_TYPE: 2,
-  TOO_LARGE: 3,
-  SYNTAX: 4,
-  NOT_FLOAT: 5,
-  NAN_OR_INFINITY: 6,
-  NO_SUCH_KEY: 7,
-  BUSY_KEY: 8,
-  BAD_PAYLOAD: 9,
-  BAD_FORMAT: 10,
-  OUT_OF_RANGE: 11,
-  NOT_HLL: 12,
-  CORRUPT_HLL: 13,
-  REPLY_TOO_LARGE: 20,
-} as const satisfies Record<FailureCode, number>;
-
-const FAILURES = new Map(FAILURE_CODES.map((code) => [FAILURE[code] as number, code]));
-
-const SMALL_LIMIT = 2n ** 31n;
-
-function writeItem(out: ByteWriter, item: Item): void {
-  out.varint(item.revision);
-  out.byte(item.expiresAt === null ? 0 : 1);
-  if (item.expiresAt !== null) out.varint(item.expiresAt);
-  out.bytes(item.value);
-}
-
-function readItem(reader: ByteReader): Item {
-  const keyRevision = revision(reader.varint());
-  const expiresAt = readFlag(reader) ? epochMs(reader.varint()) : null;
-  return { revision: keyRevision, expiresAt, value: reader.bytes() };
-}
 
 export function readFlag(reader: ByteReader): boolean {
   const flag = reader.byte();
@@ -73,123 +49,102 @@ export function readFlag(reader: ByteReader): boolean {
   return flag === 1;
 }
 
-function writeOptional(out: ByteWriter, bytes: Uint8Array | null): void {
-  out.byte(bytes === null ? 0 : 1);
-  if (bytes !== null) out.bytes(bytes);
-}
-
-function writeInteger(out: ByteWriter, value: bigint): void {
-  if (value > -SMALL_LIMIT && value < SMALL_LIMIT) {
-    const small = Number(value);
-    out.byte(TAG.smallInteger);
-    out.varint(small < 0 ? -small * 2 - 1 : small * 2);
-  } else {
-    out.byte(TAG.integer);
-    out.int64(value);
-  }
-}
-
-function writePage(out: ByteWriter, page: Extract<Reply, { kind: 'page' }>): void {
-  out.varint(page.items.length);
-  for (const item of page.items) {
-    out.bytes(item.key);
-    writeItem(out, item);
-  }
-  writeOptional(out, page.next);
-}
-
 export function writeReply(out: ByteWriter, reply: Reply): void {
-  if (reply.kind === 'integer') {
-    writeInteger(out, reply.value);
-    return;
+  if (typeof reply !== 'object') writeScalar(out, reply);
+  else if (reply === null) out.byte(TAG.null);
+  else if (reply instanceof Uint8Array) {
+    out.byte(TAG.bulk);
+    out.bytes(reply);
+  } else if (isArrayReply(reply)) {
+    out.byte(TAG.array);
+    writeItems(out, reply);
+  } else writeTagged(out, reply);
+}
+
+function writeScalar(out: ByteWriter, reply: string | boolean | number | bigint): void {
+  if (reply === OK) out.byte(TAG.ok);
+  else if (typeof reply === 'boolean') out.byte(reply ? TAG.true : TAG.false);
+  else if (typeof reply === 'string') {
+    out.byte(TAG.status);
+    out.text(reply);
+  } else if (typeof reply === 'number' && Number.isSafeInteger(reply)) {
+    out.byte(reply < 0 ? TAG.negative : TAG.unsigned);
+    out.varint(Math.abs(reply));
+  } else {
+    out.byte(TAG.int64);
+    out.int64(BigInt(reply));
   }
+}
+
+function writeItems(out: ByteWriter, items: readonly Reply[]): void {
+  out.varint(items.length);
+  for (const item of items) writeReply(out, item);
+}
+
+function writeTagged(out: ByteWriter, reply: TaggedReply): void {
   out.byte(TAG[reply.kind]);
   switch (reply.kind) {
-    case 'null':
-    case 'applied':
+    case 'error':
+      out.text(reply.code);
+      out.text(reply.text);
       break;
-    case 'bytes':
-      out.bytes(reply.bytes);
+    case 'double':
+      out.double(reply.value);
       break;
-    case 'item':
-      writeItem(out, reply);
+    case 'set':
+    case 'map':
+    case 'pairs':
+      writeItems(out, reply.items);
       break;
-    case 'written':
-      out.byte(reply.applied ? 1 : 0);
-      out.varint(reply.revision);
-      writeOptional(out, reply.previous);
-      break;
-    case 'list':
-      out.varint(reply.items.length);
-      for (const item of reply.items) writeReply(out, item);
-      break;
-    case 'page':
-      writePage(out, reply);
-      break;
-    case 'failed':
-      out.byte(FAILURE[reply.code]);
+    case 'null-array':
       break;
     default:
       unreachable(reply);
   }
 }
 
-function readList(reader: ByteReader, depth: number): Reply {
-  const count = reader.count();
-  const items: Reply[] = [];
-  for (let i = 0; i < count; i++) items.push(readReply(reader, depth + 1));
-  return { kind: 'list', items };
-}
-
-function readPage(reader: ByteReader): Reply {
-  const count = reader.count();
-  const items: PageItem[] = [];
-  for (let i = 0; i < count; i++) {
-    const key = reader.bytes();
-    const item = readItem(reader);
-    items.push({ key, value: item.value, revision: item.revision, expiresAt: item.expiresAt });
-  }
-  return { kind: 'page', items, next: readFlag(reader) ? reader.bytes() : null };
-}
+const readItems = (reader: ByteReader, depth: number): Reply[] =>
+  reader.list(() => readReply(reader, depth + 1));
 
 export function readReply(reader: ByteReader, depth = 0): Reply {
-  if (depth > MAX_DEPTH) throw malformed('reply nested too deep');
+  if (depth > MAX_REPLY_DEPTH) throw malformed('reply nested too deep');
   const tag = reader.byte();
   switch (tag) {
     case TAG.null:
-      return { kind: 'null' };
-    case TAG.smallInteger: {
-      const zigzag = reader.varint();
-      const small = zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
-      return { kind: 'integer', value: BigInt(small) };
+      return null;
+    case TAG.ok:
+      return OK;
+    case TAG.status:
+      return reader.text();
+    case TAG.unsigned:
+      return reader.varint();
+    case TAG.negative:
+      return -reader.varint();
+    case TAG.int64:
+      return reader.int64();
+    case TAG.bulk:
+      return reader.bytes();
+    case TAG.array:
+      return readItems(reader, depth);
+    case TAG.false:
+      return false;
+    case TAG.true:
+      return true;
+    case TAG.error: {
+      const code = reader.text();
+      if (!isErrorCode(code)) throw new UnknownEntryError(`error code ${code}`);
+      return errorReply(code, reader.text());
     }
-    case TAG.integer:
-      return { kind: 'integer', value: reader.int64() };
-    case TAG.bytes:
-      return { kind: 'bytes', bytes: reader.bytes() };
-    case TAG.item:
-      return { kind: 'item', ...readItem(reader) };
-    case TAG.written: {
-      const applied = readFlag(reader);
-      const keyRevision = revision(reader.varint());
-      return {
-        kind: 'written',
-        applied,
-        revision: keyRevision,
-        previous: readFlag(reader) ? reader.bytes() : null,
-      };
-    }
-    case TAG.list:
-      return readList(reader, depth);
-    case TAG.page:
-      return readPage(reader);
-    case TAG.applied:
-      return { kind: 'applied' };
-    case TAG.failed: {
-      const code = FAILURES.get(reader.byte());
-      if (code === undefined) throw new UnknownEntryError('failure code');
-      return { kind: 'failed', code };
-    }
+    case TAG.double:
+      return doubleReply(reader.double());
+    case TAG['null-array']:
+      return NULL_ARRAY;
+    case TAG.set:
+      return setReply(readItems(reader, depth));
+    case TAG.map:
+      return mapReply(readItems(reader, depth));
+    case TAG.pairs:
+      return pairsReply(readItems(reader, depth));
     default:
       throw new UnknownEntryError(`reply tag ${tag}`);
   }

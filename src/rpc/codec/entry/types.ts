@@ -1,77 +1,81 @@
 /** Payloads of Raft log entries. See `codec.ts` for the encoding. */
-import type { EpochMs, NodeId, ReplicaId, Revision, Term } from '../../../common/ids.js';
+import type { ByteKey, Patch } from '../../../common/bytes.js';
+import type { EpochMs, NodeId, ReplicaId, Revision } from '../../../common/ids.js';
 import type { Reply } from '../../../common/reply.js';
-import type { RequestId, ShardWrite } from '../../../common/request.js';
+import type { RequestId } from '../../../common/request.js';
+import type { BucketRange } from '../../../common/shard/descriptor.js';
 import type { CommitMergeRequest, MergeStepRequest } from '../../../common/shard/merge.js';
 import type { SplitRequest } from '../../../common/shard/split.js';
 import type { ConfChange } from '../../../raft/types.js';
 
-/** An expired key to delete. Ignored if the key's expiry has changed by the time it is applied. */
-export interface ExpiredKey {
+/** The new state of one key. */
+export interface KeyWrite {
+  readonly bucket: number;
   readonly database: number;
-  readonly key: Uint8Array;
-  readonly expiresAt: EpochMs;
-}
-
-/** Expired fields of one hash. A field is ignored if its expiry has changed. */
-export interface ExpiredFields {
-  readonly database: number;
-  readonly key: Uint8Array;
-  /** Collection generation of the hash when it was scanned. */
-  readonly generation: number;
-  /** Revision at which a field expiry was last set, as of the scan. */
-  readonly expiryRevision: Revision;
-  /** Lower bound on the expiry of the remaining fields, or null if none expires. */
-  readonly next: EpochMs | null;
-  readonly fields: readonly { readonly field: Uint8Array; readonly expiresAt: EpochMs }[];
-}
-
-/** A write produced by evaluating a command. A null `value` deletes the key. */
-export interface Effect {
-  readonly database: number;
-  readonly key: Uint8Array;
-  readonly value: Uint8Array | null;
+  readonly key: ByteKey;
+  /** The value's type code, or 0 to delete the key. */
+  readonly type: number;
   readonly expiresAt: EpochMs | null;
+  /** The string or collection header. Not replicated if `patches` is set. */
+  readonly value: Uint8Array;
+  /** Changes to the key's previous string. */
+  readonly patches: readonly Patch[] | null;
+  readonly collection: CollectionWrite | null;
+  /** Another key of this batch takes over the elements that this key had. */
+  readonly elementsMoved: boolean;
+}
+
+/** Carries the resulting totals, so that replicas can write the elements without reading them. */
+export interface CollectionWrite {
+  /** The revision at which the collection was created. */
+  readonly generation: number;
+  readonly stats: {
+    readonly records: number;
+    readonly bytes: number;
+    readonly digest: number;
+    readonly nextElementExpiry: EpochMs | null;
+    readonly origin?: { readonly database: number; readonly key: ByteKey };
+  };
+  readonly elements: readonly {
+    readonly name: ByteKey;
+    readonly value: Uint8Array | null;
+    readonly isNew: boolean;
+  }[];
+}
+
+/** A reply to keep for retries, and the bucket that stores it. */
+export interface BucketReply {
+  readonly bucket: number;
+  readonly reply: Reply;
+}
+
+/** Deletes all keys of a database (null: of all user databases) in a range of buckets. */
+export interface DatabaseClear extends BucketRange {
+  readonly database: number | null;
+}
+
+/** The result of evaluating one request on the leader. Replicas apply it unconditionally. */
+export interface WriteBatch {
+  /** Null for the leader's own writes, such as expiry. */
+  readonly requestId: RequestId | null;
+  readonly replies: readonly BucketReply[];
+  /** The shard's revision after this batch: one more than before, unless it changes no data. */
+  readonly revision: Revision;
+  readonly writes: readonly KeyWrite[];
+  readonly clears: readonly DatabaseClear[];
 }
 
 export type EntryPayload =
-  /** Commands batched in one event-loop iteration: at most 256 commands or 256 KiB. */
+  /** Write batches that were evaluated in this order at `timestamp`. */
   | {
-      readonly kind: 'commands';
+      readonly kind: 'writes';
       readonly timestamp: EpochMs;
-      readonly commands: readonly ShardWrite[];
-      /** The apply version to execute the commands with. Defaults to `MIN_ENTRY_VERSION`. */
+      readonly batches: readonly WriteBatch[];
+      /** The entry version to encode. Defaults to `MIN_ENTRY_VERSION`. */
       readonly applyVersion?: number;
     }
   /** Advances log time, on behalf of a read that found an expired key. */
   | { readonly kind: 'time'; readonly timestamp: EpochMs }
-  | {
-      readonly kind: 'expire';
-      readonly timestamp: EpochMs;
-      readonly expired: readonly ExpiredKey[];
-    }
-  | {
-      readonly kind: 'expireFields';
-      readonly timestamp: EpochMs;
-      readonly hashes: readonly ExpiredFields[];
-    }
-  /**
-   * Writes evaluated on the leader. Rejected as a conflict if a read revision or the term has
-   * changed.
-   */
-  | {
-      readonly kind: 'effects';
-      readonly timestamp: EpochMs;
-      readonly proposerTerm: Term;
-      readonly requestId: RequestId;
-      readonly reads: readonly {
-        readonly database: number;
-        readonly key: Uint8Array;
-        readonly revision: Revision;
-      }[];
-      readonly effects: readonly Effect[];
-      readonly reply: Reply;
-    }
   /** Consistency check: each replica reports its state digest at this index to the leader. */
   | { readonly kind: 'digest'; readonly timestamp: EpochMs }
   | {
@@ -104,7 +108,7 @@ export type EntryPayload =
  * The highest entry version this build can apply. A replica stops at an entry with a higher one. A
  * version is written only once the cluster version shows that every node supports it.
  */
-export const ENTRY_VERSION = 2;
+export const ENTRY_VERSION = 3;
 
 /** The oldest apply version that this build supports. */
-export const MIN_ENTRY_VERSION = 2;
+export const MIN_ENTRY_VERSION = 3;

@@ -71,10 +71,25 @@ export class ByteWriter {
     this.#length += length;
   }
 
+  double(value: number): void {
+    this.#ensureCapacity(8);
+    this.#length = this.#buffer.writeDoubleBE(value, this.#length);
+  }
+
+  /** Writes a length-prefixed Latin-1 string. */
+  text(value: string): void {
+    this.varint(value.length);
+    this.latin1(value);
+  }
+
   /** Writes a Latin-1 string without a length prefix. */
   latin1(value: string): void {
     this.#ensureCapacity(value.length);
-    this.#length += this.#buffer.write(value, this.#length, 'latin1');
+    const buffer = this.#buffer;
+    const offset = this.#length;
+    if (value.length > SHORT_COPY_BYTES) buffer.write(value, offset, 'latin1');
+    else for (let i = 0; i < value.length; i++) buffer[offset + i] = value.charCodeAt(i);
+    this.#length += value.length;
   }
 
   /** Discards the contents. Call before each use, since the previous encoder may have thrown. */

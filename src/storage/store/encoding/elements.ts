@@ -4,12 +4,11 @@
  * generation form the generation name, which is also the key of its GC marker in table `b`.
  */
 import type { ByteKey } from '../../../common/bytes.js';
-import { crc32 } from '../../../common/checksum.js';
 import type { StoragePrefix } from '../../../common/ids.js';
 import { putUint56, UINT56_BYTES } from '../../../common/integers.js';
-import type { OriginKey } from '../types.js';
-import { putTablePrefix, STORAGE_PREFIX_BYTES, TABLE_CODES, TABLE_PREFIX_BYTES } from './keys.js';
-import { CRC_BYTES, checkedCrc, fillRecord, RECORD_VERSION, recordLength } from './records.js';
+import type { CollectionRef, KeyMeta, KeyRef, OriginKey } from '../types.js';
+import { putTablePrefix, TABLE_CODES, TABLE_PREFIX_BYTES } from './keys.js';
+import { CRC_BYTES, crcOfStored, fillRecord, recordLength } from './records.js';
 
 /** A zero byte inside a key is followed by 255, the end of the key by 1. */
 const ESCAPED_ZERO = '\0\xff';
@@ -68,21 +67,25 @@ export function encodeElement(prefix: Buffer, name: ByteKey, payload: Uint8Array
 export const elementPayload = (record: Buffer, keyLength: number): Buffer =>
   record.subarray(keyLength + 1, record.length - CRC_BYTES);
 
-/** Computes an element's CRC without encoding the record. */
-export function elementCrc(prefix: Buffer, name: ByteKey, payload: Uint8Array): number {
-  const key = elementKey(prefix, name).subarray(STORAGE_PREFIX_BYTES);
-  return crc32(payload, crc32(VERSION, crc32(key)));
+/** Returns the collection that a key with this metadata refers to. */
+export function collectionRef(
+  ref: KeyRef,
+  { generation, stats }: Pick<KeyMeta, 'generation' | 'stats'>,
+): CollectionRef {
+  const { database, key } = stats?.origin ?? ref;
+  return { bucket: ref.bucket, database, key, generation, id: `${generation}:${database}:${key}` };
 }
 
-const VERSION = Buffer.of(RECORD_VERSION);
-
-/** Returns null if the version or checksum is wrong. */
-export function decodeElement(
-  key: Uint8Array,
-  stored: Buffer,
-): { readonly payload: Buffer; readonly crc: number } | null {
-  const crc = stored[0] === RECORD_VERSION ? checkedCrc(key, stored) : null;
-  return crc === null ? null : { payload: stored.subarray(1, stored.length - CRC_BYTES), crc };
+/** Returns a function that computes the CRC that an element has on every replica. */
+export function elementChecksummer(
+  ref: CollectionRef,
+): (name: ByteKey, payload: Uint8Array) => number {
+  const prefix = generationPrefix(
+    0 as StoragePrefix,
+    ref.bucket,
+    generationName(ref, ref.generation),
+  );
+  return (name, payload) => crcOfStored(encodeElement(prefix, name, payload));
 }
 
 /**

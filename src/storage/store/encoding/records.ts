@@ -20,7 +20,6 @@ import {
   putUint56,
   UINT56_BYTES,
 } from '../../../common/integers.js';
-import { MAX_MATERIALIZED_BYTES } from '../../../common/limits.js';
 import type {
   CollectionStats,
   KeyMeta,
@@ -251,15 +250,3 @@ export function assertValidKeyRecord(input: NewKeyRecord): void {
   assert(Number.isSafeInteger(input.revision), 'revision must be a safe integer');
   assert(input.expiresAt === null || input.expiresAt >= 0, 'expiry must not be negative');
 }
-
-/** Approximate memory used by an element beyond its name and payload. */
-const ELEMENT_OVERHEAD_BYTES = 64;
-
-/**
- * Whether a collection may be loaded entirely. Uses only replicated stats, so all replicas agree.
- */
-export const fitsInMemory = ({
-  records,
-  bytes,
-}: Pick<CollectionStats, 'records' | 'bytes'>): boolean =>
-  bytes + ELEMENT_OVERHEAD_BYTES * records <= MAX_MATERIALIZED_BYTES;

@@ -5,6 +5,7 @@
  * check at startup finds work interrupted by a restart.
  */
 import type { Span } from '../../../common/shard/descriptor.js';
+import type { StoreRange } from '../../engine/ordered-store.js';
 import { ALL_PREFIXES } from '../encoding/keys.js';
 import type { ShardStore } from '../shard-store.js';
 import {
@@ -36,10 +37,9 @@ interface PeakSize {
   readonly bytes: number;
 }
 
-/** Spans to compact, `step` buckets at a time. */
+/** Key ranges to compact, one at a time. */
 interface Job {
-  readonly spans: readonly Span[];
-  readonly step: number;
+  readonly ranges: readonly StoreRange[];
   /** True once the deletes have reached the store. */
   flushed: boolean;
 }
@@ -98,7 +98,22 @@ export class Reclaimer {
   compact(spans: readonly Span[], bytes: number): void {
     if (bytes < MIN_RECLAIM_BYTES) return;
     const buckets = spans.reduce((sum, { range }) => sum + range.last - range.first + 1, 0);
-    this.queue.push({ spans, step: bucketsPerSlice(buckets, bytes), flushed: false });
+    const step = bucketsPerSlice(buckets, bytes);
+    const ranges: StoreRange[] = [];
+    for (const { storagePrefix, range } of spans) {
+      for (let first = range.first; first <= range.last; first += step) {
+        ranges.push(bucketKeyRange(storagePrefix, first, Math.min(first + step, range.last + 1)));
+      }
+    }
+    this.queue.push({ ranges, flushed: false });
+    this.runNext();
+  }
+
+  /** Queues compaction of a key range, unless it is already queued. */
+  compactRange(range: StoreRange): void {
+    const isSame = ({ gte }: StoreRange): boolean => Buffer.compare(gte, range.gte) === 0;
+    if (this.queue.some(({ ranges }) => ranges.some(isSame))) return;
+    this.queue.push({ ranges: [range], flushed: false });
     this.runNext();
   }
 
@@ -176,13 +191,10 @@ export class Reclaimer {
     if (!this.deps.stopped()) await this.deps.readers().store.compact(EMPTY_RANGE);
   }
 
-  private async runCompaction({ spans, step }: Job): Promise<void> {
-    for (const { storagePrefix, range } of spans) {
-      for (let first = range.first; first <= range.last; first += step) {
-        if (this.deps.stopped()) return;
-        const end = Math.min(first + step, range.last + 1);
-        await this.deps.readers().store.compact(bucketKeyRange(storagePrefix, first, end));
-      }
+  private async runCompaction({ ranges }: Job): Promise<void> {
+    for (const range of ranges) {
+      if (this.deps.stopped()) return;
+      await this.deps.readers().store.compact(range);
     }
   }
 }

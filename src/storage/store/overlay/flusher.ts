@@ -8,13 +8,13 @@ import { type Timer, yieldToEventLoop } from '../../../common/clock.js';
 import type { GroupId, LogIndex, StoragePrefix, Term } from '../../../common/ids.js';
 import type { BatchWriter, CountingBatch } from '../batch-writer.js';
 import type { Overlay, StoreContext } from '../context.js';
+import type { DirtyElement } from '../elements/open-collection.js';
 import { encodeDescriptor } from '../encoding/descriptor.js';
 import { dataKey, expiryKey, NODE_RECORDS, nodeKey } from '../encoding/keys.js';
 import { dataKeyLength, earliestExpiry, encodeRecord } from '../encoding/records.js';
 import { deleteReplica } from '../replica-registry.js';
 import type { ShardStore } from '../shard-store.js';
-import type { AuxRecord, CachedElement, CachedKey, GcMarker } from './cached-records.js';
-import { writeElement } from './element-overlay.js';
+import type { AuxRecord, CachedKey, GcMarker } from './cached-records.js';
 
 export interface FlusherOptions {
   readonly flushBytes: number;
@@ -167,7 +167,7 @@ export class Flusher {
       const job = { shard, flush, batch, prefixes: sealed.prefixes };
       await this.forEachYielding(sealed.keys, job, writeKey);
       await this.forEachYielding(sealed.aux, job, writeAux);
-      await this.forEachYielding(sealed.elements, job, writeCachedElement);
+      await this.forEachYielding(sealed.elements, job, writeElement);
       const group = shard.descriptor.shard;
       putNodeRecord(batch, NODE_RECORDS.replica, group, sealed.descriptor);
       if (sealed.counts !== null) putNodeRecord(batch, NODE_RECORDS.counts, group, sealed.counts);
@@ -250,14 +250,14 @@ function findOwner({ shard, prefixes }: ReleaseJob, bucket: number): ShardStore 
 const writeAux = ({ shard, flush, batch, prefixes }: WriteJob, item: AuxRecord): void => {
   shard.aux.writeTo(item, flush, prefixes[item.bucket] as StoragePrefix, batch);
 };
-const writeCachedElement = ({ flush, batch }: WriteJob, item: CachedElement): void =>
-  writeElement(item, flush, batch);
+function writeElement({ shard, flush, batch }: WriteJob, item: DirtyElement): void {
+  if (item.writeTo(batch, flush)) shard.context.tombstones.onTombstone(item.collection.prefix);
+}
 const releaseKey = (job: ReleaseJob, item: CachedKey): void =>
   findOwner(job, item.bucket).releaseKey(item, job.flush);
 const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
   findOwner(job, item.bucket).aux.release(item, job.flush);
-const releaseElement = (job: ReleaseJob, item: CachedElement): void =>
-  findOwner(job, item.collection.bucket).elementOverlay.release(item, job.flush);
+const releaseElement = (job: ReleaseJob, item: DirtyElement): void => item.release(job.flush);
 
 /** Writes a key's state as of the start of the flush, and updates the expiry index. */
 function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
@@ -301,7 +301,7 @@ export interface SealedShard {
   readonly prefixes: Uint32Array;
   readonly keys: readonly CachedKey[];
   readonly aux: readonly AuxRecord[];
-  readonly elements: readonly CachedElement[];
+  readonly elements: readonly DirtyElement[];
   /** GC markers that this flush makes durable. */
   readonly gcMarkers: readonly GcMarker[];
   readonly descriptor: Buffer;
@@ -329,7 +329,7 @@ function sealShard(shard: ShardStore): SealedShard {
     prefixes: shard.prefixes,
     keys: shard.flushingKeys,
     aux: shard.aux.seal(),
-    ...shard.elementOverlay.seal(),
+    ...shard.elements.seal(),
     descriptor: encodeDescriptor(descriptor),
     counts: writeCounts ? counters.encode() : null,
     mergedSources,

@@ -7,13 +7,12 @@
  */
 
 import type { ShardAccess } from '../context.js';
-import type { CachedElement, CachedKey } from './cached-records.js';
+import type { CachedKey } from './cached-records.js';
 
 /** The records pinned during one epoch. */
 interface EpochPins {
   epoch: number;
   keys: CachedKey[];
-  elements: CachedElement[];
 }
 
 /**
@@ -28,7 +27,7 @@ export class Pins {
   private epoch = 2;
   /** Pins from this epoch or later are still in force. */
   private minPinnedEpoch = 1;
-  private current: EpochPins = { epoch: 2, keys: [], elements: [] };
+  private current: EpochPins = { epoch: 2, keys: [] };
   private earlier: EpochPins[] = [];
   /** Number of pins in `earlier`. */
   private backlog = 0;
@@ -42,7 +41,7 @@ export class Pins {
     this.shard = shard;
   }
 
-  isPinned(record: CachedKey | CachedElement): boolean {
+  isPinned(record: CachedKey): boolean {
     return record.pinEpoch >= this.minPinnedEpoch;
   }
 
@@ -50,12 +49,6 @@ export class Pins {
     if (record.pinEpoch === this.epoch) return;
     record.pinEpoch = this.epoch;
     this.current.keys.push(record);
-  }
-
-  pinElement(record: CachedElement): void {
-    if (record.pinEpoch === this.epoch) return;
-    record.pinEpoch = this.epoch;
-    this.current.elements.push(record);
   }
 
   /** Runs `load`, holding all pins made from now on until it finishes. */
@@ -90,12 +83,12 @@ export class Pins {
       this.minPinnedEpoch = Math.min(this.minPinnedEpoch, epoch);
       break;
     }
-    if (current.keys.length === 0 && current.elements.length === 0) {
+    if (current.keys.length === 0) {
       current.epoch = this.epoch;
     } else {
       earlier.push(current);
       this.backlog += pinCount(current);
-      this.current = { epoch: this.epoch, keys: [], elements: [] };
+      this.current = { epoch: this.epoch, keys: [] };
     }
     this.releaseSome();
   }
@@ -104,7 +97,6 @@ export class Pins {
   dropFromBucket(firstBucket: number): void {
     for (const pins of [this.current, ...this.earlier]) {
       pins.keys = pins.keys.filter(({ bucket }) => bucket < firstBucket);
-      pins.elements = pins.elements.filter(({ collection }) => collection.bucket < firstBucket);
     }
     this.backlog = this.earlier.reduce((sum, pins) => sum + pinCount(pins), 0);
   }
@@ -127,20 +119,14 @@ export class Pins {
   }
 
   /** Releases up to `limit` pins and returns how many it released. */
-  private release({ keys, elements }: EpochPins, limit: number): number {
+  private release({ keys }: EpochPins, limit: number): number {
     const someKeys = keys.splice(-limit, limit);
     for (const record of someKeys) {
       if (record.dirtyInFlush === 0 && !this.isPinned(record)) this.shard.evict(record);
     }
-    const remaining = limit - someKeys.length;
-    const someElements = elements.splice(-remaining, remaining);
-    for (const record of someElements) {
-      if (record.dirtyInFlush === 0 && !this.isPinned(record)) record.collection.evict(record);
-    }
-    const released = someKeys.length + someElements.length;
-    this.backlog -= released;
-    return released;
+    this.backlog -= someKeys.length;
+    return someKeys.length;
   }
 }
 
-const pinCount = ({ keys, elements }: EpochPins): number => keys.length + elements.length;
+const pinCount = ({ keys }: EpochPins): number => keys.length;

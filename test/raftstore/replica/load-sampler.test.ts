@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { commandCode } from '../../../src/common/commands/table.js';
-import { LoadSampler } from '../../../src/common/shard/load-sampler.js';
 import { BUCKETS, keyBucket } from '../../../src/common/shard/slot.js';
+import { LoadSampler } from '../../../src/raftstore/replica/load-sampler.js';
 
 const all = { first: 0, last: BUCKETS - 1 };
 const get = (key: string, database = 0) => ({

@@ -3,13 +3,12 @@
  * and per-bucket counters. On average one request in 32 is sampled; the others cost one decrement.
  * Counts decay exponentially as new samples arrive.
  */
-import { type ByteKey, toByteKey } from '../bytes.js';
-import { commandKeys } from '../commands/route.js';
-import { specByCode } from '../commands/table.js';
-import { createPrng, type Prng } from '../prng.js';
-import type { Command } from '../request.js';
-import type { BucketRange } from './descriptor.js';
-import { BUCKETS, keyBucket } from './slot.js';
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { createPrng, type Prng } from '../../common/prng.js';
+import type { Command } from '../../common/request.js';
+import type { BucketRange } from '../../common/shard/descriptor.js';
+import { BUCKETS, keyBucket } from '../../common/shard/slot.js';
+import { commandKeys } from '../../kv/commands/inspect.js';
 
 const MEAN_SAMPLE_INTERVAL = 32;
 const MAX_KEYS = 32;
@@ -54,16 +53,15 @@ export class LoadSampler {
     if (--this.#untilSample <= 0) this.#sample(command);
   }
 
-  #sample({ code, database, args }: Command): void {
+  #sample(command: Command): void {
     this.#untilSample = 1 + this.#prng.below(2 * MEAN_SAMPLE_INTERVAL - 1);
-    const spec = specByCode(code);
-    const keys = spec === undefined ? [] : commandKeys(spec, args);
+    const keys = commandKeys(command);
     const key = keys[keys.length > 1 ? this.#prng.below(keys.length) : 0];
     if (key === undefined) return;
     this.#samples++;
     const bucket = keyBucket(key);
     this.#buckets[bucket] = (this.#buckets[bucket] as number) + 1;
-    this.#count(toByteKey(key.subarray(0, MAX_KEY_BYTES)), database);
+    this.#count(toByteKey(key.subarray(0, MAX_KEY_BYTES)), command.database);
     if (--this.#untilDecay <= 0) this.#decay();
   }
 

@@ -1,0 +1,65 @@
+/** Applies write batches to a replica's store. No command runs here. */
+import { assert, must } from '../common/assert.js';
+import { applyPatches } from '../common/bytes.js';
+import type { Revision } from '../common/ids.js';
+import type { KeyWrite, WriteBatch } from '../rpc/codec/entry/types.js';
+import { collectionRef } from '../storage/store/encoding/elements.js';
+import type { PrefetchRequest, ShardState } from '../storage/store/types.js';
+import { hasExpired } from './scan.js';
+import type { Sessions } from './sessions/sessions.js';
+import { NONE } from './txn/txn.js';
+
+/** Lists the keys to load first. The store needs their old metadata to update its counters. */
+export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[] {
+  const requests: PrefetchRequest[] = [];
+  for (const { writes } of batches) {
+    for (const write of writes)
+      requests.push(write.patches === null ? write : { ...write, need: 'value' });
+  }
+  return requests;
+}
+
+export function applyBatches(
+  state: ShardState,
+  sessions: Sessions,
+  batches: readonly WriteBatch[],
+): void {
+  let { revision } = state.descriptor;
+  for (const batch of batches) {
+    const { requestId, writes, clears } = batch;
+    if (writes.length + clears.length > 0) revision++;
+    assert(batch.revision === revision, 'a batch must be applied to the state it was evaluated on');
+    for (const write of writes) applyWrite(state, write, revision);
+    for (const clear of clears) state.clearDatabase(clear.database, revision, clear);
+    if (requestId !== null) sessions.record(requestId, batch.replies);
+  }
+  sessions.enforceLimits();
+  state.update({ revision });
+}
+
+function applyWrite(state: ShardState, write: KeyWrite, revision: Revision): void {
+  const { type, expiresAt, patches, collection, elementsMoved } = write;
+  if (type === NONE) {
+    state.deleteKey(write, revision, elementsMoved);
+    return;
+  }
+  const old = state.meta(write);
+  const created = old && !hasExpired(state, old) ? old.created : revision;
+  const value =
+    patches === null
+      ? write.value
+      : applyPatches(must(state.readValue(write), 'the string to patch').value, patches);
+  const generation = collection?.generation ?? 0;
+  const stats = collection?.stats ?? null;
+  state.putKey(
+    write,
+    { type, flags: 0, revision, created, expiresAt, generation, value, stats },
+    elementsMoved,
+  );
+  if (collection !== null)
+    state.elements.write(
+      collectionRef(write, collection),
+      collection.elements,
+      generation === revision,
+    );
+}

@@ -1,0 +1,242 @@
+/**
+ * Keyspace-wide commands: their arguments, and how the shards' replies are merged. They work on
+ * buckets instead of keys, so the reader and the evaluator execute them without a `Txn`.
+ */
+import { EMPTY_BYTES } from '../../common/bytes.js';
+import { MAX_KEY_BYTES, MAX_REPLY_BYTES } from '../../common/limits.js';
+import { ITEM_OVERHEAD_BYTES, OK, type Reply, replyBytes } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { type BucketRange, contains } from '../../common/shard/descriptor.js';
+import { prefixSlot, slotToBucket } from '../../common/shard/slot.js';
+import { decodePosition, type ScanPosition } from '../scan-cursor.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import { TYPE_NAMES } from '../txn/txn.js';
+import { arg, integerArg, optionToken } from './args.js';
+import type { Args, CommandSpec, KeyspacePlan } from './spec.js';
+
+/** Returns the buckets that a shard must cover, or null if it does not own them all. */
+export function requestedBuckets({ buckets }: Command, owned: BucketRange): BucketRange | null {
+  if (buckets === undefined) return owned;
+  return contains(owned, buckets.first) && contains(owned, buckets.last) ? buckets : null;
+}
+
+function integerAtLeast(args: Args, index: number, min: number): number {
+  const value = integerArg(args, index);
+  if (value < min) throw SYNTAX_ERROR;
+  return value;
+}
+
+function boundArg(args: Args, index: number): Uint8Array {
+  const bound = arg(args, index);
+  // One extra byte allows the successor of the longest key.
+  if (bound.length <= MAX_KEY_BYTES + 1) return bound;
+  throw new CommandError(`ERR scan bound exceeds the key limit of ${MAX_KEY_BYTES} bytes`, 'LIMIT');
+}
+
+export interface ScanOptions {
+  from: Uint8Array;
+  /** Exclusive; empty for no bound. */
+  to: Uint8Array;
+  reverse: boolean;
+  limit: number;
+  output: 'ITEMS' | 'KEYSONLY' | 'COUNTONLY';
+  prefix: Uint8Array;
+  /** The last key examined by the previous page. */
+  cursor: Uint8Array | null;
+}
+
+export function parseScan(args: Args): ScanOptions {
+  const options: ScanOptions = {
+    from: boundArg(args, 0),
+    to: boundArg(args, 1),
+    reverse: false,
+    limit: Infinity,
+    output: 'ITEMS',
+    prefix: EMPTY_BYTES,
+    cursor: null,
+  };
+  for (let i = 2; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'REVERSE') options.reverse = true;
+    else if (token === 'LIMIT') options.limit = integerAtLeast(args, ++i, 1);
+    else if (token === 'PREFIX') options.prefix = boundArg(args, ++i);
+    else if (token === 'CURSOR') options.cursor = boundArg(args, ++i);
+    else if ((token === 'KEYSONLY' || token === 'COUNTONLY') && options.output === 'ITEMS')
+      options.output = token;
+    else throw SYNTAX_ERROR;
+  }
+  return options;
+}
+
+export interface WalkOptions {
+  position: ScanPosition;
+  /** Hash of the last key returned, if the key itself is unknown; otherwise 0. */
+  hash: number;
+  /** Maximum number of keys to examine. */
+  count: number;
+  /** Type code to match, or null for all types. */
+  type: number | null;
+  /** Only keys with this prefix are examined. */
+  prefix: Uint8Array;
+  /** Slot filter. If set, the scan ends with the current bucket. */
+  slot: number | null;
+}
+
+export function parseWalk(args: Args): WalkOptions {
+  const position = decodePosition(arg(args, 0));
+  if (position === null) throw new CommandError('ERR invalid cursor');
+  const options: WalkOptions = {
+    position,
+    hash: 0,
+    count: Infinity,
+    type: null,
+    prefix: EMPTY_BYTES,
+    slot: null,
+  };
+  for (let i = 1; i < args.length; i += 2) {
+    const token = optionToken(args[i]);
+    if (token === 'LIMIT') options.count = integerAtLeast(args, i + 1, 1);
+    else if (token === 'HASH') options.hash = integerAtLeast(args, i + 1, 0);
+    else if (token === 'SLOT') options.slot = integerAtLeast(args, i + 1, 0);
+    else if (token === 'PREFIX') options.prefix = arg(args, i + 1);
+    else if (token === 'TYPE')
+      options.type = TYPE_NAMES.indexOf(optionToken(arg(args, i + 1)).toLowerCase());
+    else throw SYNTAX_ERROR;
+  }
+  return options;
+}
+
+export type ScanItem = readonly [
+  key: Uint8Array,
+  value: Uint8Array,
+  revision: number,
+  expiresAt: number | null,
+  type: string,
+];
+export type ScanReply = readonly [next: Uint8Array | null, items: readonly ScanItem[]];
+/** One shard's candidate for RANDOMKEY. `draw` is a random integer. */
+export type RandomKeyReply = readonly [keyCount: number, key: Uint8Array | null, draw: number];
+
+/** Returns how many items fit in one reply: at least one, if there are any. */
+function countFitting(items: readonly ScanItem[]): number {
+  let bytes = 0;
+  const firstExcess = items.findIndex((item, i) => {
+    bytes += ITEM_OVERHEAD_BYTES + replyBytes(item);
+    return i > 0 && bytes > MAX_REPLY_BYTES;
+  });
+  return firstExcess === -1 ? items.length : firstExcess;
+}
+
+/** Nothing is known beyond a shard's cursor, so the merged page ends at the nearest one. */
+function mergePages({ reverse, limit, output }: ScanOptions, pages: readonly ScanReply[]): Reply {
+  const order = (a: Uint8Array, b: Uint8Array): number => (reverse ? -1 : 1) * Buffer.compare(a, b);
+  const [end = null] = pages
+    .map(([cursor]) => cursor)
+    .filter((cursor) => cursor !== null)
+    .sort(order);
+  const items = pages
+    .flatMap((page) => page[1])
+    .filter((item) => end === null || order(item[0], end) <= 0)
+    .sort((a, b) => order(a[0], b[0]));
+  const count = Math.min(limit, output === 'COUNTONLY' ? items.length : countFitting(items));
+  const next = count < items.length ? (items[count - 1] as ScanItem)[0] : end;
+  return [next, output === 'COUNTONLY' ? count : items.slice(0, count)];
+}
+
+function planScan(args: Args): KeyspacePlan {
+  const options = parseScan(args);
+  const merge = (pages: readonly Reply[]): Reply => mergePages(options, pages as ScanReply[]);
+  const slot = prefixSlot(options.prefix);
+  if (slot === null) return { kind: 'all-shards', isScan: true, merge };
+  // A prefix that contains a complete hash tag can only match keys in one bucket.
+  const bucket = slotToBucket(slot);
+  return { kind: 'all-shards', isScan: true, merge, buckets: { first: bucket, last: bucket } };
+}
+
+/** Picks one shard's candidate, weighted by key count. */
+function pickRandomKey(replies: readonly Reply[]): Reply {
+  const candidates = (replies as RandomKeyReply[]).filter(([, key]) => key !== null);
+  const total = candidates.reduce((sum, [keyCount]) => sum + keyCount, 0);
+  let index = (candidates[0]?.[2] ?? 0) % total;
+  for (const [keyCount, key] of candidates) {
+    if (index < keyCount) return key;
+    index -= keyCount;
+  }
+  return null;
+}
+
+/** ASYNC and SYNC behave the same: keys disappear at once and are reclaimed in the background. */
+const flushCommand = (name: string, summary: string): CommandSpec => ({
+  name,
+  arity: -1,
+  flags: ['write'],
+  acl: ['@keyspace', '@write', '@slow', '@dangerous'],
+  group: 'server',
+  since: '1.0.0',
+  complexity: 'O(N) with N cached keys; disk space is reclaimed in the background',
+  summary,
+  differs: 'Atomic per shard, not across shards.',
+  plan(args) {
+    const mode = args.length === 0 ? 'SYNC' : optionToken(args[0]);
+    if (args.length > 1 || (mode !== 'SYNC' && mode !== 'ASYNC')) throw SYNTAX_ERROR;
+    return { kind: 'all-shards', isScan: false, merge: () => OK };
+  },
+});
+
+const SLOW_READ = {
+  flags: ['readonly'],
+  acl: ['@keyspace', '@read', '@slow'],
+  since: '1.0.0',
+} as const;
+
+export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
+  flushCommand('flushdb', 'Deletes all keys of the database.'),
+  flushCommand('flushall', 'Deletes all keys of all databases.'),
+  {
+    name: 'dbsize',
+    arity: 1,
+    flags: ['readonly', 'fast'],
+    acl: ['@keyspace', '@read', '@fast'],
+    group: 'server',
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Counts the keys of a database.',
+    differs: 'Shards are counted independently, not at a single point in time.',
+    plan: () => ({
+      kind: 'all-shards',
+      isScan: false,
+      merge: (counts) => counts.reduce((sum: number, count) => sum + Number(count), 0),
+    }),
+  },
+  {
+    ...SLOW_READ,
+    name: 'randomkey',
+    arity: 1,
+    group: 'generic',
+    complexity: 'O(N) with N keys of a bucket, at most 4096',
+    summary: 'Returns a key at random.',
+    differs:
+      'Picks among the first 4096 keys of a bucket, so it is biased above about a million keys.',
+    plan: () => ({ kind: 'all-shards', isScan: true, merge: pickRandomKey }),
+  },
+  {
+    ...SLOW_READ,
+    name: 'rkv.scan',
+    arity: -3,
+    group: 'rkv',
+    complexity: 'O(N) with N keys on the page, for each shard',
+    summary: 'Returns a cursor and a page of the keys in a range, in byte order.',
+    usage: 'from to [REVERSE] [LIMIT count] [KEYSONLY | COUNTONLY] [PREFIX prefix] [CURSOR key]',
+    plan: planScan,
+  },
+  {
+    ...SLOW_READ,
+    name: 'rkv.walk',
+    arity: -2,
+    group: 'rkv',
+    complexity: 'O(N) with N keys examined',
+    summary: 'Returns the next position and a page of keys in bucket order. SCAN is built on it.',
+    usage: 'position [LIMIT count] [TYPE type] [PREFIX prefix] [SLOT slot] [HASH hash]',
+    plan: (args) => ({ kind: 'bucket', bucket: parseWalk(args).position.bucket }),
+  },
+];

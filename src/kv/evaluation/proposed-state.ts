@@ -1,0 +1,130 @@
+/**
+ * The effects of write batches that the leader has evaluated but not yet applied. Only later
+ * evaluations see them; reads, flushes and snapshots use the applied state.
+ */
+import type { ByteKey } from '../../common/bytes.js';
+import type { Revision } from '../../common/ids.js';
+import type { Reply } from '../../common/reply.js';
+import type { RequestId } from '../../common/request.js';
+import { SortedMap } from '../../common/sorted-map.js';
+import type {
+  BucketReply,
+  CollectionWrite,
+  KeyWrite,
+  WriteBatch,
+} from '../../rpc/codec/entry/types.js';
+import { collectionRef } from '../../storage/store/encoding/elements.js';
+import type { CollectionRef, ElementWrite, KeyRecord, KeyRef } from '../../storage/store/types.js';
+import { recordBytes } from '../sessions/retained-reply.js';
+import { NONE } from '../txn/txn.js';
+
+/** A deleted key has type `NONE`. */
+export type ProposedKey = Omit<KeyRecord, 'flags' | 'created' | 'crc'>;
+
+interface ProposedSession {
+  watermark: number;
+  pendingBatches: number;
+  readonly replies: Map<number, readonly BucketReply[]>;
+}
+
+const bucketId = ({ bucket, database }: KeyRef): number => (bucket << 8) | database;
+
+export class ProposedState {
+  /** The size that the proposed replies will have in the session table. */
+  replyBytes = 0;
+  /** Indexed by database. */
+  readonly #keys: (Map<ByteKey, ProposedKey> | undefined)[] = [];
+  readonly #elements = new Map<string, SortedMap<ElementWrite>>();
+  readonly #deletionRevisions = new Map<number, Revision>();
+  readonly #sessions = new Map<string, ProposedSession>();
+
+  key({ database, key }: KeyRef): ProposedKey | undefined {
+    return this.#keys[database]?.get(key);
+  }
+
+  elements({ id }: CollectionRef): SortedMap<ElementWrite> | undefined {
+    return this.#elements.get(id);
+  }
+
+  lastRemovalRevision(ref: KeyRef): Revision | undefined {
+    return this.#deletionRevisions.get(bucketId(ref));
+  }
+
+  watermark(session: string): number {
+    return this.#sessions.get(session)?.watermark ?? 0;
+  }
+
+  reply({ session, sequence }: RequestId, bucket: number): Reply | undefined {
+    return this.#sessions
+      .get(session)
+      ?.replies.get(sequence)
+      ?.find((record) => record.bucket === bucket)?.reply;
+  }
+
+  add({ requestId, replies, revision, writes }: WriteBatch): void {
+    for (const write of writes) {
+      const { database, type, expiresAt, value, collection } = write;
+      const generation = collection?.generation ?? 0;
+      const stats = collection?.stats ?? null;
+      this.#keys[database] ??= new Map();
+      this.#keys[database].set(write.key, {
+        type,
+        revision,
+        expiresAt,
+        generation,
+        size: value.length,
+        stats,
+        value,
+      });
+      if (type === NONE) this.#deletionRevisions.set(bucketId(write), revision);
+      if (collection !== null) this.#addElements(write, collection);
+    }
+    if (requestId === null) return;
+    let session = this.#sessions.get(requestId.session);
+    if (session === undefined) {
+      session = { watermark: 0, pendingBatches: 0, replies: new Map() };
+      this.#sessions.set(requestId.session, session);
+    }
+    session.pendingBatches++;
+    session.watermark = Math.max(session.watermark, requestId.ackWatermark);
+    // The chunks of a large fan-out command share a sequence number.
+    session.replies.set(
+      requestId.sequence,
+      session.replies.get(requestId.sequence)?.concat(replies) ?? replies,
+    );
+    for (const { reply } of replies) this.replyBytes += recordBytes(reply);
+  }
+
+  /** Forgets the oldest batch once it is applied, keeping whatever later batches overwrote. */
+  remove({ requestId, replies, revision, writes }: WriteBatch): void {
+    for (const write of writes) {
+      if (this.key(write)?.revision === revision) this.#keys[write.database]?.delete(write.key);
+      if (write.type === NONE && this.lastRemovalRevision(write) === revision)
+        this.#deletionRevisions.delete(bucketId(write));
+      if (write.collection !== null) this.#removeElements(write, write.collection);
+    }
+    if (requestId === null) return;
+    for (const { reply } of replies) this.replyBytes -= recordBytes(reply);
+    const session = this.#sessions.get(requestId.session) as ProposedSession;
+    if (--session.pendingBatches === 0) this.#sessions.delete(requestId.session);
+    else if (session.replies.get(requestId.sequence)?.at(-1) === replies.at(-1))
+      session.replies.delete(requestId.sequence);
+  }
+
+  #addElements(write: KeyWrite, collection: CollectionWrite): void {
+    const { id } = collectionRef(write, collection);
+    const elements = this.#elements.get(id) ?? new SortedMap();
+    for (const element of collection.elements) elements.set(element);
+    this.#elements.set(id, elements);
+  }
+
+  #removeElements(write: KeyWrite, collection: CollectionWrite): void {
+    const { id } = collectionRef(write, collection);
+    const elements = this.#elements.get(id);
+    if (elements === undefined) return;
+    for (const element of collection.elements) {
+      if (elements.get(element.name) === element) elements.delete(element.name);
+    }
+    if (elements.size === 0) this.#elements.delete(id);
+  }
+}

@@ -1,0 +1,281 @@
+/**
+ * Runs one request against a shard. Reads go through the proposed batches (for writes only), the
+ * applied overlay and the store. If data must be loaded first, the attempt is discarded, and what
+ * is loaded stays pinned for the next attempt.
+ */
+import { must } from '../../common/assert.js';
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { yieldToEventLoop } from '../../common/clock.js';
+import { ERRORS, toRkvError } from '../../common/errors.js';
+import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
+import { errorReply, type Reply } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { contains } from '../../common/shard/descriptor.js';
+import { keyBucket } from '../../common/shard/slot.js';
+import { mergeSorted, type NameRange } from '../../common/sorted-map.js';
+import { collectionRef } from '../../storage/store/encoding/elements.js';
+import type { CollectionRef, KeyRef, ShardState } from '../../storage/store/types.js';
+import { commandKeys } from '../commands/inspect.js';
+import { BufferedTxn } from '../txn/buffered-txn.js';
+import { OVER_BUDGET, TxnAbortedError } from '../txn/errors.js';
+import type { ElementVersion, TxnSource } from '../txn/source.js';
+import { type ElementRange, NONE } from '../txn/txn.js';
+import type { ProposedKey, ProposedState } from './proposed-state.js';
+
+/** Why an attempt ended without a reply. */
+export type Interruption =
+  /** A key of the command belongs to another shard. */
+  | { readonly kind: 'moved' }
+  /** A read met an expiry time that has passed on the clock, but not yet in log time. */
+  | { readonly kind: 'needs-time' }
+  /** Try again when `loaded` resolves. */
+  | { readonly kind: 'loading'; readonly loaded: Promise<void> };
+
+export type Attempt =
+  | Interruption
+  | { readonly kind: 'reply'; readonly reply: Reply; readonly txn: BufferedTxn };
+
+/** The value is present if it came with the metadata. */
+type KeyVersion = Omit<ProposedKey, 'value'> & { readonly value?: Uint8Array };
+
+/** Unwinds the handler. */
+const INTERRUPTED = new Error('the attempt was interrupted');
+const CROSS_SHARD = new TxnAbortedError(`CROSSSLOT ${ERRORS.CROSS_SHARD.help}`, 'CROSS_SHARD');
+
+/** Limit on the elements or values that one request loads into memory. */
+const MAX_LOADED_BYTES = 96 * 1024 * 1024;
+const MIN_READ_AHEAD = 32;
+/** Read-ahead where a cached range ends, which suggests sequential access. */
+const SEQUENTIAL_READ_AHEAD = 512;
+const READS_PER_CLOCK_CHECK = 16;
+/** After this long, blocking element reads yield to the event loop. Their results stay cached. */
+const ELEMENT_READ_SLICE_MS = 50;
+/** After this long, blocking key reads fail the request. Declared keys are loaded beforehand. */
+const MAX_KEY_READ_MS = 400;
+
+export class ShardSource implements TxnSource {
+  // The caller sets these before each attempt.
+  now = 0 as EpochMs;
+  wallOffsetMs = 0;
+  revision = 0 as Revision;
+  /** For reads: log time has been advanced, and alone decides what has expired. */
+  logTimeSynced = false;
+
+  readonly command: Command;
+  readonly #state: ShardState;
+  readonly #proposed: ProposedState | null;
+  readonly #seed: number;
+  readonly #deadline: MonoMs | null;
+  #interruption: Interruption | null = null;
+  /** The attempt's first key and its latest collection, which most commands use repeatedly. */
+  #firstRef: KeyRef | null = null;
+  #firstVersion: KeyVersion | null = null;
+  #collectionKey: KeyRef | null = null;
+  #collection: CollectionRef | null = null;
+  #blockingReads = 0;
+  #blockingSince = 0;
+  #hasLoadedKeys = false;
+  #rangeLoads = 0;
+  #loadedBytes = 0;
+  #unpins: Map<string, () => void> | null = null;
+  /** Whether keys were pinned in the store's key cache. */
+  hasPinnedKeys = false;
+
+  /** @param proposed - Null for a read-only command. */
+  constructor(
+    state: ShardState,
+    proposed: ProposedState | null,
+    command: Command,
+    seed: number,
+    deadline: MonoMs | null,
+  ) {
+    this.#state = state;
+    this.#proposed = proposed;
+    this.command = command;
+    this.#seed = seed;
+    this.#deadline = deadline;
+  }
+
+  /**
+   * Runs the command, or the given parts of it.
+   *
+   * @throws {RkvError} `CORRUPT` if stored data fails verification.
+   */
+  attempt(request: Command | readonly Command[] = this.command): Attempt {
+    this.#firstRef = null;
+    this.#collectionKey = null;
+    this.#blockingReads = 0;
+    const txn = new BufferedTxn(this, this.#seed);
+    try {
+      return { kind: 'reply', reply: txn.run(request), txn };
+    } catch (thrown) {
+      if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
+      const error = toRkvError(thrown);
+      if (error.code !== 'INTERNAL') throw error;
+      // Nothing was changed. Crashing instead would let the retries take down every replica.
+      const text = `ERR internal error in '${this.command.name}': ${error.message}`;
+      return { kind: 'reply', reply: errorReply('INTERNAL', text), txn };
+    }
+  }
+
+  /** Unpins what the attempts have loaded. */
+  release(): void {
+    if (this.#unpins === null) return;
+    for (const unpin of this.#unpins.values()) unpin();
+    this.#unpins = null;
+  }
+
+  isExpired(expiresAt: EpochMs): boolean {
+    if (expiresAt > this.now) return false;
+    // A write's own entry advances log time to `now`.
+    if (this.#proposed !== null || expiresAt <= this.#state.descriptor.clusterTime) return true;
+    return this.logTimeSynced ? false : this.#interrupt({ kind: 'needs-time' });
+  }
+
+  meta(ref: KeyRef): KeyVersion | null {
+    if (ref === this.#firstRef) return this.#firstVersion;
+    const version = this.#lookup(ref);
+    if (this.#firstRef === null) {
+      this.#firstRef = ref;
+      this.#firstVersion = version;
+    }
+    return version;
+  }
+
+  value(ref: KeyRef): Uint8Array {
+    const value = this.meta(ref)?.value ?? this.#state.keyRecord(ref)?.value;
+    if (value !== undefined) return value;
+    this.#beforeKeyRead();
+    return must(this.#state.readValue(ref), 'the value of an existing key').value;
+  }
+
+  lastRemovalRevision(ref: KeyRef): number {
+    return this.#proposed?.lastRemovalRevision(ref) ?? this.#state.lastRemovalRevision(ref);
+  }
+
+  element(ref: KeyRef, name: ByteKey): Uint8Array | null {
+    const collection = this.collection(ref);
+    const proposed = this.#proposed?.elements(collection)?.get(name);
+    if (proposed !== undefined) return proposed.value;
+    if (!this.#isApplied(collection)) return null;
+    const { elements, clock } = this.#state;
+    const cached = elements.peek(collection, name);
+    if (cached !== undefined) return cached;
+    if (this.#blockingReads >= READS_PER_CLOCK_CHECK) this.#pin(collection);
+    if (this.#hasBlockedFor(ELEMENT_READ_SLICE_MS))
+      this.#interrupt({ kind: 'loading', loaded: yieldToEventLoop(clock) });
+    const value = elements.read(collection, name);
+    this.#loadedBytes += value?.length ?? 0;
+    return value;
+  }
+
+  elements(ref: KeyRef, range: ElementRange): Iterable<ElementVersion> {
+    const collection = this.collection(ref);
+    const applied = this.#isApplied(collection)
+      ? this.#state.elements.range(collection, range, (rest, yielded) => {
+          // Growing geometrically keeps the total cost of the reruns linear.
+          const readAhead =
+            rest === range ? MIN_READ_AHEAD : SEQUENTIAL_READ_AHEAD * (1 + this.#rangeLoads++);
+          const wanted =
+            range.limit === undefined ? SEQUENTIAL_READ_AHEAD + 7 * yielded : range.limit - yielded;
+          return this.#loadRange(collection, rest, Math.max(wanted, 0) + readAhead);
+        })
+      : [];
+    const proposed = this.#proposed?.elements(collection);
+    return proposed === undefined
+      ? applied
+      : mergeSorted<ElementVersion>(proposed.range(range), applied, range.reverse);
+  }
+
+  /** Returns the collection that an existing key held before the transaction. */
+  collection(ref: KeyRef): CollectionRef {
+    if (ref !== this.#collectionKey) {
+      this.#collection = collectionRef(ref, must(this.meta(ref), 'the key of a collection'));
+      this.#collectionKey = ref;
+    }
+    return this.#collection as CollectionRef;
+  }
+
+  #isApplied({ generation }: CollectionRef): boolean {
+    return generation <= this.#state.descriptor.revision;
+  }
+
+  #lookup(ref: KeyRef): KeyVersion | null {
+    const state = this.#state;
+    if (!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey();
+    if (this.#proposed !== null) {
+      const proposed = this.#proposed.key(ref);
+      if (proposed !== undefined) return proposed.type === NONE ? null : proposed;
+    } else if (this.#firstRef === null) {
+      // Most reads have one key, and caching it would cost more than reading it again.
+      const keyRecord = state.readKeyRecord(ref);
+      if (keyRecord !== undefined) return keyRecord;
+    }
+    this.hasPinnedKeys = true;
+    const cached = state.meta(ref);
+    if (cached !== undefined) return cached;
+    this.#beforeKeyRead();
+    const stored = state.readMeta(ref, this.#hasLoadedKeys);
+    return stored === undefined ? this.#loadKeys() : stored;
+  }
+
+  #onForeignKey(): never {
+    const { range } = this.#state.descriptor;
+    // The router only knows the declared keys, so a retry would come back to this shard.
+    if (commandKeys(this.command).every((key) => contains(range, keyBucket(key))))
+      throw CROSS_SHARD;
+    return this.#interrupt({ kind: 'moved' });
+  }
+
+  #beforeKeyRead(): void {
+    if (!this.#hasBlockedFor(this.#hasLoadedKeys ? MAX_KEY_READ_MS : ELEMENT_READ_SLICE_MS)) return;
+    if (this.#hasLoadedKeys) throw OVER_BUDGET;
+    this.#loadKeys();
+  }
+
+  /** Counts a blocking read. The first few of an attempt are not timed. */
+  #hasBlockedFor(limitMs: number): boolean {
+    if (++this.#blockingReads % READS_PER_CLOCK_CHECK !== 0) return false;
+    const now = this.#state.clock.monotonic();
+    if (this.#blockingReads === READS_PER_CLOCK_CHECK) this.#blockingSince = now;
+    return now - this.#blockingSince > limitMs;
+  }
+
+  /** Loads all declared keys in the background. */
+  #loadKeys(): never {
+    this.#hasLoadedKeys = true;
+    const { database } = this.command;
+    const requests = commandKeys(this.command).map(
+      (key) => ({ bucket: keyBucket(key), database, key: toByteKey(key), need: 'value' }) as const,
+    );
+    const loaded =
+      this.#state.load(requests, MAX_LOADED_BYTES) ?? yieldToEventLoop(this.#state.clock);
+    return this.#interrupt({ kind: 'loading', loaded });
+  }
+
+  #loadRange(collection: CollectionRef, range: NameRange, count: number): never {
+    this.#pin(collection);
+    const loaded = this.#state.elements
+      .load(collection, range, count, this.#deadline)
+      .then((bytes) => {
+        this.#loadedBytes += bytes;
+      });
+    return this.#interrupt({ kind: 'loading', loaded });
+  }
+
+  #pin(collection: CollectionRef): void {
+    if (this.#loadedBytes > MAX_LOADED_BYTES) throw OVER_BUDGET;
+    this.#unpins ??= new Map();
+    if (!this.#unpins.has(collection.id))
+      this.#unpins.set(collection.id, this.#state.elements.pin(collection));
+  }
+
+  #interrupt(interruption: Interruption): never {
+    this.#interruption = interruption;
+    throw INTERRUPTED;
+  }
+}
+
+/** Derives a request's random seed without a source of randomness, so that simulations repeat. */
+export const requestSeed = (now: EpochMs, requestCount: number): number =>
+  (Math.imul(requestCount, 0x85ebca6b) ^ now) & 0x3fff_ffff;

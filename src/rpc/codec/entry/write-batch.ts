@@ -1,0 +1,170 @@
+/** Encoding of write batches. */
+import { EMPTY_BYTES, type Patch } from '../../../common/bytes.js';
+import { type EpochMs, epochMs, revision } from '../../../common/ids.js';
+import { replyBytes } from '../../../common/reply.js';
+import { type ByteReader, malformed } from './reader.js';
+import { readFlag, readReply, writeReply } from './reply.js';
+import { RequestIdReader, RequestIdWriter } from './request-ids.js';
+import type { BucketReply, CollectionWrite, DatabaseClear, KeyWrite, WriteBatch } from './types.js';
+import type { ByteWriter } from './writer.js';
+
+// Flags of a key write.
+const PATCHED = 1;
+const COLLECTION = 2;
+const ELEMENTS_MOVED = 4;
+
+// Operations on an element.
+const DELETE = 0;
+const UPDATE = 1;
+const INSERT = 2;
+
+/** Returns an upper bound on the encoded size of a batch. */
+export function batchBytes({ replies, writes, clears }: WriteBatch): number {
+  let bytes = 64 + 4 * clears.length;
+  for (const { reply } of replies) bytes += 32 + replyBytes(reply);
+  for (const { key, value, patches, collection } of writes) {
+    bytes += 20 + key.length;
+    if (patches === null) bytes += value.length;
+    else for (const patch of patches) bytes += 8 + patch.bytes.length;
+    if (collection === null) continue;
+    bytes += 56 + (collection.stats.origin?.key.length ?? 0);
+    for (const element of collection.elements)
+      bytes += 8 + element.name.length + (element.value?.length ?? 0);
+  }
+  return bytes;
+}
+
+export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): void {
+  const requestIds = new RequestIdWriter(out);
+  out.varint(batches.length);
+  for (const batch of batches) {
+    out.byte(batch.requestId === null ? 0 : 1);
+    if (batch.requestId !== null) requestIds.write(batch.requestId);
+    out.varint(batch.replies.length);
+    for (const { bucket, reply } of batch.replies) {
+      out.byte(bucket);
+      writeReply(out, reply);
+    }
+    out.varint(batch.revision);
+    out.varint(batch.writes.length);
+    for (const write of batch.writes) writeKey(out, write);
+    out.varint(batch.clears.length);
+    for (const { first, last, database } of batch.clears) {
+      out.byte(first);
+      out.byte(last);
+      writeOptional(out, database);
+    }
+  }
+}
+
+export function readBatches(reader: ByteReader): WriteBatch[] {
+  const requestIds = new RequestIdReader(reader);
+  return reader.list(() => ({
+    requestId: readFlag(reader) ? requestIds.read() : null,
+    replies: reader.list(readBucketReply),
+    revision: revision(reader.varint()),
+    writes: reader.list(readKey),
+    clears: reader.list(readClear),
+  }));
+}
+
+function writeOptional(out: ByteWriter, value: number | null): void {
+  out.byte(value === null ? 0 : 1);
+  if (value !== null) out.varint(value);
+}
+
+const readTime = (reader: ByteReader): EpochMs | null =>
+  readFlag(reader) ? epochMs(reader.varint()) : null;
+
+const readBucketReply = (reader: ByteReader): BucketReply => ({
+  bucket: reader.byte(),
+  reply: readReply(reader),
+});
+
+const readClear = (reader: ByteReader): DatabaseClear => ({
+  first: reader.byte(),
+  last: reader.byte(),
+  database: readFlag(reader) ? reader.varint() : null,
+});
+
+const readPatch = (reader: ByteReader): Patch => ({
+  offset: reader.varint(),
+  bytes: reader.bytes(),
+});
+
+function writeKey(out: ByteWriter, write: KeyWrite): void {
+  const { patches, collection, elementsMoved } = write;
+  out.byte(
+    (patches ? PATCHED : 0) | (collection ? COLLECTION : 0) | (elementsMoved ? ELEMENTS_MOVED : 0),
+  );
+  out.byte(write.bucket);
+  out.byte(write.database);
+  out.text(write.key);
+  out.byte(write.type);
+  writeOptional(out, write.expiresAt);
+  if (patches === null) out.bytes(write.value);
+  else {
+    out.varint(patches.length);
+    for (const { offset, bytes } of patches) {
+      out.varint(offset);
+      out.bytes(bytes);
+    }
+  }
+  if (collection !== null) writeCollection(out, collection);
+}
+
+function readKey(reader: ByteReader): KeyWrite {
+  const flags = reader.byte();
+  if (flags > (PATCHED | COLLECTION | ELEMENTS_MOVED)) throw malformed(`key write flags ${flags}`);
+  return {
+    bucket: reader.byte(),
+    database: reader.byte(),
+    key: reader.text(),
+    type: reader.byte(),
+    expiresAt: readTime(reader),
+    value: flags & PATCHED ? EMPTY_BYTES : reader.bytes(),
+    patches: flags & PATCHED ? reader.list(readPatch) : null,
+    collection: flags & COLLECTION ? readCollection(reader) : null,
+    elementsMoved: (flags & ELEMENTS_MOVED) !== 0,
+  };
+}
+
+function writeCollection(out: ByteWriter, { generation, stats, elements }: CollectionWrite): void {
+  out.varint(generation);
+  out.varint(stats.records);
+  out.varint(stats.bytes);
+  out.varint(stats.digest);
+  writeOptional(out, stats.nextElementExpiry);
+  writeOptional(out, stats.origin?.database ?? null);
+  if (stats.origin !== undefined) out.text(stats.origin.key);
+  out.varint(elements.length);
+  for (const { name, value, isNew } of elements) {
+    out.text(name);
+    if (value === null) out.byte(DELETE);
+    else {
+      out.byte(isNew ? INSERT : UPDATE);
+      out.bytes(value);
+    }
+  }
+}
+
+function readCollection(reader: ByteReader): CollectionWrite {
+  const generation = reader.varint();
+  const totals = {
+    records: reader.varint(),
+    bytes: reader.varint(),
+    digest: reader.varint(),
+    nextElementExpiry: readTime(reader),
+  };
+  const stats = readFlag(reader)
+    ? { ...totals, origin: { database: reader.varint(), key: reader.text() } }
+    : totals;
+  return { generation, stats, elements: reader.list(readElement) };
+}
+
+function readElement(reader: ByteReader): CollectionWrite['elements'][number] {
+  const name = reader.text();
+  const operation = reader.byte();
+  if (operation > INSERT) throw malformed(`element operation ${operation}`);
+  return { name, value: operation === DELETE ? null : reader.bytes(), isNew: operation === INSERT };
+}

@@ -1,0 +1,53 @@
+/** Limits the memory of a node's cached elements. Evicts whole collections, in CLOCK order. */
+import type { OpenCollection } from './open-collection.js';
+
+/** Overlapping requests can keep a collection pinned forever. Above this, pins are ignored. */
+const MAX_PINNED_BYTES = 256 * 1024 * 1024;
+
+export class ElementCache {
+  readonly #maxBytes: number;
+  readonly #collections = new Set<OpenCollection>();
+  #bytes = 0;
+
+  constructor(maxBytes = 16 * 1024 * 1024) {
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Call after a collection's cache has changed or a pin was released. */
+  update(collection: OpenCollection): void {
+    const bytes = collection.cache?.bytes ?? 0;
+    if (collection.accountedBytes === 0 && bytes > 0) this.#collections.add(collection);
+    this.#bytes += bytes - collection.accountedBytes;
+    collection.accountedBytes = bytes;
+    // One large read must not displace everything else.
+    if (bytes > this.#maxBytes / 2) {
+      if (this.#mayEvict(collection)) this.evict(collection);
+    } else if (this.#bytes > this.#maxBytes) this.#sweep();
+    collection.closeIfUnused();
+  }
+
+  evict(collection: OpenCollection): void {
+    this.#collections.delete(collection);
+    this.#bytes -= collection.accountedBytes;
+    collection.accountedBytes = 0;
+    collection.cache = null;
+    collection.closeIfUnused();
+  }
+
+  #mayEvict(collection: OpenCollection): boolean {
+    return collection.pins === 0 || this.#bytes > MAX_PINNED_BYTES;
+  }
+
+  /** Frees a little more than necessary, so that sweeps are rare. */
+  #sweep(): void {
+    let remaining = this.#collections.size;
+    for (const collection of this.#collections) {
+      if (remaining-- === 0 || this.#bytes <= 0.9 * this.#maxBytes) return;
+      if (collection.wasRead || !this.#mayEvict(collection)) {
+        collection.wasRead = false;
+        this.#collections.delete(collection);
+        this.#collections.add(collection);
+      } else this.evict(collection);
+    }
+  }
+}
