@@ -4,7 +4,6 @@
  */
 
 import { type Clock, sleep } from '../../common/clock.js';
-import { commandCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import type { RouteResult } from '../../common/forward.js';
 import { type GroupId, META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
@@ -27,7 +26,7 @@ const LEADER_TIMEOUT_MS = 1_000;
 
 /** The result is ignored: a linearizable read only succeeds once earlier writes are applied. */
 const BARRIER_READ = {
-  command: { code: commandCode('dbsize'), database: 0, args: [] },
+  command: { name: 'dbsize', database: 0, args: [] },
   mode: LINEARIZABLE,
 } as const;
 
