@@ -118,16 +118,17 @@ export class LoadSampler {
   bestSplitPoint({
     first,
     last,
-  }: BucketRange): { readonly at: number; readonly part: number } | null {
+  }: BucketRange): { readonly bucket: number; readonly lighterFraction: number } | null {
     let total = 0;
     for (let bucket = first; bucket <= last; bucket++) total += this.#buckets[bucket] as number;
     if (total < MIN_SAMPLES) return null;
-    let best: { at: number; part: number } | null = null;
+    let best: { bucket: number; lighterFraction: number } | null = null;
     let before = 0;
-    for (let at = first + 1; at <= last; at++) {
-      before += this.#buckets[at - 1] as number;
-      const part = Math.min(before, total - before) / total;
-      if (best === null || part > best.part) best = { at, part };
+    for (let bucket = first + 1; bucket <= last; bucket++) {
+      before += this.#buckets[bucket - 1] as number;
+      const lighterFraction = Math.min(before, total - before) / total;
+      if (best === null || lighterFraction > best.lighterFraction)
+        best = { bucket, lighterFraction };
     }
     return best;
   }

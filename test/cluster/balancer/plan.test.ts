@@ -243,7 +243,7 @@ describe('the balancer', () => {
   });
 
   it('splits an overloaded shard at the boundary that halves its load', () => {
-    const busy = { ...small, load: 30_000, loadSplit: { at: 40, part: 0.4 } };
+    const busy = { ...small, load: 30_000, loadSplit: { bucket: 40, lighterFraction: 0.4 } };
     const nextMovesWith = (first: ShardSpec, others: ShardSpec) =>
       nextMoves(
         buildView(Array(3).fill(HEALTHY_NODE), [first, others], null, { splitLoad: 10_000 }),

@@ -49,7 +49,9 @@ export const anyShard: fc.Arbitrary<ShardSpec> = fc.record({
   nodeIndexes: fc.uniqueArray(fc.nat(8), { minLength: 1, maxLength: 3 }),
   bytes: fc.constantFrom(0, 1000, 10 * MIB, 200 * MIB, 900 * MIB),
   load: fc.constantFrom(0, 10, 900, 20_000),
-  loadSplit: fc.option(fc.record({ at: fc.nat(255), part: fc.constantFrom(0.1, 0.3, 0.5) })),
+  loadSplit: fc.option(
+    fc.record({ bucket: fc.nat(255), lighterFraction: fc.constantFrom(0.1, 0.3, 0.5) }),
+  ),
   preferredLeader: fc.option(
     fc.record({
       node: fc.integer({ min: 1, max: 9 }),
