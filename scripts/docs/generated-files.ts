@@ -2,6 +2,7 @@ import { renderReference } from '../../src/config/reference.js';
 import { cliReference } from './cli.js';
 import { errorReference } from './errors.js';
 import { grpcCommandReference } from './grpc-commands.js';
+import { metricReference } from './metrics.js';
 import { redisCommandReference } from './redis-commands.js';
 
 function page(title: string, blocks: readonly string[]): string {
@@ -15,5 +16,6 @@ export const GENERATED_FILES: Record<string, () => string | Promise<string>> = {
   'docs/reference/cli.md': async () => page('CLI reference', await cliReference()),
   'docs/reference/errors.md': () => page('Error codes', errorReference()),
   'docs/reference/grpc-commands.md': () => page('gRPC commands', grpcCommandReference()),
+  'docs/reference/metrics.md': () => page('Metrics', metricReference()),
   'docs/reference/redis-commands.md': () => page('Redis commands', redisCommandReference()),
 };

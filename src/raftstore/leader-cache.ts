@@ -11,6 +11,7 @@ export interface LeaderInfo {
 
 export class LeaderCache {
   readonly #known = new Map<GroupId, LeaderInfo>();
+  readonly #elections = new Map<GroupId, { readonly count: number; readonly term: Term }>();
   readonly #listeners = new Set<(group: GroupId) => void>();
 
   get(group: GroupId): NodeId | null {
@@ -21,6 +22,11 @@ export class LeaderCache {
     return this.#known.get(group)?.term ?? null;
   }
 
+  /** The number of terms in which a leader of the group was seen. */
+  electionCount(group: GroupId): number {
+    return this.#elections.get(group)?.count ?? 0;
+  }
+
   /** @param node - The leader in `term`, or null if none is known. */
   update(group: GroupId, node: NodeId | null, term: Term): void {
     const known = this.#known.get(group);
@@ -29,6 +35,9 @@ export class LeaderCache {
       if (term === known.term && (node === known.node || node === null)) return;
     }
     this.#known.set(group, { node, term });
+    if (node !== null && term !== this.#elections.get(group)?.term) {
+      this.#elections.set(group, { count: this.electionCount(group) + 1, term });
+    }
     this.#notify(group);
   }
 

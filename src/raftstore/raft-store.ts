@@ -287,6 +287,10 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     return this.#snapshots.receive(from, header);
   }
 
+  get snapshotStats(): Readonly<SnapshotManager['stats']> {
+    return this.#snapshots.stats;
+  }
+
   snapshotBytesSent(group: GroupId, to: ReplicaId): number {
     return this.#snapshots.sentBytes(group, to);
   }

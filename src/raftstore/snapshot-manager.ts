@@ -35,6 +35,8 @@ export interface SnapshotManagerDeps {
 }
 
 export class SnapshotManager {
+  /** Totals since the node started. */
+  readonly stats = { sent: 0, sendFailures: 0, installed: 0, sentBytes: 0 };
   readonly #deps: SnapshotManagerDeps;
   /** Bytes sent so far, by group and receiver. */
   readonly #sending = new Map<string, number>();
@@ -66,12 +68,14 @@ export class SnapshotManager {
     };
     this.#stream(group, to).then(
       () => {
+        this.stats.sent++;
         this.#retention.end(group, to, 'installed');
         this.#backoff.reset(key);
         report('installed');
       },
       (error: unknown) => {
         this.#deps.logEvent('failed to send snapshot', { group, to, error: String(error) });
+        this.stats.sendFailures++;
         this.#retention.end(group, to, 'failed');
         if (isRejection(error)) return this.#backoff.add(key, () => report('failed'));
         this.#backoff.reset(key);
@@ -103,6 +107,7 @@ export class SnapshotManager {
     for await (const chunk of chunks) {
       if (isThrottled) await this.#deps.rateLimiter.take(chunk.length);
       yield chunk;
+      this.stats.sentBytes += chunk.length;
       const key = `${group}:${to}`;
       this.#sending.set(key, (this.#sending.get(key) ?? 0) + chunk.length);
     }
@@ -171,6 +176,7 @@ export class SnapshotManager {
           throw new Error(abortReason);
         }
         await this.#offer(replica, header, descriptor, incoming);
+        this.stats.installed++;
         this.#deps.logEvent('snapshot installed', { group, index: header.index });
       },
       abort(reason) {

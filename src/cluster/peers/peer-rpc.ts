@@ -246,6 +246,14 @@ export class PeerClient implements PeerRpc {
       .catch(() => null);
   }
 
+  /** Returns whether the peer responds in time to a query that involves no work. */
+  ping(to: NodeId, timeoutMs: number): Promise<boolean> {
+    return this.#transport.call(to, METHOD.queryApplied, toJson([]), timeoutMs).then(
+      () => true,
+      () => false,
+    );
+  }
+
   async status(to: NodeId, timeoutMs: number): Promise<unknown> {
     return fromJson(await this.#transport.call(to, METHOD.status, EMPTY, timeoutMs));
   }

@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../common/clock.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
+import type { RequestTotals } from '../../common/metrics.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import {
   type ClusterStatus,
@@ -59,6 +60,7 @@ export interface GroupReport {
 export interface NodeReport {
   readonly node: Omit<NodeStatus, 'leaders' | 'replicas' | 'state'>;
   readonly groups: readonly GroupReport[];
+  readonly requestTotals?: RequestTotals;
   /** Remaining disk capacity, or null for the memory engine. */
   readonly availableBytes: number | null;
 }

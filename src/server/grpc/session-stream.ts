@@ -118,10 +118,12 @@ export class SessionStream {
 
   #onRequest(session: string, request: WireRequest): void {
     const { id, command } = request;
+    const arrivedAt = this.#arrivedAt;
     const rejection = this.#draining
       ? new RkvError('NOT_READY', 'this node is stopping')
       : this.#options.validator.check(command);
     if (rejection !== null) {
+      this.#observeLatency(arrivedAt);
       this.#reply(id, rejection);
       return;
     }
@@ -140,10 +142,15 @@ export class SessionStream {
       (result) => {
         this.#inFlight--;
         this.#inFlightBytes -= bytes;
+        this.#observeLatency(arrivedAt);
         this.#onResult(id, command.code, result);
         this.#maybeResume();
       },
     );
+  }
+
+  #observeLatency(arrivedAt: number): void {
+    this.#options.metrics?.observe(this.#options.clock.monotonic() - arrivedAt);
   }
 
   #onResult(id: number, code: number, result: ReplyOrError): void {
@@ -182,6 +189,10 @@ export class SessionStream {
   }
 
   #push(response: WireResponse): void {
+    const { result } = response;
+    if (result instanceof RkvError || result.kind === 'failed') {
+      this.#options.metrics?.countError(result.code);
+    }
     if (this.#closed) return;
     if (this.#outboxBytes + response.size > this.#limits.frameBytes) this.#writeOutbox();
     this.#outbox.push(response);

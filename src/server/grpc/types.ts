@@ -2,6 +2,7 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
+import type { ApiMetrics } from '../../common/metrics.js';
 import type { Admin } from '../admin.js';
 import type { CommandValidator } from '../validator.js';
 
@@ -58,6 +59,7 @@ export interface GrpcServerOptions {
   readonly admin: Admin;
   readonly validator: CommandValidator;
   readonly clock: Clock;
+  readonly metrics?: ApiMetrics;
   readonly logger: ServerLogger;
   /** Overrides of the default limits. */
   readonly limits?: Partial<GrpcServerLimits>;

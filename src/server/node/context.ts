@@ -5,6 +5,7 @@ import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { NodeId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
+import type { NodeMetrics } from '../../common/metrics.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Environment } from './environment.js';
 import type { FailureSignal } from './errors.js';
@@ -20,6 +21,7 @@ export interface NodeContext {
   readonly environment: Environment;
   readonly failure: FailureSignal;
   readonly joiner: Joiner;
+  readonly metrics: NodeMetrics;
   /** Close functions of the components opened so far, in opening order. */
   readonly closers: (() => Promise<void>)[];
   /** Null early in startup: the WAL, store and transport are opened first. */

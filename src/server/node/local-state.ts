@@ -46,6 +46,7 @@ export async function openLocalState(context: NodeContext): Promise<LocalState> 
 function openNodeStorage(context: NodeContext): Promise<Storage> {
   const { self, dataDir, nodeOptions, clock, logger, failure, environment } = context;
   return openStorage({
+    syncLatency: context.metrics.walSync,
     isBootstrapping: !dataDir.identity.bootstrapped,
     dir: nodeOptions.options.dataDir,
     clusterId: dataDir.identity.clusterId,

@@ -20,6 +20,7 @@ import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
+import { NodeMetrics } from '../../common/metrics.js';
 import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
 import { createStateMachine, type StateMachineOptions } from '../../kv/state-machine.js';
@@ -88,6 +89,7 @@ export async function startNode(
     environment,
     failure: new FailureSignal(),
     joiner,
+    metrics: new NodeMetrics(),
     closers: [() => dataDir.release()],
     raftStore: null,
   };
@@ -137,6 +139,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     metaClient,
     peers,
     router,
+    metrics: context.metrics,
+    wal: storage.log,
   };
   const validator = createValidator();
   const balancer = new Balancer({ ...deps, localReport: report, options, logger });
@@ -149,6 +153,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     clock,
     logger,
     limits: grpcServerLimits(options),
+    metrics: context.metrics.api.grpc,
     now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : null),
   });
   closers.push(() => grpcServer.close());
@@ -273,7 +278,7 @@ const formerReplicasByGroup = ({ former = [] }: Identity): ReadonlyMap<GroupId, 
 
 /** Returns a function that builds this node's status report. */
 function localReport(
-  { self, nodeOptions, clock, environment }: NodeContext,
+  { self, nodeOptions, clock, environment, metrics }: NodeContext,
   raftStore: RaftStore,
   { storage, diskSpace }: LocalState,
   registration: Registration,
@@ -297,6 +302,7 @@ function localReport(
       ...(faults === undefined ? {} : { faults: faults.faults }),
     },
     groups: reporter.groups(),
+    requestTotals: metrics.requestTotals(),
     availableBytes: diskSpace.availableBytes(),
   });
 }

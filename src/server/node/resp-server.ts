@@ -6,10 +6,12 @@ import type { Router, RouterDeps } from '../../cluster/router/types.js';
 import { splitAddress } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
 import { type EpochMs, META_GROUP, type NodeId, nodeId, shardId } from '../../common/ids.js';
+import type { NodeMetrics } from '../../common/metrics.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { Log } from '../../storage/wal/log.js';
 import type { Admin } from '../admin.js';
 import type {
   RespLimits,
@@ -26,6 +28,8 @@ export interface NodeRespDeps {
   readonly clusterId: string;
   readonly options: Options;
   readonly clock: Clock;
+  readonly metrics: NodeMetrics;
+  readonly wal: Log;
   readonly logger: RespLogger;
   readonly raftStore: RaftStore;
   readonly meta: MetadataState;
@@ -97,6 +101,10 @@ function createNodeView(deps: NodeRespDeps): RespNodeView {
           members: replica.descriptor.members.length,
         })),
       forwarded: peers.forwarded,
+      wal:
+        deps.options.engine === 'memory'
+          ? null
+          : { bytes: deps.wal.stats().bytes, writable: raftStore.health.acceptsAppends },
     }),
     now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : clock.wall()),
   };
@@ -118,6 +126,7 @@ export async function startNodeRespServer(
     clock,
     logger,
     node: createNodeView(deps),
+    metrics: deps.metrics.api.resp,
     debugCommand: options.enableDebugCommand,
     limits: respLimits(options),
   });

@@ -4,6 +4,7 @@ import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
+import type { LatencyHistogram } from '../../common/metrics.js';
 import type { Options } from '../../config/options.js';
 import { storeErrorCode } from '../../storage/engine/errors.js';
 import type { OrderedStore } from '../../storage/engine/ordered-store.js';
@@ -25,6 +26,8 @@ export interface StorageOptions {
   readonly nodeId: NodeId;
   readonly options: Options;
   readonly clock: Clock;
+  /** Records the time to write and sync each WAL frame. */
+  readonly syncLatency?: LatencyHistogram | undefined;
   readonly environment: Environment;
   readonly logger: Logger;
   readonly hooks: NodeStateHooks;
@@ -140,6 +143,7 @@ function openLog(request: StorageOptions): Promise<Log> {
     nodeId,
     clock,
     files: environment.files,
+    syncLatency: request.syncLatency,
     randomBytes: environment.randomBytes,
     onFatal,
     logger: (line) => logger.warn({ part: 'log' }, line),

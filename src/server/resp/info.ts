@@ -1,4 +1,5 @@
 /** Builds the INFO reply: sections of `name:value` lines. */
+import { totalmem } from 'node:os';
 import type { Client } from './client.js';
 import type { RespContext } from './registry.js';
 import type { LocalStats } from './types.js';
@@ -40,7 +41,7 @@ function server({ context, client }: InfoRequest): Fields {
     ['multiplexing_api', 'libuv'],
     ['node_version', process.version],
     ['process_id', process.pid],
-    ['run_id', redisNodeId(node.clusterId, node.nodeId)],
+    ['run_id', context.stats.runId],
     ['tcp_port', client.localAddress.slice(client.localAddress.lastIndexOf(':') + 1)],
     ['server_time_usec', Math.floor(clock.wall() * 1000)],
     ['uptime_in_seconds', seconds],
@@ -70,16 +71,20 @@ function clients({ context }: InfoRequest): Fields {
   ];
 }
 
-function memory({ localStats }: InfoRequest): Fields {
+function memory({ context: { stats }, localStats }: InfoRequest): Fields {
   const { rss, heapUsed, external } = process.memoryUsage();
   const used = heapUsed + external;
+  stats.peakMemoryBytes = Math.max(stats.peakMemoryBytes, used);
   const dataset = localStats.shards.reduce((sum, shard) => sum + shard.bytes, 0);
   return [
     ['used_memory', used],
     ['used_memory_human', formatBytes(used)],
     ['used_memory_rss', rss],
     ['used_memory_rss_human', formatBytes(rss)],
+    ['used_memory_peak', stats.peakMemoryBytes],
+    ['used_memory_peak_human', formatBytes(stats.peakMemoryBytes)],
     ['used_memory_dataset', dataset],
+    ['total_system_memory', totalmem()],
     ['maxmemory', 0],
     ['maxmemory_human', '0B'],
     ['maxmemory_policy', 'noeviction'],
@@ -88,32 +93,36 @@ function memory({ localStats }: InfoRequest): Fields {
   ];
 }
 
-const persistence = (): Fields => [
+/** The WAL is reported as the append-only file. */
+const persistence = ({ localStats: { wal } }: InfoRequest): Fields => [
   ['loading', 0],
   ['async_loading', 0],
   ['rdb_changes_since_last_save', 0],
   ['rdb_bgsave_in_progress', 0],
   ['rdb_last_bgsave_status', 'ok'],
-  ['aof_enabled', 1],
+  ['aof_enabled', wal === null ? 0 : 1],
+  ['aof_current_size', wal?.bytes ?? 0],
   ['aof_rewrite_in_progress', 0],
   ['aof_last_bgrewrite_status', 'ok'],
-  ['aof_last_write_status', 'ok'],
+  ['aof_last_write_status', wal?.writable === false ? 'err' : 'ok'],
 ];
 
 function stats({ context, localStats }: InfoRequest): Fields {
   const { clients: all, stats: counters, clock } = context;
-  const seconds = Math.max(0.001, (clock.monotonic() - counters.since) / 1000);
+  const rates = counters.rates(clock.monotonic());
   return [
     ['total_connections_received', all.accepted],
     ['total_commands_processed', counters.commands],
-    ['instantaneous_ops_per_sec', counters.commandsPerSecond(clock.monotonic())],
+    ['instantaneous_ops_per_sec', Math.round(rates.commands)],
     ['total_net_input_bytes', counters.inputBytes],
     ['total_net_output_bytes', counters.outputBytes],
-    ['instantaneous_input_kbps', (counters.inputBytes / 1024 / seconds).toFixed(2)],
-    ['instantaneous_output_kbps', (counters.outputBytes / 1024 / seconds).toFixed(2)],
+    ['instantaneous_input_kbps', (rates.inputBytes / 1024).toFixed(2)],
+    ['instantaneous_output_kbps', (rates.outputBytes / 1024).toFixed(2)],
     ['rejected_connections', all.rejected],
     ['client_output_buffer_limit_disconnections', counters.outputLimitDisconnects],
     ['evicted_keys', 0],
+    ['keyspace_hits', counters.keyspaceHits],
+    ['keyspace_misses', counters.keyspaceMisses],
     ['total_error_replies', counters.errorReplies],
     ['unexpected_error_replies', counters.unexpected],
     ['pubsub_channels', 0],

@@ -148,7 +148,7 @@ export class Pipeline {
 
   /** Queues an error reply in request order. */
   replyError(text: string, silent = false): void {
-    this.#context.stats.onError(text);
+    this.#context.stats.onRejected(text);
     this.#replyImmediately((out) => out.error(text), silent);
   }
 

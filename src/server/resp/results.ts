@@ -35,9 +35,10 @@ export function writeResult(
   const errorMessage = resultError(spec, result);
   if (errorMessage !== null) {
     entry.stats.failed++;
-    context.stats.onError(errorMessage);
+    context.stats.onError(errorMessage, 'code' in result ? result.code : undefined);
     out?.error(errorMessage);
   } else if (out !== null && !(result instanceof RkvError)) {
+    if (entry.fullName === 'get' || entry.fullName === 'mget') context.stats.onLookup(result);
     try {
       writeReply(spec, result, out, request);
     } catch (thrown) {
@@ -84,7 +85,7 @@ export function reportHandlerError(
     stats.unexpected++;
     logger.error({ command: entry.fullName, error: String(thrown) }, 'redis command failed');
   }
-  stats.onError(text);
+  stats.onError(text, error?.code ?? 'INTERNAL');
   entry.stats.failed++;
   return text;
 }

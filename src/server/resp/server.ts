@@ -9,6 +9,7 @@ import { sleep } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
+import { ApiMetrics } from '../../common/metrics.js';
 import { LINEARIZABLE } from '../../common/request.js';
 import type { Client, Mode } from './client.js';
 import { Clients } from './client.js';
@@ -121,7 +122,7 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
 }
 
 function createContext(options: RespServerOptions): RespContext {
-  const { router, validator, clock, logger, node } = options;
+  const { router, validator, clock, logger, node, metrics = new ApiMetrics() } = options;
   let waiting: (() => void)[] = [];
   const flushAll = (): void => {
     const flushes = waiting;
@@ -146,10 +147,10 @@ function createContext(options: RespServerOptions): RespContext {
     limits,
     registry: new CommandRegistry(RESP_SPECS),
     clients,
-    stats: new RespStats(clock.monotonic()),
+    stats: new RespStats(clock.monotonic(), metrics),
     monitors,
     settings,
-    slowlog: new Slowlog(clock, settings),
+    slowlog: new Slowlog(clock, settings, metrics),
     pause,
     scheduler: new LocalScheduler(clock, atIterationEnd),
     idle: new IdleSweeper(clock, clients, settings),

@@ -1,49 +1,82 @@
+import { randomBytes } from 'node:crypto';
+import type { ApiMetrics } from '../../common/metrics.js';
+import type { Reply } from '../../common/reply.js';
+
+const NO_TRAFFIC = { commands: 0, inputBytes: 0, outputBytes: 0 };
+
 /** Server-wide counters reported by INFO. */
 export class RespStats {
+  /** Changes on every start, which is how monitoring tools detect a restart. */
+  readonly runId = randomBytes(20).toString('hex');
   commands = 0;
   inputBytes = 0;
   outputBytes = 0;
+  keyspaceHits = 0;
+  keyspaceMisses = 0;
   /** Error reply counts by prefix. */
   readonly errors = new Map<string, number>();
   errorReplies = 0;
   unexpected = 0;
   outputLimitDisconnects = 0;
-  since: number;
+  /** The highest `used_memory` that INFO has reported. */
+  peakMemoryBytes = 0;
+  readonly #metrics: ApiMetrics;
   #sampledAt: number;
-  #sampled = 0;
-  #rate = 0;
+  #sampled = NO_TRAFFIC;
+  #rates = NO_TRAFFIC;
 
-  constructor(since: number) {
-    this.since = since;
-    this.#sampledAt = since;
-  }
-
-  /** The command rate between the last two calls that were at least a second apart. */
-  commandsPerSecond(now: number): number {
-    const seconds = (now - this.#sampledAt) / 1000;
-    if (seconds < 1) return this.#rate;
-    this.#rate = Math.round((this.commands - this.#sampled) / seconds);
+  constructor(now: number, metrics: ApiMetrics) {
     this.#sampledAt = now;
-    this.#sampled = this.commands;
-    return this.#rate;
+    this.#metrics = metrics;
   }
 
-  onError(text: string): void {
+  /** Per-second rates between the last two calls that were at least a second apart. */
+  rates(now: number): Readonly<typeof NO_TRAFFIC> {
+    const seconds = (now - this.#sampledAt) / 1000;
+    if (seconds < 1) return this.#rates;
+    const { commands, inputBytes, outputBytes } = this;
+    this.#rates = {
+      commands: (commands - this.#sampled.commands) / seconds,
+      inputBytes: (inputBytes - this.#sampled.inputBytes) / seconds,
+      outputBytes: (outputBytes - this.#sampled.outputBytes) / seconds,
+    };
+    this.#sampledAt = now;
+    this.#sampled = { commands, inputBytes, outputBytes };
+    return this.#rates;
+  }
+
+  /** Counts the hits and misses in a reply to GET or MGET. */
+  onLookup(reply: Reply): void {
+    if (reply.kind === 'list') for (const item of reply.items) this.onLookup(item);
+    else if (reply.kind === 'null') this.keyspaceMisses++;
+    else this.keyspaceHits++;
+  }
+
+  /** Counts a command that failed without running. */
+  onRejected(text: string): void {
+    this.#metrics.observe(0);
+    this.onError(text);
+  }
+
+  /** @param code - The rkv error code behind the reply, if there is one. */
+  onError(text: string, code?: string): void {
     this.errorReplies++;
     const space = text.indexOf(' ');
     const prefix = space < 0 ? text : text.slice(0, space);
     this.errors.set(prefix, (this.errors.get(prefix) ?? 0) + 1);
+    this.#metrics.countError(code ?? prefix);
   }
 
-  /** CONFIG RESETSTAT. */
+  /** CONFIG RESETSTAT. Prometheus metrics are not affected. */
   reset(now: number): void {
     this.commands = 0;
     this.inputBytes = 0;
     this.outputBytes = 0;
+    this.keyspaceHits = 0;
+    this.keyspaceMisses = 0;
     this.errors.clear();
     this.errorReplies = 0;
-    this.since = now;
     this.#sampledAt = now;
-    this.#sampled = 0;
+    this.#sampled = NO_TRAFFIC;
   }
 }

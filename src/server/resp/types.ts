@@ -2,6 +2,7 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
+import type { ApiMetrics } from '../../common/metrics.js';
 import type { ClusterStatus } from '../../common/status.js';
 import type { CommandValidator } from '../validator.js';
 import type { RequestLimits } from './codec/request-parser.js';
@@ -95,6 +96,8 @@ export interface LocalStats {
   }[];
   /** Number of requests forwarded to other nodes. */
   readonly forwarded: number;
+  /** Null for the memory engine. */
+  readonly wal: { readonly bytes: number; readonly writable: boolean } | null;
 }
 
 export interface RespLogger {
@@ -111,6 +114,7 @@ export interface RespServerOptions {
   readonly router: Router;
   readonly validator: CommandValidator;
   readonly clock: Clock;
+  readonly metrics?: ApiMetrics;
   readonly logger: RespLogger;
   readonly node: RespNodeView;
   /** Enables the DEBUG command. */

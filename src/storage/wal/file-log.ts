@@ -5,6 +5,7 @@
 import path from 'node:path';
 import type { Clock, Timer } from '../../common/clock.js';
 import type { GroupId, LogIndex } from '../../common/ids.js';
+import type { LatencyHistogram } from '../../common/metrics.js';
 import type { EntryId } from '../../raft/types.js';
 import { FrameCache } from './cache.js';
 import { Compactor } from './compaction.js';
@@ -93,6 +94,8 @@ export interface FileLogOptions {
   /** Called once when a write, sync or checksum fails. No write completes afterwards. */
   readonly onFatal: (error: LogError) => void;
   readonly logger?: (line: string) => void;
+  /** Records the time to write and sync each WAL frame. */
+  readonly syncLatency?: LatencyHistogram | undefined;
   readonly files?: LogFs;
   /** Source of segment salts. Default: `crypto.randomBytes`. */
   readonly randomBytes?: (count: number) => Buffer;
@@ -179,6 +182,7 @@ export class FileLog implements Log {
       cache: new FrameCache(cacheBytes),
       maxFrameBytes: options.maxFrameBytes ?? MIB,
       nextSequence: firstSequence,
+      syncLatency: options.syncLatency,
       onFail: fail,
       onRotated: () => this.#compactor.maybeRun(),
       onFrame: () => this.#onFrame(),

@@ -6,6 +6,7 @@
 import { Arena } from '../../common/arena.js';
 import { must } from '../../common/assert.js';
 import type { Clock, Timer } from '../../common/clock.js';
+import type { LatencyHistogram } from '../../common/metrics.js';
 import { ByteWriter } from './bytes.js';
 import type { FrameCache } from './cache.js';
 import { type LogError, LogFailure } from './errors.js';
@@ -24,6 +25,8 @@ const CHUNK_BYTES = 1 << 20;
 export interface WriterOptions {
   readonly files: LogFs;
   readonly clock: Clock;
+  /** Records the time to write and sync each WAL frame. */
+  readonly syncLatency?: LatencyHistogram | undefined;
   readonly segments: Segments;
   readonly cache: FrameCache;
   /** Header included. */
@@ -208,7 +211,8 @@ export class FrameWriter {
     writeFrameHeader(buffer, 0, length, frame.segment.key, frame);
     cache.add(frame, buffer.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + length));
     this.#sequence += 1;
-    this.#inFlight = { startedAt: clock.monotonic(), done };
+    const startedAt = clock.monotonic();
+    this.#inFlight = { startedAt, done };
     this.#sealQueued = false;
     const total = FRAME_HEADER_BYTES + length;
     const fd = must(current.fd, 'the file descriptor of the active segment');
@@ -220,6 +224,7 @@ export class FrameWriter {
       current.end += total;
       this.#sealed = sealOnly;
       this.#lastFrameAt = clock.monotonic();
+      this.#options.syncLatency?.observe(this.#lastFrameAt - startedAt);
       this.frames += 1;
       this.syncs += 1;
       this.#finish(done);

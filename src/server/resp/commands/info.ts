@@ -132,7 +132,7 @@ export const INFO_SPECS: readonly RespSpec[] = [
     summary: 'Returns information and statistics about this node.',
     differs:
       'Describes this node only. The keyspace section counts local replicas (followers lag ' +
-      'by about 100 ms), and avg_ttl is always 0.',
+      'by about 100 ms), and avg_ttl is always 0. Keyspace hits and misses count GET and MGET only.',
     handle: info,
   },
   withHelp(CONFIG, '5.0.0'),

@@ -208,6 +208,7 @@ function fakeNode(nodeId: number): RespNodeView {
     hasVoter: (bucket) => findShard(bucket)?.nodes.includes(nodeId) ?? false,
     status: () => Promise.reject(new RkvError('NOT_READY', 'no status in this test')),
     localStats: () => ({
+      wal: { bytes: 0, writable: true },
       shards: [
         { id: 1, isLeader: true, keys: [3, 2], expires: [1, 0], bytes: 99, applied: 7, members: 3 },
       ],

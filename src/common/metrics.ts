@@ -1,0 +1,71 @@
+/**
+ * Plain counters for hot paths. Recording allocates nothing and hashes no labels; server/metrics
+ * reads the values when Prometheus scrapes the node.
+ */
+
+/** Inclusive upper bounds of the latency buckets. One more bucket holds everything slower. */
+export const LATENCY_BOUNDS_MS: readonly number[] = [
+  0.1, 0.25, 0.5, 1, 2, 3, 5, 10, 15, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000,
+];
+
+export class LatencyHistogram {
+  /** Observations per bucket of {@link LATENCY_BOUNDS_MS}. Not cumulative. */
+  readonly buckets = new Float64Array(LATENCY_BOUNDS_MS.length + 1);
+  count = 0;
+  sumMs = 0;
+
+  observe(elapsedMs: number): void {
+    let i = 0;
+    while (i < LATENCY_BOUNDS_MS.length && elapsedMs > LATENCY_BOUNDS_MS[i]!) i++;
+    this.buckets[i]!++;
+    this.count++;
+    this.sumMs += elapsedMs;
+  }
+}
+
+/** Bounds label cardinality. Further codes are counted as `OTHER`. */
+const MAX_ERROR_CODES = 128;
+
+/** Requests of one client API. Call `observe` once for every request, including failed ones. */
+export class ApiMetrics extends LatencyHistogram {
+  /** Error counts by code. */
+  readonly errors = new Map<string, number>();
+
+  countError(code: string): void {
+    const label = this.errors.size < MAX_ERROR_CODES || this.errors.has(code) ? code : 'OTHER';
+    this.errors.set(label, (this.errors.get(label) ?? 0) + 1);
+  }
+}
+
+export const API_NAMES = ['resp', 'grpc', 'http'] as const;
+export type ApiName = (typeof API_NAMES)[number];
+
+/** A node's request totals since it started. */
+export interface RequestTotals {
+  readonly requests: Readonly<Record<ApiName, number>>;
+  readonly errors: number;
+  /** Requests of all APIs per bucket of {@link LATENCY_BOUNDS_MS}. Not cumulative. */
+  readonly latencyBuckets: readonly number[];
+}
+
+/** One node's entry in the response of `GET /v1/metrics`. */
+export interface NodeRequestTotals extends RequestTotals {
+  readonly node: number;
+  readonly uptimeMs: number;
+}
+
+/** The counters of one node. Not global, since a process can run several nodes. */
+export class NodeMetrics {
+  readonly api = { resp: new ApiMetrics(), grpc: new ApiMetrics(), http: new ApiMetrics() };
+  readonly walSync = new LatencyHistogram();
+
+  requestTotals(): RequestTotals {
+    const { resp, grpc, http } = this.api;
+    const errors = [resp, grpc, http].flatMap((api) => [...api.errors.values()]);
+    return {
+      requests: { resp: resp.count, grpc: grpc.count, http: http.count },
+      errors: errors.reduce((sum, count) => sum + count, 0),
+      latencyBuckets: Array.from(resp.buckets, (n, i) => n + grpc.buckets[i]! + http.buckets[i]!),
+    };
+  }
+}

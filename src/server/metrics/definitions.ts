@@ -1,0 +1,294 @@
+/** Every exported metric and how to read it. docs/reference/metrics.md is generated from this. */
+import type { ReportDeps } from '../../cluster/status/collect-reports.js';
+import type { Clock } from '../../common/clock.js';
+import { ERRORS } from '../../common/errors.js';
+import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
+import { API_NAMES, type LatencyHistogram, type NodeMetrics } from '../../common/metrics.js';
+import type { Options } from '../../config/options.js';
+import type { Replica } from '../../raftstore/replica/replica.js';
+import type { Log } from '../../storage/wal/log.js';
+import { RELEASE } from '../node/release.js';
+
+/** The components of a node that metrics are read from. */
+export interface MetricSources extends ReportDeps {
+  readonly clusterId: string;
+  readonly clock: Clock;
+  readonly options: Options;
+  readonly metrics: NodeMetrics;
+  readonly wal: Log;
+  /** Free disk bytes above the reserve, or null for the memory engine. */
+  readonly availableBytes: () => number | null;
+}
+
+export interface Scrape extends MetricSources {
+  readonly eventLoopDelay: LatencyHistogram;
+  /** Null for a peer that did not respond. */
+  readonly roundTripsMs: ReadonlyMap<NodeId, number | null>;
+}
+
+/** A value followed by its label values. A null value omits the series. */
+export type Series = readonly [number | LatencyHistogram | null, ...(string | number)[]];
+
+export interface MetricDefinition {
+  readonly name: string;
+  readonly type: 'counter' | 'gauge' | 'histogram';
+  readonly help: string;
+  readonly labels: readonly string[];
+  collect(scrape: Scrape): readonly Series[];
+}
+
+type Collector = Pick<MetricDefinition, 'labels' | 'collect'>;
+
+const define =
+  (type: MetricDefinition['type']) =>
+  (name: string, help: string, collector: Collector): MetricDefinition => ({
+    name,
+    type,
+    help,
+    ...collector,
+  });
+const counter = define('counter');
+const gauge = define('gauge');
+const histogram = define('histogram');
+
+const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1000);
+const replicas = (scrape: Scrape): Replica[] => [...scrape.raftStore.replicas.values()];
+
+const perNode = (read: (scrape: Scrape) => Series[0]): Collector => ({
+  labels: [],
+  collect: (scrape) => [[read(scrape)]],
+});
+
+const perReplica = (read: (replica: Replica, scrape: Scrape) => Series[0]): Collector => ({
+  labels: ['shard'],
+  collect: (scrape) => replicas(scrape).map((replica) => [read(replica, scrape), replica.group]),
+});
+
+const perPeer = (read: (peer: NodeId, scrape: Scrape) => Series[0]): Collector => ({
+  labels: ['peer'],
+  collect: (scrape) => [...scrape.roundTripsMs.keys()].map((peer) => [read(peer, scrape), peer]),
+});
+
+const perApi = (read: (requests: LatencyHistogram) => Series[0]): Collector => ({
+  labels: ['api'],
+  collect: ({ metrics }) => API_NAMES.map((api) => [read(metrics.api[api]), api]),
+});
+
+/** Includes shards with no local replica, so that losing all replicas still raises an alert. */
+const countVoters = (matches: (node: NodeId, scrape: Scrape) => boolean): Collector => ({
+  labels: ['shard'],
+  collect(scrape) {
+    const metaMembers = scrape.raftStore.replicas.get(META_GROUP)?.descriptor.members ?? [];
+    return [{ id: META_GROUP, members: metaMembers }, ...scrape.meta.metadata.shards]
+      .filter(({ members }) => members.length > 0)
+      .map(({ id, members }) => [
+        members.filter(({ node, role }) => role !== 'learner' && matches(nodeId(node), scrape))
+          .length,
+        id,
+      ]);
+  },
+});
+
+function followerLag(replica: Replica): Series[] {
+  const { commit, progress } = replica.view();
+  return progress.flatMap(({ replica: follower, match }): Series[] => {
+    const peer = replica.locations.nodeForReplica(follower);
+    if (follower === replica.self || peer === null) return [];
+    return [[Math.max(0, commit - match), replica.group, peer]];
+  });
+}
+
+/** Transient errors start at zero, because `rate()` ignores the first sample of a new series. */
+const INITIAL_ERROR_COUNTS = Object.entries(ERRORS)
+  .filter(([, { retryable, kind }]) => retryable || kind === 'unknown')
+  .map(([code]) => [code, 0] as const);
+
+export const METRICS: readonly MetricDefinition[] = [
+  gauge('rkv_node_info', 'Identifies the node. Always 1.', {
+    labels: ['node', 'cluster_id', 'version', 'engine'],
+    collect: ({ node, clusterId, options }) => [[1, node, clusterId, RELEASE, options.engine]],
+  }),
+
+  counter(
+    'rkv_requests_total',
+    'Client requests completed, including failed ones.',
+    perApi(({ count }) => count),
+  ),
+  histogram(
+    'rkv_request_duration_seconds',
+    'Time from the arrival of a request to its result.',
+    perApi((requests) => requests),
+  ),
+  counter(
+    'rkv_request_errors_total',
+    'Failed requests by rkv error code, or else by Redis error prefix.',
+    {
+      labels: ['api', 'code'],
+      collect: ({ metrics }) =>
+        API_NAMES.flatMap((api) => {
+          const counts = new Map([...INITIAL_ERROR_COUNTS, ...metrics.api[api].errors]);
+          return [...counts].map(([code, count]): Series => [count, api, code]);
+        }),
+    },
+  ),
+  counter(
+    'rkv_forwarded_requests_total',
+    'Commands forwarded to another node.',
+    perNode(({ peers }) => peers.forwarded),
+  ),
+
+  gauge('rkv_raft_role', 'The current role of the replica. Always 1.', {
+    labels: ['shard', 'role'],
+    collect: (scrape) => replicas(scrape).map((replica) => [1, replica.group, replica.view().role]),
+  }),
+  gauge(
+    'rkv_raft_has_leader',
+    '1 if the replica knows a leader.',
+    perReplica((replica) => Number(replica.view().leader !== null)),
+  ),
+  gauge(
+    'rkv_raft_term',
+    'Current Raft term.',
+    perReplica((replica) => replica.view().term),
+  ),
+  counter(
+    'rkv_raft_leader_changes_total',
+    'Terms in which this node has seen a leader.',
+    perReplica(({ group }, { raftStore }) => raftStore.leaders.electionCount(group)),
+  ),
+  counter(
+    'rkv_raft_proposals_total',
+    'Client writes submitted to the replica as leader. Several can share a log entry.',
+    perReplica(({ traffic }) => traffic.writes),
+  ),
+  gauge(
+    'rkv_raft_commit_index',
+    'Highest log index known to be committed.',
+    perReplica((replica) => replica.view().commit),
+  ),
+  gauge(
+    'rkv_raft_applied_index',
+    'Highest log index applied by the replica.',
+    perReplica(({ applied }) => applied),
+  ),
+  gauge(
+    'rkv_raft_follower_lag_entries',
+    'Committed entries that a follower has not acknowledged. Reported by the leader.',
+    {
+      labels: ['shard', 'peer'],
+      collect: (scrape) => replicas(scrape).flatMap(followerLag),
+    },
+  ),
+
+  gauge(
+    'rkv_shard_voters',
+    'Voting replicas. Every node reports every shard.',
+    countVoters(() => true),
+  ),
+  gauge(
+    'rkv_shard_live_voters',
+    'Voting replicas on this node or on peers that send it heartbeats.',
+    countVoters((node, { raftStore }) => raftStore.heartbeats.isAlive(node)),
+  ),
+  counter(
+    'rkv_shard_reads_total',
+    'Reads submitted to the replica.',
+    perReplica(({ traffic }) => traffic.reads),
+  ),
+  gauge(
+    'rkv_shard_keys',
+    'Keys in the replica.',
+    perReplica(({ machine }) => machine?.state.counts().keys ?? null),
+  ),
+  gauge(
+    'rkv_shard_bytes',
+    'Size of the data in the replica, before compression.',
+    perReplica(({ machine }) => machine?.state.counts().bytes ?? null),
+  ),
+  gauge(
+    'rkv_shard_quarantined',
+    '1 if the replica is corrupt and waiting to be rebuilt.',
+    perReplica((replica) => Number(replica.quarantined && !replica.awaitingInitialSnapshot)),
+  ),
+
+  histogram(
+    'rkv_wal_fsync_duration_seconds',
+    'Time to write and sync one WAL frame.',
+    perNode(({ metrics }) => metrics.walSync),
+  ),
+  gauge(
+    'rkv_wal_pending_fsync_seconds',
+    'Age of the WAL write in progress, or 0.',
+    perNode(({ wal }) => seconds(wal.frameAgeMs())),
+  ),
+  gauge(
+    'rkv_wal_bytes',
+    'Size of the WAL.',
+    perNode(({ wal }) => wal.stats().bytes),
+  ),
+  gauge(
+    'rkv_disk_available_bytes',
+    'Free disk space above the reserve. Absent with the memory engine.',
+    perNode((scrape) => scrape.availableBytes()),
+  ),
+  counter('rkv_snapshots_total', 'Snapshots by outcome: sent, send_failed or installed.', {
+    labels: ['outcome'],
+    collect: ({ raftStore: { snapshotStats } }) => [
+      [snapshotStats.sent, 'sent'],
+      [snapshotStats.sendFailures, 'send_failed'],
+      [snapshotStats.installed, 'installed'],
+    ],
+  }),
+  counter(
+    'rkv_snapshot_sent_bytes_total',
+    'Snapshot data sent to peers.',
+    perNode(({ raftStore }) => raftStore.snapshotStats.sentBytes),
+  ),
+
+  gauge(
+    'rkv_peer_up',
+    '1 if the peer sent a heartbeat within the election timeout.',
+    perPeer((peer, { raftStore }) => Number(raftStore.heartbeats.isAlive(peer))),
+  ),
+  gauge(
+    'rkv_peer_round_trip_seconds',
+    'Duration of an empty RPC during this scrape. Absent if the peer did not respond.',
+    perPeer((peer, { roundTripsMs }) => seconds(roundTripsMs.get(peer) ?? null)),
+  ),
+  gauge(
+    'rkv_clock_offset_seconds',
+    "This node's wall clock minus cluster time.",
+    perNode(({ clock, raftStore: { clusterClock } }) =>
+      clusterClock.trusted ? seconds(clock.wall() - clusterClock.now()) : null,
+    ),
+  ),
+
+  histogram(
+    'rkv_event_loop_delay_seconds',
+    'Lateness of a periodic timer.',
+    perNode(({ eventLoopDelay }) => eventLoopDelay),
+  ),
+  counter(
+    'rkv_process_cpu_seconds_total',
+    'User and system CPU time.',
+    perNode(() => {
+      const { user, system } = process.cpuUsage();
+      return (user + system) / 1e6;
+    }),
+  ),
+  gauge(
+    'rkv_process_resident_memory_bytes',
+    'Resident set size.',
+    perNode(() => process.memoryUsage.rss()),
+  ),
+  gauge(
+    'rkv_process_heap_bytes',
+    'JavaScript heap in use.',
+    perNode(() => process.memoryUsage().heapUsed),
+  ),
+  gauge(
+    'rkv_process_start_time_seconds',
+    'Unix time at which the process started.',
+    perNode(() => seconds(performance.timeOrigin)),
+  ),
+];

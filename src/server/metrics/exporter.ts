@@ -1,0 +1,83 @@
+/** Renders a node's metrics in the Prometheus text format. */
+import { type Metric, Registry } from 'prom-client';
+import type { Timer } from '../../common/clock.js';
+import { type NodeId, nodeId } from '../../common/ids.js';
+import { LATENCY_BOUNDS_MS, LatencyHistogram } from '../../common/metrics.js';
+import { METRICS, type MetricDefinition, type MetricSources, type Series } from './definitions.js';
+
+const EVENT_LOOP_SAMPLE_MS = 250;
+const PING_TIMEOUT_MS = 500;
+
+export class MetricsExporter {
+  readonly contentType = Registry.PROMETHEUS_CONTENT_TYPE;
+  readonly #sources: MetricSources;
+  readonly #eventLoopDelay = new LatencyHistogram();
+  #timer: Timer;
+
+  /** Samples the event loop until `stop` is called. */
+  constructor(sources: MetricSources) {
+    this.#sources = sources;
+    this.#timer = this.#sampleEventLoop();
+  }
+
+  /** Works without a quorum. An unresponsive peer delays it by at most half a second. */
+  async render(): Promise<string> {
+    const { node, meta } = this.#sources;
+    const peers = meta.metadata.nodes.map(({ id }) => nodeId(id)).filter((id) => id !== node);
+    const pings = peers.map(async (peer) => [peer, await this.#roundTripMs(peer)] as const);
+    const roundTripsMs = new Map(await Promise.all(pings));
+    const scrape = { ...this.#sources, roundTripsMs, eventLoopDelay: this.#eventLoopDelay };
+    // A registry per scrape drops the series of shards that have left this node.
+    const registry = new Registry();
+    for (const definition of METRICS) {
+      const { name, help, type } = definition;
+      const values = definition.collect(scrape).flatMap((series) => toSamples(definition, series));
+      // prom-client's Histogram cannot be loaded with bucket counts, but a registry needs only `get`.
+      const metric = { name, get: () => ({ name, help, type, values }) };
+      registry.registerMetric(metric as unknown as Metric);
+    }
+    return registry.metrics();
+  }
+
+  stop(): void {
+    this.#timer.cancel();
+  }
+
+  async #roundTripMs(peer: NodeId): Promise<number | null> {
+    const { clock, peers, raftStore } = this.#sources;
+    if (!raftStore.heartbeats.isAlive(peer)) return null;
+    const sentAt = clock.monotonic();
+    return (await peers.ping(peer, PING_TIMEOUT_MS)) ? clock.monotonic() - sentAt : null;
+  }
+
+  /** Unlike `monitorEventLoopDelay`, this needs no reset, so scrapers do not affect each other. */
+  #sampleEventLoop(): Timer {
+    const { clock } = this.#sources;
+    const expectedAt = clock.monotonic() + EVENT_LOOP_SAMPLE_MS;
+    return clock.after(EVENT_LOOP_SAMPLE_MS, () => {
+      this.#eventLoopDelay.observe(Math.max(0, clock.monotonic() - expectedAt));
+      this.#timer = this.#sampleEventLoop();
+    });
+  }
+}
+
+function toSamples(
+  { name, labels: labelNames }: MetricDefinition,
+  [value, ...labelValues]: Series,
+) {
+  if (value === null) return [];
+  const labels = Object.fromEntries(labelNames.map((label, i) => [label, labelValues[i]]));
+  if (typeof value === 'number') return [{ metricName: name, labels, value }];
+  let cumulative = 0;
+  const buckets = Array.from(value.buckets, (count, i) => {
+    cumulative += count;
+    const boundMs = LATENCY_BOUNDS_MS[i];
+    const le = boundMs === undefined ? '+Inf' : boundMs / 1000;
+    return { metricName: `${name}_bucket`, labels: { ...labels, le }, value: cumulative };
+  });
+  return [
+    ...buckets,
+    { metricName: `${name}_sum`, labels, value: value.sumMs / 1000 },
+    { metricName: `${name}_count`, labels, value: value.count },
+  ];
+}
