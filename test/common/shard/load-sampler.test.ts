@@ -44,13 +44,13 @@ describe('LoadSampler', () => {
 
   it('finds the split point that best balances the load', () => {
     const even = sampledLoad(1_000_000).bestSplitPoint(all);
-    expect(Math.abs((even?.at ?? 0) - BUCKETS / 2)).toBeLessThan(40);
-    expect(even?.part).toBeGreaterThan(0.45);
+    expect(Math.abs((even?.bucket ?? 0) - BUCKETS / 2)).toBeLessThan(40);
+    expect(even?.lighterFraction).toBeGreaterThan(0.45);
     const bucket = keyBucket(Buffer.from('hot'));
     const single = sampledLoad(1).bestSplitPoint(all);
-    expect(single?.part).toBe(0);
+    expect(single?.lighterFraction).toBe(0);
     const skewed = sampledLoad(2).bestSplitPoint({ first: bucket, last: BUCKETS - 1 });
-    expect(skewed?.at).toBe(bucket + 1);
+    expect(skewed?.bucket).toBe(bucket + 1);
   });
 
   it('samples multi-key commands and ignores keyless ones', () => {
