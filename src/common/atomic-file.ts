@@ -5,12 +5,12 @@
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Atomically and durably replaces the file at `path` with `text`, using mode 0600. */
-export async function replaceFile(path: string, text: string): Promise<void> {
+/** Atomically and durably replaces the file at `path` with `contents`, using mode 0600. */
+export async function replaceFile(path: string, contents: string | Uint8Array): Promise<void> {
   const tempPath = `${path}.tmp`;
   const file = await open(tempPath, 'w', 0o600);
   try {
-    await file.writeFile(text);
+    await file.writeFile(contents);
     await file.sync();
   } finally {
     await file.close();
