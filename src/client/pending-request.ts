@@ -8,7 +8,6 @@ import type { EpochMs } from '../common/ids.js';
 import type { Command, ReadMode } from '../common/request.js';
 import type { WireRequest } from '../rpc/codec/client/request.js';
 import type { ReplyOrError } from '../rpc/codec/client/response.js';
-import type { Connection } from './connection.js';
 
 export class PendingRequest implements WireRequest {
   readonly command: Command;
@@ -28,7 +27,7 @@ export class PendingRequest implements WireRequest {
   timeoutMs = 0;
 
   /** The connection on which the request is queued or was last sent. */
-  connection: Connection | null = null;
+  connection: { readonly address: string; forget(request: PendingRequest): void } | null = null;
   /** True while an attempt is in flight. */
   sent = false;
   completed = false;

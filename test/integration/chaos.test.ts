@@ -272,11 +272,11 @@ describe('disk and clock faults', () => {
     try {
       const writers = startWriters(client, 2);
       const faultResult = [
-        inject({ kind: 'slow-disk', node: 2, delayMs: 40, forMs: 2_000 }),
-        inject({ kind: 'clock', node: 3, offsetMs: 3_600_000, forMs: 2_000 }),
+        inject({ kind: 'slow-disk', node: 2, delayMs: 40, forMs: 5_000 }),
+        inject({ kind: 'clock', node: 3, offsetMs: 3_600_000, forMs: 5_000 }),
       ];
       const shown = await waitFor('the faults to be shown', async () => {
-        const { nodes } = await fetchStatus(cluster);
+        const { nodes } = await client.admin.status();
         const faults = new Map(nodes.map((node) => [node.id, node.faults]));
         const wrong = faults.get(3)?.clockOffsetMs ?? 0;
         return faults.get(2)?.disk.kind === 'slow' && wrong !== 0 && faults;
