@@ -28,7 +28,15 @@ export const REDIS_OPTIONS = {
     min: 64 * KIB,
     max: GIB,
     default: 8 * MIB,
-    help: 'Pause reading from a Redis connection whose output buffer exceeds this size.',
+    help: 'Stop running commands of a Redis connection whose output buffer exceeds this size.',
+  },
+  redisInputBytes: {
+    type: 'int',
+    unit: 'bytes',
+    min: MIB,
+    max: GIB,
+    default: 64 * MIB,
+    help: 'Buffer this many bytes of requests from a Redis client that is not reading replies.',
   },
   redisOutputBytes: {
     type: 'int',

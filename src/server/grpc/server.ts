@@ -130,7 +130,7 @@ class SessionManager {
       call.emit('error', { code: status.RESOURCE_EXHAUSTED, details: 'too many client streams' });
       return;
     }
-    const stream = new SessionStream(call, this.#options, this.#limits, ({ message }) => {
+    const onMalformed = ({ message }: Error): void => {
       const peer = call.getPeer();
       this.#clientLog.warn(peer, { peer, error: message }, 'rejected malformed client frame');
       cleanup();
@@ -139,7 +139,19 @@ class SessionManager {
       if (connection === undefined) return;
       connection.malformedFrames++;
       if (connection.malformedFrames >= MAX_MALFORMED_FRAMES) connection.socket.destroy();
-    });
+    };
+    const onStalled = (): void => {
+      const peer = call.getPeer();
+      this.#clientLog.warn(
+        peer,
+        { peer },
+        'closed gRPC connection: the client is not reading replies',
+      );
+      cleanup();
+      // A status would be queued behind the unread replies and never arrive.
+      this.#connections.get(peer)?.socket.destroy();
+    };
+    const stream = new SessionStream(call, this.#options, this.#limits, onMalformed, onStalled);
     this.#streams.add(stream);
     const unwatch = this.#options.admin.watchTopology((topology) => stream.onTopology(topology));
     const cleanup = (): void => {

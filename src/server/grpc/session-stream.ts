@@ -8,6 +8,7 @@
  * Arguments are views into the frame. The router must copy any that it keeps after replying.
  */
 
+import type { Timer } from '../../common/clock.js';
 import { requestBytes } from '../../common/commands/grammar.js';
 import { specByCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
@@ -45,6 +46,8 @@ export class SessionStream {
   readonly #options: GrpcServerOptions;
   readonly #limits: GrpcServerLimits;
   readonly #onMalformed: (error: WireError) => void;
+  readonly #onStalled: () => void;
+  #stallTimer: Timer | null = null;
   /** The partly processed frame. The call stays paused until it is finished. */
   #frame: ClientFrameReader | null = null;
   #arrivedAt = 0;
@@ -62,17 +65,22 @@ export class SessionStream {
   #topology: Topology | null = null;
   readonly #flush = (): void => this.#onIterationEnd();
 
-  /** @param onMalformed - Called for an invalid frame. The bad slice and later ones do not run. */
+  /**
+   * @param onMalformed - Called for an invalid frame. The bad slice and later ones do not run.
+   * @param onStalled - Called if the stream stays paused because the client reads no replies.
+   */
   constructor(
     call: FrameCall,
     options: GrpcServerOptions,
     limits: GrpcServerLimits,
     onMalformed: (error: WireError) => void,
+    onStalled: () => void,
   ) {
     this.#call = call;
     this.#options = options;
     this.#limits = limits;
     this.#onMalformed = onMalformed;
+    this.#onStalled = onStalled;
   }
 
   get idle(): boolean {
@@ -242,6 +250,7 @@ export class SessionStream {
     this.#unsentBytes += bytes;
     this.#call.write(frame, () => {
       this.#unsentBytes -= bytes;
+      this.#cancelStallTimer();
       this.#maybeResume();
       if (this.#topology !== null) this.#schedule();
     });
@@ -266,13 +275,23 @@ export class SessionStream {
 
   /** Resumes at half of each limit, to avoid pausing and resuming on every reply. */
   #maybeResume(): void {
-    if (!this.#paused || this.#closed || !this.#isBelowLimits(1 / 2)) return;
+    if (!this.#paused || this.#closed) return;
+    if (this.#unsentBytes >= this.#limits.unsentBytes / 2) {
+      // A client that sends everything before it reads would otherwise wait forever.
+      this.#stallTimer ??= this.#options.clock.after(this.#limits.stallTimeoutMs, this.#onStalled);
+    }
+    if (!this.#isBelowLimits(1 / 2)) return;
     if (this.#frame !== null) {
       this.#schedule();
       return;
     }
     this.#paused = false;
     this.#call.resume();
+  }
+
+  #cancelStallTimer(): void {
+    this.#stallTimer?.cancel();
+    this.#stallTimer = null;
   }
 
   /** Rejects new requests without running them. In-flight requests still get replies. */
@@ -291,11 +310,13 @@ export class SessionStream {
     if (this.#closed) return;
     this.#writeOutbox();
     this.#closed = true;
+    this.#cancelStallTimer();
     this.#call.end();
   }
 
   /** Discards queued work and any later replies. */
   onClose(): void {
+    this.#cancelStallTimer();
     this.#closed = true;
     this.#frame = null;
     this.#outbox = [];

@@ -19,6 +19,8 @@ export interface GrpcServerLimits {
   readonly inFlightBytes: number;
   /** Unsent reply bytes at which a stream is paused and its reads are rejected. */
   readonly unsentBytes: number;
+  /** A stream paused by unsent replies is disconnected if no frame is read for this long. */
+  readonly stallTimeoutMs: number;
   /** Target size of a reply frame. */
   readonly frameBytes: number;
   /**
@@ -41,6 +43,7 @@ export const DEFAULT_GRPC_LIMITS: GrpcServerLimits = {
   inFlight: 8192,
   inFlightBytes: 64 * MIB,
   unsentBytes: 64 * MIB,
+  stallTimeoutMs: 30_000,
   frameBytes: MIB,
   connections: 10_000,
   streams: 10_000,

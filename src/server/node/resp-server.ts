@@ -50,6 +50,7 @@ function respLimits(options: Options): Partial<RespLimits> {
     inFlight: options.redisPipelineRequests,
     inFlightBytes: options.redisPipelineBytes,
     unsentBytes: options.redisUnsentBytes,
+    inputBytes: options.redisInputBytes,
     outputBytes: options.redisOutputBytes,
     timeoutMs: options.requestTimeoutMs,
     staleReadMs: options.redisStaleReadMs,

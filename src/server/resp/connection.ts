@@ -2,8 +2,9 @@
  * One Redis client's socket. Feeds the parser and the pipeline, and flushes replies once per
  * event-loop iteration.
  *
- * Applies back-pressure when too many commands are in flight or the client is not reading replies,
- * and disconnects a client that exceeds the output buffer limit.
+ * Commands stop running while too many are in flight or the client is not reading replies. Many
+ * clients send a whole pipeline before they read, so in the second case the socket is still read
+ * and the requests are buffered, which is usually far cheaper than buffering their replies.
  */
 import type { Socket } from 'node:net';
 import { Client, type ClientControl, type Mode } from './client.js';
@@ -12,7 +13,7 @@ import { RequestParser } from './codec/request-parser.js';
 import { Pipeline } from './pipeline.js';
 import type { RespContext } from './registry.js';
 
-/** While the pipeline is blocked, the socket is paused once this much input is buffered. */
+/** While commands wait for the cluster, the socket is paused once this much input is buffered. */
 const MAX_UNREAD_BYTES = 64 * 1024;
 
 export class Connection implements ClientControl {
@@ -26,6 +27,8 @@ export class Connection implements ClientControl {
   #pumping = false;
   #flushScheduled = false;
   #paused = false;
+  /** Neither side is reading: the input buffer is full and replies are unsent. */
+  #mayDeadlock = false;
   /** No more commands are accepted; the connection closes after the pending replies. */
   #draining = false;
   /** The client has finished sending, but still receives its replies. */
@@ -93,6 +96,17 @@ export class Connection implements ClientControl {
     this.#resume();
   }
 
+  onTimeout(): void {
+    if (this.#socket.writableLength === 0) return;
+    const { address } = this.client;
+    this.#context.clientLog.warn(
+      address,
+      { client: address, unread: this.unreadBytes, unsent: this.unsentBytes },
+      'closed redis connection: the pipeline exceeds redisInputBytes and the client is not reading replies',
+    );
+    this.destroy();
+  }
+
   onClose(): void {
     this.#closed = true;
     this.#pipeline.close();
@@ -139,8 +153,20 @@ export class Connection implements ClientControl {
       this.#pipeline.replyError(`ERR ${error}`);
     }
     if (this.#halfClosed && !more && this.#pipeline.idle && !this.#draining) this.endWhenSent();
-    // Leave further input in the socket's buffer.
-    const blocked = more && !this.#draining && this.unreadBytes >= MAX_UNREAD_BYTES;
+    this.#applyBackPressure(more && !this.#draining);
+  }
+
+  #applyBackPressure(hasBacklog: boolean): void {
+    const { inputBytes, stallTimeoutMs } = this.#context.limits;
+    const waitsForClient = this.#socket.writableLength > 0;
+    const blocked =
+      hasBacklog && this.unreadBytes >= (waitsForClient ? inputBytes : MAX_UNREAD_BYTES);
+    const mayDeadlock = blocked && waitsForClient;
+    if (mayDeadlock !== this.#mayDeadlock) {
+      this.#mayDeadlock = mayDeadlock;
+      // Unlike a plain timer, the socket's timeout sees partial writes, so it spares slow readers.
+      this.#socket.setTimeout(mayDeadlock ? stallTimeoutMs : 0);
+    }
     if (blocked !== this.#paused) {
       this.#paused = blocked;
       if (blocked) this.#socket.pause();

@@ -53,7 +53,7 @@ export class PendingCommand implements DataRequest {
   silent = false;
   /** Request size in bytes, counted against the in-flight limit. */
   readonly size: number;
-  /** Memory held by `result` until earlier replies have been written. */
+  /** Memory held by `result` or `bytes` until earlier replies have been written. */
   resultBytes = 0;
   /** Monotonic milliseconds. */
   readonly arrivedAt: number;
@@ -65,10 +65,15 @@ export class PendingCommand implements DataRequest {
     this.arrivedAt = arrivedAt;
   }
 
+  setEncodedReply(bytes: readonly Buffer[]): void {
+    this.bytes = bytes;
+    this.resultBytes = bytes.reduce((sum, chunk) => sum + chunk.length, 0);
+  }
+
   /** Wraps an immediate reply, such as an error, that must wait for earlier replies. */
   static fromEncodedReply(bytes: readonly Buffer[]): PendingCommand {
     const pending = new PendingCommand(PLACEHOLDER_ENTRY, NO_ARGS, 0, 0);
-    pending.bytes = bytes;
+    pending.setEncodedReply(bytes);
     pending.completed = true;
     return pending;
   }

@@ -159,7 +159,9 @@ export class Pipeline {
     else {
       const writer = new ReplyWriter(this.#out.protocol);
       write(writer);
-      this.#append(PendingCommand.fromEncodedReply(writer.take()));
+      const pending = PendingCommand.fromEncodedReply(writer.take());
+      this.bufferedBytes += pending.resultBytes;
+      this.#append(pending);
     }
     this.#listener.onProgress();
   }
@@ -310,7 +312,7 @@ export class Pipeline {
     const out = direct ? this.#out : new ReplyWriter(this.#out.protocol);
     const done = (): void => {
       if (this.#closed) return;
-      pending.bytes = direct || pending.silent ? [] : out.take();
+      pending.setEncodedReply(direct || pending.silent ? [] : out.take());
       this.#finish(pending);
     };
     const failed = (thrown: unknown): void => {

@@ -60,6 +60,7 @@ class Listener {
     clients.add(connection.client);
     socket.on('data', (chunk: Buffer) => connection.onData(chunk));
     socket.on('drain', () => connection.onDrain());
+    socket.on('timeout', () => connection.onTimeout());
     socket.on('end', () => connection.onEnd());
     socket.on('close', () => {
       this.connections.delete(connection);

@@ -14,10 +14,14 @@ export interface RespLimits extends RequestLimits {
   readonly inFlight: number;
   /** In-flight request bytes at which a connection is paused. */
   readonly inFlightBytes: number;
-  /** Unsent reply bytes at which a connection is paused. */
+  /** Unsent reply bytes at which a connection's commands stop running. */
   readonly unsentBytes: number;
   /** Unsent reply bytes at which a connection is closed. */
   readonly outputBytes: number;
+  /** Unexecuted request bytes buffered for a client that is not reading its replies. */
+  readonly inputBytes: number;
+  /** A connection at `inputBytes` is closed if the client reads nothing for this long. */
+  readonly stallTimeoutMs: number;
   /** Timeout of each routed request. */
   readonly timeoutMs: number;
   /** Maximum staleness of reads after READONLY. */
@@ -37,6 +41,8 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   inFlightBytes: 32 * MIB,
   unsentBytes: 8 * MIB,
   outputBytes: 256 * MIB,
+  inputBytes: 64 * MIB,
+  stallTimeoutMs: 10_000,
   timeoutMs: 5000,
   staleReadMs: 1000,
 };

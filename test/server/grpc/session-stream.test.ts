@@ -38,7 +38,8 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
   const answered: number[] = [];
   const held: (() => void)[] = [];
   const errors: string[] = [];
-  const state = { paused: false, ended: false };
+  const state = { paused: false, ended: false, reading: true, stalled: false };
+  const unread: (() => void)[] = [];
   const call = {
     write(frame: Buffer, sent: () => void) {
       readServerFrame(frame, {
@@ -46,7 +47,8 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
         onTopology: () => undefined,
         onClusterTime: () => undefined,
       });
-      sent();
+      if (state.reading) sent();
+      else unread.push(sent);
     },
     pause() {
       state.paused = true;
@@ -81,6 +83,9 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
       errors.push(error.message);
       stream.onClose();
     },
+    () => {
+      state.stalled = true;
+    },
   );
   const endIteration = (): void => {
     for (const run of deferred.splice(0)) run();
@@ -99,6 +104,8 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
   };
   return {
     stream,
+    clock,
+    unread,
     seen,
     answered,
     broken: errors,
@@ -229,5 +236,22 @@ describe('a frame of many requests', () => {
     runUntilIdle();
     expect(errors).toEqual(['truncated varint']);
     expect(seen).toEqual(upTo(100));
+  });
+});
+
+describe('a stream paused by unread replies', () => {
+  it('is reported as stalled only once the client stops making progress', () => {
+    const { stream, clock, state, unread, settle } = open({ inFlight: 10, unsentBytes: 1000 });
+    state.reading = false;
+    stream.onFrame(buildFrame(5000));
+    for (let i = 0; i < 20; i++) {
+      settle();
+      clock.advance(DEFAULT_GRPC_LIMITS.stallTimeoutMs - 1);
+      unread.shift()?.();
+    }
+    settle();
+    expect(state).toMatchObject({ paused: true, stalled: false });
+    clock.advance(DEFAULT_GRPC_LIMITS.stallTimeoutMs);
+    expect(state.stalled).toBe(true);
   });
 });

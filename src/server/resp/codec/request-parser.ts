@@ -55,6 +55,8 @@ const FAILED = 7;
 /** A length line of at most 9 digits: `$`, digits, CR LF. */
 const SHORT_LENGTH_DIGITS = 9;
 const SHORT_LENGTH_LINE = SHORT_LENGTH_DIGITS + 3;
+/** Small queued chunks are joined, or their per-buffer overhead would dwarf `unreadBytes`. */
+const COALESCE_BYTES = 4096;
 const NO_BYTES = Buffer.alloc(0);
 
 export class RequestParser {
@@ -67,7 +69,6 @@ export class RequestParser {
   /** The next byte to read in the chunk. */
   #offset = 0;
   #waiting: Buffer[] = [];
-  #waitingHead = 0;
   #waitingBytes = 0;
   /** Added to a chunk position to get the offset from the start of the request. */
   #bias = 0;
@@ -109,7 +110,10 @@ export class RequestParser {
    */
   push(chunk: Uint8Array): void {
     if (this.#phase === FAILED || chunk.length === 0) return;
-    this.#waiting.push(asBuffer(chunk));
+    const last = this.#waiting.at(-1);
+    if (last !== undefined && last.length + chunk.length <= COALESCE_BYTES) {
+      this.#waiting[this.#waiting.length - 1] = Buffer.concat([last, chunk]);
+    } else this.#waiting.push(asBuffer(chunk));
     this.#waitingBytes += chunk.length;
   }
 
@@ -136,12 +140,8 @@ export class RequestParser {
       this.#bias = this.#partial.length;
     }
     this.#offset = 0;
-    this.#chunk = this.#waiting[this.#waitingHead++] ?? NO_BYTES;
+    this.#chunk = this.#waiting.shift() ?? NO_BYTES;
     this.#waitingBytes -= this.#chunk.length;
-    if (this.#waitingHead >= this.#waiting.length) {
-      this.#waiting.length = 0;
-      this.#waitingHead = 0;
-    }
     return this.#chunk.length > 0;
   }
 
@@ -330,7 +330,6 @@ export class RequestParser {
     this.#chunk = NO_BYTES;
     this.#offset = 0;
     this.#waiting = [];
-    this.#waitingHead = 0;
     this.#waitingBytes = 0;
     this.#partial.take();
     this.command.clear();
