@@ -240,9 +240,13 @@ redisPipelineRequests: 4096
 # a size from 1 MiB to 1 GiB · --redis-pipeline-bytes · RKV_REDIS_PIPELINE_BYTES
 redisPipelineBytes: 32 MiB
 
-# Pause reading from a Redis connection whose output buffer exceeds this size.
+# Stop running commands of a Redis connection whose output buffer exceeds this size.
 # a size from 64 KiB to 1 GiB · --redis-unsent-bytes · RKV_REDIS_UNSENT_BYTES
 redisUnsentBytes: 8 MiB
+
+# Buffer this many bytes of requests from a Redis client that is not reading replies.
+# a size from 1 MiB to 1 GiB · --redis-input-bytes · RKV_REDIS_INPUT_BYTES
+redisInputBytes: 64 MiB
 
 # Close a Redis connection whose output buffer exceeds this size.
 # a size from 1 MiB to 16 GiB · --redis-output-bytes · RKV_REDIS_OUTPUT_BYTES

@@ -71,7 +71,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raftstore/cluster-clock.ts',
-        find: 'const now = Math.floor(this.#clock.monotonic() + this.#offset); if (now > this.#last) this.#last = now; return this.#last as EpochMs;',
+        find: 'const now = Math.floor(this.#elapsed() + this.#offset); if (now > this.#last) this.#last = now; return this.#last as EpochMs;',
         replace: 'return this.#clock.wall();',
       },
     ],

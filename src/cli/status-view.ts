@@ -179,6 +179,18 @@ const tornTailWarning = ({ id, tornTail }: NodeStatus): string[] =>
           `${tornTail.offset}`,
       ];
 
+function clockWarnings(nodes: readonly NodeStatus[]): string[] {
+  const warnings = nodes.flatMap(({ id, clockSkewMs: ms }) =>
+    ms === undefined
+      ? []
+      : `clock skew: node ${id} is ${formatDuration(Math.abs(ms))} ${ms > 0 ? 'ahead of' : 'behind'} the cluster`,
+  );
+  const offsetMs = nodes.find((node) => node.wallOffsetMs !== undefined)?.wallOffsetMs;
+  if (offsetMs === undefined) return warnings;
+  const jump = `${offsetMs > 0 ? 'forward' : 'back'} by ${formatDuration(Math.abs(offsetMs))}`;
+  return [...warnings, `the wall clocks have jumped ${jump}; keys kept their TTLs`];
+}
+
 /** Makes fault injection visible, so that it is not left enabled by accident. */
 function faultInjectionWarning({ id, faults }: NodeStatus): string[] {
   if (faults === undefined) return [];
@@ -200,6 +212,7 @@ export function statusTable(table: TableRenderer, status: ClusterStatus): string
     '',
     nodesTable(table, status.nodes),
     ...status.nodes.flatMap(tornTailWarning),
+    ...clockWarnings(status.nodes),
     ...status.nodes.flatMap(faultInjectionWarning),
     '',
     shardsTable(table, [status.meta, ...status.shards]),

@@ -1,4 +1,5 @@
 /** All access to time goes through `Clock`, so that tests and the simulator can control it. */
+import { uptime } from 'node:os';
 import type { EpochMs, MonoMs } from './ids.js';
 
 /** Handle to a callback scheduled with {@link Clock.after}. */
@@ -13,6 +14,8 @@ export interface Clock {
   monotonic(): MonoMs;
   /** Returns the system time in Unix milliseconds. May jump in either direction. */
   wall(): EpochMs;
+  /** Returns the total milliseconds of system sleep that `monotonic` has not counted. */
+  suspendedMs?(): number;
   /** Runs `callback` once after `ms` milliseconds. Too costly to call per request. */
   after(ms: number, callback: () => void): Timer;
   /** Runs `callback` at the end of this event-loop iteration, after I/O, like `setImmediate`. */
@@ -30,9 +33,48 @@ export const yieldToEventLoop = (clock: Clock): Promise<void> =>
 /** Node's maximum timer delay. A longer timer would fire immediately. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
+/** Above the resolution of the system's uptime, which is a second on some platforms. */
+const MIN_SUSPEND_MS = 2_000;
+
+/**
+ * Builds {@link Clock.suspendedMs}. System sleep advances both the wall clock and the uptime past
+ * the monotonic clock, whereas setting the time moves only the wall clock. The uptime is costly to
+ * read, so it is consulted only after a jump.
+ */
+export function trackSuspends(
+  clock: Pick<Clock, 'monotonic' | 'wall'>,
+  uptimeMs: () => number,
+): () => number {
+  let last: { readonly wallLead: number; readonly uptimeLead: number } | null = null;
+  let totalMs = 0;
+  return () => {
+    const wallLead = clock.wall() - clock.monotonic();
+    if (last !== null && Math.abs(wallLead - last.wallLead) < MIN_SUSPEND_MS) return totalMs;
+    const uptimeLead = uptimeMs() - clock.monotonic();
+    const sleptMs =
+      last === null ? 0 : Math.min(wallLead - last.wallLead, uptimeLead - last.uptimeLead);
+    if (sleptMs >= MIN_SUSPEND_MS) totalMs += sleptMs;
+    last = { wallLead, uptimeLead };
+    return totalMs;
+  };
+}
+
+const monotonic = (): MonoMs => performance.now() as MonoMs;
+const wall = (): EpochMs => Date.now() as EpochMs;
+
+/** Some sandboxes deny access to the uptime. Sleep then looks like a jump of the wall clock. */
+function systemUptimeMs(): number {
+  try {
+    return uptime() * 1000;
+  } catch {
+    return Number.NaN;
+  }
+}
+
 export const systemClock: Clock = {
-  monotonic: () => performance.now() as MonoMs,
-  wall: () => Date.now() as EpochMs,
+  monotonic,
+  wall,
+  suspendedMs: trackSuspends({ monotonic, wall }, systemUptimeMs),
   after(ms, callback) {
     const schedule = (remainingMs: number): NodeJS.Timeout =>
       remainingMs > MAX_TIMEOUT_MS

@@ -99,6 +99,10 @@ export interface NodeStatus {
   readonly tornTail?: { readonly segment: string; readonly offset: number };
   /** Set while free disk space is below the reserve and writes that add data are rejected. */
   readonly nearlyFull?: { readonly freeBytes: number; readonly reserveBytes: number };
+  /** Milliseconds that the node's clock is ahead of the cluster's. Set beyond a second either way. */
+  readonly clockSkewMs?: number;
+  /** Net milliseconds that the cluster's wall clocks have jumped forward. Absent if 0. */
+  readonly wallOffsetMs?: number;
   /** The active injected faults. Present only if fault injection is enabled. */
   readonly faults?: {
     readonly disk: { readonly kind: 'none' | 'slow' | 'hang' | 'error'; readonly delayMs?: number };

@@ -1,25 +1,29 @@
 /**
- * A node's view of cluster time: its monotonic clock plus an offset that is slewed toward the
- * median of the live nodes' wall clocks. It never goes backward, and one wrong clock out of three
- * has no effect.
+ * A node's view of cluster time, which drives expiry and deduplication. It measures elapsed time:
+ * it never goes backward and does not follow jumps of the wall clock, so a TTL lasts as long as
+ * requested. A replicated offset, normally 0, converts it to Unix time and absorbs those jumps.
+ *
+ * Drift is slewed toward the median of the live nodes' reference times (wall clock minus offset),
+ * so one wrong clock out of three has no effect.
  */
 import type { Clock } from '../common/clock.js';
 import type { EpochMs, MonoMs, NodeId } from '../common/ids.js';
 
 /** Maximum correction, as a fraction of the elapsed time. */
 const MAX_SLEW_RATE = 0.1;
-/** If the median is further ahead than this, the clock steps forward instead of slewing. */
-const STEP_THRESHOLD_MS = 10_000;
-/**
- * How long the skew must persist before a step. Nodes on one host share a clock that may be set
- * wrongly for a moment, and keys expired by a step cannot be restored.
- */
-const STEP_DELAY_MS = 60_000;
+/** A larger skew is a jump. Slewing it away would take more than 50 s. */
+const STEP_THRESHOLD_MS = 5_000;
+/** How long a jump must persist before the wall-clock offset follows it. */
+const JUMP_DELAY_MS = 10_000;
+/** A jump back to cluster time is almost certainly a correction, so it is followed sooner. */
+const RETURN_DELAY_MS = 500;
+/** Clocks that differ by no more than this are considered to agree. */
+export const CLOCK_TOLERANCE_MS = 1_000;
 const SAMPLE_TTL_MS = 3_000;
 const NO_NODES: ReadonlySet<NodeId> = new Set();
 
 interface ClockSample {
-  /** The peer's wall clock minus the local monotonic clock at receipt. */
+  /** The peer's reference time minus the local monotonic clock at receipt. */
   readonly offset: number;
   /** The same for the peer's cluster clock, or null if that is not trusted yet. */
   readonly clusterOffset: number | null;
@@ -32,14 +36,17 @@ export class ClusterClock {
   #offset: number;
   #adjustedAt: MonoMs;
   #last = 0;
-  /** A forward step that is waiting for `STEP_DELAY_MS` to pass. */
-  #pendingStep: { readonly skew: number; readonly since: MonoMs } | null = null;
+  readonly #wallOffsetMs: () => number;
+  /** Since when this node's wall clock and the median have agreed on a jump. */
+  #jumpedAt: MonoMs | null = null;
+  #proposedWallOffsetMs: number | null = null;
   #trusted = false;
 
   /** Runs from `appliedTime`, the latest applied log time, until enough peers have reported. */
-  constructor(clock: Clock, appliedTime: EpochMs) {
+  constructor(clock: Clock, appliedTime: EpochMs, wallOffsetMs = (): number => 0) {
+    this.#wallOffsetMs = wallOffsetMs;
     this.#clock = clock;
-    this.#adjustedAt = clock.monotonic();
+    this.#adjustedAt = this.#elapsed();
     this.#offset = appliedTime - this.#adjustedAt;
     this.#last = appliedTime;
   }
@@ -50,31 +57,43 @@ export class ClusterClock {
   }
 
   now(): EpochMs {
-    const now = Math.floor(this.#clock.monotonic() + this.#offset);
+    const now = Math.floor(this.#elapsed() + this.#offset);
     if (now > this.#last) this.#last = now;
     return this.#last as EpochMs;
   }
 
-  /**
-   * The current time including any pending step. TTLs count from here so that the step cannot
-   * expire them early: a suspended host is as likely as a wrong clock.
-   */
-  upperBound(): EpochMs {
-    return (this.now() + (this.#pendingStep?.skew ?? 0)) as EpochMs;
+  /** Unix time minus cluster time, in milliseconds. The same on every node, and normally 0. */
+  get wallOffsetMs(): number {
+    return this.#wallOffsetMs();
+  }
+
+  /** The offset that would follow a confirmed jump of the wall clocks, or null if there is none. */
+  get proposedWallOffsetMs(): number | null {
+    return this.#proposedWallOffsetMs;
+  }
+
+  /** Cluster time according to this node's wall clock alone. */
+  referenceTime(): number {
+    return this.#clock.wall() - this.wallOffsetMs;
+  }
+
+  /** How far this node's wall clock is ahead of the time that clients see, or 0 if unknown. */
+  get localSkewMs(): number {
+    return this.#trusted ? this.referenceTime() - this.now() : 0;
   }
 
   /** Ensures that the clock is not behind the timestamp of an applied entry. */
   advanceTo(time: EpochMs): void {
     if (time <= this.#last) return;
     this.#last = time;
-    this.#offset = Math.max(this.#offset, time - this.#clock.monotonic());
+    this.#offset = Math.max(this.#offset, time - this.#elapsed());
   }
 
   /** @param clusterMs - The peer's cluster time, or 0 if it is not trusted yet. */
-  onHeartbeat(node: NodeId, wallMs: number, clusterMs = 0): void {
-    const at = this.#clock.monotonic();
+  onHeartbeat(node: NodeId, referenceMs: number, clusterMs = 0): void {
+    const at = this.#elapsed();
     const clusterOffset = clusterMs === 0 ? null : clusterMs - at;
-    this.#samples.set(node, { offset: wallMs - at, clusterOffset, at });
+    this.#samples.set(node, { offset: referenceMs - at, clusterOffset, at });
   }
 
   /** Drops the peer's sample, which could otherwise form a majority with the next wrong clock. */
@@ -93,15 +112,16 @@ export class ClusterClock {
     nonVoting: ReadonlySet<NodeId> = NO_NODES,
     isNonVoting = false,
   ): void {
-    const now = this.#clock.monotonic();
+    const now = this.#elapsed();
     const elapsed = Math.max(0, now - this.#adjustedAt);
     this.#adjustedAt = now;
+    this.#proposedWallOffsetMs = null;
     const samples: ClockSample[] = [];
     for (const [node, sample] of this.#samples) {
       if (now - sample.at <= SAMPLE_TTL_MS && !nonVoting.has(node)) samples.push(sample);
     }
     const offsets = samples.map(({ offset }) => offset);
-    if (!isNonVoting) offsets.unshift(this.#clock.wall() - now);
+    if (!isNonVoting) offsets.unshift(this.referenceTime() - now);
     if (offsets.length === 0) return;
     // Require a majority, or an isolated node would follow its own wrong clock. Two-node clusters
     // are exempt: neither node can outvote the other, and the survivor must keep serving its
@@ -116,21 +136,41 @@ export class ClusterClock {
     const isInitialSync = !this.#trusted && peerOffsets.length === 0;
     this.#trusted = true;
     const skew = skewToMedian(offsets, this.#offset);
-    // The first sync may step immediately: this node has not assigned any expiry times yet.
-    if (isInitialSync && skew > 0) this.#offset += skew;
-    else if (skew > STEP_THRESHOLD_MS) this.#step(skew, now);
-    else {
-      this.#pendingStep = null;
+    if (isInitialSync && skew > 0) {
+      // Only the wall clocks can tell how long the whole cluster was down.
+      this.#offset += skew;
+    } else if (Math.abs(skew) <= STEP_THRESHOLD_MS) {
       this.#offset += Math.max(-MAX_SLEW_RATE * elapsed, Math.min(MAX_SLEW_RATE * elapsed, skew));
-    }
+    } else if (skew > 0) this.#catchUpWithPeers(samples, skew);
+    this.#detectJump(skewToMedian(offsets, this.#offset), now);
   }
 
-  /** Steps forward once the skew has persisted for `STEP_DELAY_MS`. */
-  #step(skew: number, now: MonoMs): void {
-    const since = this.#pendingStep?.since ?? now;
-    const isConfirmed = now - since >= STEP_DELAY_MS;
-    this.#pendingStep = isConfirmed ? null : { skew: Math.floor(skew), since };
-    if (isConfirmed) this.#offset += skew;
+  /** If a peer's cluster time is ahead as well, this machine was paused and no clock has jumped. */
+  #catchUpWithPeers(samples: readonly ClockSample[], skew: number): void {
+    const latest = Math.max(...samples.map(({ clusterOffset }) => clusterOffset ?? this.#offset));
+    const lag = latest - this.#offset;
+    if (lag > CLOCK_TOLERANCE_MS) this.#offset += Math.min(lag, skew);
+  }
+
+  /**
+   * The proposal comes from the local wall clock, and the median only confirms it. Samples of peers
+   * that have not applied the last offset yet can therefore not cause a second correction.
+   */
+  #detectJump(skew: number, now: MonoMs): void {
+    const { localSkewMs } = this;
+    if (Math.abs(skew) <= STEP_THRESHOLD_MS || Math.abs(localSkewMs - skew) > CLOCK_TOLERANCE_MS) {
+      this.#jumpedAt = null;
+      return;
+    }
+    this.#jumpedAt ??= now;
+    const offsetMs = Math.round(this.wallOffsetMs + localSkewMs);
+    const isReturn = Math.abs(offsetMs) <= STEP_THRESHOLD_MS;
+    if (now - this.#jumpedAt < (isReturn ? RETURN_DELAY_MS : JUMP_DELAY_MS)) return;
+    this.#proposedWallOffsetMs = isReturn ? 0 : offsetMs;
+  }
+
+  #elapsed(): MonoMs {
+    return (this.#clock.monotonic() + (this.#clock.suspendedMs?.() ?? 0)) as MonoMs;
   }
 }
 

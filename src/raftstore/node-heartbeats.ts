@@ -221,7 +221,7 @@ export class NodeHeartbeats {
     const { clusterClock } = this.#deps;
     const heartbeat: NodeHeartbeat = {
       node: this.#deps.node,
-      wallMs: this.#deps.clock.wall(),
+      wallMs: clusterClock.referenceTime(),
       clusterMs: clusterClock.trusted ? clusterClock.now() : 0,
       leads: includeLeadership ? this.#ledGroups() : null,
       ...(this.#isEligible ? {} : { ineligible: true as const }),

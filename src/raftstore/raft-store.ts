@@ -78,7 +78,11 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.node = deps.node;
     this.#deps = deps;
     const times = [...deps.store.descriptors.values()].map(({ clusterTime }) => clusterTime);
-    this.clusterClock = new ClusterClock(deps.clock, epochMs(Math.max(0, ...times)));
+    this.clusterClock = new ClusterClock(
+      deps.clock,
+      epochMs(Math.max(0, ...times)),
+      deps.wallOffsetMs,
+    );
 
     const allQuiesced = (): boolean => this.#allQuiesced();
     const electionTicks = Math.ceil(limits.electionMs / limits.tickMs);

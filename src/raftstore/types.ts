@@ -90,6 +90,8 @@ export interface RaftStoreDeps {
   readonly spareBytes: (shrinks: boolean) => Promise<number>;
   /** The highest version that every node in the cluster supports. */
   readonly clusterVersion: () => number;
+  /** The replicated difference between Unix time and cluster time. */
+  readonly wallOffsetMs: () => number;
   /** Opens the state machine on a replica's stored data. */
   readonly openMachine: (group: GroupId, store: ShardState) => Promise<StateMachine>;
   /** Lets the node wrap the state machine of a split child, which bypasses `openMachine`. */

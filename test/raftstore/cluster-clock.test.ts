@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { trackSuspends } from '../../src/common/clock.js';
 import { type EpochMs, nodeId } from '../../src/common/ids.js';
 import { ClusterClock } from '../../src/raftstore/cluster-clock.js';
 import { manualClock } from '../support/manual-clock.js';
@@ -161,7 +162,7 @@ describe('the cluster clock', () => {
     const cluster = new ClusterClock(clock, at(10 * HOUR));
     const trueTime = () => 10 * HOUR + clock.monotonic();
     for (let i = 0; i < 100; i++) {
-      if (i === 50) clock.setWall(clock.wall() + HOUR);
+      if (i === 50) clock.setWall(clock.wall() + 4_000);
       clock.advance(100);
       // The partition starts at the same moment as the clock jump.
       if (i < 50) cluster.onHeartbeat(nodeId(2), trueTime());
@@ -202,21 +203,33 @@ describe('the cluster clock', () => {
       expect(Math.abs(cluster.now() - trueTime())).toBeLessThanOrEqual(1);
       clock.advance(1_000);
     }
-    expect(cluster.upperBound()).toBe(cluster.now());
+    expect(cluster.proposedWallOffsetMs).toBeNull();
   });
 
-  it('steps forward after a large skew persists for a minute, as after a suspend', () => {
+  it('counts system sleep immediately, but not a change of the wall clock', () => {
+    const clock = manualClock(10 * HOUR);
+    let sleptMs = 0;
+    const suspendedMs = trackSuspends(clock, () => clock.monotonic() + sleptMs);
+    const cluster = new ClusterClock({ ...clock, suspendedMs }, at(10 * HOUR));
+    cluster.adjust(1);
+    clock.setWall(11 * HOUR);
+    expect(cluster.now()).toBe(10 * HOUR);
+    sleptMs = 8 * HOUR;
+    clock.setWall(19 * HOUR);
+    expect(cluster.now()).toBe(18 * HOUR);
+  });
+
+  it('catches up with its peers after its machine was paused, and proposes no offset', () => {
     const clock = manualClock(10 * HOUR);
     const cluster = new ClusterClock(clock, at(10 * HOUR));
-    cluster.adjust(1);
-    clock.setWall(clock.wall() + HOUR);
-    for (let second = 0; second < 62; second++) {
+    for (let second = 0; second < 30; second++) {
       clock.advance(1_000);
-      cluster.adjust(1);
-      // TTLs set in the meantime must survive the step.
-      expect(cluster.upperBound()).toBe(clock.wall());
+      if (second === 5) clock.setWall(clock.wall() + HOUR);
+      cluster.onHeartbeat(nodeId(2), clock.wall(), clock.wall());
+      cluster.adjust(3);
+      expect(cluster.now()).toBe(clock.wall());
+      expect(cluster.proposedWallOffsetMs).toBeNull();
     }
-    expect(cluster.now()).toBe(clock.wall());
   });
 
   it('steps to the median on the first sync', () => {
@@ -225,7 +238,7 @@ describe('the cluster clock', () => {
     cluster.onHeartbeat(nodeId(2), clock.wall());
     cluster.adjust(3);
     expect(cluster.now()).toBe(10 * HOUR);
-    // After the first sync, a skew of this size is slewed.
+    // After the first sync, a skew of this size causes no step.
     clock.setWall(clock.wall() + 6_000);
     clock.advance(1_000);
     cluster.onHeartbeat(nodeId(2), clock.wall());

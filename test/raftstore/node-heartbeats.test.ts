@@ -14,6 +14,7 @@ function setup(nodes: number) {
   const clusterClock = {
     trusted: true,
     now: () => 0,
+    referenceTime: () => 0,
     adjust: () => undefined,
     onHeartbeat: () => undefined,
   };

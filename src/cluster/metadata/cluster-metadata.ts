@@ -126,6 +126,8 @@ export interface ClusterMetadata {
   /** Unfinished jobs and the last `MAX_FINISHED_JOBS` finished ones, sorted by ID. */
   readonly jobs: readonly JobRecord[];
   readonly nextJob: number;
+  /** Unix time minus cluster time, in milliseconds. Absent until the wall clocks first jump. */
+  readonly wallOffsetMs?: number;
   /** Whether the balancer is enabled. */
   readonly balancing: boolean;
   /**

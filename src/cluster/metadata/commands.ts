@@ -47,6 +47,8 @@ export type MetaCommand =
       readonly shard: number;
       readonly preference: LeaderPreference | null;
     }
+  /** Follows a jump of the wall clocks. Ignored unless the offset is still `fromMs`. */
+  | { readonly op: 'set-wall-offset'; readonly fromMs: number; readonly toMs: number }
   /** Pauses or resumes the balancer. */
   | { readonly op: 'set-balancing'; readonly on: boolean }
   /**
@@ -121,6 +123,9 @@ function execute(
     case 'set-balancing':
       if (metadata.balancing === command.on) return unchanged(metadata);
       return changed({ ...metadata, balancing: command.on });
+    case 'set-wall-offset':
+      if ((metadata.wallOffsetMs ?? 0) !== command.fromMs) return unchanged(metadata);
+      return changed({ ...metadata, wallOffsetMs: command.toMs });
     case 'recover':
       return recover(metadata, command.recovery);
     case 'raise-version':

@@ -105,7 +105,7 @@ export class PendingRequests {
 
   /** Converts relative TTLs to absolute expiry times, so that apply is deterministic. */
   #resolveTtls(write: ShardWrite, machine: StateMachine): ShardWrite {
-    const now = this.#deps.clusterClock.upperBound();
+    const now = this.#deps.clusterClock.now();
     const from = now > machine.clusterTime ? now : machine.clusterTime;
     const command = resolveRelativeExpiry(write.command, from);
     return command === write.command ? write : { ...write, command };

@@ -76,7 +76,7 @@ export interface ReplicaObserver {
 /** Services shared by all replicas on a node. */
 export interface ReplicaServices {
   readonly clock: Pick<Clock, 'monotonic'>;
-  readonly clusterClock: Pick<ClusterClock, 'now' | 'upperBound' | 'advanceTo' | 'trusted'>;
+  readonly clusterClock: Pick<ClusterClock, 'now' | 'advanceTo' | 'trusted'>;
   readonly ticker: Pick<Ticker, 'upToDate' | 'resumeFullRate'>;
   readonly scheduler: Pick<Scheduler, 'wake' | 'write'>;
   readonly readBatcher: Pick<ReadIndexBatcher, 'canStartRound' | 'startRound' | 'endRound'>;

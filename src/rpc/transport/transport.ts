@@ -16,7 +16,7 @@ export interface PeerMessage {
 /** A node-level heartbeat, carrying liveness, clock readings and leadership. */
 export interface NodeHeartbeat {
   readonly node: NodeId;
-  /** The sender's wall clock, for the cluster clock. */
+  /** The sender's wall clock minus the cluster's wall-clock offset. */
   readonly wallMs: number;
   /** The sender's cluster time, or 0 if it is not synchronized yet. */
   readonly clusterMs: number;

@@ -15,6 +15,7 @@ import { peerServices } from '../../cluster/peers/peer-services.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
+import { withWallTime } from '../../cluster/router/wall-time.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
@@ -31,6 +32,7 @@ import type { RespServer } from '../resp/types.js';
 import { createValidator } from '../validator.js';
 import { createAdmin } from './admin.js';
 import { bootstrapCluster } from './bootstrap.js';
+import { clockStatus } from './clock-monitor.js';
 import type { NodeContext } from './context.js';
 import { type Environment, type NodeObserver, systemEnvironment } from './environment.js';
 import { FailureSignal, toNodeError } from './errors.js';
@@ -119,7 +121,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const { randomBytes } = environment;
   const forwarder = new Forwarder(clock, raftStore.leaders, peers);
   const routing = createRouting({ node: self, clock, raftStore, meta, forwarder, randomBytes });
-  const router = createRouter(routing);
+  const router = withWallTime(createRouter(routing), raftStore.clusterClock);
   const registration = new Registration({ context, raftStore, meta, metaClient, transport });
   const report = localReport(context, raftStore, local, registration);
   servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, report });
@@ -259,6 +261,7 @@ function createRaftStore(
     seed: environment.random(0xffff_ffff),
     spareBytes: (shrinks) => diskSpace.spareBytes(shrinks),
     clusterVersion: () => meta.metadata.clusterVersion,
+    wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
     openMachine: (group, state) => {
       const mergeSource = (partnerGroup: GroupId) =>
         raftStore.replicas.get(partnerGroup)?.machine ?? undefined;
@@ -299,6 +302,7 @@ function localReport(
       sync: options.engine !== 'memory',
       ...(tornTail === null ? {} : { tornTail }),
       ...diskSpace.shortage(),
+      ...clockStatus(raftStore.clusterClock),
       ...(faults === undefined ? {} : { faults: faults.faults }),
     },
     groups: reporter.groups(),

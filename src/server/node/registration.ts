@@ -16,6 +16,7 @@ import type { Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, nodeId } from '../../common/ids.js';
 import { type Addresses, NO_ADDRESSES } from '../../common/status.js';
+import { ClockMonitor } from './clock-monitor.js';
 import { MetadataWatcher, type MetadataWatcherDeps } from './metadata-watcher.js';
 import { RELEASE } from './release.js';
 
@@ -31,6 +32,7 @@ export class Registration {
   readonly #deps: RegistrationDeps;
   readonly #watcher: MetadataWatcher;
   readonly #shardReporter: ShardReporter;
+  readonly #clockMonitor: ClockMonitor;
   #addresses = NO_ADDRESSES;
   /** The cluster version recorded in the data directory. */
   #persistedVersion: number;
@@ -41,6 +43,11 @@ export class Registration {
     this.#deps = deps;
     this.#watcher = new MetadataWatcher(deps);
     this.#shardReporter = new ShardReporter(deps);
+    this.#clockMonitor = new ClockMonitor(
+      deps.raftStore.clusterClock,
+      deps.metaClient,
+      deps.context.logger,
+    );
     this.#persistedVersion = deps.context.dataDir.identity.clusterVersion;
   }
 
@@ -75,6 +82,7 @@ export class Registration {
 
   async #round(): Promise<void> {
     this.#watcher.maybeRedial();
+    void this.#clockMonitor.check();
     await this.#markVersion();
     const registered = await this.#register();
     if (registered) await this.#shardReporter.report();

@@ -107,7 +107,10 @@ function createNodeView(deps: NodeRespDeps): RespNodeView {
           ? null
           : { bytes: deps.wal.stats().bytes, writable: raftStore.health.acceptsAppends },
     }),
-    now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : clock.wall()),
+    now() {
+      const { clusterClock } = raftStore;
+      return clusterClock.trusted ? clusterClock.now() + clusterClock.wallOffsetMs : clock.wall();
+    },
   };
 }
 

@@ -60,7 +60,7 @@ export interface RespNodeView {
   hasVoter(bucket: number): boolean;
   status(timeoutMs: number): Promise<ClusterStatus>;
   localStats(): LocalStats;
-  /** The latest log time of any local shard, or else the wall clock, in Unix milliseconds. */
+  /** The time that the cluster agrees on, or else the local wall clock, in Unix milliseconds. */
   now(): number;
 }
 

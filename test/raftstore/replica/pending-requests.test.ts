@@ -22,7 +22,7 @@ import type {
 /** Creates a leader's request queues with the given clock and disk state. */
 function leader(trusted: boolean, diskSpaceLow = false) {
   const services = {
-    clusterClock: { now: () => 0, upperBound: () => 0, trusted },
+    clusterClock: { now: () => 0, trusted },
     clusterVersion: () => 2,
     health: { diskSpaceLow },
     wal: { busy: false },

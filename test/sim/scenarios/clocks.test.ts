@@ -37,7 +37,7 @@ describe('a wall clock that jumps ahead by an hour', () => {
   });
 });
 
-describe('all wall clocks jumping ahead by an hour', () => {
+describe('all wall clocks jumping', () => {
   const jumpAll = (scenario: Scenario, ms: number): void => {
     for (const id of [1, 2, 3]) scenario.node(id).hardwareClock.wallOffset += ms;
   };
@@ -54,16 +54,73 @@ describe('all wall clocks jumping ahead by an hour', () => {
     await scenario.converge();
   });
 
-  it('expires only keys written before the jump if it is permanent (system suspend)', async () => {
+  /** Checks that both a relative and an absolute expiry five seconds ahead are met. */
+  async function expectExactExpiry(scenario: Scenario): Promise<void> {
+    const wallMs = scenario.node(1).running?.process.wall() ?? 0;
+    await scenario.set('relative', 'v', ['PX', '5000']);
+    await scenario.set('absolute', 'v', ['PXAT', `${wallMs + 5_000}`]);
+    const values = async () => [await scenario.get('relative'), await scenario.get('absolute')];
+    await scenario.advance(4_000);
+    expect(await values()).toEqual(['v', 'v']);
+    await scenario.advance(2_000);
+    expect(await values()).toEqual([null, null]);
+  }
+
+  async function restartAll(scenario: Scenario, whileDown: () => unknown): Promise<void> {
+    for (const id of [1, 2, 3]) scenario.kill(id);
+    await whileDown();
+    await scenario.start(1, 2, 3);
+    await scenario.converge();
+  }
+
+  it.each([true, false])(
+    'keeps a TTL set right after the jump (reverted: %s)',
+    async (reverted) => {
+      const scenario = await Scenario.open();
+      jumpAll(scenario, 8 * HOUR_MS);
+      await scenario.advance(1_000);
+      await scenario.set('short', 'v', ['PX', '5000']);
+      await scenario.set('long', 'v', ['PX', '70000']);
+      await scenario.advance(4_000);
+      expect(await scenario.get('short')).toBe('v');
+      if (reverted) jumpAll(scenario, -8 * HOUR_MS);
+      await scenario.advance(2_000);
+      expect(await scenario.get('short')).toBe(null);
+      await scenario.advance(62_000);
+      expect(await scenario.get('long')).toBe('v');
+      await scenario.advance(3_000);
+      expect(await scenario.get('long')).toBe(null);
+    },
+  );
+
+  it.each([8, -8])(
+    'follows a jump of %d hours and its correction, across a restart',
+    async (hours) => {
+      const scenario = await Scenario.open();
+      await scenario.set('old', 'v', ['PX', '1800000']);
+      jumpAll(scenario, hours * HOUR_MS);
+      await scenario.advance(65_000);
+      await expectExactExpiry(scenario);
+      await scenario.set('expires while down', 'v', ['PX', '20000']);
+      await restartAll(scenario, () => scenario.advance(30_000));
+      expect(await scenario.get('expires while down')).toBe(null);
+      await expectExactExpiry(scenario);
+      jumpAll(scenario, -hours * HOUR_MS);
+      await scenario.advance(3_000);
+      await expectExactExpiry(scenario);
+      expect(await scenario.get('old')).toBe('v');
+    },
+  );
+
+  it('recovers from starting with wrong clocks, and expired keys stay expired', async () => {
     const scenario = await Scenario.open();
     await scenario.set('old', 'v', ['PX', '1800000']);
-    jumpAll(scenario, HOUR_MS);
-    await scenario.advance(5_000);
-    await scenario.set('new', 'w', ['PX', '1800000']);
-    await scenario.advance(120_000);
+    await restartAll(scenario, () => jumpAll(scenario, 8 * HOUR_MS));
     expect(await scenario.get('old')).toBe(null);
-    expect(await scenario.get('new')).toBe('w');
-    await scenario.converge();
+    jumpAll(scenario, -8 * HOUR_MS);
+    await scenario.advance(15_000);
+    await expectExactExpiry(scenario);
+    expect(await scenario.get('old')).toBe(null);
   });
 });
 

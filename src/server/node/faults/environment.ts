@@ -25,6 +25,7 @@ export function shiftedClock(clock: Clock, injector: FaultInjector): Clock {
   return {
     monotonic: () => clock.monotonic(),
     wall: () => (clock.wall() + injector.clockOffset()) as EpochMs,
+    suspendedMs: () => clock.suspendedMs?.() ?? 0,
     after: (ms, run) => clock.after(ms, run),
     defer: (run) => clock.defer(run),
   };

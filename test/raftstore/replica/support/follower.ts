@@ -171,7 +171,7 @@ export class Follower {
     };
     return {
       clock: { monotonic: () => 0 as MonoMs },
-      clusterClock: { now, upperBound: now, advanceTo: noop, trusted: true },
+      clusterClock: { now, advanceTo: noop, trusted: true },
       clusterVersion: () => 1,
       ticker: { upToDate: true, resumeFullRate: noop },
       scheduler: {

@@ -1,0 +1,19 @@
+import { defaultOptions } from '../../src/config/options.js';
+import type { NodeOptions } from '../../src/server/node/types.js';
+
+/** Options for a single-node cluster on free ports. */
+export const soloNodeOptions = (dataDir: string): NodeOptions => ({
+  options: defaultOptions({
+    dataDir,
+    listenGrpc: '127.0.0.1:0',
+    listenPeer: '127.0.0.1:0',
+    listenHttp: '127.0.0.1:0',
+    listenRedis: '127.0.0.1:0',
+    listenRedisCluster: 'off',
+    diskReserveBytes: 4 * 1024 * 1024,
+    ballastBytes: 1024 * 1024,
+  }),
+  bootstrap: null,
+  join: null,
+  labels: {},
+});
