@@ -257,10 +257,15 @@ export const METRICS: readonly MetricDefinition[] = [
   ),
   gauge(
     'rkv_clock_offset_seconds',
-    "This node's wall clock minus cluster time.",
-    perNode(({ clock, raftStore: { clusterClock } }) =>
-      clusterClock.trusted ? seconds(clock.wall() - clusterClock.now()) : null,
+    "This node's wall clock minus the time that the cluster agrees on.",
+    perNode(({ raftStore: { clusterClock } }) =>
+      clusterClock.trusted ? seconds(clusterClock.localSkewMs) : null,
     ),
+  ),
+  gauge(
+    'rkv_clock_jump_seconds',
+    'Net forward jump of the wall clocks that the cluster has followed. Normally 0.',
+    perNode(({ raftStore }) => seconds(raftStore.clusterClock.wallOffsetMs)),
   ),
 
   histogram(
