@@ -13,8 +13,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       {
-        file: 'test/raftstore/cluster-clock.test.ts',
-        test: 'ignores its own wrong clock while partitioned',
+        file: 'test/sim/scenarios/clocks.test.ts',
+        test: 'on an isolated node does not expire keys when that node later leads',
       },
     ],
   },

@@ -7,7 +7,7 @@ vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
 const HOUR_MS = 3_600_000;
 
-describe('a wall clock that jumps ahead by an hour', () => {
+describe('a wall clock that jumps ahead', () => {
   it('does not expire keys early, even on the leader', async () => {
     const scenario = await Scenario.open();
     await scenario.makeLeader(1);
@@ -23,15 +23,16 @@ describe('a wall clock that jumps ahead by an hour', () => {
   it('on an isolated node does not expire keys when that node later leads', async () => {
     const scenario = await Scenario.open();
     await scenario.makeLeader(1);
-    await scenario.set('k', 'v', ['PX', '600000']);
+    await scenario.set('k', 'v', ['PX', '58000']);
+    const setAt = scenario.cluster.timeline.now;
     scenario.isolate(3);
-    scenario.node(3).hardwareClock.wallOffset += HOUR_MS;
-    // Longer than a clock offset must persist to be accepted.
-    await scenario.advance(70_000);
-    scenario.node(3).hardwareClock.wallOffset -= HOUR_MS;
+    // Small enough to be slewed toward, if the node trusted its own clock.
+    scenario.node(3).hardwareClock.wallOffset += 4_900;
+    await scenario.advance(50_000);
     scenario.reconnect(3);
     await scenario.converge();
     await scenario.makeLeader(3);
+    await scenario.advance(setAt + 56_000 - scenario.cluster.timeline.now);
     expect(await scenario.get('k', scenario.node(3))).toBe('v');
     await scenario.converge();
   });
