@@ -2,6 +2,7 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
+import type { ApiMetrics } from '../../common/metrics.js';
 import type { Admin } from '../admin.js';
 import type { CommandValidator } from '../validator.js';
 
@@ -18,6 +19,8 @@ export interface GrpcServerLimits {
   readonly inFlightBytes: number;
   /** Unsent reply bytes at which a stream is paused and its reads are rejected. */
   readonly unsentBytes: number;
+  /** A stream paused by unsent replies is disconnected if no frame is read for this long. */
+  readonly stallTimeoutMs: number;
   /** Target size of a reply frame. */
   readonly frameBytes: number;
   /**
@@ -40,6 +43,7 @@ export const DEFAULT_GRPC_LIMITS: GrpcServerLimits = {
   inFlight: 8192,
   inFlightBytes: 64 * MIB,
   unsentBytes: 64 * MIB,
+  stallTimeoutMs: 30_000,
   frameBytes: MIB,
   connections: 10_000,
   streams: 10_000,
@@ -58,6 +62,7 @@ export interface GrpcServerOptions {
   readonly admin: Admin;
   readonly validator: CommandValidator;
   readonly clock: Clock;
+  readonly metrics?: ApiMetrics;
   readonly logger: ServerLogger;
   /** Overrides of the default limits. */
   readonly limits?: Partial<GrpcServerLimits>;

@@ -15,11 +15,13 @@ import { peerServices } from '../../cluster/peers/peer-services.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
+import { withWallTime } from '../../cluster/router/wall-time.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
+import { NodeMetrics } from '../../common/metrics.js';
 import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
 import { createStateMachine, type StateMachineOptions } from '../../kv/state-machine.js';
@@ -30,6 +32,7 @@ import type { RespServer } from '../resp/types.js';
 import { createValidator } from '../validator.js';
 import { createAdmin } from './admin.js';
 import { bootstrapCluster } from './bootstrap.js';
+import { clockStatus } from './clock-monitor.js';
 import type { NodeContext } from './context.js';
 import { type Environment, type NodeObserver, systemEnvironment } from './environment.js';
 import { FailureSignal, toNodeError } from './errors.js';
@@ -88,6 +91,7 @@ export async function startNode(
     environment,
     failure: new FailureSignal(),
     joiner,
+    metrics: new NodeMetrics(),
     closers: [() => dataDir.release()],
     raftStore: null,
   };
@@ -117,7 +121,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const { randomBytes } = environment;
   const forwarder = new Forwarder(clock, raftStore.leaders, peers);
   const routing = createRouting({ node: self, clock, raftStore, meta, forwarder, randomBytes });
-  const router = createRouter(routing);
+  const router = withWallTime(createRouter(routing), raftStore.clusterClock);
   const registration = new Registration({ context, raftStore, meta, metaClient, transport });
   const report = localReport(context, raftStore, local, registration);
   servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, report });
@@ -137,6 +141,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     metaClient,
     peers,
     router,
+    metrics: context.metrics,
+    wal: storage.log,
   };
   const validator = createValidator();
   const balancer = new Balancer({ ...deps, localReport: report, options, logger });
@@ -149,6 +155,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     clock,
     logger,
     limits: grpcServerLimits(options),
+    metrics: context.metrics.api.grpc,
     now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : null),
   });
   closers.push(() => grpcServer.close());
@@ -254,6 +261,7 @@ function createRaftStore(
     seed: environment.random(0xffff_ffff),
     spareBytes: (shrinks) => diskSpace.spareBytes(shrinks),
     clusterVersion: () => meta.metadata.clusterVersion,
+    wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
     openMachine: (group, state) => {
       const mergeSource = (partnerGroup: GroupId) =>
         raftStore.replicas.get(partnerGroup)?.machine ?? undefined;
@@ -273,7 +281,7 @@ const formerReplicasByGroup = ({ former = [] }: Identity): ReadonlyMap<GroupId, 
 
 /** Returns a function that builds this node's status report. */
 function localReport(
-  { self, nodeOptions, clock, environment }: NodeContext,
+  { self, nodeOptions, clock, environment, metrics }: NodeContext,
   raftStore: RaftStore,
   { storage, diskSpace }: LocalState,
   registration: Registration,
@@ -294,9 +302,11 @@ function localReport(
       sync: options.engine !== 'memory',
       ...(tornTail === null ? {} : { tornTail }),
       ...diskSpace.shortage(),
+      ...clockStatus(raftStore.clusterClock),
       ...(faults === undefined ? {} : { faults: faults.faults }),
     },
     groups: reporter.groups(),
+    requestTotals: metrics.requestTotals(),
     availableBytes: diskSpace.availableBytes(),
   });
 }

@@ -2,6 +2,7 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
+import type { ApiMetrics } from '../../common/metrics.js';
 import type { ClusterStatus } from '../../common/status.js';
 import type { CommandValidator } from '../validator.js';
 import type { RequestLimits } from './codec/request-parser.js';
@@ -13,10 +14,14 @@ export interface RespLimits extends RequestLimits {
   readonly inFlight: number;
   /** In-flight request bytes at which a connection is paused. */
   readonly inFlightBytes: number;
-  /** Unsent reply bytes at which a connection is paused. */
+  /** Unsent reply bytes at which a connection's commands stop running. */
   readonly unsentBytes: number;
   /** Unsent reply bytes at which a connection is closed. */
   readonly outputBytes: number;
+  /** Unexecuted request bytes buffered for a client that is not reading its replies. */
+  readonly inputBytes: number;
+  /** A connection at `inputBytes` is closed if the client reads nothing for this long. */
+  readonly stallTimeoutMs: number;
   /** Timeout of each routed request. */
   readonly timeoutMs: number;
   /** Maximum staleness of reads after READONLY. */
@@ -36,6 +41,8 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   inFlightBytes: 32 * MIB,
   unsentBytes: 8 * MIB,
   outputBytes: 256 * MIB,
+  inputBytes: 64 * MIB,
+  stallTimeoutMs: 10_000,
   timeoutMs: 5000,
   staleReadMs: 1000,
 };
@@ -53,7 +60,7 @@ export interface RespNodeView {
   hasVoter(bucket: number): boolean;
   status(timeoutMs: number): Promise<ClusterStatus>;
   localStats(): LocalStats;
-  /** The latest log time of any local shard, or else the wall clock, in Unix milliseconds. */
+  /** The time that the cluster agrees on, or else the local wall clock, in Unix milliseconds. */
   now(): number;
 }
 
@@ -95,6 +102,8 @@ export interface LocalStats {
   }[];
   /** Number of requests forwarded to other nodes. */
   readonly forwarded: number;
+  /** Null for the memory engine. */
+  readonly wal: { readonly bytes: number; readonly writable: boolean } | null;
 }
 
 export interface RespLogger {
@@ -111,6 +120,7 @@ export interface RespServerOptions {
   readonly router: Router;
   readonly validator: CommandValidator;
   readonly clock: Clock;
+  readonly metrics?: ApiMetrics;
   readonly logger: RespLogger;
   readonly node: RespNodeView;
   /** Enables the DEBUG command. */

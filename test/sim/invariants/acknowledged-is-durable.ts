@@ -82,12 +82,12 @@ export class AcknowledgedIsDurable implements Invariant {
   onApplied(_node: NodeId, group: GroupId, { entry, result, machine }: Applied): void {
     const { payload } = result;
     if (payload?.kind === 'config') this.#voting.onPlaced(group, payload.placed);
-    if (payload?.kind !== 'commands' || entry.index <= (this.#applied.get(group) ?? 0)) return;
+    if (payload?.kind !== 'writes' || entry.index <= (this.#applied.get(group) ?? 0)) return;
     this.#applied.set(group, entry.index);
     const { members } = machine.state.descriptor;
     const voters = members.filter((member) => member.role === 'voter').map((member) => member.node);
     const { index, term, bytes } = entry;
-    for (const { requestId } of payload.commands) {
+    for (const { requestId } of payload.batches) { if (requestId === null) continue;
       const key = requestKey(requestId);
       const entries = this.#entries.get(key) ?? [];
       entries.push({ group, index, term, bytes, voters });

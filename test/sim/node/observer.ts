@@ -160,15 +160,13 @@ export class Observer {
       apply: (entry) => {
         const result = machine.apply(entry);
         if (running.process.alive) {
-          for (const { kind } of result.outcomes) coverage.hitKind('machine', kind);
           if (result.payload !== null) coverage.hitKind('entry', result.payload.kind);
           const applied = { entry, result, machine, raftStore: running.raftStore };
           this.#notify('onApplied', (watcher) => watcher.onApplied?.(node, group, applied));
         }
         return result;
       },
-      read: (command, now, settled) => machine.read(command, now, settled),
-      nextExpiryEntry: (now, count) => machine.nextExpiryEntry(now, count),
+      read: (command, time) => machine.read(command, time),
     };
   }
 
