@@ -15,7 +15,6 @@ import { peerServices } from '../../cluster/peers/peer-services.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
-import { withWallTime } from '../../cluster/router/wall-time.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
@@ -121,7 +120,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const { randomBytes } = environment;
   const forwarder = new Forwarder(clock, raftStore.leaders, peers);
   const routing = createRouting({ node: self, clock, raftStore, meta, forwarder, randomBytes });
-  const router = withWallTime(createRouter(routing), raftStore.clusterClock);
+  const router = createRouter(routing);
   const registration = new Registration({ context, raftStore, meta, metaClient, transport });
   const report = localReport(context, raftStore, local, registration);
   servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, report });
