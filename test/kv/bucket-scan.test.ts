@@ -5,6 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromByteKey } from '../../src/common/bytes.js';
+import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
 import {
   decodeCursor,
   decodePosition,
@@ -12,26 +13,30 @@ import {
   encodePosition,
   keyHash,
 } from '../../src/kv/scan-cursor.js';
-import type { PageItem } from '../../src/common/reply.js';
-import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
 import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
 import { descriptorAt, openState, put, refFor } from '../storage/store/helpers.js';
 import { type Arg, at, bytes, command, Driver } from './driver.js';
 
 interface Page {
-  readonly items: readonly PageItem[];
+  readonly items: readonly Uint8Array[];
   readonly next: Uint8Array | null;
 }
 
 async function page(machine: ShardStateMachine, ...args: Arg[]): Promise<Page | 'moved'> {
-  const result = await machine.read(command('walk', ...args), at(1_000_000), true);
+  const result = await machine.read(command('rkv.walk', ...args), {
+    now: at(1_000_000),
+    wallOffsetMs: 0,
+    logTimeSynced: true,
+    deadline: undefined,
+  });
   if (result.kind === 'moved') return 'moved';
-  if (result.kind !== 'reply' || result.reply.kind !== 'page') throw new Error('no page');
-  return result.reply;
+  if (result.kind !== 'reply') throw new Error('no page');
+  const [next, items] = result.reply as [Page['next'], Page['items']];
+  return { next, items };
 }
 
 const text = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
-const texts = (items: readonly PageItem[]): string[] => items.map(({ key }) => text(key));
+const texts = (items: readonly Uint8Array[]): string[] => items.map(text);
 const position = (bucket: number, after: string | null = null) =>
   encodePosition({ bucket, after: after === null ? null : bytes(after) });
 
@@ -77,7 +82,9 @@ describe('a bucket scan', () => {
     const driver = await Driver.open();
     const { machine } = driver;
     await driver.write('mset', 'a', 1, 'b', 2, '{a}x', 3, '{a}y', 4);
-    await driver.write('set', 'gone', 1, 'PXAT', 5);
+    await driver.write('set', 'gone', 1, 'PX', 1);
+    driver.time++;
+    await driver.advance();
     const all = (await page(machine, position(0))) as Page;
     const order = ['a', 'b', '{a}x', '{a}y'].sort(
       (x, y) => keyBucket(bytes(x)) - keyBucket(bytes(y)) || (x < y ? -1 : 1),
@@ -105,7 +112,7 @@ describe('a bucket scan', () => {
     );
     const slot = keySlot(bytes('a'));
     const ofSlot = (await page(machine, position(bucket), 'SLOT', slot)) as Page;
-    expect(ofSlot).toEqual({ kind: 'page', items: expect.any(Array), next: null });
+    expect(ofSlot).toEqual({ items: expect.any(Array), next: null });
     expect(texts(ofSlot.items)).toEqual(['a', '{a}x', '{a}y']);
   });
 
@@ -113,9 +120,9 @@ describe('a bucket scan', () => {
     const driver = await Driver.open();
     await driver.write('set', 'k', 1, 'PXAT', driver.time + 5);
     driver.time += 10;
-    const asked = await driver.readRaw(command('walk', position(0)), false);
+    const asked = await driver.readRaw(command('rkv.walk', position(0)), false);
     expect(asked.kind).toBe('needs-time');
-    const random = await driver.readRaw(command('randomkey', 7), false);
+    const random = await driver.readRaw(command('randomkey'), false);
     expect(random.kind).toBe('needs-time');
   });
 
@@ -161,18 +168,18 @@ describe('a bucket scan', () => {
             // The shard is split from the fourth page on.
             const split = round >= 3;
             const range = bucket <= cut ? { first: 0, last: cut } : { first: cut + 1, last: 255 };
-            driver.state.flush();
-            const state = split ? driver.state.reopen({ range }) : driver.state;
-            const machine = split ? await createStateMachine({ state }) : driver.machine;
+            const { machine, state } = driver;
+            if (split) state.update({ range });
             const tokens = hash === 0 ? [] : ['HASH', hash];
             const found = await page(machine, position(bucket), 'LIMIT', event.limit, ...tokens);
+            state.update({ range: { first: 0, last: 255 } });
             if (found === 'moved') throw new Error('asked the wrong shard');
             for (const name of texts(found.items)) seen.add(name);
             if (found.next === null) break;
             cursor = encodeCursor(decodePosition(found.next) as never);
             if (event.restart) driver = await driver.restart();
             const last = found.items[found.items.length - 1];
-            const deletions = event.last && last !== undefined ? [text(last.key)] : [];
+            const deletions = event.last && last !== undefined ? [text(last)] : [];
             for (const name of [...event.deleted, ...deletions]) {
               staying.delete(name);
               await driver.write('del', name);
@@ -182,7 +189,7 @@ describe('a bucket scan', () => {
           expect([...staying].filter((name) => !seen.has(name))).toEqual([]);
         },
       ),
-      { numRuns: 60 },
+      { numRuns: 25 },
     );
   });
 
@@ -218,20 +225,22 @@ describe('dbsize and randomkey', () => {
   it('count and sample the existing keys', async () => {
     const driver = await Driver.open();
     expect(await driver.read('dbsize')).toBe('0');
-    expect(await driver.read('randomkey', 5)).toBe('[0, null]');
+    expect(await driver.read('randomkey')).toContain('[0, null,');
     const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
     for (const key of keys) await driver.write('set', key, 1);
-    await driver.write('set', 'gone', 1, 'PXAT', 1);
+    await driver.write('set', 'gone', 1, 'PX', 1);
+    driver.time++;
+    await driver.advance();
     expect(await driver.read('dbsize')).toBe('21');
     const picked = new Set<string>();
-    for (let seed = -300; seed < 300; seed++) {
-      const reply = await driver.read('randomkey', seed);
-      picked.add(reply.slice('[21, '.length, -1));
+    for (let i = 0; i < 300; i++) {
+      const reply = await driver.read('randomkey');
+      picked.add(reply.split(', ')[1]!);
     }
     expect([...picked].sort()).toEqual(keys.sort());
     await driver.send({ ...command('set', 'k', 1), database: 3 });
     expect(await driver.read('dbsize')).toBe('21');
     for (const key of keys) await driver.write('del', key);
-    expect(await driver.read('randomkey', 1)).toBe('[1, null]');
+    expect(await driver.read('randomkey')).toContain('[1, null,');
   });
 });

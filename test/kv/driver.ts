@@ -1,105 +1,145 @@
-/**
- * Drives a state machine one entry at a time, as a replica would, and formats replies as strings.
- */
-
-import { commandCode } from '../../src/common/commands/table.js';
-import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import type { Reply } from '../../src/common/reply.js';
+/** Drives a shard on the real store as its leader would, and formats replies as strings. */
+import type { RouteResult } from '../../src/common/forward.js';
+import type { EpochMs, LogIndex, Term } from '../../src/common/ids.js';
+import { isErrorReply, type Reply } from '../../src/common/reply.js';
 import type { Command, RequestId } from '../../src/common/request.js';
 import type { Descriptor } from '../../src/common/shard/descriptor.js';
+import { Evaluator, type WriteRequest } from '../../src/kv/evaluation/evaluator.js';
 import {
   createStateMachine,
   type ShardStateMachine,
   type StateMachineOptions,
 } from '../../src/kv/state-machine.js';
-import type { AppliedEntry, CommittedEntry, Outcome, ReadResult } from '../../src/kv/state-machine-types.js';
+import type {
+  AppliedEntry,
+  CommittedEntry,
+  ReadResult,
+  StateMachine,
+} from '../../src/kv/state-machine-types.js';
 import type { EntryKind } from '../../src/raft/types.js';
 import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
+import type { EntryPayload, WriteBatch } from '../../src/rpc/codec/entry/types.js';
+import { openMemoryStore } from '../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../src/storage/engine/ordered-store.js';
+import type { NodeStateOptions, OpenedNodeState } from '../../src/storage/store/node-state.js';
+import type { ShardState } from '../../src/storage/store/types.js';
+import { descriptorAt, GROUP, killable, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
-import { FakeState } from './fake-state.js';
+import { command, plain, type Token } from './support/memory-keyspace.js';
 
-export type Arg = string | Uint8Array | number;
+export { command };
+export type Arg = Token;
 
 export const bytes = (arg: Arg): Uint8Array =>
   arg instanceof Uint8Array ? arg : Buffer.from(String(arg), 'latin1');
-
-export const command = (name: string, ...args: Arg[]): Command => ({
-  code: commandCode(name),
-  database: 0,
-  args: args.map(bytes),
-});
-
 export const at = (time: number): EpochMs => time as EpochMs;
-
-/** Formats a reply as one line. */
-export function show(reply: Reply | null): string {
-  const text = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
-  switch (reply?.kind) {
-    case undefined:
-      return 'no reply';
-    case 'null':
-    case 'applied':
-      return reply.kind;
-    case 'integer':
-      return `${reply.value}`;
-    case 'bytes':
-      return text(reply.bytes);
-    case 'item':
-      return `${text(reply.value)} r${reply.revision} ${reply.expiresAt ?? 'forever'}`;
-    case 'written': {
-      const was = reply.previous === null ? '' : ` was ${text(reply.previous)}`;
-      return `${reply.applied ? 'written' : 'unchanged'} r${reply.revision}${was}`;
-    }
-    case 'list':
-      return `[${reply.items.map(show).join(', ')}]`;
-    case 'page': {
-      const items = reply.items.map((item) => `${text(item.key)}=${text(item.value)}`);
-      return `${items.join(' ')} > ${reply.next === null ? 'end' : text(reply.next)}`;
-    }
-    case 'failed':
-      return reply.code;
-  }
-}
-
-export const outcome = (result: Outcome | undefined): string =>
-  result === undefined ? 'nothing' : result.kind === 'reply' ? show(result.reply) : result.kind;
-
 /** Pads a name to a 16-byte session ID. */
 export const session = (name: string): string => name.padEnd(16, '.');
 
+const format = (value: unknown): string =>
+  Array.isArray(value) ? `[${value.map(format).join(', ')}]` : String(value);
+
+/** Formats a reply as one line. An error is shown as its code. */
+export const show = (reply: Reply): string =>
+  isErrorReply(reply) ? reply.code : format(plain(reply));
+
+export function outcome(result: RouteResult | ReadResult): string {
+  if (result.kind === 'refused') return result.code;
+  return result.kind === 'reply' ? show(result.reply) : result.kind;
+}
+
+/** Requests that reach a leader together. */
+export interface WriteStep {
+  readonly time: number;
+  readonly writes: readonly WriteRequest[];
+}
+
+/** Evaluates writes into the payload of one entry. Those after a barrier are left out. */
+export async function evaluateStep(
+  machine: StateMachine,
+  { time, writes }: WriteStep,
+  evaluator = new Evaluator(machine.state, machine.sessions),
+) {
+  const now = at(Math.max(time, machine.clusterTime));
+  const batches: WriteBatch[] = [];
+  const outcomes: string[] = [];
+  let loads = 0;
+  while (outcomes.length < writes.length && !batches.at(-1)?.clears.length) {
+    const evaluation = evaluator.evaluate(writes[outcomes.length]!, { now, wallOffsetMs: 0 });
+    if (evaluation.kind === 'loading') {
+      loads++;
+      await evaluation.loaded;
+    } else if (evaluation.kind === 'moved') outcomes.push('moved');
+    else {
+      outcomes.push(outcome(evaluation.outcome));
+      if (evaluation.batch !== null) batches.push(evaluation.batch);
+    }
+  }
+  return { payload: { kind: 'writes' as const, timestamp: now, batches }, outcomes, loads };
+}
+
+interface DriverOptions {
+  readonly descriptor?: Partial<Descriptor>;
+  readonly time?: number;
+  readonly machine?: Partial<StateMachineOptions>;
+  readonly node?: Partial<NodeStateOptions>;
+  readonly store?: OrderedStore;
+}
+
 export class Driver {
-  readonly state: FakeState;
+  readonly node: OpenedNodeState;
+  readonly state: ShardState;
   readonly machine: ShardStateMachine;
+  readonly evaluator: Evaluator;
   time: number;
   term = 1 as Term;
+  readonly #options: DriverOptions;
+  readonly #kill: () => Promise<void>;
   #sequence = 0;
 
-  private constructor(state: FakeState, machine: ShardStateMachine, time: number) {
-    this.state = state;
+  private constructor(
+    node: OpenedNodeState,
+    machine: ShardStateMachine,
+    options: DriverOptions,
+    kill: () => Promise<void>,
+  ) {
+    this.node = node;
+    this.state = machine.state;
     this.machine = machine;
-    this.time = time;
+    this.evaluator = new Evaluator(machine.state, machine.sessions);
+    this.time = options.time ?? 1_000_000;
+    this.#options = options;
+    this.#kill = kill;
   }
 
-  static async open(
-    options: {
-      state?: FakeState;
-      descriptor?: Partial<Descriptor>;
-      cold?: boolean;
-      time?: number;
-      machine?: Partial<StateMachineOptions>;
-    } = {},
-  ): Promise<Driver> {
-    const state =
-      options.state ?? new FakeState(descriptorWith(options.descriptor), options.cold ?? true);
+  static async open(options: DriverOptions = {}): Promise<Driver> {
+    const disk = options.store ?? (await openMemoryStore());
+    const { store, kill } = killable(disk);
+    const { state: node } = await openState({
+      store,
+      headerCacheBytes: 256 * 1024,
+      syncReadBudgetMs: Infinity,
+      ...options.node,
+    });
+    const { applied } = descriptorWith();
+    const state = node.descriptors.has(GROUP)
+      ? node.shard(GROUP)
+      : node.create(descriptorAt(node.allocatePrefix(), { applied, ...options.descriptor }));
     const machine = await createStateMachine({ state, ...options.machine });
-    return new Driver(state, machine, options.time ?? 1_000_000);
+    return new Driver(node, machine, { ...options, store: disk }, kill);
   }
 
-  /** Flushes, then reopens the flushed state. */
-  async restart(machine: Partial<StateMachineOptions> = {}): Promise<Driver> {
-    this.state.flush();
-    return Driver.open({ state: this.state.reopen(), time: this.time, machine });
+  /** Reopens the last flushed state, with cold caches. */
+  async crash(): Promise<Driver> {
+    await this.#kill();
+    const driver = await Driver.open({ ...this.#options, time: this.time });
+    driver.#sequence = this.#sequence;
+    return driver;
+  }
+
+  async restart(): Promise<Driver> {
+    await this.node.flush();
+    return this.crash();
   }
 
   get next(): LogIndex {
@@ -120,39 +160,63 @@ export class Driver {
   }
 
   nextRequestId(change: Partial<RequestId> = {}): RequestId {
-    this.#sequence++;
+    const sequence = ++this.#sequence;
     return {
       session: session('driver'),
-      sequence: this.#sequence,
-      ackWatermark: this.#sequence,
+      sequence,
+      ackWatermark: sequence,
       firstAttemptAt: at(this.time),
       ...change,
     };
   }
 
-  async send(cmd: Command, requestId: RequestId = this.nextRequestId()): Promise<string> {
-    const { outcomes } = await this.apply({
-      kind: 'commands',
-      timestamp: at(this.time),
-      commands: [{ command: cmd, requestId, rangeEpoch: 1 as Epoch }],
-    });
-    return outcome(outcomes[0]);
+  /** Evaluates a write without applying it. Proposals must be committed in order. */
+  async propose(request: Command, requestId = this.nextRequestId()) {
+    const step = { time: this.time, writes: [{ command: request, requestId }] };
+    const { payload, outcomes, loads } = await evaluateStep(this.machine, step, this.evaluator);
+    const commit = async (): Promise<void> => {
+      await this.apply(payload);
+      for (const batch of payload.batches) this.evaluator.onApplied(batch);
+    };
+    return { reply: outcomes[0]!, payload, loads, commit };
+  }
+
+  async send(request: Command, requestId?: RequestId): Promise<string> {
+    const { reply, commit } = await this.propose(request, requestId);
+    if (reply !== 'moved') await commit();
+    return reply;
   }
 
   write(name: string, ...args: Arg[]): Promise<string> {
     return this.send(command(name, ...args));
   }
 
-  async readRaw(cmd: Command, logTimeSynced = true): Promise<ReadResult> {
-    return this.machine.read(cmd, at(this.time), logTimeSynced);
+  async readRaw(request: Command, logTimeSynced = true): Promise<ReadResult> {
+    return this.machine.read(request, {
+      now: at(this.time),
+      wallOffsetMs: 0,
+      logTimeSynced,
+      deadline: undefined,
+    });
   }
 
   async read(name: string, ...args: Arg[]): Promise<string> {
-    const result = await this.readRaw(command(name, ...args));
-    return result.kind === 'reply' ? show(result.reply) : result.kind;
+    return outcome(await this.readRaw(command(name, ...args)));
   }
 
   advance(): Promise<AppliedEntry> {
     return this.apply({ kind: 'time', timestamp: at(this.time) });
+  }
+
+  /** The saved session records, each as its bucket and key. */
+  async sessionRecords(): Promise<string[]> {
+    const records: string[] = [];
+    for await (const { bucket, key } of this.state.records('s')) records.push(`${bucket} ${key}`);
+    return records;
+  }
+
+  /** Returns the problem that the scrubber finds, or null. */
+  async scrub(): Promise<string | null> {
+    return (await this.node.scrub(GROUP, { bytesPerSecond: 1e12 })).problem;
   }
 }

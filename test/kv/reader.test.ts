@@ -1,50 +1,49 @@
-/** Concurrent reads of uncached records. */
+/** Reads of uncached records. */
 import { expect, it } from 'vitest';
-import type { Epoch, EpochMs, LogIndex, Term } from '../../src/common/ids.js';
-import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
-import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import { descriptorAt, openState } from '../storage/store/helpers.js';
-import { descriptorWith } from '../support/descriptor.js';
-import { command, session } from './driver.js';
+import type { MonoMs } from '../../src/common/ids.js';
+import { at, command, Driver } from './driver.js';
 
-const NOW = 1_000_000 as EpochMs;
-const KEYS = 300;
+const KEYS = Array.from({ length: 300 }, (_, i) => `k${i}`);
+const nextIteration = () => new Promise((resolve) => setImmediate(resolve));
 
-async function machineWith(name: string, ...args: string[]) {
-  // Disable synchronous reads, so that all loads complete together.
-  const { state } = await openState({ syncReadBudgetMs: 0 });
-  const { applied } = descriptorWith();
-  const shard = state.create({ ...descriptorAt(state.allocatePrefix()), applied });
-  const machine = await createStateMachine({ state: shard });
-  const commands = Array.from({ length: KEYS }, (_, i) => ({
-    command: command(name, `k${i}`, ...args),
-    requestId: { session: session('s'), sequence: i + 1, ackWatermark: 1, firstAttemptAt: NOW },
-    rangeEpoch: 1 as Epoch,
-  }));
-  const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });
-  const entry = { index: 1 as LogIndex, term: 1 as Term, kind: 'normal' as const, bytes };
-  await machine.prefetch(entry);
-  machine.apply(entry);
-  await state.flush();
-  for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-  expect(state.stats().recordsInMemory).toBe(0);
-  return { state, machine };
+/** Disables caches and synchronous reads, so that all loads complete together. */
+async function coldShard(name: string, ...args: string[]): Promise<Driver> {
+  const driver = await Driver.open({ node: { syncReadBudgetMs: 0, headerCacheBytes: 0 } });
+  for (const key of KEYS) await driver.write(name, key, ...args);
+  return driver.restart();
 }
 
-const readAll = (machine: ShardStateMachine, name: string) =>
-  Promise.all(
-    Array.from({ length: KEYS }, (_, i) => machine.read(command(name, `k${i}`), NOW, true)),
-  );
-
 it.each([
-  ['values', 'set', ['v'], 'get'],
-  ['hashes', 'hset', ['f', 'v', 'g', 'w'], 'hgetall'],
+  ['values', 'set', ['v'], 'get', 'v'],
+  ['hashes', 'hset', ['f', 'v'], 'hgetall', '[f, v]'],
 ])(
   'concurrent reads of %s succeed while other reads unpin their records',
-  async (_, write, args, read) => {
-    const { state, machine } = await machineWith(write, ...args);
-    const replies = await readAll(machine, read);
-    expect(replies.filter(({ kind }) => kind === 'reply')).toHaveLength(KEYS);
-    await state.close();
+  async (_, write, args, read, reply) => {
+    const driver = await coldShard(write, ...args);
+    expect(await Promise.all(KEYS.map((key) => driver.read(read, key)))).toEqual(
+      KEYS.map(() => reply),
+    );
   },
 );
+
+it('unpins what it read, but not the keys prefetched for an entry', async () => {
+  const driver = await coldShard('set', '1');
+  const readAll = async (): Promise<void> => {
+    for (const key of KEYS) await driver.read('get', key).then(nextIteration);
+  };
+  await readAll();
+  expect(driver.node.stats().recordsInMemory).toBeLessThan(5);
+  const entry = driver.entry((await driver.propose(command('incr', 'n'))).payload);
+  await driver.machine.prefetch(entry);
+  await readAll();
+  driver.machine.apply(entry);
+  expect(await driver.read('get', 'n')).toBe('1');
+});
+
+it('stops loading when the deadline has passed', async () => {
+  const { machine } = await coldShard('hset', 'f', 'v');
+  const time = { now: at(0), wallOffsetMs: 0, logTimeSynced: true, deadline: 0 as MonoMs };
+  await expect(machine.read(command('hgetall', 'k0'), time)).rejects.toMatchObject({
+    code: 'TIMEOUT',
+  });
+});

@@ -2,43 +2,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asBuffer } from '../../src/common/bytes.js';
-import { getSpec, mergeReplies } from '../../src/common/commands/route.js';
-import type { Epoch, LogIndex, Term } from '../../src/common/ids.js';
-import type { Command } from '../../src/common/request.js';
+import type { ScanReply } from '../../src/kv/commands/keyspace.js';
 import { prefixEnd } from '../../src/kv/scan.js';
-import { createStateMachine, type ShardStateMachine } from '../../src/kv/state-machine.js';
-import { encodeEntry } from '../../src/rpc/codec/entry/codec.js';
-import { descriptorAt, openState } from '../storage/store/helpers.js';
-import { descriptorWith } from '../support/descriptor.js';
-import { at, bytes, command, session } from './driver.js';
-
-const TIME = at(1_000_000);
-
-async function set(
-  machine: ShardStateMachine,
-  keys: readonly Uint8Array[],
-  makeCommand = (key: Uint8Array): Command => command('set', key, 'v'),
-): Promise<void> {
-  const index = (machine.state.descriptor.applied.index + 1) as LogIndex;
-  const commands = keys.map((key, i) => ({
-    command: makeCommand(key),
-    requestId: {
-      session: session('s'),
-      sequence: index * 1000 + i,
-      ackWatermark: 1,
-      firstAttemptAt: TIME,
-    },
-    rangeEpoch: 1 as Epoch,
-  }));
-  const entry = {
-    index,
-    term: 1 as Term,
-    kind: 'normal' as const,
-    bytes: encodeEntry({ kind: 'commands', timestamp: TIME, commands }),
-  };
-  await machine.prefetch(entry);
-  machine.apply(entry);
-}
+import { bytes, command, Driver } from './driver.js';
 
 const key = fc.oneof(
   fc.uint8Array({ maxLength: 3 }),
@@ -62,27 +28,17 @@ describe('scan', () => {
   });
 
   it('reports the type of non-string keys, with and without values', async () => {
-    const { state: node } = await openState();
-    const descriptor = descriptorAt(node.allocatePrefix());
-    const state = node.create({ ...descriptor, applied: descriptorWith().applied });
-    const machine = await createStateMachine({ state });
-    await set(machine, [bytes('a'), bytes('c')]);
-    await set(machine, [bytes('b')], (key) => command('hset', key, 'field', 'v'));
-    for (const flushed of [false, true]) {
-      if (flushed) await node.flush();
-      for (const tokens of [[], ['KEYSONLY']]) {
-        const result = await machine.read(command('scan', '', '', ...tokens), TIME, false);
-        const reply = result.kind === 'reply' ? result.reply : null;
-        const items = reply?.kind === 'page' ? reply.items : [];
-        const value = tokens.length === 0 ? 'v' : '';
-        expect(items.map((item) => [`${asBuffer(item.value)}`, item.type])).toEqual([
-          [value, undefined],
-          ['', 'hash'],
-          [value, undefined],
-        ]);
-      }
+    const driver = await Driver.open();
+    await driver.write('set', 'a', 'v');
+    await driver.write('hset', 'b', 'field', 'v');
+    for (const replica of [driver, await driver.restart()]) {
+      expect(await replica.read('rkv.scan', '', '')).toBe(
+        '[null, [[a, v, 1, null, string], [b, , 2, null, hash]]]',
+      );
+      expect(await replica.read('rkv.scan', '', '', 'KEYSONLY')).toBe(
+        '[null, [[a, , 1, null, string], [b, , 2, null, hash]]]',
+      );
     }
-    await node.close();
   });
 
   it('pages through exactly the keys of its range', async () => {
@@ -92,13 +48,11 @@ describe('scan', () => {
         fc.array(key, { maxLength: 12 }),
         scanOptions,
         async (flushed, fresh, { from, to, prefix, reverse, limit }) => {
-          const { state: node } = await openState();
-          const descriptor = descriptorAt(node.allocatePrefix());
-          const state = node.create({ ...descriptor, applied: descriptorWith().applied });
-          const machine = await createStateMachine({ state });
-          await set(machine, flushed);
+          const driver = await Driver.open();
+          const { node } = driver;
+          for (const name of flushed) await driver.write('set', name, 'v');
           await node.flush();
-          await set(machine, fresh);
+          for (const name of fresh) await driver.write('set', name, 'v');
           const tokens = [
             ...(reverse ? ['REVERSE'] : []),
             ...(prefix === null ? [] : ['PREFIX', prefix]),
@@ -108,15 +62,13 @@ describe('scan', () => {
           for (let round = 0; round < 50; round++) {
             const after: readonly (string | Uint8Array)[] =
               cursor === null ? [] : ['CURSOR', cursor];
-            const scan = command('scan', from, to, 'LIMIT', limit, ...tokens, ...after);
-            const result = await machine.read(scan, TIME, false);
+            const scan = command('rkv.scan', from, to, 'LIMIT', limit, ...tokens, ...after);
+            const result = await driver.readRaw(scan);
             if (result.kind !== 'reply') throw new Error(result.kind);
-            const parts = [{ reply: result.reply, positions: null }];
-            const page = mergeReplies(getSpec(scan), scan, parts);
-            if (page.kind !== 'page') throw new Error(page.kind);
-            expect(page.items.length).toBeLessThanOrEqual(limit);
-            seen.push(...page.items.map((item) => asBuffer(item.key).toString('hex')));
-            cursor = page.next;
+            const [next, items] = result.reply as ScanReply;
+            expect(items.length).toBeLessThanOrEqual(limit);
+            seen.push(...items.map(([name]) => asBuffer(name).toString('hex')));
+            cursor = next;
             if (cursor === null) break;
           }
           const all = [...flushed, ...fresh].map((item) => asBuffer(item));

@@ -1,30 +1,21 @@
 import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../src/common/assert.js';
 import { RkvError } from '../../src/common/errors.js';
-import type { Epoch, EpochMs, LogIndex, NodeId, ReplicaId, Term } from '../../src/common/ids.js';
+import type { EpochMs, LogIndex, NodeId, ReplicaId, ShardId, Term } from '../../src/common/ids.js';
+import { createPrepareMergeRequest } from '../../src/common/shard/merge.js';
 import type { MetadataApplier } from '../../src/kv/state-machine-types.js';
 import { ENTRY_VERSION } from '../../src/rpc/codec/entry/types.js';
 import { UnknownEntryError } from '../../src/rpc/codec/entry/unknown.js';
 import { at, bytes, command, Driver } from './driver.js';
 
-const oneWrite = (driver: Driver) =>
-  driver.entry({
-    kind: 'commands',
-    timestamp: at(driver.time),
-    commands: [
-      {
-        command: command('set', 'k', 'v'),
-        requestId: driver.nextRequestId(),
-        rangeEpoch: 1 as Epoch,
-      },
-    ],
-  });
+const oneWrite = async (driver: Driver) =>
+  driver.entry((await driver.propose(command('set', 'k', 'v'))).payload);
 
 describe('apply', () => {
   it('keeps index, term, revision and time in the descriptor', async () => {
     const driver = await Driver.open();
     driver.term = 3 as Term;
-    await driver.applyEntry(oneWrite(driver));
+    await driver.applyEntry(await oneWrite(driver));
     expect(driver.state.descriptor).toMatchObject({
       applied: { index: 1, term: 3 },
       revision: 1,
@@ -35,13 +26,13 @@ describe('apply', () => {
   it('applies no-op, config, digest and leave-joint entries', async () => {
     const driver = await Driver.open();
     const noop = { index: driver.next, term: driver.term, kind: 'noop' as const, bytes: bytes('') };
-    expect(await driver.applyEntry(noop)).toEqual({ outcomes: [], payload: null });
+    expect(await driver.applyEntry(noop)).toEqual({ payload: null });
     const payload = {
       kind: 'config' as const,
       change: { kind: 'leave' as const },
       placed: [{ replica: 4 as ReplicaId, node: 2 as NodeId }],
     };
-    expect(await driver.apply(payload, 'config')).toEqual({ outcomes: [], payload });
+    expect(await driver.apply(payload, 'config')).toEqual({ payload });
     const leave = {
       index: driver.next,
       term: driver.term,
@@ -49,7 +40,7 @@ describe('apply', () => {
       bytes: bytes(''),
     };
     expect((await driver.applyEntry(leave)).payload).toEqual({ ...payload, placed: [] });
-    await driver.applyEntry(oneWrite(driver));
+    await driver.applyEntry(await oneWrite(driver));
     const digest = await driver.apply({ kind: 'digest', timestamp: at(driver.time) });
     expect(digest.digest).toBe(driver.state.digest());
     expect(digest.digest).not.toBe('0');
@@ -58,19 +49,12 @@ describe('apply', () => {
 
   it('refuses entries out of order', async () => {
     const driver = await Driver.open();
-    const entry = oneWrite(driver);
+    const entry = await oneWrite(driver);
     await expect(driver.applyEntry({ ...entry, index: 2 as LogIndex })).rejects.toThrow(
       AssertionError,
     );
     await driver.applyEntry(entry);
     await expect(driver.applyEntry(entry)).rejects.toThrow(AssertionError);
-  });
-
-  it('asserts that records were prefetched', async () => {
-    const driver = await Driver.open();
-    expect(() => driver.machine.apply(oneWrite(driver))).toThrow(AssertionError);
-    const warm = await Driver.open({ cold: false });
-    expect(warm.machine.apply(oneWrite(warm)).outcomes).toHaveLength(1);
   });
 
   it('uses a pre-decoded payload without reading the bytes', async () => {
@@ -82,36 +66,39 @@ describe('apply', () => {
 
   it('throws on entries from a newer build and on corrupt entries', async () => {
     const driver = await Driver.open();
-    const entry = oneWrite(driver);
+    const entry = await oneWrite(driver);
     const newer = Buffer.from(entry.bytes);
     newer[0] = ENTRY_VERSION + 1;
     expect(() => driver.machine.prefetch({ ...entry, bytes: newer })).toThrow(UnknownEntryError);
-    const unknown = driver.entry({
-      kind: 'commands',
-      timestamp: at(driver.time),
-      commands: [
-        {
-          command: { code: 250, database: 0, args: [] },
-          requestId: driver.nextRequestId(),
-          rangeEpoch: 1 as Epoch,
-        },
-      ],
-    });
-    expect(() => driver.machine.prefetch(unknown)).toThrow(UnknownEntryError);
-    expect(() => driver.machine.prefetch({ ...entry, bytes: bytes('\x02\x01') })).toThrow(RkvError);
+    expect(() => driver.machine.prefetch({ ...entry, bytes: entry.bytes.subarray(0, 2) })).toThrow(
+      RkvError,
+    );
     expect(driver.state.descriptor.applied.index).toBe(0);
   });
 
-  it('applies several entries prefetched together', async () => {
+  it('changes only the applied index of a frozen shard, until the same attempt releases it', async () => {
     const driver = await Driver.open();
-    const first = oneWrite(driver);
-    const second = { ...first, index: 2 as LogIndex };
-    await driver.machine.prefetch(first);
-    await driver.machine.prefetch(second);
-    driver.machine.apply(first);
-    expect(driver.state.pins).toBe(1);
-    driver.machine.apply(second);
-    expect(driver.state.pins).toBe(0);
+    const request = createPrepareMergeRequest(driver.state.descriptor, {
+      step: 'freeze',
+      attempt: 2,
+      partner: 2 as ShardId,
+    })!;
+    await driver.apply({ kind: 'mergeStep', timestamp: at(driver.time), request });
+    const frozen = structuredClone(driver.state.descriptor);
+    const release = (attempt: number) =>
+      driver.apply({
+        kind: 'mergeStep',
+        timestamp: at(driver.time),
+        request: { step: 'release', attempt },
+      });
+    driver.time += 3_600_000;
+    const requestId = driver.nextRequestId();
+    expect(await driver.send(command('incr', 'n'), requestId)).toBe('moved');
+    await driver.advance();
+    await release(1);
+    expect(driver.state.descriptor).toEqual({ ...frozen, applied: { index: 3, term: 1 } });
+    await release(2);
+    expect(await driver.send(command('incr', 'n'), requestId)).toBe('1');
   });
 });
 
@@ -124,7 +111,10 @@ describe('metadata entries', () => {
   };
 
   it('are passed to the applier with the log time and index', async () => {
-    const driver = await Driver.open({ machine: { meta: applier } });
+    const driver = await Driver.open({
+      descriptor: { shard: 0 as ShardId },
+      machine: { meta: applier },
+    });
     const applied = await driver.apply({
       kind: 'meta',
       timestamp: 7 as EpochMs,

@@ -2,22 +2,22 @@ import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import { type EpochMs, groupId } from '../../src/common/ids.js';
 import { ExpiryScheduler, type ExpirySchedulerDeps } from '../../src/raftstore/expiry.js';
-import type { EntryPayload } from '../../src/rpc/codec/entry/types.js';
+import type { PendingWrite } from '../../src/raftstore/replica/types.js';
+import type { ExpiredKey } from '../../src/storage/store/types.js';
+import { descriptorWith } from '../support/descriptor.js';
 
 const GROUP = groupId(1);
 
 /** Creates a leader that always has expired keys, with the given scan function. */
-function leaderWith(due: () => Promise<EntryPayload>) {
+function leaderWith(findExpired: () => Promise<ExpiredKey[]>) {
   const fatal: unknown[] = [];
-  const queued: EntryPayload[] = [];
+  const queued: PendingWrite[] = [];
   const replica = {
     isLeader: true,
     group: GROUP,
     stopped: false,
-    machine: { state: { nextExpiry: () => 1 }, nextExpiryEntry: due },
-    descriptor: { shard: GROUP, members: [] },
-    view: () => ({ progress: [], lastIndex: 0 }),
-    proposeInternal: (payload: EntryPayload) => queued.push(payload),
+    machine: { state: { nextExpiry: () => 1, findExpired, descriptor: descriptorWith() } },
+    write: (pending: PendingWrite) => queued.push(pending),
   };
   const deps = {
     replicas: new Map([[GROUP, replica]]),
@@ -48,24 +48,27 @@ describe('expiry', () => {
   });
 
   it('follows a full batch immediately, a limited number of times per tick', async () => {
-    const expiredKey = { database: 0, key: Buffer.from('k'), deadline: 1 as EpochMs };
+    const expiredKey = { ref: { bucket: 0, database: 0, key: 'k' }, expiresAt: 1 as EpochMs };
     let count = 256;
-    const { expiry, queued } = leaderWith(async () => ({
-      kind: 'expire',
-      timestamp: 2 as EpochMs,
-      expired: Array(count).fill(expiredKey),
-    }));
+    let scans = 0;
+    const { expiry, queued } = leaderWith(async () => {
+      scans++;
+      return Array(count).fill(expiredKey);
+    });
     const scansAfter = async (action: () => void): Promise<number> => {
-      const before = queued.length;
+      scans = 0;
       action();
       await nextIteration();
-      return queued.length - before;
+      return scans;
     };
     const tick = () => scansAfter(() => expiry.onTick());
-    const applied = () => scansAfter(() => expiry.onExpired(GROUP));
+    const applied = () =>
+      scansAfter(() => {
+        for (const { done } of queued.splice(0)) done({ kind: 'reply', reply: 'OK' });
+      });
     expect([await tick(), await applied(), await applied(), await applied()]).toEqual([1, 1, 1, 0]);
-    // A batch that is still unapplied skips one tick.
-    expect([await tick(), await tick(), await tick()]).toEqual([1, 0, 1]);
+    // No scan starts while purges are pending.
+    expect([await tick(), await tick(), await tick()]).toEqual([1, 0, 0]);
     count = 255;
     expect([await applied(), await applied(), await tick()]).toEqual([1, 0, 1]);
   });

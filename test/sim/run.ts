@@ -274,7 +274,6 @@ export class Run {
   result(): Result {
     const { cluster, nemesis } = this;
     const { violation, trace, timeline, coverage } = cluster;
-    coverage.hit('session: request deduplicated', this.sessions.duplicates);
     for (const { name, checks } of this.invariants) coverage.hit(`checked: ${name}`, checks);
     for (const { store } of cluster.nodes) {
       for (const [name, count] of Object.entries(store.counts)) {

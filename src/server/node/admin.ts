@@ -13,7 +13,6 @@ import { collectReports } from '../../cluster/status/collect-reports.js';
 import { clusterStatus, type NodeReport } from '../../cluster/status/reports.js';
 import { must } from '../../common/assert.js';
 import { type Clock, sleep } from '../../common/clock.js';
-import { commandCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
@@ -174,12 +173,12 @@ async function probe(deps: AdminDeps, timeoutMs: number) {
       const key = probeKey(shard.range.first, shard.range.last, token);
       const value = Buffer.from(token);
       const args = [key, value, ...PROBE_OPTIONS];
-      await run({ code: commandCode('set'), database: PROBE_DATABASE, args });
-      const read = await run({ code: commandCode('get'), database: PROBE_DATABASE, args: [key] });
-      if (read.kind !== 'item' || !value.equals(read.value)) {
+      await run({ name: 'set', database: PROBE_DATABASE, args });
+      const read = await run({ name: 'get', database: PROBE_DATABASE, args: [key] });
+      if (!(read instanceof Uint8Array && value.equals(read))) {
         throw new RkvError('INTERNAL', `shard ${shard.id} did not return what was written`);
       }
-      await run({ code: commandCode('del'), database: PROBE_DATABASE, args: [key] });
+      await run({ name: 'del', database: PROBE_DATABASE, args: [key] });
     }),
   );
   return { shards: shards.map((shard) => shard.id) };
@@ -205,10 +204,16 @@ async function localRead(
   if (replica === undefined || replica.machine === null || replica.quarantined) {
     throw new RkvError('NOT_FOUND', `no readable replica of shard ${shard.id} is on this node`);
   }
-  const command: Command = { code: commandCode('get'), database, args: [key] };
-  const result = await replica.machine.read(command, deps.raftStore.clusterClock.now(), true);
+  const command: Command = { name: 'get', database, args: [key] };
+  const { clusterClock } = deps.raftStore;
+  const result = await replica.machine.read(command, {
+    now: clusterClock.now(),
+    wallOffsetMs: clusterClock.wallOffsetMs,
+    logTimeSynced: true,
+    deadline: undefined,
+  });
   if (result.kind !== 'reply') throw new RkvError('MOVED', 'the key has moved to another shard');
-  return result.reply.kind === 'item' ? result.reply.value : null;
+  return result.reply instanceof Uint8Array ? result.reply : null;
 }
 
 const shardAt = (metadata: ClusterMetadata, bucket: number) =>

@@ -34,7 +34,7 @@ function laggingNode(
       events.push(`here: ${kind}`);
       if (kind === 'not-leader') return done({ kind });
       meta.adopt(newest);
-      done({ kind, reply: { kind: 'integer', value: 0n } });
+      done({ kind, reply: 0 });
     },
   };
   const deps = {
@@ -57,7 +57,7 @@ function laggingNode(
     peers: {
       forward(to: number, _read: unknown, _ms: number, done: PendingRead['done']) {
         events.push(`node ${to} confirms`);
-        done({ kind: 'reply', reply: { kind: 'integer', value: 0n } });
+        done({ kind: 'reply', reply: 0 });
       },
       async metadata(to: number) {
         events.push(`node ${to} sends metadata`);

@@ -51,7 +51,7 @@ function cluster(
     meta: { metadata: metadataWith(localLifecycle) },
     peers: {
       forward: (...[, , , done]: Parameters<PeerClient['forward']>) =>
-        done({ kind: 'reply', reply: { kind: 'integer', value: 0n } }),
+        done({ kind: 'reply', reply: 0 }),
       metadata: async () => metadataWith(lifecycle),
       // Node 2's view of shard 5 on successive calls.
       async status() {

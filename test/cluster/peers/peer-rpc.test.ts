@@ -6,9 +6,8 @@ import {
   serveCall,
 } from '../../../src/cluster/peers/peer-rpc.js';
 import type { Clock } from '../../../src/common/clock.js';
-import { commandCode } from '../../../src/common/commands/table.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
-import { type EpochMs, epoch, groupId, nodeId } from '../../../src/common/ids.js';
+import { type EpochMs, groupId, nodeId } from '../../../src/common/ids.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import type { Reply } from '../../../src/common/reply.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
@@ -19,7 +18,7 @@ import {
 } from '../../../src/rpc/codec/forward-codec.js';
 import type { CallFailure, Transport } from '../../../src/rpc/transport/transport.js';
 
-const command = { code: commandCode('get'), database: 0, args: [Buffer.from('k')] };
+const command = { name: 'get', database: 0, args: [Buffer.from('k')] };
 const requestId = {
   session: 's'.repeat(16),
   sequence: 1,
@@ -31,7 +30,7 @@ const READ: ForwardRequest = { kind: 'read', group, command, mode: LINEARIZABLE 
 const WRITE: ForwardRequest = {
   kind: 'write',
   group,
-  write: { command, requestId, rangeEpoch: epoch(1) },
+  write: { command, requestId },
 };
 
 /** The result of a forwarded request, given the transport's outcome. */
@@ -51,7 +50,7 @@ function forwardResult(
 
 describe('a forwarded request', () => {
   it("returns the peer's response", () => {
-    const response: RouteResult = { kind: 'reply', reply: { kind: 'integer', value: 7n } };
+    const response: RouteResult = { kind: 'reply', reply: 7 };
     expect(forwardResult(WRITE, null, encodeForwardResponse(response))).toEqual(response);
   });
 
@@ -73,10 +72,7 @@ const clock = { monotonic: () => 0, wall: () => 0 } as unknown as Clock;
 
 describe('the response to a forwarded request', () => {
   const large = Buffer.alloc(MAX_VALUE_BYTES);
-  const values = (count: number): Reply => ({
-    kind: 'list',
-    items: Array.from({ length: count }, () => ({ kind: 'bytes', bytes: large })),
-  });
+  const values = (count: number): Reply => Array(count).fill(large);
 
   /** Returns the response and its fallback for a full send queue. */
   function serveForward(forward: ForwardRequest, reply: Reply) {
@@ -93,21 +89,18 @@ describe('the response to a forwarded request', () => {
   it('is replaced without being encoded if it is too large', () => {
     // 5 GB exceeds the maximum buffer size.
     expect(serveForward(READ, values(600))).toEqual([{ kind: 'refused', code: 'REPLY_TOO_LARGE' }]);
-    expect(serveForward(WRITE, values(600))).toEqual([
-      { kind: 'reply', reply: { kind: 'applied' } },
-    ]);
+    expect(serveForward(WRITE, values(600))).toEqual([{ kind: 'dropped' }]);
   });
 
   it('has a short fallback for a full send queue', () => {
-    const reply: Reply = { kind: 'bytes', bytes: Buffer.alloc(300) };
+    const reply: Reply = Buffer.alloc(300);
     const full = { kind: 'reply', reply };
     expect(serveForward(READ, reply)).toEqual([full, { kind: 'refused', code: 'OVERLOADED' }]);
-    const applied = { kind: 'reply', reply: { kind: 'applied' } };
-    expect(serveForward(WRITE, reply)).toEqual([full, applied]);
+    expect(serveForward(WRITE, reply)).toEqual([full, { kind: 'dropped' }]);
   });
 
   it('is its own fallback if it is small', () => {
-    const reply: Reply = { kind: 'integer', value: 7n };
+    const reply: Reply = 7;
     const full = { kind: 'reply', reply };
     for (const forward of [READ, WRITE]) expect(serveForward(forward, reply)).toEqual([full, full]);
   });

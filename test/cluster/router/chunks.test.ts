@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import { chunkParts, MAX_CHUNK_KEYS } from '../../../src/cluster/router/chunks.js';
 import type { Part } from '../../../src/cluster/router/partition.js';
-import { commandCode } from '../../../src/common/commands/table.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import { ok, setup } from './support.js';
 
@@ -11,7 +10,7 @@ const msetPart = (keys: readonly string[]): Part => ({
   bucket: 0,
   otherBuckets: [],
   command: {
-    code: commandCode('mset'),
+    name: 'mset',
     database: 0,
     args: keys.flatMap((key, i) => [Buffer.from(key), Buffer.from(String(i))]),
   },
@@ -69,9 +68,9 @@ describe('the router', () => {
     }
     expect(Math.max(...sizes)).toBeLessThanOrEqual(1024);
     expect(responses).toHaveLength(1);
-    const chunks = (responses[0] as { value: bigint }).value;
-    expect(chunks).toBeGreaterThanOrEqual(20n);
-    expect(chunks).toBeLessThanOrEqual(24n);
+    const chunks = responses[0];
+    expect(chunks).toBeGreaterThanOrEqual(20);
+    expect(chunks).toBeLessThanOrEqual(24);
   });
 
   it('starts no more chunks after one fails', () => {

@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import type { RouteResult } from '../../../src/common/forward.js';
 import { setup } from './support.js';
 
-const integer = (value: bigint): RouteResult => ({
+const integer = (value: number): RouteResult => ({
   kind: 'reply',
-  reply: { kind: 'integer', value },
+  reply: value,
 });
 
 function merge({ state, clock }: ReturnType<typeof setup>): void {
@@ -15,39 +15,39 @@ function merge({ state, clock }: ReturnType<typeof setup>): void {
 }
 
 describe('a merge during a shard-wide command', () => {
-  it.each(['flush', 'dbsize'])('covers each range once: %s', (name) => {
+  it.each(['flushdb', 'dbsize'])('covers each range once: %s', (name) => {
     const fixture = setup();
     const { state, run, responses } = fixture;
     run(name, []);
-    expect(state.local.map(({ argText }) => argText)).toEqual(['']);
+    expect(state.local.map(({ argText }) => argText)).toEqual(['buckets 0-127']);
     expect(state.forwarded).toHaveLength(1);
-    state.local[0]?.done(integer(5n));
+    state.local[0]?.done(integer(5));
     state.forwarded[0]?.done({ kind: 'moved' });
     merge(fixture);
-    expect(state.local.map(({ argText }) => argText)).toEqual(['', 'FIRST 128 LAST 255']);
-    state.local[1]?.done(integer(2n));
-    expect(responses).toEqual([{ kind: 'integer', value: 7n }]);
+    expect(state.local.map(({ argText }) => argText)).toEqual(['buckets 0-127', 'buckets 128-255']);
+    state.local[1]?.done(integer(2));
+    expect(responses).toEqual([name === 'dbsize' ? 7 : 'OK']);
   });
 
   it('repartitions if the merged shard splits again', () => {
     const fixture = setup();
     const { state, run, responses, clock } = fixture;
     run('dbsize', []);
-    state.forwarded[0]?.done(integer(1n));
+    state.forwarded[0]?.done(integer(1));
     merge(fixture);
     state.local[0]?.done({ kind: 'moved' });
     clock.runDeferred();
-    expect(state.local[1]?.argText).toBe('FIRST 0 LAST 127');
+    expect(state.local[1]?.argText).toBe('buckets 0-127');
     state.merged = false;
     state.splitAt = 64;
     state.leaders.set(3 as never, 3 as never);
     state.local[1]?.done({ kind: 'moved' });
     clock.advance(100);
-    expect(state.local[2]?.argText).toBe('');
+    expect(state.local[2]?.argText).toBe('buckets 0-63');
     expect(state.forwarded).toHaveLength(2);
-    state.local[2]?.done(integer(2n));
-    state.forwarded[1]?.done(integer(3n));
-    expect(responses).toEqual([{ kind: 'integer', value: 6n }]);
+    state.local[2]?.done(integer(2));
+    state.forwarded[1]?.done(integer(3));
+    expect(responses).toEqual([6]);
   });
 });
 
@@ -57,12 +57,12 @@ describe('a command restricted to a bucket range', () => {
     const count = (first: number, last: number) =>
       run('dbsize', [], undefined, undefined, { buckets: { first, last } });
     count(0, 127);
-    expect([state.local[0]?.argText, state.forwarded.length]).toEqual(['', 0]);
-    state.local[0]?.done(integer(3n));
+    expect([state.local[0]?.argText, state.forwarded.length]).toEqual(['buckets 0-127', 0]);
+    state.local[0]?.done(integer(3));
     count(100, 255);
-    expect([state.local[1]?.argText, state.forwarded.length]).toEqual(['FIRST 100 LAST 127', 1]);
-    state.local[1]?.done(integer(1n));
-    state.forwarded[0]?.done(integer(2n));
-    expect(responses).toEqual([3n, 3n].map((value) => ({ kind: 'integer', value })));
+    expect([state.local[1]?.argText, state.forwarded.length]).toEqual(['buckets 100-127', 1]);
+    state.local[1]?.done(integer(1));
+    state.forwarded[0]?.done(integer(2));
+    expect(responses).toEqual([3, 3]);
   });
 });

@@ -1,11 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
-import { encodeExec } from '../../../src/common/commands/exec.js';
-import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { RouteResult } from '../../../src/common/forward.js';
 import { groupId, nodeId } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
+import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { localNode, ok, setup } from './support.js';
 
 // Slots by Redis Cluster: {b} is 3300 (bucket 51, shard 1), {a} is 15495 (bucket 242, shard 2).
@@ -72,7 +71,7 @@ describe('one key', () => {
 
   it('a write that may have been applied is retried with the same request ID', () => {
     const { clock, state, run, responses } = setup();
-    run('incr', [FIRST, '1']);
+    run('incrby', [FIRST, '1']);
     const first = state.local[0]?.requestId;
     state.local[0]?.done({ kind: 'dropped' });
     state.localLeads = false;
@@ -86,7 +85,7 @@ describe('one key', () => {
 
   it('a write whose response is lost has an unknown outcome at the deadline', () => {
     const { clock, state, run, responses } = setup();
-    run('incr', [FIRST, '1'], LINEARIZABLE, 200);
+    run('incrby', [FIRST, '1'], LINEARIZABLE, 200);
     state.localLeads = false;
     state.leaders.clear();
     state.local[0]?.done({ kind: 'dropped' });
@@ -97,7 +96,7 @@ describe('one key', () => {
   it('SETTLED or EXPIRED after a lost response means an unknown outcome', () => {
     for (const code of ['SETTLED', 'EXPIRED'] as const) {
       const { clock, state, run, responses } = setup();
-      run('incr', [FIRST, '1']);
+      run('incrby', [FIRST, '1']);
       state.local[0]?.done({ kind: 'dropped' });
       clock.advance(50);
       state.local[1]?.done({ kind: 'refused', code });
@@ -108,7 +107,7 @@ describe('one key', () => {
   it('a rejected retry does not prove that an earlier try was not applied', () => {
     for (const code of ['FULL', 'OVERLOADED', 'NOT_READY', 'LIMIT'] as const) {
       const { clock, state, run, responses } = setup();
-      run('incr', [FIRST, '1'], LINEARIZABLE, 200);
+      run('incrby', [FIRST, '1'], LINEARIZABLE, 200);
       state.local[0]?.done({ kind: 'dropped' });
       clock.advance(50);
       state.local[1]?.done({ kind: 'refused', code });
@@ -117,7 +116,7 @@ describe('one key', () => {
       expect(errorCode(responses[0])).toBe('OUTCOME_UNKNOWN');
     }
     const { clock, state, run, responses } = setup();
-    run('incr', [FIRST, '1']);
+    run('incrby', [FIRST, '1']);
     state.local[0]?.done({ kind: 'dropped' });
     clock.advance(50);
     state.local[1]?.done({ kind: 'refused', code: 'FULL' });
@@ -195,7 +194,7 @@ describe('a leader that only this node cannot reach', () => {
 
   it('gets the same request ID when a relayed response is lost', () => {
     const { clock, state, run, responses } = setupWithoutLeader();
-    run('incr', [FIRST, '1'], LINEARIZABLE, 2_000);
+    run('incrby', [FIRST, '1'], LINEARIZABLE, 2_000);
     clock.advance(325);
     const [first] = state.forwarded;
     first?.done({ kind: 'dropped' });
@@ -270,13 +269,13 @@ describe('several shards', () => {
   it('mget is partitioned and its replies are merged in request order', () => {
     const { state, run, responses } = setup();
     run('mget', [`${SECOND}1`, `${FIRST}1`, `${SECOND}2`]);
-    const item = (text: string) => ({ kind: 'bytes', bytes: Buffer.from(text) }) as const;
-    state.local[0]?.done({ kind: 'reply', reply: { kind: 'list', items: [item('f1')] } });
+    const item = (text: string) => Buffer.from(text);
+    state.local[0]?.done({ kind: 'reply', reply: [item('f1')] });
     state.forwarded[0]?.done({
       kind: 'reply',
-      reply: { kind: 'list', items: [item('s1'), item('s2')] },
+      reply: [item('s1'), item('s2')],
     });
-    expect(responses).toEqual([{ kind: 'list', items: [item('s1'), item('f1'), item('s2')] }]);
+    expect(responses).toEqual([[item('s1'), item('f1'), item('s2')]]);
   });
 
   it('a partly applied mset has an unknown outcome', () => {
@@ -289,14 +288,14 @@ describe('several shards', () => {
 
   it('concurrent scans are limited, and queued ones time out', () => {
     const { clock, state, run, responses } = setup();
-    for (let i = 0; i < 2; i++) run('scan', ['', '']);
-    run('scan', ['', ''], LINEARIZABLE, 100);
-    run('scan', ['', ''], LINEARIZABLE, 10_000);
+    for (let i = 0; i < 2; i++) run('rkv.scan', ['', '']);
+    run('rkv.scan', ['', ''], LINEARIZABLE, 100);
+    run('rkv.scan', ['', ''], LINEARIZABLE, 10_000);
     expect([state.local.length, state.forwarded.length]).toEqual([2, 2]);
     run('get', [FIRST]);
     expect(state.local.length).toBe(3);
     clock.advance(500);
-    const page: RouteResult = { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
+    const page: RouteResult = { kind: 'reply', reply: [null, []] };
     state.local[1]?.done(page);
     expect(responses).toEqual([]);
     state.forwarded[1]?.done(page);
@@ -304,22 +303,46 @@ describe('several shards', () => {
     expect([state.local.length, state.forwarded.length]).toEqual([4, 3]);
   });
 
+  it.each([
+    ['flushdb', 'NOW'],
+    ['rkv.scan', '', '', 'LIMIT', '0'],
+    ['rkv.walk', 'x'],
+  ])('%s with bad arguments reaches no shard', (name, ...args) => {
+    const { state, run, responses } = setup();
+    run(name, args);
+    expect(responses).toMatchObject([{ kind: 'error', code: 'SYNTAX' }]);
+    expect([...state.local, ...state.forwarded]).toEqual([]);
+  });
+
+  it('a merged scan page ends at the nearest cursor', () => {
+    const { state, run, responses } = setup();
+    const [a, b, c, d] = [...'abcd'].map((key) => [
+      Buffer.from(key),
+      Buffer.alloc(0),
+      1,
+      null,
+      'string',
+    ]);
+    run('rkv.scan', ['', '']);
+    state.local[0]?.done({ kind: 'reply', reply: [null, [b!, d!]] });
+    state.forwarded[0]?.done({ kind: 'reply', reply: [Buffer.from('c'), [a!, c!]] });
+    expect(responses).toEqual([[Buffer.from('c'), [a, b, c]]]);
+  });
+
   it('a scan goes to every shard', () => {
     const { state, run, responses } = setup();
-    run('scan', ['', '', 'LIMIT', '10']);
-    const page: RouteResult = { kind: 'reply', reply: { kind: 'page', items: [], next: null } };
+    run('rkv.scan', ['', '', 'LIMIT', '10']);
+    const page: RouteResult = { kind: 'reply', reply: [null, []] };
     state.local[0]?.done(page);
     state.forwarded[0]?.done(page);
-    expect(responses).toEqual([{ kind: 'page', items: [], next: null }]);
+    expect(responses).toEqual([[null, []]]);
   });
 
   it('a scan with a hash tag prefix goes only to that bucket', () => {
     const { state, run } = setup();
-    run('scan', ['', '', 'PREFIX', FIRST]);
+    run('rkv.scan', ['', '', 'PREFIX', FIRST]);
     expect(state.forwarded).toEqual([]);
-    expect(state.local.map(({ argText }) => argText)).toEqual([
-      `  PREFIX ${FIRST} FIRST 51 LAST 51`,
-    ]);
+    expect(state.local.map(({ argText }) => argText)).toEqual(['buckets 51-51']);
   });
 
   it('sends an atomic command to its shard, or rejects it with CROSS_SHARD', () => {
@@ -332,43 +355,36 @@ describe('several shards', () => {
     expect(state.local).toHaveLength(1);
     expect(state.forwarded).toHaveLength(1);
     const commands = [FIRST, SECOND].map((key) => ({
-      code: commandCode('get'),
+      name: 'get',
       database: 0,
       args: [Buffer.from(key)],
     }));
     for (const some of [commands, commands.slice(1)]) {
       const exec = encodeExec({ watched: [], commands: some }, 0);
-      run('exec', exec.args);
+      run('rkv.exec', exec.args);
     }
     expect(state.forwarded).toHaveLength(2);
     expect(
-      responses.map((response) => (response instanceof RkvError ? response.code : response.kind)),
-    ).toEqual(['integer', 'CROSS_SHARD', 'CROSS_SHARD']);
+      responses.map((response) => (response instanceof RkvError ? response.code : response)),
+    ).toEqual([1, 'CROSS_SHARD', 'CROSS_SHARD']);
   });
 
   it('routes a cursor to the shard that owns its bucket', () => {
     const { state, run } = setup();
-    run('walk', [Buffer.from([0, 3])]);
+    run('rkv.walk', [Buffer.from([0, 3])]);
     expect(state.local).toHaveLength(1);
-    run('walk', [Buffer.from([0, 200])]);
+    run('rkv.walk', [Buffer.from([0, 200])]);
     expect(state.forwarded).toHaveLength(1);
   });
 
   it("picks a random key weighted by each shard's key count", () => {
     const { state, run, responses } = setup();
-    const shard = (keys: bigint, key: string): RouteResult => {
-      const picked = { kind: 'bytes', bytes: Buffer.from(key) } as const;
-      const items = [{ kind: 'integer', value: keys } as const, picked];
-      return { kind: 'reply', reply: { kind: 'list', items } };
-    };
-    for (let seed = -40; seed < 40; seed++) {
-      run('randomkey', [String(seed)]);
-      state.local.pop()?.done(shard(1n, 'first'));
-      state.forwarded.pop()?.done(shard(3n, 'second'));
+    for (let draw = 0; draw < 80; draw++) {
+      run('randomkey', []);
+      state.local.pop()?.done({ kind: 'reply', reply: [1, Buffer.from('first'), draw] });
+      state.forwarded.pop()?.done({ kind: 'reply', reply: [3, Buffer.from('second'), draw] });
     }
-    const first = responses.filter(
-      (entry) => 'bytes' in entry && Buffer.from(entry.bytes).equals(Buffer.from('first')),
-    );
+    const first = responses.filter((response) => String(response) === 'first');
     expect(first).toHaveLength(20);
     expect(responses).toHaveLength(80);
   });

@@ -9,9 +9,9 @@ import { setup } from './support.js';
 const LOW = '{b}';
 const HIGH = '{bar}';
 
-const integer = (value: bigint): RouteResult => ({
+const integer = (value: number): RouteResult => ({
   kind: 'reply',
-  reply: { kind: 'integer', value },
+  reply: value,
 });
 
 /** The first shard keeps the buckets before 64; the others are led by node 3. */
@@ -26,7 +26,7 @@ describe('a split during a command', () => {
   it('sends each key to its new shard', () => {
     const fixture = setup();
     const { state, run, responses } = fixture;
-    run('mdel', [LOW, HIGH]);
+    run('del', [LOW, HIGH]);
     expect(state.local).toHaveLength(1);
     state.local[0]?.done({ kind: 'moved' });
     split(fixture);
@@ -34,11 +34,11 @@ describe('a split during a command', () => {
     expect(state.forwarded).toHaveLength(1);
     expect(state.forwarded[0]?.forward).toMatchObject({
       group: 3,
-      write: { command: { args: [Buffer.from(HIGH)] }, rangeEpoch: 2 },
+      write: { command: { args: [Buffer.from(HIGH)] } },
     });
-    state.local[1]?.done(integer(1n));
-    state.forwarded[0]?.done(integer(1n));
-    expect(responses).toEqual([{ kind: 'integer', value: 2n }]);
+    state.local[1]?.done(integer(1));
+    state.forwarded[0]?.done(integer(1));
+    expect(responses).toEqual([2]);
   });
 
   it('starts each part once, even if the first completes synchronously', () => {
@@ -47,20 +47,20 @@ describe('a split during a command', () => {
     run('exists', [LOW, HIGH, '{foo}'], { kind: 'stale', maxStalenessMs: 1000 });
     state.local[0]?.done({ kind: 'moved' });
     state.local.push = (...requests) => {
-      for (const { done } of requests) done(integer(1n));
+      for (const { done } of requests) done(integer(1));
       return 0;
     };
     split(fixture);
     expect(state.forwarded).toHaveLength(2);
-    for (const { done } of state.forwarded) done(integer(1n));
-    expect(responses).toEqual([{ kind: 'integer', value: 3n }]);
+    for (const { done } of state.forwarded) done(integer(1));
+    expect(responses).toEqual([3]);
   });
 
   it('responds once if a part is rejected synchronously', () => {
     const fixture = setup();
     const { state, run, responses } = fixture;
-    run('mdel', [LOW, HIGH, '{foo}']);
-    state.forwarded[0]?.done(integer(1n));
+    run('del', [LOW, HIGH, '{foo}']);
+    state.forwarded[0]?.done(integer(1));
     state.local[0]?.done({ kind: 'moved' });
     state.local.push = (...requests) => {
       for (const { done } of requests) done({ kind: 'refused', code: 'FULL' });
@@ -73,14 +73,14 @@ describe('a split during a command', () => {
   it('keeps the request ID of a possibly applied try for both shards', () => {
     const fixture = setup();
     const { state, run, responses, clock } = fixture;
-    run('mdel', [LOW, HIGH]);
+    run('del', [LOW, HIGH]);
     const requestId = state.local[0]?.requestId;
     state.local[0]?.done({ kind: 'dropped' });
     split(fixture);
     const forward = state.forwarded[0]?.forward;
     expect(forward?.kind === 'write' ? forward.write.requestId : null).toEqual(requestId);
     expect(state.local[1]?.requestId).toEqual(requestId);
-    state.local[1]?.done(integer(1n));
+    state.local[1]?.done(integer(1));
     clock.advance(2000);
     state.forwarded[0]?.done({ kind: 'not-leader' });
     clock.advance(2000);
@@ -94,12 +94,12 @@ describe('a split during a command', () => {
     run('dbsize', []);
     expect(state.local).toHaveLength(1);
     expect(state.forwarded).toHaveLength(1);
-    state.forwarded[0]?.done(integer(5n));
+    state.forwarded[0]?.done(integer(5));
     state.local[0]?.done({ kind: 'moved' });
     split(fixture);
     expect(state.forwarded[1]?.forward).toMatchObject({ kind: 'read', group: 3, rangeEpoch: 2 });
-    state.local[1]?.done(integer(1n));
-    state.forwarded[1]?.done(integer(2n));
-    expect(responses).toEqual([{ kind: 'integer', value: 8n }]);
+    state.local[1]?.done(integer(1));
+    state.forwarded[1]?.done(integer(2));
+    expect(responses).toEqual([8]);
   });
 });

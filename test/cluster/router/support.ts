@@ -6,7 +6,6 @@ import type {
   RoutedResponse,
   RouterDeps,
 } from '../../../src/cluster/router/types.js';
-import { commandCode } from '../../../src/common/commands/table.js';
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';
 import { epoch, groupId, nodeId } from '../../../src/common/ids.js';
@@ -21,10 +20,11 @@ import { manualClock } from '../../support/manual-clock.js';
 export const localNode = nodeId(1);
 export const ok = {
   kind: 'reply',
-  reply: { kind: 'integer', value: 1n },
+  reply: 1,
 } as const satisfies RouteResult;
 
-const formatArgs = ({ args }: Command): string => args.map(String).join(' ');
+const formatArgs = ({ args, buckets }: Command): string =>
+  buckets === undefined ? args.join(' ') : `buckets ${buckets.first}-${buckets.last}`;
 
 /** Two shards of 128 buckets; this node holds a replica of the first. */
 export function setup() {
@@ -105,7 +105,7 @@ export function setup() {
     router.execute(
       {
         command: {
-          code: commandCode(name),
+          name,
           database: 0,
           args: args.map((arg) => Buffer.from(arg)),
         },

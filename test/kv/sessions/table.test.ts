@@ -3,15 +3,15 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { DedupRecord } from '../../../src/kv/sessions/session.js';
 import { SessionTable, slotOfTime, timeOfSlot } from '../../../src/kv/sessions/table.js';
-import { descriptorWith } from '../../support/descriptor.js';
+import { openShard } from '../../storage/store/helpers.js';
 import { at, session } from '../driver.js';
-import { FakeState } from '../fake-state.js';
 
-const open = (): SessionTable => new SessionTable(new FakeState(descriptorWith()));
+const { shard } = await openShard();
+const open = (): SessionTable => new SessionTable(shard);
 const recordAt = (firstAttemptAt: number): DedupRecord => ({
   bucket: 0,
   firstAttemptAt: at(firstAttemptAt),
-  reply: { kind: 'null' },
+  reply: null,
   saved: false,
   next: null,
 });

@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { type LogIndex, logIndex, type MonoMs, term } from '../../../src/common/ids.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/state-machine-types.js';
+import type {
+  AppliedEntry,
+  CommittedEntry,
+  StateMachine,
+} from '../../../src/kv/state-machine-types.js';
 import { Applier } from '../../../src/raftstore/replica/applier.js';
 
 interface Setup {
@@ -18,7 +22,7 @@ interface Setup {
   blockedIndex: number;
 }
 
-const EMPTY: AppliedEntry = { outcomes: [], payload: null };
+const EMPTY: AppliedEntry = { payload: null };
 
 function setup(loads: (index: number) => boolean = () => false): Setup {
   const state: Setup = {

@@ -1,11 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/table.js';
 import { BUCKETS, keyBucket } from '../../../src/common/shard/slot.js';
 import { LoadSampler } from '../../../src/raftstore/replica/load-sampler.js';
 
 const all = { first: 0, last: BUCKETS - 1 };
 const get = (key: string, database = 0) => ({
-  code: commandCode('get'),
+  name: 'get',
   database,
   args: [Buffer.from(key)],
 });
@@ -56,7 +55,7 @@ describe('LoadSampler', () => {
   it('samples multi-key commands and ignores keyless ones', () => {
     const sampler = new LoadSampler(3);
     const mget = {
-      code: commandCode('mget'),
+      name: 'mget',
       database: 0,
       args: ['a', 'b'].map((k) => Buffer.from(k)),
     };
@@ -67,8 +66,6 @@ describe('LoadSampler', () => {
         .map(({ key }) => key)
         .sort(),
     ).toEqual(['a', 'b']);
-    expect(() =>
-      sampler.record({ code: commandCode('dbsize'), database: 0, args: [] }),
-    ).not.toThrow();
+    expect(() => sampler.record({ name: 'dbsize', database: 0, args: [] })).not.toThrow();
   });
 });

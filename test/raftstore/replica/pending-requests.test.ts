@@ -1,133 +1,190 @@
+/** A leader's write path on a real state machine, with a Raft log that the test controls. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/table.js';
+import { groupId, logIndex, type MonoMs } from '../../../src/common/ids.js';
+import { MAX_VALUE_BYTES, PROBE_DATABASE } from '../../../src/common/limits.js';
+import type { Command } from '../../../src/common/request.js';
+import { createPrepareMergeRequest } from '../../../src/common/shard/merge.js';
+import { createSplitRequest } from '../../../src/common/shard/split.js';
+import type { CommittedEntry } from '../../../src/kv/state-machine-types.js';
 import {
-  type EpochMs,
-  epoch,
-  groupId,
-  logIndex,
-  type MonoMs,
-  term,
-} from '../../../src/common/ids.js';
-import { PROBE_DATABASE } from '../../../src/common/limits.js';
-import { NOT_MERGING } from '../../../src/common/shard/descriptor.js';
-import type { StateMachine } from '../../../src/kv/state-machine-types.js';
-import type { Raft } from '../../../src/raft/types.js';
-import { PendingRequests } from '../../../src/raftstore/replica/pending-requests.js';
-import type {
-  ReplicaLimits,
-  ReplicaServices,
-  ShardResult,
-} from '../../../src/raftstore/replica/types.js';
+  PendingRequests,
+  type PendingRequestsDeps,
+} from '../../../src/raftstore/replica/pending-requests.js';
+import { MAX_PROPOSED_BYTES } from '../../../src/raftstore/replica/write-queue.js';
+import { at, command, Driver, outcome } from '../../kv/driver.js';
 
-/** Creates a leader's request queues with the given clock and disk state. */
-function leader(trusted: boolean, diskSpaceLow = false) {
-  const services = {
-    clusterClock: { now: () => 0, trusted },
-    clusterVersion: () => 2,
-    health: { diskSpaceLow },
-    wal: { busy: false },
-  } as unknown as ReplicaServices;
-  const state = { descriptor: { mergeState: NOT_MERGING } };
-  const machine = { clusterTime: 0 as EpochMs, state } as unknown as StateMachine;
-  let last = 10;
-  const propose = () => ({ ok: true, index: logIndex(++last), term: term(1) });
-  return new PendingRequests({
+const INCR = command('incr', 'n');
+
+async function openLeader(maxEntriesInFlight = 100) {
+  const driver = await Driver.open();
+  const unapplied: CommittedEntry[] = [];
+  const results: string[] = [];
+  const raft = {
+    isOverloaded: false,
+    status: () => ({ lastIndex: driver.next + unapplied.length - 1 }),
+    propose: () =>
+      raft.isOverloaded
+        ? { ok: false, reason: 'overloaded' }
+        : { ok: true, index: logIndex(driver.next + unapplied.length), term: driver.term },
+  };
+  const clusterClock = { now: () => driver.time++, wallOffsetMs: 0, trusted: true };
+  const health = { diskSpaceLow: false };
+  const requests = new PendingRequests({
     group: groupId(1),
-    raft: { propose } as unknown as Raft,
-    ...services,
+    raft,
+    clusterClock,
+    health,
+    clock: { monotonic: () => 0 },
+    clusterVersion: () => 0,
+    wal: { busy: false },
     limits: {
       maxWaitingRequests: 100,
       maxWaitingBytes: 10_000,
       maxBatchBytes: 10_000,
       maxBatchCommands: 100,
-      maxEntriesInFlight: 2,
-    } as unknown as ReplicaLimits,
-    replica: { isLeader: true, unavailable: false, applied: logIndex(10), machine },
+      maxEntriesInFlight,
+    },
+    replica: { isLeader: true, unavailable: false, machine: driver.machine },
     wake: () => undefined,
-    fail: (error) => {
-      throw error;
-    },
-  });
-}
-
-/** Returns the write's immediate result, or null if it was queued. */
-function submitWrite(
-  requests: PendingRequests,
-  name: string,
-  args: readonly (string | Uint8Array)[],
-  database = 0,
-): ShardResult | null {
-  const results: ShardResult[] = [];
-  requests.write({
-    write: {
-      command: {
-        code: commandCode(name),
-        database,
-        args: args.map((arg) => Buffer.from(arg as string)),
-      },
-      requestId: {
-        session: 's'.repeat(16),
-        sequence: 1,
-        ackWatermark: 1,
-        firstAttemptAt: 1 as EpochMs,
-      },
-      rangeEpoch: epoch(1),
-    },
-    deadline: 1000 as MonoMs,
-    done: (result) => void results.push(result),
-  });
-  return results[0] ?? null;
-}
-
-describe('a write that reaches a leader', () => {
-  it('is rejected if it has a relative TTL and the clock is not trusted', () => {
-    const requests = leader(false);
-    expect(submitWrite(requests, 'set', ['k', 'v', 'PX', '9000'])).toEqual({ kind: 'not-leader' });
-    expect(submitWrite(requests, 'set', ['k', 'v'])).toBeNull();
-    expect(submitWrite(requests, 'set', ['k', 'v', 'PXAT', '1800000000000'])).toBeNull();
-  });
-
-  it('may have a relative TTL once the clock is trusted', () => {
-    expect(submitWrite(leader(true), 'set', ['k', 'v', 'PX', '9000'])).toBeNull();
-  });
-
-  it('is rejected on a nearly full disk if it adds data, unless it is a readiness probe', () => {
-    const requests = leader(true, true);
-    expect(submitWrite(requests, 'set', ['k', 'v'])).toEqual({ kind: 'refused', code: 'FULL' });
-    expect(submitWrite(requests, 'del', ['k'])).toBeNull();
-    expect(submitWrite(requests, 'set', ['k', 'v'], PROBE_DATABASE)).toBeNull();
-  });
-
-  it('is delayed behind a large in-flight batch until an equally large one has queued', () => {
-    const requests = leader(true);
-    /** Queues more writes and returns how many are then proposed. */
-    const proposedAfter = (newWrites: number): number => {
-      for (let i = 0; i < newWrites; i++) submitWrite(requests, 'set', ['k', 'v']);
-      let writes = 0;
-      requests.submit((_index, _term, _bytes, payload) => {
-        if (payload.kind === 'commands') writes += payload.commands.length;
+    fail: expect.fail,
+  } as unknown as PendingRequestsDeps);
+  /** Queues writes and returns the number of batches that are then proposed. */
+  const submit = (...commands: Command[]): number => {
+    for (const request of commands) {
+      const write = { command: request, requestId: driver.nextRequestId({ ackWatermark: 1 }) };
+      requests.write({
+        write,
+        deadline: 1000 as MonoMs,
+        done: (result) => results.push(outcome(result)),
       });
-      return writes;
-    };
-    expect(proposedAfter(10)).toBe(10);
-    expect(proposedAfter(9)).toBe(0);
-    expect(proposedAfter(1)).toBe(10);
-    // Two entries are in flight, which is the limit.
-    expect(proposedAfter(30)).toBe(0);
-  });
-});
+    }
+    let batches = 0;
+    requests.submit((index, term, bytes, payload) => {
+      unapplied.push({ index, term, bytes, kind: 'normal' });
+      if (payload.kind === 'writes') batches += payload.batches.length;
+    });
+    return batches;
+  };
+  /** Applies and proposes until nothing is left, and returns the new results. */
+  const drain = async (): Promise<string[]> => {
+    for (submit(); unapplied.length > 0; submit()) {
+      const entry = unapplied.shift()!;
+      requests.onEntryApplied(entry, await driver.applyEntry(entry));
+    }
+    return results.splice(0);
+  };
+  return { driver, requests, raft, clusterClock, health, unapplied, results, submit, drain };
+}
 
-describe('a metadata command', () => {
-  it('fails as retryable if it times out before being proposed', () => {
-    const requests = leader(false);
-    const results: unknown[] = [];
-    const done = (result: unknown) => void results.push(result);
-    requests.proposeMeta({ command: Buffer.of(1), deadline: 1000 as MonoMs, done });
-    requests.submit(() => expect.fail('must not propose with an untrusted clock'));
-    requests.rejectTimedOut(999 as MonoMs);
+describe('a leader', () => {
+  it('keeps evaluation order when Raft rejects a proposal', async () => {
+    const { driver, requests, raft, unapplied, submit, drain } = await openLeader();
+    submit(INCR);
+    raft.isOverloaded = true;
+    submit(INCR);
+    requests.queue({ kind: 'time', timestamp: at(driver.time) });
+    submit(INCR);
+    expect(unapplied).toHaveLength(1);
+    raft.isOverloaded = false;
+    expect(await drain()).toEqual(['1', '2', '3']);
+  });
+
+  it('evaluates only after applying the entries of earlier terms', async () => {
+    const { requests, submit, drain } = await openLeader();
+    submit(INCR);
+    requests.onLeadershipLost();
+    expect(submit(INCR)).toBe(0);
+    expect(await drain()).toEqual(['dropped', '2']);
+  });
+
+  it('discards proposed batches when it steps down', async () => {
+    const { requests, raft, unapplied, submit, drain } = await openLeader();
+    submit(INCR);
+    raft.isOverloaded = true;
+    submit(INCR);
+    raft.isOverloaded = false;
+    requests.onLeadershipLost();
+    unapplied.length = 0;
+    submit(INCR);
+    expect(await drain()).toEqual(['not-leader', 'dropped', '1']);
+  });
+
+  it('replies to a write that changes nothing only after it commits', async () => {
+    const { results, submit, drain } = await openLeader();
+    expect(submit(INCR, command('setnx', 'n', 5))).toBe(2);
     expect(results).toEqual([]);
+    expect(await drain()).toEqual(['1', '0']);
+  });
+
+  it('evaluates nothing past an unapplied FLUSHDB', async () => {
+    const { submit, drain } = await openLeader();
+    expect([submit(INCR, command('flushdb'), INCR), submit()]).toEqual([2, 0]);
+    expect(await drain()).toEqual(['1', 'OK', '1']);
+  });
+
+  it.each(['split', 'freeze'])('evaluates nothing past an unapplied %s', async (kind) => {
+    const { driver, requests, submit, drain } = await openLeader();
+    const { descriptor } = driver.state;
+    const timestamp = at(0);
+    requests.queue(
+      kind === 'split'
+        ? { kind, timestamp, request: createSplitRequest(descriptor, 1, groupId(2))! }
+        : {
+            kind: 'mergeStep',
+            timestamp,
+            request: createPrepareMergeRequest(descriptor, {
+              step: 'freeze',
+              attempt: 1,
+              partner: groupId(2),
+            })!,
+          },
+    );
+    expect([submit(INCR), submit(INCR)]).toEqual([1, 0]);
+    expect(await drain()).toEqual(['1', 'moved']);
+  });
+
+  it("evaluates at its entry's timestamp, even as the clock advances", async () => {
+    const { driver, submit, drain } = await openLeader();
+    submit(command('psetex', 'a', 500, 1), command('psetex', 'b', 500, 1));
+    await drain();
+    for (const key of ['a', 'b'])
+      expect(await driver.read('pexpiretime', key)).toBe(String(driver.machine.clusterTime + 500));
+  });
+
+  it('limits the memory of unapplied batches', async () => {
+    const { submit, drain } = await openLeader();
+    const patches = Array(6).fill(command('setrange', 'k', MAX_VALUE_BYTES - 1, 'x'));
+    expect([submit(...patches), submit()]).toEqual([MAX_PROPOSED_BYTES / MAX_VALUE_BYTES, 0]);
+    expect(await drain()).toHaveLength(6);
+  });
+
+  it('rejects a write that adds data to a nearly full disk, unless it is a readiness probe', async () => {
+    const { health, submit, drain } = await openLeader();
+    health.diskSpaceLow = true;
+    submit(INCR, command('del', 'n'), { ...INCR, database: PROBE_DATABASE });
+    expect(await drain()).toEqual(['FULL', '0', '1']);
+  });
+
+  it('delays writes behind a large in-flight entry until as many have queued', async () => {
+    const { submit } = await openLeader(2);
+    expect([10, 9, 1, 30].map((count) => submit(...Array(count).fill(INCR)))).toEqual([
+      10, 0, 10, 0,
+    ]);
+  });
+
+  it('proposes nothing with an untrusted clock, and fails requests as retryable', async () => {
+    const { requests, clusterClock, results, unapplied, submit } = await openLeader();
+    clusterClock.trusted = false;
+    requests.proposeMeta({
+      command: Buffer.of(1),
+      deadline: 1000 as MonoMs,
+      done: ({ kind }) => results.push(kind),
+    });
+    submit(INCR);
+    requests.rejectTimedOut(999 as MonoMs);
+    expect([...results, ...unapplied]).toEqual([]);
     requests.rejectTimedOut(1000 as MonoMs);
-    expect(results).toEqual([{ kind: 'not-leader' }]);
+    expect(results).toEqual(['NOT_READY', 'not-leader']);
     expect(requests.hasWork).toBe(false);
   });
 });

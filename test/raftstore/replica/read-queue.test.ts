@@ -10,7 +10,7 @@ import type { PendingRead, ReplicaLimits } from '../../../src/raftstore/replica/
 
 const limits = { maxReadRounds: 1, maxWaitingRequests: 3, runMs: 2 } as ReplicaLimits;
 const LEASE: ReadConsistency = { kind: 'lease' };
-const VALUE: ReadResult = { kind: 'reply', reply: { kind: 'integer', value: 1n } };
+const VALUE: ReadResult = { kind: 'reply', reply: 1 };
 
 function setup() {
   const state = {
@@ -41,6 +41,7 @@ function setup() {
   } as unknown as StateMachine;
   const queue = new ReadQueue(limits, {
     machine: () => machine,
+    wallOffsetMs: () => 0,
     applied: () => state.applied,
     monotonic: () => state.now as MonoMs,
     clusterNow: () => 0 as EpochMs,
@@ -54,7 +55,7 @@ function setup() {
   });
   const read = (name: string, mode: ReadConsistency = LINEARIZABLE, deadline = 100) =>
     queue.add({
-      command: { code: 1, database: 0, args: [] },
+      command: { name: 'get', database: 0, args: [] },
       mode,
       deadline: deadline as MonoMs,
       done: (result) => {
@@ -65,7 +66,7 @@ function setup() {
   /** Like the replica: serves the read immediately if possible, otherwise queues it. */
   const stale = (name: string, maxStalenessMs: number) => {
     const pending: PendingRead = {
-      command: { code: 1, database: 0, args: [] },
+      command: { name: 'get', database: 0, args: [] },
       mode: { kind: 'stale', maxStalenessMs },
       deadline: 1000 as MonoMs,
       done: (result) => state.log.push(`${name}:${result.kind}`),

@@ -1,5 +1,3 @@
-/** Detects the critical node events at which triggered faults fire. */
-import { commandCode } from '../../../src/common/commands/table.js';
 import type { GroupId, NodeId } from '../../../src/common/ids.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { LogRecord } from '../../../src/storage/wal/log.js';
@@ -39,8 +37,6 @@ export const TRIGGERS: readonly Trigger[] = [
   'gc-marker-written',
   'gc-batch-deleted',
 ];
-
-const FLUSH = commandCode('flush');
 
 /** Invokes a one-shot callback when the armed trigger occurs. */
 export class TriggerWatcher implements Watcher {
@@ -91,8 +87,8 @@ export class TriggerWatcher implements Watcher {
   onApplied(node: NodeId, _group: GroupId, { result }: Applied): void {
     if (this.#armed?.trigger !== 'flushdb-applied') return;
     const { payload } = result;
-    if (payload?.kind !== 'commands') return;
-    const isFlush = payload.commands.some(({ command }) => command.code === FLUSH);
+    if (payload?.kind !== 'writes') return;
+    const isFlush = payload.batches.some(({ clears }) => clears.length > 0);
     if (isFlush) this.#fire('flushdb-applied', node);
   }
 

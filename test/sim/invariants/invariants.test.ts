@@ -1,6 +1,5 @@
 /** Feeds each invariant checker a violation and expects it to be reported. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/table.js';
 import {
   type GroupId,
   groupId,
@@ -87,7 +86,7 @@ const applied = (
 ): Applied =>
   ({
     entry: { index, term, kind: 'normal', bytes: Buffer.from(`${index}/${term}`) },
-    result: { outcomes: [], payload: null, ...overrides },
+    result: { payload: null, ...overrides },
     machine: {
       state: {
         digest: () => `${index}`,
@@ -103,15 +102,9 @@ const applied = (
 
 const incrResult = (sequence: number, value: bigint): Partial<Applied['result']> =>
   ({
-    outcomes: [{ kind: 'reply', reply: { kind: 'integer', value } }],
     payload: {
-      kind: 'commands',
-      commands: [
-        {
-          requestId: { session: 's', sequence },
-          command: { code: commandCode('incr'), database: 0, args: [Buffer.from('k')] },
-        },
-      ],
+      kind: 'writes',
+      batches: [{ requestId: { session: 's', sequence }, replies: [{ bucket: 0, reply: value }] }],
     },
   }) as unknown as Partial<Applied['result']>;
 
@@ -266,7 +259,7 @@ describe('client-visible invariants detect', () => {
     const check = (torn: string | null): string =>
       violatedBy(() => {
         const operation = { name: 'hgetall', checkAtomic: () => torn };
-        new AtomicReads().onOutcome(outcome({ return: 1, reply: { kind: 'null' }, operation }));
+        new AtomicReads().onOutcome(outcome({ return: 1, reply: null, operation }));
       });
     expect(check(null)).toBe('');
     expect(check('3 of 9 fields')).toBe('atomic reads');
@@ -282,7 +275,7 @@ describe('client-visible invariants detect', () => {
           outcome({
             call,
             return: call + 1,
-            reply: { kind: 'list', items: [] },
+            reply: [],
             operation: { lists: () => ({ steps, aborted: wasAborted }) },
           }),
         );
@@ -308,7 +301,7 @@ describe('client-visible invariants detect', () => {
         outcome({
           call,
           return: call + 1,
-          reply: { kind: 'null' },
+          reply: null,
           operation: { lines: [line(op, args, out)], staleMs: 0 },
         }),
       );

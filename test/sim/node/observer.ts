@@ -2,10 +2,16 @@
  * Wraps each node's Raft cores, WAL and state machines, and forwards their events to the watchers
  * without changing behavior.
  */
+
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
-import type { AppliedEntry, CommittedEntry, StateMachine } from '../../../src/kv/state-machine-types.js';
+import type {
+  AppliedEntry,
+  CommittedEntry,
+  StateMachine,
+} from '../../../src/kv/state-machine-types.js';
 import type { TraceEvent } from '../../../src/raft/types.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
+import type { WriteBatch } from '../../../src/rpc/codec/entry/types.js';
 import type { GrpcServerOptions } from '../../../src/server/grpc/types.js';
 import type { NodeObserver } from '../../../src/server/node/environment.js';
 import type { RunningNode } from '../../../src/server/node/types.js';
@@ -161,6 +167,7 @@ export class Observer {
         const result = machine.apply(entry);
         if (running.process.alive) {
           if (result.payload !== null) coverage.hitKind('entry', result.payload.kind);
+          if (result.payload?.kind === 'writes') countBatches(coverage, result.payload.batches);
           const applied = { entry, result, machine, raftStore: running.raftStore };
           this.#notify('onApplied', (watcher) => watcher.onApplied?.(node, group, applied));
         }
@@ -185,6 +192,16 @@ export class Observer {
       this.#watchers.set(event, watchers);
     }
     return watchers;
+  }
+}
+
+function countBatches(coverage: Coverage, batches: readonly WriteBatch[]): void {
+  if (batches.length === 0) coverage.hitKind('batch', 'none, for a duplicate or late request');
+  for (const { requestId, writes, clears } of batches) {
+    if (requestId === null) {
+      for (const { collection } of writes)
+        coverage.hitKind('batch', collection ? 'expired elements' : 'expired key');
+    } else if (writes.length + clears.length === 0) coverage.hitKind('batch', 'reply only');
   }
 }
 

@@ -4,11 +4,9 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Epoch, type GroupId, groupId, replicaId } from '../../../src/common/ids.js';
-import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
-import { KEYS, payload } from '../../kv/arbitraries.js';
-import { type Arg, command, outcome, session } from '../../kv/driver.js';
-import { plain } from '../../rpc/codec/entry/arbitraries.js';
+import { type GroupId, groupId, replicaId } from '../../../src/common/ids.js';
+import { KEYS, writeStep } from '../../kv/arbitraries.js';
+import { type Arg, command, session, type WriteStep } from '../../kv/driver.js';
 import { refFor, scanAll } from './helpers.js';
 import { FEW_SESSIONS, type ReshardedNode, Resharding } from './resharding-harness.js';
 
@@ -23,7 +21,7 @@ const fault = fc.constantFrom(
 );
 const number = fc.nat(5);
 const step = fc.oneof(
-  { weight: 6, arbitrary: fc.record({ kind: fc.constant('entry' as const), number, payload }) },
+  { weight: 6, arbitrary: fc.record({ kind: fc.constant('entry' as const), number, writeStep }) },
   {
     weight: 2,
     arbitrary: fc.record({ kind: fc.constant('merge' as const), number, right: fc.boolean() }),
@@ -38,13 +36,6 @@ const step = fc.oneof(
   },
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
-
-/** Sets each command's range epoch to the shard's current one. */
-function withCurrentEpoch(node: ReshardedNode, group: GroupId, entry: EntryPayload): EntryPayload {
-  if (entry.kind !== 'commands') return entry;
-  const { rangeEpoch } = node.machine(group).state.descriptor;
-  return { ...entry, commands: entry.commands.map((write) => ({ ...write, rangeEpoch })) };
-}
 
 async function allKeys(node: ReshardedNode): Promise<[string, string][]> {
   const parts = await Promise.all(node.groups.map((of) => scanAll(node.machine(of).state)));
@@ -81,11 +72,7 @@ describe('the merge of two replicas', () => {
         const act = async (action: Step, then: string): Promise<void> => {
           const group = world.pick(action.number);
           if (action.kind === 'entry') {
-            const applied = await world.append(
-              group,
-              withCurrentEpoch(reference, group, action.payload),
-            );
-            const [expected, found] = applied.map(({ outcomes }) => plain(outcomes));
+            const [expected, found] = await world.write(group, action.writeStep);
             expect(found).toEqual(expected);
             return;
           }
@@ -127,13 +114,11 @@ const HIGH = groupId(2);
 /** Buckets 51, 115 and 242. */
 const SAMPLE_KEYS = ['b', 'c', 'a'];
 
-const write = (sequence: number, name: string, ...args: Arg[]): EntryPayload => ({
-  kind: 'commands',
-  timestamp: 0 as never,
-  commands: [
+const write = (sequence: number, name: string, ...args: Arg[]): WriteStep => ({
+  time: 0,
+  writes: [
     {
       command: command(name, ...args),
-      rangeEpoch: 1 as Epoch,
       requestId: { session: session('one'), sequence, ackWatermark: 1, firstAttemptAt: 0 as never },
     },
   ],
@@ -145,14 +130,13 @@ async function twoShards(nodes: number) {
   const all: ReshardedNode[] = [];
   for (let i = 0; i < nodes; i++) all.push(await world.open([128]));
   const send = async (group: GroupId, ...args: Parameters<typeof write>): Promise<string> => {
-    const entry = withCurrentEpoch(all[0] as ReshardedNode, group, write(...args));
-    return outcome((await world.append(group, entry))[0]?.outcomes[0]);
+    return String((await world.write(group, write(...args)))[0]);
   };
   for (const [i, key] of SAMPLE_KEYS.entries())
     await send(i < 2 ? LOW : HIGH, i + 1, 'set', key, 'v');
   for (const { node } of all) await node.flush();
-  await send(LOW, 8, 'incr', '{b}1', 1);
-  await send(HIGH, 9, 'incr', '{a}1', 1);
+  await send(LOW, 8, 'incrby', '{b}1', 1);
+  await send(HIGH, 9, 'incrby', '{a}1', 1);
   return { world, all, send };
 }
 
@@ -193,34 +177,26 @@ describe('a merge that is not on the disk yet', () => {
 describe('requests retried across a merge', () => {
   it('are deduplicated per bucket', async () => {
     const { world, all, send } = await twoShards(1);
-    expect(await send(HIGH, 20, 'flush')).toBe('2');
+    await send(HIGH, 20, 'flushdb');
     await send(HIGH, 21, 'set', 'a', 'later');
     await world.prepareMerge(LOW, HIGH);
     await world.commitMerge(LOW, HIGH);
-    expect(await send(LOW, 9, 'incr', '{a}1', 1)).toBe('1');
+    expect(await send(LOW, 9, 'incrby', '{a}1', 1)).toBe('1');
     // This request has not yet run on the target's original buckets.
-    expect(await send(LOW, 20, 'flush', 'FIRST', 128, 'LAST', 255)).toBe('2');
-    expect(await send(LOW, 20, 'flush', 'FIRST', 0, 'LAST', 127)).toBe('3');
+    expect(await send(LOW, 20, 'flushdb')).toBe('OK');
     expect(await allKeys(all[0] as ReshardedNode)).toEqual([['a', 'later']]);
-    // A retry over the entire range sums the stored replies and deletes nothing.
-    expect(await send(LOW, 20, 'flush')).toBe('5');
-    expect(await allKeys(all[0] as ReshardedNode)).toEqual([['a', 'later']]);
-    expect(await send(LOW, 22, 'flush', 'FIRST', 9, 'LAST', 3)).toBe('moved');
+    await send(LOW, 22, 'set', 'b', 'later');
+    expect(await send(LOW, 20, 'flushdb')).toBe('OK');
+    expect(await allKeys(all[0] as ReshardedNode)).toHaveLength(2);
     for (const { node } of all) await node.close();
   });
 
   it('stay acknowledged after a split and restart if only the source saw the ack watermark', async () => {
     const { world, all } = await twoShards(2);
-    const appendOnAll = async (group: GroupId, entry: EntryPayload): Promise<string[]> => {
-      const applied = await world.append(
-        group,
-        withCurrentEpoch(all[0] as ReshardedNode, group, entry),
-      );
-      return applied.map(({ outcomes }) => outcome(outcomes[0]));
-    };
+    const appendOnAll = async (group: GroupId, writes: WriteStep) =>
+      (await world.write(group, writes)).flat();
     const last = write(30, 'set', 'a', 'later');
-    if (last.kind === 'commands')
-      Object.assign(last.commands[0]?.requestId ?? {}, { ackWatermark: 30 });
+    Object.assign(last.writes[0]?.requestId ?? {}, { ackWatermark: 30 });
     await appendOnAll(HIGH, last);
     await world.prepareMerge(LOW, HIGH);
     await world.commitMerge(LOW, HIGH);
@@ -228,10 +204,7 @@ describe('requests retried across a merge', () => {
     await all[1]?.node.flush();
     await all[1]?.restart();
     // A delayed duplicate of a request that the client abandoned.
-    expect(await appendOnAll(LOW, write(10, 'incr', '{b}1', 1))).toEqual([
-      'acknowledged',
-      'acknowledged',
-    ]);
+    expect(await appendOnAll(LOW, write(10, 'incrby', '{b}1', 1))).toEqual(['SETTLED', 'SETTLED']);
     for (const { node } of all) await node.close();
   });
 });

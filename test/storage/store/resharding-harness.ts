@@ -18,6 +18,7 @@ import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import { KEYS } from '../../kv/arbitraries.js';
+import { evaluateStep, type WriteStep } from '../../kv/driver.js';
 import { descriptorAt, killable, openState, refFor } from './helpers.js';
 
 export const FEW_SESSIONS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
@@ -218,6 +219,15 @@ export class Resharding {
     const applied: AppliedEntry[] = [];
     for (const node of this.nodes) applied.push(await node.next(group));
     return applied;
+  }
+
+  /** Evaluates writes on every node and appends the first node's entry. Returns all outcomes. */
+  async write(group: GroupId, step: WriteStep): Promise<string[][]> {
+    const results = await Promise.all(
+      this.nodes.map((node) => evaluateStep(node.machine(group), step)),
+    );
+    await this.append(group, results[0]!.payload);
+    return results.map(({ outcomes }) => outcomes);
   }
 
   async split(group: GroupId, at: number): Promise<boolean> {

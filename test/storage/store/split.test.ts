@@ -4,13 +4,7 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  type Epoch,
-  groupId,
-  type LogIndex,
-  replicaId,
-  type Term,
-} from '../../../src/common/ids.js';
+import { groupId, type LogIndex, replicaId, type Term } from '../../../src/common/ids.js';
 import { createSplitRequest } from '../../../src/common/shard/split.js';
 import { createStateMachine, type ShardStateMachine } from '../../../src/kv/state-machine.js';
 import type { AppliedEntry } from '../../../src/kv/state-machine-types.js';
@@ -18,9 +12,8 @@ import { encodeEntry } from '../../../src/rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { KEYS, payload } from '../../kv/arbitraries.js';
-import { command, session } from '../../kv/driver.js';
-import { plain } from '../../rpc/codec/entry/arbitraries.js';
+import { KEYS, writeStep } from '../../kv/arbitraries.js';
+import { command, evaluateStep, session, type WriteStep } from '../../kv/driver.js';
 import { until } from './collection-helpers.js';
 import {
   countByPrefix,
@@ -72,9 +65,15 @@ class Pair {
     return machine.apply(entry);
   }
 
-  async applyToBoth(item: EntryPayload): Promise<unknown> {
-    const replies = [plain((await this.apply(this.parent, item)).outcomes)];
-    if (this.child !== null) replies.push(plain((await this.apply(this.child, item)).outcomes));
+  async write(machine: ShardStateMachine, step: WriteStep): Promise<string[]> {
+    const { payload, outcomes } = await evaluateStep(machine, step);
+    await this.apply(machine, payload);
+    return outcomes;
+  }
+
+  async applyToBoth(step: WriteStep): Promise<unknown> {
+    const replies = [];
+    for (const machine of this.all) replies.push(await this.write(machine, step));
     return replies;
   }
 
@@ -128,22 +127,21 @@ async function expectCleanScrub(node: OpenState): Promise<void> {
 const SPLIT_POINTS = [...new Set(KEYS.map((key) => refFor(key).bucket))].filter((at) => at > 0);
 const fault = fc.constantFrom('nothing', 'nothing', 'nothing', 'flush', 'begin a flush', 'crash');
 const scenario = fc.record({
-  before: fc.array(fc.tuple(payload, fault), { minLength: 1, maxLength: 20 }),
+  before: fc.array(fc.tuple(writeStep, fault), { minLength: 1, maxLength: 20 }),
   at: fc.constantFrom(...SPLIT_POINTS),
   split: fault,
-  after: fc.array(fc.tuple(payload, fault), { maxLength: 20 }),
+  after: fc.array(fc.tuple(writeStep, fault), { maxLength: 20 }),
 });
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f'];
-const set = (key: string): EntryPayload => {
+const set = (key: string): WriteStep => {
   const requestId = {
     session: session('one'),
     sequence: 0,
     ackWatermark: 0,
     firstAttemptAt: 0 as never,
   };
-  const write = { command: command('set', key, 'v'), rangeEpoch: 1 as Epoch, requestId };
-  return { kind: 'commands', timestamp: 0 as never, commands: [write] };
+  return { time: 0, writes: [{ command: command('set', key, 'v'), requestId }] };
 };
 
 describe('the split of a replica', () => {
@@ -152,7 +150,7 @@ describe('the split of a replica', () => {
       fc.asyncProperty(scenario, async ({ before, at, split, after }) => {
         const reference = await Pair.open();
         const faulty = await Pair.open();
-        const log: (EntryPayload | 'split')[] = [];
+        const log: (WriteStep | 'split')[] = [];
         /** Each shard replays its unflushed entries from its own log. */
         const crash = async (): Promise<void> => {
           await faulty.restart();
@@ -161,11 +159,11 @@ describe('the split of a replica', () => {
           const splitIndex = log.indexOf('split');
           for (const item of log.slice(index - 10)) {
             if (item === 'split') await faulty.splitAt(at);
-            else await faulty.apply(faulty.parent, item);
+            else await faulty.write(faulty.parent, item);
           }
           if (faulty.child === null) return;
           for (const item of log.slice(splitIndex + 1 + done - 10)) {
-            await faulty.apply(faulty.child, item as EntryPayload);
+            await faulty.write(faulty.child, item as WriteStep);
           }
         };
         const injectFault = async (faultKind: string): Promise<void> => {

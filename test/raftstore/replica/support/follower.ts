@@ -151,7 +151,7 @@ export class Follower {
     const apply = (entry: CommittedEntry) => {
       this.apply(entry);
       state.update({ applied: { index: entry.index, term: entry.term } });
-      return { outcomes: [], payload: null };
+      return { payload: null };
     };
     const machine = { state, clusterTime: 0 as EpochMs, prefetch: () => undefined, apply };
     return machine as unknown as StateMachine;
@@ -171,7 +171,7 @@ export class Follower {
     };
     return {
       clock: { monotonic: () => 0 as MonoMs },
-      clusterClock: { now, advanceTo: noop, trusted: true },
+      clusterClock: { now, wallOffsetMs: 0, advanceTo: noop, trusted: true },
       clusterVersion: () => 1,
       ticker: { upToDate: true, resumeFullRate: noop },
       scheduler: {

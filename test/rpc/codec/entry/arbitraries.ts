@@ -11,17 +11,11 @@ import type {
   ShardId,
   Term,
 } from '../../../../src/common/ids.js';
-import {
-  FAILURE_CODES,
-  type FailureCode,
-  type Item,
-  type PageItem,
-  type Reply,
-} from '../../../../src/common/reply.js';
-import type { RequestId, ShardWrite } from '../../../../src/common/request.js';
+import { type Reply } from '../../../../src/common/reply.js';
+import type { RequestId } from '../../../../src/common/request.js';
 import type { MergeStepRequest } from '../../../../src/common/shard/merge.js';
 import type { ConfChange } from '../../../../src/raft/types.js';
-import type { Effect, EntryPayload } from '../../../../src/rpc/codec/entry/types.js';
+import type { EntryPayload, KeyWrite, WriteBatch } from '../../../../src/rpc/codec/entry/types.js';
 
 const safeInteger = <T extends number>(min = 0) =>
   fc.integer({ min, max: Number.MAX_SAFE_INTEGER }) as unknown as fc.Arbitrary<T>;
@@ -42,56 +36,26 @@ const requestId = (sessionIds: readonly string[]): fc.Arbitrary<RequestId> =>
     firstAttemptAt: time,
   });
 
-const write = (sessionIds: readonly string[]): fc.Arbitrary<ShardWrite> =>
-  fc.record({
-    command: fc.record({
-      code: fc.integer({ min: 0, max: 300 }),
-      database,
-      args: fc.array(bytes(), { maxLength: 4 }),
-    }),
-    requestId: requestId(sessionIds),
-    rangeEpoch: safeInteger<Epoch>(),
-  });
-
-const item: fc.Arbitrary<Item> = fc.record({
-  value: bytes(),
-  revision: safeInteger<Revision>(),
-  expiresAt: maybe(time),
-});
-const pageItem: fc.Arbitrary<PageItem> = fc.record({
-  key: bytes(),
-  value: bytes(),
-  revision: safeInteger<Revision>(),
-  expiresAt: maybe(time),
-});
-
 const leaf: fc.Arbitrary<Reply> = fc.oneof(
-  fc.constant<Reply>({ kind: 'null' }),
-  fc.constant<Reply>({ kind: 'applied' }),
-  fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map((value) => ({
-    kind: 'integer' as const,
-    value,
-  })),
-  fc.integer().map((value) => ({ kind: 'integer' as const, value: BigInt(value) })),
-  bytes().map((value) => ({ kind: 'bytes' as const, bytes: value })),
-  item.map((inner) => ({ kind: 'item' as const, ...inner })),
+  fc.constantFrom<Reply>(null, true, false, 'OK', { kind: 'null-array' }),
+  fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
+  fc.maxSafeInteger(),
+  fc.string(),
+  bytes(),
+  fc.record({ kind: fc.constant('double'), value: fc.double() }),
   fc.record({
-    kind: fc.constant('written' as const),
-    applied: fc.boolean(),
-    revision: safeInteger<Revision>(),
-    previous: maybe(bytes()),
+    kind: fc.constant('error'),
+    code: fc.constantFrom('SYNTAX', 'REPLY_TOO_LARGE'),
+    text: fc.string(),
   }),
-  fc.record({
-    kind: fc.constant('page' as const),
-    items: fc.array(pageItem, { maxLength: 4 }),
-    next: maybe(bytes()),
-  }),
-  fc.constantFrom<FailureCode>(...FAILURE_CODES).map((code) => ({ kind: 'failed' as const, code })),
 );
+
+const few = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 2 });
 
 export const reply: fc.Arbitrary<Reply> = fc.oneof(
   leaf,
-  fc.array(leaf, { maxLength: 5 }).map((items) => ({ kind: 'list' as const, items })),
+  few(few(leaf)),
+  fc.record({ kind: fc.constantFrom('set', 'map', 'pairs'), items: few(leaf) }),
 );
 
 const replica = safeInteger<ReplicaId>(1);
@@ -107,12 +71,49 @@ const change: fc.Arbitrary<ConfChange> = fc.oneof(
   }),
 );
 
-const effect: fc.Arbitrary<Effect> = fc.record({
-  database,
-  key: bytes(),
-  value: maybe(bytes()),
-  expiresAt: maybe(time),
+const byteKey = bytes().map((key) => Buffer.from(key).toString('latin1'));
+
+const collection = fc.record({
+  generation: safeInteger(),
+  stats: fc.record(
+    {
+      records: safeInteger(),
+      bytes: safeInteger(),
+      digest: safeInteger(),
+      nextElementExpiry: maybe(time),
+      origin: fc.record({ database, key: byteKey }),
+    },
+    { requiredKeys: ['records', 'bytes', 'digest', 'nextElementExpiry'] },
+  ),
+  elements: few(
+    fc
+      .tuple(byteKey, maybe(bytes()), fc.boolean())
+      .map(([name, value, isNew]) => ({ name, value, isNew: isNew && value !== null })),
+  ),
 });
+
+const keyWrite: fc.Arbitrary<KeyWrite> = fc
+  .record({
+    bucket: fc.nat(255),
+    database,
+    key: byteKey,
+    type: fc.nat(5),
+    expiresAt: maybe(time),
+    value: bytes(),
+    patches: maybe(few(fc.record({ offset: fc.nat(1 << 23), bytes: bytes() }))),
+    collection: maybe(collection),
+    elementsMoved: fc.boolean(),
+  })
+  .map((write) => (write.patches === null ? write : { ...write, value: new Uint8Array() }));
+
+export const batch = (sessionIds: readonly string[]): fc.Arbitrary<WriteBatch> =>
+  fc.record({
+    requestId: maybe(requestId(sessionIds)),
+    replies: few(fc.record({ bucket: fc.nat(255), reply })),
+    revision: safeInteger<Revision>(),
+    writes: few(keyWrite),
+    clears: few(fc.record({ first: fc.nat(255), last: fc.nat(255), database: maybe(database) })),
+  });
 
 const placed = fc.record({
   replica,
@@ -138,42 +139,11 @@ export const payload: fc.Arbitrary<EntryPayload> = fc
   .chain((sessionIds) =>
     fc.oneof<fc.Arbitrary<EntryPayload>[]>(
       fc.record({
-        kind: fc.constant('commands'),
+        kind: fc.constant('writes'),
         timestamp: time,
-        commands: fc.array(write(sessionIds), { maxLength: 6 }),
+        batches: few(batch(sessionIds)),
       }),
       fc.record({ kind: fc.constantFrom('time', 'digest'), timestamp: time }),
-      fc.record({
-        kind: fc.constant('expireFields'),
-        timestamp: time,
-        hashes: fc.array(
-          fc.record({
-            database,
-            key: bytes(),
-            generation: safeInteger<number>(),
-            expiryRevision: safeInteger<Revision>(),
-            next: maybe(time),
-            fields: fc.array(fc.record({ field: bytes(), expiresAt: time }), { maxLength: 4 }),
-          }),
-          { maxLength: 3 },
-        ),
-      }),
-      fc.record({
-        kind: fc.constant('expire'),
-        timestamp: time,
-        expired: fc.array(fc.record({ database, key: bytes(), expiresAt: time }), { maxLength: 4 }),
-      }),
-      fc.record({
-        kind: fc.constant('effects'),
-        timestamp: time,
-        proposerTerm: safeInteger<Term>(),
-        requestId: requestId(sessionIds),
-        reads: fc.array(fc.record({ database, key: bytes(), revision: safeInteger<Revision>() }), {
-          maxLength: 3,
-        }),
-        effects: fc.array(effect, { maxLength: 3 }),
-        reply,
-      }),
       fc.record({
         kind: fc.constant('config'),
         change,

@@ -2,13 +2,15 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../../src/common/errors.js';
 import type { EpochMs } from '../../../../src/common/ids.js';
-import { epoch } from '../../../../src/common/ids.js';
+import { revision } from '../../../../src/common/ids.js';
 import type { Reply } from '../../../../src/common/reply.js';
+import { MAX_REPLY_DEPTH } from '../../../../src/common/reply.js';
 import { decodeConfig, decodeEntry, encodeEntry } from '../../../../src/rpc/codec/entry/codec.js';
 import { decodeReply, encodeReply } from '../../../../src/rpc/codec/entry/reply.js';
 import { ENTRY_VERSION, type EntryPayload } from '../../../../src/rpc/codec/entry/types.js';
 import { UnknownEntryError } from '../../../../src/rpc/codec/entry/unknown.js';
-import { payload, plain, reply } from './arbitraries.js';
+import { batchBytes } from '../../../../src/rpc/codec/entry/write-batch.js';
+import { batch, payload, plain, reply } from './arbitraries.js';
 
 /** Fails if `run` throws anything other than `UnknownEntryError` or `CORRUPT`. */
 function allowDecodeErrors(run: () => unknown): void {
@@ -22,17 +24,31 @@ function allowDecodeErrors(run: () => unknown): void {
 }
 
 const setBatch = (sequence: number): EntryPayload => ({
-  kind: 'commands',
+  kind: 'writes',
   timestamp: 1_700_000_000_000 as EpochMs,
-  commands: Array.from({ length: 64 }, () => ({
-    command: { code: 2, database: 0, args: [Buffer.alloc(10, 1), Buffer.alloc(100, 2)] },
+  batches: Array.from({ length: 64 }, () => ({
+    writes: [
+      {
+        bucket: 0,
+        database: 0,
+        key: 'k'.repeat(10),
+        type: 1,
+        expiresAt: null,
+        value: Buffer.alloc(100, 2),
+        patches: null,
+        collection: null,
+        elementsMoved: false,
+      },
+    ],
     requestId: {
       session: 'x'.repeat(16),
       sequence,
       ackWatermark: sequence,
       firstAttemptAt: 1_700_000_000_000 as EpochMs,
     },
-    rangeEpoch: epoch(1),
+    revision: revision(1),
+    replies: [{ bucket: 0, reply: 'OK' }],
+    clears: [],
   })),
 });
 
@@ -62,7 +78,7 @@ describe('entry codec', () => {
 
   it('throws only decoding errors on random input', () => {
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 80 }), fc.integer({ min: 0, max: 9 }), (tail, kind) =>
+      fc.property(fc.uint8Array({ maxLength: 80 }), fc.integer({ min: 0, max: 12 }), (tail, kind) =>
         allowDecodeErrors(() => decodeEntry(Buffer.concat([Buffer.of(ENTRY_VERSION, kind), tail]))),
       ),
       { numRuns: 2000 },
@@ -97,10 +113,19 @@ describe('entry codec', () => {
 
   it('writes each session ID once per entry', () => {
     const bytes = encodeEntry(setBatch(7));
-    expect(bytes.length).toBeLessThan(64 * (10 + 100 + 16));
-    const decoded = decodeEntry(bytes) as Extract<EntryPayload, { kind: 'commands' }>;
-    expect(decoded.commands).toHaveLength(64);
+    expect(bytes.length).toBeLessThan(64 * (10 + 100 + 24));
+    const decoded = decodeEntry(bytes) as Extract<EntryPayload, { kind: 'writes' }>;
+    expect(decoded.batches).toHaveLength(64);
     expect(plain(decoded)).toEqual(plain(setBatch(7)));
+  });
+
+  it('never exceeds the estimated size of a batch', () => {
+    fc.assert(
+      fc.property(batch(['s'.repeat(16)]), (value) => {
+        const bytes = encodeEntry({ kind: 'writes', timestamp: 0 as EpochMs, batches: [value] });
+        expect(bytes.length).toBeLessThanOrEqual(batchBytes(value));
+      }),
+    );
   });
 
   it('recovers after a failed encode', () => {
@@ -110,8 +135,8 @@ describe('entry codec', () => {
 
   it('decodes byte strings as views into the entry', () => {
     const bytes = encodeEntry(setBatch(1));
-    const decoded = decodeEntry(bytes) as Extract<EntryPayload, { kind: 'commands' }>;
-    expect(decoded.commands[0]?.command.args[1]?.buffer).toBe(bytes.buffer);
+    const decoded = decodeEntry(bytes) as Extract<EntryPayload, { kind: 'writes' }>;
+    expect(decoded.batches[0]?.writes[0]?.value.buffer).toBe(bytes.buffer);
   });
 });
 
@@ -126,11 +151,11 @@ describe('reply codec', () => {
   });
 
   it('rejects deep nesting, unknown tags and newer versions', () => {
-    let deep: Reply = { kind: 'null' };
-    for (let i = 0; i < 20; i++) deep = { kind: 'list', items: [deep] };
+    let deep: Reply = null;
+    for (let i = 0; i <= MAX_REPLY_DEPTH; i++) deep = [deep];
     const bytes = encodeReply(deep);
     expect(() => decodeReply(bytes)).toThrow(RkvError);
-    expect(() => decodeReply(Buffer.of(1, 200))).toThrow(UnknownEntryError);
+    expect(() => decodeReply(Buffer.of(bytes[0]!, 200))).toThrow(UnknownEntryError);
     expect(() => decodeReply(Buffer.of(9, 0))).toThrow(UnknownEntryError);
   });
 });

@@ -269,9 +269,6 @@ describe('a stored element', () => {
       const reads = [
         (shard: Parameters<typeof readCollection>[0]) => readCollection(shard, 'h', ['a']),
         (shard: Parameters<typeof readCollection>[0]) => readCollection(shard, 'h'),
-        (shard: Parameters<typeof readCollection>[0]) =>
-          shard.load([{ ...refFor('h'), need: 'meta', allElements: true }]) ??
-          Promise.resolve(null),
       ];
       for (const readOnce of reads) {
         for (const syncReadBudgetMs of [0, 3]) {

@@ -8,9 +8,10 @@ import { type GroupId, groupId, type Revision, revision } from '../../../../src/
 import { createSplitRequest, planSplit } from '../../../../src/common/shard/split.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore, StoreIterator } from '../../../../src/storage/engine/ordered-store.js';
+import { collectionRef } from '../../../../src/storage/store/encoding/elements.js';
 import { ReadValidator } from '../../../../src/storage/store/read/read-validator.js';
 import type { PrefetchRequest, ShardState } from '../../../../src/storage/store/types.js';
-import { advanceApplied, COLLECTION, updateCollection } from '../collection-helpers.js';
+import { advanceApplied, COLLECTION, readElement, writeElements } from '../collection-helpers.js';
 import { descriptorAt, GROUP, newKeyRecord, openState, put, refFor } from '../helpers.js';
 
 const nextIteration = () => new Promise((next) => setImmediate(next));
@@ -45,8 +46,6 @@ const STRINGS = ['a', 'b'];
 const HASHES = ['c', 'd', 'e'];
 const KEYS = [...STRINGS, ...HASHES];
 const FIELDS = ['f', 'g', 'h'];
-/** Padding that forces the fields to be read in several slices. */
-const ABSENT = Array.from({ length: 998 }, (_, i) => `absent${i}`);
 const SPLIT_BUCKET = [...KEYS].map((key) => refFor(key).bucket).sort((a, b) => a - b)[2] as number;
 
 type Fields = Readonly<Record<string, string>>;
@@ -69,7 +68,7 @@ const step = fc.oneof(
     weight: 6,
     arbitrary: fc.record({
       kind: fc.constant('load' as const),
-      of: fc.constantFrom('keys', 'fields', 'fields', 'many fields', 'whole', 'whole'),
+      of: fc.constantFrom('keys', 'elements'),
       /** Event-loop iterations to wait before the next step. */
       turns: fc.constantFrom(0, 0, 10),
     }),
@@ -103,7 +102,7 @@ class Harness {
         await nextIteration();
     };
     const store = withReadDelay(await openMemoryStore(), wait);
-    const { state } = await openState({ store, syncReadBudgetMs: 0, headerCacheBytes: 4_000 });
+    const { state } = await openState({ store, syncReadBudgetMs: 0, headerCacheBytes: 6_000 });
     state.create(descriptorAt(state.allocatePrefix()));
     harness = new Harness(state);
     return harness;
@@ -159,7 +158,7 @@ class Harness {
     const shard = this.ownerOf(key);
     const isHash = HASHES.includes(key);
     this.skipDelays = true;
-    await shard.load([{ ...ref, need: 'meta', elements: isHash ? (names ?? []) : [] }]);
+    await shard.load([ref]);
     this.skipDelays = false;
     // No await from here on, so the shard and the model change atomically.
     const next = (shard.descriptor.revision + 1) as Revision;
@@ -175,12 +174,16 @@ class Harness {
       const generation = old?.generation ?? next;
       const fields: Record<string, string> = { ...this.model.get(key), '': value };
       for (const name of names) {
-        if (!gone) shard.putElement(ref, generation, name, Buffer.from(value));
-        else if (old !== null) shard.deleteElement(ref, generation, name);
         if (gone) delete fields[name];
         else fields[name] = value;
       }
-      shard.putKey(ref, { ...newKeyRecord(value, next), type: COLLECTION, generation });
+      const stats = writeElements(
+        shard,
+        key,
+        generation,
+        Object.fromEntries(names.map((name) => [name, gone ? null : value])),
+      );
+      shard.putKey(ref, { ...newKeyRecord(value, next), type: COLLECTION, generation, stats });
       this.model.set(key, fields);
     }
     advanceApplied(shard, next);
@@ -195,15 +198,16 @@ class Harness {
 
   private async load(shard: ShardState, of: string): Promise<void> {
     const requests = KEYS.filter((key) => this.ownerOf(key) === shard).map(
-      (key): PrefetchRequest => {
-        const request = { ...refFor(key), need: 'value' as const };
-        if (of === 'keys' || STRINGS.includes(key)) return request;
-        if (of === 'whole') return { ...request, allElements: true };
-        return { ...request, elements: of === 'fields' ? FIELDS : [...ABSENT, ...FIELDS] };
-      },
+      (key): PrefetchRequest => ({ ...refFor(key), need: 'value' }),
     );
     try {
       await shard.load(requests);
+      for (const request of of === 'elements' ? requests : []) {
+        const meta = shard.meta(request);
+        if (meta?.stats)
+          await shard.elements.load(collectionRef(request, meta), { from: '', to: null }, 9, null);
+        await shard.load(requests);
+      }
     } catch (error) {
       // The shard was merged away during the load.
       expect(error).toMatchObject({ code: 'NOT_READY' });
@@ -220,8 +224,8 @@ class Harness {
     expect(keyRecord && Buffer.from(keyRecord.value).toString()).toBe(applied?.[''] ?? null);
     this.checked++;
     if (!keyRecord || keyRecord.generation === 0) return;
-    for (const name of request.allElements || request.elements ? FIELDS : []) {
-      const value = shard.element(request, keyRecord.generation, name);
+    for (const name of FIELDS) {
+      const value = readElement(shard, collectionRef(request, keyRecord), name);
       expect(value && Buffer.from(value).toString()).toBe(applied?.[name] ?? null);
     }
   }
@@ -272,39 +276,6 @@ describe('a load that waits for the store', () => {
     );
     expect(checked).toBeGreaterThan(1_000);
   });
-
-  it.each([{ elements: ['g'] }, { allElements: true }])(
-    'does not overwrite a concurrent write that was flushed and evicted: %o',
-    async (wanted) => {
-      let resumeRead = (): void => undefined;
-      let held: Promise<void> | null = null;
-      const store = withReadDelay(await openMemoryStore(), async () => {
-        const mine = held;
-        held = null;
-        await mine;
-      });
-      const { state } = await openState({ store, syncReadBudgetMs: 0 });
-      const shard = state.create(descriptorAt(state.allocatePrefix()));
-      await updateCollection(shard, 'c', { f: 'old' });
-      await state.flush();
-      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-      const ref = refFor('c');
-      await shard.load([{ ...ref, need: 'meta' }]);
-      held = new Promise((resolve) => {
-        resumeRead = resolve;
-      });
-      const waiting = shard.load([{ ...ref, need: 'meta', ...wanted }]);
-      // Once the collection is fully cached, the absence of g needs no cached element or pin.
-      await shard.load([{ ...ref, need: 'meta', allElements: true }]);
-      await updateCollection(shard, 'c', { g: 'new' });
-      await state.flush();
-      resumeRead();
-      await waiting;
-      const { generation } = shard.meta(ref) as NonNullable<ReturnType<typeof shard.meta>>;
-      expect(Buffer.from(shard.element(ref, generation, 'g') ?? []).toString()).toBe('new');
-      await state.close();
-    },
-  );
 });
 
 describe('ReadValidator', () => {
@@ -323,11 +294,7 @@ describe('ReadValidator', () => {
 describe('a long load', () => {
   const NAMES = Array.from({ length: 3_000 }, (_, i) => `n${i}`);
   const request = (key: string): PrefetchRequest => ({ ...refFor(key), need: 'value' });
-  const requests = {
-    keys: NAMES.map(request),
-    fields: [{ ...request('hash'), elements: NAMES }],
-    whole: [{ ...request('hash'), allElements: true }],
-  };
+  const requests = NAMES.map(request);
 
   /** Opens two shards with cold caches. Every store read runs `duringRead` and a flush. */
   async function openBusyNode(duringRead: (mine: ShardState, other: ShardState) => void) {
@@ -342,7 +309,6 @@ describe('a long load', () => {
     const space = state.allocatePrefix();
     const other = state.create(descriptorAt(space, { shard: groupId(2) }));
     for (const name of NAMES) await put(mine, name, name);
-    await updateCollection(mine, 'hash', Object.fromEntries(NAMES.map((name) => [name, name])));
     await state.flush();
     for (let i = 0; i < 4; i++) mine.advancePinEpoch();
     during = async () => {
@@ -353,29 +319,23 @@ describe('a long load', () => {
     return { state, mine, reads: () => reads };
   }
 
-  it.each(['keys', 'fields', 'whole'] as const)(
-    'of %s finishes while other shards flush',
-    async (kind) => {
-      const { state, mine, reads } = await openBusyNode((_, other) => other.update({}));
-      await mine.load(requests[kind]);
-      expect(reads()).toBeLessThan(10);
-      await state.close();
-    },
-  );
+  it('finishes while other shards flush', async () => {
+    const { state, mine, reads } = await openBusyNode((_, other) => other.update({}));
+    await mine.load(requests);
+    expect(reads()).toBeLessThan(10);
+    await state.close();
+  });
 
-  it.each(['keys', 'fields', 'whole'] as const)(
-    'of %s keeps its progress across flushes and pin epochs',
-    async (kind) => {
-      let times = 0;
-      const { state, mine, reads } = await openBusyNode((own) => {
-        for (let i = 0; i < 3; i++) own.advancePinEpoch();
-        if (times++ % 2 === 0) own.update({});
-      });
-      await mine.load(requests[kind]);
-      expect(reads()).toBeLessThan(15);
-      for (let i = 0; i < 20; i++) mine.advancePinEpoch();
-      expect(state.stats().recordsInMemory).toBe(0);
-      await state.close();
-    },
-  );
+  it('keeps its progress across flushes and pin epochs', async () => {
+    let times = 0;
+    const { state, mine, reads } = await openBusyNode((own) => {
+      for (let i = 0; i < 3; i++) own.advancePinEpoch();
+      if (times++ % 2 === 0) own.update({});
+    });
+    await mine.load(requests);
+    expect(reads()).toBeLessThan(15);
+    for (let i = 0; i < 20; i++) mine.advancePinEpoch();
+    expect(state.stats().recordsInMemory).toBe(0);
+    await state.close();
+  });
 });

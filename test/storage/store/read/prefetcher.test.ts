@@ -1,20 +1,14 @@
 /** Limits on how much a prefetch loads at once. */
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../../src/common/clock.js';
-import type { Epoch, EpochMs, LogIndex, Term } from '../../../../src/common/ids.js';
-import { createStateMachine } from '../../../../src/kv/state-machine.js';
-import { encodeEntry } from '../../../../src/rpc/codec/entry/codec.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { PrefetchRequest } from '../../../../src/storage/store/types.js';
-import { command, session } from '../../../kv/driver.js';
-import { updateCollection } from '../collection-helpers.js';
-import { descriptorAt, openShard, openState, put, refFor } from '../helpers.js';
+import { openShard, put, refFor } from '../helpers.js';
 
-const NOW = 1_000_000 as EpochMs;
 const SIZE = 1000;
 const LARGE = Buffer.alloc(SIZE, 'x');
 const names = Array.from({ length: 20 }, (_, i) => `k${i}`);
-const requestsFor = (keys: readonly string[], need: PrefetchRequest['need']): PrefetchRequest[] =>
+const requestsFor = (keys: readonly string[], need: 'meta' | 'value'): PrefetchRequest[] =>
   keys.map((key) => ({ ...refFor(key), need }));
 
 /** A store that records the number of keys in each `getMany` call. */
@@ -43,31 +37,6 @@ describe('a load', () => {
         expect(shard.readValue(ref)?.value).toEqual(Buffer.alloc(SIZE, ref.key));
       }
       expect(shard.readValue(refFor('another'))).toBeUndefined();
-      await state.close();
-    }
-  });
-
-  it('truncates elements that exceed the budget', async () => {
-    for (const syncReadBudgetMs of [0, 1000]) {
-      const { state, shard } = await openShard({ syncReadBudgetMs });
-      const records = names.map((name) => [name, name.repeat(SIZE).slice(0, SIZE)] as const);
-      await updateCollection(shard, 'h', Object.fromEntries(records));
-      await state.flush();
-      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-      const ref = refFor('h');
-      const request: PrefetchRequest = { ...ref, need: 'value', elements: names };
-      await shard.load([request], 5 * SIZE + 100);
-      const generation = shard.meta(ref)?.generation as number;
-      const loadedNames = () => names.filter((name) => shard.element(ref, generation, name));
-      expect(loadedNames()).toHaveLength(5);
-      for (const [name, value] of records) {
-        const start = Buffer.from(shard.element(ref, generation, name, 'start') ?? []);
-        expect(value.startsWith(start.toString()) && start.length >= 16).toBe(true);
-      }
-      const last = records.at(-1) as (typeof records)[number];
-      expect(`${shard.readElement(ref, generation, last[0])}`).toBe(last[1]);
-      await shard.load([request]);
-      expect(loadedNames()).toEqual(names);
       await state.close();
     }
   });
@@ -124,52 +93,4 @@ describe('a load', () => {
     expect(keys.every((key) => shard.keyRecord(refFor(key)) !== undefined)).toBe(true);
     await state.close();
   });
-});
-
-it('applies an entry identically regardless of the prefetch budget', async () => {
-  const results = [];
-  for (const maxValueBytes of [0, 3 * SIZE, Infinity]) {
-    const { state } = await openState();
-    const applied = { index: 0 as LogIndex, term: 0 as Term };
-    const shard = state.create(descriptorAt(state.allocatePrefix(), { applied }));
-    const load = shard.load.bind(shard);
-    shard.load = (requests) => load(requests, maxValueBytes);
-    const machine = await createStateMachine({ state: shard });
-    const replies = [];
-    let sequence = 0;
-    for (const [name, ...args] of [
-      ['set', LARGE],
-      ['expire', 'PXAT', NOW + 5],
-      ['append', 'more'],
-      ['getdel'],
-      ['hset', 'f', LARGE, 'g', LARGE, 'h', LARGE, 'i', LARGE],
-      ['hgetex', 'PXAT', NOW + 5, 'g', 'h'],
-      ['hset', 'f', 'small', 'g', 'small'],
-      ['hincrby', 'i', 1],
-      ['hdel', 'f', 'h', 'none'],
-      ['hgetdel', 'i'],
-    ] as const) {
-      const commands = names.map((key) => ({
-        command: command(name, key, ...args),
-        requestId: {
-          session: session('s'),
-          sequence: ++sequence,
-          ackWatermark: 1,
-          firstAttemptAt: NOW,
-        },
-        rangeEpoch: 1 as Epoch,
-      }));
-      const bytes = encodeEntry({ kind: 'commands', timestamp: NOW, commands });
-      const index = (shard.descriptor.applied.index + 1) as LogIndex;
-      const entry = { index, term: 1 as Term, kind: 'normal' as const, bytes };
-      await machine.prefetch(entry);
-      replies.push(machine.apply(entry).outcomes, shard.digest());
-      await state.flush();
-      for (let i = 0; i < 4; i++) shard.advancePinEpoch();
-    }
-    results.push(replies);
-    await state.close();
-  }
-  expect(results[0]).toEqual(results[2]);
-  expect(results[1]).toEqual(results[2]);
 });

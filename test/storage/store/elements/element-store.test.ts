@@ -4,12 +4,18 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { revision } from '../../../../src/common/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
+import { collectionRef } from '../../../../src/storage/store/encoding/elements.js';
 import { TABLE_CODES } from '../../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
-import { countRecords, readCollection, until, updateCollection } from '../collection-helpers.js';
+import {
+  countRecords,
+  readCollection,
+  readRange,
+  until,
+  updateCollection,
+} from '../collection-helpers.js';
 import {
   del,
   descriptorAt,
@@ -77,7 +83,7 @@ async function expectEqual(shard: ShardState, model: Model): Promise<void> {
 
 async function startNode(base: OrderedStore, syncReadBudgetMs: number) {
   const { store, kill } = killable(base);
-  const { state } = await openState({ store, headerCacheBytes: 1500, syncReadBudgetMs });
+  const { state } = await openState({ store, headerCacheBytes: 4000, syncReadBudgetMs });
   expect(state.damage).toBeNull();
   const shard = state.descriptors.has(GROUP)
     ? state.shard(GROUP)
@@ -169,66 +175,50 @@ describe('elements, flush and crash against a model', () => {
   });
 });
 
-describe('a collection', () => {
-  it('requires a key update in the same entry as an element change', async () => {
-    const { state, shard } = await openShard();
-    await updateCollection(shard, 'h', { a: '1' });
-    const ref = refFor('h');
-    shard.putElement(ref, shard.meta(ref)?.generation as number, 'b', Buffer.from('2'));
-    expect(() => shard.update({})).toThrow(/without an update of its key/);
-    expect(() => shard.putElement(ref, 1, 'unseen', Buffer.of(1))).not.toThrow();
-    shard.deleteKey(ref, revision(9));
-    shard.update({});
-    await state.close();
+it('returns current ranges while writes and flushes overtake the loads', async () => {
+  const name = fc.nat(40).map(String);
+  const round = fc.record({
+    range: fc
+      .record({ from: name, to: fc.option(name), reverse: fc.boolean() })
+      .filter(({ from, to }) => to === null || from < to),
+    writes: fc.dictionary(name, fc.option(fc.string(), { freq: 2 })),
+    flush: fc.boolean(),
   });
-
-  it('keeps its elements and stats when only its expiry changes', async () => {
-    const { state, shard } = await openShard();
-    await updateCollection(shard, 'h', { a: '1', bc: '23' }, 77);
-    await state.flush();
-    const ref = refFor('h');
-    await shard.load([{ ...ref, need: 'value' }]);
-    const keyRecord = shard.keyRecord(ref);
-    expect(keyRecord?.stats).toMatchObject({ records: 2, bytes: 6, nextElementExpiry: 77 });
-    const { type, flags, revision, created, generation, value } = keyRecord as NonNullable<
-      typeof keyRecord
-    >;
-    const again = { type, flags, revision, created, generation, value, expiresAt: 99 as never };
-    expect(shard.putKey(ref, again).stats).toEqual(keyRecord?.stats);
-    expect(shard.nextExpiry()).toBe(77);
-    await state.flush();
-    expect(plain(await readCollection(shard, 'h'))).toEqual([
-      ['a', '1'],
-      ['bc', '23'],
-    ]);
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-    await state.close();
-  });
-
-  it('is loaded entirely on request unless it is too large', async () => {
-    const { state, shard } = await openShard();
-    await updateCollection(shard, 'h', { a: '1', b: '2', c: '3' });
-    await state.flush();
-    for (let i = 0; i < 3; i++) shard.advancePinEpoch();
-    const ref = refFor('h');
-    await shard.load([{ ...ref, need: 'meta', allElements: true }]);
-    const generation = shard.meta(ref)?.generation as number;
-    const texts = () =>
-      shard.allElements(ref, generation)?.map(({ name, value }) => `${name}=${value}`);
-    expect(texts()).toEqual(['a=1', 'b=2', 'c=3']);
-    await updateCollection(shard, 'h', { b: null, d: '4' });
-    expect(texts()).toEqual(['a=1', 'c=3', 'd=4']);
-    await state.flush();
-    for (let i = 0; i < 3; i++) shard.advancePinEpoch();
-    await shard.load([{ ...ref, need: 'meta' }]);
-    expect(shard.allElements(ref, generation)).toBeNull();
-    const big = 'x'.repeat(5_000_000);
-    await updateCollection(shard, 'big', { a: big, b: big });
-    await state.flush();
-    for (let i = 0; i < 3; i++) shard.advancePinEpoch();
-    const at = refFor('big');
-    await shard.load([{ ...at, need: 'meta', allElements: true }]);
-    expect(shard.allElements(at, shard.meta(at)?.generation as number)).toBeNull();
-    await state.close();
-  });
+  await fc.assert(
+    fc.asyncProperty(fc.array(round), async (rounds) => {
+      const { store, state: first, shard: original } = await openShard({ headerCacheBytes: 0 });
+      const initial = Object.fromEntries(Array.from({ length: 30 }, (_, i) => [2 * i, 'old']));
+      let model = applyToModel(new Map(), 'h', initial);
+      await updateCollection(original, 'h', initial);
+      const collection = collectionRef(refFor('h'), original.meta(refFor('h'))!);
+      await first.close();
+      let duringRead: (() => Promise<void>) | undefined;
+      const iterate: OrderedStore['iterate'] = (range) => {
+        const iterator = store.iterate(range);
+        const next = async (count: number) => {
+          const pairs = await iterator.next(count);
+          await duringRead?.();
+          return pairs;
+        };
+        return { next, seek: (target) => iterator.seek(target), close: () => iterator.close() };
+      };
+      const { state } = await openState({ store: { ...store, iterate }, headerCacheBytes: 64_000 });
+      const shard = state.shard(GROUP);
+      for (const { range, writes, flush } of rounds) {
+        duringRead = async () => {
+          duringRead = undefined;
+          await updateCollection(shard, 'h', writes);
+          model = applyToModel(model, 'h', writes);
+          if (flush) await state.flush();
+        };
+        const found = await readRange(shard, collection, range);
+        const expected = plain(model.get('h'))?.filter(
+          ([field]) => field >= range.from && (range.to === null || field < range.to),
+        );
+        expect(range.reverse ? found.reverse() : found).toEqual(expected);
+        await duringRead?.();
+      }
+      await state.close();
+    }),
+  );
 });
