@@ -81,7 +81,7 @@ export interface PeerServices {
 
 /** Fallback responses for when the real one is too large or the send queue is full. */
 // A write is retried with the same request ID, and then gets its recorded reply.
-const DROPPED = encodeForwardResponse({ kind: 'dropped' });
+const RETRY_WRITE = encodeForwardResponse({ kind: 'dropped' });
 const TOO_LARGE = encodeForwardResponse({ kind: 'refused', code: 'REPLY_TOO_LARGE' });
 const OVERLOADED = encodeForwardResponse({ kind: 'refused', code: 'OVERLOADED' });
 
@@ -97,11 +97,11 @@ function respondToForward(
   const isWrite = kind === 'write';
   if (result.kind !== 'reply') respond(encodeForwardResponse(result));
   else if (replyBytes(result.reply, ITEM_OVERHEAD_BYTES) > MAX_FORWARDED_REPLY_BYTES) {
-    respond(isWrite ? DROPPED : TOO_LARGE);
+    respond(isWrite ? RETRY_WRITE : TOO_LARGE);
   } else {
     const body = encodeForwardResponse(result);
     if (body.length <= SMALL_RESPONSE_BYTES) respond(body, body);
-    else respond(body, isWrite ? DROPPED : OVERLOADED);
+    else respond(body, isWrite ? RETRY_WRITE : OVERLOADED);
   }
 }
 

@@ -14,12 +14,8 @@ import {
   expiryIndexTime,
 } from '../../../src/kv/collections/element-names.js';
 import { decodeField, decodeHashMeta } from '../../../src/kv/collections/field-codec.js';
-import { HASH } from '../../../src/kv/value-type.js';
-import {
-  decodeElement,
-  elementNameOffset,
-  generationName,
-} from '../../../src/storage/store/encoding/elements.js';
+import { HASH } from '../../../src/kv/txn/txn.js';
+import { elementNameOffset, generationName } from '../../../src/storage/store/encoding/elements.js';
 import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
@@ -31,6 +27,7 @@ import {
 } from '../../../src/storage/store/encoding/keys.js';
 import {
   decodeKeyMeta,
+  decodeRecord,
   earliestExpiry,
   keyRecordValue,
 } from '../../../src/storage/store/encoding/records.js';
@@ -73,6 +70,7 @@ export class CleanStores implements Invariant {
 /** A collection's stored elements, and the counts in its key metadata. */
 interface Collection {
   readonly records: number;
+  storedRecords: number;
   /** Number of fields, or null if the collection is not a hash. */
   readonly count: number | null;
   readonly members: Map<string, number | null>;
@@ -132,6 +130,7 @@ class StoreAudit {
     const origin = meta.stats.origin ?? { database, key: name };
     this.collections.set(bucketName(key) + generationName(origin, meta.generation), {
       records: meta.stats.records,
+      storedRecords: 0,
       count: meta.type === HASH ? decodeHashMeta(keyRecordValue(value)).count : null,
       members: new Map(),
       expiryIndex: new Map(),
@@ -163,25 +162,31 @@ class StoreAudit {
     const owner = bucketName(key) + key.toString('latin1', TABLE_PREFIX_BYTES, start);
     const collection = this.collections.get(owner);
     if (collection === undefined) return `orphaned element of ${JSON.stringify(owner)}`;
+    collection.storedRecords++;
     if (collection.count === null) return null;
     if (name >= EXPIRY_INDEX_FROM) {
       collection.expiryIndex.set(expiryIndexMember(name), expiryIndexTime(name));
       return null;
     }
-    const element = decodeElement(key, value);
+    const element = decodeRecord(key, value);
     if (element === null) return `a field of ${JSON.stringify(owner)} is corrupt`;
     const member = decodeMember(name).toString('latin1');
-    collection.members.set(member, decodeField(element.payload).expiresAt);
+    collection.members.set(member, decodeField(element).expiresAt);
     return null;
   }
 }
 
-function checkCollection({ records, count, members, expiryIndex }: Collection): string | null {
+function checkCollection({
+  records,
+  storedRecords,
+  count,
+  members,
+  expiryIndex,
+}: Collection): string | null {
+  if (storedRecords !== records)
+    return `key metadata counts ${records} records, found ${storedRecords}`;
   if (count === null) return null;
   if (members.size !== count) return `key metadata counts ${count} fields, found ${members.size}`;
-  if (members.size + expiryIndex.size !== records) {
-    return `key metadata counts ${records} records, found ${members.size + expiryIndex.size}`;
-  }
   for (const [member, expiresAt] of members) {
     const indexed = expiryIndex.get(member) ?? null;
     if (indexed !== expiresAt)
