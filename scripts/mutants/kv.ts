@@ -6,13 +6,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: no request deduplication',
     edits: [
       {
-        file: 'src/kv/apply/write.ts',
-        find: 'if (recorded !== undefined) return recorded; }',
-        replace: '}',
-      },
-      {
-        file: 'src/kv/apply/write.ts',
-        find: 'if (recorded !== undefined) return recorded;',
+        file: 'src/kv/evaluation/evaluator.ts',
+        find: 'if (recorded !== undefined) return duplicate(recorded);',
         replace: '',
       },
     ],
@@ -28,9 +23,9 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: ack watermark ignored',
     edits: [
       {
-        file: 'src/kv/sessions/sessions.ts',
-        find: "requestId.sequence < session.watermark ? 'acknowledged' : session",
-        replace: 'session',
+        file: 'src/kv/evaluation/evaluator.ts',
+        find: 'sequence < watermark',
+        replace: 'false',
       },
     ],
     caughtBy: [
@@ -50,20 +45,14 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: expiry uses read time instead of log time',
     edits: [
       {
-        file: 'src/kv/apply/keyspace.ts',
-        find: 'meta.expiresAt <= this.#time;',
-        replace: 'meta.expiresAt <= this.#now;',
-      },
-      {
-        file: 'src/kv/reader.ts',
-        find: 'const isSingleKey = call.prefetches.length === 1;',
-        replace:
-          'const isSingleKey = call.prefetches.length === 1; this.#keyspace.setReadTime(now);',
+        file: 'src/kv/evaluation/shard-source.ts',
+        find: "this.logTimeSynced ? false : this.#interrupt({ kind: 'needs-time' })",
+        replace: 'true',
       },
     ],
     caughtBy: [
-      { file: 'test/kv/expiry.test.ts', test: 'hides expired keys from writes' },
-      { seeds: 80, invariant: 'equal digests' },
+      { file: 'test/kv/expiry.test.ts', test: 'requests a time entry once' },
+      { file: 'test/sim/scenarios/evaluation.test.ts', test: 'does not report an expiry' },
     ],
   },
   {
@@ -90,9 +79,9 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: recreated hash reuses its generation',
     edits: [
       {
-        file: 'src/kv/collections/hash.ts',
-        find: 'keyRecord === null ? next : keyRecord.generation',
-        replace: 'keyRecord === null ? 1 : keyRecord.generation',
+        file: 'src/kv/evaluation/key-writes.ts',
+        find: 'generation: source.revision',
+        replace: 'generation: 1',
       },
     ],
     caughtBy: [{ seeds: 8 }],
@@ -121,7 +110,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
         file: 'src/storage/store/gc/collection-gc.ts',
         find: 'marker.from = Buffer.concat([last, ZERO]);',
         replace:
-          "marker.from = Buffer.concat([last, ZERO]); batch.del(recordKey(storagePrefix, bucket, 'b', name));",
+          "marker.from = Buffer.concat([last, ZERO]); batch.del(recordKey(storagePrefix, bucket, 'gcMarkers', name));",
       },
     ],
     caughtBy: [
@@ -136,11 +125,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/commands/transaction.ts',
-        find: 'if (changed) return NULL; keyspace.useLogTime();',
-        replace: `
-          keyspace.useLogTime();
-          if (changed && inner[0]) handlerOf(inner[0])(keyspace, inner[0]);
-          if (changed) return NULL;`,
+        find: 'return NULL_ARRAY;',
+        replace: '{ if (commands[0]) txn.call(commands[0]); return NULL_ARRAY; }',
       },
     ],
     caughtBy: [{ seeds: 40, invariant: 'strict serializability' }],
@@ -149,13 +135,13 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: RENAME keeps the source key',
     edits: [
       {
-        file: 'src/kv/commands/keys.ts',
-        find: 'if (revision === null) return false; keyspace.remove(from);',
-        replace: 'if (revision === null) return false;',
+        file: 'src/kv/txn/buffered-key.ts',
+        find: 'source.delete();',
+        replace: '',
       },
       {
-        file: 'src/kv/apply/call.ts',
-        find: 'spec.moves === true && from.bucket === to.bucket',
+        file: 'src/kv/txn/buffered-key.ts',
+        find: 'source.ref.bucket === this.ref.bucket',
         replace: 'false',
       },
     ],
@@ -165,13 +151,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'kv: field expiry ignored',
     edits: [
       {
-        file: 'src/kv/collections/hash.ts',
-        find: 'return expiresAt !== null && expiresAt <= this.#keyspace.time;',
-        replace: 'return false;',
-      },
-      {
-        file: 'src/kv/apply/effects.ts',
-        find: 'expiresAt <= keyspace.time && hash.peek(field)?.expiresAt === expiresAt',
+        file: 'src/kv/txn/buffered-txn.ts',
+        find: 'this.source.isExpired(expiresAt)',
         replace: 'false',
       },
     ],

@@ -1,3 +1,4 @@
+import { EVALUATION_MUTANTS } from './evaluation.js';
 import { KV_MUTANTS } from './kv.js';
 import { RAFT_MUTANTS } from './raft.js';
 import { REGRESSION_MUTANTS } from './regressions.js';
@@ -10,6 +11,7 @@ export const MUTANTS = [
   ...WAL_MUTANTS,
   ...STORE_MUTANTS,
   ...KV_MUTANTS,
+  ...EVALUATION_MUTANTS,
   ...SHARD_MUTANTS,
   ...REGRESSION_MUTANTS,
 ];

@@ -419,7 +419,7 @@ export class RuntimeReplica {
       chunks: Math.ceil(bytes.length / MIB),
       records: 0,
       digest: 0,
-      removals: EMPTY_BYTES,
+      deletionRevisions: EMPTY_BYTES,
     };
     this.#deps.transport
       .sendSnapshot(nodeId(to), header, chunks(), () => summary)

@@ -211,7 +211,8 @@ export class Driver {
   /** The saved session records, each as its bucket and key. */
   async sessionRecords(): Promise<string[]> {
     const records: string[] = [];
-    for await (const { bucket, key } of this.state.records('s')) records.push(`${bucket} ${key}`);
+    for await (const { bucket, key } of this.state.records('sessions'))
+      records.push(`${bucket} ${key}`);
     return records;
   }
 

@@ -105,7 +105,7 @@ describe('apply', () => {
 describe('metadata entries', () => {
   const applier: MetadataApplier = {
     apply(payload, { time, index, state }) {
-      state.putRecord('m', 0, 'last', payload, false);
+      state.putRecord('clusterMetadata', 0, 'last', payload, false);
       return bytes(`${Buffer.from(payload).toString('latin1')} at ${time} #${index}`);
     },
   };
@@ -125,7 +125,7 @@ describe('metadata entries', () => {
       'b at 7 #1',
     ]);
     const records = [];
-    for await (const record of driver.state.records('m')) records.push(record.key);
+    for await (const record of driver.state.records('clusterMetadata')) records.push(record.key);
     expect(records).toEqual(['last']);
   });
 

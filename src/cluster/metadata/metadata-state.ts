@@ -42,12 +42,12 @@ export class MetadataState {
   /** Stores the initial metadata at bootstrap, so that the group's first snapshot includes it. */
   writeInitial(state: ShardState): void {
     this.#hasLocalReplica = true;
-    state.putRecord('m', 0, RECORD_KEY, encodeMetadata(this.#metadata), true);
+    state.putRecord('clusterMetadata', 0, RECORD_KEY, encodeMetadata(this.#metadata), true);
   }
 
   /** Loads the stored metadata, at startup or after a snapshot is installed. */
   async restore(state: ShardState): Promise<void> {
-    for await (const record of state.records('m')) {
+    for await (const record of state.records('clusterMetadata')) {
       if (record.key !== RECORD_KEY) continue;
       this.#hasLocalReplica = true;
       this.#publish(decodeMetadata(record.value));
@@ -62,7 +62,7 @@ export class MetadataState {
       metaGroupNodes,
     );
     if (metadata !== this.#metadata) {
-      state.putRecord('m', 0, RECORD_KEY, encodeMetadata(metadata), false);
+      state.putRecord('clusterMetadata', 0, RECORD_KEY, encodeMetadata(metadata), false);
       this.#publish(metadata);
     }
     return encodeMetaReply(reply);

@@ -46,7 +46,7 @@ export class ProposedState {
     return this.#elements.get(id);
   }
 
-  lastRemovalRevision(ref: KeyRef): Revision | undefined {
+  lastDeletionRevision(ref: KeyRef): Revision | undefined {
     return this.#deletionRevisions.get(bucketId(ref));
   }
 
@@ -99,7 +99,7 @@ export class ProposedState {
   remove({ requestId, replies, revision, writes }: WriteBatch): void {
     for (const write of writes) {
       if (this.key(write)?.revision === revision) this.#keys[write.database]?.delete(write.key);
-      if (write.type === NONE && this.lastRemovalRevision(write) === revision)
+      if (write.type === NONE && this.lastDeletionRevision(write) === revision)
         this.#deletionRevisions.delete(bucketId(write));
       if (write.collection !== null) this.#removeElements(write, write.collection);
     }

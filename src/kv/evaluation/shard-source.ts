@@ -149,8 +149,8 @@ export class ShardSource implements TxnSource {
     return must(this.#state.readValue(ref), 'the value of an existing key').value;
   }
 
-  lastRemovalRevision(ref: KeyRef): number {
-    return this.#proposed?.lastRemovalRevision(ref) ?? this.#state.lastRemovalRevision(ref);
+  lastDeletionRevision(ref: KeyRef): number {
+    return this.#proposed?.lastDeletionRevision(ref) ?? this.#state.lastDeletionRevision(ref);
   }
 
   element(ref: KeyRef, name: ByteKey): Uint8Array | null {

@@ -72,7 +72,7 @@ export class Sessions {
   static async open(state: ShardState, limits: SessionLimits): Promise<Sessions> {
     const table = new SessionTable(state);
     const { sessionHorizon } = state.descriptor;
-    for await (const record of state.records('s')) loadRecord(table, record);
+    for await (const record of state.records('sessions')) loadRecord(table, record);
     return Sessions.#fromTable(state, table, limits, sessionHorizon);
   }
 

@@ -65,7 +65,7 @@ function storeRecords(state: ShardState, session: Session): void {
       if (record.saved) continue;
       record.saved = true;
       const value = encodeRecord(record.firstAttemptAt, record.reply);
-      state.putRecord('s', record.bucket, recordKey(session.name, sequence), value, false);
+      state.putRecord('sessions', record.bucket, recordKey(session.name, sequence), value, false);
     }
   }
   session.unsaved.clear();
@@ -75,7 +75,7 @@ function storeRecords(state: ShardState, session: Session): void {
 export function copyWatermarks(state: ShardState, table: SessionTable, bucket: number): void {
   for (const { name, watermark, watermarkTime, watermarkBuckets } of table.values()) {
     state.putRecord(
-      's',
+      'sessions',
       bucket,
       watermarkKey(name),
       encodeWatermark(watermark, watermarkTime),
@@ -90,10 +90,10 @@ function storeWatermark(state: ShardState, session: Session): void {
   const bucket = state.descriptor.range.first;
   const key = watermarkKey(session.name);
   for (const old of session.watermarkBuckets) {
-    if (old !== bucket) state.deleteRecord('s', old, key);
+    if (old !== bucket) state.deleteRecord('sessions', old, key);
   }
   state.putRecord(
-    's',
+    'sessions',
     bucket,
     key,
     encodeWatermark(session.watermark, session.watermarkTime),

@@ -201,7 +201,7 @@ export class SessionTable {
     if (session.expirySlot < Infinity) return;
     this.#sessions.delete(session.name);
     for (const bucket of session.watermarkBuckets) {
-      this.#state.deleteRecord('s', bucket, watermarkKey(session.name));
+      this.#state.deleteRecord('sessions', bucket, watermarkKey(session.name));
     }
   }
 
@@ -229,6 +229,6 @@ export class SessionTable {
   #deleteRecord(session: Session, sequence: number, record: DedupRecord): void {
     this.#subtractUsage(record);
     if (record.saved)
-      this.#state.deleteRecord('s', record.bucket, recordKey(session.name, sequence));
+      this.#state.deleteRecord('sessions', record.bucket, recordKey(session.name, sequence));
   }
 }

@@ -108,7 +108,7 @@ export class BufferedKey implements Key {
   }
 
   get watchRevision(): number {
-    if (this.#stored === null) return this.#txn.source.lastRemovalRevision(this.ref);
+    if (this.#stored === null) return this.#txn.source.lastDeletionRevision(this.ref);
     const { revision } = this.#stored;
     return this.#hasExpired ? Number.MAX_SAFE_INTEGER - revision : revision;
   }

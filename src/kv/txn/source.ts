@@ -40,7 +40,7 @@ export interface TxnSource {
   /** The string or collection header of an existing key. */
   value(ref: KeyRef): Uint8Array;
   /** Revision of the last deletion in the key's bucket and database, or 0. */
-  lastRemovalRevision(ref: KeyRef): number;
+  lastDeletionRevision(ref: KeyRef): number;
   element(ref: KeyRef, name: ByteKey): Uint8Array | null;
   /** Iterates lazily over the whole range. `limit` is only a hint for read-ahead. */
   elements(ref: KeyRef, range: ElementRange): Iterable<ElementVersion>;

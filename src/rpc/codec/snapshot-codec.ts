@@ -32,7 +32,7 @@ export interface SnapshotTotals {
   readonly records: number;
   readonly digest: number;
   /** Deletion revisions for the receiving store. Opaque to the transport. */
-  readonly removals: Uint8Array;
+  readonly deletionRevisions: Uint8Array;
 }
 
 export type SnapshotUp =
@@ -133,12 +133,12 @@ export function decodeSnapshotDown(bytes: Uint8Array): SnapshotDown {
     };
   }
   if (wire.finish) {
-    const { chunks, records, digest, removals } = wire.finish;
+    const { chunks, records, digest, deletionRevisions } = wire.finish;
     const totals = {
       chunks: validateCount('chunks', chunks),
       records: validateCount('records', records),
       digest: validateCount('digest', digest),
-      removals: removals ?? Buffer.alloc(0),
+      deletionRevisions: deletionRevisions ?? Buffer.alloc(0),
     };
     return { kind: 'finish', totals };
   }

@@ -84,7 +84,7 @@ export interface SnapshotSummary {
   readonly records: number;
   readonly digest: number;
   /** Deletion revisions for the receiving store. Opaque to the transport. */
-  readonly removals: Uint8Array;
+  readonly deletionRevisions: Uint8Array;
 }
 
 export interface SnapshotSink {

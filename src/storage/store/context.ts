@@ -40,16 +40,11 @@ export interface StoreContext {
   readonly overlay: Overlay;
 }
 
-/** The internal view of a `ShardStore` that its components work with. */
-export interface ShardAccess extends Pick<ShardState, 'descriptor' | 'load'> {
-  readonly context: StoreContext;
-  readonly counters: BucketCounters;
-  readonly readValidator: ReadValidator;
-  readonly dirtyKeys: readonly CachedKey[];
-  readonly flushingKeys: readonly CachedKey[];
-  readonly detached: boolean;
-  /** The bucket's storage prefix, or 0 if the shard does not own the bucket. */
-  prefixForBucket(bucket: number): StoragePrefix;
+/** The keys that a shard holds in memory. */
+export interface CachedKeys {
+  /** Keys waiting for the next flush. `flushing` belong to the running one. */
+  readonly dirty: readonly CachedKey[];
+  readonly flushing: readonly CachedKey[];
   /** Finds a key in memory, promoting it from the key metadata cache if necessary. */
   lookup(ref: KeyRef): CachedKey | undefined;
   /** Like `lookup`, but ignores the key metadata cache. */
@@ -59,6 +54,17 @@ export interface ShardAccess extends Pick<ShardState, 'descriptor' | 'load'> {
   /** Moves a clean key from the key map to the key metadata cache. */
   evict(cachedKey: CachedKey): void;
   deleteCleared(cachedKey: CachedKey): void;
+}
+
+/** The internal view of a `ShardStore` that its components work with. */
+export interface ShardAccess extends Pick<ShardState, 'descriptor' | 'load'> {
+  readonly context: StoreContext;
+  readonly counters: BucketCounters;
+  readonly readValidator: ReadValidator;
+  readonly keys: CachedKeys;
+  readonly detached: boolean;
+  /** The bucket's storage prefix, or 0 if the shard does not own the bucket. */
+  prefixForBucket(bucket: number): StoragePrefix;
   /** Includes the shard in the next flush, and adds `bytes` to the overlay size. */
   markChanged(bytes: number): void;
 }

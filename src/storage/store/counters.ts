@@ -93,25 +93,25 @@ export class BucketCounters {
   }
 
   /** Revision of the last removal from the bucket's database; 0: none. */
-  lastRemovalRevision(bucket: number, database: number): number {
+  lastDeletionRevision(bucket: number, database: number): number {
     return this.entries.get(countIndex(bucket, database))?.lastRemoval ?? 0;
   }
 
   /**
    * Encodes the last-removal revisions for a snapshot, since they cannot be derived from records.
    */
-  encodeRemovals(): Buffer {
-    const removals = [...this.entries].filter(([, { lastRemoval }]) => lastRemoval > 0);
-    const bytes = Buffer.alloc(removals.length * REMOVAL_BYTES);
-    for (const [i, [index, { lastRemoval }]] of removals.entries()) {
+  encodeDeletionRevisions(): Buffer {
+    const deletionRevisions = [...this.entries].filter(([, { lastRemoval }]) => lastRemoval > 0);
+    const bytes = Buffer.alloc(deletionRevisions.length * REMOVAL_BYTES);
+    for (const [i, [index, { lastRemoval }]] of deletionRevisions.entries()) {
       bytes.writeUIntBE(index, i * REMOVAL_BYTES, 3);
       putUint56(bytes, i * REMOVAL_BYTES + 3, lastRemoval);
     }
     return bytes;
   }
 
-  /** Loads the output of `encodeRemovals`. Returns false if it is malformed. */
-  addRemovals(bytes: Uint8Array): boolean {
+  /** Loads the output of `encodeDeletionRevisions`. Returns false if it is malformed. */
+  addDeletionRevisions(bytes: Uint8Array): boolean {
     if (bytes.length % REMOVAL_BYTES !== 0) return false;
     for (let offset = 0; offset < bytes.length; offset += REMOVAL_BYTES) {
       const bucket = ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number);

@@ -1,5 +1,5 @@
 /**
- * Finds a replica's expired keys. Table `x` indexes expiry times as of the last flush, and dirty
+ * Finds a replica's expired keys. Table `expiryIndex` indexes expiry times as of the last flush, and dirty
  * keys cover later changes. An in-memory lower bound per bucket avoids reading buckets in which
  * nothing can have expired.
  */
@@ -81,7 +81,7 @@ export class ExpiryIndex {
       for (const bucket of ownedBuckets(this.shard.descriptor)) {
         const { shard, bounds } = this;
         const first = await reader.first(
-          tableStart(shard.prefixForBucket(bucket), bucket, TABLE_CODES.x),
+          tableStart(shard.prefixForBucket(bucket), bucket, TABLE_CODES.expiryIndex),
         );
         if (first === null) continue;
         const { expiresAt } = decodeExpiryRecord(shard, bucket, ...first);
@@ -243,7 +243,7 @@ class ExpiryCursor {
     const storagePrefix = shard.prefixForBucket(bucket);
     this.ended = storagePrefix === 0;
     if (this.ended) return;
-    const start = tableStart(storagePrefix, bucket, TABLE_CODES.x);
+    const start = tableStart(storagePrefix, bucket, TABLE_CODES.expiryIndex);
     iterator.seek(this.next);
     const pairs = await iterator.next(count);
     this.ended = pairs.length === 0;
@@ -259,7 +259,7 @@ class ExpiryCursor {
 
   /** Dirty keys are found through the overlay. A clean cached key must still have this expiry. */
   private isLive({ ref, expiresAt }: ExpiredKey): boolean {
-    const cachedKey = this.shard.peek(ref);
+    const cachedKey = this.shard.keys.peek(ref);
     return (
       cachedKey === undefined ||
       (cachedKey.dirtyInFlush === 0 && earliestExpiry(cachedKey.meta) === expiresAt)

@@ -404,7 +404,8 @@ class StoreBackedState implements OpenedNodeState {
   private async openShard(shard: ShardStore): Promise<void> {
     await shard.expiryIndex.open();
     if (shard.descriptor.shard === META_GROUP) {
-      for await (const record of shard.records('m')) shard.aux.trackStoredMetadata(record);
+      for await (const record of shard.records('clusterMetadata'))
+        shard.aux.trackStoredMetadata(record);
     }
     this.replicas.register(shard);
     this.collectionGc.loadMarkers(shard);
@@ -465,7 +466,7 @@ function memoryStats(
   shards: Iterable<ShardStore>,
 ): Omit<StoreStats, 'flushes' | 'batches' | 'pendingGcMarkers'> {
   let recordsInMemory = 0;
-  for (const shard of shards) recordsInMemory += shard.recordsInMemory;
+  for (const shard of shards) recordsInMemory += shard.keys.size;
   return {
     activeBytes: overlay.activeBytes,
     flushingBytes: overlay.flushingBytes,

@@ -1,7 +1,7 @@
 /**
- * Implements `ShardState` for one replica: dirty and pinned records and cached key metadata,
- * layered over the store. Writes are synchronous and in memory; the next flush persists them
- * atomically with the descriptor.
+ * Implements `ShardState` for one replica. Owns the descriptor and connects the components that hold
+ * keys, elements, auxiliary records and counters. Writes are synchronous and in memory; the next
+ * flush persists them atomically with the descriptor.
  */
 import { assert, must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
@@ -10,27 +10,14 @@ import type { Clock } from '../../common/clock.js';
 import type { EpochMs, GroupId, Revision, StoragePrefix } from '../../common/ids.js';
 import { META_GROUP } from '../../common/ids.js';
 import { putUint56, UINT56_BYTES } from '../../common/integers.js';
-import {
-  type BucketRange,
-  contains,
-  type Descriptor,
-  type Span,
-} from '../../common/shard/descriptor.js';
+import { type BucketRange, type Descriptor, type Span } from '../../common/shard/descriptor.js';
 import type { ShardAccess, StoreContext } from './context.js';
 import type { BucketCounters } from './counters.js';
 import { ShardElements } from './elements/element-store.js';
 import { mergeStateFields } from './encoding/descriptor.js';
-import { collectionRef } from './encoding/elements.js';
-import {
-  assertValidKeyRecord,
-  earliestExpiry,
-  encodeKeyRecord,
-  totalBytes,
-  totalDigest,
-} from './encoding/records.js';
 import { ExpiryIndex } from './expiry-index.js';
 import { AuxOverlay } from './overlay/aux-overlay.js';
-import { CachedKey, KeyMap } from './overlay/cached-records.js';
+import { KeyOverlay } from './overlay/key-overlay.js';
 import { Pins } from './overlay/pins.js';
 import { Prefetcher } from './read/prefetcher.js';
 import { ReadValidator } from './read/read-validator.js';
@@ -53,7 +40,6 @@ import type {
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
-const KEY_OVERHEAD_BYTES = 200;
 const DESCRIPTOR_BYTES = 512;
 
 /** Adds the callbacks through which a shard reaches the node-wide components. */
@@ -86,9 +72,6 @@ export class ShardStore implements ShardState, ShardAccess {
   readonly prefetcher: Prefetcher;
   readonly pins = new Pins(this);
   readonly readValidator = new ReadValidator();
-  /** Keys waiting for the next flush. `flushingKeys` belong to the running one. */
-  dirtyKeys: CachedKey[] = [];
-  flushingKeys: CachedKey[] = [];
   /** True if the next flush must include this shard. */
   changed = false;
   /**
@@ -100,11 +83,9 @@ export class ShardStore implements ShardState, ShardAccess {
   unwritten: boolean;
   private readonly current: Mutable<Descriptor>;
   readonly beforeSealHooks: (() => void)[] = [];
-  readonly keys = new KeyMap();
+  readonly keys: KeyOverlay;
   /** Storage prefix of each bucket, or 0 if not owned. Never modified in place. */
   prefixes: Uint32Array;
-  /** Namespaces this shard's entries in the key metadata cache. A new salt invalidates them. */
-  private salt: number;
   /** Replicas merged in since the last flush began. The next flush deletes their descriptors. */
   mergedSources: GroupId[] = [];
 
@@ -119,7 +100,7 @@ export class ShardStore implements ShardState, ShardAccess {
     this.context = context;
     this.current = { ...descriptor };
     this.counters = counts;
-    this.salt = salt;
+    this.keys = new KeyOverlay(this, salt);
     this.unwritten = unwritten;
     this.aux = new AuxOverlay(context.overlay, counts);
     this.expiryIndex = new ExpiryIndex(this);
@@ -139,7 +120,7 @@ export class ShardStore implements ShardState, ShardAccess {
     if (change.spans !== undefined) {
       this.prefixes = prefixesByBucket(this.current.spans);
       // Invalidate cached metadata: buckets may leave, change elsewhere, and come back.
-      this.salt = this.context.metaCache.newSalt();
+      this.keys.invalidateMetaCache();
       this.readValidator.invalidate();
       this.context.onSpansChanged(this);
     }
@@ -148,7 +129,7 @@ export class ShardStore implements ShardState, ShardAccess {
 
   split(parent: Partial<Descriptor>, child: Descriptor): ShardStore | null {
     this.assertAlive();
-    const childStore = this.context.createSplitChild(child, this.salt);
+    const childStore = this.context.createSplitChild(child, this.keys.salt);
     transferBuckets(this, childStore, child.range.first);
     // Cached metadata stays valid, because bucket and salt together still identify one owner.
     Object.assign(this.current, parent);
@@ -168,7 +149,7 @@ export class ShardStore implements ShardState, ShardAccess {
     from.prefixes = prefixesByBucket([]);
     this.mergedSources.push(source, ...from.mergedSources);
     // If both shards have kept the same salt since a split, their cached metadata is still valid.
-    if (from.salt !== this.salt) this.salt = this.context.metaCache.newSalt();
+    if (from.keys.salt !== this.keys.salt) this.keys.invalidateMetaCache();
     Object.assign(this.current, change);
     this.prefixes = prefixesByBucket(this.current.spans);
     this.markChanged(0);
@@ -177,17 +158,19 @@ export class ShardStore implements ShardState, ShardAccess {
   }
 
   meta(ref: KeyRef): KeyMeta | null | undefined {
-    const cachedKey = this.lookup(ref);
+    const cachedKey = this.keys.lookup(ref);
     return cachedKey === undefined ? undefined : cachedKey.meta;
   }
 
   keyRecord(ref: KeyRef): KeyRecord | null | undefined {
-    return this.lookup(ref)?.keyRecord();
+    return this.keys.lookup(ref)?.keyRecord();
   }
 
   readKeyRecord(ref: KeyRef): KeyRecord | null | undefined {
-    const cachedKey = this.peek(ref);
-    return cachedKey === undefined ? this.prefetcher.read(ref, this.salt) : cachedKey.keyRecord();
+    const cachedKey = this.keys.peek(ref);
+    return cachedKey === undefined
+      ? this.prefetcher.read(ref, this.keys.salt)
+      : cachedKey.keyRecord();
   }
 
   readMeta(ref: KeyRef, ignoreBudget: boolean): KeyMeta | null | undefined {
@@ -199,7 +182,7 @@ export class ShardStore implements ShardState, ShardAccess {
   }
 
   readValue(ref: KeyRef): KeyRecord | null | undefined {
-    const cachedKey = this.peek(ref);
+    const cachedKey = this.keys.peek(ref);
     return cachedKey === undefined ? undefined : this.prefetcher.readValue(cachedKey);
   }
 
@@ -208,64 +191,26 @@ export class ShardStore implements ShardState, ShardAccess {
   }
 
   putKey(ref: KeyRef, input: NewKeyRecord, elementsMoved = false): KeyMeta {
-    assertValidKeyRecord(input);
-    const cachedKey = this.getForUpdate(ref);
-    const stats = input.stats ?? null;
-    const { meta, record } = encodeKeyRecord(this.prefixForBucket(ref.bucket), ref, input, stats);
-    const before = this.beginKeyChange(cachedKey);
-    if (!elementsMoved) this.dropElements(cachedKey, meta);
-    const { bucket, database, key } = cachedKey;
-    const bytes = key.length + totalBytes(meta);
-    this.counters.add(bucket, database, bytes, totalDigest(meta), meta.expiresAt !== null);
-    cachedKey.meta = meta;
-    cachedKey.record = record;
-    cachedKey.value = null;
-    this.expiryIndex.onPut(cachedKey, earliestExpiry(meta));
-    this.markChanged(record.length - before);
-    return meta;
+    this.assertAlive();
+    return this.keys.put(ref, input, elementsMoved);
   }
 
   deleteKey(ref: KeyRef, revision: Revision, elementsMoved = false): void {
-    const cachedKey = this.getForUpdate(ref);
-    // WATCH must also notice a key that one transaction created and deleted.
-    this.counters.markRemoved(cachedKey.bucket, cachedKey.database, revision);
-    if (cachedKey.meta === null) return;
-    const before = this.beginKeyChange(cachedKey);
-    if (!elementsMoved) this.dropElements(cachedKey, null);
-    cachedKey.meta = null;
-    cachedKey.record = null;
-    cachedKey.value = null;
-    this.expiryIndex.onPut(cachedKey, null);
-    this.markChanged(-before);
+    this.assertAlive();
+    this.keys.delete(ref, revision, elementsMoved);
   }
 
   clearDatabase(database: number | null, revision: Revision, buckets = this.current.range): void {
     this.assertAlive();
-    // Delete cached keys individually, so that memory is never staler than the store.
-    for (const cachedKey of this.keys.inDatabase(database)) {
-      if (cachedKey.meta !== null && contains(buckets, cachedKey.bucket))
-        this.deleteKey(cachedKey, revision);
-    }
+    this.keys.clear(database, revision, buckets);
     this.counters.clearDatabase(database, revision, buckets);
-    this.salt = this.context.metaCache.newSalt();
     this.markChanged(0);
     this.context.onCleared(this);
   }
 
-  /** Deletes a stored key that FLUSHDB removed. The counters already exclude it. */
-  deleteCleared(cachedKey: CachedKey): void {
-    if (cachedKey.beginChange(this.context.overlay.nextFlush)) this.dirtyKeys.push(cachedKey);
-    this.dropElements(cachedKey, null);
-    cachedKey.meta = null;
-    cachedKey.record = null;
-    cachedKey.value = null;
-    this.expiryIndex.onPut(cachedKey, null);
-    this.markChanged(KEY_OVERHEAD_BYTES + cachedKey.key.length);
-  }
-
   putRecord(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
     assert(
-      table !== 'm' || this.current.shard === META_GROUP,
+      table !== 'clusterMetadata' || this.current.shard === META_GROUP,
       'only the metadata group may write cluster metadata records',
     );
     assert(this.prefixForBucket(bucket) !== 0, 'the shard must own the bucket');
@@ -302,8 +247,8 @@ export class ShardStore implements ShardState, ShardAccess {
     return this.counters.total(database, buckets);
   }
 
-  lastRemovalRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number {
-    return this.counters.lastRemovalRevision(ref.bucket, ref.database);
+  lastDeletionRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number {
+    return this.counters.lastDeletionRevision(ref.bucket, ref.database);
   }
 
   expiringKeyCount(database: number): number {
@@ -320,44 +265,8 @@ export class ShardStore implements ShardState, ShardAccess {
 
   // Internal API for the other store components. See `ShardAccess`.
 
-  get recordsInMemory(): number {
-    return this.keys.size;
-  }
-
-  lookup(ref: KeyRef): CachedKey | undefined {
-    return this.peek(ref) ?? this.promoteFromMetaCache(ref);
-  }
-
-  peek(ref: KeyRef): CachedKey | undefined {
-    return this.keys.get(ref);
-  }
-
-  cache(cachedKey: CachedKey): void {
-    this.keys.set(cachedKey);
-  }
-
-  evict(cachedKey: CachedKey): void {
-    if (!this.keys.delete(cachedKey)) return;
-    assert(cachedKey.dirtyInFlush === 0, 'a dirty key must not be evicted');
-    if (this.detached || cachedKey.meta?.stats) return;
-    this.context.metaCache.put(this.salt, cachedKey, cachedKey.meta);
-  }
-
   prefixForBucket(bucket: number): StoragePrefix {
     return this.prefixes[bucket] as StoragePrefix;
-  }
-
-  /** Marks a key clean after a flush, unless it has changed again. */
-  releaseKey(cachedKey: CachedKey, flush: number): void {
-    if (cachedKey.dirtyInFlush !== flush) return;
-    cachedKey.dirtyInFlush = 0;
-    this.expiryIndex.onClean(cachedKey);
-    if (!this.pins.isPinned(cachedKey)) {
-      this.evict(cachedKey);
-      return;
-    }
-    cachedKey.readValue();
-    cachedKey.record = null;
   }
 
   markChanged(bytes: number): void {
@@ -370,48 +279,8 @@ export class ShardStore implements ShardState, ShardAccess {
     this.context.onDirty();
   }
 
-  /** Marks the key's collection for GC, unless its next version still refers to it. */
-  private dropElements(cachedKey: CachedKey, next: KeyMeta | null): void {
-    if (!cachedKey.meta?.stats) return;
-    const collection = collectionRef(cachedKey, cachedKey.meta);
-    if (next === null || collectionRef(cachedKey, next).id !== collection.id)
-      this.elements.markForGc(collection);
-  }
-
   private assertAlive(): void {
     assert(!this.detached, 'cannot write to a replica that was replaced or dropped');
-  }
-
-  private getForUpdate(ref: KeyRef): CachedKey {
-    this.assertAlive();
-    return must(this.lookup(ref), 'the prefetched metadata of a key being written');
-  }
-
-  private promoteFromMetaCache(ref: KeyRef): CachedKey | undefined {
-    if (this.prefixForBucket(ref.bucket) === 0) return undefined;
-    const meta = this.context.metaCache.take(this.salt, ref);
-    if (meta === undefined) return undefined;
-    const cachedKey = new CachedKey(ref);
-    cachedKey.initFromStore(meta);
-    this.cache(cachedKey);
-    this.pins.pin(cachedKey);
-    return cachedKey;
-  }
-
-  /**
-   * Subtracts the old state from the counters. Returns the overlay bytes freed (negative if added).
-   */
-  private beginKeyChange(cachedKey: CachedKey): number {
-    const old = cachedKey.meta;
-    if (old !== null) {
-      const { bucket, database, key } = cachedKey;
-      const bytes = key.length + totalBytes(old);
-      this.counters.remove(bucket, database, bytes, totalDigest(old), old.expiresAt !== null);
-    }
-    const before = cachedKey.record?.length ?? 0;
-    if (!cachedKey.beginChange(this.context.overlay.nextFlush)) return before;
-    this.dirtyKeys.push(cachedKey);
-    return -(KEY_OVERHEAD_BYTES + cachedKey.key.length);
   }
 }
 
@@ -425,21 +294,7 @@ export class ShardStore implements ShardState, ShardAccess {
 function transferBuckets(from: ShardStore, to: ShardStore | null, firstBucket: number): void {
   from.pins.dropFromBucket(firstBucket);
   to?.readValidator.inheritFrom(from.readValidator);
-  for (const cachedKey of from.keys.removeFromBucket(firstBucket)) {
-    // Clean keys can be reloaded. Pins do not transfer, because pin epochs are per shard.
-    if (to === null || cachedKey.dirtyInFlush === 0) continue;
-    cachedKey.pinEpoch = 0;
-    to.keys.set(cachedKey);
-  }
-  const stays = (cachedKey: CachedKey): boolean => cachedKey.bucket < firstBucket;
-  const leaves = (cachedKey: CachedKey): boolean => cachedKey.bucket >= firstBucket;
-  if (to !== null) {
-    // Create new arrays: a flush may be iterating over the old ones.
-    to.dirtyKeys = to.dirtyKeys.concat(from.dirtyKeys.filter(leaves));
-    to.flushingKeys = to.flushingKeys.concat(from.flushingKeys.filter(leaves));
-  }
-  from.dirtyKeys = from.dirtyKeys.filter(stays);
-  from.flushingKeys = from.flushingKeys.filter(stays);
+  from.keys.transferTo(to?.keys ?? null, firstBucket);
   from.aux.transferTo(to?.aux ?? null, firstBucket);
   from.elements.transferTo(to?.elements ?? null, firstBucket);
   from.expiryIndex.transferTo(to?.expiryIndex ?? null, firstBucket);

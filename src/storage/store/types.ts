@@ -13,18 +13,16 @@ import type {
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
 import type { NameRange } from '../../common/sorted-map.js';
 
-/**
- * The tables within a bucket:
- *
- * - `b`: GC markers for deleted collection generations
- * - `c`: collection elements
- * - `d`: key records (metadata and value)
- * - `m`: cluster metadata
- * - `s`: client sessions
- * - `x`: expiry index
- * - `h`, `l`: reserved for history and locks
- */
-export type Table = 'b' | 'd' | 'c' | 'x' | 's' | 'h' | 'l' | 'm';
+/** The tables within a bucket. `history` and `locks` are reserved. */
+export type Table =
+  | 'gcMarkers'
+  | 'elements'
+  | 'keys'
+  | 'history'
+  | 'locks'
+  | 'clusterMetadata'
+  | 'sessions'
+  | 'expiryIndex';
 
 /** A key's metadata: everything in its record except the value. */
 export interface KeyMeta {
@@ -180,7 +178,7 @@ export interface ShardState {
   putKey(ref: KeyRef, keyRecord: NewKeyRecord, elementsMoved?: boolean): KeyMeta;
   deleteKey(ref: KeyRef, revision: Revision, elementsMoved?: boolean): void;
   /** Revision of the last key removal in a bucket and database, or 0 if there was none. */
-  lastRemovalRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number;
+  lastDeletionRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number;
   /**
    * Deletes all keys of a database (null: all user databases) in `buckets`. Stored keys at or below
    * `revision` become invisible immediately and are deleted in the background.
@@ -342,8 +340,8 @@ export interface SnapshotSummary {
   readonly records: number;
   /** Sum of all record CRCs modulo 2^52. */
   readonly digest: number;
-  /** Last-removal revisions, from `BucketCounters.encodeRemovals`. */
-  readonly removals: Uint8Array;
+  /** Last-removal revisions, from `BucketCounters.encodeDeletionRevisions`. */
+  readonly deletionRevisions: Uint8Array;
 }
 
 export interface OutgoingSnapshot {

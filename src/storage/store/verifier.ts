@@ -59,17 +59,17 @@ export class RecordVerifier {
       this.garbageGenerations.clear();
     }
     if (!KNOWN_TABLES.has(table)) return `record in bucket ${bucket} belongs to an unknown table`;
-    if (table === TABLE_CODES.d) return this.addKeyRecord(bucket, key, stored);
+    if (table === TABLE_CODES.keys) return this.addKeyRecord(bucket, key, stored);
     if (checkedCrc(key, stored) === null) {
       return `checksum mismatch in table ${String.fromCharCode(table)} of bucket ${bucket}`;
     }
     const crc = crcOfStored(stored);
     this.digest = digestPlus(this.digest, crc);
-    if (table === TABLE_CODES.m) this.counts.addDigest(bucket, crc);
-    if (table === TABLE_CODES.x) this.addExpiry(-1, decodeExpiryKey(key).expiresAt);
-    if (table === TABLE_CODES.b)
+    if (table === TABLE_CODES.clusterMetadata) this.counts.addDigest(bucket, crc);
+    if (table === TABLE_CODES.expiryIndex) this.addExpiry(-1, decodeExpiryKey(key).expiresAt);
+    if (table === TABLE_CODES.gcMarkers)
       this.garbageGenerations.add(key.toString('latin1', TABLE_PREFIX_BYTES));
-    return table === TABLE_CODES.c ? this.addElement(key, stored, crc) : null;
+    return table === TABLE_CODES.elements ? this.addElement(key, stored, crc) : null;
   }
 
   /**

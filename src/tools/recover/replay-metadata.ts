@@ -42,7 +42,7 @@ export async function replayMetadata(
 }
 
 async function readMetadata(store: ShardState): Promise<ClusterMetadata | null> {
-  for await (const { key, value } of store.records('m')) {
+  for await (const { key, value } of store.records('clusterMetadata')) {
     if (key === 'metadata') return decodeMetadata(value);
   }
   return null;

@@ -172,7 +172,7 @@ it('leaves a lost element to the scrubber, since the digests still agree', async
     await follower.node.flush();
     await damage(
       store,
-      (key) => tableOfKey(key) === TABLE_CODES.c && key.includes('lost'),
+      (key) => tableOfKey(key) === TABLE_CODES.elements && key.includes('lost'),
       () => null,
     );
   }

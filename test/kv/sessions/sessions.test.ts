@@ -260,8 +260,8 @@ describe('sessions and buckets', () => {
       range,
       spans: driver.state.descriptor.spans.map((span) => ({ ...span, range })),
     });
-    for await (const stored of other.state.records('s')) {
-      driver.state.putRecord('s', stored.bucket, stored.key, stored.value, false);
+    for await (const stored of other.state.records('sessions')) {
+      driver.state.putRecord('sessions', stored.bucket, stored.key, stored.value, false);
     }
     const merged = await driver.restart();
     expect(await merged.send(command('set', key, 2), makeId(4, 2))).toBe('SETTLED');

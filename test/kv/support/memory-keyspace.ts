@@ -44,7 +44,7 @@ export class MemoryKeyspace implements TxnSource {
   /** The writes of the last command. */
   mutations: readonly Mutation[] = [];
   readonly #keys = new Map<string, MemoryKey>();
-  readonly #removals = new Map<string, number>();
+  readonly #deletionRevisions = new Map<string, number>();
   #seed = 0;
 
   /** Runs a command and returns its `plain` reply. */
@@ -61,7 +61,7 @@ export class MemoryKeyspace implements TxnSource {
     for (const [ref, key] of results) {
       if (key === null) {
         this.#keys.delete(keyId(ref));
-        this.#removals.set(`${ref.database}:${ref.bucket}`, this.revision);
+        this.#deletionRevisions.set(`${ref.database}:${ref.bucket}`, this.revision);
       } else this.#keys.set(keyId(ref), key);
     }
     if (results.length > 0) this.revision++;
@@ -84,8 +84,8 @@ export class MemoryKeyspace implements TxnSource {
     return must(this.meta(ref), 'key').value;
   }
 
-  lastRemovalRevision({ database, bucket }: KeyRef): number {
-    return this.#removals.get(`${database}:${bucket}`) ?? 0;
+  lastDeletionRevision({ database, bucket }: KeyRef): number {
+    return this.#deletionRevisions.get(`${database}:${bucket}`) ?? 0;
   }
 
   element(ref: KeyRef, name: string): Uint8Array | null {

@@ -64,7 +64,7 @@ const anyDown: fc.Arbitrary<SnapshotDown> = fc.oneof(
   fc.record({ kind: literal('chunk'), fragment: bytes, last: fc.boolean(), crc: uint32 }),
   fc.record({
     kind: literal('finish'),
-    totals: fc.record({ chunks: safe, records: safe, digest: safe, removals: bytes }),
+    totals: fc.record({ chunks: safe, records: safe, digest: safe, deletionRevisions: bytes }),
   }),
   fc.record({ kind: literal('abort'), reason: text }),
 );

@@ -66,7 +66,7 @@ const createSummary = (chunks: number) => () => ({
   chunks,
   records: 0,
   digest: 0,
-  removals: Buffer.alloc(0),
+  deletionRevisions: Buffer.alloc(0),
 });
 
 describe('between two nodes', () => {
@@ -195,7 +195,7 @@ describe('a sender that violates the protocol', () => {
   const part: SnapshotDown = { ...chunk, last: false };
   const finish: SnapshotDown = {
     kind: 'finish',
-    totals: { chunks: 1, records: 0, digest: 0, removals: Buffer.alloc(0) },
+    totals: { chunks: 1, records: 0, digest: 0, deletionRevisions: Buffer.alloc(0) },
   };
 
   /** Fetches from a fake sender that replies with `script`, and returns the sink. */
@@ -258,7 +258,10 @@ describe('a sender that violates the protocol', () => {
       [
         welcome,
         header,
-        { ...finish, totals: { chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) } },
+        {
+          ...finish,
+          totals: { chunks: 2, records: 0, digest: 0, deletionRevisions: Buffer.alloc(0) },
+        },
       ],
       'received 0',
     ],

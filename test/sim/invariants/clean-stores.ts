@@ -100,14 +100,14 @@ class StoreAudit {
     if (prefix === 0) return null;
     if (!this.#prefixes.has(prefix)) return `orphaned record with storage prefix ${prefix}`;
     switch (tableOfKey(key)) {
-      case TABLE_CODES.b:
+      case TABLE_CODES.gcMarkers:
         return `GC marker in bucket ${bucketOfKey(key)}`;
-      case TABLE_CODES.c:
+      case TABLE_CODES.elements:
         this.#elements.push([key, value]);
         return null;
-      case TABLE_CODES.d:
+      case TABLE_CODES.keys:
         return this.#addKeyMeta(key, value);
-      case TABLE_CODES.x: {
+      case TABLE_CODES.expiryIndex: {
         const { expiresAt, database, key: name } = decodeExpiryKey(key);
         const id = `${bucketName(key)}${database}/${name}`;
         if (this.#expiryIndex.has(id)) return `${name} has two expiry index records`;

@@ -28,7 +28,10 @@ export class GcTracker {
   onOpened(keys: Iterable<ByteKey>): void {
     this.#markers.clear();
     for (const key of keys) {
-      if (key.charCodeAt(TABLE_OFFSET) !== TABLE_CODES.b || key.startsWith(NODE_LOCAL_PREFIX))
+      if (
+        key.charCodeAt(TABLE_OFFSET) !== TABLE_CODES.gcMarkers ||
+        key.startsWith(NODE_LOCAL_PREFIX)
+      )
         continue;
       this.#markers.add(key);
     }
@@ -49,14 +52,14 @@ export class GcTracker {
     const before = this.#markers.size;
     for (const [key, value] of changes) {
       const table = key.charCodeAt(TABLE_OFFSET);
-      if (table === TABLE_CODES.b && !key.startsWith(NODE_LOCAL_PREFIX)) {
+      if (table === TABLE_CODES.gcMarkers && !key.startsWith(NODE_LOCAL_PREFIX)) {
         if (value === null) this.#markers.delete(key);
         else {
           this.#markers.add(key);
           marked++;
         }
       } else if (key.startsWith(NODE_LOCAL_PREFIX)) continue;
-      else if (table === TABLE_CODES.c && value === null) elements++;
+      else if (table === TABLE_CODES.elements && value === null) elements++;
       else others++;
     }
     if (marked > 0) {

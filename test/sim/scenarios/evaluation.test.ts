@@ -74,3 +74,19 @@ it('evaluates a write that follows FLUSHDB on the cleared database', async () =>
   scenario.send(command('flushdb'), leader);
   expect(await scenario.awaitReply(scenario.send(INCR, leader))).toBe('1');
 });
+
+it('does not report an expiry that an uncommitted write may cancel', async () => {
+  const { scenario, leader } = await openWithLeader();
+  await scenario.set('n', '10', ['PX', '300']);
+  await scenario.get('n', leader);
+  for (const id of [1, 2, 3])
+    Object.assign(scenario.node(id).disk.faults, { minLatencyMs: 200, maxLatencyMs: 200 });
+  await scenario.advance(200);
+  scenario.send(command('persist', 'n'), leader);
+  await scenario.advance(150);
+  const read = scenario.send(command('get', 'n'), leader, null, {
+    kind: 'stale',
+    maxStalenessMs: 5000,
+  });
+  expect(await scenario.awaitReply(read)).toBe('10');
+});

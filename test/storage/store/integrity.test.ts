@@ -30,13 +30,13 @@ const flip = (bit: number) => (value: Buffer) => {
   return value;
 };
 const isKeyRecord = (key: Buffer): boolean =>
-  storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+  storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.keys;
 
 /** A store with three keys, flushed and closed. */
 async function populatedStore(): Promise<OrderedStore> {
   const { state, shard, store } = await openShard();
   for (const key of ['a', 'b', 'c']) await put(shard, key, `value of ${key}`, 5000);
-  shard.putRecord('s', 7, 'session', Buffer.from('reply'), true);
+  shard.putRecord('sessions', 7, 'session', Buffer.from('reply'), true);
   await state.flush();
   await state.close();
   return store;
@@ -68,7 +68,7 @@ describe('a flipped bit in a stored record', () => {
   });
 
   it('is found by the scrub in any table', async () => {
-    for (const table of [TABLE_CODES.d, TABLE_CODES.x, TABLE_CODES.s]) {
+    for (const table of [TABLE_CODES.keys, TABLE_CODES.expiryIndex, TABLE_CODES.sessions]) {
       const store = await populatedStore();
       const pick = (key: Buffer) => storagePrefixOf(key) > 0 && tableOfKey(key) === table;
       expect(await damage(store, pick, flip(3))).toBeGreaterThan(0);
@@ -82,7 +82,7 @@ describe('a flipped bit in a stored record', () => {
 
   it('in the expiry index marks only that replica as corrupt', async () => {
     const store = await populatedStore();
-    await damage(store, (key) => tableOfKey(key) === TABLE_CODES.x, flip(1));
+    await damage(store, (key) => tableOfKey(key) === TABLE_CODES.expiryIndex, flip(1));
     const { state } = await openState({ store });
     expect(state.damage).toBeNull();
     expect(state.corrupt.get(GROUP)).toMatch(/expiry index/);
@@ -92,10 +92,10 @@ describe('a flipped bit in a stored record', () => {
 
   it('in a session record fails loading the sessions', async () => {
     const store = await populatedStore();
-    await damage(store, (key) => tableOfKey(key) === TABLE_CODES.s, flip(9));
+    await damage(store, (key) => tableOfKey(key) === TABLE_CODES.sessions, flip(9));
     const { state } = await openState({ store });
     const read = async () => {
-      for await (const row of state.shard(GROUP).records('s')) expect(row).toBeUndefined();
+      for await (const row of state.shard(GROUP).records('sessions')) expect(row).toBeUndefined();
     };
     await expect(read()).rejects.toMatchObject({ code: 'CORRUPT' });
     await state.close();
@@ -119,7 +119,7 @@ describe('a flipped bit in a stored record', () => {
 
 describe('a lost record', () => {
   it('is detected by the scrubber in the key table and the expiry index', async () => {
-    for (const table of [TABLE_CODES.d, TABLE_CODES.x]) {
+    for (const table of [TABLE_CODES.keys, TABLE_CODES.expiryIndex]) {
       const store = await populatedStore();
       let first = true;
       const pick = (key: Buffer) => {
@@ -131,7 +131,7 @@ describe('a lost record', () => {
       const { state } = await openState({ store });
       const result = await state.scrub(GROUP, { bytesPerSecond: 1e9 });
       expect(result.problem).toMatch(
-        table === TABLE_CODES.d ? /bucket \d+/ : /expiry index does not match/,
+        table === TABLE_CODES.keys ? /bucket \d+/ : /expiry index does not match/,
       );
       await state.close();
     }

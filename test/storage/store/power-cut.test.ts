@@ -217,9 +217,9 @@ it('keeps collections consistent and resumes GC after a power failure', async ()
       expect(await readCollection(found, key), `seed ${seed}`).toEqual(expected[key] ?? null);
     }
     expect((await again.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-    await until(async () => (await countRecords(store, TABLE_CODES.b)) === 0);
+    await until(async () => (await countRecords(store, TABLE_CODES.gcMarkers)) === 0);
     const alive = Object.values(expected).reduce((n, of) => n + Object.keys(of).length, 0);
-    expect(await countRecords(store, TABLE_CODES.c), `seed ${seed}`).toBe(alive);
+    expect(await countRecords(store, TABLE_CODES.elements), `seed ${seed}`).toBe(alive);
     await again.close();
   }
 });

@@ -43,7 +43,7 @@ describe('the scrub', () => {
     for (let i = 0; i < 60; i++) await put(shard, `key ${i}`, Buffer.alloc(30_000, i));
     await state.close();
     const isKeyRecord = (key: Buffer) =>
-      storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+      storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.keys;
     for (const target of [0, 29, 59]) {
       let at = 0;
       const pick = (key: Buffer) => isKeyRecord(key) && at++ === target;

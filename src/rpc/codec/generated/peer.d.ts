@@ -2752,8 +2752,8 @@ export namespace rkv {
             /** SnapshotSummary digest. */
             digest: number;
 
-            /** SnapshotSummary removals. */
-            removals: Uint8Array;
+            /** SnapshotSummary deletionRevisions. */
+            deletionRevisions: Uint8Array;
 
             /**
              * Creates a new SnapshotSummary instance using the specified properties.
@@ -2796,8 +2796,8 @@ export namespace rkv {
                 /** SnapshotSummary digest */
                 digest?: (number|null);
 
-                /** SnapshotSummary removals */
-                removals?: (Uint8Array|null);
+                /** SnapshotSummary deletionRevisions */
+                deletionRevisions?: (Uint8Array|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

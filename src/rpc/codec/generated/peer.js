@@ -3857,7 +3857,7 @@ export const rkv = $root.rkv = (() => {
             SnapshotSummary.prototype.chunks = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             SnapshotSummary.prototype.records = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
             SnapshotSummary.prototype.digest = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            SnapshotSummary.prototype.removals = $util.newBuffer([]);
+            SnapshotSummary.prototype.deletionRevisions = $util.newBuffer([]);
 
             SnapshotSummary.create = function(properties) {
                 return new SnapshotSummary(properties);
@@ -3876,8 +3876,8 @@ export const rkv = $root.rkv = (() => {
                     writer.uint32(16).uint64(message.records);
                 if (message.digest != null && $Object.hasOwnProperty.call(message, "digest") && (typeof message.digest === "object" ? message.digest.low || message.digest.high : message.digest !== 0))
                     writer.uint32(24).uint64(message.digest);
-                if (message.removals != null && $Object.hasOwnProperty.call(message, "removals") && message.removals.length)
-                    writer.uint32(34).bytes(message.removals);
+                if (message.deletionRevisions != null && $Object.hasOwnProperty.call(message, "deletionRevisions") && message.deletionRevisions.length)
+                    writer.uint32(34).bytes(message.deletionRevisions);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -3942,9 +3942,9 @@ export const rkv = $root.rkv = (() => {
                             if (wireType !== 2)
                                 break;
                             if ((value = reader.bytes()).length)
-                                message.removals = value;
+                                message.deletionRevisions = value;
                             else
-                                delete message.removals;
+                                delete message.deletionRevisions;
                             continue;
                         }
                     }

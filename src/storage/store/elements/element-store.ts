@@ -142,7 +142,7 @@ export class ShardElements implements ElementStore {
     }
     const { bucket } = ref;
     const name = generationName(ref, ref.generation);
-    this.#aux.put('b', bucket, name, EMPTY_BYTES, false);
+    this.#aux.put('gcMarkers', bucket, name, EMPTY_BYTES, false);
     this.#gcMarkers.push({ storagePrefix: this.#shard.prefixForBucket(bucket), bucket, name });
   }
 

@@ -1,7 +1,7 @@
 /**
  * Encoding of collection elements. The key is `… | c | database | escaped user key | generation |
  * name`, so a generation's elements are contiguous and sorted by name. The bytes from database to
- * generation form the generation name, which is also the key of its GC marker in table `b`.
+ * generation form the generation name, which is also the key of its GC marker in table `gcMarkers`.
  */
 import type { ByteKey } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../common/ids.js';
@@ -32,7 +32,7 @@ export function generationPrefix(
   name: ByteKey,
 ): Buffer {
   const prefix = Buffer.allocUnsafe(TABLE_PREFIX_BYTES + name.length);
-  putTablePrefix(prefix, storagePrefix, bucket, TABLE_CODES.c);
+  putTablePrefix(prefix, storagePrefix, bucket, TABLE_CODES.elements);
   prefix.write(name, TABLE_PREFIX_BYTES, 'latin1');
   return prefix;
 }
@@ -89,7 +89,7 @@ export function elementChecksummer(
 }
 
 /**
- * Returns the offset just past the generation name in a key of table `c` or `b`, or -1 if
+ * Returns the offset just past the generation name in a key of table `elements` or `b`, or -1 if
  * malformed.
  */
 export function elementNameOffset(key: Uint8Array): number {

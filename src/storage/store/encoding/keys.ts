@@ -10,14 +10,14 @@ import type { Table } from '../types.js';
 
 /** Table codes are ASCII letters, to keep key dumps readable. See `Table`. */
 export const TABLE_CODES = {
-  b: 0x62,
-  c: 0x63,
-  d: 0x64,
-  h: 0x68,
-  l: 0x6c,
-  m: 0x6d,
-  s: 0x73,
-  x: 0x78,
+  gcMarkers: 0x62,
+  elements: 0x63,
+  keys: 0x64,
+  history: 0x68,
+  locks: 0x6c,
+  clusterMetadata: 0x6d,
+  sessions: 0x73,
+  expiryIndex: 0x78,
 } as const satisfies Record<Table, number>;
 
 export const STORAGE_PREFIX_BYTES = 4;
@@ -48,7 +48,7 @@ export function putDataKey(
   database: number,
   key: ByteKey,
 ): void {
-  putTablePrefix(to, storagePrefix, bucket, TABLE_CODES.d);
+  putTablePrefix(to, storagePrefix, bucket, TABLE_CODES.keys);
   to[TABLE_PREFIX_BYTES] = database;
   to.write(key, DATA_KEY_HEADER_BYTES, 'latin1');
 }
@@ -75,7 +75,7 @@ export function expiryKey(
   key: ByteKey,
 ): Buffer {
   const bytes = Buffer.allocUnsafe(expiryKeyLength(key));
-  putTablePrefix(bytes, storagePrefix, bucket, TABLE_CODES.x);
+  putTablePrefix(bytes, storagePrefix, bucket, TABLE_CODES.expiryIndex);
   putUint64(bytes, TABLE_PREFIX_BYTES, expiresAt);
   bytes[TABLE_PREFIX_BYTES + 8] = database;
   bytes.write(key, EXPIRY_KEY_BYTES, 'latin1');
@@ -88,7 +88,7 @@ export interface ExpiryKey {
   readonly key: ByteKey;
 }
 
-/** Decodes a key of table `x`. */
+/** Decodes a key of table `expiryIndex`. */
 export function decodeExpiryKey(bytes: Buffer): ExpiryKey {
   return {
     expiresAt: getUint64(bytes, TABLE_PREFIX_BYTES),

@@ -144,7 +144,7 @@ export class ClearedKeyGc {
   ): void {
     const ref = { bucket, database, key: userKey(raw) };
     // A cached key is either newer than the watermark or already deleted.
-    if (shard.lookup(ref) !== undefined) return;
+    if (shard.keys.lookup(ref) !== undefined) return;
     const meta = decodeKeyMeta(raw, stored);
     // Skipping the record would resurrect the key once the watermark is dropped.
     if (meta === null) {
@@ -154,8 +154,8 @@ export class ClearedKeyGc {
     if (!shard.counters.isCleared(bucket, database, meta.revision)) return;
     const cachedKey = new CachedKey(ref);
     cachedKey.initFromStore(meta);
-    shard.cache(cachedKey);
-    shard.deleteCleared(cachedKey);
+    shard.keys.cache(cachedKey);
+    shard.keys.deleteCleared(cachedKey);
   }
 }
 

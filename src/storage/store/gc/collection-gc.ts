@@ -1,7 +1,7 @@
 /**
  * Deletes the elements of deleted collections in the background.
  *
- * The flush that deletes a collection's key writes a GC marker to table `b` in the same batch.
+ * The flush that deletes a collection's key writes a GC marker to table `gcMarkers` in the same batch.
  * Elements are then deleted in slices, and the marker with the last slice, so GC resumes after a
  * crash. Not replicated: each node collects at its own pace.
  */
@@ -86,7 +86,7 @@ export class CollectionGc {
           // If the bucket has left the shard, its new owner loads the markers.
           const storagePrefix = shard.prefixForBucket(bucket);
           if (storagePrefix === 0) continue;
-          const records = await storedRecords(shard, reader, 'b', bucket);
+          const records = await storedRecords(shard, reader, 'gcMarkers', bucket);
           for (const name of records.keys()) found.push({ storagePrefix, bucket, name });
         }
       } finally {
@@ -159,7 +159,7 @@ export class CollectionGc {
       }
       if (records < count) {
         marker.from = null;
-        batch.del(recordKey(storagePrefix, bucket, 'b', name));
+        batch.del(recordKey(storagePrefix, bucket, 'gcMarkers', name));
       } else if (last !== null) {
         marker.from = Buffer.concat([last, ZERO]);
       }

@@ -36,7 +36,7 @@ export class AuxOverlay {
 
   put(table: Table, bucket: number, key: ByteKey, value: Uint8Array, isNew: boolean): void {
     assert(
-      table !== 'd' && table !== 'x',
+      table !== 'keys' && table !== 'expiryIndex',
       'user keys and the expiry index must be written through putKey',
     );
     const map = this.getOrCreateMap(table, bucket);
@@ -46,7 +46,7 @@ export class AuxOverlay {
       map.set(key, record);
     }
     this.change(record, value);
-    if (table === 'm') this.updateMetadataDigest(record, value);
+    if (table === 'clusterMetadata') this.updateMetadataDigest(record, value);
   }
 
   delete(table: Table, bucket: number, key: ByteKey): void {
@@ -68,7 +68,7 @@ export class AuxOverlay {
       }
       this.change(record, null);
     }
-    if (table === 'm') this.updateMetadataDigest(record, null);
+    if (table === 'clusterMetadata') this.updateMetadataDigest(record, null);
   }
 
   /** The unflushed changes to one table and bucket. A null value is a deletion. */
@@ -172,4 +172,4 @@ export class AuxOverlay {
 const metaName = (bucket: number, key: ByteKey): string => `${bucket}:${key}`;
 
 const metaCrc = (bucket: number, key: ByteKey, value: Uint8Array): number =>
-  crcOfStored(encodeRecord(recordKey(NO_PREFIX, bucket, 'm', key), value));
+  crcOfStored(encodeRecord(recordKey(NO_PREFIX, bucket, 'clusterMetadata', key), value));

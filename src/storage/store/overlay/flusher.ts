@@ -181,7 +181,7 @@ export class Flusher {
       await this.forEachYielding(keys, job, releaseKey);
       await this.forEachYielding(aux, job, releaseAux);
       await this.forEachYielding(elements, job, releaseElement);
-      shard.flushingKeys = [];
+      shard.keys.flushing = [];
       shard.aux.flushing = [];
     }
   }
@@ -254,7 +254,7 @@ function writeElement({ shard, flush, batch }: WriteJob, item: DirtyElement): vo
   if (item.writeTo(batch, flush)) shard.context.tombstones.onTombstone(item.collection.prefix);
 }
 const releaseKey = (job: ReleaseJob, item: CachedKey): void =>
-  findOwner(job, item.bucket).releaseKey(item, job.flush);
+  findOwner(job, item.bucket).keys.release(item, job.flush);
 const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
   findOwner(job, item.bucket).aux.release(item, job.flush);
 const releaseElement = (job: ReleaseJob, item: DirtyElement): void => item.release(job.flush);
@@ -319,15 +319,15 @@ function sealShard(shard: ShardStore): SealedShard {
   const { descriptor, counters, mergedSources } = shard;
   const writeCounts = counters.changed || shard.unwritten;
   shard.readValidator.onSealed(shard.context.overlay.nextFlush);
-  shard.flushingKeys = shard.dirtyKeys;
-  shard.dirtyKeys = [];
+  shard.keys.flushing = shard.keys.dirty;
+  shard.keys.dirty = [];
   shard.changed = false;
   shard.unwritten = false;
   shard.mergedSources = [];
   return {
     shard,
     prefixes: shard.prefixes,
-    keys: shard.flushingKeys,
+    keys: shard.keys.flushing,
     aux: shard.aux.seal(),
     ...shard.elements.seal(),
     descriptor: encodeDescriptor(descriptor),

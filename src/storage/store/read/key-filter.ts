@@ -43,9 +43,9 @@ export class KeyFilter {
     this.firstNewPrefix = firstNewPrefix;
   }
 
-  /** Adds a store key. Keys outside table `d` are ignored. */
+  /** Adds a store key. Keys outside table `keys` are ignored. */
   add(key: Uint8Array): void {
-    if (tableOfKey(key) !== TABLE_CODES.d) return;
+    if (tableOfKey(key) !== TABLE_CODES.keys) return;
     for (const length of indexedPrefixLengths(key, DATA_KEY_HEADER_BYTES))
       this.setBits(key, length);
     this.setBits(key, key.length);

@@ -59,7 +59,7 @@ export class Prefetcher {
   private tryPin(request: PrefetchRequest, valueBudget: ValueBudget): boolean {
     // The key has left the shard, so the command will be redirected.
     if (this.shard.prefixForBucket(request.bucket) === 0) return true;
-    const cachedKey = this.shard.lookup(request);
+    const cachedKey = this.shard.keys.lookup(request);
     if (cachedKey === undefined) return false;
     const size = cachedKey.meta?.size ?? 0;
     if (request.need === 'value' && !cachedKey.hasValue() && size <= valueBudget.remaining)
@@ -245,7 +245,7 @@ export class Prefetcher {
     valueBudget: ValueBudget,
   ): KeyMeta | null {
     const { shard } = this;
-    const cached = shard.lookup(request);
+    const cached = shard.keys.lookup(request);
     const meta = stored === undefined ? null : this.decodeOrThrow(request, key, stored);
     const isCleared =
       meta !== null && shard.counters.isCleared(request.bucket, request.database, meta.revision);
@@ -255,8 +255,8 @@ export class Prefetcher {
     cachedKey.value = stored === undefined ? null : keyRecordValue(asBuffer(stored));
     if (!cached) {
       cachedKey.initFromStore(meta);
-      shard.cache(cachedKey);
-      if (isCleared) shard.deleteCleared(cachedKey);
+      shard.keys.cache(cachedKey);
+      if (isCleared) shard.keys.deleteCleared(cachedKey);
     }
     this.shard.pins.pin(cachedKey);
     const size = cachedKey.meta?.size ?? 0;

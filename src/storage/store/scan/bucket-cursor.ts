@@ -108,7 +108,7 @@ export class BucketCursor {
     if (last !== null) return encode(last);
     if (this.to !== null) return encode(this.to);
     if (range.database < 255) return dataKey(storagePrefix, bucket, range.database + 1, '');
-    return tableStart(storagePrefix, bucket, TABLE_CODES.d + 1);
+    return tableStart(storagePrefix, bucket, TABLE_CODES.keys + 1);
   }
 
   /** Locates a key relative to the unread part of the range, in scan direction. */

@@ -66,8 +66,8 @@ function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
     found.push({ key: cachedKey.key, meta: cachedKey.meta, record: cachedKey.record });
   };
   const { nextFlush } = shard.context.overlay;
-  for (const cachedKey of shard.dirtyKeys) collect(cachedKey);
-  for (const cachedKey of shard.flushingKeys) {
+  for (const cachedKey of shard.keys.dirty) collect(cachedKey);
+  for (const cachedKey of shard.keys.flushing) {
     // Skip keys that are already stored, or that changed again and were collected above.
     if (cachedKey.dirtyInFlush !== 0 && cachedKey.dirtyInFlush !== nextFlush) collect(cachedKey);
   }

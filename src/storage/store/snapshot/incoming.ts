@@ -118,7 +118,7 @@ export function openIncoming(deps: IncomingDeps): IncomingSnapshot {
         verifySummary(summary, reader, verifier);
         const problem = verifier.findMismatch(verifier.counts);
         if (problem !== null) rejectSnapshot(problem);
-        if (!verifier.counts.addRemovals(summary.removals))
+        if (!verifier.counts.addDeletionRevisions(summary.deletionRevisions))
           rejectSnapshot('its last-removal revisions are malformed');
         const packed = verifier.counts.encode();
         // The data must be durable before the record that marks the snapshot as complete.

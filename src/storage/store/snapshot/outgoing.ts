@@ -89,7 +89,7 @@ export async function openOutgoing(
         chunks: writer.chunks,
         records: verifier.records,
         digest: verifier.digest,
-        removals: counts.encodeRemovals(),
+        deletionRevisions: counts.encodeDeletionRevisions(),
       }),
       close,
     };

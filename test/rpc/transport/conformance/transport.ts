@@ -65,8 +65,8 @@ function createSink(header: SnapshotHeader, refused?: string): Sink {
       if (text === refused) throw new Error(`no ${text} here`);
       sink.chunks.push(text);
     },
-    async finish({ chunks, records, digest, removals }) {
-      sink.ended = `${chunks} chunks, ${records} records, ${digest}, ${removals.length} more`;
+    async finish({ chunks, records, digest, deletionRevisions }) {
+      sink.ended = `${chunks} chunks, ${records} records, ${digest}, ${deletionRevisions.length} more`;
     },
     abort(reason) {
       sink.ended = `aborted: ${reason}`;
@@ -249,7 +249,12 @@ export function transportConformance(name: string, createFixture: () => Fixture)
         sinks.push(sink);
         return sink;
       };
-      const summary = () => ({ chunks: 3, records: 30, digest: 300, removals: Buffer.of(7) });
+      const summary = () => ({
+        chunks: 3,
+        records: 30,
+        digest: 300,
+        deletionRevisions: Buffer.of(7),
+      });
       await a.sendSnapshot(two, HEADER, createChunks('a', '', 'c'), summary);
       expect(sinks).toHaveLength(1);
       expect(sinks[0]).toMatchObject({
@@ -260,7 +265,12 @@ export function transportConformance(name: string, createFixture: () => Fixture)
     });
 
     it('fails a snapshot whose header or chunk is refused', async () => {
-      const summary = () => ({ chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) });
+      const summary = () => ({
+        chunks: 2,
+        records: 0,
+        digest: 0,
+        deletionRevisions: Buffer.alloc(0),
+      });
       const send = () => a.sendSnapshot(two, HEADER, createChunks('a', 'b'), summary);
       await expect(send()).rejects.toMatchObject({
         name: 'SnapshotError',
@@ -284,7 +294,12 @@ export function transportConformance(name: string, createFixture: () => Fixture)
         sinks.push(sink);
         return sink;
       };
-      const summary = () => ({ chunks: 2, records: 0, digest: 0, removals: Buffer.alloc(0) });
+      const summary = () => ({
+        chunks: 2,
+        records: 0,
+        digest: 0,
+        deletionRevisions: Buffer.alloc(0),
+      });
       const failing = a.sendSnapshot(two, HEADER, createChunks('a', 'throw'), summary);
       await expect(failing).rejects.toThrow('the source failed');
       await until(() => sinks[0]?.ended != null, 'the abort');
@@ -310,7 +325,12 @@ export function transportConformance(name: string, createFixture: () => Fixture)
     });
 
     it('does not send a snapshot to an unknown peer', async () => {
-      const summary = () => ({ chunks: 0, records: 0, digest: 0, removals: Buffer.alloc(0) });
+      const summary = () => ({
+        chunks: 0,
+        records: 0,
+        digest: 0,
+        deletionRevisions: Buffer.alloc(0),
+      });
       const sent = a.sendSnapshot(nodeId(9), HEADER, createChunks(), summary);
       await expect(sent).rejects.toMatchObject({ outcome: 'not-sent' });
     });

@@ -142,8 +142,8 @@ describe('elements, flush and crash against a model', () => {
         await until(() => instance.state.stats().pendingGcMarkers === 0);
         await instance.state.flush();
         const alive = [...model.values()].reduce((n, of) => n + Object.keys(of).length, 0);
-        expect(await countRecords(base, TABLE_CODES.c)).toBe(alive);
-        expect(await countRecords(base, TABLE_CODES.b)).toBe(0);
+        expect(await countRecords(base, TABLE_CODES.elements)).toBe(alive);
+        expect(await countRecords(base, TABLE_CODES.gcMarkers)).toBe(0);
         await instance.state.close();
         await base.close();
       }),

@@ -15,7 +15,7 @@ async function openWith(name: string, count: number) {
   const rangeStarts = () =>
     iterate.mock.calls
       .map(([{ gte }]) => Buffer.from(gte))
-      .filter((key) => tableOfKey(key) === TABLE_CODES.c)
+      .filter((key) => tableOfKey(key) === TABLE_CODES.elements)
       .map((key) => key.toString('hex'));
   return { driver: await driver.restart(), members, rangeStarts, compact };
 }
@@ -42,7 +42,7 @@ it('reads a mostly deleted hash from the store once, then compacts it', async ()
   for (let i = 0; i < 3; i++) expect(await driver.read('hgetall', 'k')).toBe('[0, 0]');
   expect(rangeStarts()).toHaveLength(1);
   await vi.waitFor(
-    () => expect(tableOfKey(compact.mock.calls[0]![0].gte)).toBe(TABLE_CODES.c),
+    () => expect(tableOfKey(compact.mock.calls[0]![0].gte)).toBe(TABLE_CODES.elements),
     10_000,
   );
 });

@@ -118,8 +118,8 @@ describe('clearDatabase', () => {
     expect(await readCollection(shard, 'again')).toEqual({ c: '3' });
     await until(async () => {
       await state.flush();
-      const elements = await countRecords(store, TABLE_CODES.c);
-      return elements === 1 && (await countRecords(store, TABLE_CODES.b)) === 0;
+      const elements = await countRecords(store, TABLE_CODES.elements);
+      return elements === 1 && (await countRecords(store, TABLE_CODES.gcMarkers)) === 0;
     });
     expect(await readCollection(shard, 'again')).toEqual({ c: '3' });
     expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
@@ -131,7 +131,7 @@ describe('clearDatabase', () => {
     await put(first.shard, 'k', 'stored');
     await first.state.close();
     const { store } = first;
-    const isKeyRecord = (key: Buffer): boolean => tableOfKey(key) === TABLE_CODES.d;
+    const isKeyRecord = (key: Buffer): boolean => tableOfKey(key) === TABLE_CODES.keys;
     await damage(store, isKeyRecord, (value) => Buffer.from(value.map((byte) => byte ^ 1)));
     const { state, hooks } = await openState({ store });
     clearDatabase(state.shard(GROUP));

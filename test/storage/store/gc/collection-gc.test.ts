@@ -78,8 +78,8 @@ describe('a deleted collection', () => {
       await until(() => state.stats().pendingGcMarkers === 0);
       expect(batches.reduce((sum, ops) => sum + (ops['del c'] ?? 0), 0)).toBe(size);
       expect(Math.max(...batches.map((ops) => ops['del c'] ?? 0))).toBeLessThanOrEqual(SLICE);
-      expect(await countRecords(store, TABLE_CODES.c)).toBe(0);
-      expect(await countRecords(store, TABLE_CODES.b)).toBe(0);
+      expect(await countRecords(store, TABLE_CODES.elements)).toBe(0);
+      expect(await countRecords(store, TABLE_CODES.gcMarkers)).toBe(0);
       expect(shard.counts()).toEqual({ keys: 0, bytes: 0 });
       await state.close();
     }
@@ -108,7 +108,7 @@ describe('a deleted collection', () => {
     expect(await readCollection(shard, 'h')).toEqual({ other: 'one' });
     await state.flush();
     await until(() => state.stats().pendingGcMarkers === 0);
-    expect(await countRecords(store, TABLE_CODES.c)).toBe(1);
+    expect(await countRecords(store, TABLE_CODES.elements)).toBe(1);
     expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await state.close();
   });
@@ -121,7 +121,7 @@ describe('GC markers', () => {
     const batch = () => {
       const inner = base.batch();
       const del = (key: Uint8Array): void => {
-        if (storagePrefixOf(key) !== 0 && tableOfKey(key) === TABLE_CODES.c)
+        if (storagePrefixOf(key) !== 0 && tableOfKey(key) === TABLE_CODES.elements)
           deleted.push(asBuffer(key));
         inner.del(key);
       };
@@ -176,12 +176,12 @@ describe('GC markers', () => {
       left = 2;
       await state.flush();
       await until(() => left < 0);
-      const some = await countRecords(base, TABLE_CODES.c);
+      const some = await countRecords(base, TABLE_CODES.elements);
       expect(some).toBe(2 * SLICE + 10);
-      expect(await countRecords(base, TABLE_CODES.b)).toBe(1);
+      expect(await countRecords(base, TABLE_CODES.gcMarkers)).toBe(1);
       const again = await openState({ store: base });
-      await until(async () => (await countRecords(base, TABLE_CODES.b)) === 0);
-      expect(await countRecords(base, TABLE_CODES.c)).toBe(10);
+      await until(async () => (await countRecords(base, TABLE_CODES.gcMarkers)) === 0);
+      expect(await countRecords(base, TABLE_CODES.elements)).toBe(10);
       expect(await readCollection(again.state.shard(GROUP), 'stays')).toEqual(fields(10));
       expect((await again.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
       await again.state.close();
@@ -211,8 +211,8 @@ describe('GC markers', () => {
     expect(received.nextExpiry()).toBe(44);
     expect(await readCollection(received, 'h')).toEqual(fields(300));
     expect(await readCollection(received, 'gone')).toBeNull();
-    await until(async () => (await countRecords(to.store, TABLE_CODES.b)) === 0);
-    expect(await countRecords(to.store, TABLE_CODES.c)).toBe(300);
+    await until(async () => (await countRecords(to.store, TABLE_CODES.gcMarkers)) === 0);
+    expect(await countRecords(to.store, TABLE_CODES.elements)).toBe(300);
     expect((await to.state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
     await snapshot.close();
     await to.state.close();
@@ -236,17 +236,17 @@ describe('GC markers', () => {
     shard.update({ spans: halves });
     await flushed;
     await until(() => state.stats().pendingGcMarkers === 0);
-    expect(await countRecords(store, TABLE_CODES.c)).toBe(30);
+    expect(await countRecords(store, TABLE_CODES.elements)).toBe(30);
     shard.update({ spans: [{ range, storagePrefix }] });
-    await until(async () => (await countRecords(store, TABLE_CODES.b)) === 0);
-    expect(await countRecords(store, TABLE_CODES.c)).toBe(0);
+    await until(async () => (await countRecords(store, TABLE_CODES.gcMarkers)) === 0);
+    expect(await countRecords(store, TABLE_CODES.elements)).toBe(0);
     await state.close();
   });
 });
 
 describe('a stored element', () => {
   const isElement = (key: Buffer): boolean =>
-    storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.c;
+    storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.elements;
 
   async function populatedStore(): Promise<OrderedStore> {
     const { state, shard, store } = await openShard();

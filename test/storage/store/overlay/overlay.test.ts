@@ -83,12 +83,12 @@ describe('overlay', () => {
     const { state, shard, store } = await openShard();
     await state.flush();
     const records = async () => [...(await countByPrefix(store)).values()];
-    shard.putRecord('s', 3, 'gone', Buffer.from('x'), true);
-    shard.putRecord('s', 3, 'stays', Buffer.from('y'), true);
-    shard.deleteRecord('s', 3, 'gone');
+    shard.putRecord('sessions', 3, 'gone', Buffer.from('x'), true);
+    shard.putRecord('sessions', 3, 'stays', Buffer.from('y'), true);
+    shard.deleteRecord('sessions', 3, 'gone');
     await state.flush();
     expect(await records()).toEqual([1]);
-    shard.deleteRecord('s', 3, 'stays');
+    shard.deleteRecord('sessions', 3, 'stays');
     await state.flush();
     expect(await records()).toEqual([]);
     await state.close();
@@ -96,15 +96,15 @@ describe('overlay', () => {
 
   it('lists a table in key order, including the overlay', async () => {
     const { state, shard } = await openShard();
-    shard.putRecord('s', 9, 'b', Buffer.from('1'), true);
-    shard.putRecord('s', 2, 'z', Buffer.from('2'), true);
-    shard.putRecord('s', 9, 'c', Buffer.from('3'), true);
+    shard.putRecord('sessions', 9, 'b', Buffer.from('1'), true);
+    shard.putRecord('sessions', 2, 'z', Buffer.from('2'), true);
+    shard.putRecord('sessions', 9, 'c', Buffer.from('3'), true);
     await state.flush();
-    shard.putRecord('s', 9, 'a', Buffer.from('4'), true);
-    shard.putRecord('s', 9, 'b', Buffer.from('5'), false);
-    shard.deleteRecord('s', 9, 'c');
+    shard.putRecord('sessions', 9, 'a', Buffer.from('4'), true);
+    shard.putRecord('sessions', 9, 'b', Buffer.from('5'), false);
+    shard.deleteRecord('sessions', 9, 'c');
     const found: [number, string, string][] = [];
-    for await (const { bucket, key, value } of shard.records('s')) {
+    for await (const { bucket, key, value } of shard.records('sessions')) {
       found.push([bucket, key, Buffer.from(value).toString()]);
     }
     expect(found).toEqual([
@@ -120,14 +120,14 @@ describe('overlay', () => {
     let calls = 0;
     shard.beforeSeal(() => {
       calls++;
-      shard.putRecord('s', 1, `record${calls}`, Buffer.from('r'), false);
+      shard.putRecord('sessions', 1, `record${calls}`, Buffer.from('r'), false);
     });
     await put(shard, 'a', '1');
     await state.flush();
     await state.flush();
     expect(calls).toBe(1);
     const keys: string[] = [];
-    for await (const { key } of shard.records('s')) keys.push(key);
+    for await (const { key } of shard.records('sessions')) keys.push(key);
     expect(keys).toEqual(['record1']);
     await state.close();
   });

@@ -96,7 +96,7 @@ describe('KeyFilter', () => {
 
   it('ignores records of other tables', () => {
     const filter = new KeyFilter(4, OWN);
-    for (let i = 0; i < 100; i++) filter.add(recordKey(OWN, 0, 's', `row ${i}`));
+    for (let i = 0; i < 100; i++) filter.add(recordKey(OWN, 0, 'sessions', `row ${i}`));
     expect(filter.mayContain(dataKey(OWN, 0, 0, 'a'))).toBe(false);
   });
 });

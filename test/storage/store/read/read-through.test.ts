@@ -8,7 +8,7 @@ import type { ShardState } from '../../../../src/storage/store/types.js';
 import { damage, del, openShard, put, refFor } from '../helpers.js';
 
 const isKeyRecord = (key: Buffer): boolean =>
-  storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+  storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.keys;
 
 function read(shard: ShardState, key: string): string | null | undefined {
   const keyRecord = shard.readKeyRecord(refFor(key));

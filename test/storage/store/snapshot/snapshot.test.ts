@@ -29,7 +29,7 @@ import {
 async function sender(values = 50, size = 30) {
   const opened = await openShard();
   for (let i = 0; i < values; i++) await put(opened.shard, `k${i}`, Buffer.alloc(size, i), i + 1);
-  opened.shard.putRecord('s', 3, 'session', Buffer.from('reply'), true);
+  opened.shard.putRecord('sessions', 3, 'session', Buffer.from('reply'), true);
   return opened;
 }
 
@@ -69,7 +69,7 @@ describe('snapshots', () => {
     expect(await scanAll(shard)).toEqual(await scanAll(from.shard));
     expect(shard.nextExpiry()).toBe(1);
     const sessions: string[] = [];
-    for await (const { key } of shard.records('s')) sessions.push(key);
+    for await (const { key } of shard.records('sessions')) sessions.push(key);
     expect(sessions).toEqual(['session']);
     await to.state.close();
     const again = await openState({ store: to.store });
@@ -119,29 +119,29 @@ describe('snapshots', () => {
 
   it('transfer last-removal revisions', async () => {
     const from = await sender(3);
-    const before = from.shard.lastRemovalRevision(refFor('k1'));
+    const before = from.shard.lastDeletionRevision(refFor('k1'));
     await del(from.shard, 'k1');
-    const removed = from.shard.lastRemovalRevision(refFor('k1'));
+    const removed = from.shard.lastDeletionRevision(refFor('k1'));
     expect([before, removed]).toEqual([0, from.shard.descriptor.revision]);
     const snapshot = await from.state.snapshot(GROUP);
     const chunks = await readChunks(snapshot);
     const encoded = from.state.encodeDescriptor(snapshot.descriptor);
-    const receive = async (state: NodeState, removals: Uint8Array) => {
+    const receive = async (state: NodeState, deletionRevisions: Uint8Array) => {
       const incoming = state.receive(GROUP, replicaId(9), encoded);
       for (const chunk of chunks) await incoming.chunk(chunk);
-      return incoming.finish({ ...snapshot.summary(), removals });
+      return incoming.finish({ ...snapshot.summary(), deletionRevisions });
     };
     const to = await openState();
     await expect(receive(to.state, Buffer.alloc(7))).rejects.toThrow('last-removal revisions');
-    const { removals } = snapshot.summary();
-    const shard = await to.state.install(GROUP, await receive(to.state, removals));
-    expect(shard.lastRemovalRevision(refFor('k1'))).toBe(removed);
+    const { deletionRevisions } = snapshot.summary();
+    const shard = await to.state.install(GROUP, await receive(to.state, deletionRevisions));
+    expect(shard.lastDeletionRevision(refFor('k1'))).toBe(removed);
     expect(shard.digest()).toBe(from.shard.digest());
     await snapshot.close();
     await from.state.close();
     await to.state.close();
     const again = await openState({ store: to.store });
-    expect(again.state.shard(GROUP).lastRemovalRevision(refFor('k1'))).toBe(removed);
+    expect(again.state.shard(GROUP).lastDeletionRevision(refFor('k1'))).toBe(removed);
     await again.state.close();
   });
 
@@ -246,7 +246,7 @@ describe('snapshots', () => {
     await from.state.flush();
     let once = true;
     const pick = (key: Buffer) => {
-      const hit = once && storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.d;
+      const hit = once && storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.keys;
       if (hit) once = false;
       return hit;
     };
@@ -302,7 +302,7 @@ describe('snapshots', () => {
     const corrupted = await receive();
     const space = corrupted.spans[0]?.storagePrefix;
     const isExpiryRecord = (key: Buffer): boolean =>
-      storagePrefixOf(key) === space && tableOfKey(key) === TABLE_CODES.x;
+      storagePrefixOf(key) === space && tableOfKey(key) === TABLE_CODES.expiryIndex;
     await damage(to.store, isExpiryRecord, (value) => Buffer.from(value.map((byte) => byte ^ 1)));
     await expect(to.state.install(GROUP, corrupted)).rejects.toMatchObject({ code: 'CORRUPT' });
     const shard = await to.state.install(GROUP, await receive());
