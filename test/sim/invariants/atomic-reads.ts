@@ -12,7 +12,7 @@ export class AtomicReads implements Invariant {
 
   onOutcome(outcome: Pick<Outcome, 'operation' | 'reply' | 'client' | 'return'>): void {
     const { operation, reply, client } = outcome;
-    if (operation.checkAtomic === null || reply === null) return;
+    if (operation.checkAtomic === null || reply === undefined) return;
     this.checks++;
     const problem = operation.checkAtomic(reply);
     assertInvariant(this.name, problem === null, () => {

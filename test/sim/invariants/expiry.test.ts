@@ -11,7 +11,7 @@ const write = (call: number, value: string | null, ttlMs = NO_EXPIRY, more = {})
   outcome({
     call,
     return: call + LATENCY_MS,
-    reply: { kind: 'written', applied: true },
+    reply: 'OK',
     operation: { expiryEvents: [{ kind: 'write', key: 't', value, ttlMs }] },
     ...more,
   });
@@ -19,14 +19,14 @@ const change = (call: number, ttlMs: number, applied = true): Outcome =>
   outcome({
     call,
     return: call + LATENCY_MS,
-    reply: { kind: 'integer', value: 1n },
+    reply: 1,
     operation: { expiryEvents: [{ kind: 'change', key: 't', ttlMs, applied: () => applied }] },
   });
 const read = (call: number, value: string | null): Outcome =>
   outcome({
     call,
     return: call + LATENCY_MS,
-    reply: value === null ? { kind: 'null' } : { kind: 'item', value: Buffer.from(value) },
+    reply: value === null ? null : Buffer.from(value),
     operation: { expiryEvents: [{ kind: 'read', key: 't', seen: replyValue }] },
   });
 
@@ -74,15 +74,15 @@ describe('a key with a TTL', () => {
     expect(check([one, two, read(200, 'one')])).toBe('expiry');
     // Either of two concurrent writes may be the last.
     expect(check([one, write(0, 'two', 9_000), read(200, 'one')])).toBe('');
-    const unknown = write(100, 'two', 9_000, { result: 'unknown', reply: null });
+    const unknown = write(100, 'two', 9_000, { result: 'unknown', reply: undefined });
     expect(check([one, unknown, read(200, 'one')])).toBe('');
     expect(check([one, unknown, read(200, 'two'), read(300, 'one')])).toBe('expiry');
   });
 
   it('must exist while none of its possible last writes has expired', () => {
-    const unknown = write(100, 'two', 9_000, { result: 'unknown', reply: null });
+    const unknown = write(100, 'two', 9_000, { result: 'unknown', reply: undefined });
     expect(check([write(0, 'one', 9_000), unknown, read(3_000, null)])).toBe('expiry');
-    const brief = write(100, 'two', 500, { result: 'unknown', reply: null });
+    const brief = write(100, 'two', 500, { result: 'unknown', reply: undefined });
     expect(check([write(0, 'one', 9_000), brief, read(3_000, null)])).toBe('');
   });
 });

@@ -61,9 +61,10 @@ export class Expiry implements Invariant {
         const ttlMs = event.value === null ? Number.NEGATIVE_INFINITY : event.ttlMs;
         writes.push({ value: event.value, ttlMs, call, end });
       } else if (event.kind === 'change') {
-        if (reply === null || event.applied(reply)) changes.push({ ttlMs: event.ttlMs, call, end });
+        if (reply === undefined || event.applied(reply))
+          changes.push({ ttlMs: event.ttlMs, call, end });
       } else {
-        const value = reply === null ? undefined : event.seen(reply);
+        const value = reply === undefined ? undefined : event.seen(reply);
         if (value !== undefined) reads.push({ value, call, end });
       }
     }

@@ -20,9 +20,9 @@ export class Linearizability implements Invariant {
   onOutcome(outcome: Outcome): void {
     const { client, operation, result, reply, code } = outcome;
     for (const { op, key, args, impliedArgs, out } of operation.lines) {
-      const observed = reply === null ? null : out(reply);
+      const observed = reply === undefined ? null : out(reply);
       if (result === 'ok' && observed === null) continue;
-      const extraArgs = reply === null ? undefined : impliedArgs?.(reply);
+      const extraArgs = reply === undefined ? undefined : impliedArgs?.(reply);
       this.history.push({
         client,
         op,

@@ -1,10 +1,9 @@
 /** A scenario's client. It sends single attempts to a chosen node's router and never retries. */
 
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
-import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
-import type { Reply } from '../../../src/common/reply.js';
+import { isErrorReply, type Reply } from '../../../src/common/reply.js';
 import {
   type Command,
   LINEARIZABLE,
@@ -19,30 +18,21 @@ const ATTEMPT_MS = 5_000;
 export const CLIENT_ID = 100;
 
 export const command = (name: string, ...args: readonly string[]): Command => ({
-  code: commandCode(name),
+  name,
   database: 0,
   args: args.map((arg) => Buffer.from(arg, 'latin1')),
 });
 
-/** Summarizes a reply as a string, or null for a missing key. */
+/** Summarizes a reply as a string, or null for a missing key. Throws an error reply. */
 export function replyText(reply: Reply): string | null {
-  switch (reply.kind) {
-    case 'null':
-      return null;
-    case 'item':
-      return Buffer.from(reply.value).toString('latin1');
-    case 'integer':
-      return reply.value.toString();
-    case 'written':
-      return reply.applied ? 'done' : 'unchanged';
-    default:
-      return reply.kind;
-  }
+  if (isErrorReply(reply)) throw new Error(`the command failed: ${reply.text}`);
+  if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
+  return reply === undefined ? null : String(reply);
 }
 
-/** `reply` is null while the attempt is in flight. */
+/** `reply` is undefined while the attempt is in flight. */
 export interface Attempt {
-  reply: RoutedResponse | null;
+  reply: RoutedResponse | undefined;
 }
 
 export class ScenarioClient {
@@ -70,7 +60,7 @@ export class ScenarioClient {
     requestId: RequestId | null,
     read: ReadMode = LINEARIZABLE,
   ): Attempt {
-    const attempt: Attempt = { reply: null };
+    const attempt: Attempt = { reply: undefined };
     const { grpc, process } = node.running ?? {};
     if (grpc == null || process === undefined || !process.alive) {
       attempt.reply = new RkvError('NOT_READY', `node ${node.id} is not serving`);

@@ -48,7 +48,7 @@ describe('a node that crashes during GC', () => {
         await scenario.execute({ ...hset, database }, scenario.node(1), scenario.nextRequestId());
       }
       await scenario.advance(2_000);
-      await scenario.execute(command('flush', 'ALL'), scenario.node(1), scenario.nextRequestId());
+      await scenario.execute(command('flushall'), scenario.node(1), scenario.nextRequestId());
       await scenario.execute(hset, scenario.node(1), scenario.nextRequestId());
       await scenario.until('GC is in progress', () => batches === seed);
       if (seed % 2 === 0) scenario.cutPower(1);

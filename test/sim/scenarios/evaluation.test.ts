@@ -5,7 +5,7 @@ import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
-const INCR = command('incr', 'n');
+const INCR = command('incrby', 'n');
 
 async function openWithLeader() {
   const scenario = await Scenario.open();

@@ -47,7 +47,7 @@ async function expectLowLatency(
     for (const client of clients) {
       const { node, since, attempt } = client;
       if (attempt !== null) longest = Math.max(longest, timeline.now - since);
-      if (attempt !== null && attempt.reply === null) continue;
+      if (attempt !== null && attempt.reply === undefined) continue;
       const key = KEYS[Math.floor(node.id + timeline.now) % KEYS.length] ?? '';
       client.since = timeline.now;
       client.attempt = scenario.send(command('set', key, 'v'), node);
@@ -115,7 +115,7 @@ it('retries a write sent to an isolated leader as soon as a new one is elected',
     const writes = KEYS.map((key) => scenario.send(command('set', key, 'v'), scenario.node(2)));
     await scenario.until('others lead', () => areLedElsewhere(scenario));
     await scenario.advance(SOON_MS);
-    for (const { reply } of writes) expect(reply).toMatchObject({ kind: 'written' });
+    for (const { reply } of writes) expect(reply).toBe('OK');
     scenario.reconnect(1);
     await scenario.converge();
   });
@@ -132,11 +132,11 @@ it('serves requests on every node soon after a leader with a hung disk is replac
     const writes = sendToAll('set', 'v');
     await scenario.until('others lead', () => areLedElsewhere(scenario));
     await scenario.advance(SOON_MS);
-    for (const { reply } of writes) expect(reply).toMatchObject({ kind: 'written' });
+    for (const { reply } of writes) expect(reply).toBe('OK');
     await scenario.set('k', 'new', [], scenario.node(2));
     const reads = sendToAll('get');
     await scenario.advance(SOON_MS);
-    for (const { reply } of reads) expect(reply).toMatchObject({ kind: 'item' });
+    for (const { reply } of reads) expect(reply).toBeInstanceOf(Uint8Array);
     disk.unhang();
     await scenario.converge();
   });
@@ -175,7 +175,7 @@ it('a write that arrives while the WAL seals its tail proceeds right afterward',
         await scenario.until('the WAL is sealing its tail', () => log.busy);
         const write = scenario.send(command('set', 'k', 'new'), scenario.node(1));
         const startedAt = scenario.cluster.timeline.now;
-        await scenario.until('it is answered', () => write.reply !== null);
+        await scenario.until('it is answered', () => write.reply !== undefined);
         expect(scenario.cluster.timeline.now - startedAt).toBeLessThan(MAX_LATENCY_MS);
       }
       await scenario.converge();
@@ -196,7 +196,7 @@ it('reads queued behind a ReadIndex round start as soon as it completes', async 
     }
     scenario.reconnect(1);
     await scenario.advance(MAX_LATENCY_MS);
-    for (const { reply } of reads) expect(reply).toMatchObject({ kind: 'item' });
+    for (const { reply } of reads) expect(reply).toBeInstanceOf(Uint8Array);
     await scenario.converge();
   });
 });

@@ -43,9 +43,9 @@ describe('a leader', () => {
     await scenario.set('k', 'two', [], scenario.node(2));
     const read = scenario.send(command('get', 'k'), scenario.node(1));
     process?.resume();
-    await scenario.until('the read is answered', () => read.reply !== null);
+    await scenario.until('the read is answered', () => read.reply !== undefined);
     const { reply } = read;
-    if (reply !== null && !(reply instanceof RkvError)) expect(replyText(reply)).toBe('two');
+    if (reply !== undefined && !(reply instanceof RkvError)) expect(replyText(reply)).toBe('two');
     await scenario.converge();
   });
 

@@ -31,7 +31,7 @@ const leaseRead = (scenario: Scenario, id: number, key = 'k'): Attempt =>
 
 /** The read must be pending, have failed, or return the latest value. */
 function expectNotStale({ reply }: Attempt, value: string): void {
-  if (reply !== null && !(reply instanceof RkvError)) expect(replyText(reply)).toBe(value);
+  if (reply !== undefined && !(reply instanceof RkvError)) expect(replyText(reply)).toBe(value);
 }
 
 describe('a lease', () => {
@@ -91,7 +91,7 @@ const KEY = Array.from({ length: 20 }, (_, i) => `key ${i}`).find(
 ) as string;
 
 const counterValue = ({ reply }: Attempt): number =>
-  reply === null || reply instanceof RkvError ? 0 : Number(replyText(reply));
+  reply === undefined || reply instanceof RkvError ? 0 : Number(replyText(reply));
 
 const LOAD_DURATION_MS = 2_000;
 
@@ -112,7 +112,7 @@ async function expectNoStaleLeaseReads(scenario: Scenario): Promise<void> {
   const until = scenario.cluster.timeline.now + LOAD_DURATION_MS;
   while (scenario.cluster.timeline.now < until) {
     reads.push({ read: leaseRead(scenario, 1, KEY), minimum: maxAcknowledged() });
-    writes.push(scenario.send(command('incr', KEY, '1'), scenario.node(2)));
+    writes.push(scenario.send(command('incrby', KEY, '1'), scenario.node(2)));
     await scenario.advance(10);
   }
   for (const { read, minimum } of reads) {

@@ -77,7 +77,7 @@ it(
         replicaOn(scenario, source?.id ?? 0, SOURCE)?.descriptor.mergeState.kind === 'frozen';
       await scenario.until('the source is frozen', isFrozen);
       const writing = scenario.send(command('set', key, 'new'), source ?? undefined);
-      await scenario.until('it is written', () => writing.reply !== null, 50);
+      await scenario.until('it is written', () => writing.reply !== undefined, 50);
       expect(await scenario.get(key)).toBe('new');
     });
   },
@@ -110,7 +110,7 @@ it(
     requestMerge(scenario.cluster, TARGET, SOURCE);
     while (!isMerged(scenario, 1)) {
       for (const { key, attempts } of counters)
-        attempts.push(scenario.send(command('incr', key, '1')));
+        attempts.push(scenario.send(command('incrby', key, '1')));
       await scenario.advance(5);
     }
     for (const { key, attempts } of counters) {

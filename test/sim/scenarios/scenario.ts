@@ -123,11 +123,10 @@ export class Scenario {
     const deadline = this.cluster.timeline.now + WAIT_TIMEOUT_MS;
     for (;;) {
       const attempt = this.send(request, node, requestId);
-      await this.until(`node ${node.id} replies`, () => attempt.reply !== null);
+      await this.until(`node ${node.id} replies`, () => attempt.reply !== undefined);
       const { reply } = attempt;
-      if (reply === null) throw new Error('expected a reply');
+      if (reply === undefined) throw new Error('expected a reply');
       if (!(reply instanceof RkvError)) {
-        if (reply.kind === 'failed') throw new Error(`the command failed: ${reply.code}`);
         if (requestId !== null) this.#acknowledged(requestId);
         return replyText(reply);
       }
@@ -150,8 +149,8 @@ export class Scenario {
 
   /** Waits for an attempt's reply. Throws if it is an error. */
   async awaitReply(attempt: Attempt): Promise<string | null> {
-    await this.until('the attempt completes', () => attempt.reply !== null);
-    if (attempt.reply === null || attempt.reply instanceof RkvError) throw attempt.reply;
+    await this.until('the attempt completes', () => attempt.reply !== undefined);
+    if (attempt.reply === undefined || attempt.reply instanceof RkvError) throw attempt.reply;
     return replyText(attempt.reply);
   }
 

@@ -5,7 +5,7 @@ import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
-const INCR = command('incr', 'n', '1');
+const INCR = command('incrby', 'n', '1');
 
 describe('a write whose reply was lost', () => {
   it('executes once when retried on the next leader', async () => {
@@ -39,7 +39,7 @@ it('applies a very large multi-key write to every key, even when retried', async
   const requestId = scenario.nextRequestId();
   const write = command('mset', ...keys.flatMap((key) => [key, 'v']));
   for (const id of [1, 2])
-    expect(await scenario.execute(write, scenario.node(id), requestId)).toBe('4000');
+    expect(await scenario.execute(write, scenario.node(id), requestId)).toBe('OK');
   expect(await scenario.execute(command('exists', ...keys))).toBe('4000');
   await scenario.converge();
 });

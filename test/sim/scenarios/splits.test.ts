@@ -108,7 +108,7 @@ it(
   'a node with stale routing flushes the keys of both shards',
   async () => {
     const scenario = await openJustSplit();
-    await scenario.execute(command('flush'), scenario.node(4), scenario.nextRequestId());
+    await scenario.execute(command('flushdb'), scenario.node(4), scenario.nextRequestId());
     expect(await scenario.execute(command('dbsize'))).toBe('0');
   },
   SCENARIO_TIMEOUT_MS,
@@ -119,15 +119,15 @@ it(
   async () => {
     const scenario = await openWithData();
     const requestId = scenario.nextRequestId();
-    for (const key of ['a', 'b', 'c', 'd']) await scenario.execute(command('incr', key, '1'));
+    for (const key of ['a', 'b', 'c', 'd']) await scenario.execute(command('incrby', key, '1'));
     const firstReply = await scenario.execute(
-      command('incr', 'a', '1'),
+      command('incrby', 'a', '1'),
       scenario.node(1),
       requestId,
     );
     proposeSplit(scenario);
     await scenario.until('it is split', () => isSplit(scenario, 1));
-    expect(await scenario.execute(command('incr', 'a', '1'), scenario.node(1), requestId)).toBe(
+    expect(await scenario.execute(command('incrby', 'a', '1'), scenario.node(1), requestId)).toBe(
       firstReply,
     );
   },
@@ -139,11 +139,11 @@ it(
   async () => {
     const scenario = await openWithData();
     const requestId = scenario.nextRequestId();
-    await scenario.execute(command('flush'), scenario.node(1), requestId);
+    await scenario.execute(command('flushdb'), scenario.node(1), requestId);
     proposeSplit(scenario);
     await scenario.until('it is split', () => isSplit(scenario, 1));
     for (const key of KEYS) await scenario.execute(command('set', key, `of ${key}`));
-    await scenario.execute(command('flush'), scenario.node(1), requestId);
+    await scenario.execute(command('flushdb'), scenario.node(1), requestId);
     await expectAllKeys(scenario);
   },
   SCENARIO_TIMEOUT_MS,

@@ -34,7 +34,7 @@ describe('a node killed right after a store batch', () => {
       const { store } = scenario.node(2);
       for (let i = 1; i <= 5; i++)
         await scenario.execute(
-          command('incr', 'n', '1'),
+          command('incrby', 'n', '1'),
           scenario.node(1),
           scenario.nextRequestId(),
         );
@@ -42,7 +42,11 @@ describe('a node killed right after a store batch', () => {
       await scenario.until('a batch is written', () => store.counts.batches > batches);
       scenario.kill(2);
       await scenario.start(2);
-      await scenario.execute(command('incr', 'n', '1'), scenario.node(1), scenario.nextRequestId());
+      await scenario.execute(
+        command('incrby', 'n', '1'),
+        scenario.node(1),
+        scenario.nextRequestId(),
+      );
       await scenario.converge();
       expect(await scenario.get('n', scenario.node(2))).toBe('6');
     }));

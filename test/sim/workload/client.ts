@@ -9,7 +9,7 @@ import { ClientSession } from '../../../src/client/session.js';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, MonoMs } from '../../../src/common/ids.js';
-import type { Reply } from '../../../src/common/reply.js';
+import { isErrorReply, type Reply } from '../../../src/common/reply.js';
 import type { ReadMode, RequestId } from '../../../src/common/request.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Coverage } from '../coverage.js';
@@ -48,7 +48,8 @@ export interface Outcome {
   readonly call: number;
   readonly return: number;
   readonly result: 'ok' | 'refused' | 'unknown';
-  readonly reply: Reply | null;
+  /** Undefined unless the result is `ok`. */
+  readonly reply: Reply | undefined;
   readonly code: string | null;
   readonly requestId: RequestId | null;
 }
@@ -63,10 +64,10 @@ interface Pending {
   lastCode: string;
 }
 
-/** One request in a frame. `onReply` receives null on timeout. */
+/** One request in a frame. `onReply` receives undefined on timeout. */
 interface Attempt {
   readonly pending: Pending;
-  readonly onReply: (reply: RoutedResponse | null) => void;
+  readonly onReply: (reply: RoutedResponse | undefined) => void;
 }
 
 /** Batch size of the final read-back. */
@@ -262,14 +263,14 @@ export class Client {
       pending.requestId = this.#newRequestId(requestId.sequence, timeline.now);
     if (pending.attempts > 1) coverage.hit('client: retry');
     let replied = false;
-    const onReply = (reply: RoutedResponse | null): void => {
+    const onReply = (reply: RoutedResponse | undefined): void => {
       if (replied) return;
       replied = true;
       timeout.run = null;
       if (this.#inFlight.has(pending)) this.#onReply(pending, reply);
     };
     const timeoutMs = Math.min(ATTEMPT_TIMEOUT_MS, pending.deadline - timeline.now);
-    const timeout = this.#later(timeoutMs, () => onReply(null));
+    const timeout = this.#later(timeoutMs, () => onReply(undefined));
     return { pending, onReply };
   }
 
@@ -305,11 +306,11 @@ export class Client {
     return { kind: 'lease' };
   }
 
-  #onReply(pending: Pending, reply: RoutedResponse | null): void {
+  #onReply(pending: Pending, reply: RoutedResponse | undefined): void {
     const { coverage } = this.#deps;
     const { write } = pending.operation;
     const mayRepeat = !write || pending.requestId !== null;
-    if (reply === null) {
+    if (reply === undefined) {
       coverage.hit('client: attempt timed out');
       pending.uncertain ||= write;
       if (mayRepeat) this.#retry(pending);
@@ -342,26 +343,28 @@ export class Client {
   #giveUp(pending: Pending): void {
     const unknown = pending.operation.write && pending.uncertain;
     const code = unknown ? 'OUTCOME_UNKNOWN' : pending.lastCode;
-    this.#finish(pending, unknown ? 'unknown' : 'refused', null, code);
+    this.#finish(pending, unknown ? 'unknown' : 'refused', undefined, code);
   }
 
   #finish(
     pending: Pending,
     result: Outcome['result'],
-    reply: Reply | null,
+    reply: Reply | undefined,
     code: string | null,
   ): void {
     const { coverage, onDone, timeline, id } = this.#deps;
     const { operation, call, requestId } = pending;
     this.#inFlight.delete(pending);
     if (requestId !== null) this.#sequences.complete(requestId.sequence, requestId.firstAttemptAt);
-    const failed = reply?.kind === 'failed';
+    const failed = isErrorReply(reply);
+    // A malformed command would be ignored by every checker.
+    if (failed && reply.code === 'SYNTAX') throw new Error(`${operation.name}: ${reply.text}`);
     const finalResult = failed ? 'refused' : result;
     coverage.hitKind('outcome', finalResult);
     coverage.hitKind('operation', operation.name);
-    if (reply !== null) {
+    if (reply !== undefined && !failed) {
       for (const line of operation.lines) this.#workload.remember(line.key, line.out(reply));
-      const counter = failed ? null : (operation.onReply?.(reply) ?? null);
+      const counter = operation.onReply?.(reply) ?? null;
       if (counter !== null) coverage.hit(counter);
     }
     onDone({
@@ -370,7 +373,7 @@ export class Client {
       call,
       return: timeline.now,
       result: finalResult,
-      reply: failed ? null : reply,
+      reply: failed ? undefined : reply,
       code: failed ? reply.code : code,
       requestId,
     });

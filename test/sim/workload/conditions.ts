@@ -36,15 +36,15 @@ const setIfRevision: OperationGenerator = (workload) => {
       old === null
         ? [{ ...line, op: 'set', args: [value, 'NX'] }]
         : [{ ...line, op: 'cas', args: [old, value] }];
-    return write('set IFREV', buildCommand('set', [key, value, 'IFREV', String(revision)]), {
+    return write('set IFREV', buildCommand('rkv.set', [key, value, 'IFREV', String(revision)]), {
       lines,
     });
   };
-  return read('get', buildCommand('get', [key]), {
-    lines: [{ op: 'get', key, args: [], out: itemOut }],
+  return read('get', buildCommand('rkv.get', [key]), {
+    lines: [{ op: 'get', key, args: [], out: (reply) => itemOut(replyAt(reply, 0) ?? null) }],
     onReply: (reply) => {
-      const old = replyValue(reply) ?? null;
-      const revision = reply.kind === 'item' ? reply.revision : 0;
+      const old = replyValue(replyAt(reply, 0)) ?? null;
+      const revision = replyCount(replyAt(reply, 1)) ?? 0;
       workload.setFollowUp(() => setNext(revision, old));
       return null;
     },
@@ -54,7 +54,7 @@ const setIfRevision: OperationGenerator = (workload) => {
 /** Modeled as a read plus a delete. */
 const getdel: OperationGenerator = (workload) => {
   const key = workload.key('r');
-  const deleted = ({ kind }: Reply): HistoryOut => ({ applied: kind === 'item' });
+  const deleted = (reply: Reply): HistoryOut => ({ applied: reply !== null });
   const lines = [
     { op: 'get', key, args: [], out: itemOut },
     { op: 'del', key, args: [], out: deleted },
@@ -66,7 +66,7 @@ const incrfloat: OperationGenerator = (workload) => {
   const [key, by] = [workload.key('n'), String(1 + workload.below(9))];
   const out = (reply: Reply): HistoryOut => ({ value: replyValue(reply) ?? null });
   const lines = [{ op: 'incr', key, args: [by], out }];
-  return write('incrfloat', buildCommand('incrfloat', [key, by]), { lines });
+  return write('incrfloat', buildCommand('incrbyfloat', [key, by]), { lines });
 };
 
 const COPIES = ['d0', 'd1', 'd2'];
@@ -74,22 +74,17 @@ const COPIES = ['d0', 'd1', 'd2'];
 /** Copies a register into a separate key family, where values may repeat. */
 const dump: OperationGenerator = (workload) => {
   const [from, to] = [workload.key('r'), workload.pick(COPIES)];
-  const restore = (value: string, payload: Uint8Array): Operation => {
-    const { code, args, database } = buildCommand('restore', [to, '', 'REPLACE']);
-    const command = {
-      code,
-      database,
-      args: args.map((arg, index) => (index === 1 ? payload : arg)),
-    };
+  const restore = (value: string, payload: string): Operation => {
+    const command = buildCommand('restore', [to, '0', payload, 'REPLACE']);
     const lines = [{ op: 'set', key: to, args: [value], out: () => ({ applied: true }) }];
     return write('restore', command, { lines });
   };
   const commands = [buildCommand('get', [from]), buildCommand('dump', [from])];
   return write('exec of get and dump', buildExec(commands), {
     onReply: (reply) => {
-      const [value, payload] = [replyValue(replyAt(reply, 0)), replyAt(reply, 1)];
-      if (typeof value === 'string' && payload?.kind === 'bytes') {
-        workload.setFollowUp(() => restore(value, payload.bytes));
+      const [value, payload] = [replyValue(replyAt(reply, 0)), replyValue(replyAt(reply, 1))];
+      if (typeof value === 'string' && typeof payload === 'string') {
+        workload.setFollowUp(() => restore(value, payload));
       }
       return null;
     },
@@ -117,7 +112,7 @@ const mdel: OperationGenerator = (workload) => {
     return count === 1 ? {} : { applied: count === keys.length };
   };
   const lines = keys.map((key) => ({ op: 'del', key, args: [], out }));
-  return write('mdel', buildCommand('mdel', keys), { lines });
+  return write('mdel', buildCommand('del', keys), { lines });
 };
 
 const CONDITION_MIX: Mix = [

@@ -40,7 +40,7 @@ const writeEvent = (key: string, value: string | null, ttlMs: number): ExpiryEve
 
 const hsetex: OperationGenerator = (workload) => {
   const [key, field, value, ttlMs] = randomFieldWrite(workload);
-  const command = hashCommand('hsetex', key, 'ANY', 'PX', String(ttlMs), field, value);
+  const command = hashCommand('hsetex', key, 'PX', String(ttlMs), 'FIELDS', '1', field, value);
   return write('hsetex', command, { expiryEvents: [writeEvent(`${key}/${field}`, value, ttlMs)] });
 };
 
@@ -48,10 +48,10 @@ const hexpire: OperationGenerator = (workload) => {
   const [key, field, value, ttlMs] = randomFieldWrite(workload);
   const commands = [
     hashCommand('hset', key, field, value),
-    hashCommand('hexpire', key, 'ANY', 'PX', String(ttlMs), field),
+    hashCommand('hpexpire', key, String(ttlMs), 'FIELDS', '1', field),
   ];
   const expiryEvents = [writeEvent(`${key}/${field}`, value, ttlMs)];
-  return write('exec of hset and hexpire', buildExec(commands), { expiryEvents: expiryEvents });
+  return write('exec of hset and hexpire', buildExec(commands), { expiryEvents });
 };
 
 function randomFieldWrite(
@@ -76,7 +76,7 @@ const hpersist: OperationGenerator = (workload) => {
   const expiryEvents = [
     { kind: 'change', key: `${key}/${field}`, ttlMs: NO_EXPIRY, applied } as const,
   ];
-  return write('hpersist', hashCommand('hpersist', key, field), { expiryEvents: expiryEvents });
+  return write('hpersist', hashCommand('hpersist', key, 'FIELDS', '1', field), { expiryEvents });
 };
 
 const hgetex: OperationGenerator = (workload) => {
@@ -87,8 +87,8 @@ const hgetex: OperationGenerator = (workload) => {
     { kind: 'change', key: `${key}/${field}`, ttlMs, applied: (reply) => seen(reply) !== null },
   ];
   workload.trackExpiry(`${key}/${field}`, ttlMs);
-  return write('hgetex', hashCommand('hgetex', key, 'PX', String(ttlMs), field), {
-    expiryEvents: expiryEvents,
+  return write('hgetex', hashCommand('hgetex', key, 'PX', String(ttlMs), 'FIELDS', '1', field), {
+    expiryEvents,
   });
 };
 
@@ -101,7 +101,7 @@ const hset: OperationGenerator = (workload) => {
   ];
   const expiryEvents = [writeEvent(`${key}/${field}`, value, NO_EXPIRY)];
   return write('hset of a field that expires', hashCommand('hset', key, field, value), {
-    expiryEvents: expiryEvents,
+    expiryEvents,
   });
 };
 
@@ -109,7 +109,7 @@ const hdel: OperationGenerator = (workload) => {
   const [key, field] = [randomHashKey(workload, 'x'), workload.pick(FIELDS)];
   const expiryEvents = [writeEvent(`${key}/${field}`, null, 0)];
   return write('hdel of a field that expires', hashCommand('hdel', key, field), {
-    expiryEvents: expiryEvents,
+    expiryEvents,
   });
 };
 
@@ -117,7 +117,7 @@ const hget: OperationGenerator = (workload) => {
   const [key, field] = pickField(workload);
   const expiryEvents = [{ kind: 'read', key: `${key}/${field}`, seen: replyValue } as const];
   return read('hget of a field that expires', hashCommand('hget', key, field), {
-    expiryEvents: expiryEvents,
+    expiryEvents,
   });
 };
 
@@ -131,7 +131,7 @@ const readAllFields = (key: string): Operation => {
     },
   }));
   return read('hgetall of fields that expire', hashCommand('hgetall', key), {
-    expiryEvents: expiryEvents,
+    expiryEvents,
   });
 };
 
@@ -148,7 +148,7 @@ const expire: OperationGenerator = (workload) => {
   const commands = [
     ...(workload.below(3) === 0 ? [hashCommand('del', key)] : []),
     hashCommand('hset', key, ...fields),
-    hashCommand('expire', key, 'PX', String(ttlMs)),
+    hashCommand('pexpire', key, String(ttlMs)),
   ];
   return write('exec of hset and expire', buildExec(commands), {
     expiryEvents: [writeEvent(key, value, ttlMs)],
@@ -176,8 +176,8 @@ function checkAtomic(reply: Reply): string | null {
 const readHash = (key: string): Operation => {
   const expiryEvents = [{ kind: 'read', key, seen: uniformValue } as const];
   return read('hgetall of a hash that expires', hashCommand('hgetall', key), {
-    expiryEvents: expiryEvents,
-    checkAtomic: checkAtomic,
+    expiryEvents,
+    checkAtomic,
   });
 };
 

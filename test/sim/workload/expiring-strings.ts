@@ -28,7 +28,7 @@ const get: OperationGenerator = (workload) => {
   const key = pickKey(workload);
   const expiryEvents = [{ kind: 'read', key, seen: replyValue } as const];
   return read('get of a key that expires', buildCommand('get', [key]), {
-    expiryEvents: expiryEvents,
+    expiryEvents,
   });
 };
 
@@ -37,18 +37,18 @@ const persist: OperationGenerator = (workload) => {
   const expiryEvents: ExpiryEvent[] = [
     { kind: 'change', key, ttlMs: NO_EXPIRY, applied: (reply) => replyCount(reply) === 1 },
   ];
-  return write('persist', buildCommand('persist', [key]), { expiryEvents: expiryEvents });
+  return write('persist', buildCommand('persist', [key]), { expiryEvents });
 };
 
 const expire: OperationGenerator = (workload) => {
   const [key, ttlMs] = [pickKey(workload), workload.ttl()];
   workload.trackExpiry(key, ttlMs);
   const condition = workload.pick([[], ['NX'], ['XX'], ['GT'], ['LT']]);
-  const command = buildCommand('expire', [key, 'PX', String(ttlMs), ...condition]);
+  const command = buildCommand('pexpire', [key, String(ttlMs), ...condition]);
   const expiryEvents: ExpiryEvent[] = [
     { kind: 'change', key, ttlMs, applied: (reply) => replyCount(reply) === 1 },
   ];
-  return write('expire', command, { expiryEvents: expiryEvents });
+  return write('expire', command, { expiryEvents });
 };
 
 const getex: OperationGenerator = (workload) => {
@@ -57,9 +57,9 @@ const getex: OperationGenerator = (workload) => {
   const options = ttlMs === NO_EXPIRY ? ['PERSIST'] : ['PX', String(ttlMs)];
   const expiryEvents: ExpiryEvent[] = [
     { kind: 'read', key, seen: replyValue },
-    { kind: 'change', key, ttlMs, applied: ({ kind }) => kind === 'item' },
+    { kind: 'change', key, ttlMs, applied: (reply) => reply !== null },
   ];
-  return write('getex', buildCommand('getex', [key, ...options]), { expiryEvents: expiryEvents });
+  return write('getex', buildCommand('getex', [key, ...options]), { expiryEvents });
 };
 
 const MIX: Mix = [

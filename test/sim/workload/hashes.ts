@@ -22,6 +22,7 @@ import {
   replyCount,
   replyFields,
   replyValue,
+  watchCounter,
   write,
   writtenOut,
 } from './operation.js';
@@ -90,7 +91,7 @@ const hset: OperationGenerator = (workload) => {
     op: 'set',
     key: `${key}/${field}`,
     args: [value],
-    impliedArgs: impliedArgs,
+    impliedArgs,
     out: (): HistoryOut => ({ applied: true }),
   }));
   return write('hset', hashCommand('hset', key, ...pairs.flat()), { lines });
@@ -179,7 +180,9 @@ const hgetdel: OperationGenerator = (workload) => {
     const out = (reply: Reply): HistoryOut => ({ applied: seen(reply) !== null });
     return [readLine(key, field, seen), { op: 'del', key: `${key}/${field}`, args: [], out }];
   });
-  return write('hgetdel', hashCommand('hgetdel', key, ...fields), { lines });
+  return write('hgetdel', hashCommand('hgetdel', key, 'FIELDS', String(fields.length), ...fields), {
+    lines,
+  });
 };
 
 /** A reply of 0 means that every field was absent; 1 says nothing about any single field. */
@@ -232,7 +235,7 @@ const wholeLine = (key: string, op: string, args: readonly string[], out: Line['
 const setWhole: OperationGenerator = (workload) => {
   const [key, value] = [randomHashKey(workload, 'w'), workload.uniqueValue()];
   const impliedArgs = presence(WHOLE_FIELDS.length);
-  const lines = [{ ...wholeLine(key, 'set', [value], applied), impliedArgs: impliedArgs }];
+  const lines = [{ ...wholeLine(key, 'set', [value], applied), impliedArgs }];
   const command = hashCommand('hset', key, ...everyField(value));
   return write('hset of all fields', command, { lines, checkAtomic: checkFieldCount });
 };
@@ -243,16 +246,14 @@ const replaceWhole: OperationGenerator = (workload) => {
   const impliedArgs = (reply: Reply): string[] => [
     replyCount(replyAt(reply, 0)) === 0 ? 'NX' : 'XX',
   ];
-  const lines = [
-    { ...wholeLine(key, 'set', [value], inExec(1, applied)), impliedArgs: impliedArgs },
-  ];
+  const lines = [{ ...wholeLine(key, 'set', [value], inExec(1, applied)), impliedArgs }];
   const checkAtomic = (reply: Reply): string | null => {
     const added = replyCount(replyAt(reply, 1));
     return added === null || added === WHOLE_FIELDS.length
       ? null
       : `${added} fields are new after DEL`;
   };
-  return write('exec of del and hset', buildExec(commands), { lines, checkAtomic: checkAtomic });
+  return write('exec of del and hset', buildExec(commands), { lines, checkAtomic });
 };
 
 const overwriteWithString: OperationGenerator = (workload) => {
@@ -285,13 +286,12 @@ const readWhole = (key: string): Operation => {
 /** A single page covers all fields. */
 const scanWhole: OperationGenerator = (workload) => {
   const key = randomHashKey(workload, 'w');
-  const page = (reply: Reply): Reply =>
-    reply.kind === 'list' ? { kind: 'list', items: reply.items.slice(1) } : reply;
+  const page = (reply: Reply): Reply => replyAt(reply, 1) ?? null;
   const lines = [wholeLine(key, 'get', [], (reply) => toValueOut(uniformValue)(page(reply)))];
   const checkAtomic = (reply: Reply): string | null => checkUniformHash(page(reply));
-  return read('hscan', hashCommand('hscan', key, 'COUNT', '100'), {
+  return read('hscan', hashCommand('hscan', key, '0', 'COUNT', '100'), {
     lines,
-    checkAtomic: checkAtomic,
+    checkAtomic,
   });
 };
 
@@ -315,11 +315,9 @@ const watchWhole: OperationGenerator = (workload) => {
       typeof seen === 'string'
         ? wholeLine(key, 'cas', [seen, value], inExec(1, applied))
         : wholeLine(key, 'set', [value, 'NX'], inExec(1, applied));
-    const onReply = ({ kind }: Reply): string =>
-      kind === 'null' ? 'exec: aborted by watch' : 'exec: committed with watch';
     return write('exec with watch', buildExec(commands, watched), {
       lines: [line],
-      onReply: onReply,
+      onReply: watchCounter,
     });
   };
   const readWatched = (): Operation => ({
@@ -330,7 +328,7 @@ const watchWhole: OperationGenerator = (workload) => {
       return null;
     },
   });
-  return read('rev', hashCommand('rev', key), {
+  return read('rev', hashCommand('rkv.revision', key), {
     onReply: (reply) => {
       revision = replyCount(replyAt(reply, 0)) ?? 0;
       workload.setFollowUp(readWatched);
@@ -352,9 +350,9 @@ const flush: OperationGenerator = () => {
     ...FIELDS.map((field) => wholeLine(`h${index}/${field}`, 'del', [], none)),
   ]);
   const expiryEvents = flushEvents(ODD);
-  return write('flush', buildCommand('flush', [], FLUSHED_DATABASE), {
+  return write('flush', buildCommand('flushdb', [], FLUSHED_DATABASE), {
     lines,
-    expiryEvents: expiryEvents,
+    expiryEvents,
   });
 };
 

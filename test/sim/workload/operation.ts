@@ -3,10 +3,9 @@
  * unique, so a read identifies the write it observed.
  */
 
-import { encodeExec, type Watched } from '../../../src/common/commands/exec.js';
-import { commandCode } from '../../../src/common/commands/table.js';
-import type { Reply } from '../../../src/common/reply.js';
+import { isArrayReply, isErrorReply, type Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
+import { encodeExec, type Watched } from '../../../src/kv/commands/transaction.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { ListStep } from '../../../src/tools/verify/list-append.js';
 
@@ -58,8 +57,8 @@ export interface Operation {
   readonly write: boolean;
   readonly lines: readonly Line[];
   readonly expiryEvents: readonly ExpiryEvent[];
-  /** Null if the operation touches no list. Called with null if there was no reply. */
-  readonly lists: ((reply: Reply | null) => ListObservation) | null;
+  /** Null if the operation touches no list. Called with undefined if there was no reply. */
+  readonly lists: ((reply: Reply | undefined) => ListObservation) | null;
   /** Describes a fractured or incomplete read in the reply, or returns null. */
   readonly checkAtomic: ((reply: Reply) => string | null) | null;
   /** Called on success. May return the name of a coverage counter to increment. */
@@ -81,10 +80,10 @@ const operation = (
 ): Operation => {
   const {
     lines = [],
-    expiryEvents: expiryEvents = [],
+    expiryEvents = [],
     lists = null,
-    checkAtomic: checkAtomic = null,
-    onReply: onReply = null,
+    checkAtomic = null,
+    onReply = null,
     staleMs = 0,
   } = checks;
   return { name, command, write, lines, expiryEvents, lists, checkAtomic, onReply, staleMs };
@@ -102,17 +101,18 @@ export function singleKeyOp(
   key: string,
   args: readonly string[],
   out: (reply: Reply) => HistoryOut,
+  command = buildCommand(name, [key, ...args]),
 ): Operation {
   const lines = [{ op: name, key, args, out }];
   const make = name === 'get' ? read : write;
-  return make(name, buildCommand(name, [key, ...args]), { lines });
+  return make(name, command, { lines });
 }
 
 export const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 export const toText = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
 
 export const buildCommand = (name: string, args: readonly string[], database = 0): Command => ({
-  code: commandCode(name),
+  name,
   database,
   args: args.map(latin1),
 });
@@ -125,50 +125,50 @@ export const buildExec = (
 
 // Reply parsers.
 
-export const itemOut = (reply: Reply): HistoryOut =>
-  reply.kind === 'item'
-    ? { value: toText(reply.value) }
-    : reply.kind === 'null'
-      ? { value: null }
-      : {};
-
-export const writtenOut = (reply: Reply): HistoryOut =>
-  reply.kind === 'written' ? { applied: reply.applied } : {};
-
-export const previousOut = (reply: Reply): HistoryOut =>
-  reply.kind === 'written'
-    ? {
-        applied: reply.applied,
-        previous: reply.previous === null ? null : toText(reply.previous),
-      }
-    : {};
-
-export const numberOut = (reply: Reply): HistoryOut =>
-  reply.kind === 'integer' ? { value: reply.value.toString() } : {};
-
-export const lengthOut = (reply: Reply): HistoryOut =>
-  reply.kind === 'integer' ? { length: Number(reply.value) } : {};
-
-export const deletedOut = (reply: Reply): HistoryOut =>
-  reply.kind === 'integer' ? { applied: reply.value === 1n } : {};
-
-/** Returns the value of a key or field, null if absent, or undefined for another reply type. */
-export function replyValue(reply: Reply | undefined): string | null | undefined {
-  switch (reply?.kind) {
-    case 'item':
-      return toText(reply.value);
-    case 'bytes':
-      return toText(reply.bytes);
-    case 'null':
-      return null;
-    default:
-      return undefined;
-  }
+export function itemOut(reply: Reply): HistoryOut {
+  const value = replyValue(reply);
+  return value === undefined ? {} : { value };
 }
 
-/** Returns an item of a list reply. */
-export const replyAt = (reply: Reply, index: number): Reply | undefined =>
-  reply.kind === 'list' ? reply.items[index] : undefined;
+/** Parses the reply of SET or RKV.SET. */
+export const writtenOut = (reply: Reply): HistoryOut => ({
+  applied: reply === 'OK' || replyCount(replyAt(reply, 0)) === 1,
+});
+
+/** Parses the reply of an unconditional SET with GET. */
+export const previousOut = (reply: Reply): HistoryOut => ({
+  applied: true,
+  previous: replyValue(reply) ?? null,
+});
+
+export const numberOut = (reply: Reply): HistoryOut => ({ value: String(replyCount(reply)) });
+
+export const lengthOut = (reply: Reply): HistoryOut => ({ length: Number(reply) });
+
+export const deletedOut = (reply: Reply): HistoryOut => ({ applied: replyCount(reply) === 1 });
+
+/** Returns a value or score, null if absent, or undefined for another reply type. */
+export function replyValue(reply: Reply | undefined): string | null | undefined {
+  if (reply === null) return null;
+  if (reply instanceof Uint8Array) return toText(reply);
+  return typeof reply === 'object' && 'value' in reply ? String(reply.value) : undefined;
+}
+
+/** Returns the items of any aggregate, or null for another reply type. */
+export function replyItems(reply: Reply | undefined): readonly Reply[] | null {
+  if (isArrayReply(reply)) return reply;
+  return typeof reply === 'object' && reply !== null && 'items' in reply ? reply.items : null;
+}
+
+export const replyAt = (reply: Reply | undefined, index: number): Reply | undefined =>
+  replyItems(reply)?.[index];
+
+export const replyValues = (reply: Reply | undefined): string[] | null =>
+  replyItems(reply)?.map((item) => String(replyValue(item))) ?? null;
+
+/** Returns the coverage counter for the reply of an EXEC with watched keys. */
+export const watchCounter = (reply: Reply): string =>
+  isArrayReply(reply) ? 'exec: committed with watch' : 'exec: aborted by watch';
 
 /**
  * Applies `out` to one reply within an EXEC. Returns null if the EXEC aborted or that command
@@ -180,19 +180,20 @@ export function inExec<T>(
 ): (reply: Reply) => T | null {
   return (reply) => {
     const item = replyAt(reply, index);
-    return item === undefined || item.kind === 'failed' ? null : out(item);
+    return item === undefined || isErrorReply(item) ? null : out(item);
   };
 }
 
 export const replyCount = (reply: Reply | undefined): number | null =>
-  reply?.kind === 'integer' ? Number(reply.value) : null;
+  typeof reply === 'number' || typeof reply === 'bigint' ? Number(reply) : null;
 
 /** Parses an HGETALL reply. Returns null for another reply type. */
 export function replyFields(reply: Reply | undefined): ReadonlyMap<string, string> | null {
-  if (reply?.kind !== 'list') return null;
+  const items = replyItems(reply);
+  if (items === null) return null;
   const fields = new Map<string, string>();
-  for (let index = 0; index + 1 < reply.items.length; index += 2) {
-    const [name, value] = [replyValue(reply.items[index]), replyValue(reply.items[index + 1])];
+  for (let index = 0; index + 1 < items.length; index += 2) {
+    const [name, value] = [replyValue(items[index]), replyValue(items[index + 1])];
     if (typeof name === 'string' && typeof value === 'string') fields.set(name, value);
   }
   return fields;

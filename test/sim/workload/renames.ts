@@ -1,9 +1,9 @@
 /**
- * Moves one hash between the keys of a hash tag with RENAME, MOVE, or COPY and DEL in one EXEC. The
+ * Moves one hash between the keys of a hash tag with RENAME, RENAMENX, or COPY and DEL in one EXEC. The
  * checker models its location as a register, so a move is a compare-and-set. Seeing the hash at two
  * keys, or only partially, is an atomicity violation.
  */
-import type { Reply } from '../../../src/common/reply.js';
+import { isArrayReply, type Reply } from '../../../src/common/reply.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import {
   buildCommand,
@@ -39,7 +39,9 @@ function pickMove(workload: Workload): readonly [hashTag: string, from: string, 
   return [hashTag, KEYS[from] as string, KEYS[to] as string];
 }
 
-const moved = (reply: Reply): HistoryOut => ({ applied: replyCount(reply) === 1 });
+const moved = (reply: Reply): HistoryOut => ({
+  applied: reply === 'OK' || replyCount(reply) === 1,
+});
 
 /** Fails if the source is absent, which the checker ignores. */
 const rename: OperationGenerator = (workload) => {
@@ -51,7 +53,7 @@ const rename: OperationGenerator = (workload) => {
 /** Succeeds only if the source exists and the destination does not. */
 const move: OperationGenerator = (workload) => {
   const [hashTag, from, to] = pickMove(workload);
-  const command = buildCommand('move', [hashTag + from, hashTag + to, 'DB', '0']);
+  const command = buildCommand('renamenx', [hashTag + from, hashTag + to]);
   return write('move', command, { lines: [line(hashTag, 'cas', [from, to], moved)] });
 };
 
@@ -71,7 +73,7 @@ const copyAndDelete: OperationGenerator = (workload) => {
 
 const deleteAll = (hashTag: string) =>
   buildCommand(
-    'mdel',
+    'del',
     KEYS.map((key) => hashTag + key),
   );
 
@@ -119,10 +121,10 @@ function parseLocation(reply: Reply): {
 const locate = (hashTag: string): Operation => {
   const commands = KEYS.map((key) => buildCommand('hgetall', [hashTag + key]));
   const out = (reply: Reply): HistoryOut | null =>
-    reply.kind === 'list' ? { value: parseLocation(reply).location } : null;
+    isArrayReply(reply) ? { value: parseLocation(reply).location } : null;
   return write('exec of hgetall', buildExec(commands), {
     lines: [line(hashTag, 'get', [], out)],
-    checkAtomic: (reply) => (reply.kind === 'list' ? parseLocation(reply).problem : null),
+    checkAtomic: (reply) => (isArrayReply(reply) ? parseLocation(reply).problem : null),
   });
 };
 

@@ -3,14 +3,16 @@
  * present when a scan starts must appear on some page, despite splits, merges, moves and leader
  * changes between pages.
  */
-import { encodePosition } from '../../../src/kv/scan-cursor.js';
+
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
+import { encodePosition } from '../../../src/kv/scan-cursor.js';
 import {
   buildCommand,
   type Operation,
   read,
-  replyCount,
+  replyAt,
+  replyItems,
   replyValue,
   toText,
   write,
@@ -32,7 +34,7 @@ interface Scan {
   /** Prefix of the names that the scan must return. */
   readonly family: string;
   readonly command: (cursor: string | null) => Command;
-  readonly parsePage: (reply: Reply) => Page | null;
+  readonly nameOf: (item: Reply) => string;
 }
 
 /** Writes several at once, so that a few commands fill multiple pages. */
@@ -76,8 +78,7 @@ function startScan(workload: Workload, scan: Scan): Operation {
   const readPage = (cursor: string | null): Operation =>
     read(scan.name, scan.command(cursor), {
       onReply: (reply) => {
-        const page = scan.parsePage(reply);
-        if (page === null) return null;
+        const page = parsePage(reply, scan.nameOf);
         for (const name of page.names) {
           missing.delete(name);
           if (name.startsWith(scan.family)) workload.permanentKeys.add(name);
@@ -87,27 +88,33 @@ function startScan(workload: Workload, scan: Scan): Operation {
         return null;
       },
       checkAtomic: (reply) =>
-        scan.parsePage(reply)?.next === null && missing.size > 0
+        parsePage(reply, scan.nameOf).next === null && missing.size > 0
           ? `the scan missed ${[...missing].join(', ')}`
           : null,
     });
   return readPage(null);
 }
 
-const parseKeyPage = (reply: Reply): Page | null =>
-  reply.kind === 'page'
-    ? {
-        names: reply.items.map(({ key }) => toText(key)),
-        next: reply.next === null ? null : toText(reply.next),
-      }
-    : null;
+function parsePage(reply: Reply, nameOf: (item: Reply) => string): Page {
+  const cursor = replyValue(replyAt(reply, 0)) ?? '0';
+  return {
+    names: (replyItems(replyAt(reply, 1)) ?? []).map(nameOf),
+    next: cursor === '0' ? null : cursor,
+  };
+}
 
 const ORDERED_SCAN: Scan = {
   name: 'scan by pages',
   family: 'k',
   command: (cursor) =>
-    buildCommand('scan', ['k', 'l', 'LIMIT', '7', ...(cursor === null ? [] : ['CURSOR', cursor])]),
-  parsePage: parseKeyPage,
+    buildCommand('rkv.scan', [
+      'k',
+      'l',
+      'LIMIT',
+      '7',
+      ...(cursor === null ? [] : ['CURSOR', cursor]),
+    ]),
+  nameOf: (item) => `${replyValue(replyAt(item, 0))}`,
 };
 
 /** Bucket by bucket, like Redis SCAN. */
@@ -115,26 +122,19 @@ const BUCKET_SCAN: Scan = {
   name: 'walk',
   family: 'k',
   command: (cursor) =>
-    buildCommand('walk', [
+    buildCommand('rkv.walk', [
       cursor ?? toText(encodePosition({ bucket: 0, after: null })),
       'LIMIT',
       '20',
     ]),
-  parsePage: parseKeyPage,
+  nameOf: (item) => `${replyValue(item)}`,
 };
 
 const FIELD_SCAN: Scan = {
   name: 'hscan by pages',
   family: `${HASH}/`,
-  command: (cursor) =>
-    buildCommand('hscan', [HASH, 'COUNT', '7', 'CURSOR', cursor ?? '0', 'NOVALUES']),
-  parsePage: (reply) => {
-    if (reply.kind !== 'list') return null;
-    const [cursor, ...fields] = reply.items;
-    const next = replyCount(cursor);
-    const names = fields.map((field) => `${HASH}/${replyValue(field)}`);
-    return { names, next: next === 0 || next === null ? null : String(next) };
-  },
+  command: (cursor) => buildCommand('hscan', [HASH, cursor ?? '0', 'COUNT', '7', 'NOVALUES']),
+  nameOf: (item) => `${HASH}/${replyValue(item)}`,
 };
 
 const SCAN_MIX: Mix = [

@@ -1,5 +1,5 @@
 /** Operations on strings: registers `r`, numbers `n`, and lists of appended values `a`. */
-import type { PageItem, Reply } from '../../../src/common/reply.js';
+import type { Reply } from '../../../src/common/reply.js';
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
@@ -13,8 +13,10 @@ import {
   type Operation,
   previousOut,
   read,
+  replyAt,
+  replyItems,
+  replyValue,
   singleKeyOp,
-  toText,
   write,
   writtenOut,
 } from './operation.js';
@@ -33,11 +35,15 @@ export const set: OperationGenerator = (workload) => {
 
 export const cas: OperationGenerator = (workload) => {
   const key = workload.key('r');
-  return singleKeyOp('cas', key, [workload.lastSeen(key), workload.paddedValue()], writtenOut);
+  const [old, value] = [workload.lastSeen(key), workload.paddedValue()];
+  const command = buildCommand('rkv.set', [key, value, 'IFEQ', old, 'KEEPTTL']);
+  return singleKeyOp('cas', key, [old, value], writtenOut, command);
 };
 
-export const incr: OperationGenerator = (workload) =>
-  singleKeyOp('incr', workload.key('n'), [String(1 + workload.below(9))], numberOut);
+export const incr: OperationGenerator = (workload) => {
+  const [key, by] = [workload.key('n'), String(1 + workload.below(9))];
+  return singleKeyOp('incr', key, [by], numberOut, buildCommand('incrby', [key, by]));
+};
 
 export const append: OperationGenerator = (workload) =>
   singleKeyOp('append', workload.key('a'), [`${workload.paddedValue()};`], lengthOut);
@@ -75,7 +81,7 @@ export function buildMget(keys: readonly string[]): Operation {
     key,
     args: [],
     out: (reply: Reply) => {
-      const item = reply.kind === 'list' ? reply.items[index] : undefined;
+      const item = replyAt(reply, index);
       return item === undefined ? {} : itemOut(item);
     },
   }));
@@ -114,9 +120,11 @@ export const writeToEveryShard = (workload: Workload, shards: readonly BucketRan
 
 export const scan: OperationGenerator = () => {
   const found = (reply: Reply, key: string): HistoryOut | null => {
-    if (reply.kind !== 'page' || reply.next !== null) return null;
-    const item = reply.items.find((candidate: PageItem) => toText(candidate.key) === key);
-    return { value: item === undefined ? null : toText(item.value) };
+    if (replyAt(reply, 0) !== null) return null;
+    const item = replyItems(replyAt(reply, 1))?.find(
+      (entry) => replyValue(replyAt(entry, 0)) === key,
+    );
+    return { value: replyValue(replyAt(item, 1)) ?? null };
   };
   const lines = Array.from({ length: KEYS }, (_, index) => `r${index}`).map((key) => ({
     op: 'get',
@@ -124,7 +132,7 @@ export const scan: OperationGenerator = () => {
     args: [],
     out: (reply: Reply) => found(reply, key),
   }));
-  return read('scan', buildCommand('scan', ['r', 's']), { lines });
+  return read('scan', buildCommand('rkv.scan', ['r', 's']), { lines });
 };
 
 export const readAllStrings = (): Operation[] =>

@@ -2,7 +2,7 @@
  * Single-shard transactions: EXECs (some with WATCH) that append to and read lists such as `{g0}a`,
  * and counters in two hashes that always change together.
  */
-import type { Reply } from '../../../src/common/reply.js';
+import { isArrayReply, type Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { ListStep } from '../../../src/tools/verify/list-append.js';
@@ -21,6 +21,7 @@ import {
   replyCount,
   replyFields,
   replyValue,
+  watchCounter,
   write,
 } from './operation.js';
 import type { Mix, OperationGenerator, Workload } from './workload.js';
@@ -65,14 +66,9 @@ const randomCommands = (workload: Workload, hashTag: string): ListCommand[] =>
 
 const observeExec =
   (listCommands: readonly ListCommand[], before: readonly ListStep[] = []) =>
-  (reply: Reply | null): ListObservation => ({
-    steps: [
-      ...before,
-      ...listCommands.map(({ step }, index) =>
-        step(reply === null ? undefined : replyAt(reply, index)),
-      ),
-    ],
-    aborted: reply?.kind === 'null',
+  (reply: Reply | undefined): ListObservation => ({
+    steps: [...before, ...listCommands.map(({ step }, index) => step(replyAt(reply, index)))],
+    aborted: reply !== undefined && !isArrayReply(reply),
   });
 
 const execLists: OperationGenerator = (workload) => {
@@ -83,8 +79,8 @@ const execLists: OperationGenerator = (workload) => {
 
 const observeSingle =
   ({ step }: ListCommand) =>
-  (reply: Reply | null): ListObservation => ({
-    steps: [step(reply ?? undefined)],
+  (reply: Reply | undefined): ListObservation => ({
+    steps: [step(reply)],
     aborted: false,
   });
 
@@ -113,8 +109,7 @@ const watchList: OperationGenerator = (workload) => {
     );
     return write('exec with watch', command, {
       lists: observeExec(listCommands, [{ kind: 'read', key, list: seen }]),
-      onReply: ({ kind }) =>
-        kind === 'null' ? 'exec: aborted by watch' : 'exec: committed with watch',
+      onReply: watchCounter,
     });
   };
   const readWatched = (): Operation => ({
@@ -125,7 +120,7 @@ const watchList: OperationGenerator = (workload) => {
       return null;
     },
   });
-  return read('rev', buildCommand('rev', [key]), {
+  return read('rev', buildCommand('rkv.revision', [key]), {
     onReply: (reply) => {
       revision = replyCount(replyAt(reply, 0)) ?? 0;
       workload.setFollowUp(readWatched);
@@ -171,7 +166,7 @@ const add: OperationGenerator = (workload) => {
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch(COUNTERS.map((_, index) => replyCount(replyAt(reply, index))?.toString()));
-  return write('exec of hincrby', buildExec(commands), { lines, checkAtomic: checkAtomic });
+  return write('exec of hincrby', buildExec(commands), { lines, checkAtomic });
 };
 
 const remove: OperationGenerator = (workload) => {
@@ -182,7 +177,7 @@ const remove: OperationGenerator = (workload) => {
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch([0, 1].map((index) => replyCount(replyAt(reply, index))?.toString()));
-  return write('exec of del', buildExec(commands), { lines, checkAtomic: checkAtomic });
+  return write('exec of del', buildExec(commands), { lines, checkAtomic });
 };
 
 const valueOut = (value: string | null | undefined): HistoryOut =>
@@ -202,7 +197,7 @@ const readBothHashes: OperationGenerator = (workload) => {
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch(COUNTERS.map((_, index) => replyValue(replyAt(reply, index))));
-  return write('exec of hget', buildExec(commands), { lines, checkAtomic: checkAtomic });
+  return write('exec of hget', buildExec(commands), { lines, checkAtomic });
 };
 
 const readFirstHash = (hashTag: string): Operation => {
@@ -217,7 +212,7 @@ const readFirstHash = (hashTag: string): Operation => {
     findMismatch([fieldValue(reply, 'x'), fieldValue(reply, 'y')]);
   return read('hgetall', buildCommand('hgetall', [`${hashTag}h`]), {
     lines,
-    checkAtomic: checkAtomic,
+    checkAtomic,
   });
 };
 
