@@ -58,8 +58,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/raftstore/replica/pending-requests.ts',
-        find: 'write !== pending.write && !this.#deps.clusterClock.trusted',
-        replace: 'false',
+        find: 'replica.isLeader && clusterClock.trusted',
+        replace: 'replica.isLeader',
       },
     ],
     caughtBy: [

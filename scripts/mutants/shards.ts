@@ -6,19 +6,14 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'shard: key range not checked',
     edits: [
       {
-        file: 'src/kv/apply/prepare.ts',
-        find: 'if (contains(range, prefetch.bucket)) prefetches.push(prefetch);',
-        replace: 'prefetches.push(prefetch);',
-      },
-      {
-        file: 'src/kv/apply/write.ts',
-        find: '!contains(shard.range, prefetch.bucket)',
-        replace: 'false',
-      },
-      {
-        file: 'src/kv/reader.ts',
-        find: 'if (!contains(range, prefetch.bucket)) return MOVED;',
+        file: 'src/kv/evaluation/evaluator.ts',
+        find: 'if (!contains(range, bucket)) return MOVED;',
         replace: '',
+      },
+      {
+        file: 'src/kv/evaluation/shard-source.ts',
+        find: '!contains(state.descriptor.range, ref.bucket)',
+        replace: 'false',
       },
     ],
     caughtBy: [
@@ -33,12 +28,12 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'shard: range epoch not checked on apply',
+    name: 'shard: bucket range not checked on FLUSHDB',
     edits: [
       {
-        file: 'src/kv/apply/write.ts',
-        find: 'rangeEpoch === shard.rangeEpoch',
-        replace: 'rangeEpoch !== undefined',
+        file: 'src/kv/evaluation/evaluator.ts',
+        find: 'requestedBuckets(command, this.#state.descriptor.range)',
+        replace: 'this.#state.descriptor.range',
       },
     ],
     caughtBy: [
@@ -48,6 +43,11 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'shard: range epoch not checked on read',
     edits: [
+      {
+        file: 'src/kv/reader.ts',
+        find: 'requestedBuckets(command, state.descriptor.range)',
+        replace: 'state.descriptor.range',
+      },
       {
         file: 'src/raftstore/replica/read-queue.ts',
         find: 'rangeEpoch !== undefined && epochChanged()',
@@ -100,7 +100,12 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'shard: merge source not frozen',
     edits: [
       {
-        file: 'src/kv/apply/frozen.ts',
+        file: 'src/kv/evaluation/evaluator.ts',
+        find: "mergeState.kind === 'frozen'",
+        replace: 'false',
+      },
+      {
+        file: 'src/kv/state-machine.ts',
         find: "if (mergeState.kind !== 'frozen') return false;",
         replace: 'return false;',
       },
@@ -115,7 +120,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
         file: 'test/sim/scenarios/merges.test.ts',
         test: 'applies concurrent increments exactly once across a merge',
       },
-      { file: 'test/kv/apply/frozen.test.ts', test: 'advances only its applied index' },
+      { file: 'test/kv/state-machine.test.ts', test: 'changes only the applied index' },
     ],
   },
   {
@@ -153,7 +158,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/state-machine.ts',
-        find: 'sessions.afterMerge(mergeSource.sessions, this.#keyspace.time);',
+        find: 'sessions.afterMerge(mergeSource.sessions, this.clusterTime);',
         replace: '',
       },
     ],

@@ -67,15 +67,19 @@ export const isErrorReply = (reply: Reply | undefined): reply is ErrorReply =>
 /** Upper bound on the encoding overhead of one item of an aggregate. */
 export const ITEM_OVERHEAD_BYTES = 16;
 
+const isInt64 = (value: number | bigint): boolean =>
+  (typeof value === 'bigint' || Number.isInteger(value)) && value >= -(2 ** 63) && value < 2 ** 63;
+
 export const MAX_REPLY_DEPTH = 128;
 
 /**
  * Returns the total size of a reply's strings, plus `itemBytes` per item of an aggregate. A reply
- * that is nested too deeply to be decoded has infinite size.
+ * that cannot be encoded, for its depth or an invalid integer, has infinite size.
  */
 export function replyBytes(reply: Reply, itemBytes = ITEM_OVERHEAD_BYTES, depth = 0): number {
   if (depth > MAX_REPLY_DEPTH) return Infinity;
   if (typeof reply === 'string') return reply.length;
+  if (typeof reply === 'number' || typeof reply === 'bigint') return isInt64(reply) ? 0 : Infinity;
   if (typeof reply !== 'object' || reply === null) return 0;
   if (reply instanceof Uint8Array) return reply.length;
   if (isArrayReply(reply)) {

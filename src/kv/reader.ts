@@ -28,8 +28,10 @@ export class Reader {
 
   read(command: Command, time: ReadTime): ReadResult | Promise<ReadResult> {
     const seed = requestSeed(time.now, this.#requestCount++);
-    if (getSpec(command).handler === undefined) return this.#readKeyspace(command, time, seed);
+    const { handler, keys } = getSpec(command);
+    if (handler === undefined) return this.#readKeyspace(command, time, seed);
     const source = new ShardSource(this.#state, null, command, seed, time.deadline ?? null);
+    source.bypassesKeyCache = keys?.flags.includes('ACCESS') === true;
     const result = this.#attempt(source, time);
     return result.kind === 'loading' ? this.#retry(source, time, result) : result;
   }

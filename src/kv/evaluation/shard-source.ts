@@ -60,6 +60,8 @@ export class ShardSource implements TxnSource {
   revision = 0 as Revision;
   /** For reads: log time has been advanced, and alone decides what has expired. */
   logTimeSynced = false;
+  /** Read the first key with its value and do not cache it, which is cheapest for a GET. */
+  bypassesKeyCache = false;
 
   readonly command: Command;
   readonly #state: ShardState;
@@ -206,8 +208,7 @@ export class ShardSource implements TxnSource {
     if (this.#proposed !== null) {
       const proposed = this.#proposed.key(ref);
       if (proposed !== undefined) return proposed.type === NONE ? null : proposed;
-    } else if (this.#firstRef === null) {
-      // Most reads have one key, and caching it would cost more than reading it again.
+    } else if (this.bypassesKeyCache && this.#firstRef === null) {
       const keyRecord = state.readKeyRecord(ref);
       if (keyRecord !== undefined) return keyRecord;
     }

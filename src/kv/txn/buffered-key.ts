@@ -76,6 +76,9 @@ function storedState(ref: KeyRef, { type, expiresAt, stats }: SourceKey): KeySta
   return state;
 }
 
+const isStorableTime = (time: number | null): boolean =>
+  time === null || (Number.isSafeInteger(time) && time >= 0);
+
 export class BufferedKey implements Key {
   readonly ref: KeyRef;
   readonly #txn: KeyOwner;
@@ -250,6 +253,7 @@ export class BufferedKey implements Key {
     if (!this.#isDirty) return null;
     const { ref } = this;
     const { type, expiresAt, patches, base, nextElementExpiry } = this.#state;
+    assert(isStorableTime(expiresAt) && isStorableTime(nextElementExpiry), 'invalid expiry time');
     if (type === NONE) return { kind: 'delete', ref };
     const value = this.value();
     if (type === STRING) {

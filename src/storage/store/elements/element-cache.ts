@@ -8,6 +8,8 @@ export class ElementCache {
   readonly #maxBytes: number;
   readonly #collections = new Set<OpenCollection>();
   #bytes = 0;
+  /** Collections too large to keep. Counted apart, so that they do not displace everything else. */
+  #oversizedBytes = 0;
 
   constructor(maxBytes = 16 * 1024 * 1024) {
     this.#maxBytes = maxBytes;
@@ -17,10 +19,8 @@ export class ElementCache {
   update(collection: OpenCollection): void {
     const bytes = collection.cache?.bytes ?? 0;
     if (collection.accountedBytes === 0 && bytes > 0) this.#collections.add(collection);
-    this.#bytes += bytes - collection.accountedBytes;
-    collection.accountedBytes = bytes;
-    // One large read must not displace everything else.
-    if (bytes > this.#maxBytes / 2) {
+    this.#account(collection, bytes);
+    if (this.#isOversized(bytes)) {
       if (this.#mayEvict(collection)) this.evict(collection);
     } else if (this.#bytes > this.#maxBytes) this.#sweep();
     collection.closeIfUnused();
@@ -28,14 +28,26 @@ export class ElementCache {
 
   evict(collection: OpenCollection): void {
     this.#collections.delete(collection);
-    this.#bytes -= collection.accountedBytes;
-    collection.accountedBytes = 0;
+    this.#account(collection, 0);
     collection.cache = null;
     collection.closeIfUnused();
   }
 
+  #isOversized(bytes: number): boolean {
+    return bytes > this.#maxBytes / 2;
+  }
+
+  #account(collection: OpenCollection, bytes: number): void {
+    const before = collection.accountedBytes;
+    if (this.#isOversized(before)) this.#oversizedBytes -= before;
+    else this.#bytes -= before;
+    if (this.#isOversized(bytes)) this.#oversizedBytes += bytes;
+    else this.#bytes += bytes;
+    collection.accountedBytes = bytes;
+  }
+
   #mayEvict(collection: OpenCollection): boolean {
-    return collection.pins === 0 || this.#bytes > MAX_PINNED_BYTES;
+    return collection.pins === 0 || this.#bytes + this.#oversizedBytes > MAX_PINNED_BYTES;
   }
 
   /** Frees a little more than necessary, so that sweeps are rare. */
