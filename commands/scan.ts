@@ -1,9 +1,9 @@
 import { Flags } from '@oclif/core';
 import { parseBytesArg } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
-import { decodeCursor, encodeCursor, scanItemJson } from '../src/cli/json-output.js';
 import { limitPages, printJson, printRecords } from '../src/cli/scan-output.js';
 import type { ScanOptions } from '../src/client/types.js';
+import { decodeCursor, encodeCursor, scanItemJson } from '../src/common/kv-json.js';
 
 /** Large, because each page of an ordered scan seeks in every bucket. The server caps its bytes. */
 const MAX_PAGE_KEYS = 10_000;

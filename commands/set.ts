@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { printable } from '../src/cli/bytes.js';
 import { durationFlag } from '../src/cli/client-command.js';
 import { DataCommand } from '../src/cli/data-command.js';
-import { writeResultJson } from '../src/cli/json-output.js';
+import { writeResultJson } from '../src/common/kv-json.js';
 
 const CONDITION_FLAGS = ['if-absent', 'if-present', 'if-revision'];
 const otherConditions = (name: string) => CONDITION_FLAGS.filter((other) => other !== name);

@@ -14,7 +14,7 @@ replicas: 3
 # level (on disk) or memory (data is lost when the cluster stops).
 engine: level
 
-# Node N uses the ports from basePort + 10*N: +0 gRPC, +1 Redis, +2 reserved for HTTP, +3 peers,
+# Node N uses the ports from basePort + 10*N: +0 gRPC, +1 Redis, +2 HTTP, +3 peers,
 # +4 Redis Cluster. The cluster named 'default' uses 7400; others use the first free base of
 # 7500, 7600 … 9400.
 # basePort: 7400

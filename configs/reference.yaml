@@ -32,8 +32,8 @@ listenGrpc: '127.0.0.1:7410'
 # host:port or off · --listen-redis · RKV_LISTEN_REDIS
 listenRedis: '127.0.0.1:7411'
 
-# Listen address for HTTP. Reserved: the HTTP API is not implemented yet.
-# host:port · --listen-http · RKV_LISTEN_HTTP
+# Listen address for HTTP, or `off`.
+# host:port or off · --listen-http · RKV_LISTEN_HTTP
 listenHttp: '127.0.0.1:7412'
 
 # Listen address for other nodes, as used in --bootstrap and --join.
@@ -231,6 +231,18 @@ maxWaitingRequests: 65536
 # Timeout for requests that do not specify one.
 # a duration from 10ms to 3600000ms · --request-timeout-ms · RKV_REQUEST_TIMEOUT_MS
 requestTimeoutMs: 5000ms
+
+# Time allowed for a client to finish sending an HTTP or gRPC request.
+# a duration from 100ms to 3600000ms · --receive-timeout-ms · RKV_RECEIVE_TIMEOUT_MS
+receiveTimeoutMs: 30000ms
+
+# Memory for large HTTP bodies in transit. Further ones are rejected as overloaded.
+# a size from 16 MiB to 16 GiB · --http-buffer-bytes · RKV_HTTP_BUFFER_BYTES
+httpBufferBytes: 256 MiB
+
+# Extra host names that HTTP clients may use, comma-separated, or `*` for any.
+# text or null · --http-allowed-hosts · RKV_HTTP_ALLOWED_HOSTS
+httpAllowedHosts: null
 
 # Pause reading from a Redis connection that has this many pending commands.
 # an integer from 1 to 1000000 · --redis-pipeline-requests · RKV_REDIS_PIPELINE_REQUESTS

@@ -18,7 +18,13 @@ before(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'example-'));
   // Port 0 picks a free port, so tests can run in parallel.
   const any = '127.0.0.1:0';
-  const listen = { listenGrpc: any, listenPeer: any, listenRedis: any, listenRedisCluster: 'off' };
+  const listen = {
+    listenGrpc: any,
+    listenPeer: any,
+    listenRedis: any,
+    listenHttp: any,
+    listenRedisCluster: 'off',
+  };
   node = await startNode({ options: { dataDir, engine: 'memory', ...listen } });
   client = await connect({ endpoints: [node.addresses.grpc ?? ''] });
 });

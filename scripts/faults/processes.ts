@@ -91,6 +91,7 @@ export class NodeProcess {
       `--bootstrap=${members.map(({ id, peerAddress }) => `${id}=${peerAddress}`).join(',')}`,
       `--listen-grpc=${spec.grpcAddress}`,
       `--listen-peer=${spec.peerAddress}`,
+      '--listen-http=off',
       '--listen-redis=off',
       '--listen-redis-cluster=off',
       ...(spec.namespace === undefined ? [] : ['--insecure-listen']),

@@ -2,21 +2,8 @@
  * Encodes keys and values for the shell. UTF-8 passes through unchanged; binary data is hex on
  * input (`--hex`) and base64 in JSON output.
  */
-import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
-
-/** `{key: …}` when the bytes are UTF-8, else `{keyBase64: …}`. */
-export function bytesField<Name extends string>(
-  name: Name,
-  bytes: Uint8Array,
-): Record<Name | `${Name}Base64`, string> {
-  const buffer = asBuffer(bytes);
-  const field = isUtf8(buffer)
-    ? { [name]: buffer.toString('utf8') }
-    : { [`${name}Base64`]: buffer.toString('base64') };
-  return field as Record<Name | `${Name}Base64`, string>;
-}
 
 /** Decodes a command-line argument as UTF-8 or hex. Throws `USAGE` if it is malformed. */
 export function parseBytesArg(arg: string, hex: boolean, label: string): Buffer {

@@ -1,7 +1,7 @@
 /** Streams scan results, holding one page in memory at a time. */
 import type { KeyValue, Page } from '../client/types.js';
+import { encodeCursor, scanItemJson } from '../common/kv-json.js';
 import { printable } from './bytes.js';
-import { encodeCursor, scanItemJson } from './json-output.js';
 import { writeStdout } from './output.js';
 
 export interface ScanView {

@@ -114,6 +114,13 @@ function parseJobRequest(value: unknown): JobRequest {
   }
 }
 
+/** Builds a split at a slot, into equal parts, or by default in half. Throws `USAGE`. */
+export function splitRequest(shard: number, at: number | null, into: number | null): JobRequest {
+  if (at !== null && into !== null) return malformed('either `at` or `into`, not both');
+  if (into !== null && into < 2) return malformed('at least 2 parts');
+  return { kind: 'split', shard, at, into: into ?? 2 };
+}
+
 export interface StartJobRequest {
   /** Client-chosen idempotency key. Duplicate requests start only one job. */
   readonly request: string;

@@ -84,6 +84,7 @@ export function serveArgs(spec: ChildSpec): string[] {
     `--listen-grpc=127.0.0.1:${ports.grpc}`,
     `--listen-redis=127.0.0.1:${ports.redis}`,
     `--listen-redis-cluster=127.0.0.1:${ports.redisCluster}`,
+    `--listen-http=127.0.0.1:${ports.http}`,
     `--listen-peer=127.0.0.1:${ports.peer}`,
     ...(spec.membershipFlag === null ? [] : [spec.membershipFlag]),
     ...(spec.portWaitMs === 0 ? [] : [`--port-timeout=${spec.portWaitMs}ms`]),

@@ -4,7 +4,6 @@
  */
 import { createServer, type Server } from 'node:net';
 
-/** `http` is reserved for the HTTP API, which is not implemented yet. */
 export interface NodePorts {
   readonly grpc: number;
   readonly redis: number;
@@ -14,9 +13,7 @@ export interface NodePorts {
 }
 
 export const PORT_NAMES = ['grpc', 'redis', 'http', 'peer', 'redisCluster'] as const;
-/** The ports that a node actually binds. */
-const LISTENERS = PORT_NAMES.filter((name) => name !== 'http');
-export const listenerPorts = (ports: NodePorts): number[] => LISTENERS.map((name) => ports[name]);
+export const listenerPorts = (ports: NodePorts): number[] => PORT_NAMES.map((name) => ports[name]);
 
 export const DEFAULT_BASE = 7400;
 export const FIRST_BASE = 7500;

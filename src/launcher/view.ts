@@ -94,7 +94,7 @@ function recordedAddresses(entry: NodeRecord): Addresses {
   return {
     grpc: loopback(entry.ports?.grpc),
     redis: loopback(entry.ports?.redis),
-    http: null,
+    http: loopback(entry.ports?.http),
     peer: loopback(entry.ports?.peer),
     redisCluster: loopback(entry.ports?.redisCluster),
   };

@@ -6,8 +6,8 @@ import { connect } from '../../src/client/connect.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import { portsForNode } from '../../src/launcher/ports.js';
 import {
+  GRPC_ONLY,
   type LocalCluster,
-  NO_REDIS,
   type RunResult,
   reserveBasePort,
   useSandbox,
@@ -33,7 +33,7 @@ const EPHEMERAL_PORTS = [
   '127.0.0.1:0',
   '--listen-peer',
   '127.0.0.1:0',
-  ...NO_REDIS,
+  ...GRPC_ONLY,
 ];
 
 describe('without a cluster', () => {

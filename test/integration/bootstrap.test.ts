@@ -5,7 +5,7 @@ import { cp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ephemeralPorts } from '../../src/launcher/ports.js';
-import { isAlive, kill, NO_REDIS, useSandbox, waitFor } from './support.js';
+import { GRPC_ONLY, isAlive, kill, useSandbox, waitFor } from './support.js';
 
 const sandbox = useSandbox('each');
 let peers: readonly string[];
@@ -19,7 +19,7 @@ function serve(id: number): ChildProcess {
   const own = ['--node-id', `${id}`, '--data-dir', dirOf(id)];
   const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', peers[id - 1] ?? ''];
   const bootstrap = peers.map((address, i) => `${i + 1}=${address}`).join(',');
-  return sandbox.start(['serve', ...own, ...listen, ...NO_REDIS, '--bootstrap', bootstrap]);
+  return sandbox.start(['serve', ...own, ...listen, ...GRPC_ONLY, '--bootstrap', bootstrap]);
 }
 
 interface Node {

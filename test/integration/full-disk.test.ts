@@ -13,7 +13,7 @@ import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import type { ClusterStatus } from '../../src/common/status.js';
 import { skipUnlessCi } from '../support/dependencies.js';
-import { NO_REDIS, useSandbox, waitFor } from './support.js';
+import { GRPC_ONLY, useSandbox, waitFor } from './support.js';
 import { connectToCluster } from './writers.js';
 
 const run = promisify(execFile);
@@ -57,7 +57,7 @@ const freeSpace = () => rm(join(disk, 'filler'));
 async function serve(reserveMib = 64) {
   const child = sandbox.start([
     ...['serve', '--data-dir', join(disk, 'data')],
-    ...['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS],
+    ...['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY],
     ...['--disk-reserve-bytes', `${reserveMib}MiB`, '--ballast-bytes', '16MiB'],
   ]);
   const output: Buffer[] = [];

@@ -1,7 +1,7 @@
 /** Data directory ownership checks and graceful shutdown. */
 import { rm } from 'node:fs/promises';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { type LocalCluster, NO_REDIS, useSandbox } from './support.js';
+import { GRPC_ONLY, type LocalCluster, useSandbox } from './support.js';
 import { connectToCluster } from './writers.js';
 
 const sandbox = useSandbox('all');
@@ -14,7 +14,7 @@ describe('a data directory', () => {
 
   it('that is in use or belongs to another node causes exit 7', async () => {
     const dir = `${cluster.dir}/node-1`;
-    const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
+    const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
     const second = await sandbox.rkv(['serve', '--data-dir', dir, ...ports]);
     expect(second.code).toBe(7);
     expect(second.stderr.trim().split('\n').at(-1)).toMatch(/in use by process \d+/);
@@ -38,7 +38,13 @@ describe('a data directory', () => {
       const peers = cluster.nodes.map(({ addresses }) => addresses.peer ?? '');
       const bootstrap = peers.map((peer, index) => `${index + 1}=${peer}`).join(',');
       const entry = ['--node-id', '2', '--cluster-id', id, '--bootstrap', bootstrap];
-      const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', peers[1] ?? '', ...NO_REDIS];
+      const listen = [
+        '--listen-grpc',
+        '127.0.0.1:0',
+        '--listen-peer',
+        peers[1] ?? '',
+        ...GRPC_ONLY,
+      ];
       const data = ['--data-dir', sandbox.path('wiped')];
       const wiped = await sandbox.rkv(['serve', ...entry, ...listen, ...data]);
       expect([wiped.code, wiped.stderr]).toEqual([7, expect.stringContaining('a different disk')]);
@@ -61,7 +67,7 @@ describe('SIGTERM on serve', () => {
         '127.0.0.1:0',
         '--listen-peer',
         '127.0.0.1:0',
-        ...NO_REDIS,
+        ...GRPC_ONLY,
       ]);
     const run = async (use: (endpoint: string) => Promise<void>): Promise<number | null> => {
       const child = serve();

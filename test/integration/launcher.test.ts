@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { bind, ephemeralPorts } from '../../src/launcher/ports.js';
 import { STOP_GRACE_MS } from '../../src/launcher/supervised-node.js';
-import { isAlive, kill, NO_REDIS, PROJECT, useSandbox, waitFor } from './support.js';
+import { GRPC_ONLY, isAlive, kill, PROJECT, useSandbox, waitFor } from './support.js';
 
 /** False for zombies as well as for missing processes. */
 function isRunning(pid: number): boolean {
@@ -148,7 +148,7 @@ async function startManually(): Promise<{ nodes: ChildProcess[]; addresses: stri
   const bootstrap = peers.map((address, i) => `${i + 1}=${address}`).join(',');
   const nodes = peers.map((address, i) => {
     const own = ['--node-id', `${i + 1}`, '--data-dir', sandbox.path(`n${i + 1}`)];
-    const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', address, ...NO_REDIS];
+    const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', address, ...GRPC_ONLY];
     return sandbox.start(['serve', ...own, ...listen, '--bootstrap', bootstrap]);
   });
   const ready = (node: ChildProcess): Promise<string> =>

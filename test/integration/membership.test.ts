@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
-import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from './support.js';
+import { GRPC_ONLY, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { connectToCluster, findLostWrites, startWriters } from './writers.js';
 
 const sandbox = useSandbox('each');
@@ -85,7 +85,7 @@ describe('membership changes', () => {
   it('rejects the restart of a node that joined and was removed', async () => {
     cluster = await sandbox.up(['-n', '1', '--shards', '1']);
     client = await connectToCluster(cluster);
-    const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
+    const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
     const peer = cluster.nodes[0]?.addresses.peer ?? '';
     const args = ['serve', '--data-dir', sandbox.path('two'), '--join', peer, ...listen];
     const node = sandbox.start(args);

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { healFaults, injectFault } from '../../src/launcher/operations.js';
-import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from './support.js';
+import { GRPC_ONLY, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { connectToCluster, grpcEndpoints } from './writers.js';
 
 const sandbox = useSandbox('all');
@@ -129,7 +129,7 @@ describe('a node behind a network that loses its replies', () => {
     const child = sandbox.start([
       'serve',
       ...['--data-dir', sandbox.path('alone'), '--listen-grpc', `127.0.0.1:${port}`],
-      ...['--listen-peer', '127.0.0.1:0', '--advertise-grpc', proxy.address, ...NO_REDIS],
+      ...['--listen-peer', '127.0.0.1:0', '--advertise-grpc', proxy.address, ...GRPC_ONLY],
     ]);
     for (const stream of [child.stdout, child.stderr]) stream?.resume();
     await once(child, 'message');

@@ -5,7 +5,7 @@ import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { NO_REDIS, useSandbox, waitFor } from './support.js';
+import { GRPC_ONLY, useSandbox, waitFor } from './support.js';
 import { findLostWrites, startWriters } from './writers.js';
 
 const sandbox = useSandbox('all');
@@ -25,7 +25,7 @@ describe('a blocked log pipe', () => {
   }
 
   it('does not stop a node from starting, serving or shutting down', async () => {
-    const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
+    const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
     const stderr = sandbox.path('stderr');
     const pipe = fullPipe(stderr);
     const wrapper = ['sh', '-c', 'exec "$@" 2<>"$0"', stderr];
@@ -49,7 +49,7 @@ describe('a blocked log pipe', () => {
 
 describe('overload', () => {
   async function serve() {
-    const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
+    const ports = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
     const child = sandbox.start(['serve', '--data-dir', sandbox.path('crowded'), ...ports]);
     for (const stream of [child.stdout, child.stderr]) stream?.resume();
     const [message] = (await once(child, 'message')) as [{ addresses: { grpc: string } }];

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { expect } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ClusterStatus } from '../../src/common/status.js';
-import { type LocalCluster, NO_REDIS, type Sandbox, waitFor } from './support.js';
+import { GRPC_ONLY, type LocalCluster, type Sandbox, waitFor } from './support.js';
 import { connectToCluster, isCaughtUp, startWriters } from './writers.js';
 
 export interface SeedOptions {
@@ -51,7 +51,7 @@ export async function expectRejoinRejected(
   dir: string,
 ): Promise<void> {
   const node = ['serve', '--node-id', `${id}`, '--data-dir', dir];
-  const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
+  const listen = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
   const { code, stderr } = await sandbox.rkv([...node, ...listen], { timeoutMs: 180_000 });
   expect([code, stderr]).toEqual([7, expect.stringContaining('was removed')]);
 }

@@ -59,7 +59,6 @@ describe('status', () => {
     for (const { id, addresses } of nodes) {
       expect(addresses.redis).toBe(address('redis', id));
       expect(addresses.redisCluster).toBe(address('redisCluster', id));
-      expect(addresses.http).toBeNull();
     }
   });
 });

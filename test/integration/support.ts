@@ -19,8 +19,15 @@ import {
 
 export const PROJECT = resolve(import.meta.dirname, '../..');
 const RUN = join(PROJECT, 'bin', 'run.js');
-/** Disables the Redis listeners, whose default ports would collide between nodes. */
-export const NO_REDIS = ['--listen-redis', 'off', '--listen-redis-cluster', 'off'];
+/** Disables the Redis and HTTP listeners, whose default ports would collide between nodes. */
+export const GRPC_ONLY = [
+  '--listen-redis',
+  'off',
+  '--listen-redis-cluster',
+  'off',
+  '--listen-http',
+  'off',
+];
 const DEFAULT_TIMEOUT_MS = 60_000;
 /** Long enough for jobs that copy shards. */
 const CLUSTER_TIMEOUT_MS = 180_000;

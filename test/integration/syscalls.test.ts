@@ -12,7 +12,7 @@ import {
   TRACED_ENV,
   tracedPid,
 } from './strace.js';
-import { kill, NO_REDIS, useSandbox } from './support.js';
+import { GRPC_ONLY, kill, useSandbox } from './support.js';
 
 const TIMEOUT_MS = 80_000;
 const skipReason = await straceUnavailableReason();
@@ -26,7 +26,7 @@ async function serve() {
   const child = sandbox.start(
     [
       ...['serve', '--data-dir', data, '--listen-grpc', '127.0.0.1:0'],
-      ...['--listen-peer', '127.0.0.1:0', ...NO_REDIS, '--segment-bytes', '2MiB'],
+      ...['--listen-peer', '127.0.0.1:0', ...GRPC_ONLY, '--segment-bytes', '2MiB'],
       ...['--disk-reserve-bytes', '64MiB', '--ballast-bytes', '16MiB'],
     ],
     { env: TRACED_ENV, wrapper: straceCommand(file) },

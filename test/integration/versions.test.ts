@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { raisedBuild } from './raised-build.js';
-import { NO_REDIS, useSandbox, waitFor } from './support.js';
+import { GRPC_ONLY, useSandbox, waitFor } from './support.js';
 import { isCaughtUp } from './writers.js';
 
 const sandbox = useSandbox('each');
@@ -70,7 +70,7 @@ async function threeNodes(raised: string) {
       '127.0.0.1:0',
       '--listen-peer',
       `127.0.0.1:${peers[id - 1]}`,
-      ...NO_REDIS,
+      ...GRPC_ONLY,
     ];
     const identity = ['--node-id', `${id}`, '--data-dir', sandbox.path(`n${id}`)];
     const args = ['serve', ...identity, ...listen, '--bootstrap', bootstrap];

@@ -3,7 +3,7 @@ import { cp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import type { ShardStatus } from '../../src/common/status.js';
-import { type LocalCluster, NO_REDIS, useSandbox, waitFor } from '../integration/support.js';
+import { GRPC_ONLY, type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
 import {
   connectToCluster,
   findLostWrites,
@@ -11,7 +11,7 @@ import {
   startWriters,
 } from '../integration/writers.js';
 
-const LISTEN = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...NO_REDIS];
+const LISTEN = ['--listen-grpc', '127.0.0.1:0', '--listen-peer', '127.0.0.1:0', ...GRPC_ONLY];
 
 const sandbox = useSandbox('each');
 let cluster: LocalCluster;

@@ -26,4 +26,25 @@ export const CLIENT_OPTIONS = {
     default: 5000,
     help: 'Timeout for requests that do not specify one.',
   },
+  receiveTimeoutMs: {
+    type: 'int',
+    unit: 'ms',
+    min: 100,
+    max: 3_600_000,
+    default: 30_000,
+    help: 'Time allowed for a client to finish sending an HTTP or gRPC request.',
+  },
+  httpBufferBytes: {
+    type: 'int',
+    unit: 'bytes',
+    min: 16 * 1024 ** 2,
+    max: 16 * 1024 ** 3,
+    default: 256 * 1024 ** 2,
+    help: 'Memory for large HTTP bodies in transit. Further ones are rejected as overloaded.',
+  },
+  httpAllowedHosts: {
+    type: 'text',
+    default: null,
+    help: 'Extra host names that HTTP clients may use, comma-separated, or `*` for any.',
+  },
 } as const satisfies Record<string, OptionSpec>;

@@ -1,7 +1,6 @@
 /** Options for a node's identity, data directory, addresses and logging. */
 import type { OptionSpec } from '../option-spec.js';
 
-const NOT_YET = 'Reserved: the HTTP API is not implemented yet.';
 const ADVERTISED = 'Defaults to the listen address.';
 
 export const NODE_OPTIONS = {
@@ -46,7 +45,8 @@ export const NODE_OPTIONS = {
   listenHttp: {
     type: 'address',
     default: '127.0.0.1:7412',
-    help: `Listen address for HTTP. ${NOT_YET}`,
+    mayBeOff: true,
+    help: 'Listen address for HTTP, or `off`.',
   },
   listenPeer: {
     type: 'address',

@@ -27,6 +27,7 @@ import { type LogFs, nodeLogFs } from '../../storage/wal/fs.js';
 import type { Log } from '../../storage/wal/log.js';
 import { startGrpcServer } from '../grpc/server.js';
 import type { GrpcServer, GrpcServerOptions } from '../grpc/types.js';
+import type { HttpServer, HttpServerOptions } from '../http/types.js';
 import { startRespServer } from '../resp/server.js';
 import type { RespServer, RespServerOptions } from '../resp/types.js';
 import { checkPortsAvailable } from './listen-ports.js';
@@ -64,6 +65,8 @@ export interface Environment {
   readonly cleanupBatchRecords?: number;
   /** Absent if the environment does not support Redis clients. */
   startRespServer?(options: RespServerOptions): Promise<RespServer>;
+  /** Absent if the environment does not support HTTP clients. */
+  loadHttpServer?(): Promise<(options: HttpServerOptions) => Promise<HttpServer>>;
   readonly observer: NodeObserver | null;
 }
 
@@ -90,5 +93,6 @@ export const systemEnvironment: Environment = {
   preJoin: { resolve: resolveAddresses, call: sendPreJoin },
   startGrpcServer,
   startRespServer,
+  loadHttpServer: async () => (await import('../http/server.js')).startHttpServer,
   observer: null,
 };

@@ -56,6 +56,7 @@ export async function checkPortsAvailable(options: Options): Promise<void> {
     ['peers', options.listenPeer],
     ['gRPC', options.listenGrpc],
     ['Redis', options.listenRedis],
+    ['HTTP', options.listenHttp],
     ['Redis cluster', options.listenRedisCluster],
   ] as const;
   const servers: Server[] = [];

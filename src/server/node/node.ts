@@ -22,12 +22,14 @@ import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
 import { NodeMetrics } from '../../common/metrics.js';
+import { OFF } from '../../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
 import { createStateMachine, type StateMachineOptions } from '../../kv/state-machine.js';
 import type { MetadataApplyContext, StateMachine } from '../../kv/types.js';
 import { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
+import { KvService } from '../kv-service.js';
 import type { RespServer } from '../resp/types.js';
 import { createValidator } from '../validator.js';
 import { createAdmin } from './admin.js';
@@ -37,6 +39,7 @@ import type { NodeContext } from './context.js';
 import { type Environment, type NodeObserver, systemEnvironment } from './environment.js';
 import { FailureSignal, toNodeError } from './errors.js';
 import { faultyEnvironment } from './faults/environment.js';
+import { httpServerOptions } from './http-server.js';
 import { Joiner } from './joiner.js';
 import { grpcServerLimits, raftStoreLimits } from './limits.js';
 import { type LocalState, openLocalState } from './local-state.js';
@@ -107,6 +110,8 @@ export async function startNode(
 async function startComponents(context: NodeContext): Promise<RunningNode> {
   const { nodeOptions, logger, self, closers, clock, failure, environment } = context;
   const { options } = nodeOptions;
+  // Loading Fastify blocks the event loop, which must not happen once Raft timers are running.
+  const startHttpServer = options.listenHttp === OFF ? null : await environment.loadHttpServer?.();
   const local = await openLocalState(context);
   const { storage, meta, bootstrapPlans } = local;
   const link = await openPeerLink(context, meta);
@@ -147,6 +152,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const validator = createValidator();
   const balancer = new Balancer({ ...deps, localReport: report, options, logger });
   const admin = createAdmin({ ...deps, localReport: report, options, balancer });
+  const api = {
+    kv: new KvService(router, validator, clock),
+    admin,
+    logger,
+    isReady: () =>
+      raftStore.heartbeats.majorityAlive &&
+      admin.topology().shards.every(({ leader }) => leader !== null),
+  };
   const grpcServer = await environment.startGrpcServer({
     listen: options.listenGrpc,
     router,
@@ -163,12 +176,15 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const respDeps = { options, logger, admin, validator, routing, connected };
   const redis = await startRespIfSupported({ ...deps, ...respDeps }, environment);
   if (redis !== null) closers.push(() => redis.close());
+  const httpOptions = httpServerOptions({ ...api, metrics: context.metrics.api.http }, options);
+  const http = startHttpServer ? await startHttpServer(httpOptions) : null;
+  if (http !== null) closers.push(() => http.close());
   local.diskSpace.onReady();
   const background = startBackground(context, raftStore, local, peers, balancer);
   registration.start({
     grpc: options.advertiseGrpc ?? grpcServer.address,
     redis: advertised(options.advertiseRedis, redis?.address),
-    http: null,
+    http: advertised(options.advertiseHttp, http?.address),
     peer: options.advertisePeer ?? transport.address,
     redisCluster: advertised(options.advertiseRedisCluster, redis?.clusterAddress),
   });
@@ -183,7 +199,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         raftStore,
         storage,
         transport,
-        servers: redis === null ? [grpcServer] : [grpcServer, redis],
+        servers: [grpcServer, redis, http].filter((server) => server !== null),
       }),
   };
 }

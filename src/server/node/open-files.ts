@@ -11,8 +11,8 @@ import type { Options } from '../../config/options.js';
  * limit for table files.
  */
 const RESERVED_FILES = 100;
-/** The gRPC and RESP servers each have their own connection limit. */
-const CLIENT_SERVERS = 2;
+/** The gRPC, RESP and HTTP servers each have their own connection limit. */
+const CLIENT_SERVERS = 3;
 
 /** The soft limit (which Node.js raises at startup), or null if it cannot be determined. */
 async function openFileLimit(): Promise<number | null> {

@@ -183,12 +183,6 @@ function logWarnings(logger: Logger, loaded: LoadedOptions, bootstrapIgnored: bo
         'cluster',
     );
   }
-  if (isExplicit('listenHttp')) {
-    logger.warn(
-      { option: 'listenHttp' },
-      'the HTTP server is not available in this version of rkv',
-    );
-  }
   const pool = process.env.UV_THREADPOOL_SIZE;
   if (isExplicit('threadPoolSize') && pool !== String(options.threadPoolSize)) {
     logger.warn(

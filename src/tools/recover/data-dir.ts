@@ -19,6 +19,7 @@ export function offlineOptions(dir: string, identity: Identity): Options {
     listenPeer: '127.0.0.1:0',
     listenRedis: 'off',
     listenRedisCluster: 'off',
+    listenHttp: 'off',
   };
   return inheritStoredOptions(defaultOptions(overrides), () => false, identity);
 }

@@ -33,6 +33,7 @@ async function start(
     listenPeer: '127.0.0.1:0',
     listenRedis: 'off',
     listenRedisCluster: 'off',
+    listenHttp: 'off',
     diskReserveBytes: 4 * MIB,
     ballastBytes: MIB,
     ...changes,
@@ -117,7 +118,12 @@ describe('joining a running cluster', () => {
     const first = await start('one', null);
     const addresses = [peerAddress(first)];
     const port = first.addresses.grpc ?? '';
-    for (const listener of ['listenGrpc', 'listenRedis', 'listenRedisCluster'] as const) {
+    for (const listener of [
+      'listenGrpc',
+      'listenRedis',
+      'listenRedisCluster',
+      'listenHttp',
+    ] as const) {
       const taken = start('two', { addresses }, { [listener]: port });
       await expect(taken).rejects.toMatchObject({ code: 'PORT_TAKEN', exitCode: 7 });
     }

@@ -15,7 +15,13 @@ beforeEach(async () => {
 });
 afterEach(() => void other.close());
 
-const listeners = ['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster'] as const;
+const listeners = [
+  'listenPeer',
+  'listenGrpc',
+  'listenRedis',
+  'listenRedisCluster',
+  'listenHttp',
+] as const;
 
 function restart(listener: (typeof listeners)[number], waitMs: number, failures: unknown[] = []) {
   const free = Object.fromEntries(listeners.map((name) => [name, '127.0.0.1:0']));

@@ -7,7 +7,7 @@ import { capConnectionsToFileLimit } from '../../../src/server/node/open-files.j
 it.each([
   [null, 10_000],
   [1_048_576, 10_000],
-  [1024, 334],
+  [1024, 222],
   [100, 1],
 ])('a file limit of %s allows %s connections per server', async (limit, connections) => {
   const lines: string[] = [];

@@ -96,12 +96,11 @@ describe('serve', () => {
     await initializeDataDir(1, 4);
     const logged: string[] = [];
     const write = (_: object, message: string) => void logged.push(message);
-    const flags = { listenHttp: '127.0.0.1:1', semiSpaceMb: '17' };
+    const flags = { semiSpaceMb: '17' };
     const { warn } = await resolve({ flags, bootstrap: '1=a:1' });
     warn({ ...silentLogger, info: write, warn: write });
     expect(logged).toEqual([
       'the data directory is already initialized, so the bootstrap list does not create a new cluster',
-      'the HTTP server is not available in this version of rkv',
       'pass --max-semi-space-size=17 to Node.js: only the launcher applies this option automatically',
     ]);
   });

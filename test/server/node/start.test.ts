@@ -35,6 +35,7 @@ function start({ options = {}, faults, environment = {} }: StartOptions = {}) {
     listenPeer: '127.0.0.1:0',
     listenRedis: 'off',
     listenRedisCluster: 'off',
+    listenHttp: 'off',
     diskReserveBytes: 4 * 1024 * 1024,
     ballastBytes: 1024 * 1024,
     ...options,
@@ -72,7 +73,7 @@ async function failToStart(startOptions: StartOptions): Promise<unknown> {
 }
 
 describe('a start that fails', () => {
-  it.each(['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster'] as const)(
+  it.each(['listenPeer', 'listenGrpc', 'listenRedis', 'listenRedisCluster', 'listenHttp'] as const)(
     'on a taken port (%s) can be retried in the same process',
     async (listener) => {
       const other = createServer();

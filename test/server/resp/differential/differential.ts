@@ -65,7 +65,7 @@ const parsePort = (address: string): number => Number(address.split(':').at(-1))
 
 /** Starts a single-node cluster with four shards. */
 export async function startSingleNode(sandbox: Sandbox): Promise<Ports> {
-  const listeners = ['grpc', 'peer', 'redis', 'redis-cluster'];
+  const listeners = ['grpc', 'peer', 'redis', 'redis-cluster', 'http'];
   const child = sandbox.start([
     ...['serve', '--data-dir', sandbox.path('alone'), '--engine', 'memory'],
     ...listeners.flatMap((listener) => [`--listen-${listener}`, '127.0.0.1:0']),

@@ -1,6 +1,37 @@
-/** JSON output of the key-value commands. Scripts depend on it: never rename or remove a field. */
-import type { KeyValue, Value, WriteResult } from '../client/types.js';
-import { bytesField } from './bytes.js';
+/** JSON for keys and values, shared by the CLI and HTTP. Never rename or remove a field. */
+import { isUtf8 } from 'node:buffer';
+import { asBuffer } from './bytes.js';
+
+export interface StoredValue {
+  readonly value: Uint8Array;
+  readonly revision: number;
+  /** Unix milliseconds, or null if the key does not expire. */
+  readonly expiresAt: number | null;
+}
+
+export interface KeyedValue extends StoredValue {
+  readonly key: Uint8Array;
+  /** The Redis type name. `value` is empty for types other than `string`. */
+  readonly type: string;
+}
+
+interface WriteResult {
+  readonly applied: boolean;
+  readonly revision: number;
+  readonly previous: Uint8Array | null;
+}
+
+/** `{key: …}` when the bytes are UTF-8, else `{keyBase64: …}`. */
+export function bytesField<Name extends string>(
+  name: Name,
+  bytes: Uint8Array,
+): Record<Name | `${Name}Base64`, string> {
+  const buffer = asBuffer(bytes);
+  const field = isUtf8(buffer)
+    ? { [name]: buffer.toString('utf8') }
+    : { [`${name}Base64`]: buffer.toString('base64') };
+  return field as Record<Name | `${Name}Base64`, string>;
+}
 
 /** Formats as RFC 3339 in UTC. A time outside the range of `Date` stays in epoch milliseconds. */
 export function formatTimestamp(epochMs: number | null): string | null {
@@ -9,7 +40,7 @@ export function formatTimestamp(epochMs: number | null): string | null {
   return Number.isNaN(date.getTime()) ? `${epochMs}` : date.toISOString();
 }
 
-export const valueJson = (key: Uint8Array, value: Value): Record<string, unknown> => ({
+export const valueJson = (key: Uint8Array, value: StoredValue): Record<string, unknown> => ({
   ...bytesField('key', key),
   ...bytesField('value', value.value),
   revision: value.revision,
@@ -30,7 +61,7 @@ export const writeResultJson = (key: Uint8Array, result: WriteResult): Record<st
 });
 
 /** A collection has a `type` and a null `value`, which distinguishes it from an empty string. */
-export function scanItemJson(item: KeyValue, keysOnly: boolean): Record<string, unknown> {
+export function scanItemJson(item: KeyedValue, keysOnly: boolean): Record<string, unknown> {
   const { type } = item;
   if (type === 'string' && !keysOnly) return valueJson(item.key, item);
   return {

@@ -1,0 +1,67 @@
+/** What the HTTP and gRPC servers share: the node's services and the classification of errors. */
+import type { ErrorCode, RkvError } from '../common/errors.js';
+import type { Logger } from '../common/logging/logger.js';
+import type { ApiMetrics } from '../common/metrics.js';
+import type { Admin } from './admin.js';
+import type { KvService } from './kv-service.js';
+
+export interface ApiDeps {
+  readonly kv: KvService;
+  readonly admin: Admin;
+  readonly logger: Logger;
+  readonly metrics: ApiMetrics;
+  /** Whether this node reaches a majority of the nodes and knows a leader for every shard. */
+  readonly isReady: () => boolean;
+}
+
+/** Records a finished key-value request. A missing key or an unmet condition is not an error. */
+export function recordRequest(metrics: ApiMetrics, outcome: string, elapsedMs: number): void {
+  metrics.observe(elapsedMs);
+  if (outcome !== 'OK' && outcome !== 'NOT_FOUND' && outcome !== 'CONDITION_FALSE') {
+    metrics.countError(outcome);
+  }
+}
+
+/** An HTTP status code and the name of the matching gRPC status. */
+const STATUSES = {
+  invalid: { http: 400, grpc: 'INVALID_ARGUMENT' },
+  forbidden: { http: 403, grpc: 'PERMISSION_DENIED' },
+  notFound: { http: 404, grpc: 'NOT_FOUND' },
+  conflict: { http: 409, grpc: 'FAILED_PRECONDITION' },
+  conditionFalse: { http: 412, grpc: 'FAILED_PRECONDITION' },
+  tooLarge: { http: 413, grpc: 'INVALID_ARGUMENT' },
+  internal: { http: 500, grpc: 'INTERNAL' },
+  corrupt: { http: 500, grpc: 'DATA_LOSS' },
+  unavailable: { http: 503, grpc: 'UNAVAILABLE' },
+  exhausted: { http: 503, grpc: 'RESOURCE_EXHAUSTED' },
+  readTimeout: { http: 503, grpc: 'DEADLINE_EXCEEDED' },
+  outcomeUnknown: { http: 504, grpc: 'DEADLINE_EXCEEDED' },
+} as const;
+
+type ApiStatus = (typeof STATUSES)[keyof typeof STATUSES];
+
+/** Codes whose status does not follow from their kind. */
+const STATUS_BY_CODE: Partial<Record<ErrorCode, ApiStatus>> = {
+  NOT_ALLOWED: STATUSES.forbidden,
+  NOT_FOUND: STATUSES.notFound,
+  CONDITION_FALSE: STATUSES.conditionFalse,
+  LIMIT: STATUSES.tooLarge,
+  TOO_LARGE: STATUSES.tooLarge,
+  REPLY_TOO_LARGE: STATUSES.tooLarge,
+  CORRUPT: STATUSES.corrupt,
+  EXPIRED: STATUSES.unavailable,
+  OVERLOADED: STATUSES.exhausted,
+  FULL: STATUSES.exhausted,
+  TIMEOUT: STATUSES.readTimeout,
+};
+
+const STATUS_BY_KIND = {
+  usage: STATUSES.invalid,
+  refused: STATUSES.conflict,
+  unknown: STATUSES.outcomeUnknown,
+  fatal: STATUSES.internal,
+};
+
+/** Returns the HTTP and gRPC status that report an error. */
+export const apiStatus = ({ code, kind, retryable }: RkvError): ApiStatus =>
+  STATUS_BY_CODE[code] ?? (retryable ? STATUSES.unavailable : STATUS_BY_KIND[kind]);

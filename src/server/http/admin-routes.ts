@@ -1,0 +1,310 @@
+/** The administration and health routes. */
+import { randomUUID } from 'node:crypto';
+import { type Static, type TSchema, Type } from '@sinclair/typebox';
+import type { FastifyReply } from 'fastify';
+import { RkvError } from '../../common/errors.js';
+import { type JobRequest, parseStartJobRequest, splitRequest } from '../../common/jobs.js';
+import {
+  type App,
+  MAX_TIMEOUT_MS,
+  nullable,
+  optionalFlag,
+  optionalText,
+  parseDuration,
+  requestTimeout,
+  responses,
+  strict,
+  TIMEOUT_QUERY,
+} from './schema.js';
+import type { HttpServerOptions } from './types.js';
+
+const tags = ['Administration'];
+
+const integer = (description: string) =>
+  Type.Integer({ minimum: 0, maximum: 0xffff_ffff, description });
+
+/** Declares several properties of the same type. */
+const fields = (schema: TSchema, ...names: string[]) =>
+  Object.fromEntries(names.map((name) => [name, schema]));
+
+const IdParams = Type.Object({ id: integer('ID of the shard, node or job.') });
+const TimeoutQuery = strict(TIMEOUT_QUERY);
+const Slots = Type.Array(integer('First and last slot, inclusive.'), { minItems: 2, maxItems: 2 });
+const Node = Type.Object({
+  ...fields(Type.Integer(), 'id', 'leaders', 'replicas'),
+  ...fields(nullable(Type.Integer()), 'pid', 'uptimeMs'),
+  state: Type.String(),
+  version: nullable(Type.String()),
+  addresses: Type.Object(
+    fields(nullable(Type.String()), 'grpc', 'redis', 'http', 'peer', 'redisCluster'),
+  ),
+  labels: Type.Object({}, { additionalProperties: Type.String() }),
+});
+const Member = Type.Object({
+  ...fields(Type.Integer(), 'node', 'replica', 'match', 'applied', 'lag'),
+  ...fields(Type.String(), 'role', 'state'),
+});
+const Shard = Type.Object({
+  ...fields(Type.Integer(), 'id', 'rangeEpoch', 'membersEpoch', 'term', 'commit', 'applied'),
+  ...fields(Type.Number(), 'keys', 'bytes', 'readsPerSecond', 'writesPerSecond'),
+  slots: Type.Array(Type.Integer()),
+  state: Type.String(),
+  leader: nullable(Type.Integer()),
+  members: Type.Array(Member),
+});
+const Status = Type.Object({
+  cluster: Type.Object({
+    ...fields(Type.String(), 'name', 'id', 'health'),
+    version: Type.Integer(),
+  }),
+  meta: Shard,
+  nodes: Type.Array(Node),
+  shards: Type.Array(Shard),
+});
+const Job = Type.Object({
+  ...fields(Type.Integer(), 'id', 'bytesDone', 'bytesTotal'),
+  ...fields(Type.String(), 'kind', 'state', 'step'),
+  ...fields(nullable(Type.Number()), 'etaMs', 'maxBytesPerSecond'),
+  progress: Type.Number({ description: 'From 0 to 1.' }),
+  shards: Type.Array(Type.Integer()),
+  error: nullable(Type.String()),
+});
+const JobResponse = Type.Object({ job: Job });
+
+/** The schema shared by all routes that start a job. */
+const STARTS_JOB = {
+  tags,
+  querystring: strict({
+    ...TIMEOUT_QUERY,
+    dryRun: optionalFlag('Plan the job without starting it.'),
+  }),
+  headers: Type.Object({
+    'idempotency-key': optionalText('Retries with the same key start only one job.'),
+  }),
+  response: { ...responses(JobResponse, 202), 200: { ...JobResponse, description: 'Dry run' } },
+};
+
+interface JobCall {
+  readonly query: Static<typeof STARTS_JOB.querystring>;
+  readonly headers: Static<typeof STARTS_JOB.headers>;
+}
+
+/** The schema of a route whose only query parameter is the timeout. */
+const operation = (operationId: string, summary: string, response: TSchema) => ({
+  tags,
+  operationId,
+  summary,
+  querystring: TimeoutQuery,
+  response: responses(response),
+});
+
+export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): void {
+  const timeout = (query: Static<typeof TimeoutQuery>) => requestTimeout(query, limits);
+
+  async function startJob({ query, headers }: JobCall, reply: FastifyReply, job: JobRequest) {
+    const request = headers['idempotency-key'] ?? randomUUID();
+    const call = parseStartJobRequest({ request, job, timeoutMs: timeout(query) });
+    if (query.dryRun) return { job: await admin.jobs.preview(call.job) };
+    const started = await admin.jobs.start(request, call.job, call.timeoutMs);
+    reply.code(202).header('location', `/v1/jobs/${started.id}`);
+    return { job: started };
+  }
+
+  app.route({
+    method: 'GET',
+    url: '/v1/status',
+    schema: operation('status', 'Get the status of the cluster', Status),
+    handler: ({ query }) => admin.status(timeout(query)),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/v1/shards',
+    schema: operation('listShards', 'List the shards', Type.Pick(Status, ['shards'])),
+    handler: async ({ query }) => ({ shards: (await admin.status(timeout(query))).shards }),
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/shards',
+    schema: {
+      ...STARTS_JOB,
+      operationId: 'createShard',
+      summary: 'Create a shard for a slot range',
+      body: strict({ slots: Slots, nodes: Type.Optional(Type.Array(integer('Node ID.'))) }),
+    },
+    handler(request, reply) {
+      const { slots, nodes = null } = request.body;
+      return startJob(request, reply, { kind: 'create', slots: slots as [number, number], nodes });
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/shards/:id/split',
+    schema: {
+      ...STARTS_JOB,
+      operationId: 'splitShard',
+      summary: 'Split a shard, by default in the middle',
+      params: IdParams,
+      body: strict({
+        at: Type.Optional(integer('First slot of the new shard, a multiple of 64.')),
+        into: Type.Optional(integer('Number of equal parts. Excludes `at`.')),
+      }),
+    },
+    handler(request, reply) {
+      const { at = null, into = null } = request.body;
+      return startJob(request, reply, splitRequest(request.params.id, at, into));
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/shards/:id/merge',
+    schema: {
+      ...STARTS_JOB,
+      operationId: 'mergeShards',
+      summary: 'Merge an adjacent shard into this one',
+      params: IdParams,
+      body: strict({ source: integer('The shard to absorb.') }),
+    },
+    handler: (request, reply) =>
+      startJob(request, reply, { kind: 'merge', target: request.params.id, ...request.body }),
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/shards/:id/move',
+    schema: {
+      ...STARTS_JOB,
+      operationId: 'moveReplica',
+      summary: 'Move a replica of a shard to another node',
+      params: IdParams,
+      body: strict({ from: integer('Source node.'), to: integer('Target node.') }),
+    },
+    handler: (request, reply) =>
+      startJob(request, reply, { kind: 'move', shard: request.params.id, ...request.body }),
+  });
+
+  const Transferred = Type.Object(fields(Type.Integer(), 'shard', 'leader'));
+  app.route({
+    method: 'POST',
+    url: '/v1/shards/:id/transfer',
+    schema: {
+      ...operation('transferLeader', 'Transfer leadership of a shard', Transferred),
+      params: IdParams,
+      body: strict({ to: integer('The node to become leader.') }),
+    },
+    async handler({ params, body, query }) {
+      await admin.transferLeader(params.id, body.to, timeout(query));
+      return { shard: params.id, leader: body.to };
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/v1/nodes',
+    schema: operation('listNodes', 'List the nodes', Type.Pick(Status, ['nodes'])),
+    handler: async ({ query }) => ({ nodes: (await admin.status(timeout(query))).nodes }),
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/nodes/:id/drain',
+    schema: {
+      ...STARTS_JOB,
+      operationId: 'drainNode',
+      summary: 'Move all replicas off a node',
+      params: IdParams,
+      body: strict({}),
+    },
+    handler: (request, reply) =>
+      startJob(request, reply, { kind: 'drain', node: request.params.id }),
+  });
+
+  const NodeId = Type.Object({ node: Type.Integer() });
+  app.route({
+    method: 'DELETE',
+    url: '/v1/nodes/:id/drain',
+    schema: {
+      ...operation('serveNode', 'Return a drained node to service', NodeId),
+      params: IdParams,
+    },
+    async handler({ params, query }) {
+      await admin.serveNode(params.id, timeout(query));
+      return { node: params.id };
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/v1/nodes/:id',
+    schema: {
+      ...operation('removeNode', 'Remove a drained node. Send this to a different node.', NodeId),
+      params: IdParams,
+    },
+    async handler({ params, query }) {
+      await admin.removeNode(params.id, timeout(query));
+      return { node: params.id };
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/v1/jobs',
+    schema: operation(
+      'listJobs',
+      'List active and recent jobs',
+      Type.Object({ jobs: Type.Array(Job) }),
+    ),
+    handler: async () => ({ jobs: await admin.jobs.list() }),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/v1/jobs/:id',
+    schema: {
+      ...operation('getJob', 'Get the progress of a job', JobResponse),
+      params: IdParams,
+      querystring: strict({ wait: optionalText('Wait this long for it to finish. At most 60s.') }),
+    },
+    async handler({ params, query }) {
+      const waitMs = Math.min(parseDuration('wait', query.wait) ?? 0, MAX_TIMEOUT_MS);
+      return { job: await admin.jobs.watch(params.id, waitMs) };
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/jobs/:id/cancel',
+    schema: { ...operation('cancelJob', 'Cancel a job', JobResponse), params: IdParams },
+    handler: async ({ params, query }) => ({
+      job: await admin.jobs.cancel(params.id, timeout(query)),
+    }),
+  });
+}
+
+export function addHealthRoutes(app: App, { isReady }: HttpServerOptions): void {
+  const health = { tags: ['Health'], response: responses(Type.Object({ status: Type.String() })) };
+
+  app.route({
+    method: 'GET',
+    url: '/livez',
+    config: { anyHost: true },
+    schema: { ...health, operationId: 'live', summary: 'Check that the process responds' },
+    handler: async () => ({ status: 'ok' }),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/readyz',
+    config: { anyHost: true },
+    schema: { ...health, operationId: 'ready', summary: 'Check that the node can serve every key' },
+    async handler() {
+      if (isReady()) return { status: 'ok' };
+      throw new RkvError('NOT_READY', 'a shard has no leader, or most nodes are unreachable', {
+        hint: 'GET /v1/status',
+      });
+    },
+  });
+}

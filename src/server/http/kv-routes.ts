@@ -1,0 +1,336 @@
+/** The key-value routes. JSON responses have the same shapes as the CLI's. */
+import type { IncomingHttpHeaders } from 'node:http';
+import { type Static, Type } from '@sinclair/typebox';
+import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
+import {
+  bytesField,
+  decodeCursor,
+  encodeCursor,
+  formatTimestamp,
+  notFoundJson,
+  scanItemJson,
+  valueJson,
+} from '../../common/kv-json.js';
+import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
+import { type CallContext, type Condition, MAX_BATCH_KEYS, toReadMode } from '../kv-service.js';
+import {
+  type App,
+  nullable,
+  optionalFlag,
+  optionalText,
+  parseDuration,
+  requestTimeout,
+  responses,
+  strict,
+  TIMEOUT_QUERY,
+} from './schema.js';
+import type { HttpServerOptions } from './types.js';
+import { pathKey } from './url.js';
+
+const DEFAULT_SCAN_LIMIT = 1000;
+const OCTET_STREAM = 'application/octet-stream';
+const READ_MODES = ['linearizable', 'follower', 'lease', 'stale'] as const;
+/** The OpenAPI tag of these routes. Only they count toward the request metrics. */
+export const KV_TAG = 'Keys';
+const tags = [KV_TAG];
+
+const WriteQuery = strict({
+  ...TIMEOUT_QUERY,
+  database: Type.Optional(Type.Integer({ description: 'Database, 0 to 15.', default: 0 })),
+});
+const ReadQuery = strict({
+  ...WriteQuery.properties,
+  read: Type.Optional(Type.Union(READ_MODES.map((mode) => Type.Literal(mode)))),
+  maxStaleness: optionalText('Required with read=stale: the maximum age of the data, such as 5s.'),
+});
+const KeyParams = Type.Object({
+  key: Type.String({ description: 'Percent-encoded bytes. May contain slashes.' }),
+});
+const IF_MATCH = { 'if-match': optionalText("The key's expected ETag, or * if it must exist.") };
+const KEY = {
+  key: optionalText('The key, if it is UTF-8.'),
+  keyBase64: optionalText('Replaces `key` for binary keys.'),
+};
+const VALUE = {
+  value: optionalText('The value, if it is UTF-8.'),
+  valueBase64: optionalText('Replaces `value` for binary values.'),
+};
+const RawValue = Type.Unsafe<Buffer | undefined>({ type: 'string', format: 'binary' });
+const Keys = strict({ keys: Type.Array(Type.Union([Type.String(), strict(KEY)])) });
+const Item = Type.Object({
+  ...KEY,
+  ...VALUE,
+  value: Type.Optional(nullable(Type.String())),
+  type: optionalText('The Redis type of a key that is not a string. Its value is null.'),
+  revision: Type.Optional(Type.Integer()),
+  expiresAt: Type.Optional(nullable(Type.String({ description: 'RFC 3339, in UTC.' }))),
+  found: optionalFlag('False for a missing key; otherwise absent.'),
+});
+
+export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
+  const context = (query: Static<typeof ReadQuery>): CallContext => ({
+    database: query.database ?? 0,
+    timeoutMs: requestTimeout(query, limits),
+    read: toReadMode(
+      query.read ?? 'linearizable',
+      parseDuration('maxStaleness', query.maxStaleness),
+    ),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/v1/kv/:key',
+    schema: {
+      tags,
+      operationId: 'get',
+      summary: 'Get a value. ETag holds its revision, and Rkv-Expires-At its expiry.',
+      params: KeyParams,
+      querystring: ReadQuery,
+      headers: Type.Object({
+        ...IF_MATCH,
+        'if-none-match': optionalText('Respond with 304 if the key has one of these ETags.'),
+      }),
+      response: responses({ content: { [OCTET_STREAM]: { schema: RawValue } } }),
+    },
+    async handler(request, reply) {
+      const { value, revision, expiresAt } = await kv.get(context(request.query), pathKey(request));
+      const { 'if-match': ifMatch = '*', 'if-none-match': ifNoneMatch = '' } = request.headers;
+      if (!matchesRevision(ifMatch, revision)) {
+        throw new RkvError('CONDITION_FALSE', `the key has revision ${revision}`);
+      }
+      reply.header('etag', `"${revision}"`).header('cache-control', 'no-store');
+      if (expiresAt !== null) reply.header('rkv-expires-at', formatTimestamp(expiresAt));
+      if (matchesRevision(ifNoneMatch.replaceAll('W/', ''), revision))
+        return reply.code(304).send();
+      // A browser must never render a stored value as a page of this origin.
+      reply.type(OCTET_STREAM).header('x-content-type-options', 'nosniff');
+      return asBuffer(value);
+    },
+  });
+
+  app.route({
+    method: 'PUT',
+    url: '/v1/kv/:key',
+    bodyLimit: MAX_VALUE_BYTES,
+    config: { rawBody: true },
+    schema: {
+      tags,
+      operationId: 'put',
+      summary: 'Set a key to the request body, whatever its content type',
+      params: KeyParams,
+      querystring: strict({
+        ...WriteQuery.properties,
+        ttl: optionalText('Time to live, such as 10s. By default the key does not expire.'),
+      }),
+      headers: Type.Object({
+        ...IF_MATCH,
+        'if-none-match': optionalText('* if the key must not exist.'),
+      }),
+      consumes: [OCTET_STREAM],
+      body: RawValue,
+      response: responses(Type.Object({ ...KEY, revision: Type.Integer() })),
+    },
+    async handler(request, reply) {
+      const { query, body = EMPTY_BYTES } = request;
+      const key = pathKey(request);
+      const revision = await kv.put(context(query), key, body, {
+        ttlMs: parseDuration('ttl', query.ttl),
+        condition: parseCondition(request.headers),
+      });
+      reply.header('etag', `"${revision}"`);
+      return { ...bytesField('key', key), revision };
+    },
+  });
+
+  app.route({
+    method: 'DELETE',
+    url: '/v1/kv/:key',
+    schema: {
+      tags,
+      operationId: 'delete',
+      summary: 'Delete a key, if it exists',
+      params: KeyParams,
+      querystring: WriteQuery,
+      headers: Type.Object(IF_MATCH),
+      response: responses(Type.Object({ ...KEY, deleted: Type.Boolean() })),
+    },
+    async handler(request) {
+      const key = pathKey(request);
+      const condition = parseCondition(request.headers);
+      if (condition === 'absent') throw new RkvError('USAGE', 'DELETE supports only If-Match');
+      const deleted = await kv.delete(context(request.query), key, condition);
+      return { ...bytesField('key', key), deleted };
+    },
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/v1/kv',
+    schema: {
+      tags,
+      operationId: 'scan',
+      summary: 'List keys in byte order. Repeat with the cursor until it is null.',
+      querystring: strict({
+        prefix: optionalText('Only keys with this prefix.'),
+        from: optionalText('Inclusive lower bound.'),
+        to: optionalText('Exclusive upper bound.'),
+        limit: Type.Optional(
+          Type.Integer({ minimum: 1, maximum: MAX_BATCH_KEYS, default: DEFAULT_SCAN_LIMIT }),
+        ),
+        cursor: optionalText('The cursor of the previous page.'),
+        reverse: optionalFlag('Scan in descending order.'),
+        keysOnly: optionalFlag('Omit the values.'),
+        ...ReadQuery.properties,
+      }),
+      response: responses(
+        Type.Object({ items: Type.Array(Item), cursor: nullable(Type.String()) }),
+      ),
+    },
+    async handler({ query }) {
+      const { limit = DEFAULT_SCAN_LIMIT, reverse = false, keysOnly = false } = query;
+      const cursor = query.cursor ? decodeCursor(query.cursor) : null;
+      if (query.cursor && cursor === null) {
+        throw new RkvError('USAGE', 'invalid cursor; use the one returned with the previous page');
+      }
+      const bytes = (text = '') => Buffer.from(text, 'latin1');
+      const range = { prefix: bytes(query.prefix), from: bytes(query.from), to: bytes(query.to) };
+      const page = await kv.scan(context(query), { ...range, limit, reverse, keysOnly, cursor });
+      return {
+        items: page.items.map((item) => scanItemJson(item, keysOnly)),
+        cursor: page.cursor === null ? null : encodeCursor(page.cursor),
+      };
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/increment/:key',
+    schema: {
+      tags,
+      operationId: 'increment',
+      summary: 'Add to a signed 64-bit counter, which starts at 0',
+      params: KeyParams,
+      querystring: strict({
+        by: Type.Optional(Type.String({ pattern: '^-?\\d{1,19}$', default: '1' })),
+        ...WriteQuery.properties,
+      }),
+      response: responses(Type.Object({ ...KEY, value: Type.String() })),
+    },
+    async handler(request) {
+      const { query, body, headers } = request;
+      if (body !== undefined) throw new RkvError('USAGE', 'pass the amount as ?by=N, with no body');
+      rejectCondition(headers);
+      const key = pathKey(request);
+      const value = await kv.increment(context(query), key, BigInt(query.by ?? 1));
+      return { ...bytesField('key', key), value: String(value) };
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/batch/get',
+    bodyLimit: MAX_REQUEST_BYTES,
+    schema: {
+      tags,
+      operationId: 'batchGet',
+      summary: 'Get several keys, in request order',
+      querystring: ReadQuery,
+      body: Keys,
+      response: responses(Type.Object({ items: Type.Array(Item) })),
+    },
+    async handler({ query, body }) {
+      const keys = body.keys.map(decodeKey);
+      const values = await kv.batchGet(context(query), keys);
+      const items = values.map((value, i) =>
+        value === null ? notFoundJson(keys[i]!) : valueJson(keys[i]!, value),
+      );
+      return { items };
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/batch/put',
+    bodyLimit: MAX_REQUEST_BYTES,
+    schema: {
+      tags,
+      operationId: 'batchPut',
+      summary: 'Set several keys',
+      querystring: WriteQuery,
+      body: strict({ items: Type.Array(strict({ ...KEY, ...VALUE })) }),
+      response: responses(Type.Object({ written: Type.Integer() })),
+    },
+    async handler({ query, body, headers }) {
+      rejectCondition(headers);
+      const items = body.items.map((item) => ({
+        key: decodeKey(item),
+        value: decodeBytes('value', item.value, item.valueBase64),
+      }));
+      await kv.batchPut(context(query), items);
+      return { written: items.length };
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/batch/delete',
+    bodyLimit: MAX_REQUEST_BYTES,
+    schema: {
+      tags,
+      operationId: 'batchDelete',
+      summary: 'Delete several keys, and count those that existed',
+      querystring: WriteQuery,
+      body: Keys,
+      response: responses(Type.Object({ deleted: Type.Integer() })),
+    },
+    async handler({ query, body, headers }) {
+      rejectCondition(headers);
+      return { deleted: await kv.batchDelete(context(query), body.keys.map(decodeKey)) };
+    },
+  });
+}
+
+/** Accepts a bare number too, since shells tend to strip the quotes. */
+function parseEtag(etag: string): number | null {
+  const digits = /^("?)(\d+)\1$/.exec(etag.trim())?.[2];
+  return digits === undefined ? null : Number(digits);
+}
+
+const matchesRevision = (etags: string, revision: number): boolean =>
+  etags === '*' || etags.split(',').some((etag) => parseEtag(etag) === revision);
+
+/** Parses a write's precondition. Forms that cannot be checked atomically are rejected. */
+function parseCondition(headers: IncomingHttpHeaders): Condition | undefined {
+  const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = headers;
+  if (ifNoneMatch !== undefined) {
+    if (ifNoneMatch === '*' && ifMatch === undefined) return 'absent';
+    throw new RkvError('USAGE', 'on a write, If-None-Match must be * and excludes If-Match');
+  }
+  if (ifMatch === undefined) return undefined;
+  const condition = ifMatch === '*' ? 'present' : parseEtag(ifMatch);
+  if (condition !== null) return condition;
+  throw new RkvError('USAGE', 'on a write, If-Match must be * or a single ETag such as "12"');
+}
+
+function rejectCondition(headers: IncomingHttpHeaders): void {
+  if (parseCondition(headers) === undefined) return;
+  throw new RkvError('USAGE', 'this route does not support If-Match or If-None-Match');
+}
+
+const decodeKey = (item: Static<typeof Keys>['keys'][number]): Buffer =>
+  typeof item === 'string'
+    ? decodeBytes('key', item)
+    : decodeBytes('key', item.key, item.keyBase64);
+
+function decodeBytes(name: string, text: string | undefined, base64?: string): Buffer {
+  const input = text ?? base64;
+  if (input === undefined || (text !== undefined && base64 !== undefined)) {
+    throw new RkvError('USAGE', `each item needs exactly one of ${name} and ${name}Base64`);
+  }
+  const encoding = text === undefined ? 'base64' : 'utf8';
+  const bytes = Buffer.from(input, encoding);
+  // Buffer.from skips invalid base64 and replaces lone surrogates, which would store other bytes.
+  if (bytes.toString(encoding) === input) return bytes;
+  throw new RkvError('USAGE', `a ${name} is not valid ${encoding}`);
+}

@@ -1,0 +1,60 @@
+/** Reports errors as problem details (RFC 9457). */
+import { STATUS_CODES } from 'node:http';
+import type { Socket } from 'node:net';
+import type { FastifyReply } from 'fastify';
+import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
+import { apiStatus } from '../api.js';
+
+declare module 'fastify' {
+  interface FastifyReply {
+    /** The outcome of the request, for logs and metrics. */
+    outcome: ErrorCode | 'OK';
+  }
+}
+
+export const PROBLEM_TYPE = 'application/problem+json';
+
+function problemJson(error: RkvError, status: number): string {
+  const { code, kind, retryable, message: detail } = error;
+  const { shard, hint } = error.details;
+  const title = STATUS_CODES[status];
+  return JSON.stringify({ title, status, detail, code, kind, retryable, shard, hint });
+}
+
+/** Converts anything a route throws. Fastify marks its own client errors with a status code. */
+export function toRequestError(thrown: Error & { statusCode?: number | undefined }): RkvError {
+  const { statusCode = 500, message } = thrown;
+  if (thrown instanceof RkvError || statusCode >= 500) return toRkvError(thrown);
+  return new RkvError('USAGE', message);
+}
+
+export function sendProblem(
+  reply: FastifyReply,
+  error: RkvError,
+  status: number = apiStatus(error).http,
+): void {
+  reply.outcome = error.code;
+  if (status === 503) reply.header('retry-after', '1');
+  reply.code(status).type(PROBLEM_TYPE).send(problemJson(error, status));
+}
+
+const PARSER_ERRORS: Readonly<Record<string, [number, ErrorCode, string]>> = {
+  ERR_HTTP_REQUEST_TIMEOUT: [408, 'TIMEOUT', 'the request did not arrive in time'],
+  HPE_HEADER_OVERFLOW: [431, 'LIMIT', 'the URL and headers are too large'],
+};
+
+/** Closes a connection on which Node's HTTP parser failed or timed out. */
+export function rejectConnection(cause: { readonly code: string }, socket: Socket): void {
+  const [status, code, message] = PARSER_ERRORS[cause.code] ?? [400, 'USAGE', 'malformed HTTP'];
+  const body = problemJson(new RkvError(code, message), status);
+  // After a complete request, the client would mistake this for the response to a write that is
+  // still running. Node has no public accessor for a socket's current response.
+  const { _httpMessage: current } = socket as { _httpMessage?: { req: { complete: boolean } } };
+  if (socket.writable && !current?.req.complete) {
+    socket.write(
+      `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n` +
+        `Content-Type: ${PROBLEM_TYPE}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+    );
+  }
+  socket.destroy();
+}

@@ -1,0 +1,119 @@
+/** The HTTP server. It is imported lazily, so that only running nodes load Fastify. */
+import type { AddressInfo } from 'node:net';
+import swagger from '@fastify/swagger';
+import Fastify, { type FastifyError } from 'fastify';
+import { splitAddress, withPort } from '../../common/address.js';
+import { listenError, RkvError } from '../../common/errors.js';
+import { MAX_KEY_BYTES } from '../../common/limits.js';
+import { recordRequest } from '../api.js';
+import { addAdminRoutes, addHealthRoutes } from './admin-routes.js';
+import { limitBodies, serializePipelinedRequests } from './flow-control.js';
+import { addKvRoutes, KV_TAG } from './kv-routes.js';
+import { rejectConnection, sendProblem, toRequestError } from './problem.js';
+import { checkSameOrigin } from './same-origin.js';
+import { type App, compileValidator, MAX_TIMEOUT_MS } from './schema.js';
+import type { HttpLimits, HttpServer, HttpServerOptions } from './types.js';
+import { maskKey, parseQuery } from './url.js';
+
+/** Fits the longest key with every byte percent-encoded, plus ordinary headers. */
+const MAX_HEADER_BYTES = 3 * MAX_KEY_BYTES + 16 * 1024;
+/** Closes a connection without traffic, including one whose client has stopped reading. */
+const IDLE_TIMEOUT_MS = MAX_TIMEOUT_MS + 15_000;
+const CLOSE_GRACE_MS = 2000;
+
+/** @throws {RkvError} `PORT_TAKEN`, or `USAGE` for an address that is not local. */
+export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
+  const app = createApp(options.limits);
+  let stopping = false;
+
+  serializePipelinedRequests(app);
+  app.addHook('onRequest', (request, _reply, done) => {
+    const { anyHost } = request.routeOptions.config;
+    checkSameOrigin(request.headers, anyHost ? ['*'] : options.allowedHosts);
+    done(stopping ? new RkvError('NOT_READY', 'this node is stopping') : undefined);
+  });
+  limitBodies(app, options.limits.bufferedBytes);
+  reportOutcomes(app, options);
+
+  await app.register(swagger, {
+    openapi: { openapi: '3.1.0', info: { title: 'rkv', version: options.release } },
+  });
+  app.get('/openapi.json', { schema: { hide: true } }, async () => app.swagger());
+  addKvRoutes(app, options);
+  addAdminRoutes(app, options);
+  addHealthRoutes(app, options);
+  await app.ready();
+
+  const { host, port } = splitAddress(options.listen);
+  // For `localhost`, Fastify would open a second server that has none of our limits.
+  await app.listen({ host: host === 'localhost' ? '127.0.0.1' : host, port }).catch((error) => {
+    throw listenError(options.listen, 'HTTP', error);
+  });
+  return {
+    address: withPort(options.listen, (app.server.address() as AddressInfo).port),
+    async close() {
+      stopping = true;
+      const timer = setTimeout(() => app.server.closeAllConnections(), CLOSE_GRACE_MS);
+      await app.close().finally(() => clearTimeout(timer));
+    },
+  };
+}
+
+function createApp({ connections, receiveTimeoutMs }: HttpLimits): App {
+  const app: App = Fastify({
+    http: {
+      maxHeaderSize: MAX_HEADER_BYTES,
+      requestTimeout: receiveTimeoutMs,
+      connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
+    },
+    requestTimeout: receiveTimeoutMs,
+    connectionTimeout: IDLE_TIMEOUT_MS,
+    keepAliveTimeout: IDLE_TIMEOUT_MS,
+    return503OnClosing: false,
+    rewriteUrl: maskKey,
+    routerOptions: { querystringParser: parseQuery },
+    // Unlike setValidatorCompiler, this stops Fastify from loading Ajv. The cast is needed because
+    // its declarations only describe the default factories.
+    schemaController: {
+      compilersFactory: {
+        buildValidator: () => compileValidator as never,
+        // Response schemas only document. Serializing by schema would drop fields that they omit.
+        buildSerializer: () => () => (data) => JSON.stringify(data),
+      },
+    },
+    clientErrorHandler: rejectConnection,
+    frameworkErrors: (error, _request, reply) => sendProblem(reply, toRequestError(error)),
+  }).withTypeProvider();
+  app.server.maxConnections = connections;
+  return app;
+}
+
+/** Turns errors into problem responses, and reports each request to the log and the metrics. */
+function reportOutcomes(app: App, { logger, metrics }: HttpServerOptions): void {
+  app.decorateReply('outcome', 'OK');
+
+  app.setErrorHandler((thrown: FastifyError, _request, reply) => {
+    const error = toRequestError(thrown);
+    if (error.code === 'INTERNAL') logger.error({ error: thrown.stack }, 'HTTP request failed');
+    sendProblem(reply, error);
+  });
+
+  app.setNotFoundHandler(({ url }, reply) => {
+    const allowed = app.supportedMethods
+      .filter((method) => app.findRoute({ method, url }))
+      .join(', ');
+    if (allowed === '') {
+      sendProblem(reply, new RkvError('USAGE', 'no such route; see /openapi.json'), 404);
+    } else {
+      reply.header('allow', allowed);
+      sendProblem(reply, new RkvError('USAGE', `this route supports only ${allowed}`), 405);
+    }
+  });
+
+  app.addHook('onResponse', (request, { outcome: code, elapsedTime: durationMs }, done) => {
+    const { url: route, schema } = request.routeOptions;
+    if (schema?.tags?.includes(KV_TAG)) recordRequest(metrics, code, durationMs);
+    logger.debug({ method: request.method, route, code, durationMs }, 'HTTP request');
+    done();
+  });
+}

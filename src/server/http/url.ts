@@ -1,0 +1,31 @@
+/** Decodes URLs as bytes. Fastify assumes UTF-8, but keys are arbitrary byte strings. */
+import type { IncomingMessage } from 'node:http';
+import { parse } from 'node:querystring';
+import { RkvError } from '../../common/errors.js';
+
+const KEY_PATH = /^(\/v1\/(?:kv|increment)\/)([^?]*)/;
+
+/** Returns a latin1 string, with one character per byte. */
+const percentDecode = (text: string): string =>
+  text.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+
+/** Parses a query string into latin1 strings. */
+export const parseQuery = (query: string) =>
+  parse(query, '&', '=', { decodeURIComponent: percentDecode });
+
+/** Replaces the key with a placeholder, so that the router does not split or decode it. */
+export const maskKey = ({ url = '' }: IncomingMessage): string => url.replace(KEY_PATH, '$1-');
+
+/** Returns the key in a request's path. Throws `USAGE` if it is empty or badly encoded. */
+export function pathKey({ originalUrl }: { readonly originalUrl: string }): Buffer {
+  const encoded = KEY_PATH.exec(originalUrl)?.[2];
+  if (!encoded) {
+    throw new RkvError('USAGE', 'the path has no key', {
+      hint: 'to use the empty key, call the batch routes',
+    });
+  }
+  if (/%(?![0-9a-f]{2})/i.test(encoded)) {
+    throw new RkvError('USAGE', "the key has an invalid percent escape; write '%' as %25");
+  }
+  return Buffer.from(percentDecode(encoded), 'latin1');
+}

@@ -1,0 +1,224 @@
+/**
+ * The typed key-value operations behind the HTTP and gRPC APIs. Only this file knows how they map to
+ * commands and replies, so both APIs share validation, limits and errors.
+ */
+import type { Router } from '../cluster/router/types.js';
+import type { Clock } from '../common/clock.js';
+import { encodeExec } from '../common/commands/exec.js';
+import { commandCode } from '../common/commands/table.js';
+import { ERRORS, RkvError } from '../common/errors.js';
+import type { MonoMs } from '../common/ids.js';
+import type { KeyedValue, StoredValue } from '../common/kv-json.js';
+import type { Reply } from '../common/reply.js';
+import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
+import { type CommandValidator, MAX_USER_DATABASE } from './validator.js';
+
+/** Maximum keys in one batch or scan page. */
+export const MAX_BATCH_KEYS = 10_000;
+
+/** Settings common to all operations. */
+export interface CallContext {
+  readonly database: number;
+  readonly timeoutMs: number;
+  /** Ignored by writes. Default: linearizable. */
+  readonly read?: ReadMode;
+}
+
+/** What a write requires of its key: absence, presence or a revision. Revision 0 means absent. */
+export type Condition = 'absent' | 'present' | number;
+
+export interface PutOptions {
+  /** Time to live in milliseconds. If undefined, any existing expiry is removed. */
+  readonly ttlMs?: number | undefined;
+  readonly condition?: Condition | undefined;
+}
+
+/** Selects keys with `from <= key < to` that start with `prefix`. Empty means unrestricted. */
+export interface ScanQuery {
+  readonly prefix: Uint8Array;
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  readonly reverse: boolean;
+  readonly keysOnly: boolean;
+  /** Maximum keys in the page. */
+  readonly limit: number;
+  /** Resumes after this key. */
+  readonly cursor: Uint8Array | null;
+}
+
+export interface ScanPage {
+  readonly items: readonly KeyedValue[];
+  /** Null on the last page. A short or empty page is not necessarily the last. */
+  readonly cursor: Uint8Array | null;
+}
+
+type Argument = Uint8Array | string | number | bigint;
+
+/** Combines a read mode with its staleness bound. Throws `USAGE` if they do not go together. */
+export function toReadMode(kind: ReadMode['kind'], maxStalenessMs: number | undefined): ReadMode {
+  if (kind === 'stale' && maxStalenessMs !== undefined) return { kind, maxStalenessMs };
+  if (kind !== 'stale' && maxStalenessMs === undefined) return { kind };
+  throw new RkvError('USAGE', 'a stale read and a maximum staleness must be given together');
+}
+
+/**
+ * Every method rejects with an {@link RkvError}: `USAGE`, `SYNTAX` or `LIMIT` for bad input, a
+ * retryable code while a shard is unavailable, or `OUTCOME_UNKNOWN` for a write that timed out.
+ */
+export class KvService {
+  readonly #router: Router;
+  readonly #validator: CommandValidator;
+  readonly #clock: Clock;
+
+  constructor(router: Router, validator: CommandValidator, clock: Clock) {
+    this.#router = router;
+    this.#validator = validator;
+    this.#clock = clock;
+  }
+
+  /** @throws {RkvError} `NOT_FOUND`, or `WRONG_TYPE` if the key does not hold a string. */
+  async get(context: CallContext, key: Uint8Array): Promise<StoredValue> {
+    const reply = await this.#call(context, 'get', [key]);
+    if (reply.kind === 'null') throw new RkvError('NOT_FOUND', 'the key does not exist');
+    return expectKind(reply, 'item');
+  }
+
+  /**
+   * Sets a key and returns its new revision.
+   *
+   * @throws {RkvError} `CONDITION_FALSE`.
+   */
+  async put(
+    context: CallContext,
+    key: Uint8Array,
+    value: Uint8Array,
+    { ttlMs, condition }: PutOptions,
+  ): Promise<number> {
+    const args: Argument[] = [key, value];
+    if (typeof condition === 'number') args.push('IFREV', checkInteger('revision', condition, 0));
+    else if (condition !== undefined) args.push(condition === 'absent' ? 'NX' : 'XX');
+    if (ttlMs !== undefined) args.push('PX', checkInteger('TTL in milliseconds', ttlMs, 1));
+    const { applied, revision } = expectKind(await this.#call(context, 'set', args), 'written');
+    if (applied) return revision;
+    throw conditionFailed(revision === 0 ? 'does not exist' : `has revision ${revision}`);
+  }
+
+  /**
+   * Deletes a key of any type and returns whether it existed.
+   *
+   * @throws {RkvError} `CONDITION_FALSE`.
+   */
+  async delete(
+    context: CallContext,
+    key: Uint8Array,
+    condition?: Exclude<Condition, 'absent'>,
+  ): Promise<boolean> {
+    const reply = await (typeof condition === 'number'
+      ? this.#deleteRevision(context, key, checkInteger('revision', condition, 1))
+      : this.#call(context, 'del', [key]));
+    const deleted = expectKind(reply, 'integer').value === 1n;
+    if (!deleted && condition !== undefined) throw conditionFailed('does not exist');
+    return deleted;
+  }
+
+  /** Runs DEL in a transaction that watches the key at `revision`, and returns DEL's reply. */
+  async #deleteRevision(context: CallContext, key: Uint8Array, revision: number): Promise<Reply> {
+    const { database } = context;
+    const watched = [{ database, key, revision }];
+    const commands = [buildCommand(database, 'del', [key])];
+    const reply = await this.#execute(context, encodeExec({ watched, commands }, database));
+    if (reply.kind === 'null') throw conditionFailed(`does not have revision ${revision}`);
+    return expectKind(reply, 'list').items[0]!;
+  }
+
+  /** Returns the values in order, with null for a key that is missing or not a string. */
+  async batchGet(
+    context: CallContext,
+    keys: readonly Uint8Array[],
+  ): Promise<(StoredValue | null)[]> {
+    if (checkBatchSize(keys) === 0) return [];
+    const { items } = expectKind(await this.#call(context, 'mget', keys), 'list');
+    return items.map((item) => (item.kind === 'null' ? null : expectKind(item, 'item')));
+  }
+
+  /** Sets keys and removes their expiry, like MSET. */
+  async batchPut(
+    context: CallContext,
+    items: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[],
+  ): Promise<void> {
+    if (checkBatchSize(items) === 0) return;
+    const args = items.flatMap(({ key, value }) => [key, value]);
+    expectKind(await this.#call(context, 'mset', args), 'integer');
+  }
+
+  /** Deletes keys and returns how many existed. */
+  async batchDelete(context: CallContext, keys: readonly Uint8Array[]): Promise<number> {
+    if (checkBatchSize(keys) === 0) return 0;
+    return Number(expectKind(await this.#call(context, 'mdel', keys), 'integer').value);
+  }
+
+  /**
+   * Adds to a signed 64-bit integer (0 if the key is missing) and returns the new value.
+   *
+   * @throws {RkvError} `NOT_INTEGER`, `OVERFLOW` or `WRONG_TYPE`.
+   */
+  async increment(context: CallContext, key: Uint8Array, by: bigint): Promise<bigint> {
+    if (BigInt.asIntN(64, by) !== by) {
+      throw new RkvError('USAGE', 'the increment must be a signed 64-bit integer');
+    }
+    return expectKind(await this.#call(context, 'incr', [key, by]), 'integer').value;
+  }
+
+  /** Returns one page of keys in byte order. */
+  async scan(context: CallContext, query: ScanQuery): Promise<ScanPage> {
+    const args: Argument[] = [query.from, query.to, 'LIMIT', query.limit];
+    if (query.reverse) args.push('REVERSE');
+    if (query.keysOnly) args.push('KEYSONLY');
+    if (query.prefix.length > 0) args.push('PREFIX', query.prefix);
+    if (query.cursor !== null) args.push('CURSOR', query.cursor);
+    const { items, next } = expectKind(await this.#call(context, 'scan', args), 'page');
+    return { items: items.map((item) => ({ ...item, type: item.type ?? 'string' })), cursor: next };
+  }
+
+  #call(context: CallContext, name: string, args: readonly Argument[]): Promise<Reply> {
+    return this.#execute(context, buildCommand(context.database, name, args));
+  }
+
+  #execute({ timeoutMs, read = LINEARIZABLE }: CallContext, command: Command): Promise<Reply> {
+    const rejection = this.#validator.check(command);
+    if (rejection !== null) return Promise.reject(rejection);
+    const deadline = (this.#clock.monotonic() + timeoutMs) as MonoMs;
+    return new Promise((resolve, reject) => {
+      this.#router.execute({ command, requestId: null, read, deadline }, (response) =>
+        response instanceof RkvError ? reject(response) : resolve(response),
+      );
+    });
+  }
+}
+
+function buildCommand(database: number, name: string, args: readonly Argument[]): Command {
+  return {
+    code: commandCode(name),
+    database: checkInteger('database', database, 0, MAX_USER_DATABASE),
+    args: args.map((arg) => (typeof arg === 'object' ? arg : Buffer.from(String(arg)))),
+  };
+}
+
+function expectKind<Kind extends Reply['kind']>(reply: Reply, kind: Kind) {
+  if (reply.kind === 'failed') throw new RkvError(reply.code, ERRORS[reply.code].help);
+  if (reply.kind === kind) return reply as Extract<Reply, { kind: Kind }>;
+  throw new RkvError('INTERNAL', `expected a reply of kind ${kind}, got ${reply.kind}`);
+}
+
+const conditionFailed = (keyState: string): RkvError =>
+  new RkvError('CONDITION_FALSE', `the condition was not met: the key ${keyState}`);
+
+function checkInteger(name: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER) {
+  if (Number.isInteger(value) && value >= min && value <= max) return value;
+  throw new RkvError('USAGE', `the ${name} must be from ${min} to ${max}, got ${value}`);
+}
+
+function checkBatchSize({ length }: readonly unknown[]): number {
+  if (length <= MAX_BATCH_KEYS) return length;
+  throw new RkvError('LIMIT', `a batch may have at most ${MAX_BATCH_KEYS} keys, got ${length}`);
+}
