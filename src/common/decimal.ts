@@ -10,10 +10,10 @@ const MINUS = 0x2d;
 const ZERO = 0x30;
 const NINE = 0x39;
 const MAX_DIGITS = 19;
-/** So many digits are always exact in a number. */
+/** Integers with this many digits are exact as doubles. */
 const SAFE_DIGITS = 15;
 
-/** The signed 64-bit integer that `text` spells, or null. */
+/** Parses a signed 64-bit integer. Returns null if it is invalid. */
 export function parseInteger(text: Uint8Array): bigint | null {
   const negative = text[0] === MINUS;
   const start = negative ? 1 : 0;
@@ -31,7 +31,7 @@ export function parseInteger(text: Uint8Array): bigint | null {
   return value < INT64_MIN || value > INT64_MAX ? null : value;
 }
 
-/** The whole number from `min` to 2^53 − 1 that `text` spells, or null. */
+/** Parses an integer from `min` to 2^53 − 1. Returns null if it is invalid. */
 export function parseSafeInteger(text: Uint8Array, min: number): number | null {
   const value = parseInteger(text);
   if (value === null) return null;

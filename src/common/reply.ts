@@ -43,6 +43,11 @@ export interface AggregateReply {
   readonly items: readonly Reply[];
 }
 
+/** The reply of RKV.GET for an existing key. `expiresAt` is a Unix time in milliseconds. */
+export type ItemReply = readonly [value: Uint8Array, revision: number, expiresAt: number | null];
+/** The reply of RKV.SET and RKV.DEL. `applied` is 0 or 1. */
+export type WriteReply = readonly [applied: number, revision: number, previous: Uint8Array | null];
+
 export const OK = 'OK';
 export const NULL_ARRAY: Reply = { kind: 'null-array' };
 

@@ -10,20 +10,20 @@ import { asBuffer } from '../common/bytes.js';
 
 export interface ScanPosition {
   readonly bucket: number;
-  /** The last key seen in this bucket; null: none yet. */
+  /** The last key returned from this bucket, or null at its start. */
   readonly after: Uint8Array | null;
 }
 
 const BUCKET_BYTES = 2;
 const MAX_BUCKET = 255;
 
-/** Bucket as u16, then a byte 1 and the key when there is one. */
+/** Encodes the bucket (u16), followed by 0x01 and the key if there is one. */
 export function encodePosition({ bucket, after }: ScanPosition): Buffer {
-  const head = Buffer.from(after === null ? [0, bucket] : [0, bucket, 1]);
-  return after === null ? head : Buffer.concat([head, after]);
+  const prefix = Buffer.from(after === null ? [0, bucket] : [0, bucket, 1]);
+  return after === null ? prefix : Buffer.concat([prefix, after]);
 }
 
-/** Null: not of `encodePosition`. The key is a view. */
+/** Returns null for malformed input. The key shares memory with `bytes`. */
 export function decodePosition(bytes: Uint8Array): ScanPosition | null {
   if (bytes.length < BUCKET_BYTES) return null;
   const bucket = asBuffer(bytes).readUInt16BE(0);
@@ -35,13 +35,13 @@ export function decodePosition(bytes: Uint8Array): ScanPosition | null {
 
 const HASHES = 2 ** 45;
 
-const spread = (word: number): number => {
-  let h = Math.imul(word ^ (word >>> 16), 0x85ebca6b);
+const avalanche = (bits: number): number => {
+  let h = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
   return h ^ (h >>> 16);
 };
 
-/** 45 bits, never 0; the same on every node and in every build, for cursors outlive both. */
+/** A nonzero 45-bit hash. It must never change, since cursors are valid across nodes and versions. */
 export function keyHash(key: Uint8Array): number {
   let a = 0x9e3779b9 ^ key.length;
   let b = 0x7f4a7c15;
@@ -50,16 +50,16 @@ export function keyHash(key: Uint8Array): number {
     a = Math.imul(a ^ byte, 0x9e3779b1);
     b = Math.imul((b << 5) | (b >>> 27), 0x85ebca77) + byte;
   }
-  const high = spread(a ^ (b >>> 16)) >>> 19;
-  const low = spread(b ^ (a >>> 15)) >>> 0;
+  const high = avalanche(a ^ (b >>> 16)) >>> 19;
+  const low = avalanche(b ^ (a >>> 15)) >>> 0;
   return high * 2 ** 32 + low || 1;
 }
 
-/** A cursor of SCAN: bucket and hash; 0 alone is the beginning, and as an answer the end. */
+/** Cursor 0 starts a scan, and in a reply marks its end. */
 export const encodeCursor = ({ bucket, after }: ScanPosition): number =>
   bucket * HASHES + (after === null ? 0 : keyHash(after));
 
-/** Hash 0: the beginning of the bucket. Null: no cursor of ours, so nothing is known of it. */
+/** Returns null if the cursor is out of range. Hash 0 is the start of the bucket. */
 export function decodeCursor(cursor: number): { bucket: number; hash: number } | null {
   const bucket = Math.floor(cursor / HASHES);
   return bucket > MAX_BUCKET ? null : { bucket, hash: cursor % HASHES };

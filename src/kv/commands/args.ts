@@ -1,7 +1,7 @@
 /** Parses command arguments, throwing Redis's errors. */
 import { toByteKey } from '../../common/bytes.js';
-import { parseInteger } from '../../common/decimal.js';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
+import { INT64_MAX, parseInteger } from '../../common/decimal.js';
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Args } from './spec.js';
 
 const MAX_OPTION_BYTES = 32;
@@ -28,4 +28,24 @@ export function int64Arg(args: Args, index: number, error = NOT_AN_INTEGER): big
 export function integerArg(args: Args, index: number, error = NOT_AN_INTEGER): number {
   const value = Number(int64Arg(args, index, error));
   return Math.max(Math.min(value, Number.MAX_SAFE_INTEGER), Number.MIN_SAFE_INTEGER);
+}
+
+/** Parses a signed 64-bit integer within inclusive bounds. */
+export function boundedArg(args: Args, index: number, min: bigint, max: bigint): bigint {
+  const value = int64Arg(args, index);
+  if (value >= min && value <= max) return value;
+  throw new CommandError(
+    `ERR value is out of range, value must between ${min} and ${max}`,
+    'OUT_OF_RANGE',
+  );
+}
+
+/** Parses `key count [option]`, as in HRANDFIELD with WITHVALUES. */
+export function randomCountArgs(args: Args, option: string): { count: number; hasOption: boolean } {
+  const count = boundedArg(args, 1, -INT64_MAX, INT64_MAX);
+  const hasOption = args.length > 2;
+  if (args.length > 3 || (hasOption && optionToken(args[2]) !== option)) throw SYNTAX_ERROR;
+  if (hasOption && (count < 0n ? -count : count) > INT64_MAX / 2n)
+    throw new CommandError('ERR value is out of range', 'OUT_OF_RANGE');
+  return { count: Number(count), hasOption };
 }

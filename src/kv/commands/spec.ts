@@ -155,3 +155,28 @@ export function keyIndexes(spec: CommandSpec, args: Args): readonly number[] {
   for (let i = first - offset; i <= end; i += step) indexes.push(i);
   return indexes;
 }
+
+const ACL_CATEGORIES: Partial<Record<CommandGroup, string>> = {
+  generic: 'keyspace',
+  rkv: 'string',
+  'sorted-set': 'sortedset',
+};
+
+/**
+ * Derives the flags and ACL categories of a typical command.
+ *
+ * @param access - `grow` is a write that can add data, and is rejected on a full disk.
+ */
+export function traits(
+  group: CommandGroup,
+  access: 'read' | 'write' | 'grow',
+  speed: 'fast' | 'slow',
+): Pick<BaseSpec, 'group' | 'flags' | 'acl'> {
+  const flags: CommandFlag[] = [access === 'read' ? 'readonly' : 'write'];
+  if (access === 'grow') flags.push('denyoom');
+  if (speed === 'fast') flags.push('fast');
+  const acl = [access === 'read' ? '@read' : '@write', `@${ACL_CATEGORIES[group] ?? group}`];
+  // Redis lists @keyspace first.
+  if (group === 'generic') acl.reverse();
+  return { group, flags, acl: [...acl, `@${speed}`] };
+}

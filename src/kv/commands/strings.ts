@@ -1,31 +1,272 @@
 /** String commands. */
-import { STRING } from '../txn/txn.js';
-import { arg } from './args.js';
-import { type CommandSpec, ONE_KEY, READ } from './spec.js';
+import { EMPTY_BYTES } from '../../common/bytes.js';
+import { formatInteger, INT64_MIN, parseInteger } from '../../common/decimal.js';
+import { bulk, OK } from '../../common/reply.js';
+import { CommandError, NOT_AN_INTEGER, wrongArity } from '../txn/errors.js';
+import { type Key, STRING, type Txn } from '../txn/txn.js';
+import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
+import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import { addFloats, addIntegers, longDouble } from './arithmetic.js';
+import { isTimeUnit, type TimeUnit, UNIT_DESCRIPTIONS } from './expiry.js';
+import {
+  COMPARISONS,
+  digest,
+  meetsCondition,
+  parseSetOptions,
+  positiveExpiry,
+  setWithOptions,
+} from './set-options.js';
+import {
+  type Args,
+  type CommandSpec,
+  ONE_KEY,
+  OVERWRITE,
+  READ,
+  READ_AND_UPDATE,
+  READ_METADATA,
+  traits,
+  UPDATE,
+} from './spec.js';
+
+/** Returns the key's string, or null if it is missing. Throws `WRONG_TYPE`. */
+export const readString = (key: Key): Uint8Array | null => (key.holds(STRING) ? key.value() : null);
+
+function setPairs(txn: Txn, args: Args): void {
+  for (let i = 0; i < args.length; i += 2) txn.key(arg(args, i)).setString(arg(args, i + 1), null);
+}
+
+const setexCommand = (name: string, unit: TimeUnit, since: string): CommandSpec => ({
+  name,
+  arity: 4,
+  ...traits('string', 'grow', 'slow'),
+  keys: OVERWRITE,
+  since,
+  complexity: 'O(1)',
+  summary: `Sets a key's value and its ${UNIT_DESCRIPTIONS[unit]}.`,
+  handler(txn, args) {
+    const expiresAt = positiveExpiry(txn, int64Arg(args, 1), unit, name);
+    txn.key(arg(args, 0)).setString(arg(args, 2), expiresAt);
+    return OK;
+  },
+});
+
+const counterCommand = (
+  name: string,
+  arity: number,
+  summary: string,
+  parseDelta: (args: Args) => bigint,
+): CommandSpec => ({
+  name,
+  arity,
+  ...traits('string', 'grow', 'fast'),
+  keys: READ_AND_UPDATE,
+  since: '1.0.0',
+  complexity: 'O(1)',
+  summary,
+  handler(txn, args) {
+    const delta = parseDelta(args);
+    const key = txn.key(arg(args, 0));
+    const current = key.holds(STRING) ? parseInteger(key.value()) : 0n;
+    if (current === null) throw NOT_AN_INTEGER;
+    const sum = addIntegers(current, delta);
+    key.setString(formatInteger(sum), key.expiresAt);
+    return sum;
+  },
+});
+
+const substringCommand = (name: string, since: string): CommandSpec => ({
+  name,
+  arity: 4,
+  ...traits('string', 'read', 'slow'),
+  keys: READ,
+  since,
+  complexity: 'O(N) with N bytes in the value',
+  summary: 'Returns a substring of a value.',
+  handler(txn, args) {
+    const start = int64Arg(args, 1);
+    const end = int64Arg(args, 2);
+    const value = readString(txn.key(arg(args, 0)));
+    if (value === null || (start < 0n && start > end)) return EMPTY_BYTES;
+    const last = end < 0n ? Math.max(Number(end) + value.length, 0) : Number(end);
+    return value.subarray(Number(start), last + 1);
+  },
+});
 
 export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'get',
     arity: 2,
-    flags: ['readonly', 'fast'],
+    ...traits('string', 'read', 'fast'),
     keys: READ,
-    acl: ['@read', '@string', '@fast'],
-    group: 'string',
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Returns the value of a key.',
+    handler: (txn, args) => readString(txn.key(arg(args, 0))),
+  },
+  {
+    name: 'set',
+    arity: -3,
+    ...traits('string', 'grow', 'slow'),
+    keys: READ_AND_UPDATE,
+    keyFlags: (args) =>
+      (args.slice(2).some((option) => optionToken(option) === 'GET') ? READ_AND_UPDATE : OVERWRITE)
+        .flags,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Sets the value of a key, replacing a value of any type.',
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
-      return key.holds(STRING) ? key.value() : null;
+      if (args.length === 2) {
+        key.setString(arg(args, 1), null);
+        return OK;
+      }
+      const { applied, previous } = setWithOptions(txn, key, args, 'set');
+      if (previous !== undefined) return previous;
+      return applied ? OK : null;
+    },
+  },
+  {
+    name: 'setnx',
+    arity: 3,
+    ...traits('string', 'grow', 'fast'),
+    keys: { ...ONE_KEY, flags: ['OW', 'INSERT'] },
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Sets the value of a key if it does not exist.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      if (key.exists) return 0;
+      key.setString(arg(args, 1), null);
+      return 1;
+    },
+  },
+  setexCommand('setex', 'EX', '2.0.0'),
+  setexCommand('psetex', 'PX', '2.6.0'),
+  {
+    name: 'getset',
+    arity: 3,
+    ...traits('string', 'grow', 'fast'),
+    keys: READ_AND_UPDATE,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Sets the value of a key and returns the previous value.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      const previous = readString(key);
+      key.setString(arg(args, 1), null);
+      return previous;
+    },
+  },
+  {
+    name: 'getdel',
+    arity: 2,
+    ...traits('string', 'write', 'fast'),
+    keys: { ...ONE_KEY, flags: ['RW', 'ACCESS', 'DELETE'] },
+    since: '6.2.0',
+    complexity: 'O(1)',
+    summary: 'Deletes a key and returns its value.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      const value = readString(key);
+      if (value !== null) key.delete();
+      return value;
+    },
+  },
+  {
+    name: 'getex',
+    arity: -2,
+    ...traits('string', 'write', 'fast'),
+    keys: READ_AND_UPDATE,
+    since: '6.2.0',
+    complexity: 'O(1)',
+    summary: 'Returns the value of a key and sets or removes its expiry.',
+    handler(txn, args) {
+      const { expiry, timeIndex } = parseSetOptions(args, 'getex');
+      const key = txn.key(arg(args, 0));
+      const value = readString(key);
+      if (value === null) return null;
+      if (isTimeUnit(expiry))
+        key.setExpiry(positiveExpiry(txn, int64Arg(args, timeIndex), expiry, 'getex'));
+      else if (expiry === 'PERSIST' && key.expiresAt !== null) key.setExpiry(null);
+      return value;
+    },
+  },
+  {
+    name: 'mget',
+    arity: -2,
+    ...traits('string', 'read', 'fast'),
+    keys: { ...READ, last: -1 },
+    fanOut: 'in-order',
+    since: '1.0.0',
+    complexity: 'O(N) with N keys',
+    summary: 'Returns the values of several keys.',
+    differs: 'Across shards, each value is linearizable but the reply is not a snapshot.',
+    handler: (txn, args) =>
+      args.map((name) => {
+        const key = txn.key(name);
+        return key.type === STRING ? key.value() : null;
+      }),
+  },
+  {
+    name: 'mset',
+    arity: -3,
+    ...traits('string', 'grow', 'slow'),
+    keys: { ...OVERWRITE, last: -1, step: 2 },
+    fanOut: 'same',
+    since: '1.0.1',
+    complexity: 'O(N) with N keys',
+    summary: 'Sets the values of several keys.',
+    differs: 'Atomic per shard, not across shards.',
+    handler(txn, args) {
+      if (args.length % 2 !== 0) throw wrongArity('mset');
+      setPairs(txn, args);
+      return OK;
+    },
+  },
+  {
+    name: 'msetnx',
+    arity: -3,
+    ...traits('string', 'grow', 'slow'),
+    keys: { first: 1, last: -1, step: 2, flags: ['OW', 'INSERT'] },
+    since: '1.0.1',
+    complexity: 'O(N) with N keys',
+    summary: 'Sets the values of several keys if none of them exists.',
+    handler(txn, args) {
+      if (args.length % 2 !== 0) throw wrongArity('msetnx');
+      if (args.some((name, i) => i % 2 === 0 && txn.key(name).exists)) return 0;
+      setPairs(txn, args);
+      return 1;
+    },
+  },
+  counterCommand('incr', 2, 'Increments an integer by one.', () => 1n),
+  counterCommand('decr', 2, 'Decrements an integer by one.', () => -1n),
+  counterCommand('incrby', 3, 'Adds to an integer.', (args) => int64Arg(args, 1)),
+  counterCommand('decrby', 3, 'Subtracts from an integer.', (args) => {
+    const decrement = int64Arg(args, 1);
+    if (decrement === INT64_MIN) throw new CommandError('ERR decrement would overflow', 'OVERFLOW');
+    return -decrement;
+  }),
+  {
+    name: 'incrbyfloat',
+    arity: 3,
+    ...traits('string', 'grow', 'fast'),
+    keys: READ_AND_UPDATE,
+    since: '2.6.0',
+    complexity: 'O(1)',
+    summary: 'Adds to a floating-point number, with 80-bit precision.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      const current = key.holds(STRING) ? longDouble(txn, key.value()) : LONG_DOUBLE_ZERO;
+      const sum = addFloats(current, longDouble(txn, arg(args, 1)));
+      key.setString(sum, key.expiresAt);
+      return sum;
     },
   },
   {
     name: 'append',
     arity: 3,
-    flags: ['write', 'denyoom', 'fast'],
+    ...traits('string', 'grow', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
-    acl: ['@write', '@string', '@fast'],
-    group: 'string',
     since: '2.0.0',
     complexity: 'O(N) with N bytes in the value',
     summary: 'Appends to the value of a key.',
@@ -33,6 +274,91 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
       const key = txn.key(arg(args, 0));
       key.patchString(key.size, arg(args, 1));
       return key.size;
+    },
+  },
+  {
+    name: 'strlen',
+    arity: 2,
+    ...traits('string', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '2.2.0',
+    complexity: 'O(1)',
+    summary: 'Returns the length of a value in bytes.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      return key.holds(STRING) ? key.size : 0;
+    },
+  },
+  substringCommand('getrange', '2.4.0'),
+  substringCommand('substr', '1.0.0'),
+  {
+    name: 'setrange',
+    arity: 4,
+    ...traits('string', 'grow', 'slow'),
+    keys: UPDATE,
+    since: '2.2.0',
+    complexity: 'O(N) with N bytes in the value',
+    summary: 'Overwrites part of a value, starting at an offset.',
+    differs: 'Values are limited to 8 MiB.',
+    handler(txn, args) {
+      const offset = integerArg(args, 1);
+      if (offset < 0) throw new CommandError('ERR offset is out of range', 'OUT_OF_RANGE');
+      const key = txn.key(arg(args, 0));
+      const bytes = arg(args, 2);
+      if (bytes.length > 0) key.patchString(offset, bytes);
+      return key.holds(STRING) ? key.size : 0;
+    },
+  },
+  {
+    name: 'digest',
+    arity: 2,
+    ...traits('string', 'read', 'fast'),
+    keys: READ,
+    since: '8.4.0',
+    complexity: 'O(N) with N bytes in the value',
+    summary: 'Returns the 64-bit XXH3 hash of a value in hexadecimal.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      return key.holds(STRING) ? bulk(digest(txn, key)) : null;
+    },
+  },
+  {
+    name: 'delex',
+    arity: -2,
+    ...traits('string', 'write', 'fast'),
+    keys: { ...ONE_KEY, flags: ['RM', 'DELETE'] },
+    since: '8.4.0',
+    complexity: 'O(1)',
+    summary: 'Deletes a key if its value or digest meets a condition.',
+    differs: 'An invalid condition is an error even if the key does not exist.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      if (args.length === 1) return Number(key.exists && key.delete());
+      if (args.length !== 3) throw wrongArity('delex');
+      const condition = optionToken(args[1]);
+      if (!COMPARISONS.includes(condition))
+        throw new CommandError('ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE');
+      if (key.exists && key.type !== STRING)
+        throw new CommandError(
+          'ERR Key should be of string type if conditions are specified',
+          'WRONG_TYPE',
+        );
+      return Number(
+        meetsCondition(txn, key, condition, arg(args, 2)) && key.exists && key.delete(),
+      );
+    },
+  },
+  {
+    name: 'delifeq',
+    arity: 3,
+    ...traits('string', 'write', 'fast'),
+    keys: { ...ONE_KEY, flags: ['RM', 'DELETE'] },
+    since: '9.0.0',
+    complexity: 'O(1)',
+    summary: 'Deletes a key if it has the given value (Valkey).',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      return Number(meetsCondition(txn, key, 'IFEQ', arg(args, 1)) && key.delete());
     },
   },
 ];

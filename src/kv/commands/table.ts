@@ -1,14 +1,34 @@
 /** The command table: every data command that any API can run. */
 import { assert, must } from '../../common/assert.js';
 import type { Command } from '../../common/request.js';
+import { BITFIELD_COMMANDS } from './bitfield.js';
+import { BIT_COMMANDS } from './bits.js';
+import { DUMP_COMMANDS } from './dump.js';
+import { EXPIRY_COMMANDS } from './expiry.js';
+import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
+import { HASH_COMMANDS } from './hashes.js';
+import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
+import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
+import { LCS_COMMAND } from './lcs.js';
 import { PURGE_COMMAND } from './purge.js';
+import { RKV_COMMANDS } from './rkv.js';
 import type { CommandSpec } from './spec.js';
 import { STRING_COMMANDS } from './strings.js';
 import { TRANSACTION_COMMANDS } from './transaction.js';
 
 export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STRING_COMMANDS,
+  LCS_COMMAND,
+  ...BIT_COMMANDS,
+  ...BITFIELD_COMMANDS,
+  ...HYPERLOGLOG_COMMANDS,
+  ...HASH_COMMANDS,
+  ...HASH_EXPIRY_COMMANDS,
+  ...KEY_COMMANDS,
+  ...EXPIRY_COMMANDS,
+  ...DUMP_COMMANDS,
+  ...RKV_COMMANDS,
   ...KEYSPACE_COMMANDS,
   PURGE_COMMAND,
   ...TRANSACTION_COMMANDS,

@@ -1,8 +1,10 @@
 /** All data types. */
 import { must } from '../../common/assert.js';
+import { HASH_TYPE } from './hash.js';
+import { STRING_TYPE } from './string.js';
 import type { ValueType } from './value-type.js';
 
-export const VALUE_TYPES: readonly ValueType[] = [];
+export const VALUE_TYPES: readonly ValueType[] = [STRING_TYPE, HASH_TYPE];
 
 /** Returns the type of an existing key. */
 export const valueType = (code: number): ValueType =>

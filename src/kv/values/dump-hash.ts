@@ -2,11 +2,9 @@
  * Encodes hashes in RDB format for DUMP and RESTORE. Any Redis can read the output, except that
  * field expiries require 7.4. Decoding also accepts the listpack encodings of Redis 7.0 and 7.4.
  */
-import { toByteKey } from '../../common/bytes.js';
 import { parseInteger } from '../../common/decimal.js';
 import type { EpochMs } from '../../common/ids.js';
-import { MAX_ELEMENT_BYTES } from '../../common/limits.js';
-import { fitsInMemory } from '../../storage/store/encoding/records.js';
+import { BAD_FORMAT } from '../txn/errors.js';
 import { decodeListpack } from './listpack.js';
 import { encodeLength, encodeString, type RdbReader } from './rdb-strings.js';
 
@@ -20,7 +18,7 @@ export interface DumpedField {
 const PLAIN = 4;
 const LISTPACK = 16;
 const WITH_EXPIRIES = 24;
-const LISTPACK_WITH_DEADLINES = 25;
+const LISTPACK_WITH_EXPIRIES = 25;
 
 const TIME_BYTES = 8;
 
@@ -28,7 +26,7 @@ export const HASH_RDB_TYPES: readonly number[] = [
   PLAIN,
   LISTPACK,
   WITH_EXPIRIES,
-  LISTPACK_WITH_DEADLINES,
+  LISTPACK_WITH_EXPIRIES,
 ];
 
 /** Returns the RDB type byte followed by the encoded hash. */
@@ -51,71 +49,36 @@ export function encodeHash(fields: readonly DumpedField[]): readonly Uint8Array[
   return chunks;
 }
 
-/** Collects and validates decoded fields. */
-class FieldCollector {
-  readonly fields: DumpedField[] = [];
-  readonly #names = new Set<string>();
-  #bytes = 0;
-
-  /** Returns false for a malformed or duplicate field, or an invalid expiry. */
-  add(field: Uint8Array | null, value: Uint8Array | null, expiresAt: number | null): boolean {
-    if (field === null || value === null) return false;
-    if (expiresAt !== null && !(Number.isSafeInteger(expiresAt) && expiresAt >= 0)) return false;
-    const name = toByteKey(field);
-    if (this.#names.has(name)) return false;
-    this.#names.add(name);
-    this.#bytes += field.length + value.length;
-    this.fields.push({ field, value, expiresAt: expiresAt as EpochMs | null });
-    return true;
-  }
-
-  get tooLarge(): boolean {
-    const last = this.fields.at(-1);
-    if (last !== undefined && last.field.length > MAX_ELEMENT_BYTES) return true;
-    return !fitsInMemory({ records: this.fields.length, bytes: this.#bytes });
-  }
+function required<T>(value: T | null | undefined): T {
+  if (value === null || value === undefined) throw BAD_FORMAT;
+  return value;
 }
 
-type DecodeResult = readonly DumpedField[] | 'BAD_FORMAT' | 'TOO_LARGE';
-
-function readPlain(reader: RdbReader, withExpiries: boolean): DecodeResult {
-  const time = withExpiries ? reader.take(TIME_BYTES) : null;
-  if (withExpiries && time === null) return 'BAD_FORMAT';
-  const minExpiry = time === null ? 0 : Number(time.readBigInt64LE());
-  const count = reader.number();
-  if (count === null) return 'BAD_FORMAT';
-  const collector = new FieldCollector();
-  for (let i = 0; i < count; i++) {
-    const delta = withExpiries ? reader.number() : 0;
-    if (delta === null) return 'BAD_FORMAT';
-    const expiresAt = delta === 0 ? null : minExpiry + delta - 1;
-    if (!collector.add(reader.string(), reader.string(), expiresAt)) return 'BAD_FORMAT';
-    if (collector.tooLarge) return 'TOO_LARGE';
-  }
-  return collector.fields;
+function validExpiry(timeMs: number): EpochMs {
+  if (!Number.isSafeInteger(timeMs) || timeMs < 0) throw BAD_FORMAT;
+  return timeMs as EpochMs;
 }
 
-function readListpack(reader: RdbReader, withExpiries: boolean): DecodeResult {
-  // Skip the minimum expiry, which can be derived from the fields.
-  if (withExpiries && reader.take(TIME_BYTES) === null) return 'BAD_FORMAT';
-  const pack = reader.string();
-  const elements = pack === null ? null : decodeListpack(pack);
-  const width = withExpiries ? 3 : 2;
-  if (elements === null || elements.length % width !== 0) return 'BAD_FORMAT';
-  const collector = new FieldCollector();
-  for (let i = 0; i < elements.length; i += width) {
-    const [field = null, value = null, time] = elements.slice(i, i + width);
-    const expiry = time === undefined ? 0 : Number(parseInteger(time) ?? Number.NaN);
-    if (!collector.add(field, value, expiry === 0 ? null : expiry)) return 'BAD_FORMAT';
-    if (collector.tooLarge) return 'TOO_LARGE';
+/**
+ * Decodes fields lazily, so that the caller's execution budget bounds the work.
+ *
+ * @throws {CommandError} `BAD_FORMAT` if the object is malformed.
+ */
+export function* decodeHash(rdbType: number, reader: RdbReader): Generator<DumpedField> {
+  const withExpiries = rdbType === WITH_EXPIRIES || rdbType === LISTPACK_WITH_EXPIRIES;
+  const minExpiry = withExpiries ? Number(required(reader.take(TIME_BYTES)).readBigInt64LE()) : 0;
+  if (rdbType === PLAIN || rdbType === WITH_EXPIRIES) {
+    for (let remaining = required(reader.number()); remaining > 0; remaining--) {
+      const delta = withExpiries ? required(reader.number()) : 0;
+      const expiresAt = delta === 0 ? null : validExpiry(minExpiry + delta - 1);
+      yield { field: required(reader.string()), value: required(reader.string()), expiresAt };
+    }
+    return;
   }
-  return collector.fields;
-}
-
-/** Decodes a non-empty hash and advances the reader past it. */
-export function decodeHash(rdbType: number, reader: RdbReader): DecodeResult {
-  const withExpiries = rdbType === WITH_EXPIRIES || rdbType === LISTPACK_WITH_DEADLINES;
-  const isListpack = rdbType === LISTPACK || rdbType === LISTPACK_WITH_DEADLINES;
-  const found = isListpack ? readListpack(reader, withExpiries) : readPlain(reader, withExpiries);
-  return found.length === 0 ? 'BAD_FORMAT' : found;
+  const elements = required(decodeListpack(required(reader.string())));
+  for (let i = 0; i < elements.length; i += withExpiries ? 3 : 2) {
+    const timeMs = withExpiries ? Number(required(parseInteger(required(elements[i + 2])))) : 0;
+    const expiresAt = timeMs === 0 ? null : validExpiry(timeMs);
+    yield { field: required(elements[i]), value: required(elements[i + 1]), expiresAt };
+  }
 }

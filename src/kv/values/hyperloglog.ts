@@ -33,6 +33,8 @@ export function isHyperLogLog(value: Uint8Array): boolean {
   return encoding === SPARSE || (encoding === DENSE && value.length === DENSE_BYTES);
 }
 
+export const isDense = (value: Uint8Array): boolean => value[ENCODING_OFFSET] === DENSE;
+
 export function emptyHyperLogLog(): Buffer {
   const header = Buffer.alloc(HEADER_BYTES);
   MAGIC.copy(header);
@@ -65,7 +67,7 @@ function putDense(value: Buffer, register: number, count: number): void {
 /** Returns one byte per register, or null if the sparse encoding is corrupt. */
 export function decodeRegisters(value: Uint8Array): Uint8Array | null {
   const registers = new Uint8Array(REGISTERS);
-  if (value[ENCODING_OFFSET] === DENSE) {
+  if (isDense(value)) {
     for (let i = 0; i < REGISTERS; i++) registers[i] = denseAt(value, i);
     return registers;
   }
@@ -82,7 +84,7 @@ export function decodeRegisters(value: Uint8Array): Uint8Array | null {
 
 /** Converts to the dense encoding. Returns null if the input is corrupt. */
 export function toDense(value: Buffer): Buffer | null {
-  if (value[ENCODING_OFFSET] === DENSE) return value;
+  if (isDense(value)) return value;
   const registers = decodeRegisters(value);
   if (registers === null) return null;
   const dense = Buffer.alloc(DENSE_BYTES);

@@ -16,13 +16,13 @@ export type LongDouble =
   | { readonly kind: 'infinite'; readonly negative: boolean };
 
 const PRECISION = 64;
-/** Exponents of the last bit: of the smallest subnormal, and of the largest finite numbers. */
-const LEAST_EXPONENT = -16_445;
-const GREATEST_EXPONENT = 16_384 - PRECISION;
+/** Exponents of the least significant bit in the smallest subnormal and the largest number. */
+const MIN_EXPONENT = -16_445;
+const MAX_EXPONENT = 16_384 - PRECISION;
 const FRACTION_DIGITS = 17;
-/** Redis reads no longer text. */
+/** Redis rejects longer input. */
 const MAX_TEXT_BYTES = 5 * 1024;
-/** Beyond this a decimal exponent has decided everything: 0 or out of range. */
+/** Larger exponents always overflow or underflow. */
 const MAX_DECIMAL_EXPONENT = 20_000;
 
 export const LONG_DOUBLE_ZERO: FiniteLongDouble = { kind: 'finite', mantissa: 0n, exponent: 0 };
@@ -45,8 +45,8 @@ function divideRounded(numerator: bigint, denominator: bigint): bigint {
 /** The nearest long double to numerator ÷ denominator × 2^scale, both positive. */
 function nearest(numerator: bigint, denominator: bigint, scale: number): LongDouble {
   const excess = bitLength(numerator) - bitLength(denominator) - PRECISION;
-  // The quotient has 64 bits, or one more; then it is rounded once, one place further up.
-  let shift = Math.max(excess, LEAST_EXPONENT - scale);
+  // If the quotient has 65 bits, divide again instead of rounding twice.
+  let shift = Math.max(excess, MIN_EXPONENT - scale);
   let mantissa = shifted(numerator, denominator, shift);
   if (bitLength(mantissa || 1n) > PRECISION) {
     shift++;
@@ -58,7 +58,7 @@ function nearest(numerator: bigint, denominator: bigint, scale: number): LongDou
   }
   const exponent = shift + scale;
   if (mantissa === 0n) return LONG_DOUBLE_ZERO;
-  if (bitLength(mantissa) + exponent > PRECISION + GREATEST_EXPONENT) {
+  if (bitLength(mantissa) + exponent > PRECISION + MAX_EXPONENT) {
     return { kind: 'infinite', negative: false };
   }
   return { kind: 'finite', mantissa, exponent };
@@ -82,22 +82,22 @@ const HEX =
   /^([+-]?)0[xX](?:([0-9a-fA-F]+)(?:\.([0-9a-fA-F]*))?|\.([0-9a-fA-F]+))(?:[pP]([+-]?\d+))?$/;
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 
-/** A decimal exponent's text as a number that decides the same. */
-const clamped = (text: string | undefined): number =>
+/** Parses an exponent, clamping values that are out of range anyway. */
+const parseExponent = (text: string | undefined): number =>
   Math.max(-1e6, Math.min(1e6, Number(text ?? 0)));
 
 function fromDecimal(match: RegExpExecArray): LongDouble | null {
   const fraction = match[3] ?? match[4] ?? '';
   const digits = BigInt((match[2] ?? '') + fraction);
   if (digits === 0n) return LONG_DOUBLE_ZERO;
-  const power = clamped(match[5]) - fraction.length;
+  const power = parseExponent(match[5]) - fraction.length;
   // The text has at most 5 KiB of digits, so these cannot be in range.
   if (power > MAX_DECIMAL_EXPONENT || power < -MAX_DECIMAL_EXPONENT) return null;
   const value =
     power >= 0
       ? nearest(digits * 10n ** BigInt(power), 1n, 0)
       : nearest(digits, 10n ** BigInt(-power), 0);
-  // strtold says ERANGE: too large, or so small that it became 0.
+  // strtold reports ERANGE on overflow and underflow.
   return value.kind === 'infinite' || value.mantissa === 0n ? null : value;
 }
 
@@ -105,13 +105,13 @@ function fromHex(match: RegExpExecArray): LongDouble | null {
   const fraction = match[3] ?? match[4] ?? '';
   const digits = BigInt(`0x${(match[2] ?? '') + fraction}`);
   if (digits === 0n) return LONG_DOUBLE_ZERO;
-  const scale = clamped(match[5]) - 4 * fraction.length;
+  const scale = parseExponent(match[5]) - 4 * fraction.length;
   if (Math.abs(scale) > 5 * MAX_DECIMAL_EXPONENT) return null;
   const value = nearest(digits, 1n, scale);
   return value.kind === 'infinite' || value.mantissa === 0n ? null : value;
 }
 
-/** Null where Redis answers "value is not a valid float": NaN too. */
+/** Returns null for malformed or out-of-range input, and for NaN. */
 export function parseLongDouble(bytes: Uint8Array): LongDouble | null {
   if (bytes.length === 0 || bytes.length >= MAX_TEXT_BYTES) return null;
   const text = toByteKey(bytes);
@@ -124,7 +124,7 @@ export function parseLongDouble(bytes: Uint8Array): LongDouble | null {
   return value === null ? null : withSign(value, match[1] === '-');
 }
 
-/** Null: no number, or an infinite one. */
+/** Returns null if the sum is NaN or infinite. */
 export function addLongDoubles(a: LongDouble, b: LongDouble): FiniteLongDouble | null {
   if (a.kind === 'infinite' || b.kind === 'infinite') return null;
   const exponent = Math.min(a.exponent, b.exponent);
@@ -136,7 +136,7 @@ export function addLongDoubles(a: LongDouble, b: LongDouble): FiniteLongDouble |
   return sum < 0n ? { ...rounded, mantissa: -rounded.mantissa } : rounded;
 }
 
-/** As Redis prints it for people; of a finite number. */
+/** Formats with up to 17 decimal places and no exponent. */
 export function formatLongDouble({ mantissa, exponent }: FiniteLongDouble): string {
   const negative = mantissa < 0n;
   const scaled = (negative ? -mantissa : mantissa) * 10n ** BigInt(FRACTION_DIGITS);

@@ -55,10 +55,13 @@ export function encodeString(value: Uint8Array): readonly Uint8Array[] {
 
 export class RdbReader {
   readonly #bytes: Buffer;
+  readonly #onDecompress: ((bytes: number) => void) | undefined;
   #offset = 0;
   #decompressedBytes = 0;
 
-  constructor(bytes: Buffer) {
+  /** @param onDecompress - Called with the output size before each decompression. */
+  constructor(bytes: Buffer, onDecompress?: (bytes: number) => void) {
+    this.#onDecompress = onDecompress;
     this.#bytes = bytes;
   }
 
@@ -126,6 +129,8 @@ export class RdbReader {
     const input = compressedLength === null ? null : this.take(compressedLength);
     if (input === null || length === null) return null;
     this.#decompressedBytes += length;
-    return this.#decompressedBytes > MAX_VALUE_BYTES ? null : decompress(input, length);
+    if (this.#decompressedBytes > MAX_VALUE_BYTES) return null;
+    this.#onDecompress?.(length);
+    return decompress(input, length);
   }
 }

@@ -1,0 +1,122 @@
+/**
+ * DUMP and RESTORE, in Redis's format: an RDB object, the RDB version (u16), and a CRC-64 of both,
+ * little-endian.
+ */
+import { asBuffer } from '../../common/bytes.js';
+import { crc64 } from '../../common/crc64.js';
+import { MAX_DUMP_BYTES } from '../../common/limits.js';
+import { OK } from '../../common/reply.js';
+import { BAD_FORMAT, CommandError, REPLY_TOO_LARGE, SYNTAX_ERROR } from '../txn/errors.js';
+import type { Key, Txn } from '../txn/txn.js';
+import { VALUE_TYPES, valueType } from '../types/registry.js';
+import { RdbReader } from '../values/rdb-strings.js';
+import { arg, integerArg, optionToken } from './args.js';
+import { resolveExpiry } from './expiry.js';
+import { type Args, type CommandSpec, OVERWRITE, READ, traits } from './spec.js';
+
+/** Redis 7.0. */
+const WRITTEN_VERSION = 10;
+/** Redis 8.8. */
+const MAX_READ_VERSION = 14;
+/** Valkey 9 has its own version numbering, but shares the encodings of Redis 7.2. */
+const VALKEY_VERSION = 80;
+const CHECKSUM_BYTES = 8;
+const FOOTER_BYTES = 2 + CHECKSUM_BYTES;
+const CHECKSUMMED_BYTES_PER_STEP = 2;
+const CHUNK_STEPS = 20;
+
+const BAD_PAYLOAD = new CommandError(
+  'ERR DUMP payload version or checksum are wrong',
+  'BAD_PAYLOAD',
+);
+
+function serialize(txn: Txn, key: Key): Buffer {
+  const { chunks, rdbVersion = WRITTEN_VERSION } = valueType(key.type).dump(txn, key);
+  const length = chunks.reduce((sum, chunk) => sum + chunk.length, FOOTER_BYTES);
+  // RESTORE would not accept a larger argument.
+  if (length > MAX_DUMP_BYTES) throw REPLY_TOO_LARGE;
+  txn.charge(length / CHECKSUMMED_BYTES_PER_STEP + chunks.length * CHUNK_STEPS);
+  const payload = Buffer.concat(chunks, length);
+  payload.writeUInt16LE(rdbVersion, length - FOOTER_BYTES);
+  payload.writeBigUInt64LE(crc64(payload.subarray(0, -CHECKSUM_BYTES)), length - CHECKSUM_BYTES);
+  return payload;
+}
+
+function deserialize(txn: Txn, key: Key, payload: Buffer): void {
+  const { length } = payload;
+  if (length < FOOTER_BYTES) throw BAD_PAYLOAD;
+  const version = payload.readUInt16LE(length - FOOTER_BYTES);
+  if (version > MAX_READ_VERSION && version !== VALKEY_VERSION) throw BAD_PAYLOAD;
+  txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
+  const checksum = payload.readBigUInt64LE(length - CHECKSUM_BYTES);
+  if (crc64(payload.subarray(0, -CHECKSUM_BYTES)) !== checksum) throw BAD_PAYLOAD;
+  const reader = new RdbReader(payload.subarray(0, -FOOTER_BYTES), (bytes) =>
+    txn.charge(bytes / 2),
+  );
+  const rdbType = reader.take(1)?.[0] ?? -1;
+  const type = VALUE_TYPES.find(({ rdbTypes }) => rdbTypes.includes(rdbType));
+  if (type === undefined) throw BAD_FORMAT;
+  key.delete();
+  type.restore(txn, key, rdbType, reader);
+  if (!reader.ended) throw BAD_FORMAT;
+}
+
+/** Returns the names of the options. IDLETIME and FREQ are validated but have no effect. */
+function parseRestoreOptions(args: Args): ReadonlySet<string> {
+  const options = new Set<string>();
+  for (let i = 3; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'IDLETIME' && !options.has('FREQ')) {
+      if (integerArg(args, ++i) < 0)
+        throw new CommandError('ERR Invalid IDLETIME value, must be >= 0');
+    } else if (token === 'FREQ' && !options.has('IDLETIME')) {
+      const frequency = integerArg(args, ++i);
+      if (frequency < 0 || frequency > 255)
+        throw new CommandError('ERR Invalid FREQ value, must be >= 0 and <= 255');
+    } else if (token !== 'REPLACE' && token !== 'ABSTTL') throw SYNTAX_ERROR;
+    options.add(token);
+  }
+  return options;
+}
+
+export const DUMP_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'dump',
+    arity: 2,
+    ...traits('generic', 'read', 'slow'),
+    keys: READ,
+    since: '2.6.0',
+    complexity: 'O(N) with N bytes in the value',
+    summary: 'Serializes a value for RESTORE in rkv or Redis.',
+    differs: 'The payload is not compressed, and is limited to 8 MiB.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      return key.exists ? serialize(txn, key) : null;
+    },
+  },
+  {
+    name: 'restore',
+    arity: -4,
+    ...traits('generic', 'grow', 'slow'),
+    keys: OVERWRITE,
+    acl: ['@keyspace', '@write', '@slow', '@dangerous'],
+    since: '2.6.0',
+    complexity: 'O(N) with N bytes in the value',
+    summary: 'Creates a key from a DUMP payload of rkv or Redis.',
+    differs:
+      'Accepts up to 8 MiB. Collections must come from Redis 7.0 or later, or from Valkey without field expiry. IDLETIME and FREQ are ignored.',
+    handler(txn, args) {
+      const options = parseRestoreOptions(args);
+      const key = txn.key(arg(args, 0));
+      if (key.exists && !options.has('REPLACE'))
+        throw new CommandError('BUSYKEY Target key name already exists.', 'BUSY_KEY');
+      const ttlMs = integerArg(args, 1);
+      if (ttlMs < 0) throw new CommandError('ERR Invalid TTL value, must be >= 0');
+      deserialize(txn, key, asBuffer(arg(args, 2)));
+      const unit = options.has('ABSTTL') ? 'PXAT' : 'PX';
+      if (ttlMs > 0 && key.exists)
+        key.setExpiry(resolveExpiry(txn, BigInt(ttlMs), unit, 'restore'));
+      return OK;
+    },
+  },
+];

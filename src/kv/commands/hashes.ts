@@ -1,0 +1,258 @@
+/** Hash commands. Field expiry is in `hash-expiry.ts`. */
+import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { mapReply, OK, pairsReply } from '../../common/reply.js';
+import { decodeMember } from '../collections/element-names.js';
+import { randomMembers } from '../collections/sample.js';
+import { CommandError, wrongArity } from '../txn/errors.js';
+import { type Element, HASH, type Txn } from '../txn/txn.js';
+import { decodeField, Hash, isLiveField } from '../types/hash.js';
+import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
+import { arg, int64Arg, randomCountArgs } from './args.js';
+import { addFloats, addIntegers, longDouble } from './arithmetic.js';
+import { scanMembers } from './scan-options.js';
+import {
+  type Args,
+  type CommandSpec,
+  ONE_KEY,
+  READ,
+  READ_AND_UPDATE,
+  READ_METADATA,
+  traits,
+  UPDATE,
+} from './spec.js';
+
+const FIELD_NOT_A_FLOAT = new CommandError('ERR hash value is not a float', 'NOT_FLOAT');
+const REPLY_LIMIT = 'Replies are limited to 16 MiB; use HSCAN for larger hashes.';
+
+/** Opens the hash that the first argument names. */
+export const openHash = (txn: Txn, args: Args): Hash => new Hash(txn, txn.key(arg(args, 0)));
+
+const fieldName = ({ name }: Element): Uint8Array => decodeMember(name);
+const fieldValue = ({ value }: Element): Uint8Array => decodeField(value).value;
+const fieldPair = (element: Element): Uint8Array[] => [fieldName(element), fieldValue(element)];
+
+/** Returns the number of new fields. */
+function setFields(txn: Txn, args: Args, name: string): number {
+  if (args.length % 2 === 0) throw wrongArity(name);
+  const hash = openHash(txn, args);
+  let added = 0;
+  for (let i = 1; i < args.length; i += 2)
+    if (hash.set(arg(args, i), arg(args, i + 1), null)) added++;
+  return added;
+}
+
+export const HASH_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'hset',
+    arity: -4,
+    ...traits('hash', 'grow', 'fast'),
+    keys: UPDATE,
+    since: '2.0.0',
+    complexity: 'O(N) with N fields given',
+    summary: 'Sets fields and returns how many are new.',
+    handler: (txn, args) => setFields(txn, args, 'hset'),
+  },
+  {
+    name: 'hmset',
+    arity: -4,
+    ...traits('hash', 'grow', 'fast'),
+    keys: UPDATE,
+    since: '2.0.0',
+    complexity: 'O(N) with N fields given',
+    summary: 'Sets fields.',
+    handler(txn, args) {
+      setFields(txn, args, 'hmset');
+      return OK;
+    },
+  },
+  {
+    name: 'hsetnx',
+    arity: 4,
+    ...traits('hash', 'grow', 'fast'),
+    keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
+    since: '2.0.0',
+    complexity: 'O(1)',
+    summary: 'Sets a field if it does not exist.',
+    handler(txn, args) {
+      const hash = openHash(txn, args);
+      return Number(hash.get(arg(args, 1)) === null && hash.set(arg(args, 1), arg(args, 2), null));
+    },
+  },
+  {
+    name: 'hget',
+    arity: 3,
+    ...traits('hash', 'read', 'fast'),
+    keys: READ,
+    since: '2.0.0',
+    complexity: 'O(1)',
+    summary: 'Returns the value of a field.',
+    handler: (txn, args) => openHash(txn, args).get(arg(args, 1))?.value ?? null,
+  },
+  {
+    name: 'hmget',
+    arity: -3,
+    ...traits('hash', 'read', 'fast'),
+    keys: READ,
+    since: '2.0.0',
+    complexity: 'O(N) with N fields given',
+    summary: 'Returns the values of several fields.',
+    handler(txn, args) {
+      const hash = openHash(txn, args);
+      return args.slice(1).map((field) => hash.get(field)?.value ?? null);
+    },
+  },
+  {
+    name: 'hgetall',
+    arity: 2,
+    ...traits('hash', 'read', 'slow'),
+    keys: READ,
+    since: '2.0.0',
+    complexity: 'O(N) with N fields in the hash',
+    summary: 'Returns all fields and values.',
+    differs: REPLY_LIMIT,
+    handler: (txn, args) => mapReply(openHash(txn, args).liveRecords().flatMap(fieldPair)),
+  },
+  {
+    name: 'hkeys',
+    arity: 2,
+    ...traits('hash', 'read', 'slow'),
+    keys: READ,
+    since: '2.0.0',
+    complexity: 'O(N) with N fields in the hash',
+    summary: 'Returns all fields.',
+    differs: REPLY_LIMIT,
+    handler: (txn, args) => openHash(txn, args).liveRecords().map(fieldName),
+  },
+  {
+    name: 'hvals',
+    arity: 2,
+    ...traits('hash', 'read', 'slow'),
+    keys: READ,
+    since: '2.0.0',
+    complexity: 'O(N) with N fields in the hash',
+    summary: 'Returns all values.',
+    differs: REPLY_LIMIT,
+    handler: (txn, args) => openHash(txn, args).liveRecords().map(fieldValue),
+  },
+  {
+    name: 'hdel',
+    arity: -3,
+    ...traits('hash', 'write', 'fast'),
+    keys: { ...ONE_KEY, flags: ['RW', 'DELETE'] },
+    since: '2.0.0',
+    complexity: 'O(N) with N fields given',
+    summary: 'Deletes fields, and the key if none remain.',
+    handler(txn, args) {
+      const hash = openHash(txn, args);
+      return args.slice(1).filter((field) => hash.delete(field) !== null).length;
+    },
+  },
+  {
+    name: 'hlen',
+    arity: 2,
+    ...traits('hash', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '2.0.0',
+    complexity: 'O(1)',
+    summary: 'Returns the number of fields.',
+    differs: 'Expired fields count until the leader purges them.',
+    handler: (txn, args) => openHash(txn, args).length,
+  },
+  {
+    name: 'hexists',
+    arity: 3,
+    ...traits('hash', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '2.0.0',
+    complexity: 'O(1)',
+    summary: 'Checks whether a field exists.',
+    handler: (txn, args) => Number(openHash(txn, args).get(arg(args, 1)) !== null),
+  },
+  {
+    name: 'hstrlen',
+    arity: 3,
+    ...traits('hash', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '3.2.0',
+    complexity: 'O(1)',
+    summary: "Returns the length of a field's value.",
+    handler: (txn, args) => openHash(txn, args).get(arg(args, 1))?.value.length ?? 0,
+  },
+  {
+    name: 'hincrby',
+    arity: 4,
+    ...traits('hash', 'grow', 'fast'),
+    keys: READ_AND_UPDATE,
+    since: '2.0.0',
+    complexity: 'O(1)',
+    summary: 'Adds to the integer in a field.',
+    handler(txn, args) {
+      const delta = int64Arg(args, 2);
+      const hash = openHash(txn, args);
+      const old = hash.get(arg(args, 1));
+      const current = old === null ? 0n : parseInteger(old.value);
+      if (current === null)
+        throw new CommandError('ERR hash value is not an integer', 'NOT_INTEGER');
+      const sum = addIntegers(current, delta);
+      hash.set(arg(args, 1), formatInteger(sum), old?.expiresAt ?? null);
+      return sum;
+    },
+  },
+  {
+    name: 'hincrbyfloat',
+    arity: 4,
+    ...traits('hash', 'grow', 'fast'),
+    keys: READ_AND_UPDATE,
+    since: '2.6.0',
+    complexity: 'O(1)',
+    summary: 'Adds to the floating-point number in a field.',
+    handler(txn, args) {
+      const delta = longDouble(txn, arg(args, 2));
+      if (delta.kind === 'infinite')
+        throw new CommandError('ERR value is NaN or Infinity', 'NAN_OR_INFINITY');
+      const hash = openHash(txn, args);
+      const old = hash.get(arg(args, 1));
+      const current =
+        old === null ? LONG_DOUBLE_ZERO : longDouble(txn, old.value, FIELD_NOT_A_FLOAT);
+      const sum = addFloats(current, delta);
+      hash.set(arg(args, 1), sum, old?.expiresAt ?? null);
+      return sum;
+    },
+  },
+  {
+    name: 'hscan',
+    arity: -3,
+    ...traits('hash', 'read', 'slow'),
+    keys: READ,
+    since: '2.8.0',
+    complexity: 'O(N) with N fields on the page',
+    summary: 'Iterates over the fields of a hash.',
+    differs:
+      'COUNT defaults to 128 and also applies to small hashes. Cursors are valid on any node.',
+    handler: (txn, args) =>
+      scanMembers(txn, args, HASH, (element, { noValues }) => {
+        if (!isLiveField(txn, element)) return [];
+        return noValues ? [fieldName(element)] : fieldPair(element);
+      }),
+  },
+  {
+    name: 'hrandfield',
+    arity: -2,
+    ...traits('hash', 'read', 'slow'),
+    keys: READ,
+    since: '6.2.0',
+    complexity: 'O(N) with N fields returned',
+    summary: 'Returns random fields.',
+    differs:
+      'Returns at most 250,000 fields. Samples of a large hash are only approximately uniform.',
+    handler(txn, args) {
+      const options = args.length === 1 ? null : randomCountArgs(args, 'WITHVALUES');
+      const { key, length } = openHash(txn, args);
+      const sample = randomMembers(txn, key, length, options?.count ?? 1, (element) =>
+        isLiveField(txn, element),
+      );
+      if (options === null) return sample.map(fieldName)[0] ?? null;
+      return options.hasOption ? pairsReply(sample.flatMap(fieldPair)) : sample.map(fieldName);
+    },
+  },
+];

@@ -1,0 +1,142 @@
+/** HyperLogLog commands. */
+import { OK } from '../../common/reply.js';
+import { CommandError } from '../txn/errors.js';
+import type { Key, Txn } from '../txn/txn.js';
+import { REGISTERS } from '../values/hll-sparse.js';
+import {
+  decodeRegisters,
+  emptyHyperLogLog,
+  estimate,
+  hashElement,
+  invalidateCardinality,
+  isDense,
+  isHyperLogLog,
+  raiseRegister,
+  toDense,
+} from '../values/hyperloglog.js';
+import { arg } from './args.js';
+import { type Args, type CommandSpec, ONE_KEY, READ, traits } from './spec.js';
+import { readString } from './strings.js';
+
+const NOT_HLL = new CommandError(
+  'WRONGTYPE Key is not a valid HyperLogLog string value.',
+  'NOT_HLL',
+);
+const CORRUPT_HLL = new CommandError('INVALIDOBJ Corrupted HLL object detected', 'CORRUPT_HLL');
+const HASH_STEPS = 128;
+
+function readSketch(key: Key): Uint8Array | null {
+  const value = readString(key);
+  if (value !== null && !isHyperLogLog(value)) throw NOT_HLL;
+  return value;
+}
+
+/** Returns a copy that may be modified in place. */
+function copySketch(txn: Txn, key: Key): Buffer {
+  txn.charge(key.size / 4);
+  return Buffer.from(readSketch(key) ?? emptyHyperLogLog());
+}
+
+/** Replicates only the changed span if possible: PFADD typically changes one register of 16384. */
+function writeSketch(key: Key, sketch: Buffer): void {
+  invalidateCardinality(sketch);
+  const old = key.value();
+  if (old.length !== sketch.length) {
+    key.setString(sketch, key.expiresAt);
+    return;
+  }
+  let start = 0;
+  let end = sketch.length;
+  while (start < end && sketch[start] === old[start]) start++;
+  while (start < end && sketch[end - 1] === old[end - 1]) end--;
+  key.patchString(start, sketch.subarray(start, end));
+}
+
+function raise(txn: Txn, sketch: Buffer, register: number, count: number): Buffer {
+  // A sparse sketch is searched linearly.
+  txn.charge(isDense(sketch) ? 4 : sketch.length / 4);
+  const raised = raiseRegister(sketch, register, count);
+  if (raised === null) throw CORRUPT_HLL;
+  return raised;
+}
+
+/** Returns the maximum of each register over the keys, and whether any of them is dense. */
+function union(txn: Txn, names: Args): { maxima: Uint8Array; hasDense: boolean } {
+  txn.charge((names.length + 1) * REGISTERS);
+  const maxima = new Uint8Array(REGISTERS);
+  let hasDense = false;
+  for (const name of names) {
+    const sketch = readSketch(txn.key(name));
+    if (sketch === null) continue;
+    hasDense ||= isDense(sketch);
+    const registers = decodeRegisters(sketch);
+    if (registers === null) throw CORRUPT_HLL;
+    for (let i = 0; i < REGISTERS; i++)
+      maxima[i] = Math.max(maxima[i] as number, registers[i] as number);
+  }
+  return { maxima, hasDense };
+}
+
+export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'pfadd',
+    arity: -2,
+    ...traits('hyperloglog', 'grow', 'fast'),
+    keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
+    since: '2.8.9',
+    complexity: 'O(N) with N elements',
+    summary: 'Adds elements to a HyperLogLog.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      const original = copySketch(txn, key);
+      let sketch = original;
+      for (const element of args.slice(1)) {
+        txn.charge(HASH_STEPS + element.length);
+        const { register, count } = hashElement(element);
+        sketch = raise(txn, sketch, register, count);
+      }
+      if (key.exists && sketch === original) return 0;
+      writeSketch(key, sketch);
+      return 1;
+    },
+  },
+  {
+    name: 'pfcount',
+    arity: -2,
+    ...traits('hyperloglog', 'read', 'slow'),
+    keys: { ...READ, last: -1 },
+    since: '2.8.9',
+    complexity: 'O(N) with N keys',
+    summary: 'Estimates the number of distinct elements in the union of HyperLogLogs.',
+    differs: 'The estimate is not cached in the value, so GET may differ in bytes 8 to 15.',
+    handler(txn, args) {
+      // Forged registers can make the estimate infinite.
+      return Math.min(estimate(union(txn, args).maxima), Number.MAX_SAFE_INTEGER);
+    },
+  },
+  {
+    name: 'pfmerge',
+    arity: -2,
+    ...traits('hyperloglog', 'grow', 'slow'),
+    keys: {
+      first: 1,
+      last: -1,
+      step: 1,
+      flags: ['RW', 'ACCESS', 'INSERT'],
+      otherKeyFlags: ['RO', 'ACCESS'],
+    },
+    since: '2.8.9',
+    complexity: 'O(N) with N keys',
+    summary: 'Merges HyperLogLogs into the first one.',
+    handler(txn, args) {
+      const { maxima, hasDense } = union(txn, args);
+      const key = txn.key(arg(args, 0));
+      let sketch = copySketch(txn, key);
+      if (hasDense) sketch = toDense(sketch) ?? sketch;
+      for (const [register, count] of maxima.entries())
+        if (count > 0) sketch = raise(txn, sketch, register, count);
+      writeSketch(key, sketch);
+      return OK;
+    },
+  },
+];

@@ -1,0 +1,210 @@
+/** Commands on keys of any type. */
+import { MAX_USER_DATABASE } from '../../common/limits.js';
+import { bulk, OK, type Reply } from '../../common/reply.js';
+import { storedBytes } from '../../storage/store/encoding/stored-bytes.js';
+import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../txn/errors.js';
+import { type Key, type Txn, TYPE_NAMES } from '../txn/txn.js';
+import { valueType } from '../types/registry.js';
+import { arg, boundedArg, integerArg, optionToken } from './args.js';
+import { type Args, type CommandSpec, READ_AND_UPDATE, READ_METADATA, traits } from './spec.js';
+
+const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
+const SUBCOMMAND_KEY = { ...READ_METADATA, first: 2, last: 2 };
+const SAME_KEY = new CommandError('ERR source and destination objects are the same');
+const RENAME_DIFFERS =
+  'Unless both keys have the same hash tag, a collection is copied and must fit in one write batch.';
+
+function databaseArg(args: Args, index: number): number {
+  const database = Number(boundedArg(args, index, -(2n ** 31n), 2n ** 31n - 1n));
+  if (database >= 0 && database <= MAX_USER_DATABASE) return database;
+  throw new CommandError('ERR DB index is out of range', 'OUT_OF_RANGE');
+}
+
+function rename(txn: Txn, args: Args, replace: boolean): boolean {
+  const source = txn.key(arg(args, 0));
+  if (!source.exists) throw NO_SUCH_KEY;
+  const target = txn.key(arg(args, 1));
+  if (target === source || (target.exists && !replace)) return false;
+  target.moveFrom(source);
+  return true;
+}
+
+const deleteCommand = (name: string, speed: 'fast' | 'slow', since: string): CommandSpec => ({
+  name,
+  arity: -2,
+  ...traits('generic', 'write', speed),
+  keys: { first: 1, last: -1, step: 1, flags: ['RM', 'DELETE'] },
+  fanOut: 'sum',
+  since,
+  complexity: 'O(N) with N keys',
+  summary: 'Deletes keys. Collections are reclaimed in the background.',
+  differs: 'Atomic per shard, not across shards.',
+  handler(txn, args) {
+    let deleted = 0;
+    for (const keyName of args) {
+      const key = txn.key(keyName);
+      if (key.exists && key.delete()) deleted++;
+    }
+    return deleted;
+  },
+});
+
+const existsCommand = (name: string, since: string, differs: string): CommandSpec => ({
+  name,
+  arity: -2,
+  ...traits('generic', 'read', 'fast'),
+  keys: { ...READ_METADATA, last: -1 },
+  fanOut: 'sum',
+  since,
+  complexity: 'O(N) with N keys',
+  summary: 'Counts how many of the given keys exist.',
+  differs,
+  handler: (txn, args) => args.filter((keyName) => txn.key(keyName).exists).length,
+});
+
+const objectCommand = (
+  name: string,
+  since: string,
+  summary: string,
+  describe: (key: Key) => Reply,
+): CommandSpec => ({
+  name: `object|${name}`,
+  arity: 3,
+  ...traits('generic', 'read', 'slow'),
+  keys: SUBCOMMAND_KEY,
+  since,
+  complexity: 'O(1)',
+  summary,
+  usage: '<key>',
+  handler(txn, args) {
+    const key = txn.key(arg(args, 0));
+    return key.exists ? describe(key) : null;
+  },
+});
+
+export const KEY_COMMANDS: readonly CommandSpec[] = [
+  deleteCommand('del', 'slow', '1.0.0'),
+  deleteCommand('unlink', 'fast', '4.0.0'),
+  existsCommand(
+    'exists',
+    '1.0.0',
+    'A hash whose fields have all expired exists until the leader purges them.',
+  ),
+  existsCommand('touch', '3.2.1', 'Access times are not tracked.'),
+  {
+    name: 'type',
+    arity: 2,
+    ...traits('generic', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Returns the type of a key.',
+    handler: (txn, args) => TYPE_NAMES[txn.key(arg(args, 0)).type] as string,
+  },
+  {
+    name: 'rename',
+    arity: 3,
+    ...traits('generic', 'write', 'slow'),
+    keys: { ...TWO_KEYS, flags: ['RW', 'ACCESS', 'DELETE'], otherKeyFlags: ['OW', 'UPDATE'] },
+    since: '1.0.0',
+    complexity: 'O(1) within a hash tag, otherwise O(N) with N elements',
+    summary: 'Renames a key, replacing the destination.',
+    differs: RENAME_DIFFERS,
+    handler(txn, args) {
+      rename(txn, args, true);
+      return OK;
+    },
+  },
+  {
+    name: 'renamenx',
+    arity: 3,
+    ...traits('generic', 'write', 'fast'),
+    keys: { ...TWO_KEYS, flags: ['RW', 'ACCESS', 'DELETE'], otherKeyFlags: ['OW', 'INSERT'] },
+    since: '1.0.0',
+    complexity: 'O(1) within a hash tag, otherwise O(N) with N elements',
+    summary: 'Renames a key if the destination does not exist.',
+    differs: RENAME_DIFFERS,
+    handler: (txn, args) => Number(rename(txn, args, false)),
+  },
+  {
+    name: 'copy',
+    arity: -3,
+    ...traits('generic', 'grow', 'slow'),
+    keys: { ...TWO_KEYS, flags: ['RO', 'ACCESS'], otherKeyFlags: ['OW', 'UPDATE'] },
+    since: '6.2.0',
+    complexity: 'O(N) with N bytes in the value',
+    summary: 'Copies the value and expiry of a key.',
+    differs: 'The value must fit in one write batch.',
+    handler(txn, args) {
+      let { database } = txn;
+      let replace = false;
+      for (let i = 2; i < args.length; i++) {
+        const token = optionToken(args[i]);
+        if (token === 'REPLACE') replace = true;
+        else if (token === 'DB') database = databaseArg(args, ++i);
+        else throw SYNTAX_ERROR;
+      }
+      const source = txn.key(arg(args, 0));
+      const target = txn.key(arg(args, 1), database);
+      if (source === target) throw SAME_KEY;
+      if (!source.exists || (target.exists && !replace)) return 0;
+      target.copyFrom(source);
+      return 1;
+    },
+  },
+  {
+    name: 'move',
+    arity: 3,
+    ...traits('generic', 'write', 'fast'),
+    keys: READ_AND_UPDATE,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Moves a key to another database, unless it exists there.',
+    handler(txn, args) {
+      const source = txn.key(arg(args, 0));
+      const target = txn.key(arg(args, 0), databaseArg(args, 1));
+      if (source === target) throw SAME_KEY;
+      if (!source.exists || target.exists) return 0;
+      target.moveFrom(source);
+      return 1;
+    },
+  },
+  {
+    ...objectCommand(
+      'encoding',
+      '2.2.3',
+      'Returns the encoding that Redis would use for the value.',
+      (key) => bulk(valueType(key.type).encoding(key)),
+    ),
+    differs:
+      'Derived from the current value and the default thresholds. It does not affect storage.',
+  },
+  objectCommand('refcount', '2.2.3', 'Returns 1.', () => 1),
+  objectCommand('idletime', '2.2.3', 'Returns 0, since access times are not tracked.', () => 0),
+  objectCommand('freq', '4.0.0', 'Fails, since access frequencies are not tracked.', () => {
+    throw new CommandError(
+      'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that ' +
+        'when switching between policies at runtime LRU and LFU data will take some time to adjust.',
+    );
+  }),
+  {
+    name: 'memory|usage',
+    arity: -3,
+    group: 'server',
+    flags: ['readonly'],
+    acl: ['@read', '@slow'],
+    keys: SUBCOMMAND_KEY,
+    since: '4.0.0',
+    complexity: 'O(1)',
+    summary: 'Returns the stored size of a key per replica, in bytes.',
+    usage: '<key> [SAMPLES <count>]',
+    differs: 'Reports the uncompressed size on disk, excluding caches. SAMPLES is ignored.',
+    handler(txn, args) {
+      for (let i = 1; i < args.length; i += 2) {
+        if (optionToken(args[i]) !== 'SAMPLES' || integerArg(args, i + 1) < 0) throw SYNTAX_ERROR;
+      }
+      const key = txn.key(arg(args, 0));
+      return key.exists ? storedBytes(arg(args, 0), key) : null;
+    },
+  },
+];

@@ -1,0 +1,88 @@
+/** String commands that expose revisions. The TypeScript, gRPC and HTTP APIs are built on them. */
+import type { ItemReply, WriteReply } from '../../common/reply.js';
+import { SYNTAX_ERROR } from '../txn/errors.js';
+import { type Key, STRING, type Txn } from '../txn/txn.js';
+import { arg, optionToken } from './args.js';
+import { toUnixTime } from './expiry.js';
+import { meetsCondition, setWithOptions } from './set-options.js';
+import { type CommandSpec, ONE_KEY, READ, READ_AND_UPDATE, traits } from './spec.js';
+
+const itemReply = (txn: Txn, key: Key): ItemReply => [
+  key.value(),
+  key.revision,
+  key.expiresAt === null ? null : toUnixTime(txn, key.expiresAt),
+];
+
+const writeReply = (applied: boolean, key: Key, previous: Uint8Array | null = null): WriteReply => [
+  Number(applied),
+  applied || key.exists ? key.revision : 0,
+  previous,
+];
+
+export const RKV_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'rkv.get',
+    arity: 2,
+    ...traits('rkv', 'read', 'fast'),
+    keys: READ,
+    usage: 'key',
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Returns the value, revision and expiry (Unix time in milliseconds) of a key.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      return key.holds(STRING) ? itemReply(txn, key) : null;
+    },
+  },
+  {
+    name: 'rkv.mget',
+    arity: -2,
+    ...traits('rkv', 'read', 'fast'),
+    keys: { ...READ, last: -1 },
+    fanOut: 'in-order',
+    usage: 'key [key ...]',
+    since: '1.0.0',
+    complexity: 'O(N) with N keys',
+    summary: 'Like RKV.GET for several keys. Keys of other types count as missing.',
+    handler: (txn, args) =>
+      args.map((name) => {
+        const key = txn.key(name);
+        return key.type === STRING ? itemReply(txn, key) : null;
+      }),
+  },
+  {
+    name: 'rkv.set',
+    arity: -3,
+    ...traits('rkv', 'grow', 'slow'),
+    keys: READ_AND_UPDATE,
+    usage: 'key value [IFREV revision] [options of SET]',
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Sets a key. Returns 1 if applied, its revision, and the previous value with GET.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      const { applied, previous } = setWithOptions(txn, key, args, 'rkv.set');
+      return writeReply(applied, key, previous);
+    },
+  },
+  {
+    name: 'rkv.del',
+    arity: -2,
+    ...traits('rkv', 'write', 'fast'),
+    keys: { ...ONE_KEY, flags: ['RM', 'DELETE'] },
+    usage: 'key [IFEQ value | IFREV revision]',
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Deletes a key if a condition holds. Replies like RKV.SET.',
+    handler(txn, args) {
+      const key = txn.key(arg(args, 0));
+      if (args.length > 1) {
+        const condition = optionToken(args[1]);
+        if (args.length !== 3 || (condition !== 'IFEQ' && condition !== 'IFREV'))
+          throw SYNTAX_ERROR;
+        if (!meetsCondition(txn, key, condition, arg(args, 2))) return writeReply(false, key);
+      }
+      return writeReply(key.exists && key.delete(), key);
+    },
+  },
+];

@@ -1,0 +1,107 @@
+/** The options of the SCAN family, and the scan over a collection's members. */
+import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
+import { formatInteger } from '../../common/decimal.js';
+import { RkvError } from '../../common/errors.js';
+import { glob } from '../../common/glob.js';
+import type { Reply } from '../../common/reply.js';
+import {
+  decodeHashCode,
+  decodeMember,
+  MEMBERS_TO,
+  memberPosition,
+} from '../collections/element-names.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import { type Element, HASH, type Txn } from '../txn/txn.js';
+import { arg, integerArg, optionToken } from './args.js';
+import type { Args } from './spec.js';
+
+/**
+ * Redis defaults to 10, but returns collections of up to 128 members in full. Here each page costs a
+ * quorum round trip: scanning 100,000 keys took 7 s with 10 per page.
+ */
+const DEFAULT_COUNT = 128;
+const MAX_PAGE_MEMBERS = 10_000;
+const MAX_PAGE_BYTES = 1024 * 1024;
+/** A glob gives up after about this much work. */
+const MAX_MATCH_STEPS = 2 * 1024 * 1024;
+const COMPILE_STEPS_PER_BYTE = 16;
+const INVALID_CURSOR = new CommandError('ERR invalid cursor');
+
+export interface ScanOptions {
+  count: number;
+  /** Null matches everything. */
+  pattern: Uint8Array | null;
+  type: Uint8Array | null;
+  noValues: boolean;
+}
+
+/** Parses MATCH, COUNT and the command's `extraOption`. */
+export function parseScanOptions(args: Args, extraOption?: 'TYPE' | 'NOVALUES'): ScanOptions {
+  const options: ScanOptions = { count: DEFAULT_COUNT, pattern: null, type: null, noValues: false };
+  for (let i = 0; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'COUNT') options.count = integerArg(args, ++i);
+    else if (token === 'MATCH') options.pattern = arg(args, ++i);
+    else if (token !== extraOption) throw SYNTAX_ERROR;
+    else if (token === 'TYPE') options.type = arg(args, ++i);
+    else options.noValues = true;
+    if (options.count < 1) throw SYNTAX_ERROR;
+  }
+  if (toByteKey(options.pattern ?? EMPTY_BYTES) === '*') options.pattern = null;
+  return options;
+}
+
+/** Parses like C's strtoul, as Redis does: empty is 0, negative numbers wrap, and NUL ends it. */
+export function parseCursor(bytes: Uint8Array): number {
+  const [text = ''] = toByteKey(bytes.subarray(0, 32)).split('\0');
+  if (!/^([+-]?\d{1,21})?$/.test(text)) throw INVALID_CURSOR;
+  const cursor = BigInt(text);
+  if (cursor >= 2n ** 64n || cursor <= -(2n ** 64n)) throw INVALID_CURSOR;
+  return Number(BigInt.asUintN(64, cursor));
+}
+
+function filterMembers(txn: Txn, page: Element[], pattern: Uint8Array): Element[] {
+  const stepsPerByte = page.reduce((sum, { name }) => sum + name.length, COMPILE_STEPS_PER_BYTE);
+  txn.charge(Math.min(pattern.length * stepsPerByte, MAX_MATCH_STEPS));
+  try {
+    const matches = glob(pattern);
+    return page.filter(({ name }) => matches(toByteKey(decodeMember(name))));
+  } catch (error) {
+    throw error instanceof RkvError ? new CommandError(`ERR ${error.message}`, error.code) : error;
+  }
+}
+
+/**
+ * Runs HSCAN, SSCAN or ZSCAN over records named by `memberName`. The cursor is a hash code, so members
+ * with the same code always share a page.
+ *
+ * @param toItems - Returns the reply items of one member.
+ */
+export function scanMembers(
+  txn: Txn,
+  args: Args,
+  type: number,
+  toItems: (element: Element, options: ScanOptions) => readonly Reply[],
+): Reply {
+  const from = memberPosition(parseCursor(arg(args, 1)));
+  const key = txn.key(arg(args, 0));
+  if (!key.holds(type)) return [formatInteger(0), []];
+  const options = parseScanOptions(args.slice(2), type === HASH ? 'NOVALUES' : undefined);
+  const count = Math.min(options.count, MAX_PAGE_MEMBERS);
+  const page: Element[] = [];
+  let pageBytes = 0;
+  let lastHashCode = -1;
+  let cursor = 0;
+  for (const element of key.iterate({ from, to: MEMBERS_TO })) {
+    const hashCode = decodeHashCode(element.name);
+    if ((page.length >= count || pageBytes >= MAX_PAGE_BYTES) && hashCode !== lastHashCode) {
+      cursor = hashCode;
+      break;
+    }
+    page.push(element);
+    pageBytes += element.name.length + element.value.length;
+    lastHashCode = hashCode;
+  }
+  const matching = options.pattern === null ? page : filterMembers(txn, page, options.pattern);
+  return [formatInteger(cursor), matching.flatMap((element) => toItems(element, options))];
+}

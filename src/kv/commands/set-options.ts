@@ -1,0 +1,116 @@
+/** The conditions and expiry options that SET, GETEX, DELEX and their RKV.* variants share. */
+import { toByteKey } from '../../common/bytes.js';
+import { parseSafeInteger } from '../../common/decimal.js';
+import type { EpochMs } from '../../common/ids.js';
+import { xxh3 } from '../../common/xxh3.js';
+import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
+import { type Key, STRING, type Txn } from '../txn/txn.js';
+import { arg, int64Arg, optionToken } from './args.js';
+import { invalidExpiry, isTimeUnit, resolveExpiry, type TimeUnit } from './expiry.js';
+import type { Args } from './spec.js';
+
+export const COMPARISONS: readonly string[] = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'];
+const DIGEST_DIGITS = 16;
+const HASHED_BYTES_PER_STEP = 4;
+
+/** Returns the XXH3 hash of a string key in hexadecimal. */
+export function digest(txn: Txn, key: Key): string {
+  txn.charge(key.size / HASHED_BYTES_PER_STEP);
+  return xxh3(key.value()).toString(16).padStart(DIGEST_DIGITS, '0');
+}
+
+/** Evaluates NX, XX, IFREV or one of `COMPARISONS`. A missing key equals no value. */
+export function meetsCondition(
+  txn: Txn,
+  key: Key,
+  condition: string,
+  operand: Uint8Array,
+): boolean {
+  switch (condition) {
+    case 'NX':
+      return !key.exists;
+    case 'XX':
+      return key.exists;
+    case 'IFREV': {
+      const revision = parseSafeInteger(operand, 0);
+      if (revision === null) throw NOT_AN_INTEGER;
+      return revision === (key.exists ? key.revision : 0);
+    }
+    case 'IFEQ':
+    case 'IFNE': {
+      const isEqual = key.holds(STRING) && Buffer.compare(key.value(), operand) === 0;
+      return isEqual === (condition === 'IFEQ');
+    }
+    default: {
+      if (operand.length !== DIGEST_DIGITS)
+        throw new CommandError(`ERR must be exactly ${DIGEST_DIGITS} hexadecimal characters`);
+      const isEqual = key.holds(STRING) && digest(txn, key) === toByteKey(operand).toLowerCase();
+      return isEqual === (condition === 'IFDEQ');
+    }
+  }
+}
+
+/** Option names are empty if absent. Indexes refer to the command's arguments. */
+interface SetOptions {
+  condition: string;
+  operandIndex: number;
+  get: boolean;
+  /** A time unit, KEEPTTL or PERSIST. */
+  expiry: string;
+  timeIndex: number;
+}
+
+/** Checks only the syntax, since Redis reports that before any invalid option value. */
+export function parseSetOptions(args: Args, name: 'set' | 'rkv.set' | 'getex'): SetOptions {
+  const options: SetOptions = {
+    condition: '',
+    operandIndex: 0,
+    get: false,
+    expiry: '',
+    timeIndex: 0,
+  };
+  const isSet = name !== 'getex';
+  let i = isSet ? 2 : 1;
+  for (; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (isTimeUnit(token) || token === (isSet ? 'KEEPTTL' : 'PERSIST')) {
+      if (options.expiry !== '' && options.expiry !== token) throw SYNTAX_ERROR;
+      options.expiry = token;
+      if (isTimeUnit(token)) options.timeIndex = ++i;
+    } else if (!isSet) throw SYNTAX_ERROR;
+    else if (token === 'GET') options.get = true;
+    else if (token === 'NX' || token === 'XX') {
+      if (options.condition !== '' && options.condition !== token) throw SYNTAX_ERROR;
+      options.condition = token;
+    } else if (COMPARISONS.includes(token) || (token === 'IFREV' && name === 'rkv.set')) {
+      if (options.condition !== '') throw SYNTAX_ERROR;
+      options.condition = token;
+      options.operandIndex = ++i;
+    } else throw SYNTAX_ERROR;
+  }
+  if (i > args.length) throw SYNTAX_ERROR;
+  return options;
+}
+
+/** Like `resolveExpiry`, but the time must be positive. */
+export function positiveExpiry(txn: Txn, time: bigint, unit: TimeUnit, name: string): EpochMs {
+  if (time <= 0n) throw invalidExpiry(name);
+  return resolveExpiry(txn, time, unit, name);
+}
+
+/** Runs SET with options. `previous` is undefined without the GET option. */
+export function setWithOptions(
+  txn: Txn,
+  key: Key,
+  args: Args,
+  name: 'set' | 'rkv.set',
+): { applied: boolean; previous: Uint8Array | null | undefined } {
+  const { condition, operandIndex, get, expiry, timeIndex } = parseSetOptions(args, name);
+  let expiresAt = expiry === 'KEEPTTL' ? key.expiresAt : null;
+  if (isTimeUnit(expiry)) expiresAt = positiveExpiry(txn, int64Arg(args, timeIndex), expiry, 'set');
+  let previous: Uint8Array | null | undefined;
+  if (get) previous = key.holds(STRING) ? key.value() : null;
+  const applied = condition === '' || meetsCondition(txn, key, condition, arg(args, operandIndex));
+  if (applied) key.setString(arg(args, 1), expiresAt);
+  return { applied, previous };
+}
