@@ -1,7 +1,7 @@
 /**
  * `npm run mutants`: mutation testing. Each mutant patches a serious bug into a copy of the source
  * tree. Every detector it names must fail with the patch and pass without it. Exits with 1 if a
- * mutant survives or its patch no longer applies.
+ * mutant survives or its patch no longer applies. `--quick` runs one detector per mutant.
  */
 import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +9,7 @@ import { exitWithUsage, parseOptions } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { runMain, type Scope } from './lib/scope.js';
 import { describeDetector, runDetector } from './mutants/detectors.js';
-import { type Mutant, patchedFiles } from './mutants/mutant.js';
+import { type Detector, type Mutant, patchedFiles } from './mutants/mutant.js';
 import { MUTANTS } from './mutants/table.js';
 
 const COPIED = [
@@ -24,16 +24,26 @@ const COPIED = [
   'tsconfig.json',
   'vitest.config.ts',
 ];
-const USAGE = 'npm run mutants -- [--only NAME] [--list]';
+const USAGE = 'npm run mutants -- [--only NAME] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', multiple: true },
+  quick: { type: 'boolean' },
   list: { type: 'boolean' },
 });
 const selected = (flags.only ?? ['']).flatMap((text) => {
   const matches = MUTANTS.filter(({ name }) => name.includes(text));
   if (matches.length === 0) exitWithUsage(USAGE, `No mutant matches '${text}'. See --list.`);
-  return matches;
+  return flags.quick ? matches.map(withCheapestDetector) : matches;
 });
+
+/** Prefers a unit test to a scenario or a real node, and those to a search over seeds. */
+function withCheapestDetector(mutant: Mutant): Mutant {
+  const cost = (detector: Detector): number => {
+    if ('seeds' in detector) return 2;
+    return 'file' in detector && /^test\/(sim|integration)\//.test(detector.file) ? 1 : 0;
+  };
+  return { ...mutant, caughtBy: mutant.caughtBy.toSorted((a, b) => cost(a) - cost(b)).slice(0, 1) };
+}
 
 /** Runs the detectors on a patched copy of the tree. Returns the unexpected results. */
 async function check(

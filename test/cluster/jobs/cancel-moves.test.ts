@@ -44,7 +44,10 @@ describe('a draining node', () => {
     const leaders = new ModelLeaders(before);
     leaders.step(1, before);
     const current = applyAll(before, leaders.report(1), drain(4));
-    expect(current.jobs[1]).toMatchObject({ state: 'running', step: /pending change/ });
+    expect(current.jobs[1]).toMatchObject({
+      state: 'running',
+      step: expect.stringMatching(/pending change/),
+    });
     expect(applyMetaCommand(current, { op: 'remove-node', node: 4 }).reply).toMatchObject({
       ok: false,
     });
