@@ -7,14 +7,15 @@
  * - nothing remains of deleted, overwritten, flushed or replaced data.
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
+import { getUint56 } from '../../../src/common/integers.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
   expiryIndexMember,
   expiryIndexTime,
 } from '../../../src/kv/collections/element-names.js';
-import { decodeField, decodeHashMeta } from '../../../src/kv/collections/field-codec.js';
 import { HASH } from '../../../src/kv/txn/txn.js';
+import { decodeField } from '../../../src/kv/types/hash.js';
 import { elementNameOffset, generationName } from '../../../src/storage/store/encoding/elements.js';
 import {
   bucketOfKey,
@@ -77,6 +78,8 @@ interface Collection {
   readonly expiryIndex: Map<string, number>;
 }
 
+const expiringFields = (header: Buffer): number => (header.length === 0 ? 0 : getUint56(header, 0));
+
 const userKey = (key: Buffer): ByteKey => key.toString('latin1', DATA_KEY_HEADER_BYTES);
 
 /** Identifies a key's storage prefix and bucket. */
@@ -131,7 +134,7 @@ class StoreAudit {
     this.collections.set(bucketName(key) + generationName(origin, meta.generation), {
       records: meta.stats.records,
       storedRecords: 0,
-      count: meta.type === HASH ? decodeHashMeta(keyRecordValue(value)).count : null,
+      count: meta.type === HASH ? meta.stats.records - expiringFields(keyRecordValue(value)) : null,
       members: new Map(),
       expiryIndex: new Map(),
     });
