@@ -11,8 +11,12 @@ import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMAND } from './lcs.js';
+import { LIST_COMMANDS } from './lists.js';
 import { PURGE_COMMAND } from './purge.js';
 import { RKV_COMMANDS } from './rkv.js';
+import { SET_COMMANDS } from './sets.js';
+import { SORT_COMMANDS } from './sort.js';
+import { SORTED_SET_COMMANDS } from './sorted-sets.js';
 import type { CommandSpec } from './spec.js';
 import { STRING_COMMANDS } from './strings.js';
 import { TRANSACTION_COMMANDS } from './transaction.js';
@@ -25,6 +29,10 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...HYPERLOGLOG_COMMANDS,
   ...HASH_COMMANDS,
   ...HASH_EXPIRY_COMMANDS,
+  ...LIST_COMMANDS,
+  ...SET_COMMANDS,
+  ...SORTED_SET_COMMANDS,
+  ...SORT_COMMANDS,
   ...KEY_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...DUMP_COMMANDS,

@@ -15,3 +15,7 @@ export const ELEMENT_LOOKUP_STEPS = 60;
 export const ELEMENT_SCAN_STEPS = 40;
 /** Includes encoding and applying the write. */
 export const WRITE_STEPS = 120;
+
+const COMPARISON_STEPS = 12;
+/** The cost of sorting this many items. */
+export const sortSteps = (count: number): number => COMPARISON_STEPS * count * Math.log2(count + 1);

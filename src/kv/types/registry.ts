@@ -1,10 +1,19 @@
 /** All data types. */
 import { must } from '../../common/assert.js';
 import { HASH_TYPE } from './hash.js';
+import { LIST_TYPE } from './list.js';
+import { SET_TYPE } from './set.js';
+import { SORTED_SET_TYPE } from './sorted-set.js';
 import { STRING_TYPE } from './string.js';
 import type { ValueType } from './value-type.js';
 
-export const VALUE_TYPES: readonly ValueType[] = [STRING_TYPE, HASH_TYPE];
+export const VALUE_TYPES: readonly ValueType[] = [
+  STRING_TYPE,
+  HASH_TYPE,
+  LIST_TYPE,
+  SET_TYPE,
+  SORTED_SET_TYPE,
+];
 
 /** Returns the type of an existing key. */
 export const valueType = (code: number): ValueType =>

@@ -1,0 +1,358 @@
+/** List commands. Arguments and keys are checked in Redis's order, so that errors match. */
+import { NULL_ARRAY, OK, type Reply } from '../../common/reply.js';
+import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
+import type { Txn } from '../txn/txn.js';
+import { List, type ListEnd } from '../types/list.js';
+import { arg, integerArg, optionToken } from './args.js';
+import {
+  atLeastArg,
+  COUNTED_POP,
+  choiceArg,
+  clampIndexes,
+  countedKeys,
+  INSERT,
+  multiPopArgs,
+  NEGATIVE_COUNT,
+  POP,
+  REMOVE,
+  signedCountArg,
+  TRANSFER,
+} from './collection-args.js';
+import {
+  type Args,
+  type CommandSpec,
+  type Handler,
+  READ,
+  READ_METADATA,
+  traits,
+  UPDATE,
+} from './spec.js';
+
+const ENDS: readonly ListEnd[] = ['LEFT', 'RIGHT'];
+
+const INDEX_OUT_OF_RANGE = new CommandError('ERR index out of range');
+const NEGATIVE_MATCH_COUNT = new CommandError("ERR COUNT can't be negative");
+const NEGATIVE_MAXLEN = new CommandError("ERR MAXLEN can't be negative");
+const ZERO_RANK = new CommandError(
+  "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list",
+);
+
+const openList = (txn: Txn, args: Args, index = 0): List => new List(txn.key(arg(args, index)));
+
+const push =
+  (end: ListEnd, condition?: 'if-exists'): Handler =>
+  (txn, args) => {
+    const list = openList(txn, args);
+    if (condition === 'if-exists' && list.length === 0) return 0;
+    for (let i = 1; i < args.length; i++) list.push(end, arg(args, i));
+    return list.length;
+  };
+
+const pop =
+  (end: ListEnd): Handler =>
+  (txn, args) => {
+    if (args.length === 1) return openList(txn, args).pop(end, 1)[0] ?? null;
+    if (args.length > 2) throw wrongArity(end === 'LEFT' ? 'lpop' : 'rpop');
+    const count = atLeastArg(args, 1, 0, NEGATIVE_COUNT);
+    const list = openList(txn, args);
+    return list.length === 0 ? NULL_ARRAY : list.pop(end, count);
+  };
+
+function lmpop(txn: Txn, args: Args): Reply {
+  const { names, end, count } = multiPopArgs(args, ENDS);
+  for (const name of names) {
+    const list = new List(txn.key(name));
+    if (list.length > 0) return [name, list.pop(end, count)];
+  }
+  return NULL_ARRAY;
+}
+
+function move(txn: Txn, args: Args, from: ListEnd, to: ListEnd): Reply {
+  const source = openList(txn, args);
+  if (source.length === 0) return null;
+  const value = source.get(from === 'LEFT' ? 0 : source.length - 1);
+  // Push first, so that rotating a list of one element keeps the key and its expiry.
+  openList(txn, args, 1).push(to, value);
+  source.pop(from, 1);
+  return value;
+}
+
+/** Parses the index after the key. Returns null if it is outside the list. */
+function indexArg(args: Args, { length }: List): number | null {
+  const index = integerArg(args, 1);
+  if (index < -length || index >= length) return null;
+  return index < 0 ? length + index : index;
+}
+
+function lindex(txn: Txn, args: Args): Reply {
+  const list = openList(txn, args);
+  const index = list.length === 0 ? null : indexArg(args, list);
+  return index === null ? null : list.get(index);
+}
+
+function lset(txn: Txn, args: Args): Reply {
+  const list = openList(txn, args);
+  if (list.length === 0) throw NO_SUCH_KEY;
+  const index = indexArg(args, list);
+  if (index === null) throw INDEX_OUT_OF_RANGE;
+  list.set(index, arg(args, 2));
+  return OK;
+}
+
+function lrange(txn: Txn, args: Args): Reply {
+  const [first, last] = [integerArg(args, 1), integerArg(args, 2)];
+  const list = openList(txn, args);
+  return list.slice(...clampIndexes(first, last, list.length));
+}
+
+function ltrim(txn: Txn, args: Args): Reply {
+  const [first, last] = [integerArg(args, 1), integerArg(args, 2)];
+  const list = openList(txn, args);
+  list.trim(...clampIndexes(first, last, list.length));
+  return OK;
+}
+
+function linsert(txn: Txn, args: Args): Reply {
+  const side = choiceArg(args, 1, ['BEFORE', 'AFTER']);
+  const list = openList(txn, args);
+  if (list.length === 0) return 0;
+  const [pivot] = list.find(arg(args, 2), 'LEFT', 1);
+  if (pivot === undefined) return -1;
+  list.insert(side === 'BEFORE' ? pivot : pivot + 1, arg(args, 3));
+  return list.length;
+}
+
+function lrem(txn: Txn, args: Args): Reply {
+  const count = integerArg(args, 1);
+  const list = openList(txn, args);
+  const indexes = list.find(
+    arg(args, 2),
+    count < 0 ? 'RIGHT' : 'LEFT',
+    Math.abs(count) || Infinity,
+  );
+  list.remove(indexes);
+  return indexes.length;
+}
+
+function lpos(txn: Txn, args: Args): Reply {
+  let rank = 1;
+  let count: number | null = null;
+  let maxScanned = Infinity;
+  for (let i = 2; i < args.length; i += 2) {
+    const option = optionToken(args[i]);
+    if (option === 'RANK') rank = signedCountArg(args, i + 1);
+    else if (option === 'COUNT')
+      count = atLeastArg(args, i + 1, 0, NEGATIVE_MATCH_COUNT) || Infinity;
+    else if (option === 'MAXLEN')
+      maxScanned = atLeastArg(args, i + 1, 0, NEGATIVE_MAXLEN) || Infinity;
+    else throw SYNTAX_ERROR;
+    if (rank === 0) throw ZERO_RANK;
+  }
+  const skipped = Math.abs(rank) - 1;
+  const indexes = openList(txn, args).find(
+    arg(args, 1),
+    rank < 0 ? 'RIGHT' : 'LEFT',
+    skipped + (count ?? 1),
+    maxScanned,
+  );
+  return count === null ? (indexes[skipped] ?? null) : indexes.slice(skipped);
+}
+
+const SHIFTS_ELEMENTS = 'Rewrites the elements between the change and the nearer end of the list.';
+
+export const LIST_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'lpush',
+    arity: -3,
+    ...traits('list', 'grow', 'fast'),
+    keys: INSERT,
+    since: '1.0.0',
+    complexity: 'O(1) per element',
+    summary: 'Adds elements to the head of a list.',
+    usage: 'key element [element ...]',
+    handler: push('LEFT'),
+  },
+  {
+    name: 'rpush',
+    arity: -3,
+    ...traits('list', 'grow', 'fast'),
+    keys: INSERT,
+    since: '1.0.0',
+    complexity: 'O(1) per element',
+    summary: 'Adds elements to the tail of a list.',
+    usage: 'key element [element ...]',
+    handler: push('RIGHT'),
+  },
+  {
+    name: 'lpushx',
+    arity: -3,
+    ...traits('list', 'grow', 'fast'),
+    keys: INSERT,
+    since: '2.2.0',
+    complexity: 'O(1) per element',
+    summary: 'Adds elements to the head of an existing list.',
+    usage: 'key element [element ...]',
+    handler: push('LEFT', 'if-exists'),
+  },
+  {
+    name: 'rpushx',
+    arity: -3,
+    ...traits('list', 'grow', 'fast'),
+    keys: INSERT,
+    since: '2.2.0',
+    complexity: 'O(1) per element',
+    summary: 'Adds elements to the tail of an existing list.',
+    usage: 'key element [element ...]',
+    handler: push('RIGHT', 'if-exists'),
+  },
+  {
+    name: 'lpop',
+    arity: -2,
+    ...traits('list', 'write', 'fast'),
+    keys: POP,
+    since: '1.0.0',
+    complexity: 'O(1) per element',
+    summary: 'Takes elements from the head of a list.',
+    usage: 'key [count]',
+    handler: pop('LEFT'),
+  },
+  {
+    name: 'rpop',
+    arity: -2,
+    ...traits('list', 'write', 'fast'),
+    keys: POP,
+    since: '1.0.0',
+    complexity: 'O(1) per element',
+    summary: 'Takes elements from the tail of a list.',
+    usage: 'key [count]',
+    handler: pop('RIGHT'),
+  },
+  {
+    name: 'lmpop',
+    arity: -4,
+    ...traits('list', 'write', 'slow'),
+    flags: ['write', 'movablekeys'],
+    keys: COUNTED_POP,
+    movableKeys: countedKeys,
+    since: '7.0.0',
+    complexity: 'O(1) per key and element',
+    summary: 'Takes elements from the first list that exists.',
+    usage: 'numkeys key [key ...] LEFT|RIGHT [COUNT count]',
+    handler: lmpop,
+  },
+  {
+    name: 'lmove',
+    arity: 5,
+    ...traits('list', 'grow', 'slow'),
+    keys: TRANSFER,
+    since: '6.2.0',
+    complexity: 'O(1)',
+    summary: 'Moves an element from an end of one list to an end of another.',
+    usage: 'source destination LEFT|RIGHT LEFT|RIGHT',
+    handler: (txn, args) => move(txn, args, choiceArg(args, 2, ENDS), choiceArg(args, 3, ENDS)),
+  },
+  {
+    name: 'rpoplpush',
+    arity: 3,
+    ...traits('list', 'grow', 'slow'),
+    keys: TRANSFER,
+    since: '1.2.0',
+    complexity: 'O(1)',
+    summary: 'Moves the tail of one list to the head of another.',
+    usage: 'source destination',
+    handler: (txn, args) => move(txn, args, 'RIGHT', 'LEFT'),
+  },
+  {
+    name: 'llen',
+    arity: 2,
+    ...traits('list', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Counts the elements of a list.',
+    usage: 'key',
+    handler: (txn, args) => openList(txn, args).length,
+  },
+  {
+    name: 'lindex',
+    arity: 3,
+    ...traits('list', 'read', 'slow'),
+    keys: READ,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Returns the element at an index.',
+    usage: 'key index',
+    differs: 'O(1) at any index.',
+    handler: lindex,
+  },
+  {
+    name: 'lset',
+    arity: 4,
+    ...traits('list', 'grow', 'slow'),
+    keys: UPDATE,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Replaces the element at an index.',
+    usage: 'key index element',
+    differs: 'O(1) at any index.',
+    handler: lset,
+  },
+  {
+    name: 'lrange',
+    arity: 4,
+    ...traits('list', 'read', 'slow'),
+    keys: READ,
+    since: '1.0.0',
+    complexity: 'O(M) with M elements returned',
+    summary: 'Returns the elements between two indexes.',
+    usage: 'key start stop',
+    differs: 'The cost does not depend on the start index.',
+    handler: lrange,
+  },
+  {
+    name: 'ltrim',
+    arity: 4,
+    ...traits('list', 'write', 'slow'),
+    keys: REMOVE,
+    since: '1.0.0',
+    complexity: 'O(M) with M elements removed or kept, whichever is fewer',
+    summary: 'Keeps only the elements between two indexes.',
+    usage: 'key start stop',
+    handler: ltrim,
+  },
+  {
+    name: 'linsert',
+    arity: 5,
+    ...traits('list', 'grow', 'slow'),
+    keys: INSERT,
+    since: '2.2.0',
+    complexity: 'O(N) with N elements before the pivot',
+    summary: 'Adds an element next to the first occurrence of another.',
+    usage: 'key BEFORE|AFTER pivot element',
+    differs: SHIFTS_ELEMENTS,
+    handler: linsert,
+  },
+  {
+    name: 'lrem',
+    arity: 4,
+    ...traits('list', 'write', 'slow'),
+    keys: REMOVE,
+    since: '1.0.0',
+    complexity: 'O(N) with N elements searched',
+    summary: 'Removes occurrences of an element.',
+    usage: 'key count element',
+    differs: SHIFTS_ELEMENTS,
+    handler: lrem,
+  },
+  {
+    name: 'lpos',
+    arity: -3,
+    ...traits('list', 'read', 'slow'),
+    keys: READ,
+    since: '6.0.6',
+    complexity: 'O(N) with N elements searched',
+    summary: 'Finds the indexes at which an element occurs.',
+    usage: 'key element [RANK rank] [COUNT count] [MAXLEN length]',
+    handler: lpos,
+  },
+];

@@ -1,0 +1,303 @@
+/** Set commands. Arguments and keys are checked in Redis's order, so that errors match. */
+import { type Reply, setReply } from '../../common/reply.js';
+import { decodeMember, memberName } from '../collections/element-names.js';
+import { randomMembers } from '../collections/sample.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import { type Key, SET, type Txn } from '../txn/txn.js';
+import { addToSet, decodeMembers, memberRecords, removeFromSet } from '../types/set.js';
+import { difference, intersection, type SetOperation, union } from '../types/set-algebra.js';
+import { arg } from './args.js';
+import {
+  atLeastArg,
+  BAD_NUMKEYS,
+  COUNTED_READ,
+  choiceArg,
+  countedKeys,
+  INSERT,
+  NEGATIVE_COUNT,
+  NEGATIVE_LIMIT,
+  POP,
+  REMOVE,
+  STORE,
+  signedCountArg,
+  TRANSFER,
+} from './collection-args.js';
+import { scanMembers } from './scan-options.js';
+import { type Args, type CommandSpec, type Handler, READ, READ_METADATA, traits } from './spec.js';
+
+const TOO_FEW_KEYS = new CommandError("ERR Number of keys can't be greater than number of args");
+
+function openSet(txn: Txn, args: Args, index = 0): Key {
+  const key = txn.key(arg(args, index));
+  key.holds(SET);
+  return key;
+}
+
+const openSets = (txn: Txn, names: Args): Key[] => names.map((_, i) => openSet(txn, names, i));
+
+/** Applies `change` to each member and counts those that it changed. */
+const changeMembers =
+  (change: typeof addToSet): Handler =>
+  (txn, args) => {
+    const key = openSet(txn, args);
+    return args.slice(1).filter((member) => change(key, memberName(member))).length;
+  };
+
+function smismember(txn: Txn, args: Args): number[] {
+  const key = openSet(txn, args);
+  return args.slice(1).map((member) => Number(key.element(memberName(member)) !== null));
+}
+
+function smove(txn: Txn, args: Args): Reply {
+  const source = openSet(txn, args);
+  if (!source.exists) return 0;
+  const destination = openSet(txn, args, 1);
+  const name = memberName(arg(args, 2));
+  if (source.element(name) === null) return 0;
+  if (source !== destination) {
+    removeFromSet(source, name);
+    addToSet(destination, name);
+  }
+  return 1;
+}
+
+function spop(txn: Txn, args: Args): Reply {
+  if (args.length > 2) throw SYNTAX_ERROR;
+  const count = args.length === 1 ? 1 : atLeastArg(args, 1, 0, NEGATIVE_COUNT);
+  const key = openSet(txn, args);
+  const records = randomMembers(txn, key, key.elementCount, count);
+  if (records.length === key.elementCount) key.delete();
+  else for (const { name } of records) key.deleteElement(name);
+  const members = records.map(({ name }) => decodeMember(name));
+  return args.length === 1 ? (members[0] ?? null) : setReply(members);
+}
+
+function srandmember(txn: Txn, args: Args): Reply {
+  if (args.length > 2) throw SYNTAX_ERROR;
+  const count = args.length === 1 ? 1 : signedCountArg(args, 1);
+  const key = openSet(txn, args);
+  const members = randomMembers(txn, key, key.elementCount, count).map(({ name }) =>
+    decodeMember(name),
+  );
+  return args.length === 1 ? (members[0] ?? null) : members;
+}
+
+const combine =
+  (operation: SetOperation): Handler =>
+  (txn, args) =>
+    setReply(decodeMembers(operation(openSets(txn, args))));
+
+const combineAndStore =
+  (operation: SetOperation): Handler =>
+  (txn, args) => {
+    const records = operation(openSets(txn, args.slice(1)));
+    const destination = txn.key(arg(args, 0));
+    destination.delete();
+    for (const { name } of records) addToSet(destination, name);
+    return records.length;
+  };
+
+function sintercard(txn: Txn, args: Args): Reply {
+  const keysEnd = 1 + atLeastArg(args, 0, 1, BAD_NUMKEYS);
+  if (keysEnd > args.length) throw TOO_FEW_KEYS;
+  let limit = Infinity;
+  for (let i = keysEnd; i < args.length; i += 2) {
+    choiceArg(args, i, ['LIMIT']);
+    limit = atLeastArg(args, i + 1, 0, NEGATIVE_LIMIT) || Infinity;
+  }
+  return intersection(openSets(txn, args.slice(1, keysEnd)), limit).length;
+}
+
+export const SET_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'sadd',
+    arity: -3,
+    ...traits('set', 'grow', 'fast'),
+    keys: INSERT,
+    since: '1.0.0',
+    complexity: 'O(1) per member',
+    summary: 'Adds members to a set.',
+    usage: 'key member [member ...]',
+    handler: changeMembers(addToSet),
+  },
+  {
+    name: 'srem',
+    arity: -3,
+    ...traits('set', 'write', 'fast'),
+    keys: REMOVE,
+    since: '1.0.0',
+    complexity: 'O(1) per member',
+    summary: 'Removes members from a set.',
+    usage: 'key member [member ...]',
+    handler: changeMembers(removeFromSet),
+  },
+  {
+    name: 'scard',
+    arity: 2,
+    ...traits('set', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Counts the members of a set.',
+    usage: 'key',
+    handler: (txn, args) => openSet(txn, args).elementCount,
+  },
+  {
+    name: 'sismember',
+    arity: 3,
+    ...traits('set', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Tests whether a set contains a member.',
+    usage: 'key member',
+    handler: (txn, args) => smismember(txn, args)[0] as number,
+  },
+  {
+    name: 'smismember',
+    arity: -3,
+    ...traits('set', 'read', 'fast'),
+    keys: READ,
+    since: '6.2.0',
+    complexity: 'O(1) per member',
+    summary: 'Tests which of several members a set contains.',
+    usage: 'key member [member ...]',
+    handler: smismember,
+  },
+  {
+    name: 'smembers',
+    arity: 2,
+    ...traits('set', 'read', 'slow'),
+    keys: READ,
+    since: '1.0.0',
+    complexity: 'O(N) with N members',
+    summary: 'Lists the members of a set.',
+    usage: 'key',
+    handler: (txn, args) => setReply(decodeMembers(memberRecords(openSet(txn, args)))),
+  },
+  {
+    name: 'smove',
+    arity: 4,
+    ...traits('set', 'write', 'fast'),
+    keys: TRANSFER,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Transfers a member between two sets.',
+    usage: 'source destination member',
+    handler: smove,
+  },
+  {
+    name: 'spop',
+    arity: -2,
+    ...traits('set', 'write', 'fast'),
+    keys: POP,
+    since: '1.0.0',
+    complexity: 'O(1) per member',
+    summary: 'Takes random members from a set.',
+    usage: 'key [count]',
+    handler: spop,
+  },
+  {
+    name: 'srandmember',
+    arity: -2,
+    ...traits('set', 'read', 'slow'),
+    keys: READ,
+    since: '1.0.0',
+    complexity: 'O(1) per member',
+    summary: 'Returns random members of a set.',
+    usage: 'key [count]',
+    handler: srandmember,
+  },
+  {
+    name: 'sscan',
+    arity: -3,
+    ...traits('set', 'read', 'slow'),
+    keys: READ,
+    since: '2.8.0',
+    complexity: 'O(M) with M members per page',
+    summary: 'Returns a page of the members of a set.',
+    usage: 'key cursor [MATCH pattern] [COUNT count]',
+    handler: (txn, args) => scanMembers(txn, args, SET, ({ name }) => [decodeMember(name)]),
+  },
+  {
+    name: 'sunion',
+    arity: -2,
+    ...traits('set', 'read', 'slow'),
+    keys: { ...READ, last: -1 },
+    since: '1.0.0',
+    complexity: 'O(N) with N members in total',
+    summary: 'Returns the members that are in any of the sets.',
+    usage: 'key [key ...]',
+    handler: combine(union),
+  },
+  {
+    name: 'sinter',
+    arity: -2,
+    ...traits('set', 'read', 'slow'),
+    keys: { ...READ, last: -1 },
+    since: '1.0.0',
+    complexity: 'O(N*K) with K sets, the smallest of size N',
+    summary: 'Returns the members that are in all of the sets.',
+    usage: 'key [key ...]',
+    handler: combine(intersection),
+  },
+  {
+    name: 'sdiff',
+    arity: -2,
+    ...traits('set', 'read', 'slow'),
+    keys: { ...READ, last: -1 },
+    since: '1.0.0',
+    complexity: 'O(N*K) with K sets, the first of size N',
+    summary: 'Returns the members that are only in the first set.',
+    usage: 'key [key ...]',
+    differs: 'Looks up each member of the first set in every other set.',
+    handler: combine(difference),
+  },
+  {
+    name: 'sunionstore',
+    arity: -3,
+    ...traits('set', 'grow', 'slow'),
+    keys: { ...STORE, last: -1 },
+    since: '1.0.0',
+    complexity: 'O(N) with N members in total',
+    summary: 'Stores the result of SUNION.',
+    usage: 'destination key [key ...]',
+    handler: combineAndStore(union),
+  },
+  {
+    name: 'sinterstore',
+    arity: -3,
+    ...traits('set', 'grow', 'slow'),
+    keys: { ...STORE, last: -1 },
+    since: '1.0.0',
+    complexity: 'O(N*K) with K sets, the smallest of size N',
+    summary: 'Stores the result of SINTER.',
+    usage: 'destination key [key ...]',
+    handler: combineAndStore(intersection),
+  },
+  {
+    name: 'sdiffstore',
+    arity: -3,
+    ...traits('set', 'grow', 'slow'),
+    keys: { ...STORE, last: -1 },
+    since: '1.0.0',
+    complexity: 'O(N*K) with K sets, the first of size N',
+    summary: 'Stores the result of SDIFF.',
+    usage: 'destination key [key ...]',
+    differs: 'See SDIFF.',
+    handler: combineAndStore(difference),
+  },
+  {
+    name: 'sintercard',
+    arity: -3,
+    ...traits('set', 'read', 'slow'),
+    flags: ['readonly', 'movablekeys'],
+    keys: COUNTED_READ,
+    movableKeys: countedKeys,
+    since: '7.0.0',
+    complexity: 'O(N*K) with K sets, the smallest of size N',
+    summary: 'Counts the members that are in all of the sets.',
+    usage: 'numkeys key [key ...] [LIMIT limit]',
+    handler: sintercard,
+  },
+];

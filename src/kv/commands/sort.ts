@@ -1,0 +1,186 @@
+/** SORT and SORT_RO. */
+import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { BYTES_PER_STEP, ELEMENT_SCAN_STEPS, sortSteps } from '../txn/budget.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import { HASH, type Key, SET, STRING, type Txn, ZSET } from '../txn/txn.js';
+import { List } from '../types/list.js';
+import { decodeMembers, memberRecords } from '../types/set.js';
+import { SortedSet } from '../types/sorted-set.js';
+import { parseLenientDouble } from '../values/strtod.js';
+import { arg, integerArg, optionToken } from './args.js';
+import { type Args, type CommandSpec, type Handler, OVERWRITE, READ } from './spec.js';
+
+const BAD_WEIGHT = new CommandError(
+  "ERR One or more scores can't be converted into double",
+  'NOT_FLOAT',
+);
+
+interface SortOptions {
+  descending: boolean;
+  alpha: boolean;
+  offset: number;
+  count: number;
+  by: ByteKey | null;
+  /** Set by a BY pattern without `*`. */
+  unsorted: boolean;
+  gets: ByteKey[];
+  /** The index of the destination in the arguments. */
+  storeIndex: number | null;
+}
+
+function sortOptions(args: Args, mayStore: boolean): SortOptions {
+  const options: SortOptions = {
+    descending: false,
+    alpha: false,
+    offset: 0,
+    count: Infinity,
+    by: null,
+    unsorted: false,
+    gets: [],
+    storeIndex: null,
+  };
+  for (let i = 1; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'ASC' || token === 'DESC') options.descending = token === 'DESC';
+    else if (token === 'ALPHA') options.alpha = true;
+    else if (token === 'GET') options.gets.push(toByteKey(arg(args, ++i)));
+    else if (token === 'STORE' && mayStore && i + 1 < args.length) options.storeIndex = ++i;
+    else if (token === 'BY') {
+      options.by = toByteKey(arg(args, ++i));
+      options.unsorted ||= !options.by.includes('*');
+    } else if (token === 'LIMIT' && i + 2 < args.length) {
+      options.offset = Math.max(integerArg(args, ++i), 0);
+      options.count = integerArg(args, ++i);
+    } else throw SYNTAX_ERROR;
+  }
+  if (options.count < 0) options.count = Infinity;
+  return options;
+}
+
+/** Resolves `#`, `key*` or `key*->field` for an element. Returns null if there is no such value. */
+function lookUp(txn: Txn, pattern: ByteKey, element: Uint8Array): Uint8Array | null {
+  txn.charge(ELEMENT_SCAN_STEPS + pattern.length + element.length);
+  if (pattern === '#') return element;
+  const star = pattern.indexOf('*');
+  if (star === -1) return null;
+  const arrow = pattern.indexOf('->', star);
+  const field = arrow === -1 ? '' : pattern.slice(arrow + 2);
+  const suffix = pattern.slice(star + 1, field === '' ? pattern.length : arrow);
+  const name = fromByteKey(pattern.slice(0, star) + toByteKey(element) + suffix);
+  const key = txn.key(name);
+  if (field === '') return key.type === STRING ? key.value() : null;
+  if (key.type !== HASH) return null;
+  const value = txn.call({
+    name: 'hget',
+    database: txn.database,
+    args: [name, fromByteKey(field)],
+  });
+  return value instanceof Uint8Array ? value : null;
+}
+
+/** Reads elements in their stored order. A set has no order to reverse. */
+function readElements(key: Key, offset = 0, count = Infinity, reverse = false): Uint8Array[] {
+  if (key.type === SET) return decodeMembers(memberRecords(key)).slice(offset, offset + count);
+  const source = key.type === ZSET ? new SortedSet(key) : new List(key);
+  const length = source instanceof List ? source.length : source.size;
+  const [start, end] = [Math.min(offset, length), Math.min(offset + count, length)];
+  if (source instanceof SortedSet)
+    return source.slice(start, end, reverse).map(({ member }) => member);
+  return reverse ? source.slice(length - end, length - start).reverse() : source.slice(start, end);
+}
+
+function numericWeight(weight: Uint8Array | null): number {
+  const parsed = parseLenientDouble(weight ?? EMPTY_BYTES);
+  if (parsed === null || parsed.isOutOfRange) throw BAD_WEIGHT;
+  return parsed.value;
+}
+
+function sortElements(txn: Txn, key: Key, options: SortOptions): Uint8Array[] {
+  const { by, alpha, descending, offset, count } = options;
+  const elements = readElements(key);
+  txn.charge(sortSteps(elements.length));
+  const comparisons = Math.log2(elements.length + 1);
+  const items = elements.map((element) => {
+    const weight = by === null ? element : lookUp(txn, by, element);
+    txn.charge((comparisons * (weight?.length ?? 0)) / BYTES_PER_STEP);
+    // With ALPHA, a missing weight sorts before an empty one.
+    return alpha
+      ? { element, score: Number(weight !== null), text: weight ?? EMPTY_BYTES }
+      : { element, score: numericWeight(weight), text: element };
+  });
+  const direction = descending ? -1 : 1;
+  items.sort((a, b) => direction * (a.score - b.score || Buffer.compare(a.text, b.text)));
+  return items.slice(offset, offset + count).map(({ element }) => element);
+}
+
+function selectElements(txn: Txn, key: Key, options: SortOptions): Uint8Array[] {
+  if (!options.unsorted) return sortElements(txn, key, options);
+  // Like Redis, give a stored result a defined order.
+  if (key.type === SET && options.storeIndex !== null)
+    return sortElements(txn, key, { ...options, by: null, alpha: true });
+  return readElements(key, options.offset, options.count, options.descending);
+}
+
+const sort =
+  ({ mayStore }: { mayStore: boolean }): Handler =>
+  (txn, args) => {
+    const options = sortOptions(args, mayStore);
+    const { gets, storeIndex } = options;
+    const elements = selectElements(txn, txn.key(arg(args, 0)), options);
+    const values =
+      gets.length === 0
+        ? elements
+        : elements.flatMap((element) => gets.map((pattern) => lookUp(txn, pattern, element)));
+    if (storeIndex === null) return values;
+    const destination = txn.key(arg(args, storeIndex));
+    destination.delete();
+    const list = new List(destination);
+    for (const value of values) list.push('RIGHT', value ?? EMPTY_BYTES);
+    return values.length;
+  };
+
+function sortKeys(args: Args): number[] {
+  try {
+    const { storeIndex } = sortOptions(args, true);
+    return storeIndex === null ? [0] : [0, storeIndex];
+  } catch (error) {
+    if (error instanceof CommandError) return [0];
+    throw error;
+  }
+}
+
+const USAGE = 'key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC|DESC] [ALPHA]';
+const CATEGORIES = ['@set', '@sortedset', '@list', '@slow', '@dangerous'];
+const COMMON = {
+  arity: -2,
+  group: 'generic',
+  complexity: 'O(N log N) with N elements',
+  differs:
+    'Keys named by BY and GET must be in the shard of the sorted key; use a hash tag. ALPHA compares bytes and ignores the locale. LIMIT does not reduce the sorting work.',
+} as const;
+
+export const SORT_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'sort',
+    ...COMMON,
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keys: { ...READ, otherKeyFlags: OVERWRITE.flags },
+    movableKeys: sortKeys,
+    acl: ['@write', ...CATEGORIES],
+    since: '1.0.0',
+    summary: 'Returns or stores the elements of a list, set or sorted set in order.',
+    usage: `${USAGE} [STORE destination]`,
+    handler: sort({ mayStore: true }),
+  },
+  {
+    name: 'sort_ro',
+    ...COMMON,
+    flags: ['readonly', 'movablekeys'],
+    keys: READ,
+    acl: ['@read', ...CATEGORIES],
+    since: '7.0.0',
+    summary: 'SORT without STORE, served as a read.',
+    usage: USAGE,
+    handler: sort({ mayStore: false }),
+  },
+];

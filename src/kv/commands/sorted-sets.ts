@@ -1,0 +1,823 @@
+/** Sorted-set commands. Arguments and keys are checked in Redis's order, so that errors match. */
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { formatDouble } from '../../common/double.js';
+import { bulk, doubleReply, NULL_ARRAY, pairsReply, type Reply } from '../../common/reply.js';
+import { decodeMember } from '../collections/element-names.js';
+import { randomMembers } from '../collections/sample.js';
+import { sortSteps } from '../txn/budget.js';
+import { CommandError, NOT_A_FLOAT, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
+import { type Element, type Key, SET, type Txn, ZSET } from '../txn/txn.js';
+import { memberCount, memberRecords } from '../types/set.js';
+import { difference, intersection } from '../types/set-algebra.js';
+import {
+  decodeScore,
+  type IndexRange,
+  indexName,
+  type ScoredMember,
+  SortedSet,
+  scorePosition,
+  WHOLE_INDEX,
+} from '../types/sorted-set.js';
+import { parseDouble, parseLenientDouble } from '../values/strtod.js';
+import { arg, integerArg, optionToken, randomCountArgs } from './args.js';
+import {
+  atLeastArg,
+  COUNTED_POP,
+  COUNTED_READ,
+  choiceArg,
+  clampIndexes,
+  countedKeys,
+  multiPopArgs,
+  NEGATIVE_COUNT,
+  NEGATIVE_LIMIT,
+  POP,
+  REMOVE,
+  STORE,
+} from './collection-args.js';
+import { scanMembers } from './scan-options.js';
+import {
+  type Args,
+  type CommandSpec,
+  type Handler,
+  READ,
+  READ_AND_UPDATE,
+  READ_METADATA,
+  traits,
+  UPDATE,
+} from './spec.js';
+
+const NX_WITH_XX = new CommandError('ERR XX and NX options at the same time are not compatible');
+const CONFLICTING_CONDITIONS = new CommandError(
+  'ERR GT, LT, and/or NX options at the same time are not compatible',
+);
+const SEVERAL_INCREMENTS = new CommandError(
+  'ERR INCR option supports a single increment-element pair',
+);
+const NAN_SCORE = new CommandError('ERR resulting score is not a number (NaN)', 'NOT_FLOAT');
+const BAD_SCORE_RANGE = new CommandError('ERR min or max is not a float', 'NOT_FLOAT');
+const BAD_LEX_RANGE = new CommandError('ERR min or max not valid string range item');
+const BAD_WEIGHT = new CommandError('ERR weight value is not a float', 'NOT_FLOAT');
+const LIMIT_BY_RANK = new CommandError(
+  'ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX',
+);
+const SCORES_BY_LEX = new CommandError(
+  'ERR syntax error, WITHSCORES not supported in combination with BYLEX',
+);
+
+const openSortedSet = (txn: Txn, args: Args): SortedSet => new SortedSet(txn.key(arg(args, 0)));
+
+function doubleArg(args: Args, index: number, error = NOT_A_FLOAT): number {
+  const value = parseDouble(arg(args, index));
+  if (value === null) throw error;
+  return value;
+}
+
+/** Members of a plain set, whose records are empty, count as having score 1. */
+const recordScore = (value: Uint8Array): number => (value.length === 0 ? 1 : decodeScore(value));
+const decodeRecord = ({ name, value }: Element): ScoredMember => ({
+  member: decodeMember(name),
+  score: recordScore(value),
+});
+
+const scoreReply = (score: number | null): Reply => (score === null ? null : doubleReply(score));
+const entryReply = ({ member, score }: ScoredMember): Reply[] => [member, doubleReply(score)];
+const entriesReply = (entries: readonly ScoredMember[], withScores: boolean): Reply =>
+  withScores ? pairsReply(entries.flatMap(entryReply)) : entries.map(({ member }) => member);
+
+// Individual members.
+
+const ADD_OPTIONS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'];
+
+function addArgs(
+  args: Args,
+  implied: readonly string[],
+): { options: Set<string>; entries: ScoredMember[] } {
+  const options = new Set(implied);
+  let index = 1;
+  while (ADD_OPTIONS.includes(optionToken(args[index]))) options.add(optionToken(args[index++]));
+  const remaining = args.length - index;
+  if (remaining === 0 || remaining % 2 !== 0) throw SYNTAX_ERROR;
+  if (options.has('NX') && options.has('XX')) throw NX_WITH_XX;
+  if (['NX', 'GT', 'LT'].filter((option) => options.has(option)).length > 1)
+    throw CONFLICTING_CONDITIONS;
+  if (options.has('INCR') && remaining > 2) throw SEVERAL_INCREMENTS;
+  const entries: ScoredMember[] = [];
+  for (; index < args.length; index += 2)
+    entries.push({ member: arg(args, index + 1), score: doubleArg(args, index) });
+  return { options, entries };
+}
+
+/** Returns a member's score after ZADD, or null if a condition fails. */
+function nextScore(old: number | null, given: number, options: ReadonlySet<string>): number | null {
+  if (old === null) return options.has('XX') ? null : given;
+  if (options.has('NX')) return null;
+  const score = options.has('INCR') ? old + given : given;
+  if (Number.isNaN(score)) throw NAN_SCORE;
+  return (options.has('GT') && score <= old) || (options.has('LT') && score >= old) ? null : score;
+}
+
+const add =
+  (...implied: string[]): Handler =>
+  (txn, args) => {
+    const { options, entries } = addArgs(args, implied);
+    const set = openSortedSet(txn, args);
+    let count = 0;
+    let score: number | null = null;
+    for (const entry of entries) {
+      const old = set.score(entry.member);
+      score = nextScore(old, entry.score, options);
+      if (score === null || score === old) continue;
+      set.put(entry.member, score);
+      if (old === null || options.has('CH')) count++;
+    }
+    return options.has('INCR') ? scoreReply(score) : count;
+  };
+
+function zrem(txn: Txn, args: Args): Reply {
+  const set = openSortedSet(txn, args);
+  return args.slice(1).filter((member) => set.remove(member)).length;
+}
+
+function zmscore(txn: Txn, args: Args): Reply {
+  const set = openSortedSet(txn, args);
+  return args.slice(1).map((member) => scoreReply(set.score(member)));
+}
+
+const rank =
+  (name: 'zrank' | 'zrevrank'): Handler =>
+  (txn, args) => {
+    if (args.length > 3) throw wrongArity(name);
+    const withScore = args.length === 3;
+    if (withScore) choiceArg(args, 2, ['WITHSCORE']);
+    const set = openSortedSet(txn, args);
+    const member = arg(args, 1);
+    const score = set.score(member);
+    if (score === null) return withScore ? NULL_ARRAY : null;
+    const position = indexName({ member, score });
+    const ahead =
+      name === 'zrank'
+        ? set.count({ ...WHOLE_INDEX, to: position })
+        : set.count({ ...WHOLE_INDEX, from: position }) - 1;
+    return withScore ? [ahead, doubleReply(score)] : ahead;
+  };
+
+function zrandmember(txn: Txn, args: Args): Reply {
+  const count = args.length === 1 ? 1 : randomCountArgs(args, 'WITHSCORES').count;
+  const { key, size } = openSortedSet(txn, args);
+  const entries = randomMembers(txn, key, size, count).map(decodeRecord);
+  return args.length === 1
+    ? (entries[0]?.member ?? null)
+    : entriesReply(entries, args.length === 3);
+}
+
+const zscan: Handler = (txn, args) =>
+  scanMembers(txn, args, ZSET, ({ name, value }) => [
+    decodeMember(name),
+    bulk(formatDouble(decodeScore(value))),
+  ]);
+
+function popEntries(set: SortedSet, end: 'MIN' | 'MAX', count: number): ScoredMember[] {
+  const entries = set.range(WHOLE_INDEX, end === 'MAX', 0, count);
+  for (const { member } of entries) set.remove(member);
+  return entries;
+}
+
+const pop =
+  (end: 'MIN' | 'MAX'): Handler =>
+  (txn, args) => {
+    if (args.length > 2) throw SYNTAX_ERROR;
+    const count = args.length === 1 ? 1 : atLeastArg(args, 1, 0, NEGATIVE_COUNT);
+    const items = popEntries(openSortedSet(txn, args), end, count).flatMap(entryReply);
+    return args.length === 1 ? items : pairsReply(items);
+  };
+
+function zmpop(txn: Txn, args: Args): Reply {
+  const { names, end, count } = multiPopArgs(args, ['MIN', 'MAX']);
+  for (const name of names) {
+    const set = new SortedSet(txn.key(name));
+    if (set.size > 0) return [name, popEntries(set, end, count).map(entryReply)];
+  }
+  return NULL_ARRAY;
+}
+
+// Ranges.
+
+type BoundKind = 'BYSCORE' | 'BYLEX';
+const EXCLUSIVE_MARK = '('.charCodeAt(0);
+
+function scoreBound(bound: Uint8Array, isMax: boolean): ByteKey {
+  const isExclusive = bound[0] === EXCLUSIVE_MARK;
+  const parsed = parseLenientDouble(isExclusive ? bound.subarray(1) : bound);
+  if (parsed === null) throw BAD_SCORE_RANGE;
+  return scorePosition(parsed.value, isExclusive === isMax ? 'before' : 'after');
+}
+
+/** Returns a function from the position of the members' common score to that of the bound. */
+function lexBound(bound: Uint8Array, isMax: boolean): (prefix: ByteKey) => ByteKey {
+  const text = toByteKey(bound);
+  if (text === '-') return () => WHOLE_INDEX.from;
+  if (text === '+') return () => WHOLE_INDEX.to;
+  const isExclusive = bound[0] === EXCLUSIVE_MARK;
+  if (!isExclusive && !text.startsWith('[')) throw BAD_LEX_RANGE;
+  return (prefix) => prefix + text.slice(1) + (isExclusive === isMax ? '' : '\0');
+}
+
+/** Parses `key min max`, or `key max min` if reversed, and opens the key. */
+function openRange(txn: Txn, args: Args, by: BoundKind, reverse = false): [SortedSet, IndexRange] {
+  const [min, max] = [arg(args, reverse ? 2 : 1), arg(args, reverse ? 1 : 2)];
+  if (by === 'BYSCORE') {
+    const range = { from: scoreBound(min, false), to: scoreBound(max, true) };
+    return [openSortedSet(txn, args), range];
+  }
+  const [from, to] = [lexBound(min, false), lexBound(max, true)];
+  const set = openSortedSet(txn, args);
+  // Redis defines lexicographic ranges only for sets whose scores are all equal.
+  const [lowest] = set.range(WHOLE_INDEX, false, 0, 1);
+  const prefix = scorePosition(lowest?.score ?? 0, 'before');
+  return [set, { from: from(prefix), to: to(prefix) }];
+}
+
+/** Parses `key start stop` and opens the key. */
+function openSlice(txn: Txn, args: Args): [set: SortedSet, start: number, end: number] {
+  const [first, last] = [integerArg(args, 1), integerArg(args, 2)];
+  const set = openSortedSet(txn, args);
+  return [set, ...clampIndexes(first, last, set.size)];
+}
+
+interface RangeOptions {
+  by?: BoundKind | 'BYRANK';
+  reverse?: boolean;
+  withScores?: boolean;
+  offset?: number;
+  count?: number;
+}
+
+/** Parses the options of ZRANGE. Those in `fixed` follow from the command name and are rejected. */
+function rangeOptions(args: Args, fixed: RangeOptions): RangeOptions {
+  const options = { ...fixed };
+  for (let i = 3; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'WITHSCORES' && fixed.withScores === undefined) options.withScores = true;
+    else if (token === 'REV' && options.reverse === undefined) options.reverse = true;
+    else if (token === 'LIMIT' && i + 2 < args.length) {
+      options.offset = integerArg(args, ++i);
+      options.count = integerArg(args, ++i);
+    } else if (options.by === undefined) options.by = choiceArg(args, i, ['BYSCORE', 'BYLEX']);
+    else throw SYNTAX_ERROR;
+  }
+  return options;
+}
+
+function readRange(txn: Txn, args: Args, options: RangeOptions): ScoredMember[] {
+  const { by = 'BYRANK', reverse, withScores, offset = 0, count = -1 } = options;
+  if (by === 'BYRANK') {
+    if (count !== -1) throw LIMIT_BY_RANK;
+    const [set, start, end] = openSlice(txn, args);
+    return set.slice(start, end, reverse);
+  }
+  if (by === 'BYLEX' && withScores) throw SCORES_BY_LEX;
+  const [set, range] = openRange(txn, args, by, reverse);
+  return offset < 0 ? [] : set.range(range, reverse, offset, count < 0 ? Infinity : count);
+}
+
+const zrange =
+  (fixed: RangeOptions): Handler =>
+  (txn, args) => {
+    const options = rangeOptions(args, fixed);
+    return entriesReply(readRange(txn, args, options), options.withScores === true);
+  };
+
+function zrangestore(txn: Txn, args: Args): Reply {
+  const query = args.slice(1);
+  const entries = readRange(txn, query, rangeOptions(query, { withScores: false }));
+  return SortedSet.store(txn.key(arg(args, 0)), entries);
+}
+
+const countRange =
+  (by: BoundKind): Handler =>
+  (txn, args) => {
+    const [set, range] = openRange(txn, args, by);
+    return set.count(range);
+  };
+
+const removeRange =
+  (by: BoundKind): Handler =>
+  (txn, args) => {
+    const [set, range] = openRange(txn, args, by);
+    return set.removeRange(range);
+  };
+
+function zremrangebyrank(txn: Txn, args: Args): Reply {
+  const [set, start, end] = openSlice(txn, args);
+  set.removeSlice(start, end);
+  return end - start;
+}
+
+// Union, intersection and difference.
+
+const zeroIfNaN = (score: number): number => (Number.isNaN(score) ? 0 : score);
+
+const AGGREGATES = {
+  SUM: (total: number, score: number) => zeroIfNaN(total + score),
+  MIN: (total: number, score: number) => (score < total ? score : total),
+  MAX: (total: number, score: number) => (score > total ? score : total),
+};
+
+interface Combination {
+  keys: Key[];
+  weights: number[];
+  aggregate: keyof typeof AGGREGATES;
+  withScores: boolean;
+  limit: number;
+}
+
+/** Parses `numkeys key [key ...]` and opens the keys, which may also be plain sets. */
+function openSources(txn: Txn, args: Args, command: string): Key[] {
+  const count = integerArg(args, 0);
+  if (count < 1)
+    throw new CommandError(`ERR at least 1 input key is needed for '${command}' command`);
+  if (count >= args.length) throw SYNTAX_ERROR;
+  const keys = args.slice(1, 1 + count).map((name) => txn.key(name));
+  for (const key of keys) if (key.type !== SET) key.holds(ZSET);
+  return keys;
+}
+
+function combinationArgs(
+  txn: Txn,
+  args: Args,
+  command: string,
+  allowed: readonly string[],
+): Combination {
+  const keys = openSources(txn, args, command);
+  const parsed: Combination = {
+    keys,
+    weights: [],
+    aggregate: 'SUM',
+    withScores: false,
+    limit: Infinity,
+  };
+  for (let i = 1 + keys.length; i < args.length; i++) {
+    const option = choiceArg(args, i, allowed);
+    if (option === 'WITHSCORES') parsed.withScores = true;
+    else if (option === 'LIMIT')
+      parsed.limit = atLeastArg(args, ++i, 0, NEGATIVE_LIMIT) || Infinity;
+    else if (option === 'AGGREGATE') parsed.aggregate = choiceArg(args, ++i, ['SUM', 'MIN', 'MAX']);
+    else if (i + keys.length < args.length)
+      parsed.weights = keys.map(() => doubleArg(args, ++i, BAD_WEIGHT));
+    else throw SYNTAX_ERROR;
+  }
+  return parsed;
+}
+
+/** Smallest first, as in Redis: floating-point addition depends on the order. */
+const weightedSources = ({ keys, weights }: Combination): { key: Key; weight: number }[] =>
+  keys
+    .map((key, i) => ({ key, weight: weights[i] ?? 1 }))
+    .sort((a, b) => memberCount(a.key) - memberCount(b.key));
+
+function scoredUnion(combination: Combination): ScoredMember[] {
+  const aggregate = AGGREGATES[combination.aggregate];
+  const totals = new Map<ByteKey, number>();
+  for (const { key, weight } of weightedSources(combination)) {
+    for (const { name, value } of memberRecords(key)) {
+      const score = zeroIfNaN(weight * recordScore(value));
+      const total = totals.get(name);
+      totals.set(name, total === undefined ? score : aggregate(total, score));
+    }
+  }
+  return Array.from(totals, ([name, score]) => ({ member: decodeMember(name), score }));
+}
+
+function scoredIntersection(combination: Combination): ScoredMember[] {
+  const sources = weightedSources(combination);
+  return intersection(combination.keys).map(({ name }) => {
+    const [first = 0, ...others] = sources.map(
+      ({ key, weight }) => weight * recordScore(key.element(name) as Uint8Array),
+    );
+    return {
+      member: decodeMember(name),
+      score: others.reduce(AGGREGATES[combination.aggregate], zeroIfNaN(first)),
+    };
+  });
+}
+
+const OPERATIONS = {
+  zunion: { options: ['WEIGHTS', 'AGGREGATE'], evaluate: scoredUnion },
+  zinter: { options: ['WEIGHTS', 'AGGREGATE'], evaluate: scoredIntersection },
+  zdiff: { options: [], evaluate: ({ keys }: Combination) => difference(keys).map(decodeRecord) },
+};
+
+const combine =
+  (name: keyof typeof OPERATIONS): Handler =>
+  (txn, args) => {
+    const { options, evaluate } = OPERATIONS[name];
+    const combination = combinationArgs(txn, args, name, [...options, 'WITHSCORES']);
+    const entries = evaluate(combination);
+    txn.charge(sortSteps(entries.length));
+    entries.sort((a, b) => a.score - b.score || Buffer.compare(a.member, b.member));
+    return entriesReply(entries, combination.withScores);
+  };
+
+const combineAndStore =
+  (name: keyof typeof OPERATIONS): Handler =>
+  (txn, args) => {
+    const { options, evaluate } = OPERATIONS[name];
+    const entries = evaluate(combinationArgs(txn, args.slice(1), `${name}store`, options));
+    return SortedSet.store(txn.key(arg(args, 0)), entries);
+  };
+
+function zintercard(txn: Txn, args: Args): Reply {
+  const { keys, limit } = combinationArgs(txn, args, 'zintercard', ['LIMIT']);
+  return intersection(keys, limit).length;
+}
+
+function destinationAndSources(args: Args): number[] | null {
+  const sources = countedKeys(args, 1);
+  return sources && [0, ...sources];
+}
+
+const LINEAR_RANK =
+  'Finding a rank is linear in its distance from the nearer end, not logarithmic.';
+const LINEAR_COUNT = 'Linear in the members inside or outside the range, whichever is fewer.';
+
+export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
+  {
+    name: 'zadd',
+    arity: -4,
+    ...traits('sorted-set', 'grow', 'fast'),
+    keys: UPDATE,
+    since: '1.2.0',
+    complexity: 'O(1) per member',
+    summary: 'Sets the scores of members.',
+    usage: 'key [NX|XX] [GT|LT] [CH] [INCR] score member [score member ...]',
+    differs: 'A score of -0 is always stored as 0.',
+    handler: add(),
+  },
+  {
+    name: 'zincrby',
+    arity: 4,
+    ...traits('sorted-set', 'grow', 'fast'),
+    keys: READ_AND_UPDATE,
+    since: '1.2.0',
+    complexity: 'O(1)',
+    summary: 'Adds to the score of a member.',
+    usage: 'key increment member',
+    handler: add('INCR'),
+  },
+  {
+    name: 'zrem',
+    arity: -3,
+    ...traits('sorted-set', 'write', 'fast'),
+    keys: REMOVE,
+    since: '1.2.0',
+    complexity: 'O(1) per member',
+    summary: 'Removes members from a sorted set.',
+    usage: 'key member [member ...]',
+    handler: zrem,
+  },
+  {
+    name: 'zcard',
+    arity: 2,
+    ...traits('sorted-set', 'read', 'fast'),
+    keys: READ_METADATA,
+    since: '1.2.0',
+    complexity: 'O(1)',
+    summary: 'Counts the members of a sorted set.',
+    usage: 'key',
+    handler: (txn, args) => openSortedSet(txn, args).size,
+  },
+  {
+    name: 'zscore',
+    arity: 3,
+    ...traits('sorted-set', 'read', 'fast'),
+    keys: READ,
+    since: '1.2.0',
+    complexity: 'O(1)',
+    summary: 'Looks up the score of a member.',
+    usage: 'key member',
+    handler: (txn, args) => scoreReply(openSortedSet(txn, args).score(arg(args, 1))),
+  },
+  {
+    name: 'zmscore',
+    arity: -3,
+    ...traits('sorted-set', 'read', 'fast'),
+    keys: READ,
+    since: '6.2.0',
+    complexity: 'O(1) per member',
+    summary: 'Looks up the scores of several members.',
+    usage: 'key member [member ...]',
+    handler: zmscore,
+  },
+  {
+    name: 'zrank',
+    arity: -3,
+    ...traits('sorted-set', 'read', 'fast'),
+    keys: READ,
+    since: '2.0.0',
+    complexity: 'O(D) at distance D from the nearer end',
+    summary: 'Returns the rank of a member, lowest score first.',
+    usage: 'key member [WITHSCORE]',
+    differs: LINEAR_RANK,
+    handler: rank('zrank'),
+  },
+  {
+    name: 'zrevrank',
+    arity: -3,
+    ...traits('sorted-set', 'read', 'fast'),
+    keys: READ,
+    since: '2.0.0',
+    complexity: 'O(D) at distance D from the nearer end',
+    summary: 'Returns the rank of a member, highest score first.',
+    usage: 'key member [WITHSCORE]',
+    differs: LINEAR_RANK,
+    handler: rank('zrevrank'),
+  },
+  {
+    name: 'zrandmember',
+    arity: -2,
+    ...traits('sorted-set', 'read', 'slow'),
+    keys: READ,
+    since: '6.2.0',
+    complexity: 'O(1) per member',
+    summary: 'Returns random members of a sorted set.',
+    usage: 'key [count [WITHSCORES]]',
+    handler: zrandmember,
+  },
+  {
+    name: 'zscan',
+    arity: -3,
+    ...traits('sorted-set', 'read', 'slow'),
+    keys: READ,
+    since: '2.8.0',
+    complexity: 'O(M) with M members per page',
+    summary: 'Returns a page of members and their scores.',
+    usage: 'key cursor [MATCH pattern] [COUNT count]',
+    handler: zscan,
+  },
+  {
+    name: 'zpopmin',
+    arity: -2,
+    ...traits('sorted-set', 'write', 'fast'),
+    keys: POP,
+    since: '5.0.0',
+    complexity: 'O(1) per member',
+    summary: 'Takes the members with the lowest scores.',
+    usage: 'key [count]',
+    handler: pop('MIN'),
+  },
+  {
+    name: 'zpopmax',
+    arity: -2,
+    ...traits('sorted-set', 'write', 'fast'),
+    keys: POP,
+    since: '5.0.0',
+    complexity: 'O(1) per member',
+    summary: 'Takes the members with the highest scores.',
+    usage: 'key [count]',
+    handler: pop('MAX'),
+  },
+  {
+    name: 'zmpop',
+    arity: -4,
+    ...traits('sorted-set', 'write', 'slow'),
+    flags: ['write', 'movablekeys'],
+    keys: COUNTED_POP,
+    movableKeys: countedKeys,
+    since: '7.0.0',
+    complexity: 'O(1) per key and member',
+    summary: 'Takes members from the first sorted set that exists.',
+    usage: 'numkeys key [key ...] MIN|MAX [COUNT count]',
+    handler: zmpop,
+  },
+  {
+    name: 'zrange',
+    arity: -4,
+    ...traits('sorted-set', 'read', 'slow'),
+    keys: READ,
+    since: '1.2.0',
+    complexity: 'O(S+M) with S members skipped and M selected',
+    summary: 'Returns a range of members by rank, score or name.',
+    usage: 'key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]',
+    differs: LINEAR_RANK,
+    handler: zrange({}),
+  },
+  {
+    name: 'zrevrange',
+    arity: -4,
+    ...traits('sorted-set', 'read', 'slow'),
+    keys: READ,
+    since: '1.2.0',
+    complexity: 'O(S+M) with S members skipped and M selected',
+    summary: 'Returns the members between two ranks, highest score first.',
+    usage: 'key start stop [WITHSCORES]',
+    differs: LINEAR_RANK,
+    handler: zrange({ by: 'BYRANK', reverse: true }),
+  },
+  {
+    name: 'zrangebyscore',
+    arity: -4,
+    ...traits('sorted-set', 'read', 'slow'),
+    keys: READ,
+    since: '1.0.5',
+    complexity: 'O(S+M) with S members skipped and M selected',
+    summary: 'Returns the members between two scores.',
+    usage: 'key min max [WITHSCORES] [LIMIT offset count]',
+    handler: zrange({ by: 'BYSCORE', reverse: false }),
+  },
+  {
+    name: 'zrevrangebyscore',
+    arity: -4,
+    ...traits('sorted-set', 'read', 'slow'),
+    keys: READ,
+    since: '2.2.0',
+    complexity: 'O(S+M) with S members skipped and M selected',
+    summary: 'Returns the members between two scores, highest first.',
+    usage: 'key max min [WITHSCORES] [LIMIT offset count]',
+    handler: zrange({ by: 'BYSCORE', reverse: true }),
+  },
+  {
+    name: 'zrangebylex',
+    arity: -4,
+    ...traits('sorted-set', 'read', 'slow'),
+    keys: READ,
+    since: '2.8.9',
+    complexity: 'O(S+M) with S members skipped and M selected',
+    summary: 'Returns the members between two names.',
+    usage: 'key min max [LIMIT offset count]',
+    handler: zrange({ by: 'BYLEX', reverse: false }),
+  },
+  {
+    name: 'zrevrangebylex',
+    arity: -4,
+    ...traits('sorted-set', 'read', 'slow'),
+    keys: READ,
+    since: '2.8.9',
+    complexity: 'O(S+M) with S members skipped and M selected',
+    summary: 'Returns the members between two names, last first.',
+    usage: 'key max min [LIMIT offset count]',
+    handler: zrange({ by: 'BYLEX', reverse: true }),
+  },
+  {
+    name: 'zrangestore',
+    arity: -5,
+    ...traits('sorted-set', 'grow', 'slow'),
+    keys: { ...STORE, last: 2 },
+    since: '6.2.0',
+    complexity: 'O(S+M) with S members skipped and M selected',
+    summary: 'Stores the result of ZRANGE.',
+    usage: 'destination source start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count]',
+    differs: LINEAR_RANK,
+    handler: zrangestore,
+  },
+  {
+    name: 'zcount',
+    arity: 4,
+    ...traits('sorted-set', 'read', 'fast'),
+    keys: READ,
+    since: '2.0.0',
+    complexity: 'O(min(M, N-M)) with M of N members in the range',
+    summary: 'Counts the members between two scores.',
+    usage: 'key min max',
+    differs: LINEAR_COUNT,
+    handler: countRange('BYSCORE'),
+  },
+  {
+    name: 'zlexcount',
+    arity: 4,
+    ...traits('sorted-set', 'read', 'fast'),
+    keys: READ,
+    since: '2.8.9',
+    complexity: 'O(min(M, N-M)) with M of N members in the range',
+    summary: 'Counts the members between two names.',
+    usage: 'key min max',
+    differs: LINEAR_COUNT,
+    handler: countRange('BYLEX'),
+  },
+  {
+    name: 'zremrangebyscore',
+    arity: 4,
+    ...traits('sorted-set', 'write', 'slow'),
+    keys: REMOVE,
+    since: '1.2.0',
+    complexity: 'O(min(M, N-M)) with M of N members in the range',
+    summary: 'Removes the members between two scores.',
+    usage: 'key min max',
+    handler: removeRange('BYSCORE'),
+  },
+  {
+    name: 'zremrangebylex',
+    arity: 4,
+    ...traits('sorted-set', 'write', 'slow'),
+    keys: REMOVE,
+    since: '2.8.9',
+    complexity: 'O(min(M, N-M)) with M of N members in the range',
+    summary: 'Removes the members between two names.',
+    usage: 'key min max',
+    handler: removeRange('BYLEX'),
+  },
+  {
+    name: 'zremrangebyrank',
+    arity: 4,
+    ...traits('sorted-set', 'write', 'slow'),
+    keys: REMOVE,
+    since: '2.0.0',
+    complexity: 'O(S+M) with S members skipped and M selected',
+    summary: 'Removes the members between two ranks.',
+    usage: 'key start stop',
+    differs: LINEAR_RANK,
+    handler: zremrangebyrank,
+  },
+  {
+    name: 'zunion',
+    arity: -3,
+    ...traits('sorted-set', 'read', 'slow'),
+    flags: ['readonly', 'movablekeys'],
+    keys: COUNTED_READ,
+    movableKeys: countedKeys,
+    since: '6.2.0',
+    complexity: 'O(N) with N members in total, plus sorting',
+    summary: 'Returns the members that are in any of the sorted sets.',
+    usage: 'numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]',
+    handler: combine('zunion'),
+  },
+  {
+    name: 'zinter',
+    arity: -3,
+    ...traits('sorted-set', 'read', 'slow'),
+    flags: ['readonly', 'movablekeys'],
+    keys: COUNTED_READ,
+    movableKeys: countedKeys,
+    since: '6.2.0',
+    complexity: 'O(N*K) with K sets, the smallest of size N, plus sorting',
+    summary: 'Returns the members that are in all of the sorted sets.',
+    usage: 'numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]',
+    handler: combine('zinter'),
+  },
+  {
+    name: 'zdiff',
+    arity: -3,
+    ...traits('sorted-set', 'read', 'slow'),
+    flags: ['readonly', 'movablekeys'],
+    keys: COUNTED_READ,
+    movableKeys: countedKeys,
+    since: '6.2.0',
+    complexity: 'O(N*K) with K sets, the first of size N, plus sorting',
+    summary: 'Returns the members that are only in the first sorted set.',
+    usage: 'numkeys key [key ...] [WITHSCORES]',
+    differs: 'See SDIFF.',
+    handler: combine('zdiff'),
+  },
+  {
+    name: 'zunionstore',
+    arity: -4,
+    ...traits('sorted-set', 'grow', 'slow'),
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keys: STORE,
+    movableKeys: destinationAndSources,
+    since: '2.0.0',
+    complexity: 'O(N) with N members in total',
+    summary: 'Stores the result of ZUNION.',
+    usage: 'destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]',
+    handler: combineAndStore('zunion'),
+  },
+  {
+    name: 'zinterstore',
+    arity: -4,
+    ...traits('sorted-set', 'grow', 'slow'),
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keys: STORE,
+    movableKeys: destinationAndSources,
+    since: '2.0.0',
+    complexity: 'O(N*K) with K sets, the smallest of size N',
+    summary: 'Stores the result of ZINTER.',
+    usage: 'destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]',
+    handler: combineAndStore('zinter'),
+  },
+  {
+    name: 'zdiffstore',
+    arity: -4,
+    ...traits('sorted-set', 'grow', 'slow'),
+    flags: ['write', 'denyoom', 'movablekeys'],
+    keys: STORE,
+    movableKeys: destinationAndSources,
+    since: '6.2.0',
+    complexity: 'O(N*K) with K sets, the first of size N',
+    summary: 'Stores the result of ZDIFF.',
+    usage: 'destination numkeys key [key ...]',
+    differs: 'See SDIFF.',
+    handler: combineAndStore('zdiff'),
+  },
+  {
+    name: 'zintercard',
+    arity: -3,
+    ...traits('sorted-set', 'read', 'slow'),
+    flags: ['readonly', 'movablekeys'],
+    keys: COUNTED_READ,
+    movableKeys: countedKeys,
+    since: '7.0.0',
+    complexity: 'O(N*K) with K sets, the smallest of size N',
+    summary: 'Counts the members that are in all of the sorted sets.',
+    usage: 'numkeys key [key ...] [LIMIT limit]',
+    handler: zintercard,
+  },
+];

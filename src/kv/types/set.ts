@@ -1,0 +1,108 @@
+/** Sets. Each member is a record with an empty value, named by `memberName`. */
+import { type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
+import { formatInteger, parseInteger } from '../../common/decimal.js';
+import {
+  decodeMember,
+  MEMBERS_FROM,
+  MEMBERS_TO,
+  memberName,
+} from '../collections/element-names.js';
+import { BAD_FORMAT } from '../txn/errors.js';
+import { type Element, type Key, SET, type Txn } from '../txn/txn.js';
+import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
+import { readListpack, readSequence, wellFormed } from './rdb-items.js';
+import type { ValueType } from './value-type.js';
+
+// Redis's default thresholds for its compact encodings.
+const MAX_INTSET_MEMBERS = 512;
+const MAX_LISTPACK_MEMBERS = 128;
+const MAX_LISTPACK_MEMBER_BYTES = 64;
+
+/** Adds a record to a set, creating the key if needed. Returns true if the member is new. */
+export function addToSet(key: Key, name: ByteKey): boolean {
+  if (!key.exists) key.createCollection(SET);
+  else if (key.element(name) !== null) return false;
+  key.putElement(name, EMPTY_BYTES);
+  return true;
+}
+
+/** Returns true if the record existed. Deletes the key with its last member. */
+export function removeFromSet(key: Key, name: ByteKey): boolean {
+  if (key.deleteElement(name) === null) return false;
+  if (key.elementCount === 0) key.delete();
+  return true;
+}
+
+/** The number of members of a set or sorted set. */
+export const memberCount = (key: Key): number =>
+  key.type === SET ? key.elementCount : key.elementCount / 2;
+
+/** Reads all member records of a set or sorted set. */
+export const memberRecords = (key: Key): Element[] =>
+  key.range({ from: MEMBERS_FROM, to: MEMBERS_TO, limit: memberCount(key) });
+
+/** Whether Redis would store this set or sorted set as a listpack. */
+export const fitsListpack = (key: Key): boolean =>
+  memberCount(key) <= MAX_LISTPACK_MEMBERS &&
+  memberRecords(key).every(({ name }) => decodeMember(name).length <= MAX_LISTPACK_MEMBER_BYTES);
+
+/** Decodes records. Small sets of integers are sorted, since applications rely on that in Redis. */
+export function decodeMembers(records: readonly Element[]): Buffer[] {
+  const members = records.map(({ name }) => decodeMember(name));
+  if (members.length > MAX_INTSET_MEMBERS || !members.every(isInteger)) return members;
+  return Array.from(
+    BigInt64Array.from(members, (member) => parseInteger(member) as bigint).sort(),
+    formatInteger,
+  );
+}
+
+const isInteger = (member: Uint8Array): boolean => parseInteger(member) !== null;
+
+const RDB_SET = 2;
+const RDB_INTSET = 11;
+const RDB_SET_LISTPACK = 20;
+const INTSET_HEADER_BYTES = 8;
+
+/** An intset is a width, a count and the integers, all little-endian. */
+function* decodeIntset(bytes: Buffer): Iterable<Buffer> {
+  if (bytes.length < INTSET_HEADER_BYTES) throw BAD_FORMAT;
+  const width = bytes.readUInt32LE(0);
+  const size = INTSET_HEADER_BYTES + width * bytes.readUInt32LE(4);
+  if (![2, 4, 8].includes(width) || size !== bytes.length) throw BAD_FORMAT;
+  for (let offset = INTSET_HEADER_BYTES; offset < size; offset += width)
+    yield formatInteger(
+      width === 8 ? bytes.readBigInt64LE(offset) : bytes.readIntLE(offset, width),
+    );
+}
+
+function readMembers(txn: Txn, rdbType: number, reader: RdbReader): Iterable<Buffer> {
+  if (rdbType === RDB_SET) return readSequence(reader, () => reader.string());
+  return rdbType === RDB_INTSET
+    ? decodeIntset(wellFormed(reader.string()))
+    : readListpack(txn, reader);
+}
+
+export const SET_TYPE: ValueType = {
+  code: SET,
+  rdbTypes: [RDB_SET, RDB_INTSET, RDB_SET_LISTPACK],
+  encoding(key) {
+    if (
+      key.elementCount <= MAX_INTSET_MEMBERS &&
+      decodeMembers(memberRecords(key)).every(isInteger)
+    )
+      return 'intset';
+    return fitsListpack(key) ? 'listpack' : 'hashtable';
+  },
+  dump(_txn, key) {
+    const members = decodeMembers(memberRecords(key));
+    return {
+      chunks: [Buffer.of(RDB_SET), encodeLength(members.length), ...members.flatMap(encodeString)],
+    };
+  },
+  restore(txn, key, rdbType, reader) {
+    for (const member of readMembers(txn, rdbType, reader)) {
+      if (!addToSet(key, memberName(member))) throw BAD_FORMAT;
+    }
+    if (!key.exists) throw BAD_FORMAT;
+  },
+};
