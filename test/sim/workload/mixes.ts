@@ -2,6 +2,7 @@
 
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Focus } from '../plan.js';
+import { collections, readAllCollections } from './collections.js';
 import { conditions, readAllPairs } from './conditions.js';
 import { expiringHashes } from './expiring-hashes.js';
 import { expiringStrings } from './expiring-strings.js';
@@ -59,8 +60,9 @@ const HASH_MIX: Mix = [
   [8, get],
   [18, set],
   [22, incr],
-  [64, hashes],
-  [74, renames],
+  [48, hashes],
+  [70, collections],
+  [78, renames],
   [90, expiringHashes],
   [100, transactions],
 ];
@@ -75,21 +77,22 @@ const TRANSACTION_MIX: Mix = [
 ];
 
 const DEFAULT_MIX: Mix = [
-  [14, get],
-  [16, getStale],
-  [28, set],
-  [34, cas],
-  [40, incr],
-  [46, append],
-  [49, readList],
-  [52, del],
-  [54, mget],
-  [56, mset],
-  [58, scan],
-  [64, conditions],
-  [69, expiringStrings],
-  [72, scans],
-  [83, hashes],
+  [11, get],
+  [13, getStale],
+  [23, set],
+  [28, cas],
+  [33, incr],
+  [38, append],
+  [41, readList],
+  [44, del],
+  [46, mget],
+  [48, mset],
+  [50, scan],
+  [56, conditions],
+  [61, expiringStrings],
+  [64, scans],
+  [73, hashes],
+  [83, collections],
   [86, renames],
   [90, expiringHashes],
   [100, transactions],
@@ -123,6 +126,7 @@ export function finalOperations(
   if (client % FULL_READ_BACK_ONE_IN !== 0) return strings;
   const others = [
     ...readAllHashes(),
+    ...readAllCollections(),
     ...readAllTransactionKeys(),
     ...locateAllRenamed(),
     ...readAllPairs(),

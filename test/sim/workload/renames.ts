@@ -51,10 +51,10 @@ const rename: OperationGenerator = (workload) => {
 };
 
 /** Succeeds only if the source exists and the destination does not. */
-const move: OperationGenerator = (workload) => {
+const renamenx: OperationGenerator = (workload) => {
   const [hashTag, from, to] = pickMove(workload);
   const command = buildCommand('renamenx', [hashTag + from, hashTag + to]);
-  return write('move', command, { lines: [line(hashTag, 'cas', [from, to], moved)] });
+  return write('renamenx', command, { lines: [line(hashTag, 'cas', [from, to], moved)] });
 };
 
 const copyAndDelete: OperationGenerator = (workload) => {
@@ -130,7 +130,7 @@ const locate = (hashTag: string): Operation => {
 
 const RENAME_MIX: Mix = [
   [25, rename],
-  [35, move],
+  [35, renamenx],
   [60, copyAndDelete],
   [70, recreate],
   [74, remove],

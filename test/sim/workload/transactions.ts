@@ -21,6 +21,7 @@ import {
   replyCount,
   replyFields,
   replyValue,
+  replyValues,
   watchCounter,
   write,
 } from './operation.js';
@@ -35,10 +36,12 @@ const randomListKey = (workload: Workload, hashTag: string): string =>
 
 // Lists.
 
+/** List `a` is a string of separated elements. The others are real lists. */
+const isString = (key: string): boolean => key.endsWith('a');
 const SEPARATOR = ';';
 const parseList = (reply: Reply | undefined): readonly string[] | null => {
   const value = replyValue(reply);
-  return value === undefined ? null : (value ?? '').split(SEPARATOR).slice(0, -1);
+  return value === undefined ? replyValues(reply) : (value ?? '').split(SEPARATOR).slice(0, -1);
 };
 
 /** One command of a transaction and its step in the list-append history. */
@@ -49,12 +52,14 @@ interface ListCommand {
 
 function appendTo(workload: Workload, key: string): ListCommand {
   const element = workload.uniqueValue();
-  const command = buildCommand('append', [key, element + SEPARATOR]);
+  const command = isString(key)
+    ? buildCommand('append', [key, element + SEPARATOR])
+    : buildCommand('rpush', [key, element]);
   return { command, step: () => ({ kind: 'append', key, element }) };
 }
 
 const readCommand = (key: string): ListCommand => ({
-  command: buildCommand('get', [key]),
+  command: isString(key) ? buildCommand('get', [key]) : buildCommand('lrange', [key, '0', '-1']),
   step: (reply) => ({ kind: 'read', key, list: parseList(reply) }),
 });
 
