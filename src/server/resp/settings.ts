@@ -1,10 +1,9 @@
 /**
  * The CONFIG parameters that Redis clients and frameworks commonly use. Most are read-only
- * descriptions of rkv's behavior. A parameter that has no effect can only be set to its current
- * value.
+ * descriptions of rkv's behavior. Encoding thresholds are stored but have no effect. A parameter
+ * whose effect rkv lacks can only be set to its current value.
  */
-import { MAX_VALUE_BYTES } from '../../common/limits.js';
-import { MAX_USER_DATABASE } from '../validator.js';
+import { MAX_USER_DATABASE, MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { RespLimits } from './types.js';
 
 interface Setting {
@@ -72,6 +71,43 @@ const events: Setting = {
       : { error: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." },
 };
 
+/** A size with an optional unit, where `k` is 1000 and `kb` is 1024. */
+const byteSize = (value: number): Setting => ({
+  value: String(value),
+  validate(input) {
+    const [, digits, unit = '', binary] = /^(\d+)([kmg]?)(b?)$/.exec(input.toLowerCase()) ?? [];
+    const bytes = Number(digits) * (binary ? 1024 : 1000) ** ['', 'k', 'm', 'g'].indexOf(unit);
+    return Number.isSafeInteger(bytes)
+      ? { value: String(bytes) }
+      : { error: 'argument must be a memory value' };
+  },
+});
+
+/** Redis's encoding thresholds and their defaults. Tools set them, but rkv has one encoding per type. */
+function encodingThresholds(): [string, Setting][] {
+  const aliased: [string, Setting][] = [
+    ['hash-max-listpack-entries', number(512, 0)],
+    ['hash-max-listpack-value', byteSize(64)],
+    ['list-max-listpack-size', number(-2, -(2 ** 31))],
+    ['zset-max-listpack-entries', number(128, 0)],
+    ['zset-max-listpack-value', byteSize(64)],
+  ];
+  return [
+    ...aliased,
+    ...aliased.map(([name, setting]): [string, Setting] => [
+      name.replace('listpack', 'ziplist'),
+      setting,
+    ]),
+    ['list-compress-depth', number(0, 0)],
+    ['set-max-intset-entries', number(512, 0)],
+    ['set-max-listpack-entries', number(128, 0)],
+    ['set-max-listpack-value', number(64, 0)],
+    ['hll-sparse-max-bytes', byteSize(3000)],
+    ['stream-node-max-bytes', byteSize(4096)],
+    ['stream-node-max-entries', number(100, 0)],
+  ];
+}
+
 export class Settings {
   readonly #settings: ReadonlyMap<string, Setting>;
 
@@ -94,6 +130,7 @@ export class Settings {
       [SLOWLOG_THRESHOLD, number(10_000, -1)],
       [SLOWLOG_LENGTH, number(128, 0)],
       [LATENCY_THRESHOLD, number(0, 0)],
+      ...encodingThresholds(),
     ]);
   }
 
