@@ -9,7 +9,9 @@ export { connect } from './client/connect.js';
 export type { SubmitOptions } from './client/dispatcher.js';
 export type {
   Bytes,
+  CallArgument,
   CallOptions,
+  CallResult,
   ConnectOptions,
   ExecuteOptions,
   KeyValue,
@@ -37,8 +39,9 @@ export {
   type Revision,
 } from './common/ids.js';
 export type { JobRequest, JobStatus } from './common/jobs.js';
-export type { FailureCode, Item, PageItem, Reply } from './common/reply.js';
+export type { AggregateReply, ErrorReply, Reply, TaggedReply } from './common/reply.js';
 export type { Command, ReadMode } from './common/request.js';
+export type { BucketRange } from './common/shard/descriptor.js';
 export type {
   Addresses,
   ClusterStatus,

@@ -1,7 +1,7 @@
 import { renderReference } from '../../src/config/reference.js';
 import { cliReference } from './cli.js';
+import { dataCommandReference } from './data-commands.js';
 import { errorReference } from './errors.js';
-import { grpcCommandReference } from './grpc-commands.js';
 import { metricReference } from './metrics.js';
 import { redisCommandReference } from './redis-commands.js';
 
@@ -15,7 +15,7 @@ export const GENERATED_FILES: Record<string, () => string | Promise<string>> = {
   'configs/reference.yaml': renderReference,
   'docs/reference/cli.md': async () => page('CLI reference', await cliReference()),
   'docs/reference/errors.md': () => page('Error codes', errorReference()),
-  'docs/reference/grpc-commands.md': () => page('gRPC commands', grpcCommandReference()),
+  'docs/reference/data-commands.md': () => page('Data commands', dataCommandReference()),
   'docs/reference/metrics.md': () => page('Metrics', metricReference()),
   'docs/reference/redis-commands.md': () => page('Redis commands', redisCommandReference()),
 };

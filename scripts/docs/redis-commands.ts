@@ -1,11 +1,11 @@
-import type { CommandGroup } from '../../src/server/resp/commands/spec.js';
+import type { CommandGroup } from '../../src/kv/commands/spec.js';
 import { RESP_SPECS } from '../../src/server/resp/commands/table.js';
 import type { RespSpec } from '../../src/server/resp/registry.js';
 import { markdownTable } from '../lib/markdown.js';
 import { DIFFERENCES } from '../redis/differences.js';
 import { MISSING } from '../redis/missing.js';
 
-const GROUP_TITLES: Record<CommandGroup, string> = {
+const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   connection: 'Connection',
   string: 'Strings',
   generic: 'Keys',

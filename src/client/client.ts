@@ -1,36 +1,29 @@
 /** Typed key-value operations on top of the command table. */
-import type { Buckets } from '../common/commands/buckets.js';
+
 import { RkvError } from '../common/errors.js';
-import type { Reply } from '../common/reply.js';
+import { type ItemReply, type Reply, unwrapReply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
+import type { BucketRange } from '../common/shard/descriptor.js';
 import { keyBucket } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
 import { AbortListeners } from './abort-listeners.js';
 import { AdminClient } from './admin.js';
-import {
-  throwIfFailed,
-  toCount,
-  toCountPage,
-  toInteger,
-  toPage,
-  toValue,
-  toValues,
-  toWriteResult,
-} from './decode.js';
+import { toCallResult, toPage, toValue, toWriteResult } from './decode.js';
 import type { Dispatcher, SubmitOptions } from './dispatcher.js';
 import {
-  buildCommand,
-  CODES,
   copyScanOptions,
-  expiryArgs,
-  integerArg,
+  integerToken,
   scanArgs,
   setArgs,
+  timeToken,
+  toArgument,
   toBytes,
 } from './encode.js';
 import type {
   Bytes,
+  CallArgument,
   CallOptions,
+  CallResult,
   ConnectOptions,
   ExecuteOptions,
   Page,
@@ -92,7 +85,7 @@ export class Client {
   }
 
   /**
-   * Sends a command and returns its raw reply, including replies of kind `failed`. The arguments
+   * Sends a command and returns its raw reply, including replies of kind `error`. The arguments
    * are not copied, so do not modify them until the promise settles.
    */
   async execute(command: Command, options: ExecuteOptions = {}): Promise<Reply> {
@@ -134,19 +127,32 @@ export class Client {
   }
 
   /**
-   * Runs a command from the command table by name.
+   * Runs any data command with Redis's arguments, such as `call('ZADD', ['board', 10, 'a'])`.
+   * Retries are deduplicated. Commands that need a Redis connection (MULTI, SCAN) are not available.
    *
-   * @throws {RkvError} `UNKNOWN_COMMAND`, `SYNTAX`, or the command's own error.
+   * @throws {RkvError} `UNKNOWN_COMMAND`, or the command's own error. A timeout may be reported as
+   *   `OUTCOME_UNKNOWN` even for a read, since only the server knows which commands write.
    */
-  async call(name: string, args: readonly Bytes[], options: CallOptions = {}): Promise<Reply> {
-    const database = options.database ?? this.#database;
-    return throwIfFailed(
-      await this.#execute(buildCommand(name, database, args.map(toBytes)), options),
-    );
+  async call(
+    name: string,
+    args: readonly CallArgument[] = [],
+    options: CallOptions = {},
+  ): Promise<CallResult> {
+    if (!Array.isArray(args))
+      throw new RkvError('USAGE', "pass the arguments as an array: call('GET', ['key'])");
+    return toCallResult(await this.#run(name.toLowerCase(), args.map(toArgument), options));
   }
 
-  #run(code: number, args: readonly Uint8Array[], options: CallOptions): Promise<Reply> {
-    return this.#execute({ code, database: options.database ?? this.#database, args }, options);
+  #run<Shape extends Reply = number>(
+    name: string,
+    args: readonly Uint8Array[],
+    options: CallOptions,
+    buckets?: BucketRange,
+  ): Promise<Shape> {
+    const command = { name, database: options.database ?? this.#database, args };
+    return this.#execute(buckets === undefined ? command : { ...command, buckets }, options).then(
+      unwrapReply<Shape>,
+    );
   }
 
   /**
@@ -155,7 +161,7 @@ export class Client {
    * @throws {RkvError} `WRONG_TYPE` if the key does not hold a string.
    */
   async get(key: Bytes, options: CallOptions = {}): Promise<Value | null> {
-    return toValue(await this.#run(CODES.get, [toBytes(key)], options));
+    return toValue(await this.#run('rkv.get', [toBytes(key)], options));
   }
 
   /**
@@ -165,25 +171,25 @@ export class Client {
    *   conflicting options.
    */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<WriteResult> {
-    return toWriteResult(await this.#run(CODES.set, setArgs(key, value, options), options));
+    return toWriteResult(await this.#run('rkv.set', setArgs(key, value, options), options));
   }
 
   /** Deletes a key and returns whether it existed. */
   async del(key: Bytes, options: CallOptions = {}): Promise<boolean> {
-    return toCount(await this.#run(CODES.del, [toBytes(key)], options)) === 1;
+    return (await this.#run('del', [toBytes(key)], options)) === 1;
   }
 
   /** Deletes keys and returns how many existed. Atomic within a shard, but not across shards. */
   async mdel(keys: readonly Bytes[], options: CallOptions = {}): Promise<number> {
     if (keys.length === 0) return 0;
-    return toCount(await this.#run(CODES.mdel, keys.map(toBytes), options));
+    return this.#run('del', keys.map(toBytes), options);
   }
 
   /** Returns how many of the keys exist. A repeated key is counted each time. */
   async exists(keys: Bytes | readonly Bytes[], options: CallOptions = {}): Promise<number> {
     const list = typeof keys === 'string' || keys instanceof Uint8Array ? [keys] : keys;
     if (list.length === 0) return 0;
-    return toCount(await this.#run(CODES.exists, list.map(toBytes), options));
+    return this.#run('exists', list.map(toBytes), options);
   }
 
   /**
@@ -192,12 +198,14 @@ export class Client {
    * @throws {RkvError} `NOT_INTEGER` or `OVERFLOW`.
    */
   async incr(key: Bytes, by: number | bigint = 1, options: CallOptions = {}): Promise<bigint> {
-    return toInteger(await this.#run(CODES.incr, [toBytes(key), integerArg(by)], options));
+    return BigInt(
+      await this.#run<number | bigint>('incrby', [toBytes(key), integerToken(by, 'by')], options),
+    );
   }
 
   /** Appends to a value and returns its new length in bytes. */
   async append(key: Bytes, value: Bytes, options: CallOptions = {}): Promise<number> {
-    return toCount(await this.#run(CODES.append, [toBytes(key), toBytes(value)], options));
+    return this.#run('append', [toBytes(key), toBytes(value)], options);
   }
 
   /**
@@ -206,7 +214,8 @@ export class Client {
    */
   async mget(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Value | null)[]> {
     if (keys.length === 0) return [];
-    return toValues(await this.#run(CODES.mget, keys.map(toBytes), options));
+    const items = await this.#run<(ItemReply | null)[]>('rkv.mget', keys.map(toBytes), options);
+    return items.map(toValue);
   }
 
   /** Sets keys and returns how many were written. Atomic within a shard, but not across shards. */
@@ -214,29 +223,30 @@ export class Client {
     const args: Uint8Array[] = [];
     for (const [key, value] of pairs) args.push(toBytes(key), toBytes(value));
     if (args.length === 0) return 0;
-    return toCount(await this.#run(CODES.mset, args, options));
+    await this.#run<string>('mset', args, options);
+    return args.length / 2;
   }
 
   /** Sets a key's time to live in milliseconds. Returns false if the key does not exist. */
   async expire(key: Bytes, ttlMs: number, options: CallOptions = {}): Promise<boolean> {
-    const args = [toBytes(key), ...expiryArgs({ ttlMs })];
-    return toCount(await this.#run(CODES.expire, args, options)) === 1;
+    const args = [toBytes(key), timeToken(ttlMs, 'ttlMs')];
+    return (await this.#run('pexpire', args, options)) === 1;
   }
 
   /** Sets a key's expiry in Unix milliseconds. Returns false if the key does not exist. */
   async expireAt(key: Bytes, at: number, options: CallOptions = {}): Promise<boolean> {
-    const args = [toBytes(key), ...expiryArgs({ expiresAt: at })];
-    return toCount(await this.#run(CODES.expire, args, options)) === 1;
+    const args = [toBytes(key), integerToken(at, 'at')];
+    return (await this.#run('pexpireat', args, options)) === 1;
   }
 
   /** Removes a key's expiry. Returns false if the key is missing or has no expiry. */
   async persist(key: Bytes, options: CallOptions = {}): Promise<boolean> {
-    return toCount(await this.#run(CODES.persist, [toBytes(key)], options)) === 1;
+    return (await this.#run('persist', [toBytes(key)], options)) === 1;
   }
 
   /** Returns the remaining milliseconds, `none` for no expiry, or `absent` for a missing key. */
   async ttl(key: Bytes, options: CallOptions = {}): Promise<number | 'none' | 'absent'> {
-    const ms = toCount(await this.#run(CODES.ttl, [toBytes(key)], options));
+    const ms = await this.#run('pttl', [toBytes(key)], options);
     if (ms >= 0) return ms;
     return ms === -1 ? 'none' : 'absent';
   }
@@ -248,19 +258,19 @@ export class Client {
     value: Bytes,
     options: CallOptions = {},
   ): Promise<WriteResult> {
-    const args = [toBytes(key), toBytes(expected), toBytes(value)];
-    return toWriteResult(await this.#run(CODES.cas, args, options));
+    const args = [key, value, 'IFEQ', expected, 'KEEPTTL'].map(toBytes);
+    return toWriteResult(await this.#run('rkv.set', args, options));
   }
 
   /** Compare-and-delete: deletes the key only if its value equals `expected`. */
   async cad(key: Bytes, expected: Bytes, options: CallOptions = {}): Promise<WriteResult> {
-    return toWriteResult(await this.#run(CODES.cad, [toBytes(key), toBytes(expected)], options));
+    return toWriteResult(await this.#run('rkv.del', [key, 'IFEQ', expected].map(toBytes), options));
   }
 
   /** Returns one page of a key range, in byte order unless `unordered` is set. */
   scanPage(options: ScanOptions = {}): Promise<Page> {
-    const fetchPage = async (page: ScanOptions, buckets?: Buckets): Promise<Page> =>
-      toPage(await this.#run(CODES.scan, scanArgs(page, false, buckets), page));
+    const fetchPage = async (page: ScanOptions, buckets?: BucketRange): Promise<Page> =>
+      toPage(await this.#run('rkv.scan', scanArgs(page, false), page, buckets));
     return options.unordered === true
       ? unorderedPage(copyScanOptions(options), fetchPage)
       : fetchPage(options);
@@ -287,9 +297,13 @@ export class Client {
     let cursor = range.cursor ?? null;
     do {
       const page = cursor === null ? range : { ...range, cursor };
-      const counted = toCountPage(await this.#run(CODES.scan, scanArgs(page, true), page));
-      total += counted.count;
-      cursor = counted.cursor;
+      const [next, count]: [Uint8Array | null, number] = await this.#run(
+        'rkv.scan',
+        scanArgs(page, true),
+        page,
+      );
+      total += count;
+      cursor = next;
     } while (cursor !== null);
     return total;
   }

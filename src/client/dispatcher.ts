@@ -6,14 +6,11 @@
  */
 import { randomInt } from 'node:crypto';
 import { type Clock, systemClock, type Timer } from '../common/clock.js';
-import { checkCommand, requestBytes } from '../common/commands/grammar.js';
-import type { CommandSpec } from '../common/commands/spec.js';
-import { specByCode } from '../common/commands/table.js';
 import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import { SESSION_WINDOW_MS } from '../common/limits.js';
 import { createPrng, type Prng } from '../common/prng.js';
-import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
+import { type Command, LINEARIZABLE, type ReadMode, requestBytes } from '../common/request.js';
 import type { Topology } from '../common/status.js';
 import type { ReplyOrError } from '../rpc/codec/client/response.js';
 import type { Connection, ConnectionOwner } from './connection.js';
@@ -25,7 +22,7 @@ import { RetryQueue } from './retry-queue.js';
 import { RoutingTable, routingBucket } from './routing-table.js';
 import { ClientSession } from './session.js';
 import type { ConnectOptions } from './types.js';
-import { normalizeReadMode } from './validation.js';
+import { checkCommand, normalizeReadMode } from './validation.js';
 
 const DEFAULT_TIMEOUT_MS = 5000;
 const DEFAULT_MAX_PENDING = 100_000;
@@ -38,6 +35,15 @@ const MAX_RETRY_MS = 250;
 const MIN_RETRY_WINDOW_MS = 100;
 /** How long to wait for one address before also dialing the next. */
 const STAGGER_MS = 300;
+/** The client has no command table, so it treats any other command as a possible write. */
+const KNOWN_READS: ReadonlySet<string> = new Set([
+  'get',
+  'exists',
+  'pttl',
+  'rkv.get',
+  'rkv.mget',
+  'rkv.scan',
+]);
 
 /** Per-request overrides for `Client.submit`. */
 export interface SubmitOptions {
@@ -157,16 +163,15 @@ export class Dispatcher implements ConnectionOwner {
       this.clock.defer(() => done(rejection));
       return null;
     }
-    const spec = specByCode(command.code) as CommandSpec;
     const timeoutMs = options.timeoutMs ?? this.#timeoutMs;
     validateTimeout(timeoutMs);
     const read = options.read === undefined ? this.#read : normalizeReadMode(options.read);
     const pending = new PendingRequest({
       command,
       read,
-      bucket: routingBucket(spec, command),
+      bucket: routingBucket(command),
       bytes: REQUEST_OVERHEAD_BYTES + requestBytes(command),
-      sequence: spec.access === 'write' ? this.#clientSession.nextSequence() : 0,
+      sequence: KNOWN_READS.has(command.name) ? 0 : this.#clientSession.nextSequence(),
       deadline: this.clock.monotonic() + timeoutMs,
       done,
     });

@@ -1,11 +1,8 @@
 /** Encodes the options of typed calls as command arguments. */
 import { types } from 'node:util';
 import { copyBytes } from '../common/bytes.js';
-import { type Buckets, bucketRangeArgs } from '../common/commands/buckets.js';
-import { commandCode, specByName } from '../common/commands/table.js';
 import { RkvError } from '../common/errors.js';
-import type { Command } from '../common/request.js';
-import type { Bytes, ScanOptions, SetOptions } from './types.js';
+import type { Bytes, CallArgument, ScanOptions, SetOptions } from './types.js';
 
 /**
  * Copies a key or value. Requests are serialized later and again on each retry, by which time the
@@ -36,45 +33,21 @@ const CURSOR = token('CURSOR');
 const UNBOUNDED = Buffer.alloc(0);
 
 /** Encodes an integer in decimal. Throws `SYNTAX` for other numbers. */
-function integerToken(value: number | bigint, name: string): Buffer {
+export function integerToken(value: number | bigint, name: string): Buffer {
+  if (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value)
+    throw new RkvError('SYNTAX', `${name} must be a 64-bit integer, got ${value}`);
   if (typeof value === 'bigint' || Number.isSafeInteger(value)) return token(value.toString());
   throw new RkvError('SYNTAX', `${name} must be an integer, got ${value}`);
 }
 
-/** Looks up a command by name. Throws `UNKNOWN_COMMAND`. */
-export function buildCommand(name: string, database: number, args: readonly Uint8Array[]): Command {
-  const spec = specByName(name);
-  if (spec === undefined) throw new RkvError('UNKNOWN_COMMAND', `unknown command '${name}'`);
-  return { code: spec.code, database, args };
-}
+/** Encodes an argument of `Client.call`. */
+export const toArgument = (value: CallArgument): Uint8Array =>
+  typeof value === 'number' || typeof value === 'bigint' ? token(String(value)) : toBytes(value);
 
-export const CODES = {
-  get: commandCode('get'),
-  set: commandCode('set'),
-  del: commandCode('del'),
-  exists: commandCode('exists'),
-  incr: commandCode('incr'),
-  append: commandCode('append'),
-  mget: commandCode('mget'),
-  mset: commandCode('mset'),
-  mdel: commandCode('mdel'),
-  scan: commandCode('scan'),
-  expire: commandCode('expire'),
-  persist: commandCode('persist'),
-  ttl: commandCode('ttl'),
-  cas: commandCode('cas'),
-  cad: commandCode('cad'),
-} as const;
-
-/** Encodes `PX` or `PXAT`. If both are set, both are emitted so that validation rejects them. */
-export function expiryArgs({
-  ttlMs,
-  expiresAt,
-}: Pick<SetOptions, 'ttlMs' | 'expiresAt'>): Uint8Array[] {
-  const args: Uint8Array[] = [];
-  if (ttlMs !== undefined) args.push(PX, integerToken(ttlMs, 'ttlMs'));
-  if (expiresAt !== undefined) args.push(PXAT, integerToken(expiresAt, 'expiresAt'));
-  return args;
+/** Rejects a time that is not positive, which would make PEXPIRE delete the key. */
+export function timeToken(timeMs: number, name: string): Buffer {
+  if (timeMs < 1) throw new RkvError('SYNTAX', `${name} must be at least 1, got ${timeMs}`);
+  return integerToken(timeMs, name);
 }
 
 export function setArgs(key: Bytes, value: Bytes, options: SetOptions): Uint8Array[] {
@@ -85,11 +58,10 @@ export function setArgs(key: Bytes, value: Bytes, options: SetOptions): Uint8Arr
     args.push(IFREV, integerToken(options.ifRevision, 'ifRevision'));
   }
   if (options.getOld) args.push(GET);
-  args.push(...expiryArgs(options));
+  if (options.ttlMs !== undefined) args.push(PX, timeToken(options.ttlMs, 'ttlMs'));
+  if (options.expiresAt !== undefined) args.push(PXAT, timeToken(options.expiresAt, 'expiresAt'));
   return args;
 }
-
-export const integerArg = (value: number | bigint): Uint8Array => integerToken(value, 'by');
 
 /** Copies the range bounds, so that later pages are unaffected if the caller reuses a buffer. */
 export function copyScanOptions(options: ScanOptions): ScanOptions {
@@ -101,12 +73,7 @@ export function copyScanOptions(options: ScanOptions): ScanOptions {
   return copy;
 }
 
-/** Encodes a scan, optionally restricted to a bucket range. */
-export function scanArgs(
-  options: ScanOptions,
-  countOnly: boolean,
-  buckets?: Buckets,
-): Uint8Array[] {
+export function scanArgs(options: ScanOptions, countOnly: boolean): Uint8Array[] {
   const args: Uint8Array[] = [
     options.from === undefined ? UNBOUNDED : toBytes(options.from),
     options.to === undefined ? UNBOUNDED : toBytes(options.to),
@@ -119,6 +86,5 @@ export function scanArgs(
     args.push(PREFIX, toBytes(options.prefix));
   }
   if (options.cursor !== undefined) args.push(CURSOR, toBytes(options.cursor));
-  if (buckets !== undefined) args.push(...bucketRangeArgs(buckets));
   return args;
 }

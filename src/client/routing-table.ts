@@ -3,10 +3,6 @@
  * hint: any node forwards requests to the right leader.
  */
 
-import { unreachable } from '../common/assert.js';
-import { commandKeys } from '../common/commands/route.js';
-import { decodePosition } from '../kv/scan-cursor.js';
-import type { CommandSpec } from '../common/commands/spec.js';
 import type { Command } from '../common/request.js';
 import { BUCKETS, keyBucket } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
@@ -72,23 +68,11 @@ export class RoutingTable {
   }
 }
 
-/** Returns the bucket to route a command by, or -1 if it can go to any node. */
-export function routingBucket(spec: CommandSpec, command: Command): number {
-  switch (spec.routing) {
-    case 'one':
-      return keyBucket(command.args[0] as Uint8Array);
-    case 'keys':
-      if (command.args.length > spec.positionals.length) return -1;
-      return keyBucket(command.args[0] as Uint8Array);
-    case 'atomic': {
-      const [key] = commandKeys(spec, command.args);
-      return key === undefined ? -1 : keyBucket(key);
-    }
-    case 'bucket':
-      return decodePosition(command.args[0] as Uint8Array)?.bucket ?? -1;
-    case 'shards':
-      return -1;
-    default:
-      return unreachable(spec.routing);
-  }
+/**
+ * Returns the bucket to route a command by, or -1 for any node. The first argument is nearly always
+ * a key, and a wrong guess only costs a forwarding hop.
+ */
+export function routingBucket({ name, args }: Command): number {
+  const key = args[0];
+  return key === undefined || name === 'rkv.scan' ? -1 : keyBucket(key);
 }

@@ -1,9 +1,29 @@
 /** Option and result types of the client API. */
+
 import type { Clock } from '../common/clock.js';
+import type { RkvError } from '../common/errors.js';
 import type { ReadMode } from '../common/request.js';
 
 /** A key or value. Strings are encoded as UTF-8; results are always Buffers. */
 export type Bytes = string | Uint8Array;
+
+/** An argument of `Client.call`. Numbers are sent as decimal text. */
+export type CallArgument = Bytes | number | bigint;
+
+/**
+ * The result of `Client.call`. Stored data is a Buffer, and a status such as `OK` is a string. Scores
+ * and integers are numbers, or bigints beyond 2^53. Maps are arrays of `[key, value]` pairs. An
+ * error appears only inside an array.
+ */
+export type CallResult =
+  | null
+  | boolean
+  | number
+  | bigint
+  | string
+  | Buffer
+  | RkvError
+  | CallResult[];
 
 /** Options for `connect`. */
 export interface ConnectOptions {

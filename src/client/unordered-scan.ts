@@ -5,8 +5,9 @@
  * The cursor is the byte `partition` at the start of a partition, or the byte `PARTITIONS +
  * partition` followed by the last key returned.
  */
-import type { Buckets } from '../common/commands/buckets.js';
+
 import { RkvError } from '../common/errors.js';
+import type { BucketRange } from '../common/shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../common/shard/slot.js';
 import type { Page, ScanOptions } from './types.js';
 
@@ -17,7 +18,7 @@ const PARTITIONS = BUCKETS / BUCKETS_PER_PARTITION;
 export const cursorAfter = (key: Uint8Array): Buffer =>
   Buffer.concat([Buffer.of(PARTITIONS + Math.floor(keyBucket(key) / BUCKETS_PER_PARTITION)), key]);
 
-type FetchPage = (options: ScanOptions, buckets: Buckets) => Promise<Page>;
+type FetchPage = (options: ScanOptions, buckets: BucketRange) => Promise<Page>;
 
 /** Fills a page from one or more partitions. Rejects with `SYNTAX` for an invalid cursor. */
 export async function unorderedPage(options: ScanOptions, fetchPage: FetchPage): Promise<Page> {

@@ -1,13 +1,29 @@
-/** Validates caller-supplied numbers that are sent as uint32 fields. */
+/** Validates input that the wire format cannot carry. The server checks everything else. */
+
 import { RkvError } from '../common/errors.js';
-import type { ReadMode } from '../common/request.js';
+import { MAX_USER_DATABASE } from '../common/limits.js';
+import { type Command, checkRequestSize, type ReadMode } from '../common/request.js';
 
 const MAX_UINT32 = 0xffff_ffff;
+
+const isByte = (value: number): boolean => (value & 0xff) === value;
 
 /** Validates a shard, node, job or database ID. Throws `USAGE`. */
 export function validateId(name: string, value: number): number {
   if (Number.isInteger(value) && value >= 0 && value <= MAX_UINT32) return value;
   throw new RkvError('USAGE', `${name} must be a non-negative integer, got ${value}`);
+}
+
+/** Returns an error for a command that would make the server close the whole stream. */
+export function checkCommand(command: Command): RkvError | null {
+  const { name, database, buckets } = command;
+  if (typeof name !== 'string' || !/^[!-~]{1,64}$/.test(name))
+    return new RkvError('UNKNOWN_COMMAND', `invalid command name '${name}'`);
+  if (!isByte(database))
+    return new RkvError('SYNTAX', `databases are numbered 0 to ${MAX_USER_DATABASE}`);
+  if (buckets && !(isByte(buckets.first) && isByte(buckets.last) && buckets.first <= buckets.last))
+    return new RkvError('SYNTAX', 'invalid bucket range');
+  return checkRequestSize(command);
 }
 
 /** Caps a duration at the uint32 maximum (49 days). Throws `USAGE` if it is negative or NaN. */

@@ -1,5 +1,5 @@
 /** Command replies. They follow the RESP3 data model, and every API is built on them. */
-import type { ErrorCode } from './errors.js';
+import { type ErrorCode, RkvError } from './errors.js';
 
 /**
  * The result of a command. The common shapes are plain values, so they need no allocation:
@@ -47,6 +47,17 @@ export interface AggregateReply {
 export type ItemReply = readonly [value: Uint8Array, revision: number, expiresAt: number | null];
 /** The reply of RKV.SET and RKV.DEL. `applied` is 0 or 1. */
 export type WriteReply = readonly [applied: number, revision: number, previous: Uint8Array | null];
+export type ScanItem = readonly [
+  key: Uint8Array,
+  value: Uint8Array,
+  revision: number,
+  expiresAt: number | null,
+  type: string,
+];
+/** The reply of RKV.SCAN. */
+export type ScanReply = readonly [next: Uint8Array | null, items: readonly ScanItem[]];
+/** The reply of RKV.WALK. */
+export type WalkReply = readonly [next: Uint8Array | null, keys: readonly Uint8Array[]];
 
 export const OK = 'OK';
 export const NULL_ARRAY: Reply = { kind: 'null-array' };
@@ -68,6 +79,28 @@ export const isArrayReply = (reply: Reply | undefined): reply is readonly Reply[
 
 export const isErrorReply = (reply: Reply | undefined): reply is ErrorReply =>
   typeof reply === 'object' && reply !== null && (reply as TaggedReply).kind === 'error';
+
+/** Converts a command's failure to the error of the typed APIs, whose code replaces the prefix. */
+export const replyError = ({ code, text }: ErrorReply): RkvError =>
+  new RkvError(code, bulk(text.replace(/^(ERR|WRONGTYPE) /, '')).toString());
+
+/**
+ * Returns a successful reply. `Shape` is what the command is known to return, and is not checked.
+ *
+ * @throws {RkvError} If the request or the command failed.
+ */
+export function unwrapReply<Shape extends Reply = Reply>(result: Reply | RkvError): Shape {
+  if (result instanceof RkvError) throw result;
+  if (isErrorReply(result)) throw replyError(result);
+  return result as Shape;
+}
+
+/** Groups the alternating items of a map or `pairs` reply. */
+export const toPairs = (items: readonly Reply[]): [Reply, Reply][] =>
+  Array.from({ length: items.length / 2 }, (_, i) => [
+    items[2 * i] as Reply,
+    items[2 * i + 1] as Reply,
+  ]);
 
 /** Upper bound on the encoding overhead of one item of an aggregate. */
 export const ITEM_OVERHEAD_BYTES = 16;

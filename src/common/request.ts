@@ -1,5 +1,8 @@
 /** Requests as passed from an API server to the shard that executes them. */
+
+import { RkvError } from './errors.js';
 import type { EpochMs } from './ids.js';
+import { MAX_REQUEST_BYTES } from './limits.js';
 import type { BucketRange } from './shard/descriptor.js';
 
 /** A command from the command table, with its arguments. */
@@ -10,9 +13,28 @@ export interface Command {
   readonly database: number;
   /** The arguments after the name, in Redis's grammar. */
   readonly args: readonly Uint8Array[];
-  /** Set by the router on a keyspace-wide command: the buckets that one shard must cover. */
+  /** Restricts a keyspace-wide command. The router sets it to the buckets that one shard must cover. */
   readonly buckets?: BucketRange;
 }
+
+/** Framing per argument, so that a million empty arguments also count toward the limit. */
+export const ARGUMENT_OVERHEAD_BYTES = 8;
+
+/** The size that counts against `MAX_REQUEST_BYTES`. */
+export function requestBytes({ args }: Command): number {
+  let bytes = args.length * ARGUMENT_OVERHEAD_BYTES;
+  for (const arg of args) bytes += arg.length;
+  return bytes;
+}
+
+/** Returns a `LIMIT` error, or null if the length is allowed. */
+export const checkLength = (subject: string, bytes: number, maxBytes: number): RkvError | null =>
+  bytes <= maxBytes
+    ? null
+    : new RkvError('LIMIT', `${subject} has ${bytes} bytes, the limit is ${maxBytes}`);
+
+export const checkRequestSize = (command: Command): RkvError | null =>
+  checkLength('the request', requestBytes(command), MAX_REQUEST_BYTES);
 
 /** Identifies a write for deduplication. Every retry carries the same values. */
 export interface RequestId {

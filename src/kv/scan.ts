@@ -2,13 +2,15 @@
  * Reads one page of an ordered scan from one shard. The cursor is the last key examined, so the
  * scan advances even if every key on the page has expired.
  */
+
 import { must } from '../common/assert.js';
 import { asBuffer, EMPTY_BYTES } from '../common/bytes.js';
 import type { MonoMs } from '../common/ids.js';
+import type { ScanItem } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { KeyMeta, ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
-import { parseScan, type ScanItem } from './commands/keyspace.js';
+import { parseScan } from './commands/keyspace.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
 import { STRING, TYPE_NAMES } from './txn/txn.js';
 

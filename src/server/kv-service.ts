@@ -2,16 +2,22 @@
  * The typed key-value operations behind the HTTP and gRPC APIs. Only this file knows how they map to
  * commands and replies, so both APIs share validation, limits and errors.
  */
+
 import type { Router } from '../cluster/router/types.js';
 import type { Clock } from '../common/clock.js';
-import { encodeExec } from '../common/commands/exec.js';
-import { commandCode } from '../common/commands/table.js';
-import { ERRORS, RkvError } from '../common/errors.js';
+import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/ids.js';
 import type { KeyedValue, StoredValue } from '../common/kv-json.js';
-import type { Reply } from '../common/reply.js';
+import { MAX_USER_DATABASE } from '../common/limits.js';
+import {
+  type ItemReply,
+  type Reply,
+  type ScanReply,
+  unwrapReply,
+  type WriteReply,
+} from '../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
-import { type CommandValidator, MAX_USER_DATABASE } from './validator.js';
+import { type CommandValidator } from './validator.js';
 
 /** Maximum keys in one batch or scan page. */
 export const MAX_BATCH_KEYS = 10_000;
@@ -78,9 +84,9 @@ export class KvService {
 
   /** @throws {RkvError} `NOT_FOUND`, or `WRONG_TYPE` if the key does not hold a string. */
   async get(context: CallContext, key: Uint8Array): Promise<StoredValue> {
-    const reply = await this.#call(context, 'get', [key]);
-    if (reply.kind === 'null') throw new RkvError('NOT_FOUND', 'the key does not exist');
-    return expectKind(reply, 'item');
+    const reply = await this.#call<ItemReply | null>(context, 'rkv.get', [key]);
+    if (reply === null) throw new RkvError('NOT_FOUND', 'the key does not exist');
+    return toStoredValue(reply);
   }
 
   /**
@@ -98,9 +104,9 @@ export class KvService {
     if (typeof condition === 'number') args.push('IFREV', checkInteger('revision', condition, 0));
     else if (condition !== undefined) args.push(condition === 'absent' ? 'NX' : 'XX');
     if (ttlMs !== undefined) args.push('PX', checkInteger('TTL in milliseconds', ttlMs, 1));
-    const { applied, revision } = expectKind(await this.#call(context, 'set', args), 'written');
+    const [applied, revision] = await this.#call<WriteReply>(context, 'rkv.set', args);
     if (applied) return revision;
-    throw conditionFailed(revision === 0 ? 'does not exist' : `has revision ${revision}`);
+    throw conditionFailed(revision);
   }
 
   /**
@@ -113,22 +119,11 @@ export class KvService {
     key: Uint8Array,
     condition?: Exclude<Condition, 'absent'>,
   ): Promise<boolean> {
-    const reply = await (typeof condition === 'number'
-      ? this.#deleteRevision(context, key, checkInteger('revision', condition, 1))
-      : this.#call(context, 'del', [key]));
-    const deleted = expectKind(reply, 'integer').value === 1n;
-    if (!deleted && condition !== undefined) throw conditionFailed('does not exist');
-    return deleted;
-  }
-
-  /** Runs DEL in a transaction that watches the key at `revision`, and returns DEL's reply. */
-  async #deleteRevision(context: CallContext, key: Uint8Array, revision: number): Promise<Reply> {
-    const { database } = context;
-    const watched = [{ database, key, revision }];
-    const commands = [buildCommand(database, 'del', [key])];
-    const reply = await this.#execute(context, encodeExec({ watched, commands }, database));
-    if (reply.kind === 'null') throw conditionFailed(`does not have revision ${revision}`);
-    return expectKind(reply, 'list').items[0]!;
+    const args: Argument[] = [key];
+    if (typeof condition === 'number') args.push('IFREV', checkInteger('revision', condition, 1));
+    const [applied, revision] = await this.#call<WriteReply>(context, 'rkv.del', args);
+    if (!applied && condition !== undefined) throw conditionFailed(revision);
+    return applied === 1;
   }
 
   /** Returns the values in order, with null for a key that is missing or not a string. */
@@ -137,8 +132,8 @@ export class KvService {
     keys: readonly Uint8Array[],
   ): Promise<(StoredValue | null)[]> {
     if (checkBatchSize(keys) === 0) return [];
-    const { items } = expectKind(await this.#call(context, 'mget', keys), 'list');
-    return items.map((item) => (item.kind === 'null' ? null : expectKind(item, 'item')));
+    const items = await this.#call<(ItemReply | null)[]>(context, 'rkv.mget', keys);
+    return items.map((item) => item && toStoredValue(item));
   }
 
   /** Sets keys and removes their expiry, like MSET. */
@@ -148,13 +143,13 @@ export class KvService {
   ): Promise<void> {
     if (checkBatchSize(items) === 0) return;
     const args = items.flatMap(({ key, value }) => [key, value]);
-    expectKind(await this.#call(context, 'mset', args), 'integer');
+    await this.#call(context, 'mset', args);
   }
 
   /** Deletes keys and returns how many existed. */
   async batchDelete(context: CallContext, keys: readonly Uint8Array[]): Promise<number> {
     if (checkBatchSize(keys) === 0) return 0;
-    return Number(expectKind(await this.#call(context, 'mdel', keys), 'integer').value);
+    return this.#call<number>(context, 'del', keys);
   }
 
   /**
@@ -166,7 +161,7 @@ export class KvService {
     if (BigInt.asIntN(64, by) !== by) {
       throw new RkvError('USAGE', 'the increment must be a signed 64-bit integer');
     }
-    return expectKind(await this.#call(context, 'incr', [key, by]), 'integer').value;
+    return BigInt(await this.#call<number | bigint>(context, 'incrby', [key, by]));
   }
 
   /** Returns one page of keys in byte order. */
@@ -176,12 +171,23 @@ export class KvService {
     if (query.keysOnly) args.push('KEYSONLY');
     if (query.prefix.length > 0) args.push('PREFIX', query.prefix);
     if (query.cursor !== null) args.push('CURSOR', query.cursor);
-    const { items, next } = expectKind(await this.#call(context, 'scan', args), 'page');
-    return { items: items.map((item) => ({ ...item, type: item.type ?? 'string' })), cursor: next };
+    const [cursor, page] = await this.#call<ScanReply>(context, 'rkv.scan', args);
+    const items = page.map(([key, value, revision, expiresAt, type]) => ({
+      key,
+      value,
+      revision,
+      expiresAt,
+      type,
+    }));
+    return { items, cursor };
   }
 
-  #call(context: CallContext, name: string, args: readonly Argument[]): Promise<Reply> {
-    return this.#execute(context, buildCommand(context.database, name, args));
+  async #call<Shape extends Reply>(
+    context: CallContext,
+    name: string,
+    args: readonly Argument[],
+  ): Promise<Shape> {
+    return unwrapReply(await this.#execute(context, buildCommand(context.database, name, args)));
   }
 
   #execute({ timeoutMs, read = LINEARIZABLE }: CallContext, command: Command): Promise<Reply> {
@@ -198,20 +204,22 @@ export class KvService {
 
 function buildCommand(database: number, name: string, args: readonly Argument[]): Command {
   return {
-    code: commandCode(name),
+    name,
     database: checkInteger('database', database, 0, MAX_USER_DATABASE),
     args: args.map((arg) => (typeof arg === 'object' ? arg : Buffer.from(String(arg)))),
   };
 }
 
-function expectKind<Kind extends Reply['kind']>(reply: Reply, kind: Kind) {
-  if (reply.kind === 'failed') throw new RkvError(reply.code, ERRORS[reply.code].help);
-  if (reply.kind === kind) return reply as Extract<Reply, { kind: Kind }>;
-  throw new RkvError('INTERNAL', `expected a reply of kind ${kind}, got ${reply.kind}`);
-}
+const toStoredValue = ([value, revision, expiresAt]: ItemReply): StoredValue => ({
+  value,
+  revision,
+  expiresAt,
+});
 
-const conditionFailed = (keyState: string): RkvError =>
-  new RkvError('CONDITION_FALSE', `the condition was not met: the key ${keyState}`);
+function conditionFailed(revision: number): RkvError {
+  const keyState = revision === 0 ? 'does not exist' : `has revision ${revision}`;
+  return new RkvError('CONDITION_FALSE', `the condition was not met: the key ${keyState}`);
+}
 
 function checkInteger(name: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER) {
   if (Number.isInteger(value) && value >= min && value <= max) return value;

@@ -1,32 +1,73 @@
 /**
- * Validates commands for every API: command code, arguments, size limits and database access. The
- * layers below assume that commands have passed this check.
+ * Validates commands for every API: name, arity, size limits and database. The layers below assume
+ * that commands have passed this check. Handlers parse everything else.
  */
-import { checkCommand, largestDatabase } from '../common/commands/grammar.js';
 import { RkvError } from '../common/errors.js';
-import type { Command } from '../common/request.js';
-
-/** Higher database numbers are reserved for internal use. */
-export const MAX_USER_DATABASE = 15;
+import {
+  MAX_DUMP_BYTES,
+  MAX_KEY_BYTES,
+  MAX_USER_DATABASE,
+  MAX_VALUE_BYTES,
+} from '../common/limits.js';
+import { replyError } from '../common/reply.js';
+import { type Command, checkLength, checkRequestSize } from '../common/request.js';
+import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../kv/commands/spec.js';
+import { findSpec } from '../kv/commands/table.js';
+import { decodeExec, EXEC } from '../kv/commands/transaction.js';
+import { CommandError, wrongArity } from '../kv/txn/errors.js';
 
 export interface CommandValidator {
   /** Returns a usage error or `NOT_ALLOWED`, or null if the command is valid. */
   check(command: Command): RkvError | null;
 }
 
-export function createValidator(): CommandValidator {
-  return {
-    check(command) {
-      const error = checkCommand(command);
-      if (error !== null) return error;
-      if (largestDatabase(command) > MAX_USER_DATABASE) {
-        return new RkvError(
-          'NOT_ALLOWED',
-          `database ${largestDatabase(command)} is reserved; use a database from 0 to ` +
-            `${MAX_USER_DATABASE}`,
-        );
-      }
-      return null;
-    },
-  };
+function checkDatabase(database: number): RkvError | null {
+  if (database <= MAX_USER_DATABASE) return null;
+  return new RkvError(
+    'NOT_ALLOWED',
+    `database ${database} is reserved; use a database from 0 to ${MAX_USER_DATABASE}`,
+  );
 }
+
+function checkArgumentSizes(spec: CommandSpec, args: Args): RkvError | null {
+  let longest = 0;
+  for (const { length } of args) if (length > longest) longest = length;
+  if (longest <= MAX_KEY_BYTES) return null;
+  const longestKey = keyIndexes(spec, args).reduce(
+    (max, i) => Math.max(max, args[i]?.length ?? 0),
+    0,
+  );
+  return (
+    checkLength('key', longestKey, MAX_KEY_BYTES) ??
+    checkLength('value', longest, spec.name === 'restore' ? MAX_DUMP_BYTES : MAX_VALUE_BYTES)
+  );
+}
+
+function checkTransaction(args: Args): RkvError | null {
+  try {
+    const { watched, commands } = decodeExec(args);
+    let error: RkvError | null = null;
+    for (const { database, key } of watched)
+      error ??= checkDatabase(database) ?? checkLength('key', key.length, MAX_KEY_BYTES);
+    for (const command of commands) error ??= checkCommand(command);
+    return error;
+  } catch (thrown) {
+    if (thrown instanceof CommandError) return replyError(thrown.reply);
+    throw thrown;
+  }
+}
+
+function checkCommand(command: Command): RkvError | null {
+  const { name, database, args } = command;
+  const spec = findSpec(name);
+  if (spec === undefined)
+    return new RkvError('UNKNOWN_COMMAND', `unknown data command '${name.slice(0, 128)}'`);
+  if (!fitsArity(spec, args)) return replyError(wrongArity(name).reply);
+  return (
+    checkDatabase(database) ??
+    checkRequestSize(command) ??
+    (name === EXEC ? checkTransaction(args) : checkArgumentSizes(spec, args))
+  );
+}
+
+export const createValidator = (): CommandValidator => ({ check: checkCommand });

@@ -1,8 +1,9 @@
 /** Scans page by page over the real store: every key of the range once, in byte order. */
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asBuffer } from '../../src/common/bytes.js';
-import type { ScanReply } from '../../src/kv/commands/keyspace.js';
+import type { ScanReply } from '../../src/common/reply.js';
 import { prefixEnd } from '../../src/kv/scan.js';
 import { bytes, command, Driver } from './driver.js';
 

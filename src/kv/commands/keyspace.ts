@@ -4,7 +4,14 @@
  */
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { MAX_KEY_BYTES, MAX_REPLY_BYTES } from '../../common/limits.js';
-import { ITEM_OVERHEAD_BYTES, OK, type Reply, replyBytes } from '../../common/reply.js';
+import {
+  ITEM_OVERHEAD_BYTES,
+  OK,
+  type Reply,
+  replyBytes,
+  type ScanItem,
+  type ScanReply,
+} from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { prefixSlot, slotToBucket } from '../../common/shard/slot.js';
@@ -106,14 +113,6 @@ export function parseWalk(args: Args): WalkOptions {
   return options;
 }
 
-export type ScanItem = readonly [
-  key: Uint8Array,
-  value: Uint8Array,
-  revision: number,
-  expiresAt: number | null,
-  type: string,
-];
-export type ScanReply = readonly [next: Uint8Array | null, items: readonly ScanItem[]];
 /** One shard's candidate for RANDOMKEY. `draw` is a random integer. */
 export type RandomKeyReply = readonly [keyCount: number, key: Uint8Array | null, draw: number];
 

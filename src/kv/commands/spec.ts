@@ -120,6 +120,8 @@ export interface CommandSpec extends BaseSpec {
    * each starting with a key. The replies are added up, put in key order, or all equal.
    */
   readonly fanOut?: 'sum' | 'in-order' | 'same';
+  /** May access keys that its arguments do not name, so a pipeline runs nothing alongside it. */
+  readonly hasUndeclaredKeys?: true;
 }
 
 export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;

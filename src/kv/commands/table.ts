@@ -1,6 +1,8 @@
 /** The command table: every data command that any API can run. */
+
 import { assert, must } from '../../common/assert.js';
 import type { Command } from '../../common/request.js';
+import { optionToken } from './args.js';
 import { BITFIELD_COMMANDS } from './bitfield.js';
 import { BIT_COMMANDS } from './bits.js';
 import { DUMP_COMMANDS } from './dump.js';
@@ -50,3 +52,13 @@ export const findSpec = (name: string): CommandSpec | undefined => byName.get(na
 
 /** Returns the spec of a validated command. */
 export const getSpec = ({ name }: Command): CommandSpec => must(byName.get(name), 'command spec');
+
+/** Converts a name as a user types it (`OBJECT`, followed by `ENCODING`) to its form in the table. */
+export function normalizeCommand({ name, database, args }: Command): Command {
+  const spec = byName.get(name) ?? byName.get(name.toLowerCase());
+  if (spec !== undefined) return { name: spec.name, database, args };
+  const subcommand = byName.get(`${name}|${optionToken(args[0])}`.toLowerCase());
+  return subcommand === undefined
+    ? { name, database, args }
+    : { name: subcommand.name, database, args: args.slice(1) };
+}

@@ -9,12 +9,13 @@
  */
 
 import type { Timer } from '../../common/clock.js';
-import { requestBytes } from '../../common/commands/grammar.js';
-import { specByCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import type { RequestId } from '../../common/request.js';
+import { isErrorReply } from '../../common/reply.js';
+import { type Command, type RequestId, requestBytes } from '../../common/request.js';
 import type { Topology } from '../../common/status.js';
+import { isWrite } from '../../kv/commands/spec.js';
+import { getSpec, normalizeCommand } from '../../kv/commands/table.js';
 import { ClientFrameReader, type WireRequest } from '../../rpc/codec/client/request.js';
 import {
   encodeResponses,
@@ -24,7 +25,6 @@ import {
   type WireResponse,
 } from '../../rpc/codec/client/response.js';
 import { WireError } from '../../rpc/codec/wire.js';
-import { extractBucketRange } from './bucket-range.js';
 import type { GrpcServerLimits, GrpcServerOptions } from './types.js';
 
 /** A slice is decoded in full before it runs, so a malformed slice has no effect. */
@@ -125,7 +125,9 @@ export class SessionStream {
   }
 
   #onRequest(session: string, request: WireRequest): void {
-    const { id, command } = request;
+    const { id } = request;
+    const { buckets } = request.command;
+    const command = normalizeCommand(request.command);
     const arrivedAt = this.#arrivedAt;
     const rejection = this.#draining
       ? new RkvError('NOT_READY', 'this node is stopping')
@@ -140,18 +142,19 @@ export class SessionStream {
     this.#inFlightBytes += bytes;
     const { defaultTimeoutMs, maxTimeoutMs } = this.#limits;
     const timeoutMs = Math.min(request.timeoutMs || defaultTimeoutMs, maxTimeoutMs);
+    const routed = {
+      command,
+      requestId: request.sequence === 0 ? null : toRequestId(session, request),
+      read: request.read,
+      deadline: (arrivedAt + timeoutMs) as MonoMs,
+    };
     this.#options.router.execute(
-      extractBucketRange({
-        command,
-        requestId: request.sequence === 0 ? null : toRequestId(session, request),
-        read: request.read,
-        deadline: (this.#arrivedAt + timeoutMs) as MonoMs,
-      }),
+      buckets === undefined ? routed : { ...routed, buckets },
       (result) => {
         this.#inFlight--;
         this.#inFlightBytes -= bytes;
         this.#observeLatency(arrivedAt);
-        this.#onResult(id, command.code, result);
+        this.#onResult(id, command, result);
         this.#maybeResume();
       },
     );
@@ -161,7 +164,7 @@ export class SessionStream {
     this.#options.metrics?.observe(this.#options.clock.monotonic() - arrivedAt);
   }
 
-  #onResult(id: number, code: number, result: ReplyOrError): void {
+  #onResult(id: number, command: Command, result: ReplyOrError): void {
     if (this.#closed) return;
     // The client's estimate of cluster time is off. A topology frame carries the current time.
     if (result instanceof RkvError && result.code === 'EXPIRED') {
@@ -173,9 +176,9 @@ export class SessionStream {
     }
     const size = sizeOfResult(result);
     const isTooLarge = size > this.#limits.replyBytes;
-    if (specByCode(code)?.access === 'write') {
-      // The write was applied, so never report it as an error.
-      this.#reply(id, isTooLarge ? { kind: 'applied' } : result);
+    if (isWrite(getSpec(command))) {
+      // The write was applied, so never report it as an error. The evaluator bounds its reply.
+      this.#push({ id, result, size });
     } else if (isTooLarge) {
       this.#reply(
         id,
@@ -198,7 +201,7 @@ export class SessionStream {
 
   #push(response: WireResponse): void {
     const { result } = response;
-    if (result instanceof RkvError || result.kind === 'failed') {
+    if (result instanceof RkvError || isErrorReply(result)) {
       this.#options.metrics?.countError(result.code);
     }
     if (this.#closed) return;

@@ -6,6 +6,7 @@ import type { Router, RouterDeps } from '../../cluster/router/types.js';
 import { splitAddress } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
 import { type EpochMs, META_GROUP, type NodeId, nodeId, shardId } from '../../common/ids.js';
+import { MAX_USER_DATABASE } from '../../common/limits.js';
 import type { NodeMetrics } from '../../common/metrics.js';
 import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import { OFF } from '../../config/option-spec.js';
@@ -20,7 +21,7 @@ import type {
   RespServer,
   RespServerOptions,
 } from '../resp/types.js';
-import { type CommandValidator, MAX_USER_DATABASE } from '../validator.js';
+import { type CommandValidator } from '../validator.js';
 import { RELEASE } from './release.js';
 
 export interface NodeRespDeps {

@@ -2,8 +2,8 @@
 
 import type { Command } from '../../common/request.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
+import type { Args } from '../../kv/commands/spec.js';
 import type { Protocol } from './codec/reply-writer.js';
-import type { Args } from './commands/spec.js';
 import type { RespLimits } from './types.js';
 
 export type Mode = 'standalone' | 'cluster';

@@ -1,7 +1,9 @@
 /** Validates database selection for SELECT, COPY and MOVE. */
+
 import { parseInteger } from '../../common/decimal.js';
+import { MAX_USER_DATABASE } from '../../common/limits.js';
 import type { Command } from '../../common/request.js';
-import { MAX_USER_DATABASE } from '../validator.js';
+import { optionToken } from '../../kv/commands/args.js';
 import type { Mode } from './client.js';
 import { OUT_OF_INT_RANGE } from './commands/parse.js';
 
@@ -15,18 +17,12 @@ export function parseDatabase(arg: Uint8Array, mode: Mode): number | string {
   return Number(number);
 }
 
-const CROSS_DATABASE_ERRORS: ReadonlyMap<string, string> = new Map([
-  ['copy', 'ERR Copying to another database is not allowed in cluster mode'],
-  ['move', 'ERR MOVE is not allowed in cluster mode'],
-]);
-
-/** Returns the command, or an error if a cluster client targets a database other than 0. */
-export function checkCrossDatabase(
-  command: Command | string,
-  name: string,
-  mode: Mode,
-): Command | string {
-  if (mode === 'standalone' || typeof command === 'string') return command;
-  // A cross-database command has at least four arguments: source, destination, DB and a number.
-  return (command.args.length < 4 ? undefined : CROSS_DATABASE_ERRORS.get(name)) ?? command;
+/** Returns an error if a cluster client targets a database other than 0. */
+export function checkCrossDatabase({ name, args }: Command, mode: Mode): string | null {
+  if (mode === 'standalone') return null;
+  if (name === 'move') return 'ERR MOVE is not allowed in cluster mode';
+  if (name !== 'copy') return null;
+  const database = args.findLast((_, i) => i > 2 && optionToken(args[i - 1]) === 'DB');
+  if (database === undefined || (parseInteger(database) ?? 0n) === 0n) return null;
+  return 'ERR Copying to another database is not allowed in cluster mode';
 }

@@ -4,39 +4,8 @@
  * an unknown outcome has its own prefix, which no client retries.
  */
 import type { ErrorCode, RkvError } from '../../common/errors.js';
-import type { FailureCode } from '../../common/reply.js';
 
 export const UNKNOWN_OUTCOME = 'UNKNOWNOUTCOME';
-
-const TOO_LARGE = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)';
-/** Error overrides for commands that can exceed the execution budget. */
-export const BUDGET_FAILURES = {
-  TOO_LARGE: `${TOO_LARGE}, or the command requires too much work; split it into smaller commands`,
-} as const;
-
-/** Default error text for each execution failure. */
-export const FAILURE_TEXT: Readonly<Record<FailureCode, string>> = {
-  NOT_INTEGER: 'ERR value is not an integer or out of range',
-  OVERFLOW: 'ERR increment or decrement would overflow',
-  WRONG_TYPE: 'WRONGTYPE Operation against a key holding the wrong kind of value',
-  TOO_LARGE,
-  SYNTAX: 'ERR syntax error',
-  NOT_FLOAT: 'ERR value is not a valid float',
-  NAN_OR_INFINITY: 'ERR increment would produce NaN or Infinity',
-  NO_SUCH_KEY: 'ERR no such key',
-  BUSY_KEY: 'BUSYKEY Target key name already exists.',
-  BAD_PAYLOAD: 'ERR DUMP payload version or checksum are wrong',
-  BAD_FORMAT: 'ERR Bad data format',
-  OUT_OF_RANGE: 'ERR offset is out of range',
-  NOT_HLL: 'WRONGTYPE Key is not a valid HyperLogLog string value.',
-  CORRUPT_HLL: 'INVALIDOBJ Corrupted HLL object detected',
-  REPLY_TOO_LARGE:
-    'ERR the reply would exceed the size limit; read it in parts with HSCAN or GETRANGE',
-};
-
-/** A retry was deduplicated, but the original reply is no longer available. */
-export const REPLY_NOT_RETAINED =
-  'ERR the command was applied once, but its reply was too large to be kept for the retry';
 
 const PREFIX: Partial<Record<ErrorCode, string>> = {
   NO_LEADER: 'CLUSTERDOWN',

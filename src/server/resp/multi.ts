@@ -60,13 +60,15 @@ export function enqueue(
     transaction.queued.push({ fullName: entry.fullName, args, command: null });
     return null;
   }
-  const translated = spec.translate(args, transaction.database);
-  const command = checkCrossDatabase(translated, entry.fullName, client.mode);
-  const rejection = typeof command === 'string' ? null : context.validator.check(command);
+  const command = { name: entry.fullName, database: transaction.database, args };
+  const rejection = context.validator.check(command);
   transaction.queued.push({
     fullName: entry.fullName,
     args,
-    command: rejection === null ? command : errorText(rejection),
+    command:
+      rejection === null
+        ? (checkCrossDatabase(command, client.mode) ?? command)
+        : errorText(rejection),
   });
   return null;
 }

@@ -2,11 +2,11 @@
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import type { Command } from '../../common/request.js';
-import type { Args, DataRequest } from './commands/spec.js';
+import type { Args } from '../../kv/commands/spec.js';
 import type { RegisteredCommand } from './registry.js';
 
 const NO_ARGS: Args = [];
-const NO_COMMAND: Command = { code: 0, database: 0, args: [] };
+const NO_COMMAND: Command = { name: '', database: 0, args: [] };
 
 const PLACEHOLDER_ENTRY: RegisteredCommand = {
   spec: {
@@ -25,6 +25,7 @@ const PLACEHOLDER_ENTRY: RegisteredCommand = {
   nameTokens: 1,
   writes: false,
   isKeyspaceWide: false,
+  isBarrier: false,
   singleKeyIndex: -1,
   subcommands: null,
   subentries: [],
@@ -32,7 +33,7 @@ const PLACEHOLDER_ENTRY: RegisteredCommand = {
   stats: { calls: 0, microseconds: 0, rejected: 0, failed: 0 },
 };
 
-export class PendingCommand implements DataRequest {
+export class PendingCommand {
   readonly entry: RegisteredCommand;
   readonly args: Args;
   command: Command = NO_COMMAND;
@@ -44,6 +45,8 @@ export class PendingCommand implements DataRequest {
   keys: readonly string[] | null = null;
   /** Already sent in a batch with the command that it depends on. */
   started = false;
+  /** Cleared if its batch was rejected, so that the command is retried alone. */
+  mayBatch = true;
   completed = false;
   /** The result of a data command. */
   result: RoutedResponse | null = null;

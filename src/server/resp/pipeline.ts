@@ -15,7 +15,6 @@ import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.
 import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
-import type { DataSpec } from './commands/spec.js';
 import { checkCrossDatabase } from './database.js';
 import { errorText } from './errors.js';
 import { InFlightWindow } from './in-flight-window.js';
@@ -134,7 +133,7 @@ export class Pipeline {
     pending.silent = silent && !reenablesReplies;
     if (this.#context.pause.active && this.#context.pause.blocks(entry)) this.#waitForUnpause();
     const { spec } = entry;
-    if (spec.kind === 'data') this.#startData(pending, spec);
+    if (spec.kind === 'data') this.#startData(pending);
     else if (spec.kind === 'local') this.#startLocal(pending, spec);
   }
 
@@ -186,17 +185,17 @@ export class Pipeline {
     this.inFlightBytes += pending.size;
   }
 
-  #startData(pending: PendingCommand, spec: DataSpec): void {
-    const { entry } = pending;
-    const command = this.#translate(spec, pending);
-    if (typeof command === 'string') {
+  #startData(pending: PendingCommand): void {
+    const { entry, args } = pending;
+    pending.command = { name: entry.fullName, database: this.#client.database, args };
+    const errorMessage = this.#check(pending);
+    if (errorMessage !== null) {
       entry.stats.rejected++;
-      this.replyError(command, pending.silent);
+      this.replyError(errorMessage, pending.silent);
       return;
     }
-    pending.command = command;
     this.#append(pending);
-    if (entry.isKeyspaceWide || this.#paused) {
+    if (entry.isBarrier || this.#paused) {
       this.#barrier = pending;
       this.#maybeRunBarrier();
       return;
@@ -211,14 +210,11 @@ export class Pipeline {
     if (pending.blockers === 0) this.#execute(pending);
   }
 
-  #translate(spec: DataSpec, { args, entry }: PendingCommand): Command | string {
-    const command = spec.translate(args, this.#client.database);
-    if (typeof command === 'string') return command;
+  #check({ command, args, entry }: PendingCommand): string | null {
     const rejection = this.#context.validator.check(command);
     if (rejection !== null) return errorText(rejection);
-    const { fullName } = entry;
     const moved = this.#context.checkRedirect(this.#client, entry, args);
-    return moved ?? checkCrossDatabase(command, fullName, this.#client.mode);
+    return moved ?? checkCrossDatabase(command, this.#client.mode);
   }
 
   #trackKeys(pending: PendingCommand): void {
@@ -245,11 +241,16 @@ export class Pipeline {
   #onBatchResult(batch: readonly PendingCommand[], result: RoutedResponse): void {
     if (this.#closed) return;
     const results = splitBatchResult(result, batch.length);
-    for (const retry of batch.slice(results.length)) retry.started = false;
-    for (const [i, itemResult] of results.entries())
-      this.#onResult(batch[i] as PendingCommand, itemResult);
-    // No command completed, so nothing else would restart the chain.
-    if (results.length === 0) this.#execute(batch[0] as PendingCommand);
+    if (results !== null) {
+      for (const [i, pending] of batch.entries())
+        this.#onResult(pending, results[i] as RoutedResponse);
+      return;
+    }
+    for (const pending of batch) {
+      pending.started = false;
+      pending.mayBatch = false;
+    }
+    this.#execute(batch[0] as PendingCommand);
   }
 
   #execute(pending: PendingCommand): void {
@@ -398,8 +399,7 @@ export class Pipeline {
       for (const chunk of bytes) this.#out.raw(chunk);
       return;
     }
-    if (result !== null)
-      writeResult(this.#context, entry, result, silent ? null : this.#out, pending);
+    if (result !== null) writeResult(this.#context, entry, result, silent ? null : this.#out);
   }
 }
 

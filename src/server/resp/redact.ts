@@ -1,6 +1,7 @@
 /** Redacts passwords from the arguments shown by MONITOR and SLOWLOG. */
 
-import type { Args, CommandInfo } from './commands/spec.js';
+import type { Args } from '../../kv/commands/spec.js';
+import type { CommandInfo } from './commands/spec.js';
 
 const REDACTED = Buffer.from('(redacted)');
 

@@ -8,12 +8,13 @@ import type { RoutedRequest, RoutedResponse, Router } from '../../cluster/router
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
-import { type Command } from '../../common/request.js';
+import type { Command } from '../../common/request.js';
+import type { Args, BaseSpec } from '../../kv/commands/spec.js';
 import type { CommandValidator } from '../validator.js';
 import type { Client } from './client.js';
 import { Clients } from './client.js';
 import { NameTable } from './codec/name-table.js';
-import type { Args, BaseSpec, CommandStats, DataSpec, ReplyOut } from './commands/spec.js';
+import type { CommandStats, DataSpec, ReplyOut } from './commands/spec.js';
 import { IdleSweeper } from './idle-sweeper.js';
 import { ClientPause } from './pause.js';
 import { LocalScheduler } from './scheduler.js';
@@ -30,6 +31,8 @@ export interface RegisteredCommand {
   readonly nameTokens: 1 | 2;
   readonly writes: boolean;
   readonly isKeyspaceWide: boolean;
+  /** Whether the keys of a data command are unknown, so that it must run alone in a pipeline. */
+  readonly isBarrier: boolean;
   /** Argument index of the key of a single-key command; otherwise -1. */
   readonly singleKeyIndex: number;
   readonly subcommands: NameTable<RegisteredCommand> | null;
@@ -56,8 +59,10 @@ function register(spec: RespSpec, container: string | null): RegisteredCommand {
     writes: spec.flags.includes('write'),
     isKeyspaceWide:
       spec.kind === 'data'
-        ? keys === undefined && spec.movableKeys === undefined
+        ? spec.handler === undefined
         : spec.kind === 'local' && spec.isKeyspaceWide === true,
+    isBarrier:
+      spec.kind === 'data' && (spec.hasUndeclaredKeys ?? (keys ?? spec.movableKeys) === undefined),
     singleKeyIndex: single ? keys.first - nameTokens : -1,
     subcommands: isContainer
       ? new NameTable(subentries.map((sub) => [sub.spec.name, sub] as const))

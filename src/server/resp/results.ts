@@ -2,22 +2,45 @@
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
-import type { Reply } from '../../common/reply.js';
-import type { DataRequest, DataSpec, ReplyOut } from './commands/spec.js';
-import { errorText, FAILURE_TEXT, REPLY_NOT_RETAINED } from './errors.js';
+import {
+  type AggregateReply,
+  ITEM_OVERHEAD_BYTES,
+  isArrayReply,
+  isErrorReply,
+  OK,
+  type Reply,
+  replyBytes,
+  toPairs,
+} from '../../common/reply.js';
+import { CommandError } from '../../kv/txn/errors.js';
+import type { ReplyOut } from './commands/spec.js';
+import { errorText } from './errors.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
 
-/** Returns the RESP error text, or null if the command succeeded. */
-function resultError(spec: DataSpec, result: RoutedResponse): string | null {
-  if (result instanceof RkvError) return errorText(result);
-  if (result.kind === 'failed') return spec.failures?.[result.code] ?? FAILURE_TEXT[result.code];
-  return result.kind === 'applied' && spec.writeApplied === undefined ? REPLY_NOT_RETAINED : null;
+function writeAggregate({ kind, items }: AggregateReply, out: ReplyOut): void {
+  if (kind === (out.protocol === 3 ? 'pairs' : 'nested-map')) {
+    writeReply(toPairs(items), out);
+    return;
+  }
+  if (kind === 'set') out.set(items.length);
+  else out.map(items.length / 2);
+  for (const item of items) writeReply(item, out);
 }
 
-/** Writes a successful reply. */
-function writeReply(spec: DataSpec, reply: Reply, out: ReplyOut, request: DataRequest): void {
-  if (reply.kind === 'applied') spec.writeApplied?.(out);
-  else if (reply.kind !== 'failed') spec.writeReply(reply, out, request);
+/** Encodes a reply in the connection's protocol version. */
+export function writeReply(reply: Reply, out: ReplyOut): void {
+  if (reply === OK) out.ok();
+  else if (reply === null || reply instanceof Uint8Array) out.bulk(reply);
+  else if (typeof reply === 'string') out.simple(reply);
+  else if (typeof reply === 'boolean') out.boolean(reply);
+  else if (typeof reply !== 'object') out.integer(reply);
+  else if (isArrayReply(reply)) {
+    out.array(reply.length);
+    for (const item of reply) writeReply(item, out);
+  } else if (reply.kind === 'error') out.error(reply.text);
+  else if (reply.kind === 'double') out.double(reply.value);
+  else if (reply.kind === 'null-array') out.nullArray();
+  else writeAggregate(reply, out);
 }
 
 /**
@@ -28,47 +51,21 @@ export function writeResult(
   entry: RegisteredCommand,
   result: RoutedResponse,
   out: ReplyOut | null,
-  request: DataRequest,
 ): void {
-  const { spec } = entry;
-  if (spec.kind !== 'data') return;
-  const errorMessage = resultError(spec, result);
-  if (errorMessage !== null) {
+  if (result instanceof RkvError || isErrorReply(result)) {
+    const text = result instanceof RkvError ? errorText(result) : result.text;
     entry.stats.failed++;
-    context.stats.onError(errorMessage, 'code' in result ? result.code : undefined);
-    out?.error(errorMessage);
-  } else if (out !== null && !(result instanceof RkvError)) {
+    context.stats.onError(text, result.code);
+    out?.error(text);
+  } else if (out !== null) {
     if (entry.fullName === 'get' || entry.fullName === 'mget') context.stats.onLookup(result);
-    try {
-      writeReply(spec, result, out, request);
-    } catch (thrown) {
-      out.error(reportHandlerError(context, entry, thrown));
-    }
+    writeReply(result, out);
   }
 }
 
 /** Approximate memory held by a result until it is sent. */
-export function resultBytes(result: RoutedResponse): number {
-  if (result instanceof RkvError) return 64;
-  switch (result.kind) {
-    case 'item':
-      return result.value.length;
-    case 'bytes':
-      return result.bytes.length;
-    case 'list': {
-      let bytes = 0;
-      for (const item of result.items) bytes += resultBytes(item);
-      return bytes;
-    }
-    case 'page': {
-      let bytes = 0;
-      for (const item of result.items) bytes += item.key.length + item.value.length;
-      return bytes;
-    }
-    default:
-      return 16;
-  }
-}
+export const resultBytes = (result: RoutedResponse): number =>
+  result instanceof RkvError ? 64 : ITEM_OVERHEAD_BYTES + replyBytes(result);
 
 /**
  * Counts an exception from a handler, logs it if it indicates a bug, and returns the RESP error.
@@ -78,6 +75,11 @@ export function reportHandlerError(
   entry: RegisteredCommand,
   thrown: unknown,
 ): string {
+  entry.stats.failed++;
+  if (thrown instanceof CommandError) {
+    stats.onError(thrown.reply.text, thrown.reply.code);
+    return thrown.reply.text;
+  }
   const error = thrown instanceof RkvError ? thrown : null;
   const text =
     error === null ? "ERR internal error; see this node's log for details" : errorText(error);
@@ -86,6 +88,5 @@ export function reportHandlerError(
     logger.error({ command: entry.fullName, error: String(thrown) }, 'redis command failed');
   }
   stats.onError(text, error?.code ?? 'INTERNAL');
-  entry.stats.failed++;
   return text;
 }

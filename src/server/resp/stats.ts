@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { ApiMetrics } from '../../common/metrics.js';
-import type { Reply } from '../../common/reply.js';
+import { isArrayReply, type Reply } from '../../common/reply.js';
 
 const NO_TRAFFIC = { commands: 0, inputBytes: 0, outputBytes: 0 };
 
@@ -47,8 +47,8 @@ export class RespStats {
 
   /** Counts the hits and misses in a reply to GET or MGET. */
   onLookup(reply: Reply): void {
-    if (reply.kind === 'list') for (const item of reply.items) this.onLookup(item);
-    else if (reply.kind === 'null') this.keyspaceMisses++;
+    if (isArrayReply(reply)) for (const item of reply) this.onLookup(item);
+    else if (reply === null) this.keyspaceMisses++;
     else this.keyspaceHits++;
   }
 

@@ -3,8 +3,9 @@
  * Nodes are advertised by their cluster listener. A wildcard host is replaced by the node's peer
  * host or the address that the client connected to.
  */
+
 import { isWildcard, splitAddress } from '../../common/address.js';
-import type { Buckets } from '../../common/commands/buckets.js';
+import type { BucketRange } from '../../common/shard/descriptor.js';
 import { BUCKETS, SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
 import type { Client } from './client.js';
 import { redisNodeId } from './info.js';
@@ -91,7 +92,7 @@ export function slotRanges(node: RespNodeView, client: Client): SlotRange[] {
   return ranges;
 }
 
-export const ALL_BUCKETS: readonly Buckets[] = [{ first: 0, last: BUCKETS - 1 }];
+export const ALL_BUCKETS: readonly BucketRange[] = [{ first: 0, last: BUCKETS - 1 }];
 
 /**
  * Returns the buckets that a keyspace-wide command covers on this node. Cluster clients query every
@@ -103,7 +104,7 @@ export function visibleBuckets(
   node: RespNodeView,
   client: Client,
   cursorBucket?: number,
-): readonly Buckets[] {
+): readonly BucketRange[] {
   if (client.mode === 'standalone') return ALL_BUCKETS;
   const owned = slotRanges(node, client)
     .map(({ shard: { firstSlot, lastSlot }, endpoints: [master] }) => ({

@@ -4,40 +4,23 @@
  */
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
-import { encodeExec } from '../../common/commands/exec.js';
 import { RkvError } from '../../common/errors.js';
-import type { FailureCode } from '../../common/reply.js';
+import { isArrayReply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
+import { encodeExec } from '../../kv/commands/transaction.js';
 import type { PendingCommand } from './pending-command.js';
 
 /** Keeps a batch well below the limits of a log entry. */
 const MAX_COMMANDS = 128;
 const MAX_BYTES = 64 * 1024;
 
-/** Failures that may mean earlier commands used up the transaction's execution budget. */
-const BUDGET_ERRORS: ReadonlySet<FailureCode> = new Set(['TOO_LARGE', 'REPLY_TOO_LARGE']);
-
-/**
- * Commands in a transaction share one execution budget. These use almost none of it, regardless of
- * value size. Others could fail in a batch although they would succeed alone.
- */
-const BATCHABLE_COMMANDS: ReadonlySet<string> = new Set([
-  'incr',
-  'decr',
-  'incrby',
-  'decrby',
-  'incrbyfloat',
-  'hset',
-  'hmset',
-  'hsetnx',
-  'hincrby',
-  'hincrbyfloat',
-  'del',
-  'unlink',
-]);
-
-const isBatchable = ({ entry, keys }: PendingCommand): boolean =>
-  keys?.length === 1 && BATCHABLE_COMMANDS.has(entry.fullName);
+/** RKV.* commands are excluded because the writes of a transaction share one revision. */
+const isBatchable = ({ entry, keys, mayBatch }: PendingCommand): boolean =>
+  mayBatch &&
+  entry.writes &&
+  keys?.length === 1 &&
+  entry.spec.group !== 'rkv' &&
+  !entry.spec.flags.includes('blocking');
 
 /** Returns `first` and the chain of batchable commands blocked only by it. */
 export function collectBatch(first: PendingCommand): readonly PendingCommand[] {
@@ -60,21 +43,14 @@ export const encodeBatch = (batch: readonly PendingCommand[]): Command =>
   encodeExec({ watched: [], commands: batch.map(({ command }) => command) }, 0);
 
 /**
- * Returns the results for a prefix of the batch. The remaining commands had no effect and must be
- * retried: either the budget ran out, or the batch was rejected for low disk space, where deletes
- * may still succeed alone.
+ * Returns one result per command, or null if the batch had no effect and its commands may succeed
+ * alone: it exceeded a limit, or was rejected for low disk space, which still allows deletes.
  */
-export function splitBatchResult(result: RoutedResponse, count: number): readonly RoutedResponse[] {
-  if (result instanceof RkvError) {
-    return result.code === 'FULL' ? [] : new Array(count).fill(result);
-  }
-  if (result.kind === 'failed') return [];
-  if (result.kind !== 'list') return new Array(count).fill(result);
-  const { items } = result;
-  let end = items.length;
-  for (; end > 0; end--) {
-    const item = items[end - 1];
-    if (item?.kind !== 'failed' || !BUDGET_ERRORS.has(item.code)) break;
-  }
-  return items.slice(0, end);
+export function splitBatchResult(
+  result: RoutedResponse,
+  count: number,
+): readonly RoutedResponse[] | null {
+  if (result instanceof RkvError)
+    return result.code === 'FULL' ? null : new Array(count).fill(result);
+  return isArrayReply(result) ? result : null;
 }

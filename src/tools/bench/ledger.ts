@@ -3,7 +3,9 @@
  * acknowledged write to that key started after it completed. A write with an unknown outcome may
  * have completed at any time.
  */
+
 import { RkvError } from '../../common/errors.js';
+import { isErrorReply } from '../../common/reply.js';
 import type { Operation } from './types.js';
 import { parseWriteId } from './value.js';
 
@@ -34,7 +36,7 @@ export class Ledger {
       if (reply.kind !== 'refused' && reply.kind !== 'usage') this.#keyByWriteId.set(id, key);
       return;
     }
-    if (reply.kind === 'failed') return;
+    if (isErrorReply(reply)) return;
     this.#acknowledged += 1;
     this.#keyByWriteId.set(id, key);
     this.#endedUs.set(id, returnUs);

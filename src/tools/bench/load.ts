@@ -6,10 +6,9 @@
 
 import { createHistogram } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
-import { commandCode } from '../../common/commands/table.js';
 import { RkvError } from '../../common/errors.js';
 import { createPrng } from '../../common/prng.js';
-import type { Reply } from '../../common/reply.js';
+import { isErrorReply, type Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { type KeyChooser, keyChooser, keyName } from './keys.js';
 import { recordLatency, summarizeLatency } from './latency.js';
@@ -27,9 +26,6 @@ const OPEN_LOOP_STEP_MS = 1;
 /** Keeps clients from spinning while there is no leader. */
 const ERROR_BACKOFF_MS = 5;
 const RATIO_SCALE = 1_000_000;
-
-const GET = commandCode('get');
-const SET = commandCode('set');
 
 export class LoadRun {
   readonly #target: Target;
@@ -129,8 +125,8 @@ export class LoadRun {
     const id = isRead ? 0 : ++this.#lastId;
     const name = Buffer.from(keyName(key), 'latin1');
     const command: Command = isRead
-      ? { code: GET, database: 0, args: [name] }
-      : { code: SET, database: 0, args: [name, this.#values(id)] };
+      ? { name: 'get', database: 0, args: [name] }
+      : { name: 'set', database: 0, args: [name, this.#values(id)] };
     const callUs = this.#nowUs();
     const kind = isRead ? 'get' : 'set';
     this.#inFlight += 1;
@@ -174,7 +170,7 @@ export class LoadRun {
     returnUs: number,
     reply: Reply | RkvError,
   ): void {
-    const code = reply instanceof RkvError || reply.kind === 'failed' ? reply.code : null;
+    const code = reply instanceof RkvError || isErrorReply(reply) ? reply.code : null;
     // Also count requests delayed by a stall at the end of the run.
     const lastUs = Math.min(returnUs, this.#endUs);
     const measured = lastUs - this.#beginUs >= this.#options.warmupMs * 1000;

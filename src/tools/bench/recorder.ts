@@ -3,6 +3,7 @@
 import { RkvError } from '../../common/errors.js';
 import { LineFile } from '../../common/line-file.js';
 import { Recording } from '../../common/recording.js';
+import { isErrorReply } from '../../common/reply.js';
 import {
   formatHistoryLine,
   type HistoryOut,
@@ -15,18 +16,18 @@ import { parseWriteId } from './value.js';
 
 /** Values are recorded as their write ID, which is short and unique. */
 function toHistoryOut({ kind, reply }: Operation, runId: string): HistoryOut {
-  if (reply instanceof RkvError || reply.kind === 'failed') return { code: reply.code };
+  if (reply instanceof RkvError || isErrorReply(reply)) return { code: reply.code };
   if (kind === 'get') {
-    if (reply.kind !== 'item') return { value: null };
-    const id = parseWriteId(reply.value, runId);
-    return { value: id === null ? Buffer.from(reply.value).toString('latin1') : String(id) };
+    if (!(reply instanceof Uint8Array)) return { value: null };
+    const id = parseWriteId(reply, runId);
+    return { value: id === null ? Buffer.from(reply).toString('latin1') : String(id) };
   }
-  return reply.kind === 'written' ? { applied: reply.applied } : {};
+  return { applied: true };
 }
 
 /** Unless definitely rejected, a write may have been applied (e.g. the replica stopped). */
 function toHistoryResult({ kind, reply }: Operation): HistoryResult {
-  if (!(reply instanceof RkvError)) return reply.kind === 'failed' ? 'refused' : 'ok';
+  if (!(reply instanceof RkvError)) return isErrorReply(reply) ? 'refused' : 'ok';
   return kind === 'get' || reply.kind === 'refused' || reply.kind === 'usage'
     ? 'refused'
     : 'unknown';

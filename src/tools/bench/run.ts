@@ -5,7 +5,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from '../../client/client.js';
 import { must } from '../../common/assert.js';
-import { commandCode } from '../../common/commands/table.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { Command, ReadMode } from '../../common/request.js';
@@ -149,13 +148,12 @@ class Bench {
   async prefill(): Promise<number> {
     const { keys, valueBytes, seed } = this.#options;
     const values = createValueGenerator(valueBytes, seed, this.#runId);
-    const set = commandCode('set');
     const writes = new Map<Command, Pick<Operation, 'key' | 'id' | 'callUs'>>();
     let lastId = 0;
     const write = (key: number): Command => {
       lastId += 1;
       const args = [Buffer.from(keyName(key), 'latin1'), values(lastId)];
-      const command = { code: set, database: 0, args };
+      const command = { name: 'set', database: 0, args };
       writes.set(command, { key, id: lastId, callUs: this.#nowUs() });
       return command;
     };
@@ -226,21 +224,20 @@ class Bench {
     onValue: (key: number, value: Uint8Array | null) => void,
   ): Promise<void> {
     const keyByCommand = new Map<Command, number>();
-    const get = commandCode('get');
     let next = 0;
     await this.#bulk({
       next: () => {
         const key = keys[next];
         if (key === undefined || this.#signal.aborted) return undefined;
         next += 1;
-        const command = { code: get, database: 0, args: [Buffer.from(keyName(key), 'latin1')] };
+        const command = { name: 'get', database: 0, args: [Buffer.from(keyName(key), 'latin1')] };
         keyByCommand.set(command, key);
         return command;
       },
       onReply: (command, reply) => {
         const key = must(keyByCommand.get(command), 'a read of this run');
         keyByCommand.delete(command);
-        onValue(key, reply.kind === 'item' ? reply.value : null);
+        onValue(key, reply instanceof Uint8Array ? reply : null);
       },
       retryWith: (command) => (this.#signal.aborted ? undefined : command),
     });
@@ -248,14 +245,13 @@ class Bench {
 
   /** Deletes the written keys. Resolves with an error message, or null on success. */
   async cleanUp(): Promise<string | null> {
-    const mdel = commandCode('mdel');
     let key = 0;
     const next = (): Command | undefined => {
       const args: Buffer[] = [];
       for (; key < this.#touched.length && args.length < DELETE_BATCH_SIZE; key += 1) {
         if (this.#touched[key] === 1) args.push(Buffer.from(keyName(key), 'latin1'));
       }
-      return args.length === 0 ? undefined : { code: mdel, database: 0, args };
+      return args.length === 0 ? undefined : { name: 'del', database: 0, args };
     };
     const bulk = { next, onReply: () => undefined, inFlight: DELETIONS_IN_FLIGHT };
     return this.#bulk(bulk).then(

@@ -3,10 +3,15 @@
  * generated code, since it runs for every request.
  */
 
-import { ARGUMENT_OVERHEAD_BYTES } from '../../../common/commands/grammar.js';
 import type { EpochMs } from '../../../common/ids.js';
 import { MAX_REQUEST_BYTES } from '../../../common/limits.js';
-import { type Command, LINEARIZABLE, type ReadMode } from '../../../common/request.js';
+import {
+  ARGUMENT_OVERHEAD_BYTES,
+  type Command,
+  LINEARIZABLE,
+  type ReadMode,
+} from '../../../common/request.js';
+import { BUCKETS } from '../../../common/shard/slot.js';
 import { ProtoReader } from '../proto/reader.js';
 import {
   bytesField,
@@ -56,7 +61,7 @@ const SESSION = bytesField(1);
 const REQUEST = bytesField(2);
 
 const ID = varintField(1);
-const COMMAND = varintField(2);
+const COMMAND = bytesField(2);
 const DATABASE = varintField(3);
 const ARG = bytesField(4);
 const SEQUENCE = varintField(5);
@@ -65,6 +70,8 @@ const FIRST_ATTEMPT = varintField(7);
 const TIMEOUT = varintField(8);
 const READ = varintField(9);
 const STALENESS = varintField(10);
+const FIRST_BUCKET = varintField(11);
+const END_BUCKET = varintField(12);
 
 const staleness = (read: ReadMode): number => (read.kind === 'stale' ? read.maxStalenessMs : 0);
 
@@ -73,7 +80,7 @@ export function sizeOfRequest(request: WireRequest): number {
   const { command, read } = request;
   let size =
     sizeOfNumber(request.id) +
-    sizeOfNumber(command.code) +
+    sizeOfBytes(command.name.length) +
     sizeOfNumber(command.database) +
     sizeOfNumber(request.timeoutMs) +
     sizeOfNumber(READ_NUMBERS[read.kind]) +
@@ -85,13 +92,15 @@ export function sizeOfRequest(request: WireRequest): number {
       sizeOfNumber(request.firstAttemptAt);
   }
   for (const arg of command.args) size += sizeOfBytes(arg.length);
+  if (command.buckets !== undefined)
+    size += sizeOfNumber(command.buckets.first) + sizeOfNumber(command.buckets.last + 1);
   return size;
 }
 
 function writeRequest(writer: ProtoWriter, request: WireRequest): void {
   const { command, read } = request;
   writer.number(ID, request.id);
-  writer.number(COMMAND, command.code);
+  writer.latin1(COMMAND, command.name);
   writer.number(DATABASE, command.database);
   for (const arg of command.args) writer.bytes(ARG, arg);
   if (request.sequence !== 0) {
@@ -102,6 +111,9 @@ function writeRequest(writer: ProtoWriter, request: WireRequest): void {
   writer.number(TIMEOUT, request.timeoutMs);
   writer.number(READ, READ_NUMBERS[read.kind]);
   writer.number(STALENESS, staleness(read));
+  if (command.buckets === undefined) return;
+  writer.number(FIRST_BUCKET, command.buckets.first);
+  writer.number(END_BUCKET, command.buckets.last + 1);
 }
 
 export function encodeClientFrame(session: string, requests: readonly WireRequest[]): Buffer {
@@ -137,10 +149,18 @@ function toReadMode(kind: number, maxStalenessMs: number): ReadMode {
   }
 }
 
+function withBuckets(command: Command, first: number, end: number): Command {
+  if (first === 0 && end === 0) return command;
+  if (first >= end || end > BUCKETS) throw new WireError('invalid bucket range');
+  return { ...command, buckets: { first, last: end - 1 } };
+}
+
 function readRequest(reader: ProtoReader): WireRequest {
   const args: Uint8Array[] = [];
   let id = 0;
-  let code = 0;
+  let name = '';
+  let firstBucket = 0;
+  let endBucket = 0;
   let database = 0;
   let sequence = 0;
   let ackWatermark = 0;
@@ -153,7 +173,7 @@ function readRequest(reader: ProtoReader): WireRequest {
       if (args.length <= MAX_ARGS) args.push(reader.bytes());
       else reader.skip(tag);
     } else if (tag === ID) id = reader.varint();
-    else if (tag === COMMAND) code = reader.uint32();
+    else if (tag === COMMAND) name = reader.latin1();
     else if (tag === DATABASE) database = reader.uint32();
     else if (tag === SEQUENCE) sequence = reader.varint();
     else if (tag === ACK_WATERMARK) ackWatermark = reader.varint();
@@ -161,11 +181,13 @@ function readRequest(reader: ProtoReader): WireRequest {
     else if (tag === TIMEOUT) timeoutMs = reader.uint32();
     else if (tag === READ) read = reader.uint32();
     else if (tag === STALENESS) maxStalenessMs = reader.uint32();
+    else if (tag === FIRST_BUCKET) firstBucket = reader.uint32();
+    else if (tag === END_BUCKET) endBucket = reader.uint32();
     else reader.skip(tag);
   }
   return {
     id,
-    command: { code, database, args },
+    command: withBuckets({ name, database, args }, firstBucket, endBucket),
     sequence,
     ackWatermark,
     firstAttemptAt: firstAttemptAt as EpochMs,

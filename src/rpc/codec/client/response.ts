@@ -87,7 +87,7 @@ export interface ServerFrameHandler {
 
 function readResponse(reader: ProtoReader, handler: ServerFrameHandler): void {
   let id = 0;
-  let result: ReplyOrError | null = null;
+  let result: ReplyOrError | undefined;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === ID) id = reader.varint();
     else if (tag === REPLY || tag === ERROR) {
@@ -96,7 +96,7 @@ function readResponse(reader: ProtoReader, handler: ServerFrameHandler): void {
       reader.leave(outer);
     } else reader.skip(tag);
   }
-  if (result === null) throw new WireError('response without a result');
+  if (result === undefined) throw new WireError('response without a result');
   handler.onResponse(id, result);
 }
 

@@ -116,7 +116,7 @@ export namespace rkv {
             id: number;
 
             /** Request command. */
-            command: number;
+            command: string;
 
             /** Request database. */
             database: number;
@@ -141,6 +141,12 @@ export namespace rkv {
 
             /** Request maxStalenessMs. */
             maxStalenessMs: number;
+
+            /** Request firstBucket. */
+            firstBucket: number;
+
+            /** Request endBucket. */
+            endBucket: number;
 
             /**
              * Creates a new Request instance using the specified properties.
@@ -178,7 +184,7 @@ export namespace rkv {
                 id?: (number|null);
 
                 /** Request command */
-                command?: (number|null);
+                command?: (string|null);
 
                 /** Request database */
                 database?: (number|null);
@@ -203,6 +209,12 @@ export namespace rkv {
 
                 /** Request maxStalenessMs */
                 maxStalenessMs?: (number|null);
+
+                /** Request firstBucket */
+                firstBucket?: (number|null);
+
+                /** Request endBucket */
+                endBucket?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -409,29 +421,41 @@ export namespace rkv {
             /** Reply integer. */
             integer?: (number|null);
 
-            /** Reply bytes. */
-            bytes?: (Uint8Array|null);
+            /** Reply bulk. */
+            bulk?: (Uint8Array|null);
 
-            /** Reply item. */
-            item?: (rkv.v1.Item.$Properties|null);
+            /** Reply status. */
+            status?: (Uint8Array|null);
 
-            /** Reply written. */
-            written?: (rkv.v1.Written.$Properties|null);
+            /** Reply array. */
+            array?: (rkv.v1.List.$Properties|null);
 
-            /** Reply list. */
-            list?: (rkv.v1.List.$Properties|null);
+            /** Reply failure. */
+            failure?: (rkv.v1.Failure.$Properties|null);
 
-            /** Reply page. */
-            page?: (rkv.v1.Page.$Properties|null);
+            /** Reply real. */
+            real?: (number|null);
 
-            /** Reply applied. */
-            applied?: (rkv.v1.Empty.$Properties|null);
+            /** Reply boolean. */
+            boolean?: (boolean|null);
 
-            /** Reply failed. */
-            failed?: (string|null);
+            /** Reply nullArray. */
+            nullArray?: (rkv.v1.Empty.$Properties|null);
+
+            /** Reply set. */
+            set?: (rkv.v1.List.$Properties|null);
+
+            /** Reply map. */
+            map?: (rkv.v1.List.$Properties|null);
+
+            /** Reply pairs. */
+            pairs?: (rkv.v1.List.$Properties|null);
+
+            /** Reply nestedMap. */
+            nestedMap?: (rkv.v1.List.$Properties|null);
 
             /** Reply kind. */
-            kind?: ("null"|"integer"|"bytes"|"item"|"written"|"list"|"page"|"applied"|"failed");
+            kind?: ("null"|"integer"|"bulk"|"status"|"array"|"failure"|"real"|"boolean"|"nullArray"|"set"|"map"|"pairs"|"nestedMap");
 
             /**
              * Creates a new Reply instance using the specified properties.
@@ -471,29 +495,41 @@ export namespace rkv {
                 /** Reply integer */
                 integer?: (number|null);
 
-                /** Reply bytes */
-                bytes?: (Uint8Array|null);
+                /** Reply bulk */
+                bulk?: (Uint8Array|null);
 
-                /** Reply item */
-                item?: (rkv.v1.Item.$Properties|null);
+                /** Reply status */
+                status?: (Uint8Array|null);
 
-                /** Reply written */
-                written?: (rkv.v1.Written.$Properties|null);
+                /** Reply array */
+                array?: (rkv.v1.List.$Properties|null);
 
-                /** Reply list */
-                list?: (rkv.v1.List.$Properties|null);
+                /** Reply failure */
+                failure?: (rkv.v1.Failure.$Properties|null);
 
-                /** Reply page */
-                page?: (rkv.v1.Page.$Properties|null);
+                /** Reply real */
+                real?: (number|null);
 
-                /** Reply applied */
-                applied?: (rkv.v1.Empty.$Properties|null);
+                /** Reply boolean */
+                boolean?: (boolean|null);
 
-                /** Reply failed */
-                failed?: (string|null);
+                /** Reply nullArray */
+                nullArray?: (rkv.v1.Empty.$Properties|null);
+
+                /** Reply set */
+                set?: (rkv.v1.List.$Properties|null);
+
+                /** Reply map */
+                map?: (rkv.v1.List.$Properties|null);
+
+                /** Reply pairs */
+                pairs?: (rkv.v1.List.$Properties|null);
+
+                /** Reply nestedMap */
+                nestedMap?: (rkv.v1.List.$Properties|null);
 
                 /** Reply kind */
-                kind?: ("null"|"integer"|"bytes"|"item"|"written"|"list"|"page"|"applied"|"failed");
+                kind?: ("null"|"integer"|"bulk"|"status"|"array"|"failure"|"real"|"boolean"|"nullArray"|"set"|"map"|"pairs"|"nestedMap");
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -503,16 +539,20 @@ export namespace rkv {
             type $Shape = {
               "null"?: rkv.v1.Empty.$Shape|null;
               integer?: number|null;
-              bytes?: Uint8Array|null;
-              item?: rkv.v1.Item.$Shape|null;
-              written?: rkv.v1.Written.$Shape|null;
-              list?: rkv.v1.List.$Shape|null;
-              page?: rkv.v1.Page.$Shape|null;
-              applied?: rkv.v1.Empty.$Shape|null;
-              failed?: string|null;
+              bulk?: Uint8Array|null;
+              status?: Uint8Array|null;
+              array?: rkv.v1.List.$Shape|null;
+              failure?: rkv.v1.Failure.$Shape|null;
+              real?: number|null;
+              boolean?: boolean|null;
+              nullArray?: rkv.v1.Empty.$Shape|null;
+              set?: rkv.v1.List.$Shape|null;
+              map?: rkv.v1.List.$Shape|null;
+              pairs?: rkv.v1.List.$Shape|null;
+              nestedMap?: rkv.v1.List.$Shape|null;
               $unknowns?: Uint8Array[];
             } & (
-              ({ kind?: undefined; "null"?: null; integer?: null; bytes?: null; item?: null; written?: null; list?: null; page?: null; applied?: null; failed?: null }|{ kind?: "null"; "null": rkv.v1.Empty.$Shape; integer?: null; bytes?: null; item?: null; written?: null; list?: null; page?: null; applied?: null; failed?: null }|{ kind?: "integer"; "null"?: null; integer: number; bytes?: null; item?: null; written?: null; list?: null; page?: null; applied?: null; failed?: null }|{ kind?: "bytes"; "null"?: null; integer?: null; bytes: Uint8Array; item?: null; written?: null; list?: null; page?: null; applied?: null; failed?: null }|{ kind?: "item"; "null"?: null; integer?: null; bytes?: null; item: rkv.v1.Item.$Shape; written?: null; list?: null; page?: null; applied?: null; failed?: null }|{ kind?: "written"; "null"?: null; integer?: null; bytes?: null; item?: null; written: rkv.v1.Written.$Shape; list?: null; page?: null; applied?: null; failed?: null }|{ kind?: "list"; "null"?: null; integer?: null; bytes?: null; item?: null; written?: null; list: rkv.v1.List.$Shape; page?: null; applied?: null; failed?: null }|{ kind?: "page"; "null"?: null; integer?: null; bytes?: null; item?: null; written?: null; list?: null; page: rkv.v1.Page.$Shape; applied?: null; failed?: null }|{ kind?: "applied"; "null"?: null; integer?: null; bytes?: null; item?: null; written?: null; list?: null; page?: null; applied: rkv.v1.Empty.$Shape; failed?: null }|{ kind?: "failed"; "null"?: null; integer?: null; bytes?: null; item?: null; written?: null; list?: null; page?: null; applied?: null; failed: string })
+              ({ kind?: undefined; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "null"; "null": rkv.v1.Empty.$Shape; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "integer"; "null"?: null; integer: number; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "bulk"; "null"?: null; integer?: null; bulk: Uint8Array; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "status"; "null"?: null; integer?: null; bulk?: null; status: Uint8Array; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "array"; "null"?: null; integer?: null; bulk?: null; status?: null; array: rkv.v1.List.$Shape; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "failure"; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure: rkv.v1.Failure.$Shape; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "real"; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real: number; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "boolean"; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean: boolean; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "nullArray"; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray: rkv.v1.Empty.$Shape; set?: null; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "set"; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set: rkv.v1.List.$Shape; map?: null; pairs?: null; nestedMap?: null }|{ kind?: "map"; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map: rkv.v1.List.$Shape; pairs?: null; nestedMap?: null }|{ kind?: "pairs"; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs: rkv.v1.List.$Shape; nestedMap?: null }|{ kind?: "nestedMap"; "null"?: null; integer?: null; bulk?: null; status?: null; array?: null; failure?: null; real?: null; boolean?: null; nullArray?: null; set?: null; map?: null; pairs?: null; nestedMap: rkv.v1.List.$Shape })
             );
         }
 
@@ -573,160 +613,6 @@ export namespace rkv {
 
             /** Shape of an Empty. */
             type $Shape = rkv.v1.Empty.$Properties;
-        }
-
-        /**
-         * Properties of an Item.
-         * @deprecated Use rkv.v1.Item.$Properties instead.
-         */
-        interface IItem extends rkv.v1.Item.$Properties {
-        }
-
-        /** Represents an Item. */
-        class Item {
-
-            /**
-             * Constructs a new Item.
-             * @param [properties] Properties to set
-             */
-            constructor(properties?: rkv.v1.Item.$Properties);
-
-            /** Unknown fields preserved while decoding when enabled */
-            $unknowns?: Uint8Array[];
-
-            /** Item value. */
-            value: Uint8Array;
-
-            /** Item revision. */
-            revision: number;
-
-            /** Item expiresAtMs. */
-            expiresAtMs?: (number|null);
-
-            /**
-             * Creates a new Item instance using the specified properties.
-             * @param [properties] Properties to set
-             * @returns Item instance
-             */
-            static create(properties: rkv.v1.Item.$Shape): rkv.v1.Item & rkv.v1.Item.$Shape;
-            static create(properties?: rkv.v1.Item.$Properties): rkv.v1.Item;
-
-            /**
-             * Encodes the specified Item message. Does not implicitly {@link rkv.v1.Item.verify|verify} messages.
-             * @param message Item message or plain object to encode
-             * @param [writer] Writer to encode to
-             * @returns Writer
-             */
-            static encode(message: rkv.v1.Item.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
-
-            /**
-             * Decodes an Item message from the specified reader or buffer.
-             * @param reader Reader or buffer to decode from
-             * @param [length] Message length if known beforehand
-             * @returns {rkv.v1.Item & rkv.v1.Item.$Shape} Item
-             * @throws {Error} If the payload is not a reader or valid buffer
-             * @throws {$protobuf.util.ProtocolError} If required fields are missing
-             */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Item & rkv.v1.Item.$Shape;
-        }
-
-        namespace Item {
-
-            /** Properties of an Item. */
-            interface $Properties {
-
-                /** Item value */
-                value?: (Uint8Array|null);
-
-                /** Item revision */
-                revision?: (number|null);
-
-                /** Item expiresAtMs */
-                expiresAtMs?: (number|null);
-
-                /** Unknown fields preserved while decoding when enabled */
-                $unknowns?: Uint8Array[];
-            }
-
-            /** Shape of an Item. */
-            type $Shape = rkv.v1.Item.$Properties;
-        }
-
-        /**
-         * Properties of a Written.
-         * @deprecated Use rkv.v1.Written.$Properties instead.
-         */
-        interface IWritten extends rkv.v1.Written.$Properties {
-        }
-
-        /** Represents a Written. */
-        class Written {
-
-            /**
-             * Constructs a new Written.
-             * @param [properties] Properties to set
-             */
-            constructor(properties?: rkv.v1.Written.$Properties);
-
-            /** Unknown fields preserved while decoding when enabled */
-            $unknowns?: Uint8Array[];
-
-            /** Written applied. */
-            applied: boolean;
-
-            /** Written revision. */
-            revision: number;
-
-            /** Written previous. */
-            previous?: (Uint8Array|null);
-
-            /**
-             * Creates a new Written instance using the specified properties.
-             * @param [properties] Properties to set
-             * @returns Written instance
-             */
-            static create(properties: rkv.v1.Written.$Shape): rkv.v1.Written & rkv.v1.Written.$Shape;
-            static create(properties?: rkv.v1.Written.$Properties): rkv.v1.Written;
-
-            /**
-             * Encodes the specified Written message. Does not implicitly {@link rkv.v1.Written.verify|verify} messages.
-             * @param message Written message or plain object to encode
-             * @param [writer] Writer to encode to
-             * @returns Writer
-             */
-            static encode(message: rkv.v1.Written.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
-
-            /**
-             * Decodes a Written message from the specified reader or buffer.
-             * @param reader Reader or buffer to decode from
-             * @param [length] Message length if known beforehand
-             * @returns {rkv.v1.Written & rkv.v1.Written.$Shape} Written
-             * @throws {Error} If the payload is not a reader or valid buffer
-             * @throws {$protobuf.util.ProtocolError} If required fields are missing
-             */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Written & rkv.v1.Written.$Shape;
-        }
-
-        namespace Written {
-
-            /** Properties of a Written. */
-            interface $Properties {
-
-                /** Written applied */
-                applied?: (boolean|null);
-
-                /** Written revision */
-                revision?: (number|null);
-
-                /** Written previous */
-                previous?: (Uint8Array|null);
-
-                /** Unknown fields preserved while decoding when enabled */
-                $unknowns?: Uint8Array[];
-            }
-
-            /** Shape of a Written. */
-            type $Shape = rkv.v1.Written.$Properties;
         }
 
         /**
@@ -798,163 +684,74 @@ export namespace rkv {
         }
 
         /**
-         * Properties of a PageItem.
-         * @deprecated Use rkv.v1.PageItem.$Properties instead.
+         * Properties of a Failure.
+         * @deprecated Use rkv.v1.Failure.$Properties instead.
          */
-        interface IPageItem extends rkv.v1.PageItem.$Properties {
+        interface IFailure extends rkv.v1.Failure.$Properties {
         }
 
-        /** Represents a PageItem. */
-        class PageItem {
+        /** Represents a Failure. */
+        class Failure {
 
             /**
-             * Constructs a new PageItem.
+             * Constructs a new Failure.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.v1.PageItem.$Properties);
+            constructor(properties?: rkv.v1.Failure.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** PageItem key. */
-            key: Uint8Array;
+            /** Failure code. */
+            code: string;
 
-            /** PageItem value. */
-            value: Uint8Array;
-
-            /** PageItem revision. */
-            revision: number;
-
-            /** PageItem expiresAtMs. */
-            expiresAtMs?: (number|null);
-
-            /** PageItem type. */
-            type?: (string|null);
+            /** Failure text. */
+            text: Uint8Array;
 
             /**
-             * Creates a new PageItem instance using the specified properties.
+             * Creates a new Failure instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns PageItem instance
+             * @returns Failure instance
              */
-            static create(properties: rkv.v1.PageItem.$Shape): rkv.v1.PageItem & rkv.v1.PageItem.$Shape;
-            static create(properties?: rkv.v1.PageItem.$Properties): rkv.v1.PageItem;
+            static create(properties: rkv.v1.Failure.$Shape): rkv.v1.Failure & rkv.v1.Failure.$Shape;
+            static create(properties?: rkv.v1.Failure.$Properties): rkv.v1.Failure;
 
             /**
-             * Encodes the specified PageItem message. Does not implicitly {@link rkv.v1.PageItem.verify|verify} messages.
-             * @param message PageItem message or plain object to encode
+             * Encodes the specified Failure message. Does not implicitly {@link rkv.v1.Failure.verify|verify} messages.
+             * @param message Failure message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.v1.PageItem.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.v1.Failure.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes a PageItem message from the specified reader or buffer.
+             * Decodes a Failure message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.v1.PageItem & rkv.v1.PageItem.$Shape} PageItem
+             * @returns {rkv.v1.Failure & rkv.v1.Failure.$Shape} Failure
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.PageItem & rkv.v1.PageItem.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Failure & rkv.v1.Failure.$Shape;
         }
 
-        namespace PageItem {
+        namespace Failure {
 
-            /** Properties of a PageItem. */
+            /** Properties of a Failure. */
             interface $Properties {
 
-                /** PageItem key */
-                key?: (Uint8Array|null);
+                /** Failure code */
+                code?: (string|null);
 
-                /** PageItem value */
-                value?: (Uint8Array|null);
-
-                /** PageItem revision */
-                revision?: (number|null);
-
-                /** PageItem expiresAtMs */
-                expiresAtMs?: (number|null);
-
-                /** PageItem type */
-                type?: (string|null);
+                /** Failure text */
+                text?: (Uint8Array|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of a PageItem. */
-            type $Shape = rkv.v1.PageItem.$Properties;
-        }
-
-        /**
-         * Properties of a Page.
-         * @deprecated Use rkv.v1.Page.$Properties instead.
-         */
-        interface IPage extends rkv.v1.Page.$Properties {
-        }
-
-        /** Represents a Page. */
-        class Page {
-
-            /**
-             * Constructs a new Page.
-             * @param [properties] Properties to set
-             */
-            constructor(properties?: rkv.v1.Page.$Properties);
-
-            /** Unknown fields preserved while decoding when enabled */
-            $unknowns?: Uint8Array[];
-
-            /** Page items. */
-            items: rkv.v1.PageItem.$Properties[];
-
-            /** Page next. */
-            next?: (Uint8Array|null);
-
-            /**
-             * Creates a new Page instance using the specified properties.
-             * @param [properties] Properties to set
-             * @returns Page instance
-             */
-            static create(properties: rkv.v1.Page.$Shape): rkv.v1.Page & rkv.v1.Page.$Shape;
-            static create(properties?: rkv.v1.Page.$Properties): rkv.v1.Page;
-
-            /**
-             * Encodes the specified Page message. Does not implicitly {@link rkv.v1.Page.verify|verify} messages.
-             * @param message Page message or plain object to encode
-             * @param [writer] Writer to encode to
-             * @returns Writer
-             */
-            static encode(message: rkv.v1.Page.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
-
-            /**
-             * Decodes a Page message from the specified reader or buffer.
-             * @param reader Reader or buffer to decode from
-             * @param [length] Message length if known beforehand
-             * @returns {rkv.v1.Page & rkv.v1.Page.$Shape} Page
-             * @throws {Error} If the payload is not a reader or valid buffer
-             * @throws {$protobuf.util.ProtocolError} If required fields are missing
-             */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Page & rkv.v1.Page.$Shape;
-        }
-
-        namespace Page {
-
-            /** Properties of a Page. */
-            interface $Properties {
-
-                /** Page items */
-                items?: (rkv.v1.PageItem.$Properties[]|null);
-
-                /** Page next */
-                next?: (Uint8Array|null);
-
-                /** Unknown fields preserved while decoding when enabled */
-                $unknowns?: Uint8Array[];
-            }
-
-            /** Shape of a Page. */
-            type $Shape = rkv.v1.Page.$Properties;
+            /** Shape of a Failure. */
+            type $Shape = rkv.v1.Failure.$Properties;
         }
 
         /**

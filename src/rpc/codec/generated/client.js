@@ -133,7 +133,7 @@ export const rkv = $root.rkv = (() => {
             };
 
             Request.prototype.id = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            Request.prototype.command = 0;
+            Request.prototype.command = "";
             Request.prototype.database = 0;
             Request.prototype.args = $util.emptyArray;
             Request.prototype.sequence = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
@@ -142,6 +142,8 @@ export const rkv = $root.rkv = (() => {
             Request.prototype.timeoutMs = 0;
             Request.prototype.read = 0;
             Request.prototype.maxStalenessMs = 0;
+            Request.prototype.firstBucket = 0;
+            Request.prototype.endBucket = 0;
 
             Request.create = function(properties) {
                 return new Request(properties);
@@ -156,8 +158,8 @@ export const rkv = $root.rkv = (() => {
                     throw $Error("max depth exceeded");
                 if (message.id != null && $Object.hasOwnProperty.call(message, "id") && (typeof message.id === "object" ? message.id.low || message.id.high : message.id !== 0))
                     writer.uint32(8).uint64(message.id);
-                if (message.command != null && $Object.hasOwnProperty.call(message, "command") && message.command !== 0)
-                    writer.uint32(16).uint32(message.command);
+                if (message.command != null && $Object.hasOwnProperty.call(message, "command") && message.command !== "")
+                    writer.uint32(18).string(message.command);
                 if (message.database != null && $Object.hasOwnProperty.call(message, "database") && message.database !== 0)
                     writer.uint32(24).uint32(message.database);
                 if (message.args != null && message.args.length)
@@ -175,6 +177,10 @@ export const rkv = $root.rkv = (() => {
                     writer.uint32(72).int32(message.read);
                 if (message.maxStalenessMs != null && $Object.hasOwnProperty.call(message, "maxStalenessMs") && message.maxStalenessMs !== 0)
                     writer.uint32(80).uint32(message.maxStalenessMs);
+                if (message.firstBucket != null && $Object.hasOwnProperty.call(message, "firstBucket") && message.firstBucket !== 0)
+                    writer.uint32(88).uint32(message.firstBucket);
+                if (message.endBucket != null && $Object.hasOwnProperty.call(message, "endBucket") && message.endBucket !== 0)
+                    writer.uint32(96).uint32(message.endBucket);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -218,9 +224,9 @@ export const rkv = $root.rkv = (() => {
                             continue;
                         }
                     case 2: {
-                            if (wireType !== 0)
+                            if (wireType !== 2)
                                 break;
-                            if (value = reader.uint32())
+                            if ((value = reader.stringVerify()).length)
                                 message.command = value;
                             else
                                 delete message.command;
@@ -295,6 +301,24 @@ export const rkv = $root.rkv = (() => {
                                 message.maxStalenessMs = value;
                             else
                                 delete message.maxStalenessMs;
+                            continue;
+                        }
+                    case 11: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.firstBucket = value;
+                            else
+                                delete message.firstBucket;
+                            continue;
+                        }
+                    case 12: {
+                            if (wireType !== 0)
+                                break;
+                            if (value = reader.uint32())
+                                message.endBucket = value;
+                            else
+                                delete message.endBucket;
                             continue;
                         }
                     }
@@ -549,18 +573,22 @@ export const rkv = $root.rkv = (() => {
 
             Reply.prototype["null"] = null;
             Reply.prototype.integer = null;
-            Reply.prototype.bytes = null;
-            Reply.prototype.item = null;
-            Reply.prototype.written = null;
-            Reply.prototype.list = null;
-            Reply.prototype.page = null;
-            Reply.prototype.applied = null;
-            Reply.prototype.failed = null;
+            Reply.prototype.bulk = null;
+            Reply.prototype.status = null;
+            Reply.prototype.array = null;
+            Reply.prototype.failure = null;
+            Reply.prototype.real = null;
+            Reply.prototype.boolean = null;
+            Reply.prototype.nullArray = null;
+            Reply.prototype.set = null;
+            Reply.prototype.map = null;
+            Reply.prototype.pairs = null;
+            Reply.prototype.nestedMap = null;
 
             let $oneOfFields;
 
             $Object.defineProperty(Reply.prototype, "kind", {
-                get: $util.oneOfGetter($oneOfFields = ["null", "integer", "bytes", "item", "written", "list", "page", "applied", "failed"]),
+                get: $util.oneOfGetter($oneOfFields = ["null", "integer", "bulk", "status", "array", "failure", "real", "boolean", "nullArray", "set", "map", "pairs", "nestedMap"]),
                 set: $util.oneOfSetter($oneOfFields)
             });
 
@@ -579,20 +607,28 @@ export const rkv = $root.rkv = (() => {
                     $root.rkv.v1.Empty.encode(message["null"], writer.uint32(10).fork(), _depth + 1).ldelim();
                 if (message.integer != null && $Object.hasOwnProperty.call(message, "integer"))
                     writer.uint32(16).sint64(message.integer);
-                if (message.bytes != null && $Object.hasOwnProperty.call(message, "bytes"))
-                    writer.uint32(26).bytes(message.bytes);
-                if (message.item != null && $Object.hasOwnProperty.call(message, "item"))
-                    $root.rkv.v1.Item.encode(message.item, writer.uint32(34).fork(), _depth + 1).ldelim();
-                if (message.written != null && $Object.hasOwnProperty.call(message, "written"))
-                    $root.rkv.v1.Written.encode(message.written, writer.uint32(42).fork(), _depth + 1).ldelim();
-                if (message.list != null && $Object.hasOwnProperty.call(message, "list"))
-                    $root.rkv.v1.List.encode(message.list, writer.uint32(50).fork(), _depth + 1).ldelim();
-                if (message.page != null && $Object.hasOwnProperty.call(message, "page"))
-                    $root.rkv.v1.Page.encode(message.page, writer.uint32(58).fork(), _depth + 1).ldelim();
-                if (message.applied != null && $Object.hasOwnProperty.call(message, "applied"))
-                    $root.rkv.v1.Empty.encode(message.applied, writer.uint32(66).fork(), _depth + 1).ldelim();
-                if (message.failed != null && $Object.hasOwnProperty.call(message, "failed"))
-                    writer.uint32(74).string(message.failed);
+                if (message.bulk != null && $Object.hasOwnProperty.call(message, "bulk"))
+                    writer.uint32(26).bytes(message.bulk);
+                if (message.status != null && $Object.hasOwnProperty.call(message, "status"))
+                    writer.uint32(34).bytes(message.status);
+                if (message.array != null && $Object.hasOwnProperty.call(message, "array"))
+                    $root.rkv.v1.List.encode(message.array, writer.uint32(42).fork(), _depth + 1).ldelim();
+                if (message.failure != null && $Object.hasOwnProperty.call(message, "failure"))
+                    $root.rkv.v1.Failure.encode(message.failure, writer.uint32(50).fork(), _depth + 1).ldelim();
+                if (message.real != null && $Object.hasOwnProperty.call(message, "real"))
+                    writer.uint32(57).double(message.real);
+                if (message.boolean != null && $Object.hasOwnProperty.call(message, "boolean"))
+                    writer.uint32(64).bool(message.boolean);
+                if (message.nullArray != null && $Object.hasOwnProperty.call(message, "nullArray"))
+                    $root.rkv.v1.Empty.encode(message.nullArray, writer.uint32(74).fork(), _depth + 1).ldelim();
+                if (message.set != null && $Object.hasOwnProperty.call(message, "set"))
+                    $root.rkv.v1.List.encode(message.set, writer.uint32(82).fork(), _depth + 1).ldelim();
+                if (message.map != null && $Object.hasOwnProperty.call(message, "map"))
+                    $root.rkv.v1.List.encode(message.map, writer.uint32(90).fork(), _depth + 1).ldelim();
+                if (message.pairs != null && $Object.hasOwnProperty.call(message, "pairs"))
+                    $root.rkv.v1.List.encode(message.pairs, writer.uint32(98).fork(), _depth + 1).ldelim();
+                if (message.nestedMap != null && $Object.hasOwnProperty.call(message, "nestedMap"))
+                    $root.rkv.v1.List.encode(message.nestedMap, writer.uint32(106).fork(), _depth + 1).ldelim();
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -643,50 +679,78 @@ export const rkv = $root.rkv = (() => {
                     case 3: {
                             if (wireType !== 2)
                                 break;
-                            message.bytes = reader.bytes();
-                            message.kind = "bytes";
+                            message.bulk = reader.bytes();
+                            message.kind = "bulk";
                             continue;
                         }
                     case 4: {
                             if (wireType !== 2)
                                 break;
-                            message.item = $root.rkv.v1.Item.decode(reader, reader.size(), $undefined, _depth + 1, message.item);
-                            message.kind = "item";
+                            message.status = reader.bytes();
+                            message.kind = "status";
                             continue;
                         }
                     case 5: {
                             if (wireType !== 2)
                                 break;
-                            message.written = $root.rkv.v1.Written.decode(reader, reader.size(), $undefined, _depth + 1, message.written);
-                            message.kind = "written";
+                            message.array = $root.rkv.v1.List.decode(reader, reader.size(), $undefined, _depth + 1, message.array);
+                            message.kind = "array";
                             continue;
                         }
                     case 6: {
                             if (wireType !== 2)
                                 break;
-                            message.list = $root.rkv.v1.List.decode(reader, reader.size(), $undefined, _depth + 1, message.list);
-                            message.kind = "list";
+                            message.failure = $root.rkv.v1.Failure.decode(reader, reader.size(), $undefined, _depth + 1, message.failure);
+                            message.kind = "failure";
                             continue;
                         }
                     case 7: {
-                            if (wireType !== 2)
+                            if (wireType !== 1)
                                 break;
-                            message.page = $root.rkv.v1.Page.decode(reader, reader.size(), $undefined, _depth + 1, message.page);
-                            message.kind = "page";
+                            message.real = reader.double();
+                            message.kind = "real";
                             continue;
                         }
                     case 8: {
-                            if (wireType !== 2)
+                            if (wireType !== 0)
                                 break;
-                            message.applied = $root.rkv.v1.Empty.decode(reader, reader.size(), $undefined, _depth + 1, message.applied);
-                            message.kind = "applied";
+                            message.boolean = reader.bool();
+                            message.kind = "boolean";
                             continue;
                         }
                     case 9: {
                             if (wireType !== 2)
                                 break;
-                            message.failed = reader.stringVerify();
-                            message.kind = "failed";
+                            message.nullArray = $root.rkv.v1.Empty.decode(reader, reader.size(), $undefined, _depth + 1, message.nullArray);
+                            message.kind = "nullArray";
+                            continue;
+                        }
+                    case 10: {
+                            if (wireType !== 2)
+                                break;
+                            message.set = $root.rkv.v1.List.decode(reader, reader.size(), $undefined, _depth + 1, message.set);
+                            message.kind = "set";
+                            continue;
+                        }
+                    case 11: {
+                            if (wireType !== 2)
+                                break;
+                            message.map = $root.rkv.v1.List.decode(reader, reader.size(), $undefined, _depth + 1, message.map);
+                            message.kind = "map";
+                            continue;
+                        }
+                    case 12: {
+                            if (wireType !== 2)
+                                break;
+                            message.pairs = $root.rkv.v1.List.decode(reader, reader.size(), $undefined, _depth + 1, message.pairs);
+                            message.kind = "pairs";
+                            continue;
+                        }
+                    case 13: {
+                            if (wireType !== 2)
+                                break;
+                            message.nestedMap = $root.rkv.v1.List.decode(reader, reader.size(), $undefined, _depth + 1, message.nestedMap);
+                            message.kind = "nestedMap";
                             continue;
                         }
                     }
@@ -779,238 +843,6 @@ export const rkv = $root.rkv = (() => {
             return Empty;
         })();
 
-        v1.Item = (function() {
-
-            const Item = function (properties) {
-                if (properties)
-                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
-                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
-                            this[keys[i]] = properties[keys[i]];
-            };
-
-            Item.prototype.value = $util.newBuffer([]);
-            Item.prototype.revision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            Item.prototype.expiresAtMs = null;
-
-            let $oneOfFields;
-
-            // Virtual OneOf for proto3 optional field
-            $Object.defineProperty(Item.prototype, "_expiresAtMs", {
-                get: $util.oneOfGetter($oneOfFields = ["expiresAtMs"]),
-                set: $util.oneOfSetter($oneOfFields)
-            });
-
-            Item.create = function(properties) {
-                return new Item(properties);
-            };
-
-            Item.encode = function (message, writer, _depth) {
-                if (!writer)
-                    writer = $Writer.create();
-                if (_depth === $undefined)
-                    _depth = 0;
-                if (_depth > $util.recursionLimit)
-                    throw $Error("max depth exceeded");
-                if (message.value != null && $Object.hasOwnProperty.call(message, "value") && message.value.length)
-                    writer.uint32(10).bytes(message.value);
-                if (message.revision != null && $Object.hasOwnProperty.call(message, "revision") && (typeof message.revision === "object" ? message.revision.low || message.revision.high : message.revision !== 0))
-                    writer.uint32(16).uint64(message.revision);
-                if (message.expiresAtMs != null && $Object.hasOwnProperty.call(message, "expiresAtMs"))
-                    writer.uint32(24).uint64(message.expiresAtMs);
-                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
-                    for (let i = 0; i < message.$unknowns.length; ++i)
-                        writer.raw(message.$unknowns[i]);
-                return writer;
-            };
-
-            Item.decode = function (reader, length, _end, _depth, _target) {
-                if (!(reader instanceof $Reader))
-                    reader = $Reader.create(reader);
-                if (_depth === $undefined)
-                    _depth = 0;
-                if (_depth > $Reader.recursionLimit)
-                    throw $Error("max depth exceeded");
-                let end, message, value;
-                if (length === $undefined)
-                    end = reader.len;
-                else {
-                    end = reader.pos + length;
-                    if (end > reader.len)
-                        throw $RangeError("index out of range");
-                    length = reader.len;
-                    reader.len = end;
-                }
-                message = _target || new $root.rkv.v1.Item();
-                while (reader.pos < end) {
-                    let start = reader.pos;
-                    let tag = reader.tag();
-                    if (tag === _end) {
-                        _end = $undefined;
-                        break;
-                    }
-                    let wireType = tag & 7;
-                    switch (tag >>>= 3) {
-                    case 1: {
-                            if (wireType !== 2)
-                                break;
-                            if ((value = reader.bytes()).length)
-                                message.value = value;
-                            else
-                                delete message.value;
-                            continue;
-                        }
-                    case 2: {
-                            if (wireType !== 0)
-                                break;
-                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
-                                message.revision = value;
-                            else
-                                delete message.revision;
-                            continue;
-                        }
-                    case 3: {
-                            if (wireType !== 0)
-                                break;
-                            message.expiresAtMs = reader.uint64();
-                            message._expiresAtMs = "expiresAtMs";
-                            continue;
-                        }
-                    }
-                    reader.skipType(wireType, _depth, tag);
-                    if (!reader.discardUnknown) {
-                        $util.makeProp(message, "$unknowns", false);
-                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
-                    }
-                }
-                if (length !== $undefined) {
-                    if (reader.pos !== end)
-                        throw $RangeError("index out of range");
-                    reader.len = length;
-                }
-                if (_end !== $undefined)
-                    throw $Error("missing end group");
-                return message;
-            };
-
-            return Item;
-        })();
-
-        v1.Written = (function() {
-
-            const Written = function (properties) {
-                if (properties)
-                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
-                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
-                            this[keys[i]] = properties[keys[i]];
-            };
-
-            Written.prototype.applied = false;
-            Written.prototype.revision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            Written.prototype.previous = null;
-
-            let $oneOfFields;
-
-            // Virtual OneOf for proto3 optional field
-            $Object.defineProperty(Written.prototype, "_previous", {
-                get: $util.oneOfGetter($oneOfFields = ["previous"]),
-                set: $util.oneOfSetter($oneOfFields)
-            });
-
-            Written.create = function(properties) {
-                return new Written(properties);
-            };
-
-            Written.encode = function (message, writer, _depth) {
-                if (!writer)
-                    writer = $Writer.create();
-                if (_depth === $undefined)
-                    _depth = 0;
-                if (_depth > $util.recursionLimit)
-                    throw $Error("max depth exceeded");
-                if (message.applied != null && $Object.hasOwnProperty.call(message, "applied") && message.applied !== false)
-                    writer.uint32(8).bool(message.applied);
-                if (message.revision != null && $Object.hasOwnProperty.call(message, "revision") && (typeof message.revision === "object" ? message.revision.low || message.revision.high : message.revision !== 0))
-                    writer.uint32(16).uint64(message.revision);
-                if (message.previous != null && $Object.hasOwnProperty.call(message, "previous"))
-                    writer.uint32(26).bytes(message.previous);
-                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
-                    for (let i = 0; i < message.$unknowns.length; ++i)
-                        writer.raw(message.$unknowns[i]);
-                return writer;
-            };
-
-            Written.decode = function (reader, length, _end, _depth, _target) {
-                if (!(reader instanceof $Reader))
-                    reader = $Reader.create(reader);
-                if (_depth === $undefined)
-                    _depth = 0;
-                if (_depth > $Reader.recursionLimit)
-                    throw $Error("max depth exceeded");
-                let end, message, value;
-                if (length === $undefined)
-                    end = reader.len;
-                else {
-                    end = reader.pos + length;
-                    if (end > reader.len)
-                        throw $RangeError("index out of range");
-                    length = reader.len;
-                    reader.len = end;
-                }
-                message = _target || new $root.rkv.v1.Written();
-                while (reader.pos < end) {
-                    let start = reader.pos;
-                    let tag = reader.tag();
-                    if (tag === _end) {
-                        _end = $undefined;
-                        break;
-                    }
-                    let wireType = tag & 7;
-                    switch (tag >>>= 3) {
-                    case 1: {
-                            if (wireType !== 0)
-                                break;
-                            if (value = reader.bool())
-                                message.applied = value;
-                            else
-                                delete message.applied;
-                            continue;
-                        }
-                    case 2: {
-                            if (wireType !== 0)
-                                break;
-                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
-                                message.revision = value;
-                            else
-                                delete message.revision;
-                            continue;
-                        }
-                    case 3: {
-                            if (wireType !== 2)
-                                break;
-                            message.previous = reader.bytes();
-                            message._previous = "previous";
-                            continue;
-                        }
-                    }
-                    reader.skipType(wireType, _depth, tag);
-                    if (!reader.discardUnknown) {
-                        $util.makeProp(message, "$unknowns", false);
-                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
-                    }
-                }
-                if (length !== $undefined) {
-                    if (reader.pos !== end)
-                        throw $RangeError("index out of range");
-                    reader.len = length;
-                }
-                if (_end !== $undefined)
-                    throw $Error("missing end group");
-                return message;
-            };
-
-            return Written;
-        })();
-
         v1.List = (function() {
 
             const List = function (properties) {
@@ -1098,63 +930,40 @@ export const rkv = $root.rkv = (() => {
             return List;
         })();
 
-        v1.PageItem = (function() {
+        v1.Failure = (function() {
 
-            const PageItem = function (properties) {
+            const Failure = function (properties) {
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
-            PageItem.prototype.key = $util.newBuffer([]);
-            PageItem.prototype.value = $util.newBuffer([]);
-            PageItem.prototype.revision = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            PageItem.prototype.expiresAtMs = null;
-            PageItem.prototype.type = null;
+            Failure.prototype.code = "";
+            Failure.prototype.text = $util.newBuffer([]);
 
-            let $oneOfFields;
-
-            // Virtual OneOf for proto3 optional field
-            $Object.defineProperty(PageItem.prototype, "_expiresAtMs", {
-                get: $util.oneOfGetter($oneOfFields = ["expiresAtMs"]),
-                set: $util.oneOfSetter($oneOfFields)
-            });
-
-            // Virtual OneOf for proto3 optional field
-            $Object.defineProperty(PageItem.prototype, "_type", {
-                get: $util.oneOfGetter($oneOfFields = ["type"]),
-                set: $util.oneOfSetter($oneOfFields)
-            });
-
-            PageItem.create = function(properties) {
-                return new PageItem(properties);
+            Failure.create = function(properties) {
+                return new Failure(properties);
             };
 
-            PageItem.encode = function (message, writer, _depth) {
+            Failure.encode = function (message, writer, _depth) {
                 if (!writer)
                     writer = $Writer.create();
                 if (_depth === $undefined)
                     _depth = 0;
                 if (_depth > $util.recursionLimit)
                     throw $Error("max depth exceeded");
-                if (message.key != null && $Object.hasOwnProperty.call(message, "key") && message.key.length)
-                    writer.uint32(10).bytes(message.key);
-                if (message.value != null && $Object.hasOwnProperty.call(message, "value") && message.value.length)
-                    writer.uint32(18).bytes(message.value);
-                if (message.revision != null && $Object.hasOwnProperty.call(message, "revision") && (typeof message.revision === "object" ? message.revision.low || message.revision.high : message.revision !== 0))
-                    writer.uint32(24).uint64(message.revision);
-                if (message.expiresAtMs != null && $Object.hasOwnProperty.call(message, "expiresAtMs"))
-                    writer.uint32(32).uint64(message.expiresAtMs);
-                if (message.type != null && $Object.hasOwnProperty.call(message, "type"))
-                    writer.uint32(42).string(message.type);
+                if (message.code != null && $Object.hasOwnProperty.call(message, "code") && message.code !== "")
+                    writer.uint32(10).string(message.code);
+                if (message.text != null && $Object.hasOwnProperty.call(message, "text") && message.text.length)
+                    writer.uint32(18).bytes(message.text);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
                 return writer;
             };
 
-            PageItem.decode = function (reader, length, _end, _depth, _target) {
+            Failure.decode = function (reader, length, _end, _depth, _target) {
                 if (!(reader instanceof $Reader))
                     reader = $Reader.create(reader);
                 if (_depth === $undefined)
@@ -1171,7 +980,7 @@ export const rkv = $root.rkv = (() => {
                     length = reader.len;
                     reader.len = end;
                 }
-                message = _target || new $root.rkv.v1.PageItem();
+                message = _target || new $root.rkv.v1.Failure();
                 while (reader.pos < end) {
                     let start = reader.pos;
                     let tag = reader.tag();
@@ -1184,42 +993,19 @@ export const rkv = $root.rkv = (() => {
                     case 1: {
                             if (wireType !== 2)
                                 break;
-                            if ((value = reader.bytes()).length)
-                                message.key = value;
+                            if ((value = reader.stringVerify()).length)
+                                message.code = value;
                             else
-                                delete message.key;
+                                delete message.code;
                             continue;
                         }
                     case 2: {
                             if (wireType !== 2)
                                 break;
                             if ((value = reader.bytes()).length)
-                                message.value = value;
+                                message.text = value;
                             else
-                                delete message.value;
-                            continue;
-                        }
-                    case 3: {
-                            if (wireType !== 0)
-                                break;
-                            if (typeof (value = reader.uint64()) === "object" ? value.low || value.high : value !== 0)
-                                message.revision = value;
-                            else
-                                delete message.revision;
-                            continue;
-                        }
-                    case 4: {
-                            if (wireType !== 0)
-                                break;
-                            message.expiresAtMs = reader.uint64();
-                            message._expiresAtMs = "expiresAtMs";
-                            continue;
-                        }
-                    case 5: {
-                            if (wireType !== 2)
-                                break;
-                            message.type = reader.stringVerify();
-                            message._type = "type";
+                                delete message.text;
                             continue;
                         }
                     }
@@ -1239,112 +1025,7 @@ export const rkv = $root.rkv = (() => {
                 return message;
             };
 
-            return PageItem;
-        })();
-
-        v1.Page = (function() {
-
-            const Page = function (properties) {
-                this.items = [];
-                if (properties)
-                    for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
-                        if (properties[keys[i]] != null && keys[i] !== "__proto__")
-                            this[keys[i]] = properties[keys[i]];
-            };
-
-            Page.prototype.items = $util.emptyArray;
-            Page.prototype.next = null;
-
-            let $oneOfFields;
-
-            // Virtual OneOf for proto3 optional field
-            $Object.defineProperty(Page.prototype, "_next", {
-                get: $util.oneOfGetter($oneOfFields = ["next"]),
-                set: $util.oneOfSetter($oneOfFields)
-            });
-
-            Page.create = function(properties) {
-                return new Page(properties);
-            };
-
-            Page.encode = function (message, writer, _depth) {
-                if (!writer)
-                    writer = $Writer.create();
-                if (_depth === $undefined)
-                    _depth = 0;
-                if (_depth > $util.recursionLimit)
-                    throw $Error("max depth exceeded");
-                if (message.items != null && message.items.length)
-                    for (let i = 0; i < message.items.length; ++i)
-                        $root.rkv.v1.PageItem.encode(message.items[i], writer.uint32(10).fork(), _depth + 1).ldelim();
-                if (message.next != null && $Object.hasOwnProperty.call(message, "next"))
-                    writer.uint32(18).bytes(message.next);
-                if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
-                    for (let i = 0; i < message.$unknowns.length; ++i)
-                        writer.raw(message.$unknowns[i]);
-                return writer;
-            };
-
-            Page.decode = function (reader, length, _end, _depth, _target) {
-                if (!(reader instanceof $Reader))
-                    reader = $Reader.create(reader);
-                if (_depth === $undefined)
-                    _depth = 0;
-                if (_depth > $Reader.recursionLimit)
-                    throw $Error("max depth exceeded");
-                let end, message;
-                if (length === $undefined)
-                    end = reader.len;
-                else {
-                    end = reader.pos + length;
-                    if (end > reader.len)
-                        throw $RangeError("index out of range");
-                    length = reader.len;
-                    reader.len = end;
-                }
-                message = _target || new $root.rkv.v1.Page();
-                while (reader.pos < end) {
-                    let start = reader.pos;
-                    let tag = reader.tag();
-                    if (tag === _end) {
-                        _end = $undefined;
-                        break;
-                    }
-                    let wireType = tag & 7;
-                    switch (tag >>>= 3) {
-                    case 1: {
-                            if (wireType !== 2)
-                                break;
-                            if (!(message.items && message.items.length))
-                                message.items = [];
-                            message.items.push($root.rkv.v1.PageItem.decode(reader, reader.size(), $undefined, _depth + 1));
-                            continue;
-                        }
-                    case 2: {
-                            if (wireType !== 2)
-                                break;
-                            message.next = reader.bytes();
-                            message._next = "next";
-                            continue;
-                        }
-                    }
-                    reader.skipType(wireType, _depth, tag);
-                    if (!reader.discardUnknown) {
-                        $util.makeProp(message, "$unknowns", false);
-                        (message.$unknowns || (message.$unknowns = [])).push(reader.raw(start, reader.pos));
-                    }
-                }
-                if (length !== $undefined) {
-                    if (reader.pos !== end)
-                        throw $RangeError("index out of range");
-                    reader.len = length;
-                }
-                if (_end !== $undefined)
-                    throw $Error("missing end group");
-                return message;
-            };
-
-            return Page;
+            return Failure;
         })();
 
         v1.Error = (function() {

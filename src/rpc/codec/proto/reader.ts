@@ -70,19 +70,26 @@ export class ProtoReader {
     return this.varint() !== 0;
   }
 
-  /** Reads a zigzag-encoded signed 64-bit integer. */
-  sint64(): bigint {
-    let value = 0n;
-    for (let shift = 0n; shift < 70n; shift += 7n) {
-      if (this.#offset >= this.#end) throw new WireError('truncated varint');
-      const byte = this.#buffer[this.#offset++] as number;
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) {
-        if (value >> 64n !== 0n) throw new WireError('varint exceeds 64 bits');
-        return (value >> 1n) ^ -(value & 1n);
-      }
+  double(): number {
+    this.#advance(8);
+    return this.#buffer.readDoubleLE(this.#offset - 8);
+  }
+
+  /** Reads a zigzag-encoded signed 64-bit integer, as a number if it is safe. */
+  sint64(): number | bigint {
+    const start = this.#offset;
+    this.#skipVarint();
+    if (this.#offset - start <= 7) {
+      this.#offset = start;
+      const small = this.varint();
+      return small % 2 === 0 ? small / 2 : -(small + 1) / 2;
     }
-    throw new WireError('varint is longer than 10 bytes');
+    let encoded = 0n;
+    for (let i = this.#offset - 1; i >= start; i--)
+      encoded = (encoded << 7n) | BigInt((this.#buffer[i] as number) & 0x7f);
+    if (encoded >> 64n !== 0n) throw new WireError('varint exceeds 64 bits');
+    const value = (encoded >> 1n) ^ -(encoded & 1n);
+    return Number.isSafeInteger(Number(value)) ? Number(value) : value;
   }
 
   /** Returns a view, which keeps the whole message buffer alive. */

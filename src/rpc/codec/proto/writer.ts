@@ -6,6 +6,7 @@ import { assert } from '../../../common/assert.js';
 
 /** Builds a tag from a field number. Tags of fields 1 to 15 fit in one byte. */
 export const varintField = (field: number): number => field << 3;
+export const fixed64Field = (field: number): number => (field << 3) | 1;
 export const bytesField = (field: number): number => (field << 3) | 2;
 
 export function sizeOfVarint(value: number): number {
@@ -81,6 +82,11 @@ export class ProtoWriter {
     if (value === 0) return;
     this.tag(tag);
     this.varint(value);
+  }
+
+  double(tag: number, value: number): void {
+    this.tag(tag);
+    this.#offset = this.buffer.writeDoubleLE(value, this.#offset);
   }
 
   bytes(tag: number, bytes: Uint8Array): void {

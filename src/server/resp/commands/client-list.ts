@@ -1,11 +1,12 @@
 /** CLIENT LIST, CLIENT INFO and CLIENT KILL, for this node's connections. */
+
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/decimal.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
+import { optionToken } from '../../../kv/commands/args.js';
 import type { Client } from '../client.js';
 import type { LocalCall } from '../registry.js';
-import { optionToken, SYNTAX_ERROR } from './parse.js';
-import { ok } from './replies.js';
+import { SYNTAX_ERROR } from './parse.js';
 
 const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
 
@@ -128,7 +129,7 @@ export function kill(call: LocalCall): void {
     if (victim === undefined) out.error('ERR No such client');
     else {
       disconnect(victim, client);
-      ok(out);
+      out.ok();
     }
     return;
   }

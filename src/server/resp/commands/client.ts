@@ -1,15 +1,16 @@
 /** The CLIENT subcommands. */
+
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/decimal.js';
+import { optionToken } from '../../../kv/commands/args.js';
+import type { CommandFlag } from '../../../kv/commands/spec.js';
 import type { Client } from '../client.js';
 import type { ContainerSpec, LocalCall, LocalSpec } from '../registry.js';
 import { formatClients, kill, list, text } from './client-list.js';
 import { CLIENT_NAMES, LABEL_LIMIT, validateLabel } from './connection.js';
 import { withHelp } from './help.js';
 import { localSpecBuilder } from './local-spec.js';
-import { NOT_AN_INTEGER, optionToken, SYNTAX_ERROR } from './parse.js';
-import { ok } from './replies.js';
-import type { CommandFlag } from './spec.js';
+import { NOT_AN_INTEGER, SYNTAX_ERROR } from './parse.js';
 
 const FLAGS: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
 
@@ -19,7 +20,7 @@ function setName({ args, client, out }: LocalCall): void {
   if (errorMessage !== null) out.error(errorMessage);
   else {
     client.name = toByteKey(name);
-    ok(out);
+    out.ok();
   }
 }
 
@@ -40,7 +41,7 @@ function setInfo({ args, client, out }: LocalCall): void {
   else {
     if (token === 'LIB-NAME') client.libName = toByteKey(value);
     else client.libVersion = toByteKey(value);
-    ok(out);
+    out.ok();
   }
 }
 
@@ -48,7 +49,7 @@ function reply({ args, client, out }: LocalCall): void {
   switch (optionToken(args[0])) {
     case 'ON':
       client.reply = 'on';
-      ok(out);
+      out.ok();
       return;
     case 'OFF':
       client.reply = 'off';
@@ -69,13 +70,13 @@ function onOff(set: (client: Client, on: boolean) => void) {
       return;
     }
     set(client, token === 'ON');
-    ok(out);
+    out.ok();
   };
 }
 
 function tracking({ args, out }: LocalCall): void {
   const token = optionToken(args[0]);
-  if (token === 'OFF') ok(out);
+  if (token === 'OFF') out.ok();
   else if (token === 'ON')
     out.error('ERR client tracking is not supported; disable client-side caching');
   else out.error(SYNTAX_ERROR);
@@ -110,7 +111,7 @@ function pause({ args, context, out }: LocalCall): void {
   else if (args.length > 2 || (mode !== 'ALL' && mode !== 'WRITE')) out.error(SYNTAX_ERROR);
   else {
     context.pause.begin(Number(ms), mode === 'ALL');
-    ok(out);
+    out.ok();
   }
 }
 
@@ -289,7 +290,7 @@ const CLIENT: ContainerSpec = {
       differs: NODE_LOCAL_NOTE,
       handle: ({ context, out }) => {
         context.pause.end();
-        ok(out);
+        out.ok();
       },
     }),
   ],

@@ -1,18 +1,12 @@
 /** CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT, implemented by scanning the slot's bucket. */
 
 import { formatInteger, parseInteger } from '../../../common/decimal.js';
-import {
-  decodePosition,
-  encodePosition,
-  type ScanPosition,
-} from '../../../kv/scan-cursor.js';
-import { commandCode } from '../../../common/commands/table.js';
-import { RkvError } from '../../../common/errors.js';
+import { unwrapReply, type WalkReply } from '../../../common/reply.js';
 import { SLOTS, SLOTS_PER_BUCKET } from '../../../common/shard/slot.js';
+import { decodePosition, encodePosition, type ScanPosition } from '../../../kv/scan-cursor.js';
 import type { LocalCall } from '../registry.js';
 import { NOT_AN_INTEGER } from './parse.js';
 
-const WALK = commandCode('walk');
 const LIMIT = Buffer.from('LIMIT');
 const SLOT = Buffer.from('SLOT');
 const PAGE_SIZE = 1000;
@@ -28,13 +22,18 @@ async function scanSlot(call: LocalCall, slot: number, limit: number): Promise<U
   const found: Uint8Array[] = [];
   let from: ScanPosition | null = { bucket, after: null };
   while (from !== null && from.bucket === bucket && found.length < limit) {
-    const args = [encodePosition(from), LIMIT, formatInteger(PAGE_SIZE), SLOT, formatInteger(slot)];
-    const result = await call.execute({ code: WALK, database: 0, args });
-    if (result instanceof RkvError) throw result;
-    if (result.kind !== 'page')
-      throw new RkvError('INTERNAL', 'expected a page reply from the bucket scan');
-    for (const { key } of result.items) found.push(key);
-    from = result.next === null ? null : decodePosition(result.next);
+    const args: Uint8Array[] = [
+      encodePosition(from),
+      LIMIT,
+      formatInteger(PAGE_SIZE),
+      SLOT,
+      formatInteger(slot),
+    ];
+    const [next, keys]: WalkReply = unwrapReply(
+      await call.execute({ name: 'rkv.walk', database: 0, args }),
+    );
+    found.push(...keys);
+    from = next && decodePosition(next);
   }
   return found.slice(0, limit);
 }

@@ -16,7 +16,6 @@ import {
 import { countKeysInSlot, getKeysInSlot } from './cluster-slots.js';
 import { withHelp } from './help.js';
 import { type LocalSpecInit, localSpecBuilder } from './local-spec.js';
-import { ok } from './replies.js';
 import type { ReplyOut } from './spec.js';
 
 const ACL = ['@slow'];
@@ -278,7 +277,7 @@ function connectionFlagSpec(
     isBarrier: true,
     handle: (call) => {
       set(call);
-      ok(call.out);
+      call.out.ok();
     },
   };
 }

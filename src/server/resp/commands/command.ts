@@ -1,14 +1,17 @@
 /** The COMMAND subcommands, which describe the command table to clients and proxies. */
+
 import { toByteKey } from '../../../common/bytes.js';
-import { ReplyWriter } from '../codec/reply-writer.js';
 import { glob } from '../../../common/glob.js';
+import { optionToken } from '../../../kv/commands/args.js';
+import type { KeyFlag, KeyPositions } from '../../../kv/commands/spec.js';
+import { ReplyWriter } from '../codec/reply-writer.js';
 import type { ContainerSpec, LocalCall, LocalSpec, RespSpec } from '../registry.js';
 import { type CommandRegistry, keyIndexes, type RegisteredCommand } from '../registry.js';
 import { fitsArity } from '../resolve.js';
 import { withHelp } from './help.js';
 import { localSpecBuilder } from './local-spec.js';
-import { MAX_NAMES, optionToken, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
-import type { KeyFlag, KeyPositions, ReplyOut } from './spec.js';
+import { MAX_NAMES, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
+import type { ReplyOut } from './spec.js';
 import { commandTips } from './tips.js';
 
 const LOCAL = { kind: 'local', group: 'server', acl: ['@slow', '@connection'] } as const;
@@ -85,7 +88,7 @@ function writeInfo(entry: RegisteredCommand, out: ReplyOut): void {
   const tips = commandTips(entry.fullName);
   out.set(tips.length);
   for (const tip of tips) out.text(tip);
-  const keySpecs = spec.keys === undefined ? [] : splitKeySpecs(spec.keys);
+  const keySpecs = keys.first === 0 ? [] : splitKeySpecs(keys);
   out.set(keySpecs.length);
   for (const keySpec of keySpecs) writeKeySpec(keySpec, out);
   // Redis encodes an empty subcommand list as a set and a non-empty one as an array.

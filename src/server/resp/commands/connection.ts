@@ -1,11 +1,11 @@
 /** Connection commands other than CLIENT. */
+
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/decimal.js';
+import { optionToken } from '../../../kv/commands/args.js';
 import { parseDatabase } from '../database.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { REDIS_VERSION } from '../types.js';
-import { optionToken } from './parse.js';
-import { ok } from './replies.js';
 
 const LOCAL = { kind: 'local', group: 'connection', complexity: 'O(1)' } as const;
 const ACL = ['@fast', '@connection'];
@@ -43,7 +43,7 @@ function auth({ args, out }: LocalCall): void {
   const [first] = args;
   if (args.length > 2) out.error('ERR syntax error');
   else if (args.length === 1) out.error(NO_PASSWORD);
-  else if (toByteKey(first as Uint8Array) === 'default') ok(out);
+  else if (toByteKey(first as Uint8Array) === 'default') out.ok();
   else out.error(WRONG_PASSWORD);
 }
 
@@ -116,7 +116,7 @@ function select({ args, client, out }: LocalCall): void {
     return;
   }
   client.database = chosen;
-  ok(out);
+  out.ok();
 }
 
 function reset({ client, context, out }: LocalCall): void {
@@ -157,7 +157,7 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     summary: 'Closes the connection after sending pending replies.',
     isBarrier: true,
     handle: ({ client, out }) => {
-      ok(out);
+      out.ok();
       client.control.endWhenSent();
     },
   },

@@ -1,14 +1,12 @@
 /** The subset of DEBUG that Redis test suites need. Requires --enable-debug-command. */
+
 import { toByteKey } from '../../../common/bytes.js';
-import { commandCode } from '../../../common/commands/table.js';
-import { RkvError } from '../../../common/errors.js';
 import { glob } from '../../../common/glob.js';
+import { type Reply, unwrapReply } from '../../../common/reply.js';
+import { optionToken } from '../../../kv/commands/args.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { type HelpEntry, writeHelp } from './help.js';
-import { optionToken } from './parse.js';
-import { ok } from './replies.js';
 
-const OBJECT = commandCode('object');
 const NOT_ENABLED =
   'ERR DEBUG command not allowed. Start the node with --enable-debug-command if this is a test.';
 const MAX_SLEEP_SECONDS = 60;
@@ -21,7 +19,7 @@ function sleep({ args, context, out }: LocalCall): Promise<void> | undefined {
   }
   return new Promise((resolve) => {
     context.clock.after(seconds * 1000, () => {
-      ok(out);
+      out.ok();
       resolve();
     });
   });
@@ -29,16 +27,17 @@ function sleep({ args, context, out }: LocalCall): Promise<void> | undefined {
 
 async function object({ args, client, execute, out }: LocalCall): Promise<void> {
   const key = args[1] ?? new Uint8Array(0);
-  const result = await execute({ code: OBJECT, database: client.database, args: [key] });
-  if (result instanceof RkvError) throw result;
-  const [, encoding, size] = result.kind === 'list' ? result.items : [];
-  if (encoding?.kind !== 'bytes' || size?.kind !== 'integer') {
+  const inspect = async <Shape extends Reply>(name: string) =>
+    unwrapReply<Shape | null>(await execute({ name, database: client.database, args: [key] }));
+  const encoding = await inspect<Uint8Array>('object|encoding');
+  const size = await inspect<number>('memory|usage');
+  if (encoding === null || size === null) {
     out.error('ERR no such key');
     return;
   }
-  const text = Buffer.from(encoding.bytes).toString('latin1');
+  const text = toByteKey(encoding);
   out.simple(
-    `Value at:0x0 refcount:1 encoding:${text} serializedlength:${size.value} lru:0 ` +
+    `Value at:0x0 refcount:1 encoding:${text} serializedlength:${size} lru:0 ` +
       'lru_seconds_idle:0',
   );
 }
@@ -47,7 +46,7 @@ async function object({ args, client, execute, out }: LocalCall): Promise<void> 
 function stringMatch({ args, out }: LocalCall): void {
   const length = Math.min(Number(toByteKey(args[1] ?? new Uint8Array(0))) || 0, 1024 * 1024);
   glob(args[2] ?? new Uint8Array(0))('a'.repeat(length));
-  ok(out);
+  out.ok();
 }
 
 interface Subcommand extends HelpEntry {
@@ -58,7 +57,7 @@ const noop = (name: string, usage?: string): Subcommand => ({
   name,
   ...(usage === undefined ? {} : { usage }),
   summary: 'Accepted, without effect.',
-  run: ({ out }) => ok(out),
+  run: ({ out }) => out.ok(),
 });
 
 const SUBCOMMANDS: readonly Subcommand[] = [

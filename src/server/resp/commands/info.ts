@@ -1,12 +1,13 @@
 /** INFO and CONFIG (Redis documentation, group "server"). */
+
 import { toByteKey } from '../../../common/bytes.js';
 import { glob } from '../../../common/glob.js';
+import { optionToken } from '../../../kv/commands/args.js';
 import { infoText } from '../info.js';
 import type { ContainerSpec, LocalCall, RespSpec } from '../registry.js';
 import { withHelp } from './help.js';
 import { localSpecBuilder } from './local-spec.js';
-import { MAX_NAMES, optionToken, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
-import { ok } from './replies.js';
+import { MAX_NAMES, SYNTAX_ERROR, TOO_MANY_NAMES } from './parse.js';
 
 const ACL = ['@admin', '@slow', '@dangerous'];
 /**
@@ -52,13 +53,13 @@ function configSet({ args, context, out }: LocalCall): void {
   }
   context.slowlog.onSettingsChanged();
   context.idle.onSettingsChanged();
-  ok(out);
+  out.ok();
 }
 
 function resetStat({ context, out }: LocalCall): void {
   context.stats.reset(context.clock.monotonic());
   context.registry.resetStats();
-  ok(out);
+  out.ok();
 }
 
 const sub = localSpecBuilder({

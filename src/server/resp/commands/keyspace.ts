@@ -1,11 +1,18 @@
 /**
- * Keyspace-wide commands: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB and FLUSHALL. SCAN and KEYS
- * proceed in bucket order, so each page involves one shard. The cursor format is in
- * `common/commands/scan-cursor.ts`.
+ * SCAN, KEYS and DBSIZE, which show a cluster client only this node's share of the keys. Scans proceed
+ * in bucket order, so each page involves one shard. The cursor format is in `kv/scan-cursor.ts`.
  */
+import { must } from '../../../common/assert.js';
 import { copyBytes, EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
-import type { Buckets } from '../../../common/commands/buckets.js';
 import { formatInteger } from '../../../common/decimal.js';
+import { glob, literalPrefix } from '../../../common/glob.js';
+import { MAX_REPLY_BYTES } from '../../../common/limits.js';
+import { unwrapReply, type WalkReply } from '../../../common/reply.js';
+import type { Command } from '../../../common/request.js';
+import { type BucketRange, contains } from '../../../common/shard/descriptor.js';
+import { keyBucket } from '../../../common/shard/slot.js';
+import { parseCursor, parseScanOptions } from '../../../kv/commands/scan-options.js';
+import { findSpec } from '../../../kv/commands/table.js';
 import {
   decodeCursor,
   decodePosition,
@@ -13,38 +20,20 @@ import {
   keyHash,
   type ScanPosition,
 } from '../../../kv/scan-cursor.js';
-import { commandCode } from '../../../common/commands/table.js';
-import { RkvError } from '../../../common/errors.js';
-import { MAX_REPLY_BYTES } from '../../../common/limits.js';
-import type { Command } from '../../../common/request.js';
-import { contains } from '../../../common/shard/descriptor.js';
-import { keyBucket } from '../../../common/shard/slot.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
-import { glob, literalPrefix } from '../../../common/glob.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { ALL_BUCKETS, visibleBuckets } from '../topology.js';
 import { cacheCursor, cachedKey, hasCursorCollision } from './cursor-cache.js';
-import { optionToken, SYNTAX_ERROR } from './parse.js';
-import { ok, writeValue } from './replies.js';
-import { parseScan, type ScanOptions } from './scan-options.js';
-import { randomSeed } from './seed.js';
-
-const WALK = commandCode('walk');
-const DBSIZE = commandCode('dbsize');
-const RANDOMKEY = commandCode('randomkey');
-const FLUSH = commandCode('flush');
 
 const LIMIT = Buffer.from('LIMIT');
 const TYPE = Buffer.from('TYPE');
 const PREFIX = Buffer.from('PREFIX');
 const HASH = Buffer.from('HASH');
-const ALL = Buffer.from('ALL');
 
 const PAGE_SIZE = 1000;
 const EMPTY_PAGE: KeyPage = { keys: [], next: null };
 const TOO_MANY_KEYS = 'ERR over 16 MiB of keys match: use SCAN';
 
-const DATA = { kind: 'data', group: 'server', since: '1.0.0', complexity: 'O(1)' } as const;
 const LOCAL = {
   kind: 'local',
   group: 'generic',
@@ -62,10 +51,14 @@ interface KeyPage {
 
 /** `buckets` is fixed when the command starts, so that a leader change cannot skip a range. */
 interface ScanCall extends LocalCall {
-  readonly buckets: readonly Buckets[];
+  readonly buckets: readonly BucketRange[];
 }
 
-type KeyFilter = Pick<ScanOptions, 'type' | 'prefix'>;
+interface KeyFilter {
+  readonly type: Uint8Array | null;
+  readonly prefix: Uint8Array;
+}
+
 const ANY_KEY: KeyFilter = { type: null, prefix: EMPTY_BYTES };
 
 interface ScanStart {
@@ -84,14 +77,17 @@ function resolveCursor(cursor: number): ScanStart | null {
 }
 
 /** Returns the first position in `buckets` at or after `position`, or null if there is none. */
-function clampToBuckets(buckets: readonly Buckets[], position: ScanPosition): ScanPosition | null {
+function clampToBuckets(
+  buckets: readonly BucketRange[],
+  position: ScanPosition,
+): ScanPosition | null {
   const { bucket } = position;
   const range = buckets.find(({ last }) => bucket <= last);
   if (range === undefined) return null;
   return bucket >= range.first ? position : { bucket: range.first, after: null };
 }
 
-function isInBuckets(buckets: readonly Buckets[], key: Uint8Array): boolean {
+function isInBuckets(buckets: readonly BucketRange[], key: Uint8Array): boolean {
   if (buckets === ALL_BUCKETS) return true;
   const bucket = keyBucket(key);
   return buckets.some((range) => contains(range, bucket));
@@ -107,21 +103,12 @@ async function readPage(
   if (type !== null) args.push(TYPE, type);
   if (prefix.length > 0) args.push(PREFIX, prefix);
   if (from.hash !== 0) args.push(HASH, formatInteger(from.hash));
-  const command: Command = { code: WALK, database: client.database, args };
-  const result = await execute(command);
-  if (result instanceof RkvError) throw result;
-  if (result.kind !== 'page')
-    throw new RkvError('INTERNAL', 'expected a page reply from the bucket scan');
-  const next = result.next === null ? null : decodePosition(result.next);
+  const command: Command = { name: 'rkv.walk', database: client.database, args };
+  const [position, scanned] = unwrapReply<WalkReply>(await execute(command));
+  const next = position && decodePosition(position);
   // The shard may have gained buckets since the command started.
-  const keys = result.items.map(({ key }) => key).filter((key) => isInBuckets(buckets, key));
+  const keys = scanned.filter((key) => isInBuckets(buckets, key));
   return { keys, next: next && clampToBuckets(buckets, next) };
-}
-
-/** Parses an unsigned 64-bit integer, or returns null. Valid cursors are below 2^53, so exact. */
-function parseCursor(arg: Uint8Array): number | null {
-  const text = arg.length > 20 ? '' : toByteKey(arg);
-  return /^\d+$/.test(text) && BigInt(text) < 2n ** 64n ? Number(text) : null;
 }
 
 /** Matching a page can be slow, so it goes through the scheduler. */
@@ -135,12 +122,10 @@ const filterKeys = (
 async function scan(call: LocalCall): Promise<void> {
   const { args, out } = call;
   const cursor = parseCursor(args[0] as Uint8Array);
-  if (cursor === null) return out.error('ERR invalid cursor');
-  const options = parseScan(args.slice(1), 'TYPE');
-  if (typeof options === 'string') return out.error(options);
-  const { keys, next } = await readPageAtCursor(call, cursor, options);
-  const { matches } = options;
-  const found = matches === null ? keys : await filterKeys(call, keys, matches);
+  const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
+  const prefix = literalPrefix(pattern ?? EMPTY_BYTES);
+  const { keys, next } = await readPageAtCursor(call, cursor, { count, type, prefix });
+  const found = pattern === null ? keys : await filterKeys(call, keys, glob(pattern));
   out.array(2);
   out.text(String(next === null ? 0 : cacheCursor(next)));
   out.array(found.length);
@@ -150,7 +135,7 @@ async function scan(call: LocalCall): Promise<void> {
 async function readPageAtCursor(
   call: LocalCall,
   cursor: number,
-  options: ScanOptions,
+  options: KeyFilter & { readonly count: number },
 ): Promise<KeyPage> {
   const start = resolveCursor(cursor);
   // Treat a cursor that rkv cannot have issued as the end of the scan.
@@ -209,37 +194,10 @@ async function keys(call: LocalCall): Promise<void> {
 }
 
 async function dbsize({ client, context, out }: LocalCall): Promise<void> {
-  const command: Command = { code: DBSIZE, database: client.database, args: [] };
+  const command: Command = { name: 'dbsize', database: client.database, args: [] };
   const ranges = visibleBuckets(context.node, client);
   const results = await Promise.all(ranges.map((buckets) => context.execute(command, { buckets })));
-  let sum = 0n;
-  for (const result of results) {
-    if (result instanceof RkvError) throw result;
-    if (result.kind !== 'integer')
-      throw new RkvError('INTERNAL', 'expected an integer reply from DBSIZE');
-    sum += result.value;
-  }
-  out.integer(sum);
-}
-
-/** ASYNC and SYNC behave the same: keys disappear at once and are reclaimed in the background. */
-function flushSpec(name: string, all: boolean, summary: string): RespSpec {
-  return {
-    ...DATA,
-    name,
-    arity: -1,
-    flags: ['write'],
-    acl: ['@keyspace', '@write', '@slow', '@dangerous'],
-    complexity: 'O(N) with N cached keys; disk space is reclaimed in the background',
-    summary,
-    differs: 'Atomic per shard, not across shards.',
-    translate: (args, database) => {
-      const token = args.length === 0 ? 'SYNC' : optionToken(args[0]);
-      if (args.length > 1 || (token !== 'SYNC' && token !== 'ASYNC')) return SYNTAX_ERROR;
-      return { code: FLUSH, database, args: all ? [ALL] : [] };
-    },
-    writeReply: (_reply, out) => ok(out),
-  };
+  out.integer(results.reduce((sum: number, result) => sum + Number(unwrapReply(result)), 0));
 }
 
 export const KEYSPACE_SPECS: readonly RespSpec[] = [
@@ -268,36 +226,5 @@ export const KEYSPACE_SPECS: readonly RespSpec[] = [
     differs: 'Not a point-in-time snapshot. Replies over 16 MiB are rejected; use SCAN.',
     handle: keys,
   },
-  {
-    ...DATA,
-    group: 'generic',
-    name: 'randomkey',
-    arity: 1,
-    flags: ['readonly'],
-    acl: READ_ACL,
-    complexity: 'O(N) with N keys of a bucket, at most 4096',
-    summary: 'Returns a key at random.',
-    differs:
-      'Picks among the first 4096 keys of a bucket, so it is biased above about a million keys.',
-    translate: (_args, database) => ({
-      code: RANDOMKEY,
-      database,
-      args: [randomSeed()],
-    }),
-    writeReply: writeValue,
-  },
-  flushSpec('flushdb', false, 'Deletes all keys of the database.'),
-  flushSpec('flushall', true, 'Deletes all keys of all databases.'),
-  {
-    ...LOCAL,
-    group: 'server',
-    name: 'dbsize',
-    arity: 1,
-    flags: ['readonly', 'fast'],
-    acl: ['@keyspace', '@read', '@fast'],
-    complexity: 'O(1)',
-    summary: 'Counts the keys of a database.',
-    differs: 'Shards are counted independently, not at a single point in time.',
-    handle: dbsize,
-  },
+  { ...LOCAL, ...must(findSpec('dbsize'), 'DBSIZE spec'), handle: dbsize },
 ];

@@ -3,7 +3,6 @@ import { parseInteger } from '../../../common/decimal.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { ADMIN_ACL, NODE_LOCAL_NOTE } from './admin.js';
 import { NOT_AN_INTEGER } from './parse.js';
-import { ok } from './replies.js';
 
 /** Reports cluster time rather than this node's wall clock. */
 function time({ context, out }: LocalCall): void {
@@ -147,7 +146,7 @@ export const SERVER_SPECS: readonly RespSpec[] = [
     handle: ({ client, context, out }) => {
       client.isMonitor = true;
       context.monitors.add(client);
-      ok(out);
+      out.ok();
     },
   },
 ];

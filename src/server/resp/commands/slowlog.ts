@@ -3,7 +3,6 @@ import { parseInteger } from '../../../common/decimal.js';
 import type { ContainerSpec, LocalCall } from '../registry.js';
 import { COMMAND_EVENT } from '../slowlog.js';
 import { admin, container, NODE_LOCAL_NOTE } from './admin.js';
-import { ok } from './replies.js';
 
 function slowlogGet({ args, context, out }: LocalCall): void {
   const requested = args.length === 0 ? 10n : parseInteger(args[0] as Uint8Array);
@@ -81,7 +80,7 @@ export const SLOW_SPECS: readonly ContainerSpec[] = [
         summary: 'Clears the slow log.',
         handle: ({ context, out }) => {
           context.slowlog.reset();
-          ok(out);
+          out.ok();
         },
       }),
     ],

@@ -1,24 +1,20 @@
 /**
- * MULTI, EXEC, DISCARD, WATCH and UNWATCH. The queued commands become one internal `exec` command,
+ * MULTI, EXEC, DISCARD, WATCH and UNWATCH. The queued commands become one RKV.EXEC command,
  * so a single log entry on one shard checks the watched revisions and runs them.
  */
 
 import { copyBytes, toByteKey } from '../../../common/bytes.js';
-import { encodeExec } from '../../../common/commands/exec.js';
-import { commandCode } from '../../../common/commands/table.js';
 import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../../common/limits.js';
-import type { Reply } from '../../../common/reply.js';
+import { isArrayReply, isErrorReply, type Reply, unwrapReply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
+import { encodeExec } from '../../../kv/commands/transaction.js';
 import type { Watched } from '../client.js';
 import { type QueuedCommand, Transaction } from '../client.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
-import { errorText, FAILURE_TEXT, REPLY_NOT_RETAINED } from '../errors.js';
+import { errorText } from '../errors.js';
 import type { LocalCall, LocalSpec, RegisteredCommand } from '../registry.js';
 import { reportHandlerError, writeResult } from '../results.js';
-import { ok } from './replies.js';
-
-const REV = commandCode('rev');
 
 const LOCAL = { kind: 'local', group: 'transactions' } as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const;
@@ -43,7 +39,7 @@ function multi({ client, out }: LocalCall): void {
     return;
   }
   client.transaction = new Transaction(client.database);
-  ok(out);
+  out.ok();
 }
 
 function discard({ client, out }: LocalCall): void {
@@ -52,7 +48,7 @@ function discard({ client, out }: LocalCall): void {
     return;
   }
   client.endTransaction();
-  ok(out);
+  out.ok();
 }
 
 /** Records the current revisions of keys in the selected database. */
@@ -74,19 +70,18 @@ async function watch(call: LocalCall): Promise<void> {
     return;
   }
   if (newKeys.length > 0) {
-    const result = await call.execute({ code: REV, database, args: newKeys });
-    if (result instanceof RkvError) throw result;
-    if (result.kind !== 'list') throw new RkvError('INTERNAL', 'expected a list of revisions');
+    const revisions = unwrapReply<number[]>(
+      await call.execute({ name: 'rkv.revision', database, args: newKeys }),
+    );
     newKeys.forEach((key, i) => {
-      const item = result.items[i];
-      const revision = item?.kind === 'integer' ? Number(item.value) : 0;
+      const revision = revisions[i] as number;
       const name = `${database}:${toByteKey(key)}`;
       watched.set(name, { database, key: copyBytes(key), revision });
     });
   }
   client.watched = watched;
   client.watchedBytes = bytes;
-  ok(out);
+  out.ok();
 }
 
 const isCommand = (command: QueuedCommand['command']): command is Command =>
@@ -123,18 +118,8 @@ async function executeAtomically(
   if (rejection !== null) return `EXECABORT ${errorText(rejection)}`;
   const result = await execute(command);
   if (result instanceof RkvError) return errorText(result);
-  switch (result.kind) {
-    case 'list':
-      return result.items;
-    case 'null':
-      return null;
-    case 'failed':
-      return FAILURE_TEXT[result.code];
-    case 'applied':
-      return REPLY_NOT_RETAINED;
-    default:
-      throw new RkvError('INTERNAL', `unexpected reply kind ${result.kind} from exec`);
-  }
+  if (isErrorReply(result)) return result.text;
+  return isArrayReply(result) ? result : null;
 }
 
 /**
@@ -176,8 +161,7 @@ async function writeExecReply(
       context.stats.onError(item.command);
       out.error(item.command);
     } else {
-      const { args, command } = item;
-      writeResult(context, entry, replies[next++] as Reply, out, { args, command });
+      writeResult(context, entry, replies[next++] as Reply, out);
     }
   }
   for (const chunk of out.take()) call.out.raw(chunk);
@@ -273,7 +257,7 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     isBarrier: true,
     handle: ({ client, out }) => {
       client.unwatch();
-      ok(out);
+      out.ok();
     },
   },
 ];

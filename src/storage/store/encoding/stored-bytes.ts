@@ -25,9 +25,7 @@ export function storedBytes(name: Uint8Array, sizes: KeySizes): number {
   const expires = (sizes.expiresAt ?? sizes.nextElementExpiry) !== null;
   const expiryBytes = expires ? expiryKeyLength(key) + EMPTY_RECORD_BYTES : 0;
   const elementOverheadBytes =
-    TABLE_PREFIX_BYTES +
-    generationName({ bucket: 0, database: 0, key }, 0).length +
-    EMPTY_RECORD_BYTES;
+    TABLE_PREFIX_BYTES + generationName({ database: 0, key }, 0).length + EMPTY_RECORD_BYTES;
   return (
     keyRecordBytes + expiryBytes + sizes.elementCount * elementOverheadBytes + sizes.elementBytes
   );
