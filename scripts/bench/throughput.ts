@@ -51,8 +51,9 @@ async function* rkvOverGrpc({ scope, root, quick }: BenchContext): AsyncGenerato
 async function* redisBenchmark(
   { port, pids }: { port: number; pids: number[] },
   quick: boolean,
+  workloads = RESP_WORKLOADS,
 ): AsyncGenerator<Sample> {
-  for (const { workload, flags, requests } of RESP_WORKLOADS) {
+  for (const { workload, flags, requests } of workloads) {
     const count = quick ? requests / 50 : requests;
     const cpuBefore = cpuTimeMs(pids);
     const { stdout } =
@@ -91,6 +92,43 @@ async function* rkvOverResp({ scope, root, quick }: BenchContext): AsyncGenerato
     await cluster.waitUntilIdle();
     yield sample;
     await cluster.waitForBalancedLeaders();
+  }
+}
+
+async function httpPutLoad(address: string, pids: number[], quick: boolean) {
+  const script = join(import.meta.dirname, 'http-put.lua');
+  const cpuBefore = cpuTimeMs(pids);
+  const { stdout } =
+    await execa`wrk -t 1 -c 64 -d ${quick ? 2 : 10}s --timeout 10s -s ${script} http://${address}`;
+  const { requests, durationUs, errors, p50Us, p99Us } = JSON.parse(stdout.split('\n').at(-1)!);
+  assert(errors === 0, `Some requests failed: ${stdout}`);
+  return {
+    'ops/s': (requests / durationUs) * 1e6,
+    'p50 ms': p50Us / 1000,
+    'p99 ms': p99Us / 1000,
+    'server CPU µs/op': ((cpuTimeMs(pids) - cpuBefore) * 1000) / requests,
+  };
+}
+
+/** Alternates RESP SET and HTTP PUT on the same node. The first round warms up both. */
+async function* rkvOverHttp({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
+  const cluster = await TempCluster.start(scope, { root });
+  const nodes = await cluster.runningNodes();
+  const { http, redis } = nodes[0]!.addresses;
+  if (http === null) {
+    console.error('Skipping the baseline: it predates the HTTP API.');
+    return;
+  }
+  const target = { port: Number(redis?.split(':')[1]), pids: nodes.map(({ pid }) => pid) };
+  for (const round of ['64 clients, cold start', '64 clients']) {
+    await cluster.waitForBalancedLeaders();
+    yield* redisBenchmark(target, quick, [
+      { workload: `RESP SET, ${round}`, flags: '-t set -c 64', requests: 100_000 },
+    ]);
+    await cluster.waitUntilIdle();
+    const metrics = await httpPutLoad(http, target.pids, quick);
+    await cluster.waitUntilIdle();
+    yield { workload: `HTTP PUT, ${round}`, metrics };
   }
 }
 
@@ -187,6 +225,12 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
       { name: 'Redis', run: redis },
       { name: 'bare', run: bare },
     ],
+  },
+  {
+    name: 'http',
+    description: 'HTTP PUT (wrk) and RESP SET against node 1, with 256-byte values',
+    requires: ['wrk', 'redis-benchmark'],
+    run: rkvOverHttp,
   },
   { name: 'grpc', description: '`rkv bench` through the TypeScript client', run: rkvOverGrpc },
   {
