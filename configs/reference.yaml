@@ -236,6 +236,10 @@ requestTimeoutMs: 5000ms
 # a duration from 100ms to 3600000ms · --receive-timeout-ms · RKV_RECEIVE_TIMEOUT_MS
 receiveTimeoutMs: 30000ms
 
+# When to serve gRPC reflection. `loopback` requires a loopback listen address.
+# one of loopback, always, never · --grpc-reflection · RKV_GRPC_REFLECTION
+grpcReflection: loopback
+
 # Memory for large HTTP bodies in transit. Further ones are rejected as overloaded.
 # a size from 16 MiB to 16 GiB · --http-buffer-bytes · RKV_HTTP_BUFFER_BYTES
 httpBufferBytes: 256 MiB

@@ -136,21 +136,21 @@ export class AdminClient {
   async startJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#resolveTimeout(options);
     const call: StartJobRequest = { request: randomUUID(), job, timeoutMs, dryRun: false };
-    return (await this.#mutate(ADMIN_METHODS.startJob, call, options)) as JobStatus;
+    return this.#mutate(ADMIN_METHODS.startJob, call, options);
   }
 
   /** Validates and plans a job without starting it. */
   async previewJob(job: JobRequest, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#resolveTimeout(options);
     const call: StartJobRequest = { request: randomUUID(), job, timeoutMs, dryRun: true };
-    return (await this.#query(ADMIN_METHODS.startJob, call, options)) as JobStatus;
+    return this.#query(ADMIN_METHODS.startJob, call, options);
   }
 
   /** Requests cancellation of a job and returns its status. */
   async cancelJob(job: number, options: AdminOptions = {}): Promise<JobStatus> {
     const timeoutMs = this.#resolveTimeout(options);
     validateId('job', job);
-    return (await this.#mutate(ADMIN_METHODS.cancelJob, { job, timeoutMs }, options)) as JobStatus;
+    return this.#mutate(ADMIN_METHODS.cancelJob, { job, timeoutMs }, options);
   }
 
   /** Returns a job's status when it finishes, or after `waitMs` milliseconds if it has not. */
@@ -161,12 +161,12 @@ export class AdminClient {
       ...options,
       timeoutMs: call.timeoutMs + this.#resolveTimeout(options),
     };
-    return (await this.#query(ADMIN_METHODS.watchJob, call, longPollOptions)) as JobStatus;
+    return this.#query(ADMIN_METHODS.watchJob, call, longPollOptions);
   }
 
   /** Lists active and recently finished jobs. */
   async jobs(options: AdminOptions = {}): Promise<readonly JobStatus[]> {
-    return (await this.#query(ADMIN_METHODS.listJobs, {}, options)) as readonly JobStatus[];
+    return this.#query(ADMIN_METHODS.listJobs, {}, options);
   }
 
   /** Previews, runs, pauses or resumes the balancer. */

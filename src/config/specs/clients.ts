@@ -34,6 +34,12 @@ export const CLIENT_OPTIONS = {
     default: 30_000,
     help: 'Time allowed for a client to finish sending an HTTP or gRPC request.',
   },
+  grpcReflection: {
+    type: 'enum',
+    values: ['loopback', 'always', 'never'],
+    default: 'loopback',
+    help: 'When to serve gRPC reflection. `loopback` requires a loopback listen address.',
+  },
   httpBufferBytes: {
     type: 'int',
     unit: 'bytes',

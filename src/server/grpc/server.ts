@@ -1,4 +1,4 @@
-/** The gRPC server: one Session stream per connected client, plus the unary Admin service. */
+/** The gRPC server: the Kv and Admin services, health and reflection. */
 import type { Socket } from 'node:net';
 import {
   type MethodDefinition,
@@ -13,8 +13,12 @@ import { listenError } from '../../common/errors.js';
 import { type Listener, listen as openListener, peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
-import { ADMIN_SERVICE, adminHandlers } from './admin-service.js';
+import { addAdminMethods } from './admin-service.js';
+import { enforceDeadlines, observeCalls } from './interceptors.js';
+import { addKvMethods } from './kv-methods.js';
+import { MethodRegistry } from './methods.js';
 import { SessionStream } from './session-stream.js';
+import { addHealthService, addReflectionService } from './standard-services.js';
 import {
   DEFAULT_GRPC_LIMITS,
   type GrpcServer,
@@ -120,6 +124,16 @@ class SessionManager {
     return true;
   }
 
+  /** A status would be queued behind the unread replies and never arrive. */
+  disconnectStalled(peer: string): void {
+    this.#clientLog.warn(
+      peer,
+      { peer },
+      'closed gRPC connection: the client is not reading replies',
+    );
+    this.#connections.get(peer)?.socket.destroy();
+  }
+
   accept(call: SessionCall): void {
     if (this.#draining) {
       // Failing before the first frame lets the client retry all its requests on another node.
@@ -141,15 +155,8 @@ class SessionManager {
       if (connection.malformedFrames >= MAX_MALFORMED_FRAMES) connection.socket.destroy();
     };
     const onStalled = (): void => {
-      const peer = call.getPeer();
-      this.#clientLog.warn(
-        peer,
-        { peer },
-        'closed gRPC connection: the client is not reading replies',
-      );
       cleanup();
-      // A status would be queued behind the unread replies and never arrive.
-      this.#connections.get(peer)?.socket.destroy();
+      this.disconnectStalled(call.getPeer());
     };
     const stream = new SessionStream(call, this.#options, this.#limits, onMalformed, onStalled);
     this.#streams.add(stream);
@@ -181,23 +188,32 @@ class SessionManager {
 
 export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer> {
   const limits = { ...DEFAULT_GRPC_LIMITS, ...options.limits };
+  const sessions = new SessionManager(options, limits);
   const server = new Server({
+    interceptors: [
+      observeCalls(options),
+      enforceDeadlines(options.clock, limits, (peer) => sessions.disconnectStalled(peer)),
+    ],
     'grpc.max_receive_message_length': limits.messageBytes,
     'grpc.max_send_message_length': limits.replyBytes + limits.messageBytes,
     'grpc.max_concurrent_streams': STREAMS_PER_CONNECTION,
     'grpc.keepalive_time_ms': KEEPALIVE_MS,
     'grpc.keepalive_timeout_ms': KEEPALIVE_MS,
   });
-  const sessions = new SessionManager(options, limits);
   server.addService(
     { session: SESSION_METHOD },
     { session: (call: SessionCall) => sessions.accept(call) },
   );
-  server.addService(ADMIN_SERVICE, adminHandlers(options.admin, limits));
+  const methods = new MethodRegistry(server, limits);
+  addKvMethods(methods, options.kv);
+  addAdminMethods(methods, options.admin);
+  const stopHealth = addHealthService(server, options.clock, options.isReady);
+  if (options.reflection) addReflectionService(server);
   const listener = await startListener(server, options.listen, sessions);
   return {
     address: withPort(options.listen, listener.port),
     async close(graceMs = 2000) {
+      stopHealth();
       await sessions.drain(graceMs);
       listener.close();
       await shutDown(server, options.clock, graceMs);

@@ -2,8 +2,7 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
-import type { ApiMetrics } from '../../common/metrics.js';
-import type { Admin } from '../admin.js';
+import type { ApiDeps } from '../api.js';
 import type { CommandValidator } from '../validator.js';
 
 export interface GrpcServerLimits {
@@ -29,6 +28,8 @@ export interface GrpcServerLimits {
   readonly connections: number;
   /** Maximum Session streams across all connections. */
   readonly streams: number;
+  /** Time allowed for the request of a unary or server-streaming call to arrive. */
+  readonly receiveTimeoutMs: number;
   /** Used when a request specifies no timeout. */
   readonly defaultTimeoutMs: number;
   /** Longer request timeouts are clamped to this. */
@@ -47,23 +48,19 @@ export const DEFAULT_GRPC_LIMITS: GrpcServerLimits = {
   frameBytes: MIB,
   connections: 10_000,
   streams: 10_000,
+  receiveTimeoutMs: 30_000,
   defaultTimeoutMs: 5000,
   maxTimeoutMs: 5 * 60_000,
 };
 
-export interface ServerLogger {
-  warn(fields: Readonly<Record<string, unknown>>, message: string): void;
-}
-
-export interface GrpcServerOptions {
+export interface GrpcServerOptions extends ApiDeps {
   /** host:port. Port 0 selects a free port. */
   readonly listen: string;
   readonly router: Router;
-  readonly admin: Admin;
+  /** Whether to serve the reflection service. */
+  readonly reflection: boolean;
   readonly validator: CommandValidator;
   readonly clock: Clock;
-  readonly metrics?: ApiMetrics;
-  readonly logger: ServerLogger;
   /** Overrides of the default limits. */
   readonly limits?: Partial<GrpcServerLimits>;
   /** Cluster time in Unix milliseconds. Null while unknown; clients then use their own clock. */

@@ -13,7 +13,13 @@ import {
   valueJson,
 } from '../../common/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
-import { type CallContext, type Condition, MAX_BATCH_KEYS, toReadMode } from '../kv-service.js';
+import {
+  type CallContext,
+  type Condition,
+  checkBatchSize,
+  MAX_BATCH_KEYS,
+  toReadMode,
+} from '../kv-service.js';
 import {
   type App,
   nullable,
@@ -240,6 +246,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       response: responses(Type.Object({ items: Type.Array(Item) })),
     },
     async handler({ query, body }) {
+      checkBatchSize(body.keys);
       const keys = body.keys.map(decodeKey);
       const values = await kv.batchGet(context(query), keys);
       const items = values.map((value, i) =>
@@ -263,6 +270,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
     async handler({ query, body, headers }) {
       rejectCondition(headers);
+      checkBatchSize(body.items);
       const items = body.items.map((item) => ({
         key: decodeKey(item),
         value: decodeBytes('value', item.value, item.valueBase64),
@@ -286,6 +294,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     },
     async handler({ query, body, headers }) {
       rejectCondition(headers);
+      checkBatchSize(body.keys);
       return { deleted: await kv.batchDelete(context(query), body.keys.map(decodeKey)) };
     },
   });

@@ -46,6 +46,7 @@ export function grpcServerLimits(options: Options): Partial<GrpcServerLimits> {
     messageBytes: options.grpcMessageBytes,
     connections: options.maxConnections,
     streams: options.maxConnections,
+    receiveTimeoutMs: options.receiveTimeoutMs,
     defaultTimeoutMs: options.requestTimeoutMs,
   };
 }

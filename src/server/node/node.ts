@@ -17,6 +17,7 @@ import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
 import { withWallTime } from '../../cluster/router/wall-time.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
+import { isLoopback } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
@@ -161,12 +162,15 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       admin.topology().shards.every(({ leader }) => leader !== null),
   };
   const grpcServer = await environment.startGrpcServer({
+    ...api,
     listen: options.listenGrpc,
+    reflection:
+      options.grpcReflection === 'loopback'
+        ? isLoopback(options.listenGrpc)
+        : options.grpcReflection === 'always',
     router,
-    admin,
     validator,
     clock,
-    logger,
     limits: grpcServerLimits(options),
     metrics: context.metrics.api.grpc,
     now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : null),

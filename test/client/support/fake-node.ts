@@ -7,6 +7,8 @@ import type { Buckets } from '../../../src/common/commands/buckets.js';
 import { specByCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
+import { silentLogger } from '../../../src/common/logging/logger.js';
+import { ApiMetrics } from '../../../src/common/metrics.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
@@ -18,6 +20,7 @@ import type {
   GrpcServerLimits,
   GrpcServerOptions,
 } from '../../../src/server/grpc/types.js';
+import { KvService } from '../../../src/server/kv-service.js';
 import { createValidator } from '../../../src/server/validator.js';
 import { FakeJobs } from './fake-jobs.js';
 
@@ -272,7 +275,11 @@ export async function startFakeNode(
     admin,
     validator: createValidator(),
     clock: systemClock,
-    logger: { warn: options.warn ?? (() => undefined) },
+    kv: new KvService(router, createValidator(), systemClock),
+    isReady: () => true,
+    reflection: false,
+    metrics: new ApiMetrics(),
+    logger: { ...silentLogger, warn: options.warn ?? (() => undefined) },
     now: () => now(),
     ...(options.limits === undefined ? {} : { limits: options.limits }),
   });

@@ -1,4 +1,5 @@
 /** gRPC method definitions for proto/admin.proto, shared by the client and the server. */
+import type { JobStatus } from '../../../common/jobs.js';
 import { rkv } from '../generated/client.js';
 import { finish, parse, WireError } from '../wire.js';
 
@@ -79,13 +80,32 @@ const shards: Codec<readonly number[]> = {
   decode: (bytes) => parse(v1.ProbeReply.decode, bytes).shards,
 };
 
-/** Codec for every message whose only field is `bytes json = 1`. */
+/** Codec for every message whose only field is `string json = 1`. */
 export const jsonCodec: Codec<unknown> = {
-  encode: (value) => finish(v1.StatusReply.encode({ json: Buffer.from(JSON.stringify(value)) })),
+  encode: (value) => finish(v1.StatusReply.encode({ json: JSON.stringify(value) })),
   decode(bytes) {
     const { json } = parse(v1.StatusReply.decode, bytes);
-    return json.length === 0 ? null : JSON.parse(Buffer.from(json).toString());
+    return json.length === 0 ? null : JSON.parse(json);
   },
+};
+
+const toJobMessage = (status: JobStatus) => ({ ...status, shards: [...status.shards] });
+
+function toJobStatus(decoded: rkv.v1.Job.$Properties): JobStatus {
+  const { id, kind, state, step, progress, etaMs, bytesDone, bytesTotal } = decoded;
+  const { maxBytesPerSecond, shards, error } = decoded;
+  const copying = { etaMs, bytesDone, bytesTotal, maxBytesPerSecond };
+  return { id, kind, state, step, progress, ...copying, shards, error } as JobStatus;
+}
+
+const jobStatus: Codec<JobStatus> = {
+  encode: (status) => finish(v1.Job.encode(toJobMessage(status))),
+  decode: (bytes) => toJobStatus(parse(v1.Job.decode, bytes)),
+};
+
+const jobList: Codec<readonly JobStatus[]> = {
+  encode: (jobs) => finish(v1.ListJobsReply.encode({ jobs: jobs.map(toJobMessage) })),
+  decode: (bytes) => parse(v1.ListJobsReply.decode, bytes).jobs.map(toJobStatus),
 };
 
 const method = <Request, Response>(
@@ -99,10 +119,10 @@ export const ADMIN_METHODS = {
   transferLeader: method('TransferLeader', transfer, empty),
   probe: method('Probe', timeout, shards),
   options: method('Options', empty, jsonCodec),
-  startJob: method('StartJob', jsonCodec, jsonCodec),
-  cancelJob: method('CancelJob', job, jsonCodec),
-  watchJob: method('WatchJob', job, jsonCodec),
-  listJobs: method('ListJobs', empty, jsonCodec),
+  startJob: method('StartJob', jsonCodec, jobStatus),
+  cancelJob: method('CancelJob', job, jobStatus),
+  watchJob: method('WatchJob', job, jobStatus),
+  listJobs: method('ListJobs', empty, jobList),
   balance: method('Balance', jsonCodec, jsonCodec),
   serveNode: method('ServeNode', node, empty),
   removeNode: method('RemoveNode', node, empty),

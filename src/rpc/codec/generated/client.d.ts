@@ -7,6 +7,1309 @@ export namespace rkv {
     namespace v1 {
 
         /**
+         * Properties of a GetRequest.
+         * @deprecated Use rkv.v1.GetRequest.$Properties instead.
+         */
+        interface IGetRequest extends rkv.v1.GetRequest.$Properties {
+        }
+
+        /** Represents a GetRequest. */
+        class GetRequest {
+
+            /**
+             * Constructs a new GetRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.GetRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** GetRequest key. */
+            key: Uint8Array;
+
+            /** GetRequest database. */
+            database: number;
+
+            /** GetRequest read. */
+            read: rkv.v1.ReadMode;
+
+            /** GetRequest maxStalenessMs. */
+            maxStalenessMs?: (number|null);
+
+            /**
+             * Creates a new GetRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns GetRequest instance
+             */
+            static create(properties: rkv.v1.GetRequest.$Shape): rkv.v1.GetRequest & rkv.v1.GetRequest.$Shape;
+            static create(properties?: rkv.v1.GetRequest.$Properties): rkv.v1.GetRequest;
+
+            /**
+             * Encodes the specified GetRequest message. Does not implicitly {@link rkv.v1.GetRequest.verify|verify} messages.
+             * @param message GetRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.GetRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a GetRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.GetRequest & rkv.v1.GetRequest.$Shape} GetRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.GetRequest & rkv.v1.GetRequest.$Shape;
+        }
+
+        namespace GetRequest {
+
+            /** Properties of a GetRequest. */
+            interface $Properties {
+
+                /** GetRequest key */
+                key?: (Uint8Array|null);
+
+                /** GetRequest database */
+                database?: (number|null);
+
+                /** GetRequest read */
+                read?: (rkv.v1.ReadMode|null);
+
+                /** GetRequest maxStalenessMs */
+                maxStalenessMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a GetRequest. */
+            type $Shape = rkv.v1.GetRequest.$Properties;
+        }
+
+        /**
+         * Properties of a GetReply.
+         * @deprecated Use rkv.v1.GetReply.$Properties instead.
+         */
+        interface IGetReply extends rkv.v1.GetReply.$Properties {
+        }
+
+        /** Represents a GetReply. */
+        class GetReply {
+
+            /**
+             * Constructs a new GetReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.GetReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** GetReply value. */
+            value: Uint8Array;
+
+            /** GetReply revision. */
+            revision: number;
+
+            /** GetReply expiresAtMs. */
+            expiresAtMs?: (number|null);
+
+            /**
+             * Creates a new GetReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns GetReply instance
+             */
+            static create(properties: rkv.v1.GetReply.$Shape): rkv.v1.GetReply & rkv.v1.GetReply.$Shape;
+            static create(properties?: rkv.v1.GetReply.$Properties): rkv.v1.GetReply;
+
+            /**
+             * Encodes the specified GetReply message. Does not implicitly {@link rkv.v1.GetReply.verify|verify} messages.
+             * @param message GetReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.GetReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a GetReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.GetReply & rkv.v1.GetReply.$Shape} GetReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.GetReply & rkv.v1.GetReply.$Shape;
+        }
+
+        namespace GetReply {
+
+            /** Properties of a GetReply. */
+            interface $Properties {
+
+                /** GetReply value */
+                value?: (Uint8Array|null);
+
+                /** GetReply revision */
+                revision?: (number|null);
+
+                /** GetReply expiresAtMs */
+                expiresAtMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a GetReply. */
+            type $Shape = rkv.v1.GetReply.$Properties;
+        }
+
+        /**
+         * Properties of a PutRequest.
+         * @deprecated Use rkv.v1.PutRequest.$Properties instead.
+         */
+        interface IPutRequest extends rkv.v1.PutRequest.$Properties {
+        }
+
+        /** Represents a PutRequest. */
+        class PutRequest {
+
+            /**
+             * Constructs a new PutRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.PutRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** PutRequest key. */
+            key: Uint8Array;
+
+            /** PutRequest value. */
+            value: Uint8Array;
+
+            /** PutRequest database. */
+            database: number;
+
+            /** PutRequest ttlMs. */
+            ttlMs?: (number|null);
+
+            /** PutRequest ifAbsent. */
+            ifAbsent: boolean;
+
+            /** PutRequest ifPresent. */
+            ifPresent: boolean;
+
+            /** PutRequest ifRevision. */
+            ifRevision?: (number|null);
+
+            /**
+             * Creates a new PutRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns PutRequest instance
+             */
+            static create(properties: rkv.v1.PutRequest.$Shape): rkv.v1.PutRequest & rkv.v1.PutRequest.$Shape;
+            static create(properties?: rkv.v1.PutRequest.$Properties): rkv.v1.PutRequest;
+
+            /**
+             * Encodes the specified PutRequest message. Does not implicitly {@link rkv.v1.PutRequest.verify|verify} messages.
+             * @param message PutRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.PutRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a PutRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.PutRequest & rkv.v1.PutRequest.$Shape} PutRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.PutRequest & rkv.v1.PutRequest.$Shape;
+        }
+
+        namespace PutRequest {
+
+            /** Properties of a PutRequest. */
+            interface $Properties {
+
+                /** PutRequest key */
+                key?: (Uint8Array|null);
+
+                /** PutRequest value */
+                value?: (Uint8Array|null);
+
+                /** PutRequest database */
+                database?: (number|null);
+
+                /** PutRequest ttlMs */
+                ttlMs?: (number|null);
+
+                /** PutRequest ifAbsent */
+                ifAbsent?: (boolean|null);
+
+                /** PutRequest ifPresent */
+                ifPresent?: (boolean|null);
+
+                /** PutRequest ifRevision */
+                ifRevision?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a PutRequest. */
+            type $Shape = rkv.v1.PutRequest.$Properties;
+        }
+
+        /**
+         * Properties of a PutReply.
+         * @deprecated Use rkv.v1.PutReply.$Properties instead.
+         */
+        interface IPutReply extends rkv.v1.PutReply.$Properties {
+        }
+
+        /** Represents a PutReply. */
+        class PutReply {
+
+            /**
+             * Constructs a new PutReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.PutReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** PutReply revision. */
+            revision: number;
+
+            /**
+             * Creates a new PutReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns PutReply instance
+             */
+            static create(properties: rkv.v1.PutReply.$Shape): rkv.v1.PutReply & rkv.v1.PutReply.$Shape;
+            static create(properties?: rkv.v1.PutReply.$Properties): rkv.v1.PutReply;
+
+            /**
+             * Encodes the specified PutReply message. Does not implicitly {@link rkv.v1.PutReply.verify|verify} messages.
+             * @param message PutReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.PutReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a PutReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.PutReply & rkv.v1.PutReply.$Shape} PutReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.PutReply & rkv.v1.PutReply.$Shape;
+        }
+
+        namespace PutReply {
+
+            /** Properties of a PutReply. */
+            interface $Properties {
+
+                /** PutReply revision */
+                revision?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a PutReply. */
+            type $Shape = rkv.v1.PutReply.$Properties;
+        }
+
+        /**
+         * Properties of a DeleteRequest.
+         * @deprecated Use rkv.v1.DeleteRequest.$Properties instead.
+         */
+        interface IDeleteRequest extends rkv.v1.DeleteRequest.$Properties {
+        }
+
+        /** Represents a DeleteRequest. */
+        class DeleteRequest {
+
+            /**
+             * Constructs a new DeleteRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.DeleteRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** DeleteRequest key. */
+            key: Uint8Array;
+
+            /** DeleteRequest database. */
+            database: number;
+
+            /** DeleteRequest ifRevision. */
+            ifRevision?: (number|null);
+
+            /**
+             * Creates a new DeleteRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns DeleteRequest instance
+             */
+            static create(properties: rkv.v1.DeleteRequest.$Shape): rkv.v1.DeleteRequest & rkv.v1.DeleteRequest.$Shape;
+            static create(properties?: rkv.v1.DeleteRequest.$Properties): rkv.v1.DeleteRequest;
+
+            /**
+             * Encodes the specified DeleteRequest message. Does not implicitly {@link rkv.v1.DeleteRequest.verify|verify} messages.
+             * @param message DeleteRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.DeleteRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a DeleteRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.DeleteRequest & rkv.v1.DeleteRequest.$Shape} DeleteRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.DeleteRequest & rkv.v1.DeleteRequest.$Shape;
+        }
+
+        namespace DeleteRequest {
+
+            /** Properties of a DeleteRequest. */
+            interface $Properties {
+
+                /** DeleteRequest key */
+                key?: (Uint8Array|null);
+
+                /** DeleteRequest database */
+                database?: (number|null);
+
+                /** DeleteRequest ifRevision */
+                ifRevision?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a DeleteRequest. */
+            type $Shape = rkv.v1.DeleteRequest.$Properties;
+        }
+
+        /**
+         * Properties of a DeleteReply.
+         * @deprecated Use rkv.v1.DeleteReply.$Properties instead.
+         */
+        interface IDeleteReply extends rkv.v1.DeleteReply.$Properties {
+        }
+
+        /** Represents a DeleteReply. */
+        class DeleteReply {
+
+            /**
+             * Constructs a new DeleteReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.DeleteReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** DeleteReply deleted. */
+            deleted: boolean;
+
+            /**
+             * Creates a new DeleteReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns DeleteReply instance
+             */
+            static create(properties: rkv.v1.DeleteReply.$Shape): rkv.v1.DeleteReply & rkv.v1.DeleteReply.$Shape;
+            static create(properties?: rkv.v1.DeleteReply.$Properties): rkv.v1.DeleteReply;
+
+            /**
+             * Encodes the specified DeleteReply message. Does not implicitly {@link rkv.v1.DeleteReply.verify|verify} messages.
+             * @param message DeleteReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.DeleteReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a DeleteReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.DeleteReply & rkv.v1.DeleteReply.$Shape} DeleteReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.DeleteReply & rkv.v1.DeleteReply.$Shape;
+        }
+
+        namespace DeleteReply {
+
+            /** Properties of a DeleteReply. */
+            interface $Properties {
+
+                /** DeleteReply deleted */
+                deleted?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a DeleteReply. */
+            type $Shape = rkv.v1.DeleteReply.$Properties;
+        }
+
+        /**
+         * Properties of a BatchGetRequest.
+         * @deprecated Use rkv.v1.BatchGetRequest.$Properties instead.
+         */
+        interface IBatchGetRequest extends rkv.v1.BatchGetRequest.$Properties {
+        }
+
+        /** Represents a BatchGetRequest. */
+        class BatchGetRequest {
+
+            /**
+             * Constructs a new BatchGetRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.BatchGetRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** BatchGetRequest keys. */
+            keys: Uint8Array[];
+
+            /** BatchGetRequest database. */
+            database: number;
+
+            /** BatchGetRequest read. */
+            read: rkv.v1.ReadMode;
+
+            /** BatchGetRequest maxStalenessMs. */
+            maxStalenessMs?: (number|null);
+
+            /**
+             * Creates a new BatchGetRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns BatchGetRequest instance
+             */
+            static create(properties: rkv.v1.BatchGetRequest.$Shape): rkv.v1.BatchGetRequest & rkv.v1.BatchGetRequest.$Shape;
+            static create(properties?: rkv.v1.BatchGetRequest.$Properties): rkv.v1.BatchGetRequest;
+
+            /**
+             * Encodes the specified BatchGetRequest message. Does not implicitly {@link rkv.v1.BatchGetRequest.verify|verify} messages.
+             * @param message BatchGetRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.BatchGetRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a BatchGetRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.BatchGetRequest & rkv.v1.BatchGetRequest.$Shape} BatchGetRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.BatchGetRequest & rkv.v1.BatchGetRequest.$Shape;
+        }
+
+        namespace BatchGetRequest {
+
+            /** Properties of a BatchGetRequest. */
+            interface $Properties {
+
+                /** BatchGetRequest keys */
+                keys?: (Uint8Array[]|null);
+
+                /** BatchGetRequest database */
+                database?: (number|null);
+
+                /** BatchGetRequest read */
+                read?: (rkv.v1.ReadMode|null);
+
+                /** BatchGetRequest maxStalenessMs */
+                maxStalenessMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a BatchGetRequest. */
+            type $Shape = rkv.v1.BatchGetRequest.$Properties;
+        }
+
+        /**
+         * Properties of a BatchGetReply.
+         * @deprecated Use rkv.v1.BatchGetReply.$Properties instead.
+         */
+        interface IBatchGetReply extends rkv.v1.BatchGetReply.$Properties {
+        }
+
+        /** Represents a BatchGetReply. */
+        class BatchGetReply {
+
+            /**
+             * Constructs a new BatchGetReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.BatchGetReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** BatchGetReply results. */
+            results: rkv.v1.BatchGetReply.Result.$Properties[];
+
+            /**
+             * Creates a new BatchGetReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns BatchGetReply instance
+             */
+            static create(properties: rkv.v1.BatchGetReply.$Shape): rkv.v1.BatchGetReply & rkv.v1.BatchGetReply.$Shape;
+            static create(properties?: rkv.v1.BatchGetReply.$Properties): rkv.v1.BatchGetReply;
+
+            /**
+             * Encodes the specified BatchGetReply message. Does not implicitly {@link rkv.v1.BatchGetReply.verify|verify} messages.
+             * @param message BatchGetReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.BatchGetReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a BatchGetReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.BatchGetReply & rkv.v1.BatchGetReply.$Shape} BatchGetReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.BatchGetReply & rkv.v1.BatchGetReply.$Shape;
+        }
+
+        namespace BatchGetReply {
+
+            /** Properties of a BatchGetReply. */
+            interface $Properties {
+
+                /** BatchGetReply results */
+                results?: (rkv.v1.BatchGetReply.Result.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a BatchGetReply. */
+            type $Shape = rkv.v1.BatchGetReply.$Properties;
+
+            /**
+             * Properties of a Result.
+             * @deprecated Use rkv.v1.BatchGetReply.Result.$Properties instead.
+             */
+            interface IResult extends rkv.v1.BatchGetReply.Result.$Properties {
+            }
+
+            /** Represents a Result. */
+            class Result {
+
+                /**
+                 * Constructs a new Result.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rkv.v1.BatchGetReply.Result.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** Result key. */
+                key: Uint8Array;
+
+                /** Result item. */
+                item?: (rkv.v1.GetReply.$Properties|null);
+
+                /**
+                 * Creates a new Result instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns Result instance
+                 */
+                static create(properties: rkv.v1.BatchGetReply.Result.$Shape): rkv.v1.BatchGetReply.Result & rkv.v1.BatchGetReply.Result.$Shape;
+                static create(properties?: rkv.v1.BatchGetReply.Result.$Properties): rkv.v1.BatchGetReply.Result;
+
+                /**
+                 * Encodes the specified Result message. Does not implicitly {@link rkv.v1.BatchGetReply.Result.verify|verify} messages.
+                 * @param message Result message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rkv.v1.BatchGetReply.Result.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a Result message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rkv.v1.BatchGetReply.Result & rkv.v1.BatchGetReply.Result.$Shape} Result
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.BatchGetReply.Result & rkv.v1.BatchGetReply.Result.$Shape;
+            }
+
+            namespace Result {
+
+                /** Properties of a Result. */
+                interface $Properties {
+
+                    /** Result key */
+                    key?: (Uint8Array|null);
+
+                    /** Result item */
+                    item?: (rkv.v1.GetReply.$Properties|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a Result. */
+                type $Shape = rkv.v1.BatchGetReply.Result.$Properties;
+            }
+        }
+
+        /**
+         * Properties of a KeyValue.
+         * @deprecated Use rkv.v1.KeyValue.$Properties instead.
+         */
+        interface IKeyValue extends rkv.v1.KeyValue.$Properties {
+        }
+
+        /** Represents a KeyValue. */
+        class KeyValue {
+
+            /**
+             * Constructs a new KeyValue.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.KeyValue.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** KeyValue key. */
+            key: Uint8Array;
+
+            /** KeyValue value. */
+            value: Uint8Array;
+
+            /**
+             * Creates a new KeyValue instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns KeyValue instance
+             */
+            static create(properties: rkv.v1.KeyValue.$Shape): rkv.v1.KeyValue & rkv.v1.KeyValue.$Shape;
+            static create(properties?: rkv.v1.KeyValue.$Properties): rkv.v1.KeyValue;
+
+            /**
+             * Encodes the specified KeyValue message. Does not implicitly {@link rkv.v1.KeyValue.verify|verify} messages.
+             * @param message KeyValue message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.KeyValue.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a KeyValue message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.KeyValue & rkv.v1.KeyValue.$Shape} KeyValue
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.KeyValue & rkv.v1.KeyValue.$Shape;
+        }
+
+        namespace KeyValue {
+
+            /** Properties of a KeyValue. */
+            interface $Properties {
+
+                /** KeyValue key */
+                key?: (Uint8Array|null);
+
+                /** KeyValue value */
+                value?: (Uint8Array|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a KeyValue. */
+            type $Shape = rkv.v1.KeyValue.$Properties;
+        }
+
+        /**
+         * Properties of a BatchPutRequest.
+         * @deprecated Use rkv.v1.BatchPutRequest.$Properties instead.
+         */
+        interface IBatchPutRequest extends rkv.v1.BatchPutRequest.$Properties {
+        }
+
+        /** Represents a BatchPutRequest. */
+        class BatchPutRequest {
+
+            /**
+             * Constructs a new BatchPutRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.BatchPutRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** BatchPutRequest items. */
+            items: rkv.v1.KeyValue.$Properties[];
+
+            /** BatchPutRequest database. */
+            database: number;
+
+            /**
+             * Creates a new BatchPutRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns BatchPutRequest instance
+             */
+            static create(properties: rkv.v1.BatchPutRequest.$Shape): rkv.v1.BatchPutRequest & rkv.v1.BatchPutRequest.$Shape;
+            static create(properties?: rkv.v1.BatchPutRequest.$Properties): rkv.v1.BatchPutRequest;
+
+            /**
+             * Encodes the specified BatchPutRequest message. Does not implicitly {@link rkv.v1.BatchPutRequest.verify|verify} messages.
+             * @param message BatchPutRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.BatchPutRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a BatchPutRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.BatchPutRequest & rkv.v1.BatchPutRequest.$Shape} BatchPutRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.BatchPutRequest & rkv.v1.BatchPutRequest.$Shape;
+        }
+
+        namespace BatchPutRequest {
+
+            /** Properties of a BatchPutRequest. */
+            interface $Properties {
+
+                /** BatchPutRequest items */
+                items?: (rkv.v1.KeyValue.$Properties[]|null);
+
+                /** BatchPutRequest database */
+                database?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a BatchPutRequest. */
+            type $Shape = rkv.v1.BatchPutRequest.$Properties;
+        }
+
+        /**
+         * Properties of a BatchPutReply.
+         * @deprecated Use rkv.v1.BatchPutReply.$Properties instead.
+         */
+        interface IBatchPutReply extends rkv.v1.BatchPutReply.$Properties {
+        }
+
+        /** Represents a BatchPutReply. */
+        class BatchPutReply {
+
+            /**
+             * Constructs a new BatchPutReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.BatchPutReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new BatchPutReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns BatchPutReply instance
+             */
+            static create(properties: rkv.v1.BatchPutReply.$Shape): rkv.v1.BatchPutReply & rkv.v1.BatchPutReply.$Shape;
+            static create(properties?: rkv.v1.BatchPutReply.$Properties): rkv.v1.BatchPutReply;
+
+            /**
+             * Encodes the specified BatchPutReply message. Does not implicitly {@link rkv.v1.BatchPutReply.verify|verify} messages.
+             * @param message BatchPutReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.BatchPutReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a BatchPutReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.BatchPutReply & rkv.v1.BatchPutReply.$Shape} BatchPutReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.BatchPutReply & rkv.v1.BatchPutReply.$Shape;
+        }
+
+        namespace BatchPutReply {
+
+            /** Properties of a BatchPutReply. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a BatchPutReply. */
+            type $Shape = rkv.v1.BatchPutReply.$Properties;
+        }
+
+        /**
+         * Properties of an IncrementRequest.
+         * @deprecated Use rkv.v1.IncrementRequest.$Properties instead.
+         */
+        interface IIncrementRequest extends rkv.v1.IncrementRequest.$Properties {
+        }
+
+        /** Represents an IncrementRequest. */
+        class IncrementRequest {
+
+            /**
+             * Constructs a new IncrementRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.IncrementRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** IncrementRequest key. */
+            key: Uint8Array;
+
+            /** IncrementRequest by. */
+            by?: (number|null);
+
+            /** IncrementRequest database. */
+            database: number;
+
+            /**
+             * Creates a new IncrementRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns IncrementRequest instance
+             */
+            static create(properties: rkv.v1.IncrementRequest.$Shape): rkv.v1.IncrementRequest & rkv.v1.IncrementRequest.$Shape;
+            static create(properties?: rkv.v1.IncrementRequest.$Properties): rkv.v1.IncrementRequest;
+
+            /**
+             * Encodes the specified IncrementRequest message. Does not implicitly {@link rkv.v1.IncrementRequest.verify|verify} messages.
+             * @param message IncrementRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.IncrementRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an IncrementRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.IncrementRequest & rkv.v1.IncrementRequest.$Shape} IncrementRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.IncrementRequest & rkv.v1.IncrementRequest.$Shape;
+        }
+
+        namespace IncrementRequest {
+
+            /** Properties of an IncrementRequest. */
+            interface $Properties {
+
+                /** IncrementRequest key */
+                key?: (Uint8Array|null);
+
+                /** IncrementRequest by */
+                by?: (number|null);
+
+                /** IncrementRequest database */
+                database?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an IncrementRequest. */
+            type $Shape = rkv.v1.IncrementRequest.$Properties;
+        }
+
+        /**
+         * Properties of an IncrementReply.
+         * @deprecated Use rkv.v1.IncrementReply.$Properties instead.
+         */
+        interface IIncrementReply extends rkv.v1.IncrementReply.$Properties {
+        }
+
+        /** Represents an IncrementReply. */
+        class IncrementReply {
+
+            /**
+             * Constructs a new IncrementReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.IncrementReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** IncrementReply value. */
+            value: number;
+
+            /**
+             * Creates a new IncrementReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns IncrementReply instance
+             */
+            static create(properties: rkv.v1.IncrementReply.$Shape): rkv.v1.IncrementReply & rkv.v1.IncrementReply.$Shape;
+            static create(properties?: rkv.v1.IncrementReply.$Properties): rkv.v1.IncrementReply;
+
+            /**
+             * Encodes the specified IncrementReply message. Does not implicitly {@link rkv.v1.IncrementReply.verify|verify} messages.
+             * @param message IncrementReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.IncrementReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an IncrementReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.IncrementReply & rkv.v1.IncrementReply.$Shape} IncrementReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.IncrementReply & rkv.v1.IncrementReply.$Shape;
+        }
+
+        namespace IncrementReply {
+
+            /** Properties of an IncrementReply. */
+            interface $Properties {
+
+                /** IncrementReply value */
+                value?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an IncrementReply. */
+            type $Shape = rkv.v1.IncrementReply.$Properties;
+        }
+
+        /**
+         * Properties of a ScanRequest.
+         * @deprecated Use rkv.v1.ScanRequest.$Properties instead.
+         */
+        interface IScanRequest extends rkv.v1.ScanRequest.$Properties {
+        }
+
+        /** Represents a ScanRequest. */
+        class ScanRequest {
+
+            /**
+             * Constructs a new ScanRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ScanRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ScanRequest prefix. */
+            prefix: Uint8Array;
+
+            /** ScanRequest start. */
+            start: Uint8Array;
+
+            /** ScanRequest end. */
+            end: Uint8Array;
+
+            /** ScanRequest limit. */
+            limit: number;
+
+            /** ScanRequest reverse. */
+            reverse: boolean;
+
+            /** ScanRequest keysOnly. */
+            keysOnly: boolean;
+
+            /** ScanRequest after. */
+            after?: (Uint8Array|null);
+
+            /** ScanRequest database. */
+            database: number;
+
+            /** ScanRequest read. */
+            read: rkv.v1.ReadMode;
+
+            /** ScanRequest maxStalenessMs. */
+            maxStalenessMs?: (number|null);
+
+            /**
+             * Creates a new ScanRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ScanRequest instance
+             */
+            static create(properties: rkv.v1.ScanRequest.$Shape): rkv.v1.ScanRequest & rkv.v1.ScanRequest.$Shape;
+            static create(properties?: rkv.v1.ScanRequest.$Properties): rkv.v1.ScanRequest;
+
+            /**
+             * Encodes the specified ScanRequest message. Does not implicitly {@link rkv.v1.ScanRequest.verify|verify} messages.
+             * @param message ScanRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ScanRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ScanRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ScanRequest & rkv.v1.ScanRequest.$Shape} ScanRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ScanRequest & rkv.v1.ScanRequest.$Shape;
+        }
+
+        namespace ScanRequest {
+
+            /** Properties of a ScanRequest. */
+            interface $Properties {
+
+                /** ScanRequest prefix */
+                prefix?: (Uint8Array|null);
+
+                /** ScanRequest start */
+                start?: (Uint8Array|null);
+
+                /** ScanRequest end */
+                end?: (Uint8Array|null);
+
+                /** ScanRequest limit */
+                limit?: (number|null);
+
+                /** ScanRequest reverse */
+                reverse?: (boolean|null);
+
+                /** ScanRequest keysOnly */
+                keysOnly?: (boolean|null);
+
+                /** ScanRequest after */
+                after?: (Uint8Array|null);
+
+                /** ScanRequest database */
+                database?: (number|null);
+
+                /** ScanRequest read */
+                read?: (rkv.v1.ReadMode|null);
+
+                /** ScanRequest maxStalenessMs */
+                maxStalenessMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ScanRequest. */
+            type $Shape = rkv.v1.ScanRequest.$Properties;
+        }
+
+        /**
+         * Properties of a ScanReply.
+         * @deprecated Use rkv.v1.ScanReply.$Properties instead.
+         */
+        interface IScanReply extends rkv.v1.ScanReply.$Properties {
+        }
+
+        /** Represents a ScanReply. */
+        class ScanReply {
+
+            /**
+             * Constructs a new ScanReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ScanReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ScanReply items. */
+            items: rkv.v1.ScanItem.$Properties[];
+
+            /**
+             * Creates a new ScanReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ScanReply instance
+             */
+            static create(properties: rkv.v1.ScanReply.$Shape): rkv.v1.ScanReply & rkv.v1.ScanReply.$Shape;
+            static create(properties?: rkv.v1.ScanReply.$Properties): rkv.v1.ScanReply;
+
+            /**
+             * Encodes the specified ScanReply message. Does not implicitly {@link rkv.v1.ScanReply.verify|verify} messages.
+             * @param message ScanReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ScanReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ScanReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ScanReply & rkv.v1.ScanReply.$Shape} ScanReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ScanReply & rkv.v1.ScanReply.$Shape;
+        }
+
+        namespace ScanReply {
+
+            /** Properties of a ScanReply. */
+            interface $Properties {
+
+                /** ScanReply items */
+                items?: (rkv.v1.ScanItem.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ScanReply. */
+            type $Shape = rkv.v1.ScanReply.$Properties;
+        }
+
+        /**
+         * Properties of a ScanItem.
+         * @deprecated Use rkv.v1.ScanItem.$Properties instead.
+         */
+        interface IScanItem extends rkv.v1.ScanItem.$Properties {
+        }
+
+        /** Represents a ScanItem. */
+        class ScanItem {
+
+            /**
+             * Constructs a new ScanItem.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ScanItem.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ScanItem key. */
+            key: Uint8Array;
+
+            /** ScanItem value. */
+            value: Uint8Array;
+
+            /** ScanItem revision. */
+            revision: number;
+
+            /** ScanItem expiresAtMs. */
+            expiresAtMs?: (number|null);
+
+            /** ScanItem type. */
+            type: string;
+
+            /**
+             * Creates a new ScanItem instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ScanItem instance
+             */
+            static create(properties: rkv.v1.ScanItem.$Shape): rkv.v1.ScanItem & rkv.v1.ScanItem.$Shape;
+            static create(properties?: rkv.v1.ScanItem.$Properties): rkv.v1.ScanItem;
+
+            /**
+             * Encodes the specified ScanItem message. Does not implicitly {@link rkv.v1.ScanItem.verify|verify} messages.
+             * @param message ScanItem message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ScanItem.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ScanItem message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ScanItem & rkv.v1.ScanItem.$Shape} ScanItem
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ScanItem & rkv.v1.ScanItem.$Shape;
+        }
+
+        namespace ScanItem {
+
+            /** Properties of a ScanItem. */
+            interface $Properties {
+
+                /** ScanItem key */
+                key?: (Uint8Array|null);
+
+                /** ScanItem value */
+                value?: (Uint8Array|null);
+
+                /** ScanItem revision */
+                revision?: (number|null);
+
+                /** ScanItem expiresAtMs */
+                expiresAtMs?: (number|null);
+
+                /** ScanItem type */
+                type?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ScanItem. */
+            type $Shape = rkv.v1.ScanItem.$Properties;
+        }
+
+        /**
          * Properties of a ClientFrame.
          * @deprecated Use rkv.v1.ClientFrame.$Properties instead.
          */
@@ -1457,7 +2760,7 @@ export namespace rkv {
             $unknowns?: Uint8Array[];
 
             /** StatusReply json. */
-            json: Uint8Array;
+            json: string;
 
             /**
              * Creates a new StatusReply instance using the specified properties.
@@ -1492,7 +2795,7 @@ export namespace rkv {
             interface $Properties {
 
                 /** StatusReply json */
-                json?: (Uint8Array|null);
+                json?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -1500,6 +2803,599 @@ export namespace rkv {
 
             /** Shape of a StatusReply. */
             type $Shape = rkv.v1.StatusReply.$Properties;
+        }
+
+        /**
+         * Properties of a ListNodesReply.
+         * @deprecated Use rkv.v1.ListNodesReply.$Properties instead.
+         */
+        interface IListNodesReply extends rkv.v1.ListNodesReply.$Properties {
+        }
+
+        /** Represents a ListNodesReply. */
+        class ListNodesReply {
+
+            /**
+             * Constructs a new ListNodesReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ListNodesReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListNodesReply nodes. */
+            nodes: rkv.v1.NodeStatus.$Properties[];
+
+            /**
+             * Creates a new ListNodesReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListNodesReply instance
+             */
+            static create(properties: rkv.v1.ListNodesReply.$Shape): rkv.v1.ListNodesReply & rkv.v1.ListNodesReply.$Shape;
+            static create(properties?: rkv.v1.ListNodesReply.$Properties): rkv.v1.ListNodesReply;
+
+            /**
+             * Encodes the specified ListNodesReply message. Does not implicitly {@link rkv.v1.ListNodesReply.verify|verify} messages.
+             * @param message ListNodesReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ListNodesReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListNodesReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ListNodesReply & rkv.v1.ListNodesReply.$Shape} ListNodesReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ListNodesReply & rkv.v1.ListNodesReply.$Shape;
+        }
+
+        namespace ListNodesReply {
+
+            /** Properties of a ListNodesReply. */
+            interface $Properties {
+
+                /** ListNodesReply nodes */
+                nodes?: (rkv.v1.NodeStatus.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListNodesReply. */
+            type $Shape = rkv.v1.ListNodesReply.$Properties;
+        }
+
+        /**
+         * Properties of a NodeStatus.
+         * @deprecated Use rkv.v1.NodeStatus.$Properties instead.
+         */
+        interface INodeStatus extends rkv.v1.NodeStatus.$Properties {
+        }
+
+        /** Represents a NodeStatus. */
+        class NodeStatus {
+
+            /**
+             * Constructs a new NodeStatus.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.NodeStatus.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** NodeStatus id. */
+            id: number;
+
+            /** NodeStatus state. */
+            state: string;
+
+            /** NodeStatus addresses. */
+            addresses?: (rkv.v1.Addresses.$Properties|null);
+
+            /** NodeStatus labels. */
+            labels: { [k: string]: string };
+
+            /** NodeStatus leaders. */
+            leaders: number;
+
+            /** NodeStatus replicas. */
+            replicas: number;
+
+            /** NodeStatus version. */
+            version?: (string|null);
+
+            /** NodeStatus uptimeMs. */
+            uptimeMs?: (number|null);
+
+            /**
+             * Creates a new NodeStatus instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns NodeStatus instance
+             */
+            static create(properties: rkv.v1.NodeStatus.$Shape): rkv.v1.NodeStatus & rkv.v1.NodeStatus.$Shape;
+            static create(properties?: rkv.v1.NodeStatus.$Properties): rkv.v1.NodeStatus;
+
+            /**
+             * Encodes the specified NodeStatus message. Does not implicitly {@link rkv.v1.NodeStatus.verify|verify} messages.
+             * @param message NodeStatus message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.NodeStatus.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a NodeStatus message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.NodeStatus & rkv.v1.NodeStatus.$Shape} NodeStatus
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.NodeStatus & rkv.v1.NodeStatus.$Shape;
+        }
+
+        namespace NodeStatus {
+
+            /** Properties of a NodeStatus. */
+            interface $Properties {
+
+                /** NodeStatus id */
+                id?: (number|null);
+
+                /** NodeStatus state */
+                state?: (string|null);
+
+                /** NodeStatus addresses */
+                addresses?: (rkv.v1.Addresses.$Properties|null);
+
+                /** NodeStatus labels */
+                labels?: ({ [k: string]: string }|null);
+
+                /** NodeStatus leaders */
+                leaders?: (number|null);
+
+                /** NodeStatus replicas */
+                replicas?: (number|null);
+
+                /** NodeStatus version */
+                version?: (string|null);
+
+                /** NodeStatus uptimeMs */
+                uptimeMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a NodeStatus. */
+            type $Shape = rkv.v1.NodeStatus.$Properties;
+        }
+
+        /**
+         * Properties of an Addresses.
+         * @deprecated Use rkv.v1.Addresses.$Properties instead.
+         */
+        interface IAddresses extends rkv.v1.Addresses.$Properties {
+        }
+
+        /** Represents an Addresses. */
+        class Addresses {
+
+            /**
+             * Constructs a new Addresses.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.Addresses.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Addresses grpc. */
+            grpc: string;
+
+            /** Addresses redis. */
+            redis: string;
+
+            /** Addresses http. */
+            http: string;
+
+            /** Addresses peer. */
+            peer: string;
+
+            /** Addresses redisCluster. */
+            redisCluster: string;
+
+            /**
+             * Creates a new Addresses instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Addresses instance
+             */
+            static create(properties: rkv.v1.Addresses.$Shape): rkv.v1.Addresses & rkv.v1.Addresses.$Shape;
+            static create(properties?: rkv.v1.Addresses.$Properties): rkv.v1.Addresses;
+
+            /**
+             * Encodes the specified Addresses message. Does not implicitly {@link rkv.v1.Addresses.verify|verify} messages.
+             * @param message Addresses message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.Addresses.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an Addresses message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.Addresses & rkv.v1.Addresses.$Shape} Addresses
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Addresses & rkv.v1.Addresses.$Shape;
+        }
+
+        namespace Addresses {
+
+            /** Properties of an Addresses. */
+            interface $Properties {
+
+                /** Addresses grpc */
+                grpc?: (string|null);
+
+                /** Addresses redis */
+                redis?: (string|null);
+
+                /** Addresses http */
+                http?: (string|null);
+
+                /** Addresses peer */
+                peer?: (string|null);
+
+                /** Addresses redisCluster */
+                redisCluster?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an Addresses. */
+            type $Shape = rkv.v1.Addresses.$Properties;
+        }
+
+        /**
+         * Properties of a ListShardsReply.
+         * @deprecated Use rkv.v1.ListShardsReply.$Properties instead.
+         */
+        interface IListShardsReply extends rkv.v1.ListShardsReply.$Properties {
+        }
+
+        /** Represents a ListShardsReply. */
+        class ListShardsReply {
+
+            /**
+             * Constructs a new ListShardsReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ListShardsReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ListShardsReply shards. */
+            shards: rkv.v1.ShardStatus.$Properties[];
+
+            /**
+             * Creates a new ListShardsReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListShardsReply instance
+             */
+            static create(properties: rkv.v1.ListShardsReply.$Shape): rkv.v1.ListShardsReply & rkv.v1.ListShardsReply.$Shape;
+            static create(properties?: rkv.v1.ListShardsReply.$Properties): rkv.v1.ListShardsReply;
+
+            /**
+             * Encodes the specified ListShardsReply message. Does not implicitly {@link rkv.v1.ListShardsReply.verify|verify} messages.
+             * @param message ListShardsReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ListShardsReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListShardsReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ListShardsReply & rkv.v1.ListShardsReply.$Shape} ListShardsReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ListShardsReply & rkv.v1.ListShardsReply.$Shape;
+        }
+
+        namespace ListShardsReply {
+
+            /** Properties of a ListShardsReply. */
+            interface $Properties {
+
+                /** ListShardsReply shards */
+                shards?: (rkv.v1.ShardStatus.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListShardsReply. */
+            type $Shape = rkv.v1.ListShardsReply.$Properties;
+        }
+
+        /**
+         * Properties of a ShardStatus.
+         * @deprecated Use rkv.v1.ShardStatus.$Properties instead.
+         */
+        interface IShardStatus extends rkv.v1.ShardStatus.$Properties {
+        }
+
+        /** Represents a ShardStatus. */
+        class ShardStatus {
+
+            /**
+             * Constructs a new ShardStatus.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ShardStatus.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ShardStatus id. */
+            id: number;
+
+            /** ShardStatus firstSlot. */
+            firstSlot: number;
+
+            /** ShardStatus lastSlot. */
+            lastSlot: number;
+
+            /** ShardStatus state. */
+            state: string;
+
+            /** ShardStatus leader. */
+            leader?: (number|null);
+
+            /** ShardStatus term. */
+            term: number;
+
+            /** ShardStatus commit. */
+            commit: number;
+
+            /** ShardStatus applied. */
+            applied: number;
+
+            /** ShardStatus keys. */
+            keys: number;
+
+            /** ShardStatus bytes. */
+            bytes: number;
+
+            /** ShardStatus members. */
+            members: rkv.v1.MemberStatus.$Properties[];
+
+            /**
+             * Creates a new ShardStatus instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ShardStatus instance
+             */
+            static create(properties: rkv.v1.ShardStatus.$Shape): rkv.v1.ShardStatus & rkv.v1.ShardStatus.$Shape;
+            static create(properties?: rkv.v1.ShardStatus.$Properties): rkv.v1.ShardStatus;
+
+            /**
+             * Encodes the specified ShardStatus message. Does not implicitly {@link rkv.v1.ShardStatus.verify|verify} messages.
+             * @param message ShardStatus message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ShardStatus.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ShardStatus message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ShardStatus & rkv.v1.ShardStatus.$Shape} ShardStatus
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ShardStatus & rkv.v1.ShardStatus.$Shape;
+        }
+
+        namespace ShardStatus {
+
+            /** Properties of a ShardStatus. */
+            interface $Properties {
+
+                /** ShardStatus id */
+                id?: (number|null);
+
+                /** ShardStatus firstSlot */
+                firstSlot?: (number|null);
+
+                /** ShardStatus lastSlot */
+                lastSlot?: (number|null);
+
+                /** ShardStatus state */
+                state?: (string|null);
+
+                /** ShardStatus leader */
+                leader?: (number|null);
+
+                /** ShardStatus term */
+                term?: (number|null);
+
+                /** ShardStatus commit */
+                commit?: (number|null);
+
+                /** ShardStatus applied */
+                applied?: (number|null);
+
+                /** ShardStatus keys */
+                keys?: (number|null);
+
+                /** ShardStatus bytes */
+                bytes?: (number|null);
+
+                /** ShardStatus members */
+                members?: (rkv.v1.MemberStatus.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ShardStatus. */
+            type $Shape = rkv.v1.ShardStatus.$Properties;
+        }
+
+        /**
+         * Properties of a MemberStatus.
+         * @deprecated Use rkv.v1.MemberStatus.$Properties instead.
+         */
+        interface IMemberStatus extends rkv.v1.MemberStatus.$Properties {
+        }
+
+        /** Represents a MemberStatus. */
+        class MemberStatus {
+
+            /**
+             * Constructs a new MemberStatus.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.MemberStatus.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** MemberStatus node. */
+            node: number;
+
+            /** MemberStatus role. */
+            role: string;
+
+            /** MemberStatus state. */
+            state: string;
+
+            /** MemberStatus lag. */
+            lag: number;
+
+            /**
+             * Creates a new MemberStatus instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns MemberStatus instance
+             */
+            static create(properties: rkv.v1.MemberStatus.$Shape): rkv.v1.MemberStatus & rkv.v1.MemberStatus.$Shape;
+            static create(properties?: rkv.v1.MemberStatus.$Properties): rkv.v1.MemberStatus;
+
+            /**
+             * Encodes the specified MemberStatus message. Does not implicitly {@link rkv.v1.MemberStatus.verify|verify} messages.
+             * @param message MemberStatus message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.MemberStatus.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a MemberStatus message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.MemberStatus & rkv.v1.MemberStatus.$Shape} MemberStatus
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.MemberStatus & rkv.v1.MemberStatus.$Shape;
+        }
+
+        namespace MemberStatus {
+
+            /** Properties of a MemberStatus. */
+            interface $Properties {
+
+                /** MemberStatus node */
+                node?: (number|null);
+
+                /** MemberStatus role */
+                role?: (string|null);
+
+                /** MemberStatus state */
+                state?: (string|null);
+
+                /** MemberStatus lag */
+                lag?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a MemberStatus. */
+            type $Shape = rkv.v1.MemberStatus.$Properties;
+        }
+
+        /**
+         * Properties of a WatchTopologyRequest.
+         * @deprecated Use rkv.v1.WatchTopologyRequest.$Properties instead.
+         */
+        interface IWatchTopologyRequest extends rkv.v1.WatchTopologyRequest.$Properties {
+        }
+
+        /** Represents a WatchTopologyRequest. */
+        class WatchTopologyRequest {
+
+            /**
+             * Constructs a new WatchTopologyRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.WatchTopologyRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new WatchTopologyRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns WatchTopologyRequest instance
+             */
+            static create(properties: rkv.v1.WatchTopologyRequest.$Shape): rkv.v1.WatchTopologyRequest & rkv.v1.WatchTopologyRequest.$Shape;
+            static create(properties?: rkv.v1.WatchTopologyRequest.$Properties): rkv.v1.WatchTopologyRequest;
+
+            /**
+             * Encodes the specified WatchTopologyRequest message. Does not implicitly {@link rkv.v1.WatchTopologyRequest.verify|verify} messages.
+             * @param message WatchTopologyRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.WatchTopologyRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a WatchTopologyRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.WatchTopologyRequest & rkv.v1.WatchTopologyRequest.$Shape} WatchTopologyRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.WatchTopologyRequest & rkv.v1.WatchTopologyRequest.$Shape;
+        }
+
+        namespace WatchTopologyRequest {
+
+            /** Properties of a WatchTopologyRequest. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a WatchTopologyRequest. */
+            type $Shape = rkv.v1.WatchTopologyRequest.$Properties;
         }
 
         /**
@@ -1847,7 +3743,7 @@ export namespace rkv {
             $unknowns?: Uint8Array[];
 
             /** OptionsReply json. */
-            json: Uint8Array;
+            json: string;
 
             /**
              * Creates a new OptionsReply instance using the specified properties.
@@ -1882,7 +3778,7 @@ export namespace rkv {
             interface $Properties {
 
                 /** OptionsReply json */
-                json?: (Uint8Array|null);
+                json?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -1890,6 +3786,474 @@ export namespace rkv {
 
             /** Shape of an OptionsReply. */
             type $Shape = rkv.v1.OptionsReply.$Properties;
+        }
+
+        /**
+         * Properties of a JobOptions.
+         * @deprecated Use rkv.v1.JobOptions.$Properties instead.
+         */
+        interface IJobOptions extends rkv.v1.JobOptions.$Properties {
+        }
+
+        /** Represents a JobOptions. */
+        class JobOptions {
+
+            /**
+             * Constructs a new JobOptions.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.JobOptions.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** JobOptions idempotencyKey. */
+            idempotencyKey: string;
+
+            /** JobOptions dryRun. */
+            dryRun: boolean;
+
+            /**
+             * Creates a new JobOptions instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns JobOptions instance
+             */
+            static create(properties: rkv.v1.JobOptions.$Shape): rkv.v1.JobOptions & rkv.v1.JobOptions.$Shape;
+            static create(properties?: rkv.v1.JobOptions.$Properties): rkv.v1.JobOptions;
+
+            /**
+             * Encodes the specified JobOptions message. Does not implicitly {@link rkv.v1.JobOptions.verify|verify} messages.
+             * @param message JobOptions message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.JobOptions.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a JobOptions message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.JobOptions & rkv.v1.JobOptions.$Shape} JobOptions
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.JobOptions & rkv.v1.JobOptions.$Shape;
+        }
+
+        namespace JobOptions {
+
+            /** Properties of a JobOptions. */
+            interface $Properties {
+
+                /** JobOptions idempotencyKey */
+                idempotencyKey?: (string|null);
+
+                /** JobOptions dryRun */
+                dryRun?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a JobOptions. */
+            type $Shape = rkv.v1.JobOptions.$Properties;
+        }
+
+        /**
+         * Properties of a CreateShardRequest.
+         * @deprecated Use rkv.v1.CreateShardRequest.$Properties instead.
+         */
+        interface ICreateShardRequest extends rkv.v1.CreateShardRequest.$Properties {
+        }
+
+        /** Represents a CreateShardRequest. */
+        class CreateShardRequest {
+
+            /**
+             * Constructs a new CreateShardRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.CreateShardRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** CreateShardRequest firstSlot. */
+            firstSlot: number;
+
+            /** CreateShardRequest lastSlot. */
+            lastSlot: number;
+
+            /** CreateShardRequest nodes. */
+            nodes: number[];
+
+            /** CreateShardRequest options. */
+            options?: (rkv.v1.JobOptions.$Properties|null);
+
+            /**
+             * Creates a new CreateShardRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns CreateShardRequest instance
+             */
+            static create(properties: rkv.v1.CreateShardRequest.$Shape): rkv.v1.CreateShardRequest & rkv.v1.CreateShardRequest.$Shape;
+            static create(properties?: rkv.v1.CreateShardRequest.$Properties): rkv.v1.CreateShardRequest;
+
+            /**
+             * Encodes the specified CreateShardRequest message. Does not implicitly {@link rkv.v1.CreateShardRequest.verify|verify} messages.
+             * @param message CreateShardRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.CreateShardRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a CreateShardRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.CreateShardRequest & rkv.v1.CreateShardRequest.$Shape} CreateShardRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.CreateShardRequest & rkv.v1.CreateShardRequest.$Shape;
+        }
+
+        namespace CreateShardRequest {
+
+            /** Properties of a CreateShardRequest. */
+            interface $Properties {
+
+                /** CreateShardRequest firstSlot */
+                firstSlot?: (number|null);
+
+                /** CreateShardRequest lastSlot */
+                lastSlot?: (number|null);
+
+                /** CreateShardRequest nodes */
+                nodes?: (number[]|null);
+
+                /** CreateShardRequest options */
+                options?: (rkv.v1.JobOptions.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a CreateShardRequest. */
+            type $Shape = rkv.v1.CreateShardRequest.$Properties;
+        }
+
+        /**
+         * Properties of a SplitShardRequest.
+         * @deprecated Use rkv.v1.SplitShardRequest.$Properties instead.
+         */
+        interface ISplitShardRequest extends rkv.v1.SplitShardRequest.$Properties {
+        }
+
+        /** Represents a SplitShardRequest. */
+        class SplitShardRequest {
+
+            /**
+             * Constructs a new SplitShardRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.SplitShardRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** SplitShardRequest shard. */
+            shard: number;
+
+            /** SplitShardRequest at. */
+            at?: (number|null);
+
+            /** SplitShardRequest into. */
+            into?: (number|null);
+
+            /** SplitShardRequest options. */
+            options?: (rkv.v1.JobOptions.$Properties|null);
+
+            /**
+             * Creates a new SplitShardRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns SplitShardRequest instance
+             */
+            static create(properties: rkv.v1.SplitShardRequest.$Shape): rkv.v1.SplitShardRequest & rkv.v1.SplitShardRequest.$Shape;
+            static create(properties?: rkv.v1.SplitShardRequest.$Properties): rkv.v1.SplitShardRequest;
+
+            /**
+             * Encodes the specified SplitShardRequest message. Does not implicitly {@link rkv.v1.SplitShardRequest.verify|verify} messages.
+             * @param message SplitShardRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.SplitShardRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a SplitShardRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.SplitShardRequest & rkv.v1.SplitShardRequest.$Shape} SplitShardRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.SplitShardRequest & rkv.v1.SplitShardRequest.$Shape;
+        }
+
+        namespace SplitShardRequest {
+
+            /** Properties of a SplitShardRequest. */
+            interface $Properties {
+
+                /** SplitShardRequest shard */
+                shard?: (number|null);
+
+                /** SplitShardRequest at */
+                at?: (number|null);
+
+                /** SplitShardRequest into */
+                into?: (number|null);
+
+                /** SplitShardRequest options */
+                options?: (rkv.v1.JobOptions.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a SplitShardRequest. */
+            type $Shape = rkv.v1.SplitShardRequest.$Properties;
+        }
+
+        /**
+         * Properties of a MergeShardsRequest.
+         * @deprecated Use rkv.v1.MergeShardsRequest.$Properties instead.
+         */
+        interface IMergeShardsRequest extends rkv.v1.MergeShardsRequest.$Properties {
+        }
+
+        /** Represents a MergeShardsRequest. */
+        class MergeShardsRequest {
+
+            /**
+             * Constructs a new MergeShardsRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.MergeShardsRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** MergeShardsRequest target. */
+            target: number;
+
+            /** MergeShardsRequest source. */
+            source: number;
+
+            /** MergeShardsRequest options. */
+            options?: (rkv.v1.JobOptions.$Properties|null);
+
+            /**
+             * Creates a new MergeShardsRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns MergeShardsRequest instance
+             */
+            static create(properties: rkv.v1.MergeShardsRequest.$Shape): rkv.v1.MergeShardsRequest & rkv.v1.MergeShardsRequest.$Shape;
+            static create(properties?: rkv.v1.MergeShardsRequest.$Properties): rkv.v1.MergeShardsRequest;
+
+            /**
+             * Encodes the specified MergeShardsRequest message. Does not implicitly {@link rkv.v1.MergeShardsRequest.verify|verify} messages.
+             * @param message MergeShardsRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.MergeShardsRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a MergeShardsRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.MergeShardsRequest & rkv.v1.MergeShardsRequest.$Shape} MergeShardsRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.MergeShardsRequest & rkv.v1.MergeShardsRequest.$Shape;
+        }
+
+        namespace MergeShardsRequest {
+
+            /** Properties of a MergeShardsRequest. */
+            interface $Properties {
+
+                /** MergeShardsRequest target */
+                target?: (number|null);
+
+                /** MergeShardsRequest source */
+                source?: (number|null);
+
+                /** MergeShardsRequest options */
+                options?: (rkv.v1.JobOptions.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a MergeShardsRequest. */
+            type $Shape = rkv.v1.MergeShardsRequest.$Properties;
+        }
+
+        /**
+         * Properties of a MoveReplicaRequest.
+         * @deprecated Use rkv.v1.MoveReplicaRequest.$Properties instead.
+         */
+        interface IMoveReplicaRequest extends rkv.v1.MoveReplicaRequest.$Properties {
+        }
+
+        /** Represents a MoveReplicaRequest. */
+        class MoveReplicaRequest {
+
+            /**
+             * Constructs a new MoveReplicaRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.MoveReplicaRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** MoveReplicaRequest shard. */
+            shard: number;
+
+            /** MoveReplicaRequest fromNode. */
+            fromNode: number;
+
+            /** MoveReplicaRequest toNode. */
+            toNode: number;
+
+            /** MoveReplicaRequest options. */
+            options?: (rkv.v1.JobOptions.$Properties|null);
+
+            /**
+             * Creates a new MoveReplicaRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns MoveReplicaRequest instance
+             */
+            static create(properties: rkv.v1.MoveReplicaRequest.$Shape): rkv.v1.MoveReplicaRequest & rkv.v1.MoveReplicaRequest.$Shape;
+            static create(properties?: rkv.v1.MoveReplicaRequest.$Properties): rkv.v1.MoveReplicaRequest;
+
+            /**
+             * Encodes the specified MoveReplicaRequest message. Does not implicitly {@link rkv.v1.MoveReplicaRequest.verify|verify} messages.
+             * @param message MoveReplicaRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.MoveReplicaRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a MoveReplicaRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.MoveReplicaRequest & rkv.v1.MoveReplicaRequest.$Shape} MoveReplicaRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.MoveReplicaRequest & rkv.v1.MoveReplicaRequest.$Shape;
+        }
+
+        namespace MoveReplicaRequest {
+
+            /** Properties of a MoveReplicaRequest. */
+            interface $Properties {
+
+                /** MoveReplicaRequest shard */
+                shard?: (number|null);
+
+                /** MoveReplicaRequest fromNode */
+                fromNode?: (number|null);
+
+                /** MoveReplicaRequest toNode */
+                toNode?: (number|null);
+
+                /** MoveReplicaRequest options */
+                options?: (rkv.v1.JobOptions.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a MoveReplicaRequest. */
+            type $Shape = rkv.v1.MoveReplicaRequest.$Properties;
+        }
+
+        /**
+         * Properties of a DrainNodeRequest.
+         * @deprecated Use rkv.v1.DrainNodeRequest.$Properties instead.
+         */
+        interface IDrainNodeRequest extends rkv.v1.DrainNodeRequest.$Properties {
+        }
+
+        /** Represents a DrainNodeRequest. */
+        class DrainNodeRequest {
+
+            /**
+             * Constructs a new DrainNodeRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.DrainNodeRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** DrainNodeRequest node. */
+            node: number;
+
+            /** DrainNodeRequest options. */
+            options?: (rkv.v1.JobOptions.$Properties|null);
+
+            /**
+             * Creates a new DrainNodeRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns DrainNodeRequest instance
+             */
+            static create(properties: rkv.v1.DrainNodeRequest.$Shape): rkv.v1.DrainNodeRequest & rkv.v1.DrainNodeRequest.$Shape;
+            static create(properties?: rkv.v1.DrainNodeRequest.$Properties): rkv.v1.DrainNodeRequest;
+
+            /**
+             * Encodes the specified DrainNodeRequest message. Does not implicitly {@link rkv.v1.DrainNodeRequest.verify|verify} messages.
+             * @param message DrainNodeRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.DrainNodeRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a DrainNodeRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.DrainNodeRequest & rkv.v1.DrainNodeRequest.$Shape} DrainNodeRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.DrainNodeRequest & rkv.v1.DrainNodeRequest.$Shape;
+        }
+
+        namespace DrainNodeRequest {
+
+            /** Properties of a DrainNodeRequest. */
+            interface $Properties {
+
+                /** DrainNodeRequest node */
+                node?: (number|null);
+
+                /** DrainNodeRequest options */
+                options?: (rkv.v1.JobOptions.$Properties|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a DrainNodeRequest. */
+            type $Shape = rkv.v1.DrainNodeRequest.$Properties;
         }
 
         /**
@@ -1912,7 +4276,7 @@ export namespace rkv {
             $unknowns?: Uint8Array[];
 
             /** StartJobRequest json. */
-            json: Uint8Array;
+            json: string;
 
             /**
              * Creates a new StartJobRequest instance using the specified properties.
@@ -1947,7 +4311,7 @@ export namespace rkv {
             interface $Properties {
 
                 /** StartJobRequest json */
-                json?: (Uint8Array|null);
+                json?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -2029,68 +4393,128 @@ export namespace rkv {
         }
 
         /**
-         * Properties of a JobReply.
-         * @deprecated Use rkv.v1.JobReply.$Properties instead.
+         * Properties of a Job.
+         * @deprecated Use rkv.v1.Job.$Properties instead.
          */
-        interface IJobReply extends rkv.v1.JobReply.$Properties {
+        interface IJob extends rkv.v1.Job.$Properties {
         }
 
-        /** Represents a JobReply. */
-        class JobReply {
+        /** Represents a Job. */
+        class Job {
 
             /**
-             * Constructs a new JobReply.
+             * Constructs a new Job.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.v1.JobReply.$Properties);
+            constructor(properties?: rkv.v1.Job.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** JobReply json. */
-            json: Uint8Array;
+            /** Job id. */
+            id: number;
+
+            /** Job kind. */
+            kind: string;
+
+            /** Job state. */
+            state: string;
+
+            /** Job step. */
+            step: string;
+
+            /** Job progress. */
+            progress: number;
+
+            /** Job etaMs. */
+            etaMs?: (number|null);
+
+            /** Job bytesDone. */
+            bytesDone: number;
+
+            /** Job bytesTotal. */
+            bytesTotal: number;
+
+            /** Job maxBytesPerSecond. */
+            maxBytesPerSecond?: (number|null);
+
+            /** Job shards. */
+            shards: number[];
+
+            /** Job error. */
+            error?: (string|null);
 
             /**
-             * Creates a new JobReply instance using the specified properties.
+             * Creates a new Job instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns JobReply instance
+             * @returns Job instance
              */
-            static create(properties: rkv.v1.JobReply.$Shape): rkv.v1.JobReply & rkv.v1.JobReply.$Shape;
-            static create(properties?: rkv.v1.JobReply.$Properties): rkv.v1.JobReply;
+            static create(properties: rkv.v1.Job.$Shape): rkv.v1.Job & rkv.v1.Job.$Shape;
+            static create(properties?: rkv.v1.Job.$Properties): rkv.v1.Job;
 
             /**
-             * Encodes the specified JobReply message. Does not implicitly {@link rkv.v1.JobReply.verify|verify} messages.
-             * @param message JobReply message or plain object to encode
+             * Encodes the specified Job message. Does not implicitly {@link rkv.v1.Job.verify|verify} messages.
+             * @param message Job message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.v1.JobReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.v1.Job.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes a JobReply message from the specified reader or buffer.
+             * Decodes a Job message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.v1.JobReply & rkv.v1.JobReply.$Shape} JobReply
+             * @returns {rkv.v1.Job & rkv.v1.Job.$Shape} Job
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.JobReply & rkv.v1.JobReply.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Job & rkv.v1.Job.$Shape;
         }
 
-        namespace JobReply {
+        namespace Job {
 
-            /** Properties of a JobReply. */
+            /** Properties of a Job. */
             interface $Properties {
 
-                /** JobReply json */
-                json?: (Uint8Array|null);
+                /** Job id */
+                id?: (number|null);
+
+                /** Job kind */
+                kind?: (string|null);
+
+                /** Job state */
+                state?: (string|null);
+
+                /** Job step */
+                step?: (string|null);
+
+                /** Job progress */
+                progress?: (number|null);
+
+                /** Job etaMs */
+                etaMs?: (number|null);
+
+                /** Job bytesDone */
+                bytesDone?: (number|null);
+
+                /** Job bytesTotal */
+                bytesTotal?: (number|null);
+
+                /** Job maxBytesPerSecond */
+                maxBytesPerSecond?: (number|null);
+
+                /** Job shards */
+                shards?: (number[]|null);
+
+                /** Job error */
+                error?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of a JobReply. */
-            type $Shape = rkv.v1.JobReply.$Properties;
+            /** Shape of a Job. */
+            type $Shape = rkv.v1.Job.$Properties;
         }
 
         /**
@@ -2171,8 +4595,8 @@ export namespace rkv {
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** ListJobsReply json. */
-            json: Uint8Array;
+            /** ListJobsReply jobs. */
+            jobs: rkv.v1.Job.$Properties[];
 
             /**
              * Creates a new ListJobsReply instance using the specified properties.
@@ -2206,8 +4630,8 @@ export namespace rkv {
             /** Properties of a ListJobsReply. */
             interface $Properties {
 
-                /** ListJobsReply json */
-                json?: (Uint8Array|null);
+                /** ListJobsReply jobs */
+                jobs?: (rkv.v1.Job.$Properties[]|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -2237,7 +4661,7 @@ export namespace rkv {
             $unknowns?: Uint8Array[];
 
             /** BalanceRequest json. */
-            json: Uint8Array;
+            json: string;
 
             /**
              * Creates a new BalanceRequest instance using the specified properties.
@@ -2272,7 +4696,7 @@ export namespace rkv {
             interface $Properties {
 
                 /** BalanceRequest json */
-                json?: (Uint8Array|null);
+                json?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -2302,7 +4726,7 @@ export namespace rkv {
             $unknowns?: Uint8Array[];
 
             /** BalanceReply json. */
-            json: Uint8Array;
+            json: string;
 
             /**
              * Creates a new BalanceReply instance using the specified properties.
@@ -2337,7 +4761,7 @@ export namespace rkv {
             interface $Properties {
 
                 /** BalanceReply json */
-                json?: (Uint8Array|null);
+                json?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
