@@ -23,5 +23,6 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: '20.19' # The oldest supported version.
+      - uses: mamba-org/setup-micromamba@v2 # For test tools from conda-forge.
       # Root is needed to install packages and to mount the file systems of the full-disk tests.
       - run: sudo env "PATH=$PATH" .ci/run
