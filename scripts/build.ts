@@ -56,6 +56,8 @@ if (!flags['if-stale'] || !isFresh(ROOT)) {
   removeOrphanedOutputs();
   const { bundleCli } = await import('./build/bundle.js');
   await bundleCli();
+  const { bundleDashboard } = await import('./build/dashboard.js');
+  await bundleDashboard();
   await writeManifest();
   writeStamp(ROOT);
 }

@@ -62,6 +62,8 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
     for (const note of result.notes) this.note(note);
     await this.warnIfDiskLow(result.view);
     await this.printView(result.view);
+    const http = result.view.nodes.find(({ state }) => state === 'up')?.addresses.http;
+    if (http) this.note(`dashboard: http://${http}/`);
     if (result.hint !== null && process.stdout.isTTY) this.note(result.hint);
     if (result.exited !== null) await flushAndExit(await result.exited);
   }

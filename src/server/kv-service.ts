@@ -3,6 +3,7 @@
  * commands and replies, so both APIs share validation, limits and errors.
  */
 import type { Router } from '../cluster/router/types.js';
+import { toByteKey } from '../common/bytes.js';
 import type { Clock } from '../common/clock.js';
 import { encodeExec } from '../common/commands/exec.js';
 import { commandCode } from '../common/commands/table.js';
@@ -51,6 +52,15 @@ export interface ScanPage {
   /** Null on the last page. A short or empty page is not necessarily the last. */
   readonly cursor: Uint8Array | null;
 }
+
+/** One page of a key's contents. See `KeyDetails` for the meaning of the fields. */
+interface ContentsPage {
+  readonly length: number;
+  readonly elements: readonly (readonly Uint8Array[])[];
+  readonly cursor: string | null;
+}
+
+const ELEMENTS_PER_PAGE = 100;
 
 type Argument = Uint8Array | string | number | bigint;
 
@@ -178,6 +188,48 @@ export class KvService {
     if (query.cursor !== null) args.push('CURSOR', query.cursor);
     const { items, next } = expectKind(await this.#call(context, 'scan', args), 'page');
     return { items: items.map((item) => ({ ...item, type: item.type ?? 'string' })), cursor: next };
+  }
+
+  /**
+   * Returns the metadata of a key of any type, and one page of its contents. The contents are at
+   * least as recent as the revision.
+   *
+   * @param cursor - '0' for the first page.
+   * @throws {RkvError} `NOT_FOUND`.
+   */
+  async inspect(context: CallContext, key: Uint8Array, cursor: string) {
+    const revisions = expectKind(await this.#call(context, 'rev', [key]), 'list').items;
+    const type = toByteKey(expectKind(await this.#call(context, 'type', [key]), 'bytes').bytes);
+    if (type === 'none') throw new RkvError('NOT_FOUND', 'the key does not exist');
+    const contents = await this.#readContents(context, key, type, cursor);
+    const ttlMs = Number(expectKind(await this.#call(context, 'ttl', [key]), 'integer').value);
+    const revision = Number(expectKind(revisions[0]!, 'integer').value);
+    return { type, revision, ttlMs: ttlMs < 0 ? null : ttlMs, contents };
+  }
+
+  async #readContents(
+    context: CallContext,
+    key: Uint8Array,
+    type: string,
+    cursor: string,
+  ): Promise<ContentsPage | null> {
+    switch (type) {
+      case 'string': {
+        const { value } = await this.get(context, key);
+        return { length: value.length, elements: [[value]], cursor: null };
+      }
+      case 'hash': {
+        const length = expectKind(await this.#call(context, 'hlen', [key]), 'integer').value;
+        const args = [key, 'CURSOR', cursor, 'COUNT', ELEMENTS_PER_PAGE];
+        const { items } = expectKind(await this.#call(context, 'hscan', args), 'list');
+        const next = expectKind(items[0]!, 'integer').value;
+        const parts = items.slice(1).map((part) => expectKind(part, 'bytes').bytes);
+        const elements = parts.flatMap((_, i) => (i % 2 === 0 ? [parts.slice(i, i + 2)] : []));
+        return { length: Number(length), elements, cursor: next === 0n ? null : `${next}` };
+      }
+      default:
+        return null;
+    }
   }
 
   #call(context: CallContext, name: string, args: readonly Argument[]): Promise<Reply> {

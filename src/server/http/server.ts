@@ -7,8 +7,10 @@ import { listenError, RkvError } from '../../common/errors.js';
 import { MAX_KEY_BYTES } from '../../common/limits.js';
 import { recordRequest } from '../api.js';
 import { addAdminRoutes, addHealthRoutes } from './admin-routes.js';
+import { addDashboardRoutes } from './dashboard-routes.js';
 import { limitBodies, serializePipelinedRequests } from './flow-control.js';
 import { addKvRoutes, KV_TAG } from './kv-routes.js';
+import { addMonitoringRoutes } from './monitoring-routes.js';
 import { rejectConnection, sendProblem, toRequestError } from './problem.js';
 import { checkSameOrigin } from './same-origin.js';
 import { type App, compileValidator, MAX_TIMEOUT_MS } from './schema.js';
@@ -42,6 +44,8 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   addKvRoutes(app, options);
   addAdminRoutes(app, options);
   addHealthRoutes(app, options);
+  addDashboardRoutes(app, options);
+  if (options.metricSources) addMonitoringRoutes(app, options.metricSources);
   await app.ready();
 
   const { host, port } = splitAddress(options.listen);

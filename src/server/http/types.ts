@@ -1,5 +1,6 @@
 /** Options and limits of the HTTP server. Importing this file does not load Fastify. */
 import type { ApiDeps } from '../api.js';
+import type { MetricSources } from '../metrics/definitions.js';
 
 export interface HttpLimits {
   /** Maximum client connections, including idle ones. Further ones are closed immediately. */
@@ -20,6 +21,8 @@ export interface HttpServerOptions extends ApiDeps {
   /** The version shown in the OpenAPI document. */
   readonly release: string;
   readonly limits: HttpLimits;
+  /** Enables the monitoring routes. */
+  readonly metricSources?: MetricSources;
 }
 
 export interface HttpServer {

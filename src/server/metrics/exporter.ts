@@ -12,11 +12,14 @@ export class MetricsExporter {
   readonly contentType = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #sources: MetricSources;
   readonly #eventLoopDelay = new LatencyHistogram();
-  #timer: Timer;
+  #timer: Timer | null = null;
 
-  /** Samples the event loop until `stop` is called. */
   constructor(sources: MetricSources) {
     this.#sources = sources;
+  }
+
+  /** Samples the event loop until `stop` is called. */
+  start(): void {
     this.#timer = this.#sampleEventLoop();
   }
 
@@ -40,7 +43,7 @@ export class MetricsExporter {
   }
 
   stop(): void {
-    this.#timer.cancel();
+    this.#timer?.cancel();
   }
 
   async #roundTripMs(peer: NodeId): Promise<number | null> {

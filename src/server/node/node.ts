@@ -181,7 +181,9 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const redis = await startRespIfSupported({ ...deps, ...respDeps }, environment);
   if (redis !== null) closers.push(() => redis.close());
   const httpOptions = httpServerOptions({ ...api, metrics: context.metrics.api.http }, options);
-  const http = startHttpServer ? await startHttpServer(httpOptions) : null;
+  const { availableBytes } = local.diskSpace;
+  const metricSources = { ...deps, options, localReport: report, availableBytes };
+  const http = startHttpServer ? await startHttpServer({ ...httpOptions, metricSources }) : null;
   if (http !== null) closers.push(() => http.close());
   local.diskSpace.onReady();
   const background = startBackground(context, raftStore, local, peers, balancer);

@@ -1,21 +1,22 @@
-/** This build's release version, from package.json. */
+/** This build's location and release version. */
 import { readFileSync } from 'node:fs';
 
 const moduleUrl = import.meta.url;
 /** Relative to the CLI bundle, the source tree and the compiled library. */
-const CANDIDATES = ['../../', '../../../', '../../../../'].map((root) => `${root}package.json`);
+const CANDIDATES = ['../../', '../../../', '../../../../'];
 
-function readRelease(): string {
+function findPackage(): { root: URL; version: string } {
   for (const candidate of CANDIDATES) {
     try {
-      const text = readFileSync(new URL(candidate, moduleUrl), 'utf8');
+      const root = new URL(candidate, moduleUrl);
+      const text = readFileSync(new URL('package.json', root), 'utf8');
       const { name, version } = JSON.parse(text) as { name?: string; version?: string };
-      if (name === 'rkv' && version !== undefined) return version;
+      if (name === 'rkv' && version !== undefined) return { root, version };
     } catch {
       // Try the next candidate.
     }
   }
-  return 'unknown';
+  return { root: new URL('.', moduleUrl), version: 'unknown' };
 }
 
-export const RELEASE = readRelease();
+export const { root: PACKAGE_ROOT, version: RELEASE } = findPackage();

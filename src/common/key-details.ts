@@ -1,0 +1,24 @@
+/** The start of a byte string that may be too large to display. */
+export interface BytesPreview {
+  readonly base64: string;
+  /** Length of the whole string. */
+  readonly totalBytes: number;
+}
+
+/** The response of `GET /v1/inspect`: a key of any type, with one page of its contents. */
+export interface KeyDetails {
+  /** The type as reported by TYPE. */
+  readonly type: string;
+  readonly revision: number;
+  /** Remaining time to live, or null if the key does not expire. */
+  readonly ttlMs: number | null;
+  /** Null if the type cannot be inspected. */
+  readonly contents: {
+    /** Bytes of a string, or elements of a collection. */
+    readonly length: number;
+    /** A single `[value]` for a string, or `[field, value]` pairs for a hash. */
+    readonly elements: readonly (readonly BytesPreview[])[];
+    /** Null on the last page. */
+    readonly cursor: string | null;
+  } | null;
+}

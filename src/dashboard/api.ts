@@ -1,0 +1,32 @@
+/** Calls the HTTP API of the node that served the page. URLs are relative, to work behind a proxy. */
+
+const TIMEOUT_MS = 15_000;
+
+export class ApiError extends Error {
+  /** An rkv error code. */
+  readonly code: string;
+
+  constructor(code: string, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** @throws {ApiError} The node's error, or `UNREACHABLE` if there was no valid response. */
+export async function request<T>(path: string, init: RequestInit = {}): Promise<T> {
+  const unreachable = (): never => {
+    const outcome =
+      init.method === undefined ? '' : '; the change may or may not have been applied';
+    throw new ApiError('UNREACHABLE', `the node did not respond${outcome}`);
+  };
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const response = await fetch(`v1/${path}`, { signal, cache: 'no-store', ...init }).catch(
+    unreachable,
+  );
+  const body = await response.json().catch(unreachable);
+  if (response.ok) return body;
+  throw new ApiError(body.code, body.hint ? `${body.detail} (${body.hint})` : body.detail);
+}
+
+export const post = <T>(path: string, body: object = {}): Promise<T> =>
+  request(path, { method: 'POST', body: JSON.stringify(body) });

@@ -1,0 +1,180 @@
+/** Generic building blocks of the pages. */
+import type { ComponentChildren } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { Icon, type IconName } from './icon.js';
+
+interface SectionProps {
+  title: string;
+  children: ComponentChildren;
+}
+
+export const Card = ({ title, aside, children }: SectionProps & { aside?: ComponentChildren }) => (
+  <section class="card" aria-label={title}>
+    <header>
+      <h2>{title}</h2>
+      {aside}
+    </header>
+    {children}
+  </section>
+);
+
+export const Table = ({
+  columns,
+  children,
+}: {
+  columns: readonly string[];
+  children: ComponentChildren;
+}) => (
+  <div class="scroll">
+    <table>
+      <thead>
+        <tr>
+          {columns.map((column) => (
+            <th key={column}>{column}</th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>{children}</tbody>
+    </table>
+  </div>
+);
+
+const TONES = Object.entries({
+  good: ['ok', 'up', 'serving', 'done'],
+  warn: ['degraded', 'draining', 'frozen', 'disk-full'],
+  bad: ['unavailable', 'disconnected', 'down', 'no-leader', 'failed'],
+  busy: ['joining', 'splitting', 'merging', 'moving', 'running'],
+});
+
+/** Shows the state of the cluster, a node, a shard or a job. */
+export function Badge({ state }: { state: string }) {
+  const [tone = ''] = TONES.find(([, states]) => states.includes(state)) ?? [];
+  return (
+    <span class={`badge ${tone}`}>{state === 'ok' ? 'healthy' : state.replace('-', ' ')}</span>
+  );
+}
+
+export const EmptyState = ({ icon, title, children }: SectionProps & { icon: IconName }) => (
+  <div class="empty">
+    <Icon name={icon} />
+    <h3>{title}</h3>
+    <p>{children}</p>
+  </div>
+);
+
+export const Loading = () => (
+  <div class="loading" role="status" aria-label="Loading">
+    <div />
+    <div />
+    <div />
+  </div>
+);
+
+export const ErrorBanner = ({ error }: { error: Error | null }) =>
+  error && (
+    <div class="banner bad" role="alert">
+      <Icon name="alert" />
+      <p class="sentence">{error.message}</p>
+    </div>
+  );
+
+/** Navigates a cursor-based listing. `cursors` holds the cursor of each page after the first. */
+export function Pager({
+  cursors,
+  next,
+  onChange,
+}: {
+  cursors: string[];
+  next: string | null;
+  onChange(cursors: string[]): void;
+}) {
+  if (cursors.length === 0 && next === null) return null;
+  return (
+    <footer class="pager">
+      <span class="muted">Page {cursors.length + 1}</span>
+      <button
+        type="button"
+        class="button push"
+        disabled={cursors.length === 0}
+        onClick={() => onChange(cursors.slice(0, -1))}
+      >
+        Previous
+      </button>
+      <button
+        type="button"
+        class="button"
+        disabled={next === null}
+        onClick={() => next !== cursors.at(-1) && onChange([...cursors, next!])}
+      >
+        Next
+      </button>
+    </footer>
+  );
+}
+
+interface DialogProps extends SectionProps {
+  action: string;
+  destructive?: boolean;
+  /** The dialog closes when this resolves, and shows the error if it rejects. */
+  onConfirm(fields: FormData): Promise<unknown>;
+  onClose(): void;
+}
+
+/** A modal form. The native element traps and restores focus, and closes on Escape. */
+export function ConfirmDialog({
+  title,
+  action,
+  destructive,
+  onConfirm,
+  onClose,
+  children,
+}: DialogProps) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const [busy, setBusy] = useState(false);
+  const [error, setError] = useState<Error | null>(null);
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+
+  async function submit(event: Event): Promise<void> {
+    event.preventDefault();
+    setBusy(true);
+    try {
+      await onConfirm(new FormData(event.target as HTMLFormElement));
+      dialog.current?.close();
+    } catch (thrown) {
+      setError(thrown as Error);
+      setBusy(false);
+    }
+  }
+
+  return (
+    <dialog
+      ref={dialog}
+      aria-label={title}
+      onClose={onClose}
+      onCancel={(event) => busy && event.preventDefault()}
+    >
+      <form onSubmit={submit}>
+        <h2>{title}</h2>
+        {children}
+        <ErrorBanner error={error} />
+        <footer>
+          <button
+            type="button"
+            class="button"
+            disabled={busy}
+            onClick={() => dialog.current?.close()}
+          >
+            Cancel
+          </button>
+          <button
+            type="submit"
+            class={`button ${destructive ? 'danger' : 'primary'}`}
+            disabled={busy}
+          >
+            {action}
+          </button>
+        </footer>
+      </form>
+    </dialog>
+  );
+}

@@ -1,0 +1,106 @@
+import { useEffect, useState } from 'preact/hooks';
+import type { JobStatus } from '../common/jobs.js';
+import type { NodeRequestTotals } from '../common/metrics.js';
+import type { ClusterStatus } from '../common/status.js';
+import { type ApiError, request } from './api.js';
+import { type Traffic, trafficBetween } from './traffic.js';
+
+const POLL_MS = 1000;
+const POLL_TIMEOUT_MS = 6000;
+const HISTORY_MS = 5 * 60_000;
+
+/**
+ * Loads a value, and reloads it `intervalMs` after each response while the tab is visible. After an
+ * error, `data` keeps the last value. A change of `inputs` reloads at once and drops late responses.
+ */
+export function usePolling<T>(
+  load: (previous: T | null) => Promise<T>,
+  intervalMs: number,
+  inputs: readonly unknown[] = [],
+) {
+  const [state, setState] = useState<{ data: T | null; error: ApiError | null }>({
+    data: null,
+    error: null,
+  });
+  useEffect(() => {
+    let active = true;
+    let data: T | null = null;
+    const poll = async (): Promise<void> => {
+      if (!active) return;
+      if (data === null || !document.hidden) {
+        let error: ApiError | null = null;
+        try {
+          data = await load(data);
+        } catch (thrown) {
+          error = thrown as ApiError;
+        }
+        if (active) setState({ data, error });
+      }
+      setTimeout(poll, intervalMs);
+    };
+    void poll();
+    return () => {
+      active = false;
+    };
+  }, [intervalMs, ...inputs]);
+  return state;
+}
+
+export interface TrafficPoint {
+  /** Unix milliseconds. */
+  readonly time: number;
+  /** Null marks a gap in the readings. */
+  readonly traffic: Traffic | null;
+}
+
+export interface Cluster {
+  readonly status: ClusterStatus;
+  readonly totals: readonly NodeRequestTotals[];
+  readonly history: readonly TrafficPoint[];
+  readonly updatedAt: number;
+}
+
+async function loadCluster(previous: Cluster | null): Promise<Cluster> {
+  const signal = AbortSignal.timeout(POLL_TIMEOUT_MS);
+  const [status, { nodes: totals }] = await Promise.all([
+    request<ClusterStatus>('status?timeout=4s', { signal }),
+    request<{ nodes: NodeRequestTotals[] }>('metrics', { signal }),
+  ]);
+  const time = Date.now();
+  const isContinuous = previous !== null && time - previous.updatedAt < POLL_TIMEOUT_MS;
+  const traffic = isContinuous ? trafficBetween(previous.totals, totals) : null;
+  const recent = previous?.history.filter((point) => time - point.time < HISTORY_MS) ?? [];
+  return { status, totals, history: [...recent, { time, traffic }], updatedAt: time };
+}
+
+export const useCluster = () => usePolling(loadCluster, POLL_MS);
+
+export const useJobs = () =>
+  usePolling(async () => (await request<{ jobs: JobStatus[] }>('jobs')).jobs, POLL_MS);
+
+/** Returns the segments of a location such as `#/shards/4`. */
+export function useRoute(): string[] {
+  const [hash, setHash] = useState(location.hash);
+  useEffect(() => {
+    const update = () => setHash(location.hash);
+    update();
+    addEventListener('hashchange', update);
+    return () => removeEventListener('hashchange', update);
+  }, []);
+  return hash.split('/').slice(1);
+}
+
+/** Binds single-key shortcuts, which are inactive in form fields and dialogs. */
+export function useShortcuts(actions: Readonly<Record<string, () => void>>): void {
+  useEffect(() => {
+    const onKeyDown = (event: KeyboardEvent): void => {
+      const action = actions[event.key];
+      if (action === undefined || event.ctrlKey || event.metaKey || event.altKey) return;
+      if (document.querySelector('dialog[open], :is(input, textarea, select):focus')) return;
+      event.preventDefault();
+      action();
+    };
+    addEventListener('keydown', onKeyDown);
+    return () => removeEventListener('keydown', onKeyDown);
+  }, [actions]);
+}

@@ -1,0 +1,112 @@
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import type { KeyDetails } from '../../common/key-details.js';
+import { request } from '../api.js';
+import { EmptyState, ErrorBanner, Loading, Pager } from '../components/ui.js';
+import { formatDuration } from '../format.js';
+import { usePolling } from '../hooks.js';
+import { fromBase64, percentEncode, toDisplay } from './bytes.js';
+import { DeleteDialog, EditDialog, type KeyRef, type KeyVersion, keyPath } from './dialogs.js';
+import { VALUE_VIEWS } from './value-views.js';
+
+const REFRESH_MS = 2000;
+
+async function loadKey({ database, name }: KeyRef, cursor = '0'): Promise<KeyDetails & KeyVersion> {
+  const details = await request<KeyDetails>(
+    `inspect?key=${percentEncode(name)}&database=${database}&cursor=${cursor}`,
+  );
+  return {
+    ...details,
+    database,
+    name,
+    expiresAt: details.ttlMs === null ? null : Date.now() + details.ttlMs,
+  };
+}
+
+/** Shows one key and follows its changes. Remount it to show a different key. */
+export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged(): void }) {
+  const [cursors, setCursors] = useState<string[]>([]);
+  const [dialog, setDialog] = useState<ComponentChildren>(null);
+  const { data, error } = usePolling(
+    () => loadKey({ database, name }, cursors.at(-1)),
+    REFRESH_MS,
+    [cursors, dialog],
+  );
+
+  function onClose(): void {
+    setDialog(null);
+    onChanged();
+  }
+
+  function renderKey(details: KeyDetails & KeyVersion) {
+    const { type, revision, ttlMs, contents } = details;
+    const view = VALUE_VIEWS[type];
+    const value = type === 'string' ? fromBase64(contents!.elements[0]![0]!.base64) : null;
+    return (
+      <>
+        <header>
+          <h2 class="mono">{toDisplay(name)}</h2>
+          <div class="actions">
+            {value && (
+              <a class="button" href={`v1/${keyPath(details)}`} download>
+                Download
+              </a>
+            )}
+            {value && value.length === contents?.length && (
+              <button
+                type="button"
+                class="button"
+                onClick={() =>
+                  setDialog(<EditDialog target={details} value={value} onClose={onClose} />)
+                }
+              >
+                Edit
+              </button>
+            )}
+            <button
+              type="button"
+              class="button"
+              onClick={() => setDialog(<DeleteDialog target={details} onClose={onClose} />)}
+            >
+              Delete
+            </button>
+          </div>
+        </header>
+        <dl>
+          <dt>Type</dt>
+          <dd class="sentence">{type}</dd>
+          <dt>Size</dt>
+          <dd>{view && contents ? view.describeLength(contents.length) : '–'}</dd>
+          <dt>Revision</dt>
+          <dd>{revision}</dd>
+          <dt>Expires</dt>
+          <dd>{ttlMs === null ? 'Never' : `In ${formatDuration(ttlMs)}`}</dd>
+        </dl>
+        {view && contents ? (
+          view.render(contents)
+        ) : (
+          <EmptyState icon="code" title="No preview for this type">
+            Use a Redis client to read it.
+          </EmptyState>
+        )}
+        <Pager cursors={cursors} next={contents?.cursor ?? null} onChange={setCursors} />
+      </>
+    );
+  }
+
+  const isMissing = error?.code === 'NOT_FOUND';
+  return (
+    <>
+      {isMissing ? (
+        <EmptyState icon="keys" title="This key no longer exists">
+          It was deleted or has expired.
+        </EmptyState>
+      ) : (
+        <ErrorBanner error={error} />
+      )}
+      {data && !isMissing && renderKey(data)}
+      {!data && !error && <Loading />}
+      {dialog}
+    </>
+  );
+}

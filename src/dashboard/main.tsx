@@ -1,0 +1,134 @@
+/** The web dashboard: navigation, theme and connection state around the pages. */
+import { render } from 'preact';
+import { useEffect } from 'preact/hooks';
+import { Icon } from './components/icon.js';
+import { Badge, EmptyState, Loading } from './components/ui.js';
+import { type Cluster, useCluster, useRoute, useShortcuts } from './hooks.js';
+import { JobsPage } from './pages/jobs.js';
+import { KeysPage } from './pages/keys.js';
+import { OverviewPage } from './pages/overview.js';
+import { ShardsPage } from './pages/shards.js';
+
+const PAGES = [
+  { id: 'overview', title: 'Overview', Content: OverviewPage },
+  { id: 'shards', title: 'Shards', Content: ShardsPage },
+  { id: 'keys', title: 'Keys', Content: KeysPage },
+  { id: 'jobs', title: 'Jobs', Content: JobsPage },
+] as const;
+
+const SHORTCUTS = {
+  ...Object.fromEntries(PAGES.map(({ id }, i) => [i + 1, () => location.assign(`#/${id}`)])),
+  t: toggleTheme,
+};
+
+const THEME_SETTING = 'rkv-theme';
+const prefersDark = matchMedia('(prefers-color-scheme: dark)');
+
+function applyTheme(): void {
+  document.documentElement.dataset.theme =
+    localStorage.getItem(THEME_SETTING) ?? (prefersDark.matches ? 'dark' : 'light');
+}
+
+function toggleTheme(): void {
+  const isDark = document.documentElement.dataset.theme === 'dark';
+  localStorage.setItem(THEME_SETTING, isDark ? 'light' : 'dark');
+  applyTheme();
+}
+
+function Sidebar({ current }: { current: string }) {
+  return (
+    <aside class="sidebar">
+      <div class="brand">
+        <img src="assets/logo.svg" alt="" width={28} height={28} />
+        rkv
+      </div>
+      <nav aria-label="Pages">
+        {PAGES.map(({ id, title }, i) => (
+          <a key={id} href={`#/${id}`} aria-current={id === current ? 'page' : undefined}>
+            <Icon name={id} />
+            {title}
+            <kbd>{i + 1}</kbd>
+          </a>
+        ))}
+      </nav>
+      <nav aria-label="Tools" class="tools">
+        <a href="metrics">
+          <Icon name="metrics" />
+          Metrics
+        </a>
+        <a href="openapi.json">
+          <Icon name="code" />
+          OpenAPI
+        </a>
+        <button type="button" onClick={toggleTheme}>
+          <Icon name="theme" />
+          Theme<kbd>T</kbd>
+        </button>
+      </nav>
+    </aside>
+  );
+}
+
+function DisconnectedBanner({ status, updatedAt }: Cluster) {
+  const others = status.nodes.filter(
+    ({ state, addresses: { http } }) => state !== 'down' && http !== null && http !== location.host,
+  );
+  return (
+    <div class="banner bad" role="alert">
+      <Icon name="alert" />
+      <p>
+        <strong>Lost the connection to {location.host}.</strong> Retrying. This data is from{' '}
+        {new Date(updatedAt).toLocaleTimeString()}.
+      </p>
+      {others.slice(0, 3).map(({ id, addresses }) => (
+        <a key={id} class="button" href={`//${addresses.http}/${location.hash}`}>
+          Open node {id}
+        </a>
+      ))}
+    </div>
+  );
+}
+
+function App() {
+  const [pageId] = useRoute();
+  const { id, title, Content } = PAGES.find((page) => page.id === pageId) ?? PAGES[0];
+  const { data: cluster, error } = useCluster();
+  const { name = 'rkv', health = 'connecting' } = cluster?.status.cluster ?? {};
+  useShortcuts(SHORTCUTS);
+  useEffect(() => {
+    document.title = `${title} · ${name}`;
+  }, [title, name]);
+  return (
+    <>
+      <Sidebar current={id} />
+      <main>
+        <header class="page-header">
+          <h1>
+            <span class="muted">{name} / </span>
+            {title}
+          </h1>
+          <span role="status" aria-label="Cluster health">
+            <Badge state={error ? 'disconnected' : health} />
+          </span>
+          <span class="muted push">{location.host}</span>
+        </header>
+        {cluster && error && <DisconnectedBanner {...cluster} />}
+        {cluster && (
+          <div class={error ? 'page stale' : 'page'}>
+            <Content {...cluster} />
+          </div>
+        )}
+        {!cluster && error && (
+          <EmptyState icon="alert" title="Cannot load the cluster">
+            Retrying: {error.message}.
+          </EmptyState>
+        )}
+        {!cluster && !error && <Loading />}
+      </main>
+    </>
+  );
+}
+
+applyTheme();
+prefersDark.addEventListener('change', applyTheme);
+render(<App />, document.getElementById('app')!);

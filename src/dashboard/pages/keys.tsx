@@ -1,0 +1,164 @@
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { request } from '../api.js';
+import { Icon } from '../components/icon.js';
+import { EmptyState, ErrorBanner, Loading, Pager } from '../components/ui.js';
+import { usePolling, useShortcuts } from '../hooks.js';
+import { type Bytes, fromBase64, fromText, percentEncode, toDisplay } from '../keys/bytes.js';
+import { CreateDialog } from '../keys/dialogs.js';
+import { KeyViewer } from '../keys/key-viewer.js';
+
+const PAGE_SIZE = 100;
+/** An ordered scan touches every shard, so the list refreshes slowly and waits for typing to end. */
+const REFRESH_MS = 4000;
+const TYPING_DELAY_MS = 150;
+const DATABASES = Array.from({ length: 16 }, (_, database) => database);
+
+interface Search {
+  readonly database: number;
+  readonly prefix: string;
+  readonly cursors: string[];
+}
+
+interface ScanResponse {
+  readonly items: readonly { key?: string; keyBase64?: string; type?: string }[];
+  readonly cursor: string | null;
+}
+
+async function loadPage({ database, prefix, cursors }: Search) {
+  const range = `prefix=${percentEncode(fromText(prefix))}&cursor=${cursors.at(-1) ?? ''}`;
+  const page = await request<ScanResponse>(
+    `kv?keysOnly&limit=${PAGE_SIZE}&database=${database}&${range}`,
+  );
+  const keys = page.items.map(({ key, keyBase64, type = 'string' }) => {
+    const name = key === undefined ? fromBase64(keyBase64!) : fromText(key);
+    return { id: percentEncode(name), name, type };
+  });
+  return { keys, cursor: page.cursor };
+}
+
+/** The arrow keys select the adjacent key, or the first one from the search field. */
+function moveSelection(event: KeyboardEvent): void {
+  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  if (step === undefined) return;
+  event.preventDefault();
+  const buttons = [...document.querySelectorAll<HTMLElement>('.key-list button')];
+  const next = buttons[buttons.indexOf(event.target as HTMLElement) + step];
+  next?.focus();
+  next?.click();
+}
+
+export function KeysPage() {
+  const [search, setSearch] = useState<Search>({ database: 0, prefix: '', cursors: [] });
+  const [typedPrefix, setTypedPrefix] = useState('');
+  const [selected, setSelected] = useState<Bytes | null>(null);
+  const [creating, setCreating] = useState(false);
+  const searchField = useRef<HTMLInputElement>(null);
+  const { data: page, error } = usePolling(() => loadPage(search), REFRESH_MS, [search, creating]);
+  useShortcuts({ '/': () => searchField.current?.focus(), n: () => setCreating(true) });
+
+  const { database, prefix, cursors } = search;
+  const selectedId = selected && percentEncode(selected);
+  const tabStop = page?.keys.find(({ id }) => id === selectedId) ?? page?.keys[0];
+
+  useEffect(() => {
+    if (typedPrefix === prefix) return undefined;
+    const apply = () => setSearch({ database, prefix: typedPrefix, cursors: [] });
+    const timer = setTimeout(apply, TYPING_DELAY_MS);
+    return () => clearTimeout(timer);
+  }, [typedPrefix, prefix, database]);
+
+  function selectDatabase(next: number): void {
+    setSelected(null);
+    setSearch({ database: next, prefix, cursors: [] });
+  }
+
+  return (
+    <>
+      <div class="toolbar">
+        <div class="search">
+          <Icon name="search" />
+          <input
+            ref={searchField}
+            type="search"
+            aria-label="Key prefix"
+            placeholder="Search by prefix"
+            value={typedPrefix}
+            onKeyDown={moveSelection}
+            onInput={(event) => setTypedPrefix(event.currentTarget.value)}
+          />
+          {typedPrefix === '' && <kbd>/</kbd>}
+        </div>
+        <select
+          aria-label="Database"
+          onChange={(event) => selectDatabase(event.currentTarget.selectedIndex)}
+        >
+          {DATABASES.map((index) => (
+            <option key={index}>Database {index}</option>
+          ))}
+        </select>
+        <button type="button" class="button primary" onClick={() => setCreating(true)}>
+          New key
+        </button>
+      </div>
+      <div class="key-browser">
+        <section class="card" aria-label="Key list">
+          <ErrorBanner error={error} />
+          {!page && !error && <Loading />}
+          {page?.keys.length === 0 ? (
+            <EmptyState icon="search" title={prefix === '' ? 'No keys here' : 'No matching keys'}>
+              {prefix === '' ? (
+                <>
+                  Create one, or run <code>rkv set hello world</code>
+                </>
+              ) : (
+                'Prefixes are case-sensitive and have no wildcards.'
+              )}
+            </EmptyState>
+          ) : (
+            <div class="key-list scroll" key={cursors.length}>
+              {page?.keys.map(({ id, name, type }) => (
+                <button
+                  key={id}
+                  type="button"
+                  tabIndex={id === tabStop?.id ? 0 : -1}
+                  aria-current={id === selectedId}
+                  onClick={() => setSelected(name)}
+                  onKeyDown={moveSelection}
+                >
+                  <span class="mono">{toDisplay(name)}</span>
+                  <span class={type === 'string' ? 'tag' : 'tag busy'}>{type}</span>
+                </button>
+              ))}
+            </div>
+          )}
+          <Pager
+            cursors={cursors}
+            next={page?.cursor ?? null}
+            onChange={(next) => setSearch({ ...search, cursors: next })}
+          />
+        </section>
+        <section class="card" aria-label="Key details">
+          {selected ? (
+            <KeyViewer
+              key={selectedId}
+              database={database}
+              name={selected}
+              onChanged={() => setSearch((current) => ({ ...current }))}
+            />
+          ) : (
+            <EmptyState icon="keys" title="Select a key">
+              Press <kbd>/</kbd> to search, <kbd>↓</kbd> to browse or <kbd>N</kbd> to create a key.
+            </EmptyState>
+          )}
+        </section>
+      </div>
+      {creating && (
+        <CreateDialog
+          database={database}
+          onCreated={setSelected}
+          onClose={() => setCreating(false)}
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,157 @@
+import { useEffect, useState } from 'preact/hooks';
+import { SLOTS_PER_BUCKET } from '../../common/shard/slot.js';
+import type { ShardStatus } from '../../common/status.js';
+import { post } from '../api.js';
+import { replicaState, ShardMap } from '../components/shard-map.js';
+import { Badge, Card, ConfirmDialog, Table } from '../components/ui.js';
+import { formatBytes, formatCount, plural } from '../format.js';
+import { type Cluster, useRoute } from '../hooks.js';
+
+const COLUMNS = [
+  'Shard',
+  'State',
+  'Slots',
+  'Leader',
+  'Term',
+  'Keys',
+  'Size',
+  'Reads/s',
+  'Writes/s',
+  '',
+];
+
+interface ActionProps {
+  shard: ShardStatus;
+  onClose(): void;
+}
+
+const bucketCount = ({ slots: [first, last] }: ShardStatus) =>
+  (last - first + 1) / SLOTS_PER_BUCKET;
+
+const transferTargets = (shard: ShardStatus) =>
+  shard.members.filter((member) => replicaState(shard, member) === 'follower');
+
+function SplitDialog({ shard, onClose }: ActionProps) {
+  const [first, last] = shard.slots;
+  const [splitSlot, setSplitSlot] = useState(
+    first + Math.floor(bucketCount(shard) / 2) * SLOTS_PER_BUCKET,
+  );
+  return (
+    <ConfirmDialog
+      title={`Split shard ${shard.id}?`}
+      action="Split shard"
+      onClose={onClose}
+      onConfirm={() => post(`shards/${shard.id}/split`, { at: splitSlot })}
+    >
+      <p class="muted">
+        Divides {plural(shard.keys, 'key')} between two shards on the same nodes. The shard keeps
+        serving requests.
+      </p>
+      <label>
+        Split point
+        <input
+          type="range"
+          min={first + SLOTS_PER_BUCKET}
+          max={last}
+          step={SLOTS_PER_BUCKET}
+          value={splitSlot}
+          onInput={(event) => setSplitSlot(event.currentTarget.valueAsNumber)}
+        />
+      </label>
+      <div class="split-preview">
+        <span class="replica follower" style={{ flexGrow: splitSlot - first }}>
+          Shard {shard.id}{' '}
+          <small>
+            {first}–{splitSlot - 1}
+          </small>
+        </span>
+        <span class="replica leader" style={{ flexGrow: last + 1 - splitSlot }}>
+          New shard{' '}
+          <small>
+            {splitSlot}–{last}
+          </small>
+        </span>
+      </div>
+    </ConfirmDialog>
+  );
+}
+
+const TransferDialog = ({ shard, onClose }: ActionProps) => (
+  <ConfirmDialog
+    title={`Transfer leadership of shard ${shard.id}?`}
+    action="Transfer leadership"
+    onClose={onClose}
+    onConfirm={(fields) => post(`shards/${shard.id}/transfer`, { to: Number(fields.get('to')) })}
+  >
+    <p class="muted">
+      Node {shard.leader} is the leader. Writes pause briefly during the transfer, and the new node
+      becomes the shard's preferred leader.
+    </p>
+    <label>
+      New leader
+      <select name="to">
+        {transferTargets(shard).map(({ node }) => (
+          <option key={node} value={node}>
+            Node {node}
+          </option>
+        ))}
+      </select>
+    </label>
+  </ConfirmDialog>
+);
+
+export function ShardsPage({ status }: Cluster) {
+  const [, selected] = useRoute();
+  const [action, setAction] = useState<{ Dialog: typeof SplitDialog; shard: ShardStatus } | null>(
+    null,
+  );
+  useEffect(() => document.getElementById(`shard-${selected}`)?.focus(), [selected]);
+  return (
+    <>
+      <ShardMap status={status} />
+      <Card title="Shards">
+        <Table columns={COLUMNS}>
+          {status.shards.map((shard) => (
+            <tr
+              key={shard.id}
+              id={`shard-${shard.id}`}
+              tabIndex={-1}
+              aria-current={`${shard.id}` === selected}
+            >
+              <th>Shard {shard.id}</th>
+              <td>
+                <Badge state={shard.state} />
+              </td>
+              <td class="muted">{shard.slots.join('–')}</td>
+              <td>{shard.leader === null ? '–' : `Node ${shard.leader}`}</td>
+              <td>{shard.term}</td>
+              <td>{formatCount(shard.keys)}</td>
+              <td>{formatBytes(shard.bytes)}</td>
+              <td>{formatCount(shard.readsPerSecond)}</td>
+              <td>{formatCount(shard.writesPerSecond)}</td>
+              <td class="actions">
+                <button
+                  type="button"
+                  class="button"
+                  disabled={shard.state !== 'serving' || bucketCount(shard) < 2}
+                  onClick={() => setAction({ Dialog: SplitDialog, shard })}
+                >
+                  Split
+                </button>
+                <button
+                  type="button"
+                  class="button"
+                  disabled={shard.leader === null || transferTargets(shard).length === 0}
+                  onClick={() => setAction({ Dialog: TransferDialog, shard })}
+                >
+                  Transfer
+                </button>
+              </td>
+            </tr>
+          ))}
+        </Table>
+      </Card>
+      {action && <action.Dialog shard={action.shard} onClose={() => setAction(null)} />}
+    </>
+  );
+}

@@ -1,0 +1,82 @@
+/** Serves the dashboard's files and the private route behind its key viewer. */
+import { readFile } from 'node:fs/promises';
+import { extname } from 'node:path';
+import { Type } from '@sinclair/typebox';
+import type { FastifyReply } from 'fastify';
+import { asBuffer } from '../../common/bytes.js';
+import { RkvError } from '../../common/errors.js';
+import type { BytesPreview, KeyDetails } from '../../common/key-details.js';
+import { PACKAGE_ROOT } from '../node/release.js';
+import { type App, strict } from './schema.js';
+import type { HttpServerOptions } from './types.js';
+
+const STRING_PREVIEW_BYTES = 128 * 1024;
+const ELEMENT_PREVIEW_BYTES = 1024;
+
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
+  '.html': 'text/html; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.svg': 'image/svg+xml',
+  '.woff2': 'font/woff2',
+};
+
+const FILE_HEADERS = {
+  'content-security-policy': "default-src 'self'; base-uri 'none'; frame-ancestors 'none'",
+  'x-content-type-options': 'nosniff',
+  'cache-control': 'no-cache',
+};
+
+/** Admits no path separators or escapes, so a request cannot leave the dashboard's directory. */
+const FileName = Type.String({ pattern: '^[\\w-]+\\.\\w+$' });
+
+async function sendFile(reply: FastifyReply, name: string): Promise<Buffer> {
+  const file = new URL(`dist/dashboard/${name}`, PACKAGE_ROOT);
+  const contents = await readFile(file).catch((cause) => {
+    throw new RkvError('NOT_FOUND', `the dashboard has no file '${name}'`, { cause });
+  });
+  reply.headers(FILE_HEADERS).type(CONTENT_TYPES[extname(name)] ?? 'text/plain');
+  return contents;
+}
+
+export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions): void {
+  app.get('/', { schema: { hide: true } }, (_request, reply) => sendFile(reply, 'index.html'));
+
+  app.route({
+    method: 'GET',
+    url: '/assets/:name',
+    schema: { hide: true, params: Type.Object({ name: FileName }) },
+    handler: ({ params }, reply) => sendFile(reply, params.name),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/v1/inspect',
+    schema: {
+      hide: true,
+      querystring: strict({ key: Type.String(), database: Type.Integer(), cursor: Type.String() }),
+    },
+    async handler({ query: { key, database, cursor } }): Promise<KeyDetails> {
+      const context = { database, timeoutMs: limits.defaultTimeoutMs };
+      const { type, revision, ttlMs, contents } = await kv.inspect(
+        context,
+        Buffer.from(key, 'latin1'),
+        cursor,
+      );
+      const maxBytes = type === 'string' ? STRING_PREVIEW_BYTES : ELEMENT_PREVIEW_BYTES;
+      const preview = (bytes: Uint8Array): BytesPreview => ({
+        base64: asBuffer(bytes).toString('base64', 0, maxBytes),
+        totalBytes: bytes.length,
+      });
+      return {
+        type,
+        revision,
+        ttlMs,
+        contents: contents && {
+          ...contents,
+          elements: contents.elements.map((parts) => parts.map(preview)),
+        },
+      };
+    },
+  });
+}

@@ -1,0 +1,198 @@
+/** Drives the dashboard in Chromium. The tests share one cluster and run in order. */
+import { execFileSync } from 'node:child_process';
+import { Redis } from 'ioredis';
+import { type Browser, chromium, type Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { canRun } from '../support/dependencies.js';
+import { type LocalCluster, useSandbox } from './support.js';
+
+const WAIT = { timeout: 20_000 };
+
+describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
+  const sandbox = useSandbox('all');
+  const problems: string[] = [];
+  let cluster: LocalCluster;
+  let url: string;
+  let redis: Redis;
+  let browser: Browser;
+  let page: Page;
+
+  const region = (name: string) => page.getByRole('region', { name, exact: true });
+  const button = (name: string) => page.getByRole('button', { name, exact: true });
+  const row = (name: string) => page.getByRole('row', { name: new RegExp(`^${name} `) });
+  const health = (text: string) => page.getByLabel('Cluster health').getByText(text).waitFor();
+
+  async function confirm(action: string): Promise<void> {
+    await button(action).click();
+    await page.locator('dialog').waitFor({ state: 'detached' });
+  }
+
+  async function openKey(name: string, prefix = name): Promise<void> {
+    await page.getByLabel('Key prefix').fill(prefix);
+    await region('Key list').getByText(name, { exact: true }).click();
+    await region('Key details').getByRole('heading', { name }).waitFor();
+  }
+
+  beforeAll(async () => {
+    cluster = await sandbox.up(['--shards', '2']);
+    const { addresses } = cluster.nodes[0]!;
+    url = `http://${addresses.http}/`;
+    redis = new Redis(`redis://${addresses.redis}`);
+    const executablePath = execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
+    browser = await chromium.launch({ executablePath });
+    page = await browser.newPage({ colorScheme: 'dark' });
+    page.setDefaultTimeout(WAIT.timeout);
+    page.on('pageerror', (error) => problems.push(error.message));
+    page.on('console', (message) => {
+      if (message.text().includes('Content Security Policy')) problems.push(message.text());
+    });
+    await page.goto(url);
+  });
+
+  afterEach(() => {
+    expect(problems.splice(0)).toEqual([]);
+  });
+
+  afterAll(async () => {
+    redis?.disconnect();
+    await browser?.close();
+  });
+
+  it('is announced by cluster up', async () => {
+    expect((await sandbox.rkv(['cluster', 'up', '-d', '--name', cluster.name])).stderr).toContain(
+      url,
+    );
+  });
+
+  it('serves no files outside its directory', async () => {
+    expect((await fetch(`${url}assets/..%2f..%2fpackage.json`)).status).toBe(400);
+  });
+
+  it('follows the system theme and remembers a different choice', async () => {
+    await health('healthy');
+    expect(await page.locator('html').getAttribute('data-theme')).toBe('dark');
+    await button('Theme T').click();
+    await page.reload();
+    expect(await page.locator('html').getAttribute('data-theme')).toBe('light');
+  });
+
+  it('charts requests served by another node', async () => {
+    const legend = async () => {
+      await fetch(`http://${cluster.nodes[1]!.addresses.http}/v1/kv`);
+      return region('Throughput').textContent();
+    };
+    await expect.poll(legend, WAIT).toMatch(/HTTP [1-9]/);
+  });
+
+  it('shows a CLI write without a reload, using only the keyboard', async () => {
+    await page.keyboard.press('3');
+    await page.getByText('No keys here').waitFor();
+    await cluster.rkv('set', 'greeting', 'from the CLI', '--ttl', '1h');
+    await region('Key list').getByText('greeting').waitFor();
+    await page.keyboard.press('/');
+    await page.keyboard.press('ArrowDown');
+    await page.getByText('from the CLI').waitFor();
+  });
+
+  it('keeps the expiry and line breaks of an edited value', async () => {
+    await button('Edit').click();
+    await page.getByLabel('Value').fill('two\nlines');
+    await confirm('Save');
+    expect(await redis.get('greeting')).toBe('two\nlines');
+    expect(await redis.ttl('greeting')).toBeGreaterThan(3000);
+    await page.getByText('two lines').waitFor();
+  });
+
+  it('keeps a draft, but does not save it over a concurrent write', async () => {
+    await button('Edit').click();
+    await page.getByLabel('Value').fill('mine');
+    await redis.set('greeting', 'theirs');
+    await page.getByText('theirs').waitFor();
+    await button('Save').click();
+    await page.getByText('The key has changed').waitFor();
+    expect(await page.getByLabel('Value').inputValue()).toBe('mine');
+    await confirm('Cancel');
+    expect(await redis.get('greeting')).toBe('theirs');
+  });
+
+  it('creates a key containing HTML and shows it as text', async () => {
+    const html = '<img src=x onerror=alert(1)>/../é?#%+';
+    await button('New key').click();
+    await page.getByLabel('Name').fill(html);
+    await page.getByLabel('Value').fill(html);
+    await confirm('Create');
+    await openKey(html);
+    expect(await page.locator('pre').textContent()).toBe(html);
+    expect(await page.locator('main img').count()).toBe(0);
+    expect(await redis.get(html)).toBe(html);
+  });
+
+  it('edits a binary value under a binary key', async () => {
+    const key = Buffer.from('bin\xff', 'latin1');
+    await redis.set(key, '\r\n');
+    await openKey('bin\\xff', 'bin');
+    await button('Edit').click();
+    expect(await page.getByLabel('Value').inputValue()).toBe('0d 0a');
+    await page.getByLabel('Value').fill('00 fe');
+    await confirm('Save');
+    expect(await redis.getBuffer(key)).toEqual(Buffer.of(0, 0xfe));
+  });
+
+  it('does not offer to edit a truncated value', async () => {
+    await redis.set('large', 'x'.repeat(132 * 1024));
+    await openKey('large');
+    await page.getByText('4.0 KiB more').waitFor();
+    expect(await button('Edit').count()).toBe(0);
+  });
+
+  it('pages through a hash and deletes it after confirmation', async () => {
+    await redis.hset('profile', new Map(Array.from({ length: 600 }, (_, i) => [`f${i}`, `v${i}`])));
+    await openKey('profile');
+    await page.getByText('600 fields').waitFor();
+    const firstField = () => page.locator('tbody tr').first().textContent();
+    const onFirstPage = await firstField();
+    expect(onFirstPage).toMatch(/^f(\d+)v\1$/);
+    await button('Next').click();
+    await expect.poll(firstField, WAIT).not.toBe(onFirstPage);
+    await button('Delete').click();
+    expect(await redis.exists('profile')).toBe(1);
+    await confirm('Delete key');
+    await page.getByText('This key no longer exists').waitFor();
+    expect(await redis.exists('profile')).toBe(0);
+  });
+
+  it('transfers leadership', async () => {
+    await page.keyboard.press('2');
+    await row('Shard 1').getByText('Transfer').click();
+    const target = await page.getByLabel('New leader').inputValue();
+    await confirm('Transfer leadership');
+    await row('Shard 1').getByText(`Node ${target}`).waitFor();
+  });
+
+  it('redraws the map after a split and lists the job', async () => {
+    const columns = () => region('Shard map').getByRole('link').count();
+    expect(await columns()).toBe(2);
+    await row('Shard 1').getByText('Split').click();
+    await confirm('Split shard');
+    await expect.poll(columns, WAIT).toBe(3);
+    await region('Shard map').getByText('4096–8191').waitFor();
+    await page.keyboard.press('4');
+    await page.getByRole('row', { name: /split done/i }).waitFor();
+  });
+
+  it('shows a killed node as down', async () => {
+    await page.keyboard.press('1');
+    await sandbox.rkv(['cluster', 'kill', '3', '--name', cluster.name]);
+    await row('Node 3').getByText('down').waitFor();
+    await health('degraded');
+  });
+
+  it('reports the loss of its own node and reconnects', async () => {
+    redis.disconnect();
+    await sandbox.rkv(['cluster', 'kill', '1', '--name', cluster.name]);
+    await health('disconnected');
+    await page.getByRole('link', { name: 'Open node 2' }).waitFor();
+    await sandbox.rkv(['cluster', 'restart', '1', '--name', cluster.name]);
+    await health('degraded');
+  });
+});

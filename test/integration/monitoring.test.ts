@@ -1,0 +1,139 @@
+/** Checks the metrics and configs/monitoring against a real cluster and a real Prometheus. */
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { parse, stringify } from 'yaml';
+import { METRICS } from '../../src/server/metrics/definitions.js';
+import { canRun } from '../support/dependencies.js';
+import {
+  type LocalCluster,
+  PROJECT,
+  releaseBasePort,
+  reserveBasePort,
+  useSandbox,
+  waitFor,
+} from './support.js';
+
+const WAIT = { timeout: 40_000, interval: 250 };
+const CONFIGS = join(PROJECT, 'configs/monitoring');
+const readConfig = (name: string) => parse(readFileSync(join(CONFIGS, name), 'utf8'));
+const rules: { alert: string; expr: string }[] = readConfig('alerts.yaml').groups[0].rules;
+const panels: { targets?: { expr: string }[] }[] = readConfig('grafana-dashboard.json').panels;
+const panelQueries = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
+
+it('has a runbook entry for every alert', () => {
+  const runbook = readFileSync(join(PROJECT, 'docs/guide/runbook.md'), 'utf8');
+  expect(runbook.match(/(?<=^## ).*/gm)).toEqual(rules.map(({ alert }) => alert));
+});
+
+describe.skipIf(!canRun('prometheus', ['--version']))('monitoring', () => {
+  const sandbox = useSandbox('all');
+  let cluster: LocalCluster;
+  let redis: Redis;
+  let prometheus: ChildProcess | undefined;
+  let basePort: number;
+
+  const scrape = async () =>
+    (await fetch(`http://${cluster.nodes[0]!.addresses.http}/metrics`)).text();
+
+  async function query(expression: string): Promise<number[]> {
+    const response = await fetch(
+      `http://127.0.0.1:${basePort + 1}/api/v1/query?query=${encodeURIComponent(expression)}`,
+    );
+    if (!response.ok) throw new Error(`${expression}: ${await response.text()}`);
+    const { data } = (await response.json()) as { data: { result: { value: string[] }[] } };
+    return data.result.map(({ value }) => Number(value[1]));
+  }
+
+  const eventually = (expression: string) =>
+    expect.poll(() => query(expression), { ...WAIT, message: expression });
+
+  beforeAll(async () => {
+    cluster = await sandbox.up(['--shards', '2']);
+    redis = new Redis(`redis://${cluster.nodes[0]!.addresses.redis}`);
+    basePort = await reserveBasePort();
+    const config = readConfig('prometheus.yaml');
+    config.global = { scrape_interval: '1s', evaluation_interval: '1s' };
+    config.rule_files = [join(CONFIGS, 'alerts.yaml')];
+    config.scrape_configs[0].static_configs[0].targets = cluster.nodes.map(
+      ({ addresses }) => addresses.http,
+    );
+    writeFileSync(sandbox.path('prometheus.yaml'), stringify(config));
+    const flags = [
+      `--config.file=${sandbox.path('prometheus.yaml')}`,
+      `--storage.tsdb.path=${sandbox.path('tsdb')}`,
+      `--web.listen-address=127.0.0.1:${basePort + 1}`,
+    ];
+    prometheus = spawn('prometheus', flags, { stdio: 'ignore' });
+    await waitFor('the first scrapes', async () => (await query('sum(up)'))[0] === 3);
+  });
+
+  afterAll(async () => {
+    redis?.disconnect();
+    if (prometheus?.kill('SIGKILL')) await once(prometheus, 'exit');
+    releaseBasePort(basePort);
+  });
+
+  it('passes promtool', async () => {
+    execFileSync('promtool', ['check', 'config', join(CONFIGS, 'prometheus.yaml')]);
+    execFileSync('promtool', ['check', 'metrics'], { input: await scrape() });
+  });
+
+  it('exports every metric that is documented or used by an alert', async () => {
+    const documented = METRICS.map(({ name, type }) =>
+      type === 'histogram' ? `${name}_count` : name,
+    );
+    const used = rules.flatMap(({ expr }) => expr.match(/rkv_\w+/g) ?? []);
+    for (const name of [...documented, ...used]) await eventually(name).not.toEqual([]);
+  });
+
+  it('counts the requests and errors of each API', async () => {
+    await redis.set('a', 'text');
+    await expect(redis.incr('a')).rejects.toThrow();
+    await cluster.rkv('incr', 'a');
+    await fetch(`http://${cluster.nodes[1]!.addresses.http}/v1/increment/a`, { method: 'POST' });
+    await eventually('sum by (api) (rkv_request_errors_total{code="NOT_INTEGER"})').toEqual([
+      1, 1, 1,
+    ]);
+    // Scrapes and status requests are not counted.
+    await eventually('sum by (api) (rkv_requests_total{api!="resp"})').toEqual([1, 1]);
+    await eventually('sum(rkv_request_duration_seconds_bucket{api="http",le="+Inf"})').toEqual([1]);
+    await eventually('count(rkv_wal_fsync_duration_seconds_sum > 0)').toEqual([3]);
+    await eventually('sum(rkv_shard_keys{shard!="0"})').toEqual([3]);
+  });
+
+  it('returns data for every Grafana panel', async () => {
+    await expect(redis.incr('a')).rejects.toThrow();
+    for (const template of panelQueries) {
+      await eventually(
+        template.replaceAll('$job', 'rkv').replaceAll('$__rate_interval', '1m'),
+      ).not.toEqual([]);
+    }
+  });
+
+  it('reports measured values in INFO, which can be reset independently', async () => {
+    await redis.config('RESETSTAT');
+    await redis.get('a');
+    await redis.mget('a', 'missing');
+    const info = await redis.info();
+    expect(info).toContain('keyspace_hits:2\r\nkeyspace_misses:1\r\n');
+    expect(info).toMatch(/aof_current_size:[1-9]/);
+    expect(await scrape()).toContain('rkv_request_errors_total{api="resp",code="NOT_INTEGER"} 2');
+  });
+
+  it('alerts when the quorum is lost, and not for a single failure', async () => {
+    await eventually('ALERTS{severity="critical"}').toEqual([]);
+    await cluster.rkv('shard', 'transfer', '1', '--to', '2');
+    await sandbox.rkv(['cluster', 'kill', '2', '--name', cluster.name]);
+    await eventually('count(ALERTS{alertname="RkvPeerUnreachable"})').toEqual([2]);
+    await eventually('rkv_raft_leader_changes_total > 1').not.toEqual([]);
+    expect(await query('ALERTS{alertname="RkvQuorumLost"}')).toEqual([]);
+
+    await sandbox.rkv(['cluster', 'kill', '3', '--name', cluster.name]);
+    // Both shards and the metadata group.
+    await eventually('count(ALERTS{alertname="RkvQuorumLost",alertstate="firing"})').toEqual([3]);
+  });
+});
