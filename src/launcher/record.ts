@@ -61,7 +61,7 @@ export interface ClusterRecord {
   readonly copyOf?: string;
 }
 
-const recordPath = (home: string, name: string): string =>
+export const recordPath = (home: string, name: string): string =>
   join(clusterDir(home, name), 'cluster.json');
 
 /** True if cluster.json exists, even if it is unreadable. */

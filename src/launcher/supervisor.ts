@@ -5,12 +5,13 @@
  */
 import { randomUUID } from 'node:crypto';
 import { writeSync } from 'node:fs';
-import { RkvError, toRkvError } from '../common/errors.js';
+import { ERRORS, RkvError, toRkvError } from '../common/errors.js';
 import { type FileLock, identifyProcess } from '../common/lockfile.js';
 import { loadSpawn, type Program, type Spawn, startChild } from './child.js';
 import { archiveDataDir, cleanUpPreviousRun, removeDataDirs } from './cleanup.js';
 import { type ControlRequest, type ControlServer, startControlServer } from './control.js';
 import { checkNodeData } from './data-checks.js';
+import { DirectoryMonitor } from './directory-monitor.js';
 import { FaultInjector } from './fault-injector.js';
 import { lockToRun } from './lock.js';
 import {
@@ -68,6 +69,7 @@ export class Supervisor {
   #spawn: Spawn | null = null;
   #lock: FileLock | null = null;
   #controlServer: ControlServer | null = null;
+  #directory: DirectoryMonitor | null = null;
   #recordWrites: Promise<void> = Promise.resolve();
   #nodeOperations: Promise<void> = Promise.resolve();
   #started: Promise<void> = Promise.resolve();
@@ -128,6 +130,7 @@ export class Supervisor {
         supervisor: identifyProcess(process.pid),
         control: this.#controlServer.path,
       });
+      this.#monitorDirectory();
       await this.#startNodes(deadline);
       await this.#waitUntilServing(deadline, this.#plan.bootstrapped ? [] : this.#nodes);
       await this.#updateRecord({ state: 'running' });
@@ -137,6 +140,25 @@ export class Supervisor {
       await this.#stopping;
       throw error;
     }
+  }
+
+  #monitorDirectory(): void {
+    if (this.#stopping !== null) return;
+    this.#directory = new DirectoryMonitor(this.#plan.home, this.#plan.name, (dir) => {
+      logSupervisor(`${dir} was deleted, replaced or unmounted; stopping the cluster`);
+      void this.stop();
+      // A graceful stop would write to paths that a new cluster may be using by now.
+      this.killAll();
+    });
+  }
+
+  get #ownsDirectory(): boolean {
+    return this.#directory?.isLost() !== true;
+  }
+
+  /** The process's exit code after `ended`, unless a signal stopped it. */
+  get exitCode(): number {
+    return this.#ownsDirectory ? 0 : ERRORS.STORAGE_FAILED.exitCode;
   }
 
   view(): ClusterView {
@@ -395,6 +417,7 @@ export class Supervisor {
   async #shutDown(state: 'stopped' | 'failed'): Promise<void> {
     // Without the lock, nothing was started and the record belongs to another process.
     if (this.#lock !== null) await this.#cleanUp(state);
+    this.#directory?.stop();
     this.#resolveEnded();
   }
 
@@ -403,11 +426,14 @@ export class Supervisor {
       'stopping the nodes': () => this.#stopNodes(),
       // After a failed bootstrap, keep the logs but remove data that would block the next attempt.
       'removing new data': () =>
-        state === 'failed' && !this.#record.bootstrapped && removeDataDirs(this.#record),
+        state === 'failed' &&
+        !this.#record.bootstrapped &&
+        this.#ownsDirectory &&
+        removeDataDirs(this.#record),
       'removing the ready file': () => removeFiles([...this.#readyFiles]),
       'updating cluster.json': () => this.#updateRecord({ state, supervisor: null, control: null }),
       'closing the control socket': () => this.#controlServer?.close(),
-      'releasing the lock': () => this.#lock?.release(),
+      'releasing the lock': () => this.#ownsDirectory && this.#lock?.release(),
     });
   }
 
@@ -424,7 +450,7 @@ export class Supervisor {
     this.#record = { ...this.#record, ...changes };
     this.#recordWrites = this.#recordWrites
       .catch(ignore)
-      .then(() => writeRecord(this.#plan.home, this.#record));
+      .then(() => (this.#ownsDirectory ? writeRecord(this.#plan.home, this.#record) : undefined));
     return this.#recordWrites;
   }
 }

@@ -125,7 +125,7 @@ async function upForeground(plan: ClusterPlan, request: UpRequest): Promise<UpRe
   }
   const ended = supervisor.ended.then(async () => {
     await supervisor.flushResponses();
-    return signalExitCode() ?? 0;
+    return signalExitCode() ?? supervisor.exitCode;
   });
   return { kind: 'foreground', view: supervisor.view(), ended, stop: () => supervisor.stop() };
 }
@@ -239,7 +239,7 @@ export async function supervise(program: Program, probe?: Probe): Promise<number
   await reportToParent({ kind: 'ready', view: supervisor.view() });
   await supervisor.ended;
   await supervisor.flushResponses();
-  return signalExitCode() ?? 0;
+  return signalExitCode() ?? supervisor.exitCode;
 }
 
 function reportToParent(report: SupervisorReport): Promise<void> {

@@ -1,5 +1,5 @@
 /** The supervisor with fake nodes: startup, restarts, ports and cleanup. */
-import { existsSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -391,5 +391,18 @@ describe('the whole cluster', () => {
     await expect(clusterStatus({ ...home.cluster, name: 'no' })).rejects.toMatchObject({
       exitCode: 3,
     });
+  });
+});
+
+describe('a deleted cluster directory', () => {
+  it('ends the supervisor and its nodes, which leave a new directory alone', async () => {
+    const supervisor = await home.up({ nodes: 2 });
+    const { dir, nodes } = await home.status();
+    rmSync(dir, { recursive: true });
+    mkdirSync(dir);
+    await supervisor.ended;
+    expect(supervisor.exitCode).toBe(8);
+    for (const { pid } of nodes) expect(() => process.kill(pid as number, 0)).toThrow('ESRCH');
+    expect(await readdir(dir)).toEqual([]);
   });
 });

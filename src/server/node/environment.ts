@@ -22,6 +22,7 @@ import type { GrpcTransportOptions } from '../../rpc/transport/types.js';
 import { openLevelStore } from '../../storage/engine/level-store.js';
 import { openMemoryStore } from '../../storage/engine/memory-store.js';
 import type { OrderedStore } from '../../storage/engine/ordered-store.js';
+import { FileMonitor, type FileMonitorOptions } from '../../storage/file-monitor.js';
 import { type DiskSpaceFs, nodeDiskSpaceFs } from '../../storage/wal/disk-space.js';
 import { type LogFs, nodeLogFs } from '../../storage/wal/fs.js';
 import type { Log } from '../../storage/wal/log.js';
@@ -53,6 +54,8 @@ export interface Environment {
   /** The file system used by the WAL. */
   readonly files: LogFs;
   readonly diskSpace: DiskSpaceFs;
+  /** Absent if files cannot disappear. */
+  createFileMonitor?(options: FileMonitorOptions): FileMonitor;
   /** Opens the storage engine of a data directory. */
   openStore(dir: string, options: Options): Promise<OrderedStore>;
   openTransport(options: GrpcTransportOptions): Promise<GrpcTransport>;
@@ -87,6 +90,7 @@ export const systemEnvironment: Environment = {
   openDataDir,
   files: nodeLogFs,
   diskSpace: nodeDiskSpaceFs,
+  createFileMonitor: (options) => new FileMonitor(options),
   openStore,
   openTransport: openGrpcTransport,
   checkPortsAvailable,

@@ -12,6 +12,7 @@ import { type OpenedNodeState, openNodeState } from '../../storage/store/node-st
 import type { NodeState, NodeStateHooks } from '../../storage/store/types.js';
 import { isDiskFull } from '../../storage/wal/errors.js';
 import { openFileLog } from '../../storage/wal/file-log.js';
+import type { LogFs } from '../../storage/wal/fs.js';
 import type { Log } from '../../storage/wal/log.js';
 import { openMemoryLog } from '../../storage/wal/memory-log.js';
 import { SPARE_NAME } from '../../storage/wal/segment.js';
@@ -53,21 +54,35 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
   // Open the store first. Opening the WAL can truncate it, and only the store's kernel lock
   // excludes processes in other containers.
   const store = await openStore(request);
+  const { dir, clock, options, environment, onFatal: onLost } = request;
+  const { files } = environment;
+  const monitor =
+    options.engine === 'memory'
+      ? undefined
+      : environment.createFileMonitor?.({ dir, files, clock, onLost });
   let log: Log | null = null;
   let state: OpenedNodeState | null = null;
   try {
-    const opened = await openLog(request);
-    log = request.environment.observer?.log(opened) ?? opened;
+    const opened = await openLog(request, monitor?.files ?? files);
+    log = environment.observer?.log(opened) ?? opened;
+    await monitor?.start();
     state = await openState(store, request);
     await reconcileWalAndStore(log, state, request);
   } catch (thrown) {
+    monitor?.stop();
     await closeAll(log, state, store).catch(() => undefined);
     throw thrown;
   }
   // Delete data that no descriptor references, incrementally in the background.
   state.sweep().catch(request.onFatal);
   const components = { log, state };
-  return { ...components, close: () => closeAll(components.log, components.state, store) };
+  return {
+    ...components,
+    close() {
+      monitor?.stop();
+      return closeAll(components.log, components.state, store);
+    },
+  };
 }
 
 interface Closable {
@@ -134,7 +149,7 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
   });
 }
 
-function openLog(request: StorageOptions): Promise<Log> {
+function openLog(request: StorageOptions, files: LogFs): Promise<Log> {
   const { dir, clusterId, nodeId, options, clock, logger, onFatal, environment } = request;
   if (options.engine === 'memory') return Promise.resolve(openMemoryLog({ clock }));
   return openFileLog({
@@ -142,7 +157,7 @@ function openLog(request: StorageOptions): Promise<Log> {
     clusterId,
     nodeId,
     clock,
-    files: environment.files,
+    files,
     syncLatency: request.syncLatency,
     randomBytes: environment.randomBytes,
     onFatal,

@@ -1,0 +1,141 @@
+/**
+ * Detects that a running node's files were deleted, replaced or unmounted. Writes and syncs to an
+ * open file keep succeeding after that, so the node would acknowledge data that no restart can find.
+ * It polls, because file notifications miss unmounts and changes made by other machines.
+ */
+import type { BigIntStats } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock, Timer } from '../common/clock.js';
+import { RkvError } from '../common/errors.js';
+import { liveTables } from './engine/manifest.js';
+import { systemErrorCode } from './wal/errors.js';
+import type { LogFs } from './wal/fs.js';
+import { listSegments } from './wal/scan.js';
+import { segmentName } from './wal/segment.js';
+
+const POLL_MS = 500;
+/** Other errors, such as running out of file descriptors, say nothing about the files. */
+const GONE_CODES = ['ENOENT', 'ENOTDIR', 'ESTALE', 'ENOTCONN', 'ENODEV'];
+/** Parsing a larger LevelDB manifest after each compaction would stall the event loop. */
+const MAX_MANIFEST_BYTES = 1024 * 1024;
+
+export interface FileMonitorOptions {
+  /** The data directory. */
+  readonly dir: string;
+  readonly files: LogFs;
+  readonly clock: Clock;
+  /** Called at most once, with `STORAGE_FAILED`. */
+  readonly onLost: (error: RkvError) => void;
+}
+
+function statIfExists(path: string): Promise<BigIntStats | null> {
+  return stat(path, { bigint: true }).catch((error: unknown) => {
+    if (GONE_CODES.includes(systemErrorCode(error))) return null;
+    throw error;
+  });
+}
+
+export class FileMonitor {
+  /** The WAL must use this: it tracks the WAL's own changes, and fails writes after a loss. */
+  readonly files: LogFs;
+  readonly #options: FileMonitorOptions;
+  /** The store's lock file, then the WAL segments from oldest to newest. */
+  readonly #expected = new Map<string, BigIntStats>();
+  #tables: readonly string[] = [];
+  #loss: RkvError | null = null;
+  /** Null unless the monitor is running. */
+  #timer: Timer | null = null;
+
+  constructor(options: FileMonitorOptions) {
+    this.#options = options;
+    const { files } = options;
+    this.files = {
+      ...files,
+      write: (fd, buffer, at, length, position, done) => {
+        if (this.#loss === null) files.write(fd, buffer, at, length, position, done);
+        else process.nextTick(done, this.#loss, 0);
+      },
+      rename: async (from, to) => {
+        await files.rename(from, to);
+        if (this.#timer !== null) await this.#expect(to);
+      },
+      unlink: (path) => {
+        this.#expected.delete(path);
+        return files.unlink(path);
+      },
+    };
+  }
+
+  /** Call when the store and the WAL are open, before the first write. */
+  async start(): Promise<void> {
+    const { dir, files } = this.#options;
+    await this.#expect(join(dir, 'db', 'LOCK'));
+    for (const number of await listSegments(files, join(dir, 'wal'))) {
+      await this.#expect(join(dir, 'wal', segmentName(number)));
+    }
+    await this.#findLostStoreFile();
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  async #expect(path: string): Promise<void> {
+    this.#expected.set(path, await stat(path, { bigint: true }));
+  }
+
+  #schedule(): void {
+    this.#timer = this.#options.clock.after(POLL_MS, () => void this.#poll());
+  }
+
+  async #poll(): Promise<void> {
+    const find = () => this.#findLostFile().catch(() => null);
+    // Look twice, since a directory listing can miss a file that LevelDB is rotating.
+    const path = (await find()) === null ? null : await find();
+    if (this.#timer === null) return;
+    if (path === null) return this.#schedule();
+    this.#loss = new RkvError(
+      'STORAGE_FAILED',
+      `${path} was deleted, replaced or unmounted while the node was running, so its data is no longer durable`,
+      { hint: 'mount the volume and restart the node; if the files are lost: rkv node replace' },
+    );
+    this.#options.onLost(this.#loss);
+  }
+
+  async #findLostFile(): Promise<string | null> {
+    const identityPath = join(this.#options.dir, 'node.json');
+    if ((await statIfExists(identityPath)) === null) return identityPath;
+    const expected = [...this.#expected];
+    for (const [i, [path, before]] of expected.entries()) {
+      const now = await statIfExists(path);
+      if (!this.#expected.has(path)) continue;
+      if (now === null || now.size < before.size) return path;
+      // Some network file systems keep an inode number stable only while the file is open.
+      const isOpen = i === 0 || i === expected.length - 1;
+      if (isOpen && (now.ino !== before.ino || now.dev !== before.dev)) return path;
+    }
+    return this.#findLostStoreFile();
+  }
+
+  async #findLostStoreFile(): Promise<string | null> {
+    const db = join(this.#options.dir, 'db');
+    const names = await readdir(db);
+    const manifest = names.find((name) => name.startsWith('MANIFEST-'));
+    if (manifest === undefined) return join(db, 'MANIFEST-*');
+    if (!names.includes('CURRENT')) return join(db, 'CURRENT');
+    if (!names.some((name) => name.endsWith('.log'))) return join(db, '*.log');
+    const tables = new Set(names.filter((name) => name.endsWith('.ldb')));
+    const removed = this.#tables.filter((name) => !tables.has(name));
+    if (removed.length > 0 && (await stat(join(db, manifest))).size <= MAX_MANIFEST_BYTES) {
+      // A compaction drops a table from the manifest before it deletes the file.
+      const live = liveTables(await readFile(join(db, manifest)));
+      const lost = removed.find((name) => live?.has(Number.parseInt(name, 10)));
+      if (lost !== undefined) return join(db, lost);
+    }
+    this.#tables = [...tables];
+    return null;
+  }
+}
