@@ -35,3 +35,11 @@ it.each([
     await node.stop().catch(() => undefined);
   }
 });
+
+it('keeps the tables of a single node that has lost only its CURRENT file', async () => {
+  await (await start()).stop();
+  await (await start()).stop();
+  const tables = shell('rm data/db/CURRENT && ls data/db/*.ldb');
+  await expect(start()).rejects.toMatchObject({ exitCode: 8 });
+  expect(shell('ls data/db/*.ldb')).toEqual(tables);
+});

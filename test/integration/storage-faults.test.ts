@@ -3,7 +3,7 @@
  * wrong value, and the cluster stays available.
  */
 import { randomBytes } from 'node:crypto';
-import { cp, mkdir, readdir, rename, stat, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
@@ -62,6 +62,20 @@ async function localRead(node: number, key: string): Promise<string | null> {
 }
 
 const victim = (id: number) => new Victim(sandbox, cluster, id);
+
+/** Starts a node whose store is damaged, and checks that it is set aside and rebuilt. */
+async function expectRebuild(node: Victim): Promise<void> {
+  const setAside = async () =>
+    (await readdir(join(node.dir, 'db'))).filter((name) => name.startsWith('damaged-')).length;
+  const before = await setAside();
+  await node.start();
+  await waitFor('the store to be set aside', async () => (await setAside()) > before);
+  await waitUntilCaughtUp();
+  for (const [key, value] of [...acknowledged].slice(0, 50)) {
+    expect(await localRead(node.id, key)).toBe(value);
+  }
+  expect(await findLostWrites(client, acknowledged)).toEqual([]);
+}
 
 beforeAll(async () => {
   await mkdir(sandbox.path('empty'));
@@ -167,7 +181,7 @@ describe("a stopped node's store", () => {
     expect(await findLostWrites(client, acknowledged)).toEqual([]);
   });
 
-  it('exits 8 when LevelDB drops a corrupt log record', async () => {
+  it('is rebuilt when LevelDB drops a corrupt log record', async () => {
     const node = victim(2);
     // A value can straddle two log blocks, but at least one of eight will not.
     const inLog = () =>
@@ -188,33 +202,48 @@ describe("a stopped node's store", () => {
       expect((await inLog()).path).toBe(early.path);
     }
     await node.kill();
-    const copy = sandbox.path('whole-db');
-    await cp(join(node.dir, 'db'), copy, { recursive: true });
-    const undo = await replaceDirectory(join(node.dir, 'db'), copy);
     await corruptFile(early.path, flipBit(early.at + 3));
-    expect(await node.expectStartupFailure(8)).toMatch(/batch.* cannot start from this data/);
-    expect(await findLostWrites(client, acknowledged)).toEqual([]);
-    await undo();
-    await node.start();
-    await waitUntilCaughtUp();
+    await expectRebuild(node);
   });
 
-  it('exits 8 when it is missing or cannot be opened', async () => {
+  it('is rebuilt when its tables are damaged', async () => {
     const node = victim(3);
     const db = join(node.dir, 'db');
+    // A restart converts LevelDB's log to a table.
+    await node.start();
     await node.kill();
-    const undoCurrent = await corruptFile(join(db, 'CURRENT'), () =>
-      Buffer.from('MANIFEST-999999\n'),
-    );
-    expect(await node.expectStartupFailure(8)).toMatch(/cannot open the store in [^"]*db: /);
-    await undoCurrent();
-    const [manifest] = (await readdir(db)).filter((name) => name.startsWith('MANIFEST'));
-    const undoManifest = await corruptFile(join(db, manifest ?? ''), (bytes) => bytes.fill(0xff));
-    expect(await node.expectStartupFailure(8)).toContain('the store');
-    await undoManifest();
-    const undoGone = await replaceDirectory(db, sandbox.path('empty'));
-    expect(await node.expectStartupFailure(8)).toContain('the store');
-    await undoGone();
+    for (const name of (await readdir(db)).filter((file) => file.endsWith('.ldb'))) {
+      await corruptFile(join(db, name), (bytes) => bytes.fill(0xff, 0, 64));
+    }
+    await expectRebuild(node);
+  });
+
+  it.each(['CURRENT', 'MANIFEST', ''])('is rebuilt when db/%s* is missing', async (prefix) => {
+    const node = victim(3);
+    const db = join(node.dir, 'db');
+    // Without a table, LevelDB would recover everything from its log.
+    await node.start();
+    await node.kill();
+    for (const name of await readdir(db)) {
+      if (name.startsWith(prefix)) await rm(join(db, name), { recursive: true });
+    }
+    await expectRebuild(node);
+  });
+
+  it('is not rebuilt when the WAL has lost acknowledged entries too', async () => {
+    const node = victim(3);
+    const old = sandbox.path('short-wal');
+    await node.kill();
+    await cp(join(node.dir, 'wal'), old, { recursive: true });
+    await node.start();
+    await write(40);
+    await waitUntilCaughtUp();
+    await node.kill();
+    const undoWal = await replaceDirectory(join(node.dir, 'wal'), old);
+    const undoStore = await replaceDirectory(join(node.dir, 'db'), sandbox.path('empty'));
+    expect(await node.expectStartupFailure(8)).toContain('lost acknowledged entries');
+    await undoWal();
+    await undoStore();
     await node.start();
     await waitUntilCaughtUp();
   });

@@ -85,6 +85,8 @@ export interface DataDir {
   markVersion(version: number): Promise<void>;
   /** Records that the cluster has removed this node, so later starts fail. */
   markRemoved(): Promise<void>;
+  /** Records what a later start needs to rebuild the store. */
+  recordForRebuild(changes: Pick<Identity, 'peerAddresses' | 'storeDamage'>): Promise<void>;
   /** Releases the lock. Call after closing the WAL and the store. */
   release(): Promise<void>;
 }
@@ -367,6 +369,10 @@ class OpenedDataDir implements DataDir {
 
   markRemoved(): Promise<void> {
     return this.#updateIdentity({ removed: true });
+  }
+
+  recordForRebuild(changes: Pick<Identity, 'peerAddresses' | 'storeDamage'>): Promise<void> {
+    return this.#updateIdentity(changes);
   }
 
   #updateIdentity(changes: Partial<Identity>): Promise<void> {

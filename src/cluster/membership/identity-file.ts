@@ -37,6 +37,10 @@ export interface Identity {
    * to that ID are never recreated here.
    */
   readonly former?: FormerReplicas;
+  /** The last known addresses of the other nodes, for when the store cannot provide them. */
+  readonly peerAddresses?: readonly string[];
+  /** Store corruption that ended the last run. The next start tries to rebuild the store. */
+  readonly storeDamage?: string | undefined;
   /** Set once the cluster has permanently removed this node. */
   readonly removed?: true;
   /**
@@ -107,7 +111,7 @@ export function decodeIdentity(text: string, path: string): Identity {
   checkFormat(fields.format, path);
   const clusterVersion = checkClusterVersion(fields.clusterVersion, path);
   const { clusterId, diskId, bootCount, bootstrapped, immutableOptions, seeds, former } = fields;
-  const { boots, removed, bootRejected } = fields;
+  const { boots, removed, bootRejected, peerAddresses, storeDamage } = fields;
   const isComplete =
     typeof clusterId === 'string' &&
     typeof diskId === 'string' &&
@@ -128,6 +132,8 @@ export function decodeIdentity(text: string, path: string): Identity {
     immutableOptions: immutableOptions as ImmutableOptions,
     ...(Array.isArray(seeds) ? { seeds: seeds.map(String) } : {}),
     ...(Array.isArray(former) ? { former: former as FormerReplicas } : {}),
+    ...(Array.isArray(peerAddresses) ? { peerAddresses: peerAddresses.map(String) } : {}),
+    ...(typeof storeDamage === 'string' ? { storeDamage } : {}),
     ...(removed === true ? { removed } : {}),
     ...(bootRejected === true ? { bootRejected } : {}),
   };

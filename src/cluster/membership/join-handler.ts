@@ -20,7 +20,12 @@ import type { MetadataState } from '../metadata/metadata-state.js';
 import { hasEpochsAtLeast } from '../metadata/shards.js';
 import type { ReportDeps } from '../status/collect-reports.js';
 import { collectReports } from '../status/collect-reports.js';
-import { type JoinRequest, type JoinResponse, parseJoinRequest } from './join-protocol.js';
+import {
+  type JoinRequest,
+  type JoinResponse,
+  type LogEnd,
+  parseJoinRequest,
+} from './join-protocol.js';
 
 export interface JoinHandlerDeps extends MetadataReadDeps, ReportDeps {
   readonly clusterId: string;
@@ -60,6 +65,8 @@ export async function handleJoinRequest(
     return { kind: 'refused', code: 'WRONG_IDENTITY', message };
   }
   try {
+    if (request.rebuild !== undefined)
+      return await approveRebuild(deps, request.node.diskId, request.rebuild);
     return await propose(deps, request);
   } catch (thrown) {
     const { code, message } = toRkvError(thrown);
@@ -99,6 +106,43 @@ async function propose(
   return (await waitForLocalApply(meta, clock, assignedId, node.diskId))
     ? membershipResponse(deps, assignedId, fresh)
     : notReady(`node ${assignedId} has joined, but this node has not applied the change yet`);
+}
+
+/**
+ * Lets a member discard its store if all its groups serve a linearizable read. The member is
+ * offline while it asks, so this proves that each has a quorum and a complete copy without it.
+ */
+async function approveRebuild(
+  deps: JoinHandlerDeps,
+  diskId: string,
+  logs: readonly LogEnd[],
+): Promise<JoinResponse> {
+  const refuse = (message: string): JoinResponse => ({ kind: 'refused', code: 'CORRUPT', message });
+  const metadata = await readLatestMetadata(deps, PROPOSE_TIMEOUT_MS);
+  const member = metadata.nodes.find((node) => node.diskId === diskId && node.lifecycle !== 'lost');
+  if (member === undefined) return refuse('this data directory is not a member of the cluster');
+  const shards = metadata.shards.filter(
+    ({ id, members }) =>
+      members.some(({ node }) => node === member.id) || logs.some(([group]) => group === id),
+  );
+  const sole = shards.find(({ members }) => members.every(({ node }) => node === member.id));
+  if (sole !== undefined) return refuse(`node ${member.id} has the only copy of shard ${sole.id}`);
+  const blocking = await findUnreportedShard(deps, { ...metadata, shards }, PROPOSE_TIMEOUT_MS);
+  if (blocking !== null)
+    return notReady(`shard ${blocking} is not available without node ${member.id}`);
+  // The store normally exposes a WAL that has lost its end. Without it, only the leaders can.
+  const reports = await collectReports(deps, PROPOSE_TIMEOUT_MS);
+  for (const { group, members, progress } of [...reports.values()].flatMap(
+    ({ groups }) => groups,
+  )) {
+    const self = members.find(({ node }) => node === member.id)?.replica;
+    const acknowledged = progress.find(({ replica }) => replica === self)?.match ?? 0;
+    const [, , lastIndex = 0] =
+      logs.find(([id, replica]) => id === group && replica === self) ?? [];
+    if (lastIndex < acknowledged)
+      return refuse(`the log of group ${group} has lost acknowledged entries`);
+  }
+  return membershipResponse(deps, member.id, false);
 }
 
 /** For a node whose disk is lost: finds a shard that may have had an unreported replica on it. */

@@ -4,6 +4,8 @@ import { type ErrorCode, isErrorCode } from '../../common/errors.js';
 import type { ImmutableOptions } from '../../config/options.js';
 import type { ClusterMetadata, NodeInfo } from '../metadata/cluster-metadata.js';
 
+export type LogEnd = readonly [group: number, replica: number, lastIndex: number];
+
 export type JoinRequest =
   /** Requests the cluster's ID and name. */
   | { readonly kind: 'cluster' }
@@ -18,6 +20,8 @@ export type JoinRequest =
       readonly immutableOptions: ImmutableOptions;
       /** The data directory is empty, so the node needs to learn its former replica IDs. */
       readonly fresh: boolean;
+      /** Set by a member that asks to discard its damaged store: the logs in its WAL. */
+      readonly rebuild?: readonly LogEnd[];
       readonly node: Pick<NodeInfo, 'labels' | 'release' | 'versions'> & {
         readonly diskId: string;
       };
@@ -52,11 +56,15 @@ const isText = (value: unknown): value is string =>
 const isPositiveInteger = (value: unknown): value is number =>
   Number.isSafeInteger(value) && (value as number) > 0;
 
+const isLogEnd = (value: unknown): value is LogEnd =>
+  Array.isArray(value) && value.length === 3 && value.every(Number.isSafeInteger);
+
 /** Returns null if the request is malformed. */
 export function parseJoinRequest(value: unknown): JoinRequest | null {
   if (!isRecord(value)) return null;
   if (value.kind === 'cluster') return { kind: 'cluster' };
-  const { kind, clusterId, id, immutableOptions, fresh, node } = value;
+  const { kind, clusterId, id, immutableOptions, fresh, node, rebuild } = value;
+  if (rebuild !== undefined && !(Array.isArray(rebuild) && rebuild.every(isLogEnd))) return null;
   if (kind !== 'join' || !isRecord(immutableOptions) || !isRecord(node) || !isRecord(node.versions))
     return null;
   if (clusterId !== null && !isText(clusterId)) return null;
@@ -82,6 +90,7 @@ export function parseJoinRequest(value: unknown): JoinRequest | null {
     immutableOptions: immutableOptions as ImmutableOptions,
     fresh: isFresh,
     node: nodeInfo,
+    ...(rebuild === undefined ? {} : { rebuild }),
   };
 }
 

@@ -22,6 +22,8 @@ export interface NodeContext {
   readonly failure: FailureSignal;
   readonly joiner: Joiner;
   readonly metrics: NodeMetrics;
+  /** Why this start must rebuild the store, or null for a normal start. */
+  readonly storeDamage: string | null;
   /** Close functions of the components opened so far, in opening order. */
   readonly closers: (() => Promise<void>)[];
   /** Null early in startup: the WAL, store and transport are opened first. */

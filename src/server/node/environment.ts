@@ -19,6 +19,7 @@ import type { RaftStore } from '../../raftstore/raft-store.js';
 import { type GrpcTransport, openGrpcTransport } from '../../rpc/transport/grpc-transport.js';
 import { resolveAddresses, sendPreJoin } from '../../rpc/transport/pre-join.js';
 import type { GrpcTransportOptions } from '../../rpc/transport/types.js';
+import { type DamagedStore, lockDamagedStore } from '../../storage/engine/damaged-store.js';
 import { openLevelStore } from '../../storage/engine/level-store.js';
 import { openMemoryStore } from '../../storage/engine/memory-store.js';
 import type { OrderedStore } from '../../storage/engine/ordered-store.js';
@@ -58,6 +59,8 @@ export interface Environment {
   createFileMonitor?(options: FileMonitorOptions): FileMonitor;
   /** Opens the storage engine of a data directory. */
   openStore(dir: string, options: Options): Promise<OrderedStore>;
+  /** Locks a data directory's store without opening it. If absent, stores are not rebuilt. */
+  lockDamagedStore?(dir: string): Promise<DamagedStore>;
   openTransport(options: GrpcTransportOptions): Promise<GrpcTransport>;
   /** Checks that all listen ports are free. Absent if port conflicts are impossible. */
   checkPortsAvailable?(options: Options): Promise<void>;
@@ -92,6 +95,7 @@ export const systemEnvironment: Environment = {
   diskSpace: nodeDiskSpaceFs,
   createFileMonitor: (options) => new FileMonitor(options),
   openStore,
+  lockDamagedStore: (dir) => lockDamagedStore(join(dir, 'db')),
   openTransport: openGrpcTransport,
   checkPortsAvailable,
   preJoin: { resolve: resolveAddresses, call: sendPreJoin },

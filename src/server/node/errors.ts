@@ -11,10 +11,17 @@ import {
   LogMismatch,
 } from '../../storage/wal/errors.js';
 
+/** The WAL is readable but incomplete, so the node may have forgotten votes and entries. */
+export class LostLogError extends Error {
+  constructor(evidence: string) {
+    super(`${evidence}: the log has lost synced data`);
+  }
+}
+
 /** Converts a WAL, store or codec failure to the error that the node exits with. */
 export function toNodeError(thrown: unknown): RkvError {
   if (thrown instanceof RkvError) return thrown;
-  if (thrown instanceof LogCorruption) {
+  if (thrown instanceof LogCorruption || thrown instanceof LostLogError) {
     return new RkvError('CORRUPT', thrown.message, { cause: thrown });
   }
   if (thrown instanceof LogMismatch) {

@@ -5,7 +5,7 @@
 
 import type { AssignedIdentity, Identity } from '../../cluster/membership/data-dir.js';
 import { type JoinContext, join, verifyClusterId } from '../../cluster/membership/join-client.js';
-import type { Membership } from '../../cluster/membership/join-protocol.js';
+import type { LogEnd, Membership } from '../../cluster/membership/join-protocol.js';
 import { SUPPORTED_VERSIONS } from '../../cluster/membership/versions.js';
 import { commonVersion, formerReplicas } from '../../cluster/metadata/nodes.js';
 import type { NodeId } from '../../common/ids.js';
@@ -23,6 +23,7 @@ interface JoinIdentity {
   readonly id: NodeId | null;
   readonly clusterId: string | null;
   readonly fresh: boolean;
+  readonly rebuild?: readonly LogEnd[];
 }
 
 export class Joiner {
@@ -61,15 +62,27 @@ export class Joiner {
     return { clusterVersion, clusterId, nodeId: nodeId(node), immutableOptions, seeds, former };
   }
 
-  /** Fetches the metadata for a member that has no replica of the metadata group yet. */
-  async fetchMembership({ diskId, nodeId: id, clusterId, seeds }: Identity): Promise<Membership> {
-    this.#fetchMembership ??= await this.#requestJoin(seeds ?? [], {
+  /**
+   * Fetches the metadata for a member that has no copy of it.
+   *
+   * @param rebuild - The logs in the WAL. If given, the cluster must also approve a store rebuild.
+   */
+  async fetchMembership(identity: Identity, rebuild?: readonly LogEnd[]): Promise<Membership> {
+    const { diskId, nodeId: id, clusterId } = identity;
+    this.#fetchMembership ??= await this.#requestJoin(this.knownPeers(identity), {
       diskId,
       id,
       clusterId,
       fresh: false,
+      ...(rebuild === undefined ? {} : { rebuild }),
     });
     return this.#fetchMembership;
+  }
+
+  /** The addresses of other members that are known without the store. */
+  knownPeers({ nodeId: self, peerAddresses = [], seeds = [] }: Identity): readonly string[] {
+    const listed = [...(this.#nodeOptions.bootstrap ?? [])].filter(([id]) => id !== self);
+    return [...peerAddresses, ...seeds, ...listed.map(([, address]) => address)];
   }
 
   /** @throws {RkvError} `WRONG_IDENTITY` if `--join` points to a different cluster. */

@@ -51,6 +51,16 @@ export class MetadataWatcher {
     if (this.#peerAddresses.needsRedial(metadata.nodes)) this.#onMetadata(metadata);
   }
 
+  #savePeerAddresses({ nodes }: ClusterMetadata): void {
+    const { self, dataDir } = this.#deps.context;
+    const peerAddresses = nodes.flatMap(({ id, addresses }) =>
+      id === self ? [] : (addresses.peer ?? []),
+    );
+    if (peerAddresses.join() === (dataDir.identity.peerAddresses ?? []).join()) return;
+    // After a failure, the next start saves them.
+    dataDir.recordForRebuild({ peerAddresses }).catch(() => undefined);
+  }
+
   #onMetadata(metadata: ClusterMetadata): void {
     const { context, transport, raftStore } = this.#deps;
     if (metadata.removedNodes.includes(context.self)) void failAsRemoved(context);
@@ -64,6 +74,7 @@ export class MetadataWatcher {
       if (id !== context.self && address !== null) peers.set(id, address);
     }
     transport.setPeers(peers);
+    this.#savePeerAddresses(metadata);
     const nonQuorum = new Set(nonQuorumNodes(metadata).map(nodeId));
     raftStore.heartbeats.setPeers([...peers.keys()], nonQuorum);
     raftStore.setDesiredState(desiredState(raftStore, metadata));

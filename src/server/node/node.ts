@@ -50,6 +50,7 @@ import { RELEASE } from './release.js';
 import { type NodeRespDeps, startNodeRespServer } from './resp-server.js';
 import { startScrubber } from './scrubber.js';
 import type { Storage } from './storage.js';
+import { scheduleRebuild, shouldRebuildStore } from './store-rebuild.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */
@@ -61,10 +62,20 @@ const LEADER_TRANSFER_POLL_MS = 10;
  *
  * @throws {RkvError} If startup fails. Everything opened up to that point is closed again.
  */
-export async function startNode(
+export function startNode(
   nodeOptions: NodeOptions,
   logger: Logger = silentLogger,
   baseEnvironment: Environment = systemEnvironment,
+): Promise<RunningNode> {
+  return boot(nodeOptions, logger, baseEnvironment, null);
+}
+
+/** @param storeDamage - Set on the second attempt, after the first found the store damaged. */
+async function boot(
+  nodeOptions: NodeOptions,
+  logger: Logger,
+  baseEnvironment: Environment,
+  storeDamage: string | null,
 ): Promise<RunningNode> {
   const { options, bootstrap, faults, join } = nodeOptions;
   const environment =
@@ -95,6 +106,7 @@ export async function startNode(
     environment,
     failure: new FailureSignal(),
     joiner,
+    storeDamage: storeDamage ?? identity.storeDamage ?? null,
     metrics: new NodeMetrics(),
     closers: [() => dataDir.release()],
     raftStore: null,
@@ -104,7 +116,9 @@ export async function startNode(
     return await startComponents(context);
   } catch (thrown) {
     for (const close of context.closers.reverse()) await close().catch(() => undefined);
-    throw toNodeError(thrown);
+    const error = toNodeError(thrown);
+    if (context.storeDamage !== null || !shouldRebuildStore(context, error)) throw error;
+    return boot(nodeOptions, logger, baseEnvironment, error.message);
   }
 }
 
@@ -197,7 +211,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   return {
     nodeId: self,
     addresses: registration.addresses,
-    failed: failure.promise,
+    failed: failure.promise.then((error) => scheduleRebuild(context, error)),
     stop: () =>
       stop(context, {
         registration,
@@ -335,7 +349,7 @@ function localReport(
 
 /** Starts the metadata poller, scrubber and balancer. `stop` also stops the disk space monitor. */
 function startBackground(
-  { nodeOptions: { options }, clock, logger }: NodeContext,
+  { nodeOptions: { options }, clock, logger, failure }: NodeContext,
   raftStore: RaftStore,
   { storage: { state }, diskSpace, meta }: LocalState,
   peers: PeerClient,
@@ -343,7 +357,14 @@ function startBackground(
 ): { stop(): void } {
   const bytesPerSecond = options.scrubBytesPerSecond;
   const poller = startMetadataPoller({ clock, raftStore, meta, peers });
-  const scrubber = startScrubber({ state, raftStore, clock, logger, bytesPerSecond });
+  const scrubber = startScrubber({
+    state,
+    raftStore,
+    clock,
+    logger,
+    bytesPerSecond,
+    onFatal: failure.report,
+  });
   balancer.start();
   return {
     stop() {

@@ -6,6 +6,7 @@ import type { Clock } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
+import { isStoreCorruption } from '../../storage/engine/errors.js';
 import type { OpenedNodeState } from '../../storage/store/node-state.js';
 
 export interface ScrubberDeps {
@@ -14,6 +15,7 @@ export interface ScrubberDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly bytesPerSecond: number;
+  readonly onFatal: (error: unknown) => void;
 }
 
 const INITIAL_DELAY_MS = 2_000;
@@ -48,7 +50,21 @@ async function scrub(deps: ScrubberDeps, group: GroupId, stopped: () => boolean)
       'scrubbed',
     );
   } catch (error) {
+    if (isStoreCorruption(error)) {
+      logger.error({ group, error: String(error) }, 'the scrubber found a damaged table');
+      // Only a new store repairs this, which takes a restart. That must not cost a quorum.
+      if (isDispensable(deps.raftStore)) deps.onFatal(error);
+      return;
+    }
     // The replica may have been removed or replaced during the scrub.
     logger.debug({ group, error: String(error) }, 'scrub ended early');
   }
 }
+
+/** Whether every local group has a quorum of live voters on other nodes. */
+const isDispensable = ({ replicas, heartbeats, node: self }: RaftStore): boolean =>
+  [...replicas.values()].every(({ descriptor }) => {
+    const voters = descriptor.members.filter(({ role }) => role === 'voter');
+    const others = voters.filter(({ node }) => node !== self && heartbeats.isAlive(node));
+    return 2 * others.length > voters.length;
+  });

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
-import type { GroupId, NodeId } from '../../common/ids.js';
+import type { NodeId } from '../../common/ids.js';
 import type { Logger } from '../../common/logging/logger.js';
 import type { LatencyHistogram } from '../../common/metrics.js';
 import type { Options } from '../../config/options.js';
@@ -15,8 +15,10 @@ import { openFileLog } from '../../storage/wal/file-log.js';
 import type { LogFs } from '../../storage/wal/fs.js';
 import type { Log } from '../../storage/wal/log.js';
 import { openMemoryLog } from '../../storage/wal/memory-log.js';
+import { listSegments } from '../../storage/wal/scan.js';
 import { SPARE_NAME } from '../../storage/wal/segment.js';
 import type { Environment } from './environment.js';
+import { LostLogError } from './errors.js';
 
 /** The largest range that `crypto.randomInt` supports. */
 const MAX_SEED = 2 ** 48 - 1;
@@ -36,6 +38,10 @@ export interface StorageOptions {
    * Bootstrap is incomplete, so a WAL without a store means an interrupted start, not data loss.
    */
   readonly isBootstrapping: boolean;
+  /** The store was set aside during this start, so it is expected to be empty. */
+  readonly isRebuilding: boolean;
+  /** An earlier start is known to have created the WAL. */
+  readonly expectsWal: boolean;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -149,9 +155,17 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
   });
 }
 
-function openLog(request: StorageOptions, files: LogFs): Promise<Log> {
+/** Opens the WAL. The caller must hold the store's lock. */
+export async function openLog(request: StorageOptions, files: LogFs): Promise<Log> {
   const { dir, clusterId, nodeId, options, clock, logger, onFatal, environment } = request;
-  if (options.engine === 'memory') return Promise.resolve(openMemoryLog({ clock }));
+  if (options.engine === 'memory') return openMemoryLog({ clock });
+  if (request.expectsWal) {
+    // A new WAL would let the node vote again as if it had never promised anything.
+    await files.mkdir(join(dir, 'wal'));
+    if ((await listSegments(files, join(dir, 'wal'))).length === 0) {
+      throw new LostLogError(`${join(dir, 'wal')} has no segments`);
+    }
+  }
   return openFileLog({
     dir: join(dir, 'wal'),
     clusterId,
@@ -199,12 +213,12 @@ async function reconcileWalAndStore(
   const hasInitializedLog = [...log.restored.groups.values()].some(
     ({ lastCompacted }) => lastCompacted.index > 0,
   );
-  if (!request.isBootstrapping && state.descriptors.size === 0 && hasInitializedLog) {
+  const mayBeEmpty = request.isBootstrapping || request.isRebuilding;
+  if (!mayBeEmpty && state.descriptors.size === 0 && hasInitializedLog) {
     const db = join(request.dir, 'db');
     throw new RkvError(
       'CORRUPT',
-      `the store in ${db} is empty, but the WAL holds replicas: the store was lost, so ` +
-        'replace this node',
+      `the store in ${db} is empty, but the WAL holds replicas: the store was lost`,
     );
   }
   for (const [group, descriptor] of state.descriptors) {
@@ -214,13 +228,8 @@ async function reconcileWalAndStore(
     // An interrupted bootstrap recreates the missing logs.
     if (restored === undefined && request.isBootstrapping) continue;
     if (descriptor.applied.index > end)
-      throw truncatedLogError(group, end, descriptor.applied.index);
+      throw new LostLogError(
+        `the log of group ${group} ends at index ${end}, but the store has applied ${descriptor.applied.index}`,
+      );
   }
 }
-
-const truncatedLogError = (group: GroupId, end: number, applied: number): RkvError =>
-  new RkvError(
-    'CORRUPT',
-    `the log of group ${group} ends at index ${end}, but the store has applied ${applied}: ` +
-      'the log has lost synced data',
-  );

@@ -68,3 +68,11 @@ export class StoreFailed extends Error {
     this.code = storeErrorCode(cause);
   }
 }
+
+/** Whether LevelDB found its files corrupt or incomplete, as opposed to being unable to use the disk. */
+export function isStoreCorruption(error: unknown): boolean {
+  if (!(error instanceof StoreOpenFailed || error instanceof StoreFailed)) return false;
+  return /^Corruption:|MANIFEST.*No such file|create_if_missing is false/.test(
+    storeErrorText(error),
+  );
+}

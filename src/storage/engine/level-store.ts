@@ -1,5 +1,5 @@
 /** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
-import { statfs } from 'node:fs/promises';
+import { readdir, statfs } from 'node:fs/promises';
 import { Level } from 'level';
 import { type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
 import { StoreOpenFailed, storeErrorCode } from './errors.js';
@@ -88,10 +88,12 @@ export async function openLevelStore(
 
 async function openDatabase(dir: string, config: LevelStoreOptions): Promise<ClassicLevel> {
   const tableBytes = chooseTableBytes(await config.freeBytes(dir));
+  const names = await readdir(dir).catch((): string[] => []);
   const db = new Level<Buffer, Buffer>(dir, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
-    createIfMissing: true,
+    // If only the CURRENT file is lost, creating a database would delete every table.
+    createIfMissing: !names.some((name) => name.endsWith('.ldb')),
     cacheSize: config.blockCacheBytes,
     // Level-0 tables are compacted at least four at a time, so limit their size too.
     writeBufferSize: Math.min(config.writeBufferBytes, tableBytes),

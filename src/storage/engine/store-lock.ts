@@ -20,10 +20,10 @@ const NO_LOCK: StoreLock = { release: () => Promise.resolve() };
  * Prevents other processes from opening the store in `dir`. Returns null if another process holds
  * the lock, and a no-op lock if there is no store.
  */
-export async function lockStore(dir: string): Promise<StoreLock | null> {
+export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<StoreLock | null> {
   const lock = resolve(dir, 'LOCK');
   if (!existsSync(lock)) return NO_LOCK;
-  const proxyDir = await createProxyDir(lock);
+  const proxyDir = await createProxyDir(lock, scratchDir);
   const remove = async (): Promise<void> => {
     if (proxyDir !== null) await rm(proxyDir, { recursive: true, force: true });
   };
@@ -45,10 +45,10 @@ export async function lockStore(dir: string): Promise<StoreLock | null> {
  * symlink to the real one. Returns null if the directory cannot be created: a full disk must not
  * block the commands that free space.
  */
-async function createProxyDir(lock: string): Promise<string | null> {
+async function createProxyDir(lock: string, scratchDir: string): Promise<string | null> {
   let folder: string | null = null;
   try {
-    folder = await mkdtemp(join(tmpdir(), 'rkv-lock-'));
+    folder = await mkdtemp(join(scratchDir, 'rkv-lock-'));
     await symlink(lock, join(folder, 'LOCK'));
     return folder;
   } catch {

@@ -64,6 +64,8 @@ export async function withStorage<T>(
   try {
     const storage = await openStorage({
       isBootstrapping: false,
+      isRebuilding: false,
+      expectsWal: false,
       dir: resolve(dir),
       clusterId: identity.clusterId,
       nodeId: identity.nodeId,

@@ -90,6 +90,7 @@ export class SimDataDir {
       markVersion: (clusterVersion) => change({ clusterVersion }),
       markRemoved: () => change({ removed: true }),
       markBootRejected: () => change({ bootRejected: true }),
+      recordForRebuild: change,
       release: async () => undefined,
     };
   }

@@ -61,6 +61,8 @@ export class SimNode {
   isolated = false;
   /** Fatal errors that the injected faults justify. */
   readonly expectedFatalErrors = new Set<ErrorCode>();
+  /** Lets the node set a damaged store aside instead of exiting. */
+  rebuildsStore = false;
   #dataDir: SimDataDir;
   #boots = 0;
   /** Set after a disk loss, when the node must rejoin the cluster. */
@@ -249,6 +251,13 @@ export class SimNode {
     const { process } = running;
     const rng = this.deps.rng.fork();
     const files = this.disk.files(process);
+    const damagedStore = {
+      release: async () => undefined,
+      setAside: async () => {
+        if (process.tryEffect()) this.store.wipe();
+        return 'db/damaged';
+      },
+    };
     return {
       pid: process.boot,
       clock: process,
@@ -259,6 +268,7 @@ export class SimNode {
       diskSpace: files,
       // A process that died during this event must not take the store lock.
       openStore: async () => (process.alive ? this.#openStore() : new Promise(() => undefined)),
+      ...(this.rebuildsStore ? { lockDamagedStore: async () => damagedStore } : {}),
       cleanupBatchRecords: this.deps.gcBatchSize,
       openTransport: async (options) => {
         const transport = new SimTransport(this.deps.network, process, options);
