@@ -205,9 +205,8 @@ describe('in the foreground', () => {
     });
     await firstLine(child);
     await rm(home.path, { recursive: true });
-    child.kill('SIGTERM');
-    expect(await exited).toEqual([143, null]);
-    expect(stderr).toMatch(/updating cluster.json failed: ENOENT/);
+    expect(await exited).toEqual([8, null]);
+    expect(stderr).toMatch(/was deleted, replaced or unmounted; stopping the cluster/);
     expect(await home.nodePids()).toEqual([]);
   });
 
