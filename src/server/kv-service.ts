@@ -4,6 +4,7 @@
  */
 
 import type { Router } from '../cluster/router/types.js';
+import { toByteKey } from '../common/bytes.js';
 import type { Clock } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/ids.js';
@@ -57,6 +58,15 @@ export interface ScanPage {
   /** Null on the last page. A short or empty page is not necessarily the last. */
   readonly cursor: Uint8Array | null;
 }
+
+/** One page of a key's contents. See `KeyDetails` for the meaning of the fields. */
+interface ContentsPage {
+  readonly length: number;
+  readonly elements: readonly (readonly Uint8Array[])[];
+  readonly cursor: string | null;
+}
+
+const ELEMENTS_PER_PAGE = 100;
 
 type Argument = Uint8Array | string | number | bigint;
 
@@ -182,6 +192,50 @@ export class KvService {
     return { items, cursor };
   }
 
+  /**
+   * Returns the metadata of a key of any type, and one page of its contents. The contents are at
+   * least as recent as the revision.
+   *
+   * @param cursor - '0' for the first page.
+   * @throws {RkvError} `NOT_FOUND`.
+   */
+  async inspect(context: CallContext, key: Uint8Array, cursor: string) {
+    const [revision] = await this.#call<[number]>(context, 'rkv.revision', [key]);
+    const type = await this.#call<string>(context, 'type', [key]);
+    if (type === 'none') throw new RkvError('NOT_FOUND', 'the key does not exist');
+    const contents = await this.#readContents(context, key, type, cursor);
+    const ttlMs = Number(await this.#call(context, 'pttl', [key]));
+    return { type, revision, ttlMs: ttlMs < 0 ? null : ttlMs, contents };
+  }
+
+  async #readContents(
+    context: CallContext,
+    key: Uint8Array,
+    type: string,
+    cursor: string,
+  ): Promise<ContentsPage | null> {
+    switch (type) {
+      case 'string': {
+        const { value } = await this.get(context, key);
+        return { length: value.length, elements: [[value]], cursor: null };
+      }
+      case 'hash': {
+        const length = await this.#call<number>(context, 'hlen', [key]);
+        const args = [key, cursor, 'COUNT', ELEMENTS_PER_PAGE];
+        const [nextCursor, parts] = await this.#call<[Uint8Array, Uint8Array[]]>(
+          context,
+          'hscan',
+          args,
+        );
+        const next = toByteKey(nextCursor);
+        const elements = parts.flatMap((_, i) => (i % 2 === 0 ? [parts.slice(i, i + 2)] : []));
+        return { length, elements, cursor: next === '0' ? null : next };
+      }
+      default:
+        return null;
+    }
+  }
+
   async #call<Shape extends Reply>(
     context: CallContext,
     name: string,
@@ -226,7 +280,8 @@ function checkInteger(name: string, value: number, min: number, max = Number.MAX
   throw new RkvError('USAGE', `the ${name} must be from ${min} to ${max}, got ${value}`);
 }
 
-function checkBatchSize({ length }: readonly unknown[]): number {
+/** Returns the number of keys, or throws `LIMIT`. Call it before doing any work per key. */
+export function checkBatchSize({ length }: readonly unknown[]): number {
   if (length <= MAX_BATCH_KEYS) return length;
   throw new RkvError('LIMIT', `a batch may have at most ${MAX_BATCH_KEYS} keys, got ${length}`);
 }

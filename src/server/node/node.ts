@@ -16,6 +16,7 @@ import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
+import { isLoopback } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
@@ -48,6 +49,7 @@ import { RELEASE } from './release.js';
 import { type NodeRespDeps, startNodeRespServer } from './resp-server.js';
 import { startScrubber } from './scrubber.js';
 import type { Storage } from './storage.js';
+import { scheduleRebuild, shouldRebuildStore } from './store-rebuild.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */
@@ -59,10 +61,20 @@ const LEADER_TRANSFER_POLL_MS = 10;
  *
  * @throws {RkvError} If startup fails. Everything opened up to that point is closed again.
  */
-export async function startNode(
+export function startNode(
   nodeOptions: NodeOptions,
   logger: Logger = silentLogger,
   baseEnvironment: Environment = systemEnvironment,
+): Promise<RunningNode> {
+  return boot(nodeOptions, logger, baseEnvironment, null);
+}
+
+/** @param storeDamage - Set on the second attempt, after the first found the store damaged. */
+async function boot(
+  nodeOptions: NodeOptions,
+  logger: Logger,
+  baseEnvironment: Environment,
+  storeDamage: string | null,
 ): Promise<RunningNode> {
   const { options, bootstrap, faults, join } = nodeOptions;
   const environment =
@@ -93,6 +105,7 @@ export async function startNode(
     environment,
     failure: new FailureSignal(),
     joiner,
+    storeDamage: storeDamage ?? identity.storeDamage ?? null,
     metrics: new NodeMetrics(),
     closers: [() => dataDir.release()],
     raftStore: null,
@@ -102,7 +115,9 @@ export async function startNode(
     return await startComponents(context);
   } catch (thrown) {
     for (const close of context.closers.reverse()) await close().catch(() => undefined);
-    throw toNodeError(thrown);
+    const error = toNodeError(thrown);
+    if (context.storeDamage !== null || !shouldRebuildStore(context, error)) throw error;
+    return boot(nodeOptions, logger, baseEnvironment, error.message);
   }
 }
 
@@ -160,12 +175,15 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
       admin.topology().shards.every(({ leader }) => leader !== null),
   };
   const grpcServer = await environment.startGrpcServer({
+    ...api,
     listen: options.listenGrpc,
+    reflection:
+      options.grpcReflection === 'loopback'
+        ? isLoopback(options.listenGrpc)
+        : options.grpcReflection === 'always',
     router,
-    admin,
     validator,
     clock,
-    logger,
     limits: grpcServerLimits(options),
     metrics: context.metrics.api.grpc,
     now: () => (raftStore.clusterClock.trusted ? raftStore.clusterClock.now() : null),
@@ -176,7 +194,9 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const redis = await startRespIfSupported({ ...deps, ...respDeps }, environment);
   if (redis !== null) closers.push(() => redis.close());
   const httpOptions = httpServerOptions({ ...api, metrics: context.metrics.api.http }, options);
-  const http = startHttpServer ? await startHttpServer(httpOptions) : null;
+  const { availableBytes } = local.diskSpace;
+  const metricSources = { ...deps, options, localReport: report, availableBytes };
+  const http = startHttpServer ? await startHttpServer({ ...httpOptions, metricSources }) : null;
   if (http !== null) closers.push(() => http.close());
   local.diskSpace.onReady();
   const background = startBackground(context, raftStore, local, peers, balancer);
@@ -190,7 +210,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   return {
     nodeId: self,
     addresses: registration.addresses,
-    failed: failure.promise,
+    failed: failure.promise.then((error) => scheduleRebuild(context, error)),
     stop: () =>
       stop(context, {
         registration,
@@ -328,7 +348,7 @@ function localReport(
 
 /** Starts the metadata poller, scrubber and balancer. `stop` also stops the disk space monitor. */
 function startBackground(
-  { nodeOptions: { options }, clock, logger }: NodeContext,
+  { nodeOptions: { options }, clock, logger, failure }: NodeContext,
   raftStore: RaftStore,
   { storage: { state }, diskSpace, meta }: LocalState,
   peers: PeerClient,
@@ -336,7 +356,14 @@ function startBackground(
 ): { stop(): void } {
   const bytesPerSecond = options.scrubBytesPerSecond;
   const poller = startMetadataPoller({ clock, raftStore, meta, peers });
-  const scrubber = startScrubber({ state, raftStore, clock, logger, bytesPerSecond });
+  const scrubber = startScrubber({
+    state,
+    raftStore,
+    clock,
+    logger,
+    bytesPerSecond,
+    onFatal: failure.report,
+  });
   balancer.start();
   return {
     stop() {
