@@ -5,7 +5,20 @@ const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 export const toByteKey = (bytes: Uint8Array): ByteKey => asBuffer(bytes).toString('latin1');
-export const fromByteKey = (key: ByteKey): Buffer => Buffer.from(key, 'latin1');
+/** Up to this length, a loop is faster than a native call. */
+const SHORT_STRING = 32;
+
+/** Writes a latin1 string into a buffer that has room for it. */
+export function putLatin1(to: Buffer, offset: number, text: ByteKey): void {
+  if (text.length > SHORT_STRING) to.write(text, offset, 'latin1');
+  else for (let i = 0; i < text.length; i++) to[offset + i] = text.charCodeAt(i);
+}
+
+export function fromByteKey(key: ByteKey): Buffer {
+  const bytes = Buffer.allocUnsafe(key.length);
+  putLatin1(bytes, 0, key);
+  return bytes;
+}
 
 /** Copies bytes, so that long-lived data does not pin a socket or stream buffer. */
 export const copyBytes = (bytes: Uint8Array): Buffer => Buffer.from(bytes);

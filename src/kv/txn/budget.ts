@@ -13,8 +13,8 @@ export const BYTES_PER_STEP = 16;
 export const KEY_STEPS = 100;
 export const ELEMENT_LOOKUP_STEPS = 60;
 export const ELEMENT_SCAN_STEPS = 40;
-/** Includes encoding and applying the write. */
-export const WRITE_STEPS = 120;
+/** Allows about 100,000 writes per transaction. */
+export const WRITE_STEPS = 220;
 
 const COMPARISON_STEPS = 12;
 /** The cost of sorting this many items. */

@@ -27,7 +27,7 @@ export const command = (name: string, ...args: readonly string[]): Command => ({
 export function replyText(reply: Reply): string | null {
   if (isErrorReply(reply)) throw new Error(`the command failed: ${reply.text}`);
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString('latin1');
-  return reply === undefined ? null : String(reply);
+  return reply === null ? null : String(reply);
 }
 
 /** `reply` is undefined while the attempt is in flight. */

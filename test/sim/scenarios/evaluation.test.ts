@@ -5,7 +5,7 @@ import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
-const INCR = command('incrby', 'n');
+const INCR = command('incr', 'n');
 
 async function openWithLeader() {
   const scenario = await Scenario.open();
@@ -77,13 +77,12 @@ it('evaluates a write that follows FLUSHDB on the cleared database', async () =>
 
 it('does not report an expiry that an uncommitted write may cancel', async () => {
   const { scenario, leader } = await openWithLeader();
-  await scenario.set('n', '10', ['PX', '300']);
-  await scenario.get('n', leader);
-  for (const id of [1, 2, 3])
-    Object.assign(scenario.node(id).disk.faults, { minLatencyMs: 200, maxLatencyMs: 200 });
-  await scenario.advance(200);
+  await scenario.set('n', '10', ['PX', '2000']);
+  await scenario.advance(Number(await scenario.execute(command('pttl', 'n'), leader)) - 150);
+  for (const id of [2, 3])
+    Object.assign(scenario.node(id).disk.faults, { minLatencyMs: 350, maxLatencyMs: 350 });
   scenario.send(command('persist', 'n'), leader);
-  await scenario.advance(150);
+  await scenario.advance(250);
   const read = scenario.send(command('get', 'n'), leader, null, {
     kind: 'stale',
     maxStalenessMs: 5000,

@@ -1,3 +1,5 @@
+import { putLatin1 } from '../../../common/bytes.js';
+
 const INITIAL_BYTES = 64 * 1024;
 /** A buffer that has grown beyond this is released on reset. */
 const MAX_RETAINED_BYTES = 1024 * 1024;
@@ -85,10 +87,7 @@ export class ByteWriter {
   /** Writes a Latin-1 string without a length prefix. */
   latin1(value: string): void {
     this.#ensureCapacity(value.length);
-    const buffer = this.#buffer;
-    const offset = this.#length;
-    if (value.length > SHORT_COPY_BYTES) buffer.write(value, offset, 'latin1');
-    else for (let i = 0; i < value.length; i++) buffer[offset + i] = value.charCodeAt(i);
+    putLatin1(this.#buffer, this.#length, value);
     this.#length += value.length;
   }
 

@@ -47,8 +47,9 @@ export class ShardElements implements ElementStore {
   write(ref: CollectionRef, writes: readonly ElementWrite[], isNewCollection: boolean): void {
     const { overlay, elementCache } = this.#shard.context;
     const collection = this.#open(ref);
-    if (isNewCollection) {
-      collection.createdInFlush = overlay.nextFlush;
+    if (isNewCollection) collection.createdInFlush = overlay.nextFlush;
+    // Caching a bulk load would double the time that it blocks the event loop.
+    if (isNewCollection && writes.length <= PAGE_ELEMENTS) {
       collection.cache = new RangeCache();
       collection.cache.cover({ from: '', to: null });
     }

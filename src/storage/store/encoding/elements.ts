@@ -3,12 +3,16 @@
  * name`, so a generation's elements are contiguous and sorted by name. The bytes from database to
  * generation form the generation name, which is also the key of its GC marker in table `gcMarkers`.
  */
-import type { ByteKey } from '../../../common/bytes.js';
+import { Arena } from '../../../common/arena.js';
+import { type ByteKey, putLatin1 } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../common/ids.js';
 import { putUint56, UINT56_BYTES } from '../../../common/integers.js';
 import type { CollectionRef, KeyMeta, KeyRef, OriginKey } from '../types.js';
 import { putTablePrefix, TABLE_CODES, TABLE_PREFIX_BYTES } from './keys.js';
 import { CRC_BYTES, crcOfStored, fillRecord, recordLength } from './records.js';
+
+/** Encoded elements live until the next flush at most, so those in one chunk are freed together. */
+const arena = new Arena(64 * 1024);
 
 /** A zero byte inside a key is followed by 255, the end of the key by 1. */
 const ESCAPED_ZERO = '\0\xff';
@@ -39,8 +43,8 @@ export function generationPrefix(
 
 export function elementKey(prefix: Buffer, name: ByteKey): Buffer {
   const key = Buffer.allocUnsafe(prefix.length + name.length);
-  prefix.copy(key);
-  key.write(name, prefix.length, 'latin1');
+  key.set(prefix);
+  putLatin1(key, prefix.length, name);
   return key;
 }
 
@@ -57,9 +61,9 @@ export function generationEnd(prefix: Buffer): Buffer {
 /** Key, version, payload and CRC in one buffer, as the flush writes them. */
 export function encodeElement(prefix: Buffer, name: ByteKey, payload: Uint8Array): Buffer {
   const keyLength = prefix.length + name.length;
-  const record = Buffer.allocUnsafe(keyLength + recordLength(payload.length));
-  prefix.copy(record);
-  record.write(name, prefix.length, 'latin1');
+  const record = arena.allocate(keyLength + recordLength(payload.length));
+  record.set(prefix);
+  putLatin1(record, prefix.length, name);
   fillRecord(record, keyLength, payload);
   return record;
 }

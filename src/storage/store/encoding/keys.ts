@@ -2,7 +2,7 @@
  * Store key layout: `storage prefix u32 | bucket u16 | table u8 | …`, which keeps each bucket
  * contiguous. Storage prefix 0 holds node-level records: `0 | kind u8 | number u64`.
  */
-import type { ByteKey } from '../../../common/bytes.js';
+import { type ByteKey, putLatin1 } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../common/ids.js';
 import { getUint32, getUint64, putUint32, putUint64 } from '../../../common/integers.js';
 import { BUCKETS } from '../../../common/shard/slot.js';
@@ -50,7 +50,7 @@ export function putDataKey(
 ): void {
   putTablePrefix(to, storagePrefix, bucket, TABLE_CODES.keys);
   to[TABLE_PREFIX_BYTES] = database;
-  to.write(key, DATA_KEY_HEADER_BYTES, 'latin1');
+  putLatin1(to, DATA_KEY_HEADER_BYTES, key);
 }
 
 export function dataKey(
