@@ -48,8 +48,8 @@ export class PendingCommand {
   /** Cleared if its batch was rejected, so that the command is retried alone. */
   mayBatch = true;
   completed = false;
-  /** The result of a data command. */
-  result: RoutedResponse | null = null;
+  /** The result of a data command, once it has one. Null is a valid reply. */
+  result: RoutedResponse | undefined = undefined;
   /** The encoded reply of a local command. */
   bytes: readonly Buffer[] | null = null;
   /** The reply is suppressed by CLIENT REPLY OFF or SKIP. */

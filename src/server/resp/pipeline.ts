@@ -399,7 +399,7 @@ export class Pipeline {
       for (const chunk of bytes) this.#out.raw(chunk);
       return;
     }
-    if (result !== null) writeResult(this.#context, entry, result, silent ? null : this.#out);
+    if (result !== undefined) writeResult(this.#context, entry, result, silent ? null : this.#out);
   }
 }
 
