@@ -1,0 +1,62 @@
+/** Renders the reply to an arbitrary command for `rkv exec`. */
+import { isUtf8 } from 'node:buffer';
+import { asBuffer } from '../common/bytes.js';
+import { formatDouble } from '../common/double.js';
+import { bulk, isArrayReply, type Reply, replyError, toPairs } from '../common/reply.js';
+import { printable } from './bytes.js';
+
+const TAB = bulk('\t');
+const NEWLINE = bulk('\n');
+
+/** Returns the items of an aggregate, with each pair as one item, or null for a scalar. */
+function itemsOf(reply: Reply): readonly Reply[] | null {
+  if (isArrayReply(reply)) return reply;
+  if (typeof reply !== 'object' || reply === null || !('items' in reply)) return null;
+  return reply.kind === 'set' ? reply.items : toPairs(reply.items);
+}
+
+/**
+ * Converts a reply to JSON. Binary data becomes `{base64}`, and numbers that JSON cannot hold become
+ * strings. A map is an object, or an array of pairs if a key is not text.
+ */
+export function replyJson(reply: Reply): unknown {
+  if (typeof reply === 'bigint') return String(reply);
+  if (typeof reply !== 'object' || reply === null) return reply;
+  if (reply instanceof Uint8Array)
+    return isUtf8(reply)
+      ? asBuffer(reply).toString()
+      : { base64: asBuffer(reply).toString('base64') };
+  if (isArrayReply(reply)) return reply.map(replyJson);
+  if (reply.kind === 'null-array') return null;
+  if (reply.kind === 'error')
+    return { error: { code: reply.code, message: replyError(reply).message } };
+  if (reply.kind === 'double')
+    return Number.isFinite(reply.value) ? reply.value : formatDouble(reply.value);
+  if (reply.kind === 'set') return reply.items.map(replyJson);
+  const pairs = toPairs(reply.items).map((pair) => pair.map(replyJson));
+  return reply.kind !== 'pairs' && pairs.every(([key]) => typeof key === 'string')
+    ? Object.fromEntries(pairs)
+    : pairs;
+}
+
+/** Flattens a reply into the fields of one line. Nil is an empty field. */
+function fields(reply: Reply, hex: boolean): Buffer[] {
+  if (reply instanceof Uint8Array) return [printable(reply, hex)];
+  if (typeof reply !== 'object' || reply === null) return [bulk(String(reply ?? ''))];
+  if ('text' in reply) return [bulk(reply.text)];
+  if ('value' in reply) return [bulk(formatDouble(reply.value))];
+  return (itemsOf(reply) ?? [null]).flatMap((item) => fields(item, hex));
+}
+
+/** One line per item, with nested items separated by tabs. */
+export const replyText = (reply: Reply, hex: boolean): Buffer =>
+  Buffer.concat(
+    (itemsOf(reply) ?? [reply]).flatMap((item) => [
+      ...fields(item, hex).flatMap((field, i) => (i === 0 ? [field] : [TAB, field])),
+      NEWLINE,
+    ]),
+  );
+
+/** Like `replyText`, but a single value has no trailing newline. */
+export const replyRaw = (reply: Reply, hex: boolean): Buffer =>
+  itemsOf(reply) === null ? Buffer.concat(fields(reply, hex)) : replyText(reply, hex);
