@@ -16,7 +16,7 @@ export interface KeyDetails {
   readonly contents: {
     /** Bytes of a string, or elements of a collection. */
     readonly length: number;
-    /** A single `[value]` for a string, or `[field, value]` pairs for a hash. */
+    /** A single `[value]` for a string, or one row per element, such as `[field, value]`. */
     readonly elements: readonly (readonly BytesPreview[])[];
     /** Null on the last page. */
     readonly cursor: string | null;

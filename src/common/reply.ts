@@ -96,10 +96,10 @@ export function unwrapReply<Shape extends Reply = Reply>(result: Reply | RkvErro
 }
 
 /** Groups the alternating items of a map or `pairs` reply. */
-export const toPairs = (items: readonly Reply[]): [Reply, Reply][] =>
+export const toPairs = <Item>(items: readonly Item[]): [Item, Item][] =>
   Array.from({ length: items.length / 2 }, (_, i) => [
-    items[2 * i] as Reply,
-    items[2 * i + 1] as Reply,
+    items[2 * i] as Item,
+    items[2 * i + 1] as Item,
   ]);
 
 /** Upper bound on the encoding overhead of one item of an aggregate. */

@@ -6,14 +6,19 @@
 import type { Router } from '../cluster/router/types.js';
 import { toByteKey } from '../common/bytes.js';
 import type { Clock } from '../common/clock.js';
+import { formatInteger } from '../common/decimal.js';
+import { formatDouble } from '../common/double.js';
 import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/ids.js';
 import type { KeyedValue, StoredValue } from '../common/kv-json.js';
 import { MAX_USER_DATABASE } from '../common/limits.js';
 import {
+  type AggregateReply,
+  bulk,
   type ItemReply,
   type Reply,
   type ScanReply,
+  toPairs,
   unwrapReply,
   type WriteReply,
 } from '../common/reply.js';
@@ -219,17 +224,39 @@ export class KvService {
         const { value } = await this.get(context, key);
         return { length: value.length, elements: [[value]], cursor: null };
       }
-      case 'hash': {
-        const length = await this.#call<number>(context, 'hlen', [key]);
+      case 'hash':
+      case 'set': {
+        const isHash = type === 'hash';
+        const length = await this.#call<number>(context, isHash ? 'hlen' : 'scard', [key]);
         const args = [key, cursor, 'COUNT', ELEMENTS_PER_PAGE];
-        const [nextCursor, parts] = await this.#call<[Uint8Array, Uint8Array[]]>(
+        const [nextCursor, items] = await this.#call<[Uint8Array, Uint8Array[]]>(
           context,
-          'hscan',
+          isHash ? 'hscan' : 'sscan',
           args,
         );
         const next = toByteKey(nextCursor);
-        const elements = parts.flatMap((_, i) => (i % 2 === 0 ? [parts.slice(i, i + 2)] : []));
+        const elements = isHash ? toPairs(items) : items.map((member) => [member]);
         return { length, elements, cursor: next === '0' ? null : next };
+      }
+      case 'list': {
+        const length = await this.#call<number>(context, 'llen', [key]);
+        const { first, last, next } = indexPage(cursor, length);
+        const items = await this.#call<Uint8Array[]>(context, 'lrange', [key, first, last]);
+        const elements = items.map((item, i) => [formatInteger(first + i), item]);
+        return { length, elements, cursor: next };
+      }
+      case 'zset': {
+        const length = await this.#call<number>(context, 'zcard', [key]);
+        const { first, last, next } = indexPage(cursor, length);
+        const { items } = await this.#call<AggregateReply>(context, 'zrange', [
+          key,
+          first,
+          last,
+          'WITHSCORES',
+        ]);
+        const pairs = toPairs(items) as [Uint8Array, Extract<Reply, { kind: 'double' }>][];
+        const elements = pairs.map(([member, score]) => [member, bulk(formatDouble(score.value))]);
+        return { length, elements, cursor: next };
       }
       default:
         return null;
@@ -254,6 +281,13 @@ export class KvService {
       );
     });
   }
+}
+
+/** Pages an ordered collection. The cursor is the index of the page's first element. */
+function indexPage(cursor: string, length: number) {
+  const first = checkInteger('cursor', Number(cursor), 0);
+  const end = first + ELEMENTS_PER_PAGE;
+  return { first, last: end - 1, next: end < length ? String(end) : null };
 }
 
 function buildCommand(database: number, name: string, args: readonly Argument[]): Command {

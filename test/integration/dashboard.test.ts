@@ -161,6 +161,17 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     expect(await redis.exists('profile')).toBe(0);
   });
 
+  it.each([
+    ['RPUSH', '2 elements', ['01.5', '1a']],
+    ['SADD', '2 members', ['1.5', 'a']],
+    ['ZADD', '1 member', ['a1.5']],
+  ])('shows the collection that %s creates', async (name, length, rows) => {
+    await redis.call(name, name, '1.5', 'a');
+    await openKey(name);
+    await page.getByText(length).waitFor();
+    expect((await page.locator('tbody tr').allTextContents()).sort()).toEqual(rows);
+  });
+
   it('transfers leadership', async () => {
     await page.keyboard.press('2');
     await row('Shard 1').getByText('Transfer').click();

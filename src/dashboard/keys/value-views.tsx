@@ -48,4 +48,7 @@ export const VALUE_VIEWS: Readonly<Record<string, ValueView>> = {
     ),
   },
   hash: collectionView('field', ['Field', 'Value']),
+  list: collectionView('element', ['Index', 'Value']),
+  set: collectionView('member', ['Member']),
+  zset: collectionView('member', ['Member', 'Score']),
 };
