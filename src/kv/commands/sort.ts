@@ -162,6 +162,7 @@ const COMMON = {
 export const SORT_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sort',
+    hasUndeclaredKeys: true,
     ...COMMON,
     flags: ['write', 'denyoom', 'movablekeys'],
     keys: { ...READ, otherKeyFlags: OVERWRITE.flags },
@@ -174,6 +175,7 @@ export const SORT_COMMANDS: readonly CommandSpec[] = [
   },
   {
     name: 'sort_ro',
+    hasUndeclaredKeys: true,
     ...COMMON,
     flags: ['readonly', 'movablekeys'],
     keys: READ,
