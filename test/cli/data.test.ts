@@ -1,4 +1,5 @@
 /** JSON output and exit codes of the key-value commands, tested against a real gRPC server. */
+
 import type { Command } from '@oclif/core';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import Append from '../../commands/append.js';
@@ -16,6 +17,7 @@ import Scan from '../../commands/scan.js';
 import SetCommand from '../../commands/set.js';
 import Ttl from '../../commands/ttl.js';
 import { MAX_KEY_BYTES } from '../../src/common/limits.js';
+import { errorReply } from '../../src/common/reply.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 import { type CommandResult, runCommand } from './support/run.js';
 
@@ -29,8 +31,7 @@ afterAll(() => node.close());
 
 beforeEach(() => {
   node.setHandler(null);
-  node.store.data.clear();
-  node.store.revision = 0;
+  node.store.clear();
 });
 
 const run = (command: typeof Command, ...argv: string[]): Promise<CommandResult> =>
@@ -61,8 +62,8 @@ describe('JSON shapes', () => {
 
   it('times are RFC 3339, UTC', async () => {
     await run(SetCommand, 'k', 'v', '--ttl', '10s');
-    node.store.data.get('k')!.expiresAt = Date.UTC(2027, 0, 2, 3, 4, 5, 6);
-    expect((await json(Get, 'k')).stdout).toContain('"expiresAt":"2027-01-02T03:04:05.006Z"');
+    node.store.keyspace.run('pexpireat', 'k', Date.UTC(2127, 0, 2, 3, 4, 5, 6));
+    expect((await json(Get, 'k')).stdout).toContain('"expiresAt":"2127-01-02T03:04:05.006Z"');
   });
 
   it('binary keys and values are base64-encoded', async () => {
@@ -140,7 +141,7 @@ describe('JSON shapes', () => {
     );
   });
 
-  it.each(['no', 'on', '1:30:00', '2027-01-02', '0o7', '1_000'])(
+  it.each(['no', 'on', '1:30:00', '2127-01-02', '0o7', '1_000'])(
     'yaml: %s stays a string for readers of YAML 1.1 too',
     async (value) => {
       await run(SetCommand, 'k', value);
@@ -215,10 +216,9 @@ describe('scan', () => {
   });
 
   describe('over a hash', () => {
-    const hash = { value: Buffer.alloc(0), revision: 9, expiresAt: null, type: 'hash' };
     beforeEach(async () => {
       await run(SetCommand, 'u:5', '');
-      node.store.data.set('u:6', hash);
+      node.store.keyspace.run('hset', 'u:6', 'f', 'v');
     });
 
     it('prints the type instead of a value, with one note on stderr', async () => {
@@ -269,7 +269,7 @@ describe('scan', () => {
     ['a key whose base64url starts with a dash', 'f8'],
     ['a key whose base64url looks like a flag', 'fb4d'],
   ])('resumes from a cursor at %s', async (_title, key) => {
-    node.store.data.clear();
+    node.store.clear();
     for (const hexKey of [key, 'ff'])
       await run(SetCommand, hexKey, '00', '--hex', '--allow-empty-key');
     const view = ['--keys-only', '--hex', '--limit', '1'];
@@ -382,7 +382,7 @@ describe('errors', () => {
   });
 
   it('a non-integer value exits with 1', async () => {
-    node.setHandler((_request, reply) => reply({ kind: 'failed', code: 'NOT_INTEGER' }));
+    node.setHandler((_request, reply) => reply(errorReply('NOT_INTEGER', 'ERR failed')));
     expect((await run(Incr, 'k')).code).toBe(1);
   });
 });

@@ -1,4 +1,5 @@
 /** Runs the CLI as a real process with slow, closed or full output streams. */
+
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -17,6 +18,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { errorReply } from '../../src/common/reply.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 
 const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'bin', 'dev.js');
@@ -36,7 +38,7 @@ beforeAll(async () => {
   dir = mkdtempSync(join(tmpdir(), 'rkv-process-'));
   node = await startFakeNode();
   for (let i = 0; i < KEYS; i++) {
-    node.store.data.set(keyAt(i), { value: Buffer.from('v'), revision: i + 1, expiresAt: null });
+    node.store.keyspace.run('set', keyAt(i), 'v');
   }
 });
 
@@ -148,7 +150,7 @@ it('a slow reader gets a small result, and an error', async () => {
     code: 0,
     out: Buffer.from('v\n'),
   });
-  node.setHandler((_request, reply) => reply({ kind: 'failed', code: 'WRONG_TYPE' }));
+  node.setHandler((_request, reply) => reply(errorReply('WRONG_TYPE', 'ERR failed')));
   const { code, err } = await runWithFullPipes('get', keyAt(1));
   node.setHandler(null);
   expect([code, err]).toEqual([1, 'rkv: the key holds a value of a different type\n']);

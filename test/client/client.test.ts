@@ -1,10 +1,12 @@
 /** Typed client calls against a real gRPC server. */
+
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { cursorAfter } from '../../src/client/unordered-scan.js';
-import { commandCode } from '../../src/common/commands/table.js';
+import { RkvError } from '../../src/common/errors.js';
 import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
+import { errorReply } from '../../src/common/reply.js';
 import { type FakeNode, startFakeNode } from './support/fake-node.js';
 
 let node: FakeNode;
@@ -102,13 +104,8 @@ describe('typed calls', () => {
   });
 
   it('reports key types in scans, with empty values for non-strings', async () => {
-    await client.mset(['t:1', 't:2'].map((key) => [key, ''] as const));
-    node.store.data.set('t:2', {
-      value: Buffer.alloc(0),
-      revision: 9,
-      expiresAt: null,
-      type: 'hash',
-    });
+    await client.set('t:1', '');
+    await client.call('HSET', ['t:2', 'f', 'v']);
     for (const unordered of [false, true]) {
       const { items } = await client.scanPage({ prefix: 't:', unordered, pageSize: 9 });
       const types = items.map(({ key, type, value }) => [`${key}`, type, value.length]);
@@ -217,31 +214,48 @@ describe('typed calls', () => {
   });
 
   it('rejects the database option in execute', async () => {
-    const command = { code: commandCode('get'), database: 0, args: [Buffer.from('k')] };
-    expect(await client.execute(command)).toEqual({ kind: 'null' });
+    const command = { name: 'get', database: 0, args: [Buffer.from('k')] };
+    expect(await client.execute(command)).toBeNull();
     // @ts-expect-error: checks the runtime error for untyped callers.
     const wrong = client.execute(command, { database: 1 });
     await expect(wrong).rejects.toMatchObject({ code: 'USAGE' });
   });
 
   it('throws the error of a failed reply', async () => {
-    node.setHandler((_request, respond) => respond({ kind: 'failed', code: 'OVERFLOW' }));
+    node.setHandler((_request, respond) => respond(errorReply('OVERFLOW', 'ERR failed')));
     const expected = { code: 'OVERFLOW', kind: 'refused' };
     await expect(client.incr('k')).rejects.toMatchObject(expected);
-    await expect(client.call('incr', ['k', '1'])).rejects.toMatchObject(expected);
+    await expect(client.call('incr', ['k'])).rejects.toMatchObject(expected);
     const command = {
-      code: commandCode('incr'),
+      name: 'incrby',
       database: 0,
       args: ['k', '1'].map((arg) => Buffer.from(arg)),
     };
-    expect(await client.execute(command)).toEqual({ kind: 'failed', code: 'OVERFLOW' });
+    expect(await client.execute(command)).toEqual(errorReply('OVERFLOW', 'ERR failed'));
   });
 
-  it('reports OUTCOME_UNKNOWN for a write whose reply was not cached', async () => {
-    node.setHandler((_request, respond) => respond({ kind: 'applied' }));
-    const expected = { code: 'OUTCOME_UNKNOWN', kind: 'unknown' };
-    await expect(client.set('k', 'v')).rejects.toMatchObject(expected);
-    await expect(client.call('getdel', ['k'])).rejects.toMatchObject(expected);
+  it('runs any data command by name', async () => {
+    expect(await client.call('ZADD', ['board', 1.5, 'a', -Infinity, 'b'])).toBe(2);
+    expect(await client.call('ZRANGE', ['board', 0, -1, 'WITHSCORES'])).toEqual([
+      [Buffer.from('b'), -Infinity],
+      [Buffer.from('a'), 1.5],
+    ]);
+    expect(await client.call('TYPE', ['board'])).toBe('zset');
+    expect(await client.call('INCRBY', ['n', 2n ** 60n])).toBe(2n ** 60n);
+    expect(await client.call('OBJECT', ['ENCODING', 'n'])).toEqual(Buffer.from('int'));
+    expect(await client.call('LPOP', ['missing', 2])).toBeNull();
+    await expect(client.call('LPOP', ['board'])).rejects.toMatchObject({ code: 'WRONG_TYPE' });
+  });
+
+  it('deduplicates the retry of a command that it does not know', async () => {
+    await client.call('RPUSH', ['jobs', 'a', 'b']);
+    node.setHandler((request, respond, store) => {
+      store.run(request);
+      node.setHandler(null);
+      respond(new RkvError('OUTCOME_UNKNOWN', 'the reply was lost'));
+    });
+    expect(await client.call('LPOP', ['jobs'])).toEqual(Buffer.from('a'));
+    expect(await client.call('LLEN', ['jobs'])).toBe(1);
   });
 });
 

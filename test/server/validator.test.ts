@@ -1,13 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { ARGUMENT_OVERHEAD_BYTES, requestBytes } from '../../src/common/commands/grammar.js';
-import { commandCode } from '../../src/common/commands/table.js';
 import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
-import type { Command } from '../../src/common/request.js';
+import { ARGUMENT_OVERHEAD_BYTES, type Command, requestBytes } from '../../src/common/request.js';
+import { encodeExec } from '../../src/kv/commands/transaction.js';
 import { createValidator } from '../../src/server/validator.js';
 
 const validator = createValidator();
 const command = (name: string, ...args: (string | Buffer)[]): Command => ({
-  code: commandCode(name),
+  name,
   database: 0,
   args: args.map((input) => Buffer.from(input)),
 });
@@ -20,12 +19,10 @@ describe('command validator', () => {
     expect(codeFor(command('set', '', ''))).toBeNull();
   });
 
-  it('rejects unknown commands and invalid arguments', () => {
-    expect(codeFor({ code: 999, database: 0, args: [] })).toBe('UNKNOWN_COMMAND');
+  it('rejects unknown commands and wrong arities', () => {
+    expect(codeFor({ name: 'nope', database: 0, args: [] })).toBe('UNKNOWN_COMMAND');
     expect(codeFor(command('get'))).toBe('SYNTAX');
     expect(codeFor(command('get', 'a', 'b'))).toBe('SYNTAX');
-    expect(codeFor(command('set', 'k', 'v', 'XYZ'))).toBe('SYNTAX');
-    expect(codeFor(command('incr', 'k', 'one'))).toBe('SYNTAX');
   });
 
   it('enforces exact size limits', () => {
@@ -49,6 +46,15 @@ describe('command validator', () => {
     expect(codeFor({ ...command('get', 'k'), database: 15 })).toBeNull();
     expect(codeFor({ ...command('get', 'k'), database: 16 })).toBe('NOT_ALLOWED');
     expect(codeFor({ ...command('get', 'k'), database: 255 })).toBe('NOT_ALLOWED');
-    expect(codeFor({ ...command('get', 'k'), database: 256 })).toBe('SYNTAX');
+  });
+
+  it('checks the contents of a transaction', () => {
+    const nested = (inner: Command) => codeFor(encodeExec({ watched: [], commands: [inner] }, 0));
+    expect(nested(command('get', 'k'))).toBeNull();
+    expect(nested(command('get'))).toBe('SYNTAX');
+    expect(nested(command('nope'))).toBe('UNKNOWN_COMMAND');
+    expect(nested({ ...command('get', 'k'), database: 255 })).toBe('NOT_ALLOWED');
+    expect(codeFor(command('rkv.exec', '1', '255', 'k', '0'))).toBe('NOT_ALLOWED');
+    expect(codeFor(command('rkv.exec', '1'))).toBe('SYNTAX');
   });
 });

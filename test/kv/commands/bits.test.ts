@@ -1,17 +1,16 @@
 /** Bitmap commands. test/server/resp/commands/differential.test.ts compares them with Redis. */
+
 import { describe, expect, it } from 'vitest';
-import { BIT_SPECS } from '../../../src/common/commands/bits.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
-import { trackCoverage } from './coverage.js';
+import { Driver } from '../driver.js';
+import { MemoryKeyspace } from '../support/memory-keyspace.js';
 
-const { open, coverage } = trackCoverage();
-
-describe.each([false, true])('bitmap commands (async loads: %s)', (slow) => {
+describe('bitmap commands', () => {
   it('setbit, getbit', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     expect(await driver.write('setbit', 'k', 9, 1)).toBe('0');
     expect(await driver.write('setbit', 'k', 9, 1)).toBe('1');
-    expect(await driver.read('get', 'k')).toBe('\0@ r2 forever');
+    expect(await driver.read('rkv.get', 'k')).toBe('[\0@, 1, null]');
     expect(await driver.read('getbit', 'k', 9)).toBe('1');
     expect(await driver.read('getbit', 'k', 8)).toBe('0');
     expect(await driver.read('getbit', 'k', 4_000_000_000)).toBe('0');
@@ -22,36 +21,36 @@ describe.each([false, true])('bitmap commands (async loads: %s)', (slow) => {
   });
 
   it('bitcount, bitpos', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     expect(await driver.read('bitcount', 'k')).toBe('0');
     expect(await driver.read('bitpos', 'k', 0)).toBe('0');
     expect(await driver.read('bitpos', 'k', 1)).toBe('-1');
     await driver.write('set', 'k', 'foobar');
     expect(await driver.read('bitcount', 'k')).toBe('26');
-    expect(await driver.read('bitcount', 'k', 'START', 1, 'END', 1)).toBe('6');
-    expect(await driver.read('bitcount', 'k', 'START', 5, 'END', 30, 'BIT')).toBe('17');
+    expect(await driver.read('bitcount', 'k', 1, 1)).toBe('6');
+    expect(await driver.read('bitcount', 'k', 5, 30, 'BIT')).toBe('17');
     await driver.write('set', 'k', '\xff\xf0\x00');
     expect(await driver.read('bitpos', 'k', 0)).toBe('12');
-    expect(await driver.read('bitpos', 'k', 1, 'START', 2)).toBe('-1');
-    expect(await driver.read('bitpos', 'k', 1, 'START', 7, 'END', 15, 'BIT')).toBe('7');
+    expect(await driver.read('bitpos', 'k', 1, 2)).toBe('-1');
+    expect(await driver.read('bitpos', 'k', 1, 7, 15, 'BIT')).toBe('7');
     await driver.write('set', 'k', '\xff');
     expect(await driver.read('bitpos', 'k', 0)).toBe('8');
-    expect(await driver.read('bitpos', 'k', 0, 'START', 0, 'END', -1)).toBe('-1');
-    expect(await driver.read('bitpos', 'k', 3)).toBe('OUT_OF_RANGE');
+    expect(await driver.read('bitpos', 'k', 0, 0, -1)).toBe('-1');
+    expect(await driver.read('bitpos', 'k', 3)).toBe('SYNTAX');
     // Offsets before the start clamp to 0. Only BITCOUNT treats crossed negative offsets as empty.
     await driver.write('set', 'k', '0.1');
-    expect(await driver.read('bitpos', 'k', 0, 'START', -3, 'END', -4)).toBe('0');
-    expect(await driver.read('bitcount', 'k', 'START', -3, 'END', -4)).toBe('0');
-    expect(await driver.read('bitcount', 'k', 'START', 0, 'END', -4)).toBe('2');
+    expect(await driver.read('bitpos', 'k', 0, -3, -4)).toBe('0');
+    expect(await driver.read('bitcount', 'k', -3, -4)).toBe('0');
+    expect(await driver.read('bitcount', 'k', 0, -4)).toBe('2');
   });
 
   it('bitop', async () => {
-    const driver = await open(slow);
-    const op = (word: string, ...keys: string[]) =>
-      driver.write('bitop', '{k}d', word, ...keys.map((key) => `{k}${key}`));
-    const result = async () => (await driver.read('get', '{k}d')).split(' ')[0];
+    const driver = await Driver.open();
+    const op = (operation: string, ...keys: string[]) =>
+      driver.write('bitop', operation, '{k}d', ...keys.map((key) => `{k}${key}`));
+    const result = () => driver.read('get', '{k}d');
     await driver.write('mset', '{k}a', '\x0f\xf0', '{k}b', '\x3c', '{k}c', '\xff\x01');
-    for (const [word, sources, found] of [
+    for (const [operation, sources, found] of [
       ['AND', ['a', 'b'], '\x0c\x00'],
       ['or', ['a', 'b'], '\x3f\xf0'],
       ['XOR', ['a', 'b', 'c'], '\xcc\xf1'],
@@ -61,17 +60,17 @@ describe.each([false, true])('bitmap commands (async loads: %s)', (slow) => {
       ['ANDOR', ['c', 'a', 'b'], '\x3f\x00'],
       ['ONE', ['a', 'b', 'c'], '\xc0\xf1'],
     ] as const) {
-      expect(await op(word, ...sources)).toBe('2');
+      expect(await op(operation, ...sources)).toBe('2');
       expect(await result()).toBe(found);
     }
     await driver.write('mset', '{k}long', 'abcdefg', '{k}short', '\x01');
-    for (const [word, found] of [
+    for (const [operation, found] of [
       ['AND', '\x01\0\0\0\0\0\0'],
       ['XOR', '`bcdefg'],
       ['ONE', '`bcdefg'],
       ['DIFF', '`bcdefg'],
     ] as const) {
-      expect(await op(word, 'long', 'short')).toBe('7');
+      expect(await op(operation, 'long', 'short')).toBe('7');
       expect(await result()).toBe(found);
     }
     expect(await op('NOT', 'a', 'b')).toBe('SYNTAX');
@@ -82,7 +81,7 @@ describe.each([false, true])('bitmap commands (async loads: %s)', (slow) => {
   });
 
   it('bitfield', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     const tokens = (text: string) => text.split(' ');
     expect(await driver.write('bitfield', 'k', ...tokens('INCRBY i5 100 1 GET u4 0'))).toBe(
       '[1, 0]',
@@ -93,10 +92,10 @@ describe.each([false, true])('bitmap commands (async loads: %s)', (slow) => {
     expect(await driver.write('bitfield', 'k', ...tokens('SET i64 #0 -1 GET u63 0'))).toBe(
       '[0, 9223372036854775807]',
     );
-    expect(await driver.read('bitfieldro', 'k', ...tokens('GET i64 0 GET u8 #1'))).toBe(
+    expect(await driver.read('bitfield_ro', 'k', ...tokens('GET i64 0 GET u8 #1'))).toBe(
       '[-1, 255]',
     );
-    expect(await driver.read('bitfieldro', 'k', ...tokens('SET u8 0 1'))).toBe('SYNTAX');
+    expect(await driver.read('bitfield_ro', 'k', ...tokens('SET u8 0 1'))).toBe('SYNTAX');
     expect(await driver.write('bitfield', 'k', ...tokens('SET u64 0 1'))).toBe('SYNTAX');
     const far = `SET u8 ${MAX_VALUE_BYTES * 8} 1`;
     expect(await driver.write('bitfield', 'k', ...tokens(far))).toBe('TOO_LARGE');
@@ -105,4 +104,12 @@ describe.each([false, true])('bitmap commands (async loads: %s)', (slow) => {
   });
 });
 
-coverage(BIT_SPECS);
+it.each([
+  ['setbit', 80, 1],
+  ['bitfield', 'SET', 'u8', 80, 128],
+] as const)('%s replicates only the changed byte', (name, ...args) => {
+  const keyspace = new MemoryKeyspace();
+  keyspace.run('set', 'k', Buffer.alloc(1000));
+  keyspace.run(name, 'k', ...args);
+  expect(keyspace.mutations).toMatchObject([{ patches: [{ offset: 10, bytes: Buffer.of(128) }] }]);
+});

@@ -1,42 +1,41 @@
 /** Replies and effects of the hash commands, as documented by Redis. */
-import { describe, expect, it, vi } from 'vitest';
-import { HASH_SPECS } from '../../../src/common/commands/hashes.js';
-import { revision } from '../../../src/common/ids.js';
-import { encodeHashMeta } from '../../../src/kv/collections/field-codec.js';
-import { trackCoverage } from './coverage.js';
 
-const { open, coverage } = trackCoverage();
+import { describe, expect, it } from 'vitest';
+import type { EpochMs } from '../../../src/common/ids.js';
+import { HASH_COMMANDS } from '../../../src/kv/commands/hashes.js';
+import { Driver } from '../driver.js';
+import { command, MemoryKeyspace } from '../support/memory-keyspace.js';
 
 describe('hash fields', () => {
   it('can be set, counted, read and deleted; deleting the last one removes the key', async () => {
-    for (const slow of [false, true]) {
-      const driver = await open(slow);
-      expect(await driver.write('hset', 'h', 'a', '1', 'b', '2', 'a', '3')).toBe('2');
-      expect(await driver.write('hset', 'h', 'a', '4', 'c', '')).toBe('1');
-      expect(await driver.read('hget', 'h', 'a')).toBe('4');
-      expect(await driver.read('hget', 'h', 'x')).toBe('null');
-      expect(await driver.read('hget', 'no', 'x')).toBe('null');
-      expect(await driver.read('hmget', 'h', 'c', 'x', 'b', 'b')).toBe('[, null, 2, 2]');
-      expect(await driver.read('hmget', 'no', 'c', 'x')).toBe('[null, null]');
-      expect(await driver.read('hlen', 'h')).toBe('3');
-      expect(await driver.read('hlen', 'no')).toBe('0');
-      expect(await driver.read('hexists', 'h', 'c')).toBe('1');
-      expect(await driver.read('hexists', 'h', 'd')).toBe('0');
-      expect(await driver.read('hstrlen', 'h', 'a')).toBe('1');
-      expect(await driver.read('hstrlen', 'h', 'd')).toBe('0');
-      expect(await driver.write('hsetnx', 'h', 'a', 'no')).toBe('0');
-      expect(await driver.write('hsetnx', 'h', 'd', 'yes')).toBe('1');
-      expect(await driver.read('type', 'h')).toBe('hash');
-      expect(await driver.write('hdel', 'h', 'a', 'x', 'a', 'b')).toBe('2');
-      expect(await driver.write('hgetdel', 'h', 'c', 'x', 'd', 'd')).toBe('[, null, yes, null]');
-      expect(await driver.read('exists', 'h')).toBe('0');
-      expect(await driver.write('hdel', 'h', 'a')).toBe('0');
-      expect(driver.state.counts()).toEqual({ keys: 0, bytes: 0 });
-    }
+    const driver = await Driver.open();
+    expect(await driver.write('hset', 'h', 'a', '1', 'b', '2', 'a', '3')).toBe('2');
+    expect(await driver.write('hset', 'h', 'a', '4', 'c', '')).toBe('1');
+    expect(await driver.read('hget', 'h', 'a')).toBe('4');
+    expect(await driver.read('hget', 'h', 'x')).toBe('null');
+    expect(await driver.read('hget', 'no', 'x')).toBe('null');
+    expect(await driver.read('hmget', 'h', 'c', 'x', 'b', 'b')).toBe('[, null, 2, 2]');
+    expect(await driver.read('hmget', 'no', 'c', 'x')).toBe('[null, null]');
+    expect(await driver.read('hlen', 'h')).toBe('3');
+    expect(await driver.read('hlen', 'no')).toBe('0');
+    expect(await driver.read('hexists', 'h', 'c')).toBe('1');
+    expect(await driver.read('hexists', 'h', 'd')).toBe('0');
+    expect(await driver.read('hstrlen', 'h', 'a')).toBe('1');
+    expect(await driver.read('hstrlen', 'h', 'd')).toBe('0');
+    expect(await driver.write('hsetnx', 'h', 'a', 'no')).toBe('0');
+    expect(await driver.write('hsetnx', 'h', 'd', 'yes')).toBe('1');
+    expect(await driver.read('type', 'h')).toBe('hash');
+    expect(await driver.write('hdel', 'h', 'a', 'x', 'a', 'b')).toBe('2');
+    expect(await driver.write('hgetdel', 'h', 'FIELDS', 4, 'c', 'x', 'd', 'd')).toBe(
+      '[, null, yes, null]',
+    );
+    expect(await driver.read('exists', 'h')).toBe('0');
+    expect(await driver.write('hdel', 'h', 'a')).toBe('0');
+    expect(driver.state.counts()).toEqual({ keys: 0, bytes: 0 });
   });
 
   it('can be incremented if they are numeric', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     expect(await driver.write('hincrby', 'h', 'n', 5)).toBe('5');
     expect(await driver.write('hincrby', 'h', 'n', -8)).toBe('-3');
     await driver.write('hset', 'h', 'max', '9223372036854775807', 't', 'text', 'f', '1.5');
@@ -50,7 +49,7 @@ describe('hash fields', () => {
   });
 
   it('reject commands for the wrong type', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     await driver.write('set', 'string', 'x');
     const validArgs: Record<string, (string | number)[]> = {
       hsetnx: ['f', 'v'],
@@ -58,24 +57,24 @@ describe('hash fields', () => {
       hincrby: ['f', 1],
       hincrbyfloat: ['f', 1],
       hrandfield: [1],
-      hgetex: ['PERSIST', 0, 'f'],
-      hsetex: ['ANY', 'NONE', 0, 'f', 'v'],
-      hexpire: ['ANY', 'PXAT', 1, 'f'],
+      hmset: ['f', 'v'],
       hlen: [],
       hgetall: [],
       hkeys: [],
       hvals: [],
-      hscan: [],
+      hscan: [0],
     };
-    for (const { name, access } of HASH_SPECS) {
+    for (const { name, flags } of HASH_COMMANDS) {
       const args = ['string', ...(validArgs[name] ?? ['f'])];
-      const run = access === 'read' ? driver.read(name, ...args) : driver.write(name, ...args);
+      const run = flags.includes('readonly')
+        ? driver.read(name, ...args)
+        : driver.write(name, ...args);
       expect(await run, name).toBe('WRONG_TYPE');
     }
     await driver.write('hset', 'h', 'a', '1');
     expect(await driver.read('get', 'h')).toBe('WRONG_TYPE');
-    expect(await driver.write('incr', 'h', 1)).toBe('WRONG_TYPE');
-    expect(await driver.write('set', 'h', 'now a string')).toMatch(/written/);
+    expect(await driver.write('incrby', 'h', 1)).toBe('WRONG_TYPE');
+    expect(await driver.write('set', 'h', 'now a string')).toBe('OK');
     expect(await driver.read('hlen', 'h')).toBe('WRONG_TYPE');
     expect(await driver.write('del', 'h')).toBe('1');
     expect(await driver.write('hset', 'h', 'b', '2')).toBe('1');
@@ -87,7 +86,7 @@ describe('multi-field reads', () => {
   const sorted = (text: string): string[] => text.slice(1, -1).split(', ').sort();
 
   it('return all fields', async () => {
-    const driver = await open(true);
+    const driver = await Driver.open();
     await driver.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
     const all = await driver.read('hgetall', 'h');
     expect(sorted(all)).toEqual(['1', '2', '3', 'a', 'b', 'c']);
@@ -98,158 +97,137 @@ describe('multi-field reads', () => {
   });
 
   it('return each field once during HSCAN', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     const names = Array.from({ length: 300 }, (_, i) => `field${i}`);
     await driver.write('hset', 'h', ...names.flatMap((name) => [name, 'v']));
     const found: string[] = [];
     let cursor = '0';
     let pages = 0;
     do {
-      const page = await driver.read('hscan', 'h', 'CURSOR', cursor, 'COUNT', 7, 'NOVALUES');
-      const [next, ...fields] = page.slice(1, -1).split(', ');
+      const page = await driver.read('hscan', 'h', cursor, 'COUNT', 7, 'NOVALUES');
+      const [next, ...fields] = page.replace(/[[\]]/g, '').split(', ');
       cursor = next as string;
       found.push(...fields);
       pages++;
     } while (cursor !== '0');
     expect(pages).toBeGreaterThan(40);
     expect(found.sort()).toEqual(names.sort());
-    expect(await driver.read('hscan', 'no', 'CURSOR', 77)).toBe('[0]');
-    const first = await driver.read('hscan', 'h');
-    expect(first.split(', ').length).toBe(1 + 2 * 10);
+    expect(await driver.read('hscan', 'no', 77)).toBe('[0, []]');
+    const first = await driver.read('hscan', 'h', 0);
+    expect(first.split(', ').length).toBe(1 + 2 * 128);
   });
 
-  it('sample fields deterministically from the seed', async () => {
-    const driver = await open();
-    await driver.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
-    expect(await driver.read('hrandfield', 'no', 5)).toBe('null');
-    expect(await driver.read('hrandfield', 'no', 5, 'COUNT', 3)).toBe('[]');
-    const drawn = new Set<string>();
-    for (let seed = 0; seed < 40; seed++) drawn.add(await driver.read('hrandfield', 'h', seed));
-    expect([...drawn].sort()).toEqual(['a', 'b', 'c']);
-    const twice = await driver.read('hrandfield', 'h', 7, 'COUNT', 2);
-    expect(await driver.read('hrandfield', 'h', 7, 'COUNT', 2)).toBe(twice);
-    expect(new Set(sorted(twice)).size).toBe(2);
-    expect(sorted(await driver.read('hrandfield', 'h', 7, 'COUNT', 9))).toEqual(['a', 'b', 'c']);
-    expect(sorted(await driver.read('hrandfield', 'h', 7, 'COUNT', -9)).length).toBe(9);
-    const pairs = await driver.read('hrandfield', 'h', 7, 'COUNT', 3, 'WITHVALUES');
-    for (const pair of ['a, 1', 'b, 2', 'c, 3']) expect(pairs).toContain(pair);
+  it('sample every field of a large hash without scanning it', () => {
+    const keyspace = new MemoryKeyspace();
+    keyspace.run('hset', 'h', ...Array.from({ length: 400 }, (_, i) => i));
+    const drawn = new Set(Array.from({ length: 3000 }, () => keyspace.run('hrandfield', 'h')));
+    expect(drawn.size).toBe(200);
+    expect(keyspace.elementsRead).toBeLessThan(50);
+    const distinct = (count: number) =>
+      new Set(keyspace.run('hrandfield', 'h', count) as string[]).size;
+    expect([distinct(150), distinct(999), distinct(-5000)]).toEqual([150, 200, 200]);
+    expect(distinct(-150)).toBeLessThan(130);
+    expect(keyspace.run('hrandfield', 'h', -1e9)).toMatch(/size limit/);
   });
 });
 
 describe('a whole hash', () => {
   it('is renamed and copied with its fields and their expiries', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     const now = driver.time;
     await driver.write('hset', 'h', 'a', '1', 'b', '2');
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 100, 'a');
+    await driver.write('hpexpireat', 'h', now + 100, 'FIELDS', 1, 'a');
     await driver.write('hset', 'other', 'gone', '1');
-    expect(await driver.write('rename', 'h', 'other')).toBe('1');
+    expect(await driver.write('rename', 'h', 'other')).toBe('OK');
     expect(await driver.read('exists', 'h')).toBe('0');
     expect(await driver.write('copy', 'other', 'third')).toBe('1');
     expect(await driver.write('copy', 'other', 'third')).toBe('0');
     expect(await driver.write('hdel', 'other', 'b')).toBe('1');
     expect(await driver.read('hmget', 'third', 'a', 'b', 'gone')).toBe('[1, 2, null]');
-    expect(await driver.read('hpttl', 'third', 'a', 'b')).toBe('[100, -1]');
+    expect(await driver.read('hpttl', 'third', 'FIELDS', 2, 'a', 'b')).toBe('[100, -1]');
     driver.time = now + 100;
-    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 10)) as never);
+    for (const key of ['other', 'third']) await driver.write('rkv.purge', key);
     expect(await driver.read('exists', 'other')).toBe('0');
     expect(await driver.read('hlen', 'third')).toBe('1');
   });
 
   it('is left unchanged if it is too large to copy', async () => {
-    const driver = await open();
-    const big = 'x'.repeat(5_000_000);
-    await driver.write('hset', 'h', 'a', big, 'b', big);
+    const driver = await Driver.open();
+    for (const field of 'abc') await driver.write('hset', 'h', field, Buffer.alloc(6_000_000));
     expect(await driver.write('rename', 'h', 'other')).toBe('TOO_LARGE');
     expect(await driver.write('copy', 'h', 'other')).toBe('TOO_LARGE');
-    expect(await driver.read('hlen', 'h')).toBe('2');
+    expect(await driver.read('hlen', 'h')).toBe('3');
     expect(await driver.read('exists', 'other')).toBe('0');
+    expect(await driver.write('rename', 'h', '{h}')).toBe('OK');
   });
 
   it('keeps fields whose values do not fit in the reply', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     const big = Buffer.alloc(6_000_000);
-    await driver.write('hset', 'h', 'a', big, 'b', big, 'c', big);
-    expect(await driver.write('hgetdel', 'h', 'a', 'b', 'c')).toBe('REPLY_TOO_LARGE');
-    expect(await driver.write('hgetex', 'h', 'PXAT', 1, 'a', 'b', 'c')).toBe('REPLY_TOO_LARGE');
+    for (const field of 'abc') await driver.write('hset', 'h', field, big);
+    expect(await driver.write('hgetdel', 'h', 'FIELDS', 3, 'a', 'b', 'c')).toBe('REPLY_TOO_LARGE');
+    expect(await driver.write('hgetex', 'h', 'PXAT', 1, 'FIELDS', 3, 'a', 'b', 'c')).toBe(
+      'REPLY_TOO_LARGE',
+    );
     expect(await driver.read('hlen', 'h')).toBe('3');
-    expect((await driver.write('hgetdel', 'h', 'a', 'a', 'a', 'b')).length).toBeGreaterThan(12e6);
+    expect(
+      (await driver.write('hgetdel', 'h', 'FIELDS', 4, 'a', 'a', 'a', 'b')).length,
+    ).toBeGreaterThan(12e6);
     expect(await driver.read('hlen', 'h')).toBe('1');
   });
 
-  it('is not read if its metadata shows that it exceeds the reply limit', async () => {
-    const driver = await open();
-    const big = Buffer.alloc(6_000_000);
-    await driver.write('hset', 'bytes', 'a', big, 'b', big, 'c', big);
-    await driver.write('hset', 'fields', 'a', '1');
-    const { state } = driver;
-    const head = state.keyRecord.bind(state);
-    vi.spyOn(state, 'keyRecord').mockImplementation((keyRef) => {
-      const found = head(keyRef);
-      if (!found || keyRef.key !== 'fields') return found;
-      return { ...found, value: encodeHashMeta({ count: 250_001, expiryRevision: revision(0) }) };
-    });
-    const reads = vi.spyOn(state, 'elements');
-    for (const name of ['hgetall', 'hkeys', 'hvals']) {
-      for (const key of ['bytes', 'fields']) {
-        expect(await driver.read(name, key), `${name} ${key}`).toBe('REPLY_TOO_LARGE');
-      }
-    }
-    expect(reads).not.toHaveBeenCalled();
-  });
-
   it('has an empty value in a scan', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     await driver.write('hset', 'h', 'a', '1');
-    expect(await driver.read('scan', '', '')).toBe('h= > end');
+    expect(await driver.read('rkv.scan', '', '')).toBe('[null, [[h, , 1, null, hash]]]');
   });
 });
 
+/** Counts the keys that the leader would purge by a given time. */
+const indexedKeys = async (driver: Driver, time: number): Promise<number> =>
+  (await driver.state.findExpired(time as EpochMs, 10)).length;
+
 describe('field expiries', () => {
   it('can be set conditionally, read and removed', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     const now = driver.time;
     await driver.write('hset', 'h', 'a', '1', 'b', '2');
     const expire = (condition: string, at: number, ...fields: string[]) =>
-      driver.write('hexpire', 'h', condition, 'PXAT', at, ...fields);
+      driver.write(
+        'hpexpireat',
+        'h',
+        at,
+        ...(condition === 'ANY' ? [] : [condition]),
+        'FIELDS',
+        fields.length,
+        ...fields,
+      );
     expect(await expire('ANY', now + 1000, 'a', 'x')).toBe('[1, -2]');
     expect(await expire('NX', now + 2000, 'a', 'b')).toBe('[0, 1]');
     expect(await expire('GT', now + 500, 'a')).toBe('[0]');
     expect(await expire('LT', now + 500, 'a')).toBe('[1]');
-    expect(await driver.read('hpttl', 'h', 'a', 'b', 'x')).toBe('[500, 2000, -2]');
-    expect(await driver.read('hpexpiretime', 'h', 'a')).toBe(`[${now + 500}]`);
-    expect(await driver.write('hpersist', 'h', 'a', 'a', 'x')).toBe('[1, -1, -2]');
+    expect(await driver.read('hpttl', 'h', 'FIELDS', 3, 'a', 'b', 'x')).toBe('[500, 2000, -2]');
+    expect(await driver.read('hpexpiretime', 'h', 'FIELDS', 1, 'a')).toBe(`[${now + 500}]`);
+    expect(await driver.write('hpersist', 'h', 'FIELDS', 3, 'a', 'a', 'x')).toBe('[1, -1, -2]');
     expect(await expire('XX', now + 500, 'a')).toBe('[0]');
     expect(await expire('GT', now + 500, 'a')).toBe('[0]');
     expect(await expire('LT', now + 500, 'a')).toBe('[1]');
-    expect(await driver.write('hexpire', 'no', 'ANY', 'PXAT', 1, 'a')).toBe('[-2]');
-    // The leader must resolve relative times before proposing.
-    expect(await driver.write('hexpire', 'h', 'ANY', 'PX', 1, 'a')).toBe('SYNTAX');
+    expect(await driver.write('hpexpireat', 'no', 1, 'FIELDS', 1, 'a')).toBe('[-2]');
     expect(await expire('ANY', now, 'a', 'b')).toBe('[2, 2]');
     expect(await driver.read('exists', 'h')).toBe('0');
   });
 
-  it('hide a field from reads and writes until an expiry entry deletes it', async () => {
-    const driver = await open();
+  it('hide a field from reads and writes until it is purged', async () => {
+    const driver = await Driver.open();
     const now = driver.time;
     await driver.write('hset', 'h', 'a', '1', 'b', '2', 'c', '3');
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 100, 'a');
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 300, 'b');
-    expect(driver.state.nextExpiry()).toBe(now + 100);
+    await driver.write('hpexpireat', 'h', now + 100, 'FIELDS', 1, 'a');
+    await driver.write('hpexpireat', 'h', now + 300, 'FIELDS', 1, 'b');
+    expect(await indexedKeys(driver, now + 100)).toBe(1);
     driver.time = now + 100;
     // Log time has not reached the expiry yet.
     const readBeforeTimeSync = async (name: string, ...args: string[]) =>
-      (
-        await driver.machine.read(
-          {
-            code: (await import('../../../src/common/commands/table.js')).commandCode(name),
-            database: 0,
-            args: args.map((arg) => Buffer.from(arg)),
-          },
-          driver.time as never,
-          false,
-        )
-      ).kind;
+      (await driver.readRaw(command(name, ...args), false)).kind;
     expect(await readBeforeTimeSync('hget', 'h', 'a')).toBe('needs-time');
     expect(await readBeforeTimeSync('hget', 'h', 'b')).toBe('reply');
     expect(await readBeforeTimeSync('hgetall', 'h')).toBe('needs-time');
@@ -261,92 +239,75 @@ describe('field expiries', () => {
     expect(await driver.write('hsetnx', 'h', 'a', 'again')).toBe('1');
     expect(await driver.read('hget', 'h', 'a')).toBe('again');
     expect(await driver.read('hlen', 'h')).toBe('3');
-    const early = await driver.machine.nextExpiryEntry(driver.time as never, 10);
-    expect(early).toMatchObject({
-      kind: 'expireFields',
-      hashes: [{ fields: [], next: now + 300 }],
-    });
-    await driver.apply(early as never);
-    expect(driver.state.nextExpiry()).toBe(now + 300);
+    await driver.write('rkv.purge', 'h');
+    expect(await indexedKeys(driver, now + 299)).toBe(0);
+    expect(await indexedKeys(driver, now + 300)).toBe(1);
     driver.time = now + 300;
-    const due = await driver.machine.nextExpiryEntry(driver.time as never, 10);
-    expect(due).toMatchObject({ hashes: [{ next: null, fields: [{ expiresAt: now + 300 }] }] });
-    await driver.apply(due as never);
+    await driver.write('rkv.purge', 'h');
     expect(await driver.read('hlen', 'h')).toBe('2');
-    expect(driver.state.nextExpiry()).toBeNull();
+    expect(await indexedKeys(driver, driver.time + 1000)).toBe(0);
   });
 
-  it('ignore a stale expiry entry and keep the next-expiry bound', async () => {
-    const driver = await open();
-    const now = driver.time;
-    await driver.write('hset', 'h', 'a', '1');
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 100, 'a');
-    driver.time = now + 100;
-    const due = await driver.machine.nextExpiryEntry(driver.time as never, 10);
-    driver.time = now + 50;
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 200, 'a');
-    driver.time = now + 100;
-    await driver.apply(due as never);
-    expect(await driver.read('hget', 'h', 'a')).toBe('1');
-    expect(driver.state.nextExpiry()).toBe(now + 100);
-    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 10)) as never);
-    expect(driver.state.nextExpiry()).toBe(now + 200);
-    driver.time = now + 200;
-    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 10)) as never);
-    expect(await driver.read('exists', 'h')).toBe('0');
-  });
-
-  it('do not block other expiries when the hash itself has expired', async () => {
-    const driver = await open();
-    const now = driver.time;
-    await driver.write('hset', 'h', 'a', '1');
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', now + 100, 'a');
-    await driver.write('expire', 'h', 'PXAT', now + 101);
-    await driver.write('set', 'k', 'v', 'PXAT', now + 102);
-    driver.time = now + 200;
-    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 1)) as never);
-    await driver.apply((await driver.machine.nextExpiryEntry(driver.time as never, 1)) as never);
-    expect(driver.state.counts().keys).toBe(0);
-    expect(driver.state.nextExpiry()).toBeNull();
+  it('are purged in bounded steps, and never sampled in the meantime', () => {
+    const keyspace = new MemoryKeyspace();
+    keyspace.run(
+      'hsetex',
+      'h',
+      'PX',
+      10,
+      'FIELDS',
+      300,
+      ...Array.from({ length: 600 }, (_, i) => i),
+    );
+    keyspace.run('hpexpire', 'h', 20, 'FIELDS', 1, 0);
+    keyspace.advance(10);
+    expect(keyspace.run('hrandfield', 'h', -2)).toEqual(['0', '0']);
+    for (const remaining of [44, 1, 1]) {
+      keyspace.run('rkv.purge', 'h');
+      expect(keyspace.run('hlen', 'h')).toBe(remaining);
+    }
+    keyspace.advance(10);
+    keyspace.run('rkv.purge', 'h');
+    expect(keyspace.run('exists', 'h')).toBe(0);
   });
 
   it('are set by HSETEX and HGETEX, cleared by HSET, and kept by HINCRBY', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     const now = driver.time;
     const at = now + 1000;
     const setex = (...args: (string | number)[]) => driver.write('hsetex', 'h', ...args);
-    expect(await setex('FXX', 'NONE', 0, 'a', '1')).toBe('0');
-    expect(await setex('FNX', 'PXAT', at, 'a', '1', 'b', '2')).toBe('1');
-    expect(await setex('FNX', 'NONE', 0, 'c', '1', 'b', '2')).toBe('0');
-    expect(await driver.read('hpttl', 'h', 'a', 'b')).toBe('[1000, 1000]');
+    expect(await setex('FXX', 'FIELDS', 1, 'a', '1')).toBe('0');
+    expect(await setex('FNX', 'PXAT', at, 'FIELDS', 2, 'a', '1', 'b', '2')).toBe('1');
+    expect(await setex('FNX', 'FIELDS', 2, 'c', '1', 'b', '2')).toBe('0');
+    expect(await driver.read('hpttl', 'h', 'FIELDS', 2, 'a', 'b')).toBe('[1000, 1000]');
     await driver.write('hincrby', 'h', 'a', 4);
-    expect(await setex('FXX', 'KEEPTTL', 0, 'b', '3')).toBe('1');
-    expect(await driver.read('hpttl', 'h', 'a', 'b')).toBe('[1000, 1000]');
+    expect(await setex('FXX', 'KEEPTTL', 'FIELDS', 1, 'b', '3')).toBe('1');
+    expect(await driver.read('hpttl', 'h', 'FIELDS', 2, 'a', 'b')).toBe('[1000, 1000]');
     await driver.write('hset', 'h', 'a', '1');
-    expect(await driver.read('hpttl', 'h', 'a', 'b')).toBe('[-1, 1000]');
-    expect(await driver.write('hgetex', 'h', 'PXAT', at + 1, 'a', 'x')).toBe('[1, null]');
-    expect(await driver.write('hgetex', 'h', 'PERSIST', 0, 'b')).toBe('[3]');
-    expect(await driver.read('hpttl', 'h', 'a', 'b')).toBe('[1001, -1]');
-    expect(await driver.write('hgetex', 'h', 'PXAT', now, 'a')).toBe('[1]');
-    expect(await setex('ANY', 'PXAT', now, 'b', '9', 'new', '9')).toBe('1');
+    expect(await driver.read('hpttl', 'h', 'FIELDS', 2, 'a', 'b')).toBe('[-1, 1000]');
+    expect(await driver.write('hgetex', 'h', 'PXAT', at + 1, 'FIELDS', 2, 'a', 'x')).toBe(
+      '[1, null]',
+    );
+    expect(await driver.write('hgetex', 'h', 'PERSIST', 'FIELDS', 1, 'b')).toBe('[3]');
+    expect(await driver.read('hpttl', 'h', 'FIELDS', 2, 'a', 'b')).toBe('[1001, -1]');
+    expect(await driver.write('hgetex', 'h', 'PXAT', now, 'FIELDS', 1, 'a')).toBe('[1]');
+    expect(await setex('PXAT', now, 'FIELDS', 2, 'b', '9', 'new', '9')).toBe('1');
     expect(await driver.read('exists', 'h')).toBe('0');
   });
 
   it('do not affect the expiry of the key', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     await driver.write('hset', 'h', 'a', '1');
-    await driver.write('expire', 'h', 'PXAT', driver.time + 50);
+    await driver.write('pexpireat', 'h', driver.time + 50);
     await driver.write('hset', 'h', 'b', '2');
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', driver.time + 90, 'a');
-    expect(await driver.read('ttl', 'h')).toBe('50');
+    await driver.write('hpexpireat', 'h', driver.time + 90, 'FIELDS', 1, 'a');
+    expect(await driver.read('pttl', 'h')).toBe('50');
     driver.time += 50;
     await driver.advance();
     expect(await driver.read('hget', 'h', 'b')).toBe('null');
     expect(await driver.write('hset', 'h', 'c', '3')).toBe('1');
     expect(await driver.read('hgetall', 'h')).toBe('[c, 3]');
-    expect(await driver.read('ttl', 'h')).toBe('-1');
-    expect(driver.state.nextExpiry()).toBeNull();
+    expect(await driver.read('pttl', 'h')).toBe('-1');
+    expect(await indexedKeys(driver, driver.time + 1000)).toBe(0);
   });
 });
-
-coverage(HASH_SPECS);

@@ -1,9 +1,9 @@
 /**
  * HyperLogLog commands. test/server/resp/commands/differential.test.ts compares them with Redis.
  */
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { HYPERLOGLOG_SPECS } from '../../../src/common/commands/hyperloglog.js';
 import { emptySparse, raiseSparseRegister } from '../../../src/kv/values/hll-sparse.js';
 import {
   decodeRegisters,
@@ -11,13 +11,11 @@ import {
   estimate,
   raiseRegister,
 } from '../../../src/kv/values/hyperloglog.js';
-import { trackCoverage } from './coverage.js';
-
-const { open, coverage } = trackCoverage();
+import { Driver } from '../driver.js';
 
 describe('hyperloglog', () => {
   it('pfadd, pfcount, pfmerge', async () => {
-    const driver = await open();
+    const driver = await Driver.open();
     expect(await driver.read('pfcount', '{k}a')).toBe('0');
     expect(await driver.write('pfadd', '{k}a')).toBe('1');
     expect(await driver.write('pfadd', '{k}a')).toBe('0');
@@ -25,7 +23,7 @@ describe('hyperloglog', () => {
     expect(await driver.write('pfadd', '{k}a', 'x', 'y', 'z')).toBe('0');
     expect(await driver.write('pfadd', '{k}b', 'z', 'w')).toBe('1');
     expect(await driver.read('pfcount', '{k}a', '{k}b', '{k}none')).toBe('4');
-    expect(await driver.write('pfmerge', '{k}d', '{k}a', '{k}b')).toBe('1');
+    expect(await driver.write('pfmerge', '{k}d', '{k}a', '{k}b')).toBe('OK');
     expect(await driver.read('pfcount', '{k}d')).toBe('4');
     await driver.write('set', '{k}s', 'a string');
     expect(await driver.read('pfcount', '{k}a', '{k}s')).toBe('NOT_HLL');
@@ -63,7 +61,7 @@ describe('hyperloglog', () => {
 
   it('estimates within a few percent', async () => {
     let value = emptyHyperLogLog();
-    const driver = await open();
+    const driver = await Driver.open();
     for (let i = 0; i < 20; i++) {
       await driver.write('pfadd', 'k', ...Array.from({ length: 1000 }, (_, j) => i * 1000 + j));
     }
@@ -73,5 +71,3 @@ describe('hyperloglog', () => {
     expect(estimate(decodeRegisters(value) as Uint8Array)).toBe(1);
   });
 });
-
-coverage(HYPERLOGLOG_SPECS);

@@ -1,37 +1,43 @@
-/** String commands. See also core.test.ts. */
+/** String commands. See also rkv.test.ts. */
+
 import { describe, expect, it } from 'vitest';
-import { STRING_SPECS } from '../../../src/common/commands/strings.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
-import { trackCoverage } from './coverage.js';
+import { Driver } from '../driver.js';
 
-const { open, coverage } = trackCoverage();
-
-describe.each([false, true])('string commands (async loads: %s)', (slow) => {
+describe('string commands', () => {
   it('set compares and keeps the expiry', async () => {
-    const driver = await open(slow);
-    expect(await driver.write('set', 'k', 'a', 'IFEQ', 'a')).toBe('unchanged r0');
-    expect(await driver.write('set', 'k', 'a', 'IFNE', 'a')).toBe('written r1');
-    expect(await driver.write('set', 'k', 'b', 'IFNE', 'a')).toBe('unchanged r1');
-    expect(await driver.write('set', 'k', 'b', 'IFEQ', 'x', 'GET')).toBe('unchanged r1 was a');
-    expect(await driver.write('set', 'k', 'b', 'IFEQ', 'a', 'PXAT', driver.time + 9)).toBe(
-      'written r2',
+    const driver = await Driver.open();
+    expect(await driver.write('rkv.set', 'k', 'a', 'IFEQ', 'a')).toBe('[0, 0, null]');
+    expect(await driver.write('rkv.set', 'k', 'a', 'IFNE', 'a')).toBe('[1, 1, null]');
+    expect(await driver.write('rkv.set', 'k', 'b', 'IFNE', 'a')).toBe('[0, 1, null]');
+    expect(await driver.write('rkv.set', 'k', 'b', 'IFEQ', 'x', 'GET')).toBe('[0, 1, a]');
+    expect(await driver.write('rkv.set', 'k', 'b', 'IFEQ', 'a', 'PXAT', driver.time + 9)).toBe(
+      '[1, 2, null]',
     );
-    expect(await driver.write('set', 'k', 'c', 'KEEPTTL')).toBe('written r3');
-    expect(await driver.read('ttl', 'k')).toBe('9');
+    expect(await driver.write('rkv.set', 'k', 'c', 'KEEPTTL')).toBe('[1, 3, null]');
+    expect(await driver.read('pttl', 'k')).toBe('9');
     expect(await driver.write('set', 'k', 'd', 'KEEPTTL', 'PXAT', 5)).toBe('SYNTAX');
-    expect(await driver.write('set', 'new', 'd', 'KEEPTTL')).toBe('written r4');
-    expect(await driver.read('ttl', 'new')).toBe('-1');
+    expect(await driver.write('rkv.set', 'new', 'd', 'KEEPTTL')).toBe('[1, 4, null]');
+    expect(await driver.read('pttl', 'new')).toBe('-1');
   });
 
   it('digest, and conditions on it', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     expect(await driver.read('digest', 'k')).toBe('null');
-    expect(await driver.write('set', 'k', 'v', 'IFDEQ', '2d06800538d394c2')).toBe('unchanged r0');
-    expect(await driver.write('set', 'k', 'hello', 'IFDNE', '2d06800538d394c2')).toBe('written r1');
+    expect(await driver.write('rkv.set', 'k', 'v', 'IFDEQ', '2d06800538d394c2')).toBe(
+      '[0, 0, null]',
+    );
+    expect(await driver.write('rkv.set', 'k', 'hello', 'IFDNE', '2d06800538d394c2')).toBe(
+      '[1, 1, null]',
+    );
     expect(await driver.read('digest', 'k')).toBe('9555e8555c62dcfd');
-    expect(await driver.write('set', 'k', 'x', 'IFDNE', '9555E8555C62DCFD')).toBe('unchanged r1');
-    expect(await driver.write('set', 'k', 'x', 'IFDEQ', '9555e8555c62dcf')).toBe('unchanged r1');
-    expect(await driver.write('set', 'k', 'v8', 'IFDEQ', '9555E8555C62DCFD')).toBe('written r2');
+    expect(await driver.write('rkv.set', 'k', 'x', 'IFDNE', '9555E8555C62DCFD')).toBe(
+      '[0, 1, null]',
+    );
+    expect(await driver.write('rkv.set', 'k', 'x', 'IFDEQ', '9555e8555c62dcf')).toBe('SYNTAX');
+    expect(await driver.write('rkv.set', 'k', 'v8', 'IFDEQ', '9555E8555C62DCFD')).toBe(
+      '[1, 2, null]',
+    );
     expect(await driver.read('digest', 'k')).toBe('0cc76dbb41381419');
     expect(await driver.write('delex', 'k', 'IFDNE', '0cc76dbb41381419')).toBe('0');
     expect(await driver.write('delex', 'k', 'IFDEQ', '0cc76dbb41381419')).toBe('1');
@@ -43,10 +49,10 @@ describe.each([false, true])('string commands (async loads: %s)', (slow) => {
   });
 
   it('getdel and delex', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     expect(await driver.write('getdel', 'k')).toBe('null');
     await driver.write('set', 'k', 'a');
-    expect(await driver.write('getdel', 'k')).toBe('a r1 forever');
+    expect(await driver.write('getdel', 'k')).toBe('a');
     expect(await driver.read('exists', 'k')).toBe('0');
     await driver.write('set', 'k', 'a');
     expect(await driver.write('delex', 'k', 'IFEQ', 'b')).toBe('0');
@@ -61,21 +67,21 @@ describe.each([false, true])('string commands (async loads: %s)', (slow) => {
   });
 
   it('getex', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     expect(await driver.write('getex', 'k', 'PERSIST')).toBe('null');
     await driver.write('set', 'k', 'a');
-    expect(await driver.write('getex', 'k', 'PERSIST')).toBe('a r1 forever');
-    expect(await driver.write('getex', 'k', 'PXAT', driver.time + 9)).toBe(
-      `a r2 ${driver.time + 9}`,
-    );
-    expect(await driver.write('getex', 'k', 'PERSIST')).toBe('a r3 forever');
-    expect(await driver.write('getex', 'k', 'PXAT', 1)).toBe('a r4 1');
+    expect(await driver.write('getex', 'k', 'PERSIST')).toBe('a');
+    expect(await driver.write('getex', 'k', 'PXAT', driver.time + 9)).toBe('a');
+    expect(await driver.read('pttl', 'k')).toBe('9');
+    expect(await driver.write('getex', 'k', 'PERSIST')).toBe('a');
+    expect(await driver.read('pttl', 'k')).toBe('-1');
+    expect(await driver.write('getex', 'k', 'PXAT', 1)).toBe('a');
     expect(await driver.read('get', 'k')).toBe('null');
-    expect(await driver.write('getex', 'k')).toBe('SYNTAX');
+    expect(await driver.write('getex', 'k', 'NX')).toBe('SYNTAX');
   });
 
   it('strlen, getrange, setrange', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     expect(await driver.read('strlen', 'k')).toBe('0');
     expect(await driver.read('getrange', 'k', 0, -1)).toBe('');
     expect(await driver.write('setrange', 'k', 3, '')).toBe('0');
@@ -102,59 +108,43 @@ describe.each([false, true])('string commands (async loads: %s)', (slow) => {
     expect(await driver.write('setrange', 'k', '9223372036854775807', 'x')).toBe('TOO_LARGE');
   });
 
-  it('incrfloat', async () => {
-    const driver = await open(slow);
-    expect(await driver.write('incrfloat', 'k', '10.50')).toBe('10.5');
-    expect(await driver.write('incrfloat', 'k', '0.1')).toBe('10.6');
-    expect(await driver.write('incrfloat', 'k', '-5')).toBe('5.6');
+  it('incrbyfloat', async () => {
+    const driver = await Driver.open();
+    expect(await driver.write('incrbyfloat', 'k', '10.50')).toBe('10.5');
+    expect(await driver.write('incrbyfloat', 'k', '0.1')).toBe('10.6');
+    expect(await driver.write('incrbyfloat', 'k', '-5')).toBe('5.6');
     await driver.write('set', 'k', '5.0e3', 'PXAT', driver.time + 9);
-    expect(await driver.write('incrfloat', 'k', '2.0e2')).toBe('5200');
-    expect(await driver.read('ttl', 'k')).toBe('9');
-    expect(await driver.write('incrfloat', 'k', 'inf')).toBe('NAN_OR_INFINITY');
+    expect(await driver.write('incrbyfloat', 'k', '2.0e2')).toBe('5200');
+    expect(await driver.read('pttl', 'k')).toBe('9');
+    expect(await driver.write('incrbyfloat', 'k', 'inf')).toBe('NAN_OR_INFINITY');
     await driver.write('set', 'k', 'seven');
-    expect(await driver.write('incrfloat', 'k', '1')).toBe('NOT_FLOAT');
-    expect(await driver.read('get', 'k')).toMatch(/^seven /);
+    expect(await driver.write('incrbyfloat', 'k', '1')).toBe('NOT_FLOAT');
+    expect(await driver.read('get', 'k')).toBe('seven');
   });
 
   it('msetnx', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     expect(await driver.write('msetnx', '{k}a', 1, '{k}b', 2, '{k}a', 3)).toBe('1');
-    expect(await driver.read('mget', '{k}a', '{k}b')).toBe('[3 r3 forever, 2 r2 forever]');
+    expect(await driver.read('mget', '{k}a', '{k}b')).toBe('[3, 2]');
     expect(await driver.write('msetnx', '{k}c', 1, '{k}b', 4)).toBe('0');
     expect(await driver.read('exists', '{k}c')).toBe('0');
   });
 
   it('lcs', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     await driver.write('mset', '{k}a', 'ohmytext', '{k}b', 'mynewtext');
     expect(await driver.read('lcs', '{k}a', '{k}b')).toBe('mytext');
     expect(await driver.read('lcs', '{k}a', '{k}b', 'LEN')).toBe('6');
     expect(await driver.read('lcs', '{k}a', '{k}b', 'IDX')).toBe(
-      '[[[[4, 7], [5, 8], 4], [[2, 3], [0, 1], 2]], 6]',
+      '[matches, [[[4, 7], [5, 8]], [[2, 3], [0, 1]]], len, 6]',
     );
-    expect(await driver.read('lcs', '{k}a', '{k}b', 'IDX', 'MINMATCHLEN', 4)).toBe(
-      '[[[[4, 7], [5, 8], 4]], 6]',
+    expect(await driver.read('lcs', '{k}a', '{k}b', 'IDX', 'MINMATCHLEN', 4, 'WITHMATCHLEN')).toBe(
+      '[matches, [[[4, 7], [5, 8], 4]], len, 6]',
     );
     expect(await driver.read('lcs', '{k}a', '{k}none')).toBe('');
     expect(await driver.read('lcs', '{k}none', '{k}none', 'LEN')).toBe('0');
-    expect(await driver.read('lcs', '{k}none', '{k}none', 'IDX')).toBe('[[], 0]');
-    await driver.write('set', '{k}long', new Uint8Array(5000));
+    expect(await driver.read('lcs', '{k}none', '{k}none', 'IDX')).toBe('[matches, [], len, 0]');
+    await driver.write('set', '{k}long', new Uint8Array(6000));
     expect(await driver.read('lcs', '{k}long', '{k}long')).toBe('TOO_LARGE');
   });
 });
-
-describe('core string commands', () => {
-  it('work in sequence', async () => {
-    const driver = await open();
-    await driver.write('set', 'k', '1');
-    await driver.write('incr', 'k', 1);
-    await driver.write('append', 'k', '0');
-    await driver.write('cas', 'k', '20', '21');
-    expect(await driver.read('get', 'k')).toBe('21 r4 forever');
-    await driver.write('mset', 'a', '1', 'b', '2');
-    expect(await driver.read('mget', 'k', 'a')).toBe('[21 r4 forever, 1 r5 forever]');
-    expect(await driver.write('cad', 'k', '21')).toBe('written r7');
-  });
-});
-
-coverage(STRING_SPECS);

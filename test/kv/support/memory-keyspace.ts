@@ -68,6 +68,14 @@ export class MemoryKeyspace implements TxnSource {
     return reply;
   }
 
+  /** The live keys of database 0, in byte order. */
+  keys(): string[] {
+    return [...this.#keys]
+      .filter(([id, { expiresAt }]) => id.startsWith('0:') && (expiresAt ?? Infinity) > this.now)
+      .map(([id]) => id.slice(2))
+      .sort();
+  }
+
   advance(ms: number): void {
     this.now = (this.now + ms) as EpochMs;
   }

@@ -10,7 +10,6 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { MAX_REQUEST_BYTES } from '../../../src/common/limits.js';
 import { KV_SESSION_PATH } from '../../../src/rpc/codec/client/admin.js';
@@ -77,7 +76,7 @@ async function until(condition: () => boolean): Promise<void> {
 
 const request = (id: number, name: string, args: readonly Uint8Array[]): WireRequest => ({
   id,
-  command: { code: commandCode(name), database: 0, args },
+  command: { name, database: 0, args },
   sequence: 0,
   ackWatermark: 0,
   firstAttemptAt: 0 as WireRequest['firstAttemptAt'],
@@ -108,9 +107,9 @@ describe('GrpcServer', () => {
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(9), request(4, 'get', []), get(5)]));
     await until(() => raw.replies.size === 3);
-    expect(raw.replies.get(9)).toEqual({ kind: 'null' });
+    expect(raw.replies.get(9)).toBeNull();
     expect((raw.replies.get(4) as RkvError).code).toBe('SYNTAX');
-    expect(raw.replies.get(5)).toEqual({ kind: 'null' });
+    expect(raw.replies.get(5)).toBeNull();
   });
 
   it('ends a stream on a malformed frame without running it', async () => {
@@ -190,7 +189,7 @@ describe('GrpcServer', () => {
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [request(1, 'mset', args)]));
     await until(() => raw.replies.size === 1);
-    expect(raw.replies.get(1)).toEqual({ kind: 'integer', value: 2n });
+    expect(raw.replies.get(1)).toEqual(2);
   });
 
   it('closes only the offending connection on non-HTTP/2 input', async () => {
@@ -280,7 +279,7 @@ describe('GrpcServer', () => {
 
   it('applies back-pressure to a client that does not read', async () => {
     const node = await fakeNode({ limits: { unsentBytes: 4 * 2 ** 20 } });
-    node.setHandler((_one, reply) => reply({ kind: 'bytes', bytes: Buffer.alloc(2 ** 20) }));
+    node.setHandler((_one, reply) => reply(Buffer.alloc(2 ** 20)));
     const raw = open(node);
     await until(() => raw.topologies === 1);
     raw.call.pause();
@@ -299,22 +298,22 @@ describe('GrpcServer', () => {
 
   it('turns an oversized read reply into a LIMIT error', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
-    node.setHandler((_one, reply) => reply({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
+    node.setHandler((_one, reply) => reply(Buffer.alloc(2000)));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => raw.replies.size === 1);
     expect((raw.replies.get(1) as RkvError).code).toBe('LIMIT');
   });
 
-  it('reports a write with an oversized reply as applied', async () => {
+  it('never replaces the reply to a write with a size error', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
-    node.setHandler((_one, reply) => reply({ kind: 'bytes', bytes: Buffer.alloc(2000) }));
+    node.setHandler((_one, reply) => reply(Buffer.alloc(2000)));
     const raw = open(node);
     raw.call.write(
-      encodeClientFrame('', [request(1, 'incr', [Buffer.from('k'), Buffer.from('1')])]),
+      encodeClientFrame('', [request(1, 'incrby', [Buffer.from('k'), Buffer.from('1')])]),
     );
     await until(() => raw.replies.size === 1);
-    expect(raw.replies.get(1)).toEqual({ kind: 'applied' });
+    expect(raw.replies.get(1)).toEqual(Buffer.alloc(2000));
   });
 
   it('limits the number of streams', async () => {
@@ -364,7 +363,7 @@ describe('GrpcServer', () => {
     held[0]!();
     await closed;
     expect(await raw.ended).toBeNull();
-    expect(raw.replies.get(1)).toEqual({ kind: 'null' });
+    expect(raw.replies.get(1)).toBeNull();
   });
 
   it('rejects new streams during shutdown', async () => {

@@ -1,6 +1,5 @@
 /** Slicing and flow control of large frames. */
 import { describe, expect, it } from 'vitest';
-import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
 import { encodeClientFrame, type WireRequest } from '../../../src/rpc/codec/client/request.js';
 import { readServerFrame } from '../../../src/rpc/codec/client/response.js';
@@ -15,7 +14,7 @@ import { manualClock } from '../../support/manual-clock.js';
 
 const get = (id: number): WireRequest => ({
   id,
-  command: { code: commandCode('get'), database: 0, args: [Buffer.from(`${id}`)] },
+  command: { name: 'get', database: 0, args: [Buffer.from(`${id}`)] },
   sequence: 0,
   ackWatermark: 0,
   firstAttemptAt: 0 as WireRequest['firstAttemptAt'],
@@ -71,7 +70,7 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
     router: {
       execute({ command }, done) {
         seen.push(Number(Buffer.from(command.args[0]!).toString()));
-        held.push(() => done({ kind: 'null' }));
+        held.push(() => done(null));
       },
     },
   } as Partial<GrpcServerOptions> as GrpcServerOptions;

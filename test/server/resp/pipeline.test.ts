@@ -1,15 +1,10 @@
 /** Ordering and batching of one connection's pipelined commands. */
+
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { parseTransaction } from '../../../src/common/commands/exec.js';
 import { RkvError } from '../../../src/common/errors.js';
-import type { Command } from '../../../src/common/request.js';
-import {
-  type CompletionOrder,
-  type FakeServer,
-  FakeStringStore,
-  startFakeServer,
-} from './support/fake-server.js';
+import { OVER_BUDGET } from '../../../src/kv/txn/errors.js';
+import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';
 import { type Plain, RespClient } from './support/resp-client.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];
@@ -133,38 +128,40 @@ describe('a pipeline', () => {
     const replies = client.pipeline(incrs(10));
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
-    expect(fake.router.held.map(({ name }) => name)).toEqual(['exec']);
+    expect(fake.router.held.map(({ name }) => name)).toEqual(['rkv.exec']);
     fake.router.held[0]?.finish();
     expect(await replies).toEqual(counted(10));
     expect(fake.router.executed).toBe(2);
   });
 
-  it('does not batch writes that could exhaust a shared budget', async () => {
+  it('retries the writes of an oversized batch one at a time', async () => {
     const { fake, client } = await open('manual');
-    const replies = client.pipeline(Array.from({ length: 3 }, () => ['APPEND', 'a', 'x']));
+    const replies = client.pipeline(incrs(4));
     await until(() => fake.router.held.length === 1);
+    fake.router.held[0]?.finish();
+    fake.router.held[0]?.respond(OVER_BUDGET.reply);
     for (let i = 0; i < 3; i++) {
-      expect(fake.router.held.map(({ name }) => name)).toEqual(['append']);
+      expect(fake.router.held.map(({ name }) => name)).toEqual(['incr']);
       fake.router.held[0]?.finish();
     }
-    expect(await replies).toEqual([1, 2, 3]);
+    expect(await replies).toEqual(counted(4));
   });
 
-  it('retries in order the writes that exceeded the batch budget', async () => {
-    const { fake, client } = await open('manual');
-    const replies = client.pipeline(incrs(10));
-    await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.finish();
-    const [batched] = fake.router.held;
-    const { commands } = parseTransaction(batched?.command as Command);
-    const done = commands.slice(0, 3).map((item) => fake.router.strings.run(item));
-    const overBudget = commands
-      .slice(3)
-      .map(() => ({ kind: 'failed', code: 'TOO_LARGE' }) as const);
-    batched?.respond({ kind: 'list', items: [...done, ...overBudget] });
-    expect(fake.router.held.map(({ name }) => name)).toEqual(['exec']);
-    fake.router.held[0]?.finish();
-    expect(await replies).toEqual(counted(10));
+  it('gives each RKV.SET its own revision', async () => {
+    const { client } = await open();
+    const replies = await client.pipeline(counted(3).map(() => ['RKV.SET', 'a', 'v']));
+    expect(replies).toEqual(counted(3).map((revision) => [1, revision, null]));
+  });
+
+  it('orders a command with undeclared keys against all others', async () => {
+    const { client } = await open((waiting) => waiting - 1);
+    const lines = ['SET name:1 old', 'RPUSH ids 1', 'SORT ids GET name:*', 'SET name:1 new'];
+    expect(await client.pipeline(lines.map((line) => line.split(' ')))).toEqual([
+      '+OK',
+      1,
+      ['old'],
+      '+OK',
+    ]);
   });
 
   it('retries writes individually when the disk is full', async () => {
@@ -173,7 +170,7 @@ describe('a pipeline', () => {
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
     const full = new RkvError('FULL', 'no space');
-    for (const name of ['exec', 'incr', 'exec', 'incr']) {
+    for (const name of ['rkv.exec', 'incr', 'incr']) {
       expect(fake.router.held.map((held) => held.name)).toEqual([name]);
       fake.router.held[0]?.respond(full);
     }
@@ -219,14 +216,5 @@ describe('a pipeline', () => {
     client.socket.end();
     await client.whenClosed();
     expect(client.bufferedReplies).toBe(3);
-  });
-});
-
-describe('FakeStringStore', () => {
-  it('returns null for a missing key', () => {
-    const strings = new FakeStringStore();
-    expect(strings.run({ code: 1, database: 0, args: [Buffer.from('a')] })).toEqual({
-      kind: 'null',
-    });
   });
 });

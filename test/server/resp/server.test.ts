@@ -1,9 +1,11 @@
 /** Limits, malformed input and error replies of the RESP server. */
+
 import { once } from 'node:events';
 import { connect as connectSocket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import { WRONG_TYPE } from '../../../src/kv/txn/errors.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';
 import { plain, RespClient } from './support/resp-client.js';
 
@@ -197,7 +199,7 @@ describe('RespServer', () => {
     await until(() => fake.router.held.length === 16);
     const value = Buffer.alloc(MIB);
     for (const held of [...fake.router.held].reverse()) {
-      held.respond({ kind: 'bytes', bytes: value });
+      held.respond(value);
     }
     const stats = async (): Promise<string> => String(await watcher.call('INFO', 'stats'));
     expect(await stats()).toContain('client_output_buffer_limit_disconnections:1');
@@ -263,10 +265,7 @@ describe('error replies', () => {
     [new RkvError('FULL', 'free disk space is below the reserve'), /^-OOM .*nothing was changed$/],
     [new RkvError('CROSS_SHARD', 'keys of several shards: the transaction layer'), /^-CROSSSLOT /],
     [new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'), /^-UNKNOWNOUTCOME .*may or may not/],
-    [{ kind: 'failed', code: 'WRONG_TYPE' } as const, /^-WRONGTYPE Operation against a key/],
-    [{ kind: 'failed', code: 'TOO_LARGE' } as const, /\(proto-max-bulk-len\)$/],
-    [{ kind: 'failed', code: 'OVERFLOW' } as const, /^-ERR increment or decrement would overflow$/],
-    [{ kind: 'applied' } as const, /^-ERR the command was applied once/],
+    [WRONG_TYPE.reply, /^-WRONGTYPE Operation against a key/],
   ])('%o', async (answer, text) => {
     const { fake, client } = await open('manual');
     const reply = client.call('INCR', 'a');
@@ -274,14 +273,6 @@ describe('error replies', () => {
     fake.router.held[0]?.respond(answer);
     expect(await reply).toMatch(text);
     expect(await client.call('PING')).toBe('+PONG');
-  });
-
-  it('mention the execution budget for expensive commands', async () => {
-    const { fake, client } = await open('manual');
-    const reply = client.call('PFCOUNT', 'a');
-    await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.respond({ kind: 'failed', code: 'TOO_LARGE' });
-    expect(await reply).toMatch(/^-ERR string exceeds .*, or the command requires too much work/);
   });
 
   it('cannot be split by CRLF in user input', async () => {

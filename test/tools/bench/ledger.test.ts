@@ -1,13 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
-import { revision } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
 import { Ledger } from '../../../src/tools/bench/ledger.js';
 import { historyLine } from '../../../src/tools/bench/recorder.js';
 import type { Operation } from '../../../src/tools/bench/types.js';
 import { createValueGenerator, newRunId, parseWriteId } from '../../../src/tools/bench/value.js';
 
-const written: Reply = { kind: 'written', applied: true, revision: revision(1), previous: null };
+const written: Reply = 'OK';
 const value = createValueGenerator(32, 1, 'test');
 
 const write = (
@@ -107,9 +106,9 @@ describe('historyLine', () => {
       result: 'refused',
       out: { code: 'NO_LEADER' },
     });
-    const item: Reply = { kind: 'item', value: value(9), revision: revision(2), expiresAt: null };
+    const item: Reply = value(9);
     const read = { ...write(0, 0, 1, item), kind: 'get' as const };
     expect(line(read)).toMatchObject({ op: 'get', args: [], out: { value: '9' } });
-    expect(line({ ...read, reply: { kind: 'null' } })).toMatchObject({ out: { value: null } });
+    expect(line({ ...read, reply: null })).toMatchObject({ out: { value: null } });
   });
 });

@@ -1,8 +1,6 @@
 /** An asynchronous in-memory benchmark target with fault injection. */
 import { toByteKey } from '../../../src/common/bytes.js';
-import { commandCode } from '../../../src/common/commands/table.js';
 import type { RkvError } from '../../../src/common/errors.js';
-import { revision } from '../../../src/common/ids.js';
 import type { Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { Target } from '../../../src/tools/bench/types.js';
@@ -23,35 +21,35 @@ export class MemoryTarget implements Target {
   loseEvery = 0;
   #writes = 0;
 
-  submit({ code, args }: Command, done: Parameters<Target['submit']>[1]): void {
+  submit({ name, args }: Command, done: Parameters<Target['submit']>[1]): void {
     this.submitted += 1;
     this.inFlight += 1;
     this.maxInFlight = Math.max(this.maxInFlight, this.inFlight);
-    const deletes = code === commandCode('mdel') ? 1 : 0;
+    const deletes = name === 'del' ? 1 : 0;
     this.deletions += deletes;
     this.maxDeletions = Math.max(this.maxDeletions, this.deletions);
     setImmediate(() => {
       this.inFlight -= 1;
       this.deletions -= deletes;
-      done(this.failWith ?? this.nextErrors.shift() ?? this.#run(code, args));
+      done(this.failWith ?? this.nextErrors.shift() ?? this.#run(name, args));
     });
   }
 
-  #run(code: number, args: readonly Uint8Array[]): Reply {
+  #run(name: string, args: readonly Uint8Array[]): Reply {
     const key = toByteKey(args[0] as Uint8Array);
-    if (code === commandCode('get')) {
+    if (name === 'get') {
       const found = this.data.get(key);
-      if (found === undefined) return { kind: 'null' };
-      return { kind: 'item', value: found, revision: revision(1), expiresAt: null };
+      if (found === undefined) return null;
+      return found;
     }
-    if (code === commandCode('mdel')) {
+    if (name === 'del') {
       for (const arg of args) this.data.delete(toByteKey(arg));
-      return { kind: 'integer', value: BigInt(args.length) };
+      return args.length;
     }
     this.#writes += 1;
     if (this.loseEvery === 0 || this.#writes % this.loseEvery !== 0) {
       this.data.set(key, args[1] as Uint8Array);
     }
-    return { kind: 'written', applied: true, revision: revision(1), previous: null };
+    return 'OK';
   }
 }

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ERRORS, type ErrorCode, RkvError } from '../../../src/common/errors.js';
-import { revision } from '../../../src/common/ids.js';
 import { historyLine, Recorder } from '../../../src/tools/bench/recorder.js';
 import type { Operation } from '../../../src/tools/bench/types.js';
 import { RECORDING_BEGIN, RECORDING_END } from '../../../src/tools/verify/history.js';
@@ -36,10 +35,7 @@ describe('a recorded run', () => {
   });
 
   it('rounds call times down and return times up', () => {
-    const line = historyLine(
-      write({ kind: 'written', applied: true, revision: revision(1), previous: null }),
-      'test',
-    );
+    const line = historyLine(write('OK'), 'test');
     expect(JSON.parse(line)).toMatchObject({ client: 3, op: 'set', call: 10, return: 21 });
   });
 
@@ -47,7 +43,7 @@ describe('a recorded run', () => {
     const folder = await mkdtemp(join(tmpdir(), 'rkv-record-'));
     try {
       const recorder = await Recorder.open(join(folder, 'h'), 'test');
-      recorder.record(read({ kind: 'null' }));
+      recorder.record(read(null));
       recorder.record(write(new RkvError('FENCED', 'why')));
       expect(await recorder.end()).toBeNull();
       const lines = (await readFile(join(folder, 'h'), 'utf8')).trimEnd().split('\n');

@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { Client } from '../../../src/client/client.js';
-import { commandCode } from '../../../src/common/commands/table.js';
 import { RkvError } from '../../../src/common/errors.js';
 import type { ClusterStatus } from '../../../src/common/status.js';
 import { formatBenchReport } from '../../../src/tools/bench/report.js';
@@ -147,7 +146,7 @@ describe('runBench', () => {
     target.loseEvery = loseEvery;
     const submit = target.submit.bind(target);
     target.submit = (command, done) => {
-      if (command.code !== commandCode(name)) submit(command, done);
+      if (command.name !== name) submit(command, done);
       else setImmediate(() => done(new RkvError('NO_LEADER', 'no leader')));
     };
     return target;
@@ -165,7 +164,7 @@ describe('runBench', () => {
   });
 
   it('reports losses even if cleanup fails', async () => {
-    const report = await run({ verify: true, timeoutMs: 10 }, refusing('mdel', 5));
+    const report = await run({ verify: true, timeoutMs: 10 }, refusing('del', 5));
     expect(report.losses.length).toBeGreaterThan(0);
     expect(report.undeleted).toBe('no leader');
   });
@@ -187,7 +186,7 @@ describe('runBench', () => {
       const submit = target.submit.bind(target);
       let started = 0;
       target.submit = (command, done) => {
-        if (command.code !== commandCode('mdel')) started += 1;
+        if (command.name !== 'del') started += 1;
         if (started === 100) stop.abort();
         submit(command, done);
       };

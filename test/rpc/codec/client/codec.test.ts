@@ -6,8 +6,14 @@ import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, it } from 'vitest';
 import { ERRORS, type ErrorCode, RkvError } from '../../../../src/common/errors.js';
-import type { EpochMs, Revision } from '../../../../src/common/ids.js';
-import type { PageItem, Reply } from '../../../../src/common/reply.js';
+import type { EpochMs } from '../../../../src/common/ids.js';
+import {
+  doubleReply,
+  errorReply,
+  MAX_REPLY_DEPTH,
+  NULL_ARRAY,
+  type Reply,
+} from '../../../../src/common/reply.js';
 import type { ReadMode } from '../../../../src/common/request.js';
 import type { Topology } from '../../../../src/common/status.js';
 import { ADMIN_METHODS } from '../../../../src/rpc/codec/client/admin.js';
@@ -39,7 +45,12 @@ const readMode: fc.Arbitrary<ReadMode> = fc.oneof(
 const request: fc.Arbitrary<WireRequest> = fc
   .record({
     id: safe,
-    code: uint32,
+    name: fc.constantFrom('get', 'object|encoding'),
+    scope: fc.constantFrom(
+      {},
+      { buckets: { first: 0, last: 0 } },
+      { buckets: { first: 16, last: 255 } },
+    ),
     database: uint32,
     args: fc.array(bytes(300), { maxLength: 5 }),
     requestId: fc.option(
@@ -48,9 +59,9 @@ const request: fc.Arbitrary<WireRequest> = fc
     timeoutMs: uint32,
     read: readMode,
   })
-  .map(({ id, code, database, args, requestId, timeoutMs, read }) => ({
+  .map(({ id, name, scope, database, args, requestId, timeoutMs, read }) => ({
     id,
-    command: { code, database, args },
+    command: { name, database, args, ...scope },
     sequence: requestId?.sequence ?? 0,
     ackWatermark: requestId?.ackWatermark ?? 0,
     firstAttemptAt: (requestId?.first ?? 0) as EpochMs,
@@ -61,44 +72,29 @@ const session = fc
   .uint8Array({ minLength: 16, maxLength: 16 })
   .map((value) => Buffer.from(value).toString('latin1'));
 
-const revision = safe.map((value) => value as Revision);
-const expiresAt = fc.option(safe).map((value) => value as EpochMs | null);
-const pageItem: fc.Arbitrary<PageItem> = fc.record(
-  {
-    key: bytes(40),
-    value: bytes(200),
-    revision,
-    expiresAt,
-    type: fc.constantFrom('hash', 'list'),
-  },
-  { requiredKeys: ['key', 'value', 'revision', 'expiresAt'] },
-);
-const flat: fc.Arbitrary<Reply> = fc.oneof(
+const scalar: fc.Arbitrary<Reply> = fc.oneof(
   fc.constantFrom<Reply>(
-    { kind: 'null' },
-    { kind: 'applied' },
-    { kind: 'failed', code: 'OVERFLOW' },
+    null,
+    true,
+    false,
+    '',
+    'OK',
+    NULL_ARRAY,
+    errorReply('OVERFLOW', 'ERR \xff'),
   ),
+  fc.maxSafeInteger(),
+  fc.integer(),
   fc
     .bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
-    .map((value): Reply => ({ kind: 'integer', value })),
-  bytes(300).map((value): Reply => ({ kind: 'bytes', bytes: value })),
-  fc.record({ kind: fc.constant('item' as const), value: bytes(300), revision, expiresAt }),
-  fc.record({
-    kind: fc.constant('written' as const),
-    applied: fc.boolean(),
-    revision,
-    previous: fc.option(bytes(200)),
-  }),
-  fc.record({
-    kind: fc.constant('page' as const),
-    items: fc.array(pageItem, { maxLength: 5 }),
-    next: fc.option(bytes(40)),
-  }),
+    .filter((value) => !Number.isSafeInteger(Number(value))),
+  fc.double().map(doubleReply),
+  bytes(300),
 );
+const items = fc.array(fc.oneof(scalar, fc.array(scalar, { maxLength: 3 })), { maxLength: 5 });
 const reply: fc.Arbitrary<Reply> = fc.oneof(
-  flat,
-  fc.array(flat, { maxLength: 5 }).map((items): Reply => ({ kind: 'list', items })),
+  scalar,
+  items,
+  fc.record({ kind: fc.constantFrom('set', 'map', 'pairs', 'nested-map'), items }),
 );
 const error = fc
   .record({
@@ -168,7 +164,9 @@ describe('client frames', () => {
   it('accept any field order and skip unknown fields', () => {
     // Unknown field 15 (varint), requests before session.
     const Request = type('Request');
-    const value = Request.encode(Request.create({ id: 7, command: 1, args: [Buffer.from('k')] }));
+    const value = Request.encode(
+      Request.create({ id: 7, command: 'get', args: [Buffer.from('k')] }),
+    );
     const encoded = value.finish();
     const frame = Buffer.concat([
       Buffer.from([15 << 3, 1, (2 << 3) | 2, encoded.length]),
@@ -180,12 +178,12 @@ describe('client frames', () => {
     expect(decoded.session).toBe('s'.repeat(16));
     expect(decoded.requests[0]).toMatchObject({
       id: 7,
-      command: { code: 1, args: [Buffer.from('k')] },
+      command: { name: 'get', args: [Buffer.from('k')] },
     });
   });
 
   it('are decoded in slices bounded by count and bytes', () => {
-    const value = { ...fc.sample(request, 1)[0]!, command: { code: 1, database: 0, args: [] } };
+    const value = { ...fc.sample(request, 1)[0]!, command: { name: 'get', database: 0, args: [] } };
     const small = new ClientFrameReader(encodeClientFrame('', new Array(10).fill(value)));
     expect(small.next(4).requests).toHaveLength(4);
     expect(small.next(40).requests).toHaveLength(6);
@@ -212,7 +210,7 @@ describe('client frames', () => {
     const whole = encodeClientFrame('s'.repeat(16), [
       {
         id: 1,
-        command: { code: 2, database: 0, args: [Buffer.from('key'), Buffer.alloc(200)] },
+        command: { name: 'set', database: 0, args: [Buffer.from('key'), Buffer.alloc(200)] },
         sequence: 5,
         ackWatermark: 3,
         firstAttemptAt: 1_700_000_000_000 as EpochMs,
@@ -227,6 +225,15 @@ describe('client frames', () => {
         expect(thrown).toBeInstanceOf(WireError);
       }
     }
+  });
+
+  it.each([
+    { first: 5, last: 4 },
+    { first: 0, last: 256 },
+  ])('reject the bucket range %o', (buckets) => {
+    const command = { name: 'dbsize', database: 0, args: [], buckets };
+    const frame = encodeClientFrame('', [{ ...fc.sample(request, 1)[0]!, command }]);
+    expect(() => decodeClientFrame(frame)).toThrow(WireError);
   });
 
   it('reject invalid declared lengths', () => {
@@ -293,8 +300,8 @@ describe('server frames', () => {
       }),
       { numRuns: 2000 },
     );
-    let nested: Reply = { kind: 'null' };
-    for (let i = 0; i < 6; i++) nested = { kind: 'list', items: [nested] };
+    let nested: Reply = null;
+    for (let i = 0; i <= MAX_REPLY_DEPTH; i++) nested = [nested];
     const frame = encodeResponses([{ id: 1, result: nested, size: sizeOfResult(nested) }]);
     expect(() => readResults(frame)).toThrow(WireError);
   });

@@ -2,17 +2,20 @@
  * Compares command replies with a real Redis, byte for byte. The generators avoid the documented
  * differences.
  */
+
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { BIT_SPECS } from '../../../../src/server/resp/commands/bits.js';
-import { HYPERLOGLOG_SPECS } from '../../../../src/server/resp/commands/hyperloglog.js';
-import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
-import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';
-import { VALUE_SPECS } from '../../../../src/server/resp/commands/values.js';
+import { EXPIRY_COMMANDS } from '../../../../src/kv/commands/expiry.js';
+import { KEY_COMMANDS } from '../../../../src/kv/commands/keys.js';
+import { COMMAND_TABLE } from '../../../../src/kv/commands/table.js';
 import { hasRedis, Redis } from './redis.js';
 import { RespDriver } from './resp-driver.js';
 
-const SPECS = [...STRING_SPECS, ...KEY_SPECS, ...BIT_SPECS, ...HYPERLOGLOG_SPECS];
+const SPECS = [
+  ...COMMAND_TABLE.filter(({ group }) => ['string', 'bitmap', 'hyperloglog'].includes(group)),
+  ...KEY_COMMANDS.filter(({ name }) => !name.includes('|')),
+  ...EXPIRY_COMMANDS,
+];
 
 /** Not available in Redis 7.0. */
 const NEWER = new Set(['delex', 'delifeq', 'digest']);
@@ -175,14 +178,14 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (scenario) => {
         await redis.call([bytes('flushall')]);
-        const ours = await RespDriver.open(SPECS);
+        const ours = new RespDriver();
         const counted = scenario.some(([name]) => /^pf/i.test(String(name)));
         for (const list of scenario) {
           ours.time = Date.now();
           const raw = list.map(bytes);
           exercised.add(String(list[0]));
           const theirs = await redis.call(raw);
-          const mine = await ours.call(raw);
+          const mine = ours.call(raw);
           if (mine.startsWith('-') && isKnownValidationDifference(list, theirs)) continue;
           if (list[0] === 'ttl' && isNear(mine, theirs)) continue;
           if (counted && readsBits(list) && mine[0] === theirs[0]) continue;
@@ -190,7 +193,7 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
         }
         for (const item of ['a', 'b', 'c', '', '\x00\xff']) {
           const get = [bytes('get'), bytes(item)];
-          const [mine, theirs] = [await ours.call(get), await redis.call(get)];
+          const [mine, theirs] = [ours.call(get), await redis.call(get)];
           expect([item, withoutCount(mine)]).toEqual([item, withoutCount(theirs)]);
         }
       }),
@@ -200,31 +203,31 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
   });
 
   it('exchanges string dumps with Redis', async () => {
-    const ours = await RespDriver.open([...SPECS, ...VALUE_SPECS]);
+    const ours = new RespDriver();
     await redis.call([bytes('flushall')]);
     const values = ['', '0', '-1', '127', '128', '-32769', '2147483648', '007', 'x'.repeat(63)];
     for (const item of [...values, 'y'.repeat(20_000), 'z'.repeat(64), '\xff\0'.repeat(99)]) {
       const set = [bytes('set'), bytes('k'), bytes(item)];
       await redis.call(set);
-      await ours.call(set);
+      ours.call(set);
       const dump = [bytes('dump'), bytes('k')];
       const theirs = await redis.call(dump);
-      const mine = await ours.call(dump);
+      const mine = ours.call(dump);
       // Redis compresses longer repetitive strings.
       if (item.length <= 20) expect(mine).toBe(theirs);
       const payload = (reply: string) =>
         Buffer.from(reply.slice(reply.indexOf('\r\n') + 2, -2), 'latin1');
       const restore = (reply: string) => [bytes('restore'), bytes('k'), bytes('0'), payload(reply)];
-      expect(await ours.call(restore(theirs))).toBe(await redis.call(restore(mine)));
+      expect(ours.call(restore(theirs))).toBe(await redis.call(restore(mine)));
       const replace = (reply: string) => [...restore(reply), bytes('replace')];
-      expect(await ours.call(replace(theirs))).toBe('+OK\r\n');
+      expect(ours.call(replace(theirs))).toBe('+OK\r\n');
       expect(await redis.call(replace(mine))).toBe('+OK\r\n');
-      expect(await ours.call([bytes('get'), bytes('k')])).toBe(
+      expect(ours.call([bytes('get'), bytes('k')])).toBe(
         await redis.call([bytes('get'), bytes('k')]),
       );
       const broken = [...replace(mine)];
       (broken[3] as Uint8Array)[0] = 9;
-      expect(await ours.call(broken)).toBe(await redis.call(broken));
+      expect(ours.call(broken)).toBe(await redis.call(broken));
     }
     for (const tokens of [
       ['sort', 'none'],
@@ -244,7 +247,7 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
       ['restore', 'k', '0', 'x', 'idletime', '1', 'freq', '1'],
     ]) {
       const raw = tokens.map(bytes);
-      expect([tokens, await ours.call(raw)]).toEqual([tokens, await redis.call(raw)]);
+      expect([tokens, ours.call(raw)]).toEqual([tokens, await redis.call(raw)]);
     }
   });
 
@@ -254,16 +257,16 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
   });
 
   it('matches Redis HyperLogLog counts in sparse and dense encodings', async () => {
-    const ours = await RespDriver.open(SPECS);
+    const ours = new RespDriver();
     await redis.call([bytes('flushall')]);
     for (let round = 0; round < 40; round++) {
       const elements = Array.from({ length: 500 }, (_, i) => bytes(`${round * 400 + i}`));
       const add = [bytes('pfadd'), bytes('k'), ...elements];
-      expect(await ours.call(add)).toBe(await redis.call(add));
+      expect(ours.call(add)).toBe(await redis.call(add));
       const count = [bytes('pfcount'), bytes('k')];
-      expect(await ours.call(count)).toBe(await redis.call(count));
+      expect(ours.call(count)).toBe(await redis.call(count));
     }
     const get = [bytes('get'), bytes('k')];
-    expect(withoutCount(await ours.call(get))).toBe(withoutCount(await redis.call(get)));
+    expect(withoutCount(ours.call(get))).toBe(withoutCount(await redis.call(get)));
   });
 });

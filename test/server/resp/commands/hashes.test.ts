@@ -2,17 +2,13 @@
  * Compares hash commands with a real Redis, or with the Redis documentation for newer commands.
  * Unordered replies are sorted, and HSCAN uses a single page.
  */
+
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { ReplyWriter } from '../../../../src/server/resp/codec/reply-writer.js';
-import { HASH_EXPIRY_SPECS } from '../../../../src/server/resp/commands/hash-expiry.js';
-import { HASH_SPECS } from '../../../../src/server/resp/commands/hashes.js';
-import { KEY_SPECS } from '../../../../src/server/resp/commands/keys.js';
-import { STRING_SPECS } from '../../../../src/server/resp/commands/strings.js';
+import { HASH_EXPIRY_COMMANDS } from '../../../../src/kv/commands/hash-expiry.js';
+import { HASH_COMMANDS } from '../../../../src/kv/commands/hashes.js';
 import { hasRedis, Redis } from './redis.js';
 import { RespDriver } from './resp-driver.js';
-
-const SPECS = [...HASH_SPECS, ...HASH_EXPIRY_SPECS, ...STRING_SPECS, ...KEY_SPECS];
 
 type Token = string | number | Uint8Array;
 const bytes = (token: Token): Uint8Array =>
@@ -91,7 +87,7 @@ const command = fc.oneof(
   tokens(name('set'), key, value),
   tokens(name('get', 'type', 'del', 'exists'), key),
   tokens(name('rename', 'copy'), key, key),
-  tokens(name(...HASH_SPECS.map((spec) => spec.name)), many(key, 0, 2)),
+  tokens(name(...HASH_COMMANDS.map((spec) => spec.name)), many(key, 0, 2)),
 );
 
 const UNORDERED = new Set(['hgetall', 'hkeys', 'hvals', 'hscan']);
@@ -119,31 +115,18 @@ describe.skipIf(!hasRedis)('hashes against a real Redis', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(command, { minLength: 1, maxLength: 40 }), async (scenario) => {
         await redis.call([bytes('flushall')]);
-        const ours = await RespDriver.open(SPECS);
+        const ours = new RespDriver();
         for (const list of scenario) {
           ours.time = Date.now();
           const raw = list.map(bytes);
           exercised.add(String(list[0]));
           const theirs = comparable(list, await redis.call(raw));
-          expect([list, comparable(list, await ours.call(raw))]).toEqual([list, theirs]);
+          expect([list, comparable(list, ours.call(raw))]).toEqual([list, theirs]);
         }
       }),
       { numRuns: 500 },
     );
-    expect(HASH_SPECS.filter((spec) => !exercised.has(spec.name))).toEqual([]);
-  });
-});
-
-describe('a hash too large to copy', () => {
-  it('is rejected with an actionable error', async () => {
-    const ours = await RespDriver.open(SPECS);
-    const call = (...all: Token[]): Promise<string> => ours.call(all.map(bytes));
-    for (const field of ['f', 'g']) await call('hset', 'h', field, Buffer.alloc(5_000_000));
-    expect(await call('copy', 'h', '{h}')).toMatch(/^-ERR .* hash is 8 MiB.* in parts/);
-    expect(await call('rename', 'h', 'other')).toMatch(/^-ERR .* hash is 8 MiB.* same hash tag/);
-    expect(await call('renamenx', 'h', '{h}')).toBe(':1\r\n');
-    expect(await call('rename', '{h}', 'h')).toBe('+OK\r\n');
-    expect(await call('hstrlen', 'h', 'g')).toBe(':5000000\r\n');
+    expect(HASH_COMMANDS.filter((spec) => !exercised.has(spec.name))).toEqual([]);
   });
 });
 
@@ -198,36 +181,28 @@ describe('newer commands on hashes', () => {
     ],
   ];
 
-  it('reply as documented', async () => {
-    const ours = await RespDriver.open(SPECS);
+  it('reply as documented', () => {
+    const ours = new RespDriver();
     ours.time = now;
     for (const [line, reply] of conversation) {
-      const text = await ours.call(line.split(' ').map(bytes));
+      const text = ours.call(line.split(' ').map(bytes));
       const isLine = /^[-+]/.test(text);
       expect([line, isLine ? text.trimEnd() : text.trimEnd().replaceAll('\r\n', ' ')]).toEqual([
         line,
         reply,
       ]);
     }
-    const left = HASH_EXPIRY_SPECS.filter((spec) => !ours.exercised.has(spec.name));
+    const left = HASH_EXPIRY_COMMANDS.filter((spec) => !ours.exercised.has(spec.name));
     expect(left).toEqual([]);
   });
 
-  it('reply with maps and pairs in RESP3', async () => {
-    const specNamed = (text: string) =>
-      SPECS.find((spec) => spec.name === text) as (typeof SPECS)[number];
-    const items = ['f', 'v'].map((text) => ({ kind: 'bytes' as const, bytes: bytes(text) }));
-    const written = (text: string, args: string[]): string => {
-      const out = new ReplyWriter(3);
-      const raw = args.map(bytes);
-      const translated = specNamed(text).translate(raw, 0);
-      if (typeof translated === 'string') throw new Error(translated);
-      specNamed(text).writeReply({ kind: 'list', items }, out, { args: raw, command: translated });
-      return Buffer.concat(out.take()).toString('latin1');
-    };
+  it('reply with maps and pairs in RESP3', () => {
+    const ours = new RespDriver();
+    const written = (text: string, args: string[]) => ours.call([text, ...args].map(bytes), 3);
+    written('hset', ['h', 'f', 'v']);
     expect(written('hgetall', ['h'])).toBe('%1\r\n$1\r\nf\r\n$1\r\nv\r\n');
     const nested = '*1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n';
     expect(written('hrandfield', ['h', '1', 'WITHVALUES'])).toBe(nested);
-    expect(written('hrandfield', ['h', '2'])).toBe('*2\r\n$1\r\nf\r\n$1\r\nv\r\n');
+    expect(written('hrandfield', ['h', '2'])).toBe('*1\r\n$1\r\nf\r\n');
   });
 });

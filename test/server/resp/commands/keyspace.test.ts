@@ -1,12 +1,9 @@
 /** SCAN, KEYS and DBSIZE through the RESP server, backed by a real state machine. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Router } from '../../../../src/cluster/router/types.js';
-import { withBucketRange } from '../../../../src/common/commands/buckets.js';
-import { encodePosition, keyHash } from '../../../../src/kv/scan-cursor.js';
 import { RkvError } from '../../../../src/common/errors.js';
-import type { Revision } from '../../../../src/common/ids.js';
-import type { PageItem } from '../../../../src/common/reply.js';
 import { keySlot } from '../../../../src/common/shard/slot.js';
+import { encodePosition, keyHash } from '../../../../src/kv/scan-cursor.js';
 import { cacheCursor } from '../../../../src/server/resp/commands/cursor-cache.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
 import type { RespShardInfo } from '../../../../src/server/resp/types.js';
@@ -23,7 +20,7 @@ afterEach(async () => {
 /** Routes every request to one shard that holds all keys. */
 const routerOver = (driver: Driver): Router => ({
   execute({ command, buckets }, done) {
-    const item = buckets === undefined ? command : withBucketRange(command, buckets);
+    const item = buckets === undefined ? command : { ...command, buckets };
     void driver.readRaw(item).then((result) => {
       done(result.kind === 'reply' ? result.reply : new RkvError('INTERNAL', result.kind));
     });
@@ -34,9 +31,8 @@ const routerOver = (driver: Driver): Router => ({
 const ENDLESS: Router = {
   execute(_request, done) {
     const key = Buffer.alloc(32 * 1024, 'x');
-    const item: PageItem = { key, value: key, revision: 1 as Revision, expiresAt: null };
     const next = encodePosition({ bucket: 7, after: key });
-    done({ kind: 'page', items: Array.from({ length: 32 }, () => item), next });
+    done([next, Array.from({ length: 32 }, () => key)]);
   },
 };
 

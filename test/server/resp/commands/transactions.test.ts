@@ -77,7 +77,7 @@ describe('MULTI', () => {
     const [newest] = (await client.call('SLOWLOG', 'GET')) as Plain[][];
     expect(newest?.[3]).toEqual(['exec']);
     const info = String(await client.call('INFO', 'commandstats', 'errorstats'));
-    expect(info).toMatch(/cmdstat_set:calls=1,.*,rejected_calls=1,failed_calls=0/);
+    expect(info).toMatch(/cmdstat_set:calls=2,.*,rejected_calls=0,failed_calls=1/);
     expect(info).toMatch(/cmdstat_incr:calls=1,.*,rejected_calls=0,failed_calls=1/);
     expect(info).toContain('cmdstat_ping:calls=1,');
     expect(info).toContain('errorstat_ERR:count=2');

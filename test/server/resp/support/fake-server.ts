@@ -4,14 +4,8 @@
  */
 
 import type { RoutedResponse, Router } from '../../../../src/cluster/router/types.js';
-import { toByteKey } from '../../../../src/common/bytes.js';
 import { systemClock } from '../../../../src/common/clock.js';
-import { parseTransaction } from '../../../../src/common/commands/exec.js';
-import { formatInteger, parseInteger } from '../../../../src/common/decimal.js';
-import { specByCode } from '../../../../src/common/commands/table.js';
 import { RkvError } from '../../../../src/common/errors.js';
-import type { Revision } from '../../../../src/common/ids.js';
-import type { Reply } from '../../../../src/common/reply.js';
 import type { Command, ReadMode } from '../../../../src/common/request.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
 import type {
@@ -22,101 +16,7 @@ import type {
   RespShardInfo,
 } from '../../../../src/server/resp/types.js';
 import { createValidator } from '../../../../src/server/validator.js';
-
-interface Stored {
-  readonly value: Uint8Array;
-  readonly revision: number;
-}
-
-const NULL: Reply = { kind: 'null' };
-const integer = (value: number | bigint): Reply => ({ kind: 'integer', value: BigInt(value) });
-
-/** The subset of string commands that the server tests need. */
-export class FakeStringStore {
-  readonly #keys = new Map<string, Stored>();
-  #revision = 0;
-
-  run({ code, database, args }: Command): Reply {
-    const name = specByCode(code)?.name;
-    const at = (i: number): Uint8Array => args[i] as Uint8Array;
-    const key = `${database}:${toByteKey(args[0] ?? new Uint8Array(0))}`;
-    const old = this.#keys.get(key);
-    const found = (text: string) => this.#keys.get(`${database}:${text}`);
-    switch (name) {
-      case 'get':
-        return old === undefined ? NULL : this.#item(old);
-      case 'set': {
-        const nx = args.some((arg, i) => i > 1 && toByteKey(arg) === 'NX');
-        if (!nx || old === undefined) this.#put(key, at(1));
-        const previous = old?.value ?? null;
-        const revision = this.#revision as Revision;
-        return { kind: 'written', applied: !nx || old === undefined, revision, previous };
-      }
-      case 'incr': {
-        const before = old === undefined ? 0n : parseInteger(old.value);
-        if (before === null) return { kind: 'failed', code: 'NOT_INTEGER' };
-        const value = before + (parseInteger(at(1)) ?? 0n);
-        this.#put(key, formatInteger(value));
-        return integer(value);
-      }
-      case 'append':
-        this.#put(key, Buffer.concat([old?.value ?? new Uint8Array(0), at(1)]));
-        return integer(this.#keys.get(key)?.value.length ?? 0);
-      case 'mget': {
-        const items = args.map((arg) => {
-          const stored = found(toByteKey(arg));
-          return stored === undefined ? NULL : this.#item(stored);
-        });
-        return { kind: 'list', items };
-      }
-      case 'mset':
-        for (let i = 0; i < args.length; i += 2) {
-          this.#put(`${database}:${toByteKey(at(i))}`, at(i + 1));
-        }
-        return integer(args.length / 2);
-      case 'del':
-      case 'mdel':
-        return integer(
-          args.filter((arg) => this.#keys.delete(`${database}:${toByteKey(arg)}`)).length,
-        );
-      case 'exists':
-        return integer(args.filter((arg) => found(toByteKey(arg)) !== undefined).length);
-      case 'object': {
-        if (old === undefined) return NULL;
-        const texts = ['string', 'raw'].map((text) => ({
-          kind: 'bytes' as const,
-          bytes: Buffer.from(text),
-        }));
-        const { length } = old.value;
-        return { kind: 'list', items: [...texts, integer(length), integer(length + 44)] };
-      }
-      case 'rev': {
-        const items = args.map((arg) => integer(found(toByteKey(arg))?.revision ?? 0));
-        return { kind: 'list', items };
-      }
-      case 'exec': {
-        const { watched, commands } = parseTransaction({ code, database, args });
-        const changed = watched.some(
-          (item) =>
-            (this.#keys.get(`${item.database}:${toByteKey(item.key)}`)?.revision ?? 0) !==
-            item.revision,
-        );
-        return changed ? NULL : { kind: 'list', items: commands.map((item) => this.run(item)) };
-      }
-      default:
-        throw new RkvError('INTERNAL', `the fake store does not support ${name}`);
-    }
-  }
-
-  #put(key: string, value: Uint8Array): void {
-    // Arguments are views of the socket buffer and must be copied.
-    this.#keys.set(key, { value: Buffer.from(value), revision: ++this.#revision });
-  }
-
-  #item({ value, revision }: Stored): Reply {
-    return { kind: 'item', value, revision: revision as Revision, expiresAt: null };
-  }
-}
+import { MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
 
 export interface HeldRequest {
   readonly command: Command;
@@ -133,7 +33,7 @@ export interface HeldRequest {
 export type CompletionOrder = 'manual' | ((waiting: number) => number);
 
 export class FakeRouter implements Router {
-  readonly strings = new FakeStringStore();
+  readonly keyspace = new MemoryKeyspace();
   readonly held: HeldRequest[] = [];
   executed = 0;
   maxInFlight = 0;
@@ -148,9 +48,9 @@ export class FakeRouter implements Router {
     this.executed++;
     const held: HeldRequest = {
       command,
-      name: specByCode(command.code)?.name ?? '',
+      name: command.name,
       read,
-      finish: () => held.respond(this.strings.run(command)),
+      finish: () => held.respond(this.keyspace.execute(command)),
       respond: (reply) => {
         this.held.splice(this.held.indexOf(held), 1);
         done(reply);

@@ -19,7 +19,15 @@ async function check(make: (shard: Shard) => Promise<void>, key: string): Promis
   await records.close();
   const ref = refFor(key);
   await shard.load([{ ...ref, need: 'meta' }]);
-  expect(storedBytes(ref, shard.meta(ref) as KeyMeta)).toBe(bytes);
+  const { size, expiresAt, stats } = shard.meta(ref) as KeyMeta;
+  const sizes = {
+    size,
+    expiresAt,
+    elementCount: stats?.records ?? 0,
+    elementBytes: stats?.bytes ?? 0,
+    nextElementExpiry: stats?.nextElementExpiry ?? null,
+  };
+  expect(storedBytes(Buffer.from(key), sizes)).toBe(bytes);
   await state.close();
 }
 

@@ -1,110 +1,87 @@
-/** DUMP, RESTORE, OBJECT, SORT; dumps are exchanged with a real Redis in the differential test. */
+/** DUMP and RESTORE. Dumps are exchanged with a real Redis in the differential test. */
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { VALUE_SPECS } from '../../../src/common/commands/values.js';
 import { crc64 } from '../../../src/common/crc64.js';
 import type { EpochMs } from '../../../src/common/ids.js';
-import { MAX_MATERIALIZED_BYTES } from '../../../src/common/limits.js';
-import { dumpHash, dumpString, restoreValue } from '../../../src/kv/values/dump.js';
-import type { DumpedField } from '../../../src/kv/values/dump-hash.js';
-import { bytes } from '../driver.js';
-import { trackCoverage } from './coverage.js';
+import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import { isErrorReply } from '../../../src/common/reply.js';
+import { type DumpedField, encodeHash } from '../../../src/kv/values/dump-hash.js';
+import { bytes, Driver } from '../driver.js';
+import { command, MemoryKeyspace } from '../support/memory-keyspace.js';
 
-const { open, coverage } = trackCoverage();
-
-describe.each([false, true])('value commands (async loads: %s)', (slow) => {
+describe('value commands', () => {
   it('dump, restore', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     expect(await driver.read('dump', 'k')).toBe('null');
     await driver.write('set', 'k', 'some value');
     const payload = Buffer.from(await driver.read('dump', 'k'), 'latin1');
-    expect(await driver.write('restore', 'k', payload)).toBe('BUSY_KEY');
-    expect(await driver.write('restore', 'new', payload, 'PXAT', driver.time + 9)).toBe('1');
-    expect(await driver.read('get', 'new')).toBe(`some value r2 ${driver.time + 9}`);
-    expect(await driver.write('restore', 'k', payload, 'REPLACE', 'PXAT', 1)).toBe('1');
+    expect(await driver.write('restore', 'k', 0, payload)).toBe('BUSY_KEY');
+    expect(await driver.write('restore', 'new', driver.time + 9, payload, 'ABSTTL')).toBe('OK');
+    expect(await driver.read('rkv.get', 'new')).toBe(`[some value, 2, ${driver.time + 9}]`);
+    expect(await driver.write('restore', 'k', 1, payload, 'REPLACE', 'ABSTTL')).toBe('OK');
     expect(await driver.read('get', 'k')).toBe('null');
     payload[3] = 1;
-    expect(await driver.write('restore', 'new', payload, 'REPLACE')).toBe('BAD_PAYLOAD');
+    expect(await driver.write('restore', 'new', 0, payload, 'REPLACE')).toBe('BAD_PAYLOAD');
   });
 
   it('dump, restore of a hash with field expiries', async () => {
-    const driver = await open(slow);
+    const driver = await Driver.open();
     const { time } = driver;
     await driver.write('hset', 'h', 'f', 'v', 'g', '12', '', '\x00\xff');
     const plain = Buffer.from(await driver.read('dump', 'h'), 'latin1');
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', time + 50, 'f');
-    await driver.write('hexpire', 'h', 'ANY', 'PXAT', time + 9_000, 'g');
+    await driver.write('hpexpireat', 'h', time + 50, 'FIELDS', 1, 'f');
+    await driver.write('hpexpireat', 'h', time + 9_000, 'FIELDS', 1, 'g');
     const payload = Buffer.from(await driver.read('dump', 'h'), 'latin1');
-    expect(await driver.write('restore', 'h', plain)).toBe('BUSY_KEY');
-    expect(await driver.write('restore', 'new', payload, 'PXAT', time + 99_000)).toBe('1');
-    expect(await driver.read('expiretime', 'new')).toBe(`${time + 99_000}`);
+    expect(await driver.write('restore', 'h', 0, plain)).toBe('BUSY_KEY');
+    expect(await driver.write('restore', 'new', time + 99_000, payload, 'ABSTTL')).toBe('OK');
+    expect(await driver.read('pexpiretime', 'new')).toBe(`${time + 99_000}`);
     expect(await driver.read('hlen', 'new')).toBe('3');
     expect(await driver.read('hmget', 'new', 'f', 'g', '')).toBe('[v, 12, \x00\xff]');
-    expect(await driver.read('hpexpiretime', 'new', 'f', 'g', '')).toBe(
+    expect(await driver.read('hpexpiretime', 'new', 'FIELDS', 3, 'f', 'g', '')).toBe(
       `[${time + 50}, ${time + 9_000}, -1]`,
     );
     expect(await driver.read('dump', 'new')).toBe(payload.toString('latin1'));
     // REPLACE overwrites a string, or a hash with all its fields.
     await driver.write('set', 's', 'x');
-    expect(await driver.write('restore', 's', plain, 'REPLACE')).toBe('1');
+    expect(await driver.write('restore', 's', 0, plain, 'REPLACE')).toBe('OK');
     await driver.write('hset', 'new', 'old', 'x');
-    expect(await driver.write('restore', 'new', plain, 'REPLACE')).toBe('1');
-    expect(await driver.read('hpttl', 'new', 'f', 'g', 'old')).toBe('[-1, -1, -2]');
-    expect(await driver.read('expiretime', 'new')).toBe('-1');
+    expect(await driver.write('restore', 'new', 0, plain, 'REPLACE')).toBe('OK');
+    expect(await driver.read('hpttl', 'new', 'FIELDS', 3, 'f', 'g', 'old')).toBe('[-1, -1, -2]');
+    expect(await driver.read('pexpiretime', 'new')).toBe('-1');
     // Expired fields are not restored.
     driver.time += 100;
     await driver.advance();
-    expect(await driver.write('restore', 'late', payload)).toBe('1');
+    expect(await driver.write('restore', 'late', 0, payload)).toBe('OK');
     expect(await driver.read('hlen', 'late')).toBe('2');
     const expiredDump = dumpHash([
       { field: bytes('f'), value: bytes('v'), expiresAt: time as EpochMs },
     ]);
-    expect(await driver.write('restore', 'none', expiredDump)).toBe('1');
+    expect(await driver.write('restore', 'none', 0, expiredDump)).toBe('OK');
     expect(await driver.read('exists', 'none')).toBe('0');
-    expect(await driver.write('restore', 's', expiredDump, 'REPLACE')).toBe('1');
+    expect(await driver.write('restore', 's', 0, expiredDump, 'REPLACE')).toBe('OK');
     expect(await driver.read('exists', 's')).toBe('0');
     const { keys } = driver.state.counts();
-    await driver.write('mdel', 'h', 'new', 'late');
+    await driver.write('del', 'h', 'new', 'late');
     expect([keys, driver.state.counts()]).toEqual([3, { keys: 0, bytes: 0 }]);
   });
 
   it('dump, restore of a hash that is too large for one entry', async () => {
-    const driver = await open(slow);
-    const half = 'x'.repeat(MAX_MATERIALIZED_BYTES / 2 - 1000);
+    const driver = await Driver.open();
+    const half = 'x'.repeat(MAX_VALUE_BYTES / 2 - 1000);
     await driver.write('hset', 'h', 'a', half, 'b', half);
     expect((await driver.read('dump', 'h')).length).toBeGreaterThan(2 * half.length);
     await driver.write('hset', 'h', 'c', 'x'.repeat(3000));
     expect(await driver.read('dump', 'h')).toBe('REPLY_TOO_LARGE');
-    const many = Array.from({ length: MAX_MATERIALIZED_BYTES / 64 }, (_, i) => ({
+    const many = Array.from({ length: 250_000 }, (_, i) => ({
       field: bytes(i),
       value: bytes(''),
       expiresAt: null,
     }));
-    expect(await driver.write('restore', 'new', dumpHash(many))).toBe('TOO_LARGE');
+    expect(await driver.write('restore', 'new', 0, dumpHash(many))).toBe('TOO_LARGE');
     const long = [{ field: Buffer.alloc(32 * 1024 + 1), value: bytes(''), expiresAt: null }];
-    expect(await driver.write('restore', 'new', dumpHash(long))).toBe('TOO_LARGE');
+    expect(await driver.write('restore', 'new', 0, dumpHash(long))).toBe('LIMIT');
     expect(await driver.read('exists', 'new')).toBe('0');
-  });
-
-  it('object', async () => {
-    const driver = await open(slow);
-    expect(await driver.read('object', 'k')).toBe('null');
-    await driver.write('mset', 'n', '12', 'e', 'text', 'r', 'x'.repeat(45));
-    expect(await driver.read('object', 'n')).toBe('[string, int, 2, 46]');
-    expect(await driver.read('object', 'e')).toBe('[string, embstr, 4, 48]');
-    expect(await driver.read('object', 'r')).toBe('[string, raw, 45, 89]');
-    await driver.write('hset', 'h', 'f', 'v');
-    expect(await driver.read('object', 'h')).toBe('[hash, listpack, 51, 118]');
-  });
-
-  it('sort, sortstore', async () => {
-    const driver = await open(slow);
-    await driver.write('set', '{k}s', 'v');
-    expect(await driver.read('sort', '{k}none')).toBe('[]');
-    expect(await driver.read('sort', '{k}s')).toBe('WRONG_TYPE');
-    expect(await driver.write('sortstore', '{k}s', '{k}t')).toBe('WRONG_TYPE');
-    expect(await driver.write('sortstore', '{k}none', '{k}s')).toBe('0');
-    expect(await driver.read('exists', '{k}s')).toBe('0');
   });
 });
 
@@ -114,6 +91,34 @@ function withFooter(body: Uint8Array, version = 10): Buffer {
   const checksum = Buffer.alloc(8);
   checksum.writeBigUInt64LE(crc64(summed));
   return Buffer.concat([summed, checksum]);
+}
+
+const dumpHash = (fields: readonly DumpedField[]): Buffer =>
+  withFooter(Buffer.concat(encodeHash(fields)), 12);
+
+function dumpString(value: Uint8Array): Buffer {
+  const keyspace = new MemoryKeyspace();
+  keyspace.run('set', 'k', value);
+  return keyspace.execute(command('dump', 'k')) as Buffer;
+}
+
+/** Runs RESTORE at time 0. Returns the resulting string or hash, or the error code. */
+function restoreValue(payload: Uint8Array) {
+  const keyspace = new MemoryKeyspace();
+  keyspace.now = 0 as EpochMs;
+  const reply = keyspace.execute(command('restore', 'k', 0, payload));
+  if (isErrorReply(reply)) return reply.code;
+  const value = keyspace.execute(command('get', 'k'));
+  if (value instanceof Uint8Array) return { kind: 'string' as const, value };
+  const fields = (keyspace.execute(command('hkeys', 'k')) as Buffer[]).map((field) => {
+    const [expiresAt] = keyspace.run('hpexpiretime', 'k', 'FIELDS', 1, field) as [EpochMs];
+    return {
+      field,
+      value: keyspace.execute(command('hget', 'k', field)) as Buffer,
+      expiresAt: expiresAt < 0 ? null : expiresAt,
+    };
+  });
+  return { kind: 'hash' as const, fields };
 }
 
 const listpack = (...elements: readonly number[][]): Buffer => {
@@ -132,7 +137,7 @@ const anyField: fc.Arbitrary<DumpedField> = fc.record({
     fc.uint8Array({ maxLength: 300 }),
     fc.integer().map((number) => bytes(number)),
   ),
-  expiresAt: fc.option(fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })) as fc.Arbitrary<
+  expiresAt: fc.option(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER })) as fc.Arbitrary<
     DumpedField['expiresAt']
   >,
 });
@@ -181,9 +186,8 @@ describe('dumps', () => {
       .map(([first, rest]) => Buffer.concat([Buffer.of(first), rest]));
     fc.assert(
       fc.property(fc.oneof(cut, noise), fc.constantFrom(9, 10, 12, 13), (body, version) => {
-        const found = restoreValue(withFooter(body, version));
-        if (typeof found === 'string') expect(found).toBe('BAD_FORMAT');
-        else if (found.kind === 'hash') expect(found.fields.length).toBeGreaterThan(0);
+        const reply = new MemoryKeyspace().run('restore', 'k', 0, withFooter(body, version));
+        expect(reply).toMatch(/^(OK|-ERR Bad data format)$/);
       }),
       { numRuns: 4000 },
     );
@@ -262,12 +266,10 @@ describe('dumps', () => {
 const text = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
 
 function plain(fields: readonly DumpedField[]) {
-  return fields.map(({ field, value, expiresAt }) => [text(field), text(value), expiresAt]);
+  return fields.map(({ field, value, expiresAt }) => [text(field), text(value), expiresAt]).sort();
 }
 
 function normalize(found: ReturnType<typeof restoreValue>) {
   if (typeof found === 'string' || found.kind === 'string') return found;
   return { kind: 'hash', fields: plain(found.fields) };
 }
-
-coverage(VALUE_SPECS);
