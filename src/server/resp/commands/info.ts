@@ -98,7 +98,9 @@ const CONFIG: ContainerSpec = {
       since: '2.0.0',
       complexity: 'O(N) with N settings',
       summary: 'Changes settings until the node restarts.',
-      differs: 'Applies to this node until it restarts. Cannot change rkv options.',
+      differs:
+        'Applies to this node until it restarts. Cannot change rkv options. Encoding thresholds such as ' +
+        '`hash-max-listpack-entries` are stored but have no effect.',
       secrets: (args) =>
         args.flatMap((arg, i) => (PASSWORDS.includes(optionToken(arg)) ? [i + 1] : [])),
       handle: configSet,
