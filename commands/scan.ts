@@ -1,8 +1,8 @@
 import { Flags } from '@oclif/core';
 import { parseBytesArg } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
-import { limitPages, printJson, printRecords } from '../src/cli/scan-output.js';
-import type { ScanOptions } from '../src/client/types.js';
+import { printJson, printRecords } from '../src/cli/scan-output.js';
+import type { Page, ScanOptions } from '../src/client/types.js';
 import { decodeCursor, encodeCursor, scanItemJson } from '../src/common/kv-json.js';
 
 /** Large, because each page of an ordered scan seeks in every bucket. The server caps its bytes. */
@@ -50,10 +50,7 @@ export default class Scan extends DataCommand<typeof Scan> {
         await this.print({ count }, { text: () => `${count}` });
         return;
       }
-      const nextCursor = options.unordered
-        ? (await import('../src/client/unordered-scan.js')).cursorAfter
-        : undefined;
-      const pages = limitPages(client.scan(options), limit ?? null, nextCursor);
+      const pages = client.scan(options);
       const keysOnly = this.flags['keys-only'];
       if (this.format === 'json') await printJson(pages, keysOnly);
       else if (this.format === 'yaml') await this.#printYaml(pages, keysOnly);
@@ -68,7 +65,7 @@ export default class Scan extends DataCommand<typeof Scan> {
     });
   }
 
-  async #printYaml(pages: ReturnType<typeof limitPages>, keysOnly: boolean): Promise<void> {
+  async #printYaml(pages: AsyncIterable<Page>, keysOnly: boolean): Promise<void> {
     const items: unknown[] = [];
     let cursor: Uint8Array | null = null;
     for await (const page of pages) {
@@ -96,7 +93,8 @@ export default class Scan extends DataCommand<typeof Scan> {
       reverse: flags.reverse,
       unordered: flags.unordered && !flags.reverse,
       keysOnly: flags['keys-only'],
-      pageSize: Math.min(flags.limit ?? MAX_PAGE_KEYS, MAX_PAGE_KEYS),
+      pageSize: MAX_PAGE_KEYS,
+      ...(flags.limit === undefined ? {} : { limit: flags.limit }),
       ...(cursor === undefined ? {} : { cursor }),
     };
   }

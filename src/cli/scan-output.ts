@@ -27,23 +27,6 @@ export function formatRecords(items: readonly KeyValue[], view: ScanView): Buffe
   return Buffer.concat(chunks);
 }
 
-/** Yields at most `limit` items in total. `cursorAfter` computes the cursor of a truncated page. */
-export async function* limitPages(
-  pages: AsyncIterable<Page>,
-  limit: number | null,
-  cursorAfter: (key: Buffer) => Buffer = (key) => key,
-): AsyncGenerator<Page, void, void> {
-  let remaining = limit ?? Number.POSITIVE_INFINITY;
-  for await (const page of pages) {
-    const truncated = page.items.length > remaining;
-    const items = truncated ? page.items.slice(0, remaining) : page.items;
-    const last = truncated ? items.at(-1) : undefined;
-    yield { items, cursor: last === undefined ? page.cursor : cursorAfter(last.key) };
-    remaining -= items.length;
-    if (remaining <= 0) return;
-  }
-}
-
 export interface PrintResult {
   /** Cursor of the next page, or null if the scan is complete. */
   readonly cursor: string | null;

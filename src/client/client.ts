@@ -42,6 +42,16 @@ import type {
 import { unorderedPage } from './unordered-scan.js';
 
 const DEFAULT_TIMEOUT_MS = 5000;
+const DEFAULT_PAGE_SIZE = 1000;
+
+/** Shrinks the page so that it cannot exceed `limit`. Throws `USAGE` for an invalid limit. */
+function fitPageToLimit({ limit, ...options }: ScanOptions): ScanOptions {
+  if (limit === undefined) return options;
+  if (!Number.isSafeInteger(limit) || limit < 1) {
+    throw new RkvError('USAGE', `limit must be a positive integer, got ${limit}`);
+  }
+  return { ...options, pageSize: Math.min(options.pageSize ?? DEFAULT_PAGE_SIZE, limit) };
+}
 
 /**
  * A connection to an rkv cluster, created by `connect`.
@@ -258,7 +268,8 @@ export class Client {
   }
 
   /** Returns one page of a key range, in byte order unless `unordered` is set. */
-  scanPage(options: ScanOptions = {}): Promise<Page> {
+  async scanPage(range: ScanOptions = {}): Promise<Page> {
+    const options = fitPageToLimit(range);
     const fetchPage = async (page: ScanOptions, buckets?: Buckets): Promise<Page> =>
       toPage(await this.#run(CODES.scan, scanArgs(page, false, buckets), page));
     return options.unordered === true
@@ -272,16 +283,18 @@ export class Client {
   }
 
   async *#pages(options: ScanOptions): AsyncGenerator<Page, void, void> {
-    let cursor = options.cursor ?? null;
-    do {
-      const page = await this.scanPage(cursor === null ? options : { ...options, cursor });
+    const remaining = { ...options };
+    while (true) {
+      const page = await this.scanPage(remaining);
+      if (remaining.limit !== undefined) remaining.limit -= page.items.length;
       yield page;
-      cursor = page.cursor;
-    } while (cursor !== null);
+      if (page.cursor === null || remaining.limit === 0) return;
+      remaining.cursor = page.cursor;
+    }
   }
 
   /** Counts the keys in a range without transferring them. */
-  async count(options: ScanOptions = {}): Promise<number> {
+  async count(options: Omit<ScanOptions, 'limit'> = {}): Promise<number> {
     const range = copyScanOptions(options);
     let total = 0;
     let cursor = range.cursor ?? null;

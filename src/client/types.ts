@@ -96,6 +96,8 @@ export interface ScanOptions extends CallOptions {
   readonly unordered?: boolean;
   /** Return empty values. */
   readonly keysOnly?: boolean;
+  /** Maximum keys in total. The cursor of the last page resumes after them. Default: all. */
+  readonly limit?: number;
   /** Maximum keys per page. The server may return fewer. */
   readonly pageSize?: number;
   /** Resumes after an earlier page of the same range. */

@@ -101,6 +101,17 @@ describe('typed calls', () => {
     expect(last.items[0]).toMatchObject({ key: Buffer.from('v:1'), value: Buffer.alloc(0) });
   });
 
+  it.each([false, true])('stops a scan at its limit (unordered: %s)', async (unordered) => {
+    await client.mset(Array.from({ length: 9 }, (_, i) => [`limit:${i}`, 'x'] as const));
+    const range = { prefix: 'limit:', unordered };
+    const pages = [];
+    for await (const page of client.scan({ ...range, limit: 5, pageSize: 2 })) pages.push(page);
+    expect(pages.map(({ items }) => items.length)).toEqual([2, 2, 1]);
+    const rest = await client.scanPage({ ...range, limit: 100, cursor: pages[2]!.cursor! });
+    expect(rest.items).toHaveLength(4);
+    await expect(client.scan({ limit: 0 }).next()).rejects.toMatchObject({ code: 'USAGE' });
+  });
+
   it('reports key types in scans, with empty values for non-strings', async () => {
     await client.mset(['t:1', 't:2'].map((key) => [key, ''] as const));
     node.store.data.set('t:2', {
