@@ -1,9 +1,15 @@
 /**
- * A TCP listener for the gRPC servers. grpc-js does not expose its connections, so they are
+ * TCP listeners. grpc-js does not expose its connections, so they are
  * accepted here, where they can be counted and limited.
  */
 import { lookup } from 'node:dns/promises';
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import {
+  type AddressInfo,
+  createServer,
+  type Server,
+  type ServerOpts,
+  type Socket,
+} from 'node:net';
 import { splitAddress } from './address.js';
 
 export interface Listener {
@@ -13,9 +19,14 @@ export interface Listener {
   close(): void;
 }
 
-function listenAt(host: string, port: number, onSocket: (socket: Socket) => void): Promise<Server> {
+function listenAt(
+  host: string,
+  port: number,
+  onSocket: (socket: Socket) => void,
+  options: ServerOpts,
+): Promise<Server> {
   return new Promise((resolve, reject) => {
-    const server = createServer(onSocket);
+    const server = createServer(options, onSocket);
     // After listening starts, errors are failed accepts and are ignored (`reject` is then a no-op).
     server.on('error', reject);
     server.listen({ host, port }, () => resolve(server));
@@ -29,6 +40,7 @@ function listenAt(host: string, port: number, onSocket: (socket: Socket) => void
 export async function listen(
   address: string,
   onSocket: (socket: Socket) => void,
+  options: ServerOpts = {},
 ): Promise<Listener> {
   const requested = splitAddress(address);
   const records = await lookup(requested.host, { all: true });
@@ -37,7 +49,7 @@ export async function listen(
   let firstError: unknown = null;
   for (const { address: host } of records) {
     try {
-      const server = await listenAt(host, port, onSocket);
+      const server = await listenAt(host, port, onSocket, options);
       servers.push(server);
       port = (server.address() as AddressInfo).port;
     } catch (error) {
@@ -51,6 +63,55 @@ export async function listen(
       for (const server of servers) server.close();
     },
   };
+}
+
+/** Hosts that accept connections to 127.0.0.1. */
+const IPV4_LOOPBACK_HOSTS = ['127.0.0.1', 'localhost', '0.0.0.0'];
+
+/**
+ * Opens the `::1` counterpart of an IPv4 listener, because `localhost` may resolve to either.
+ *
+ * @param address - The configured address of the IPv4 listener.
+ * @param port - The port that it is bound to.
+ * @returns Null if `address` does not cover 127.0.0.1 or IPv6 is unavailable.
+ * @throws `EADDRINUSE` if another process has the configured port and would get our clients.
+ */
+export async function listenOnIpv6Loopback(
+  address: string,
+  port: number,
+  onSocket: (socket: Socket) => void,
+  options: ServerOpts,
+): Promise<Server | null> {
+  const requested = splitAddress(address);
+  if (!IPV4_LOOPBACK_HOSTS.includes(requested.host)) return null;
+  try {
+    return await listenAt('::1', port, onSocket, options);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE' && requested.port !== 0) throw error;
+    return null;
+  }
+}
+
+/** Like {@link listen}, but a port on the IPv4 loopback address is opened on `::1` too. */
+export async function listenForClients(
+  address: string,
+  onSocket: (socket: Socket) => void,
+  options: ServerOpts = {},
+): Promise<Listener> {
+  const primary = await listen(address.replace(/^localhost:/, '127.0.0.1:'), onSocket, options);
+  try {
+    const ipv6 = await listenOnIpv6Loopback(address, primary.port, onSocket, options);
+    return {
+      port: primary.port,
+      close() {
+        primary.close();
+        ipv6?.close();
+      },
+    };
+  } catch (error) {
+    primary.close();
+    throw error;
+  }
 }
 
 /** Returns the remote address in the format of gRPC's `getPeer`. */

@@ -10,7 +10,7 @@ import {
 import { withPort } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
-import { type Listener, listen as openListener, peerAddress } from '../../common/listener.js';
+import { type Listener, listenForClients, peerAddress } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { addAdminMethods } from './admin-service.js';
@@ -70,7 +70,7 @@ async function startListener(
 ): Promise<Listener> {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   try {
-    return await openListener(listen, (socket) => {
+    return await listenForClients(listen, (socket) => {
       if (sessions.admit(socket)) injector.injectConnection(socket);
     });
   } catch (error) {

@@ -1,10 +1,12 @@
 /** The HTTP server. It is imported lazily, so that only running nodes load Fastify. */
-import type { AddressInfo } from 'node:net';
+import { once } from 'node:events';
+import type { AddressInfo, Server, Socket } from 'node:net';
 import swagger from '@fastify/swagger';
 import Fastify, { type FastifyError } from 'fastify';
 import { splitAddress, withPort } from '../../common/address.js';
 import { listenError, RkvError } from '../../common/errors.js';
 import { MAX_KEY_BYTES } from '../../common/limits.js';
+import { listenOnIpv6Loopback } from '../../common/listener.js';
 import { recordRequest } from '../api.js';
 import { addAdminRoutes, addHealthRoutes } from './admin-routes.js';
 import { addDashboardRoutes } from './dashboard-routes.js';
@@ -48,19 +50,32 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   if (options.metricSources) addMonitoringRoutes(app, options.metricSources);
   await app.ready();
 
-  const { host, port } = splitAddress(options.listen);
-  // For `localhost`, Fastify would open a second server that has none of our limits.
-  await app.listen({ host: host === 'localhost' ? '127.0.0.1' : host, port }).catch((error) => {
-    throw listenError(options.listen, 'HTTP', error);
-  });
+  const { port, ipv6 } = await listen(app, options.listen);
   return {
-    address: withPort(options.listen, (app.server.address() as AddressInfo).port),
+    address: withPort(options.listen, port),
     async close() {
       stopping = true;
       const timer = setTimeout(() => app.server.closeAllConnections(), CLOSE_GRACE_MS);
-      await app.close().finally(() => clearTimeout(timer));
+      const ipv6Closed = ipv6 && once(ipv6.close(), 'close');
+      await Promise.all([app.close(), ipv6Closed]).finally(() => clearTimeout(timer));
     },
   };
+}
+
+/** Connections to `::1` are handed to the main server, so that its limits and timeouts apply. */
+async function listen(app: App, address: string): Promise<{ port: number; ipv6: Server | null }> {
+  const { host, port: requestedPort } = splitAddress(address);
+  try {
+    // For `localhost`, Fastify would open a second server that has none of our limits.
+    await app.listen({ host: host === 'localhost' ? '127.0.0.1' : host, port: requestedPort });
+    const { port } = app.server.address() as AddressInfo;
+    const accept = (socket: Socket) => app.server.emit('connection', socket);
+    const socketOptions = { noDelay: true, allowHalfOpen: true };
+    return { port, ipv6: await listenOnIpv6Loopback(address, port, accept, socketOptions) };
+  } catch (error) {
+    await app.close();
+    throw listenError(address, 'HTTP', error);
+  }
 }
 
 function createApp({ connections, receiveTimeoutMs }: HttpLimits): App {
@@ -88,7 +103,12 @@ function createApp({ connections, receiveTimeoutMs }: HttpLimits): App {
     clientErrorHandler: rejectConnection,
     frameworkErrors: (error, _request, reply) => sendProblem(reply, toRequestError(error)),
   }).withTypeProvider();
-  app.server.maxConnections = connections;
+  // `maxConnections` would not count the connections to `::1`.
+  let openConnections = 0;
+  app.server.on('connection', (socket) => {
+    socket.once('close', () => openConnections--);
+    if (++openConnections > connections) socket.destroy();
+  });
   return app;
 }
 

@@ -3,10 +3,9 @@
  * holder is usually a short-lived outgoing connection. A first start fails immediately instead.
  */
 
-import { createServer, type Server } from 'node:net';
-import { splitAddress } from '../../common/address.js';
 import { sleep, systemClock } from '../../common/clock.js';
 import { listenError, RkvError } from '../../common/errors.js';
+import { type Listener, listen, listenForClients } from '../../common/listener.js';
 import type { Logger } from '../../common/logging/logger.js';
 import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
@@ -59,21 +58,18 @@ export async function checkPortsAvailable(options: Options): Promise<void> {
     ['HTTP', options.listenHttp],
     ['Redis cluster', options.listenRedisCluster],
   ] as const;
-  const servers: Server[] = [];
+  const opened: Listener[] = [];
   try {
     // Hold all ports at once, to detect two listeners configured with the same one.
     for (const [name, address] of listeners) {
-      if (address !== OFF) servers.push(await listen(address, name));
+      if (address === OFF) continue;
+      const open = name === 'peers' ? listen : listenForClients;
+      const listener = await open(address, (socket) => socket.destroy()).catch((error) => {
+        throw listenError(address, name, error);
+      });
+      opened.push(listener);
     }
   } finally {
-    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
+    for (const listener of opened) listener.close();
   }
-}
-
-function listen(address: string, name: string): Promise<Server> {
-  const server = createServer((socket) => socket.destroy());
-  return new Promise((resolve, reject) => {
-    server.once('error', (error) => reject(listenError(address, name, error)));
-    server.listen(splitAddress(address), () => resolve(server));
-  });
 }

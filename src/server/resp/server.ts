@@ -3,11 +3,12 @@
  * RESP2 and RESP3. Limits the number of connections and drains them on shutdown.
  */
 
-import { createServer, type Server, type Socket } from 'node:net';
-import { splitAddress, withPort } from '../../common/address.js';
+import type { Socket } from 'node:net';
+import { withPort } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
+import { listenForClients, type Listener as TcpListener } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { ApiMetrics } from '../../common/metrics.js';
 import { LINEARIZABLE } from '../../common/request.js';
@@ -34,15 +35,11 @@ class Listener {
   readonly connections = new Set<Connection>();
   readonly #context: RespContext;
   readonly #mode: Mode;
-  readonly #server: Server;
+  #server: TcpListener | null = null;
 
   constructor(context: RespContext, mode: Mode) {
     this.#context = context;
     this.#mode = mode;
-    this.#server = createServer(
-      { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS, allowHalfOpen: true },
-      (socket) => this.#accept(socket),
-    );
   }
 
   #accept(socket: Socket): void {
@@ -69,20 +66,22 @@ class Listener {
   }
 
   /** Resolves with the bound host:port. */
-  listen(address: string, label: string): Promise<string> {
-    const requested = splitAddress(address);
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', (error) => reject(listenError(address, label, error)));
-      this.#server.listen(requested, () => {
-        const bound = this.#server.address();
-        const port = typeof bound === 'object' && bound !== null ? bound.port : requested.port;
-        resolve(withPort(address, port));
+  async listen(address: string, label: string): Promise<string> {
+    try {
+      this.#server = await listenForClients(address, (socket) => this.#accept(socket), {
+        noDelay: true,
+        keepAlive: true,
+        keepAliveInitialDelay: KEEPALIVE_MS,
+        allowHalfOpen: true,
       });
-    });
+      return withPort(address, this.#server.port);
+    } catch (error) {
+      throw listenError(address, label, error);
+    }
   }
 
   stopListening(): void {
-    this.#server.close();
+    this.#server?.close();
   }
 }
 
