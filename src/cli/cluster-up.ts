@@ -2,7 +2,7 @@
  * Implements `cluster up`: builds the spec from the flags, runs the launcher and shows progress.
  */
 import { currentProgram } from '../launcher/child.js';
-import { rkvHome } from '../launcher/home.js';
+import { fallbackHome, rkvHome } from '../launcher/home.js';
 import { loadClusterSpec } from '../launcher/spec.js';
 import type { Progress } from '../launcher/supervisor.js';
 import { up } from '../launcher/up.js';
@@ -58,6 +58,11 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
   const example = exampleCommand(spec.name);
   const failed = failureNotes(result.view);
   const common = { view: result.view, notes: [...spec.notes, ...failed] };
+  if (rkvHome() === fallbackHome()) {
+    common.notes.push(
+      `no writable home directory: using the temporary directory ${fallbackHome()}; set RKV_HOME to keep the data`,
+    );
+  }
   switch (result.kind) {
     case 'was-running': {
       const notes = [`cluster '${spec.name}' is already running`, ...failed];

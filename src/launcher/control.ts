@@ -2,13 +2,15 @@
  * The control protocol between CLI commands and a supervisor: a Unix socket in a private temporary
  * directory, carrying one JSON request line and one response line per connection.
  */
-import { chmod, mkdtemp, rm, rmdir } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { rm, rmdir } from 'node:fs/promises';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/errors.js';
 import type { Fault } from './fault-types.js';
-import { DEFAULT_CLUSTER } from './home.js';
+import { DEFAULT_CLUSTER, ensurePrivateDir, makeTempDir } from './home.js';
 import type { ClusterRecord } from './record.js';
 
 export type ControlRequest =
@@ -65,6 +67,8 @@ function requestTimeoutMs(request: ControlRequest): number {
 /** Below the socket path limit of every platform; bind fails with EINVAL beyond that limit. */
 const MAX_SOCKET_PATH = 100;
 const MAX_REQUEST_CHARS = 64 * 1024;
+const SOCKET_CHECK_MS = 250;
+const SOCKET_WAIT_MS = 2000;
 
 export interface ControlServer {
   readonly path: string;
@@ -75,14 +79,23 @@ export interface ControlServer {
   close(): Promise<void>;
   /** Resolves when all pending responses have been written. */
   flush(): Promise<void>;
+  /** Closes the open connections. */
+  disconnect(): void;
 }
 
-/** Listens on a new control socket. `handle` returns the response or throws an `RkvError`. */
+/**
+ * Listens on a new control socket, and recreates it if a temp-file cleaner deletes it.
+ *
+ * @param handle - Returns the response or throws an `RkvError`.
+ * @param fallbackParents - Where to put the socket if no temporary directory is writable.
+ */
 export async function startControlServer(
   handle: (request: ControlRequest) => Promise<unknown>,
+  fallbackParents: readonly string[] = [],
 ): Promise<ControlServer> {
-  const dir = await makeSocketDir(tmpdir());
-  await chmod(dir, 0o700);
+  const dir = await makeTempDir(
+    [tmpdir(), '/tmp', '/dev/shm', ...fallbackParents].filter(canHoldSocket),
+  );
   const path = join(dir, 'control');
   const sockets = new Set<Socket>();
   const pendingResponses = new Set<Promise<void>>();
@@ -96,12 +109,17 @@ export async function startControlServer(
     });
   });
   await listen(server, path);
+  const watchdog = setInterval(() => restoreSocket(server, path), SOCKET_CHECK_MS).unref();
   return {
     path,
     async close() {
+      clearInterval(watchdog);
       server.close();
       for (const socket of sockets) socket.unref();
       await removeControlSocket(path);
+    },
+    disconnect() {
+      for (const socket of sockets) socket.destroy();
     },
     async flush() {
       await Promise.all(pendingResponses);
@@ -109,19 +127,30 @@ export async function startControlServer(
   };
 }
 
-/** Falls back to /tmp if the preferred parent is relative, too long or not writable. */
-async function makeSocketDir(preferredParent: string): Promise<string> {
-  const pathBytes = Buffer.byteLength(join(preferredParent, 'rkv-XXXXXX/control'));
-  if (isAbsolute(preferredParent) && pathBytes < MAX_SOCKET_PATH) {
-    const dir = await mkdtemp(join(preferredParent, 'rkv-')).catch(() => null);
-    if (dir !== null) return dir;
+const canHoldSocket = (parent: string): boolean =>
+  isAbsolute(parent) && Buffer.byteLength(join(parent, 'rkv-XXXXXX/control')) < MAX_SOCKET_PATH;
+
+function restoreSocket(server: Server, path: string): void {
+  if (existsSync(path)) return;
+  try {
+    ensurePrivateDir(dirname(path));
+    // Closing unlinks the path, so it must come first. Open connections are unaffected.
+    server.close().listen(path);
+  } catch {
+    // The next check tries again.
   }
-  return mkdtemp('/tmp/rkv-');
+}
+
+/** Gives the supervisor time to restore a deleted socket. */
+async function waitForSocket(path: string): Promise<void> {
+  const deadline = performance.now() + SOCKET_WAIT_MS;
+  while (!existsSync(path) && performance.now() < deadline) await delay(SOCKET_CHECK_MS / 5);
 }
 
 function listen(server: Server, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    server.once('error', reject);
+    // Stays attached, so that a failure to restore the socket does not crash the supervisor.
+    server.on('error', reject);
     server.listen(path, resolve);
   });
 }
@@ -176,11 +205,12 @@ export interface ControlOptions {
  * @throws {RkvError} The supervisor's error, `NO_CLUSTER` if it is unreachable, or `NOT_READY` on
  *   timeout.
  */
-export function sendControlRequest(
+export async function sendControlRequest(
   { name, control }: Pick<ClusterRecord, 'name' | 'control'>,
   request: ControlRequest,
   options: ControlOptions = {},
 ): Promise<unknown> {
+  if (control !== null) await waitForSocket(control);
   return new Promise((resolve, reject) => {
     // Without --name, the suggested command would stop a different cluster.
     const nameFlag = name === DEFAULT_CLUSTER ? '' : ` --name ${name}`;

@@ -249,7 +249,7 @@ async function stop(cluster: ClusterRef): Promise<ClusterView> {
   return recordedView(cluster.home, requireRecord(cluster));
 }
 
-/** Falls back to SIGTERM if the control socket is gone, for example after a /tmp cleanup. */
+/** Falls back to SIGTERM if the supervisor does not respond on its control socket. */
 async function stopSupervisor(record: ClusterRecord): Promise<void> {
   if (record.supervisor !== null) resume(record.supervisor);
   const stopped =

@@ -118,7 +118,10 @@ export class Supervisor {
       await removeStaleReadyFiles(this.#plan);
       await cleanUpPreviousRun(this.#plan);
       this.#spawn = await loadSpawn();
-      this.#controlServer = await startControlServer((request) => this.#handleRequest(request));
+      this.#controlServer = await startControlServer(
+        (request) => this.#handleRequest(request),
+        [this.#plan.home],
+      );
       if (this.#stopping !== null) {
         // Shutdown ran before the control server existed, so close it here and leave the record
         // alone.
@@ -174,6 +177,12 @@ export class Supervisor {
   /** Resolves when pending control responses have been written, so that the process can exit. */
   async flushResponses(): Promise<void> {
     await this.#controlServer?.flush();
+  }
+
+  /** Releases clients that wait for the supervisor to exit, if its process outlives the cluster. */
+  async disconnectClients(): Promise<void> {
+    await this.flushResponses();
+    this.#controlServer?.disconnect();
   }
 
   /** Sends SIGKILL to all nodes. Used on the second Ctrl-C. */

@@ -2,7 +2,7 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { sendControlRequest, startControlServer } from '../../src/launcher/control.js';
 
@@ -47,4 +47,17 @@ it.each([
   );
   await server.close();
   if (dir.includes('ö')) await rm(dir, { recursive: true });
+});
+
+it('restores the socket after it or its directory is deleted', async () => {
+  const server = await startControlServer(async () => 'here');
+  try {
+    for (const deleted of [dirname(server.path), server.path]) {
+      await rm(deleted, { recursive: true });
+      const response = sendControlRequest({ name: 'x', control: server.path }, { op: 'status' });
+      expect(await response).toBe('here');
+    }
+  } finally {
+    await server.close();
+  }
 });
