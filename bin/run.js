@@ -12,5 +12,5 @@ if (process.argv[2] === 'serve' && !process.env.UV_THREADPOOL_SIZE) {
   respawn({ UV_THREADPOOL_SIZE: '8', MALLOC_ARENA_MAX: process.env.MALLOC_ARENA_MAX ?? '2' });
 } else {
   const { main } = await import('../dist/src/cli/main.js');
-  await main(import.meta.url, { development: false });
+  await main(import.meta.url);
 }

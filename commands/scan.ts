@@ -1,4 +1,4 @@
-import { Flags } from '@oclif/core';
+import { Args, Flags } from '@oclif/core';
 import { parseBytesArg } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
 import { printJson, printRecords } from '../src/cli/scan-output.js';
@@ -12,15 +12,18 @@ const NON_STRING_NOTE =
   'Some keys are not strings, so their type is shown. Use a Redis client to read them.';
 
 export default class Scan extends DataCommand<typeof Scan> {
-  static override summary = 'List keys and values in byte order';
+  static override summary = 'List keys and values in byte order (alias: ls)';
+  static override hiddenAliases = ['ls'];
   static override description =
     'Streams the whole range. With --limit, prints the cursor for the next page to stderr. ' +
     'Each page is linearizable per shard, but the scan is not a snapshot. For hashes and ' +
     'other collections, prints the type instead of the value.';
   static override examples = [
-    '<%= config.bin %> scan --prefix user: --limit 10',
+    '<%= config.bin %> scan user: --limit 10',
     '<%= config.bin %> scan --hex --prefix 746d703a --keys-only | xargs -r <%= config.bin %> del --hex',
   ];
+
+  static override args = { prefix: Args.string({ description: 'Same as --prefix' }) };
 
   static override flags = {
     prefix: Flags.string({ description: 'Only include keys with this prefix' }),
@@ -59,10 +62,16 @@ export default class Scan extends DataCommand<typeof Scan> {
         const { cursor, hasNonStringKeys } = await printRecords(pages, view);
         // With --limit, scripts read the cursor from stderr, so print nothing else there.
         if (limit !== undefined) {
-          if (cursor !== null) this.note(cursor);
+          if (cursor !== null) this.#printCursor(cursor);
         } else if (hasNonStringKeys) this.note(NON_STRING_NOTE);
       }
     });
+  }
+
+  #printCursor(cursor: string): void {
+    this.note(
+      process.stderr.isTTY ? `To continue, repeat the command with --cursor=${cursor}` : cursor,
+    );
   }
 
   async #printYaml(pages: AsyncIterable<Page>, keysOnly: boolean): Promise<void> {
@@ -76,7 +85,10 @@ export default class Scan extends DataCommand<typeof Scan> {
   }
 
   #options(): ScanOptions {
-    const { flags } = this;
+    if (this.args.prefix !== undefined && this.flags.prefix !== undefined) {
+      this.usageError('pass the prefix as an argument or with --prefix, not both');
+    }
+    const flags = { ...this.flags, prefix: this.args.prefix ?? this.flags.prefix };
     const bytes = (name: 'prefix' | 'from' | 'to') => {
       const arg = flags[name];
       return arg === undefined ? {} : { [name]: parseBytesArg(arg, this.hex, `--${name}`) };

@@ -8,7 +8,8 @@ const CONDITION_FLAGS = ['if-absent', 'if-present', 'if-revision'];
 const otherConditions = (name: string) => CONDITION_FLAGS.filter((other) => other !== name);
 
 export default class SetCommand extends DataCommand<typeof SetCommand> {
-  static override summary = 'Set the value of a key';
+  static override summary = 'Set the value of a key (alias: put)';
+  static override hiddenAliases = ['put'];
   static override description =
     'Pass - as VALUE to read it from stdin. Without --ttl, the key never expires. Exits with ' +
     '1 if an --if-* condition is not met.';

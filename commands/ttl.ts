@@ -3,8 +3,9 @@ import { DataCommand } from '../src/cli/data-command.js';
 import { bytesField, notFoundJson } from '../src/common/kv-json.js';
 
 export default class Ttl extends DataCommand<typeof Ttl> {
-  static override summary = 'Get the remaining time to live of a key, in milliseconds';
+  static override summary = 'Get the remaining time to live of a key';
   static override description =
+    'Prints seconds with their unit (59.627s) on a terminal, and bare milliseconds in a pipe. ' +
     'Prints "none" if the key has no expiry. Exits with 1 if the key does not exist.';
   static override examples = ['<%= config.bin %> ttl k'];
   static override args = { key: Args.string({ required: true, ignoreStdin: true }) };
@@ -18,9 +19,10 @@ export default class Ttl extends DataCommand<typeof Ttl> {
       else this.note('not found');
       return;
     }
+    const showUnit = process.stdout.isTTY && this.format !== 'raw';
     await this.print(
       { ...bytesField('key', key), ttlMs: ttl === 'none' ? null : ttl },
-      { text: () => `${ttl}` },
+      { text: () => (ttl !== 'none' && showUnit ? `${ttl / 1000}s` : `${ttl}`) },
     );
   }
 }

@@ -2,7 +2,8 @@ import { Flags } from '@oclif/core';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
 
 export default class ClusterDown extends ClusterCommand<typeof ClusterDown> {
-  static override summary = 'Stop a local cluster';
+  static override summary = 'Stop a local cluster (alias: stop)';
+  static override hiddenAliases = ['cluster:stop'];
   static override description =
     'Waits for all processes to exit. Succeeds if the cluster is already stopped. Data is ' +
     'kept unless you pass --wipe.';

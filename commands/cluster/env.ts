@@ -8,7 +8,7 @@ export default class ClusterEnv extends ClusterCommand<typeof ClusterEnv> {
     const { clusterEnvironment, clusterStatus } = await import('../../src/launcher/operations.js');
     const { noClusterError } = await import('../../src/launcher/record.js');
     const view = await clusterStatus(this.cluster);
-    if (view.supervisor === null) throw noClusterError(view.name);
+    if (view.supervisor === null) throw noClusterError(this.cluster.home, view.name);
     const environment = clusterEnvironment(view);
     await this.print(environment, {
       text: () =>

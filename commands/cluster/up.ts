@@ -7,7 +7,8 @@ import { flushAndExit } from '../../src/cli/exit.js';
 const FLUSH_TIMEOUT_MS = 1000;
 
 export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
-  static override summary = 'Create or start a local cluster';
+  static override summary = 'Create or start a local cluster (alias: start)';
+  static override hiddenAliases = ['cluster:start'];
   static override description =
     'Waits until every shard has served a linearizable write and read. Runs in the ' +
     'foreground unless you pass -d; Ctrl-C stops the nodes gracefully. Data is kept between ' +

@@ -44,6 +44,7 @@ export const clusterFlags = {
   }),
   cluster: Flags.string({
     description: 'Name of a local cluster [env: RKV_CLUSTER]',
+    aliases: ['name'],
     helpGroup: 'CLUSTER',
   }),
   timeout: durationFlag({

@@ -1,5 +1,9 @@
 /** CLI entry point. Runs oclif and turns any error into one line on stderr and an exit code. */
+import { userInfo } from 'node:os';
+import { join } from 'node:path';
 import { Config, run, settings } from '@oclif/core';
+import { canCreate, rkvHome, userHome } from '../launcher/home.js';
+import { normalizeArgv } from './argv.js';
 import { exitOnOutputError, flushOutput } from './exit.js';
 import { reportError, wantsJson } from './report-error.js';
 
@@ -11,15 +15,13 @@ const LINGER_MS = 50;
 /**
  * Runs the CLI. `root` is the file URL of the script in bin/, from which oclif finds package.json.
  */
-export async function main(root: string, options: { development: boolean }): Promise<void> {
-  const args = process.argv.slice(2);
-  // Support `rkv help get`, like kubectl and etcdctl.
-  const argv = args[0] === 'help' ? [...args.slice(1), '--help'] : args;
+export async function main(root: string): Promise<void> {
+  const argv = normalizeArgv(process.argv.slice(2));
   exitOnOutputError(wantsJson(argv));
   // Otherwise NODE_ENV=test in the user's shell makes oclif look for TypeScript sources.
-  settings.enableAutoTranspile = options.development;
-  settings.debug = options.development;
+  settings.enableAutoTranspile = false;
   try {
+    completeEnvironment(argv);
     await run(argv, root);
   } catch (thrown) {
     const commands = await Config.load(root).then(
@@ -30,4 +32,18 @@ export async function main(root: string, options: { development: boolean }): Pro
   }
   await flushOutput();
   setTimeout(() => process.exit(), LINGER_MS).unref();
+}
+
+/** oclif assumes a passwd entry and a writable home directory. Container users often have neither. */
+function completeEnvironment([command]: readonly string[]): void {
+  const { env } = process;
+  env.HOME ||= userHome();
+  try {
+    env.SHELL ??= userInfo().shell ?? '/bin/sh';
+  } catch {
+    env.SHELL = '/bin/sh';
+  }
+  if (command?.startsWith('autocomplete') && !canCreate(join(env.HOME, '.cache'))) {
+    env.XDG_CACHE_HOME ||= join(rkvHome(), 'cache');
+  }
 }

@@ -42,7 +42,7 @@ export async function resolveEndpoints(
   const clusterName = flags.cluster ?? (env.RKV_CLUSTER || undefined);
   if (clusterName !== undefined) {
     const endpoints = liveEndpoints(home, validateClusterName(clusterName));
-    if (endpoints === null) throw noClusterError(clusterName);
+    if (endpoints === null) throw noClusterError(home, clusterName);
     return endpoints;
   }
   return liveEndpoints(home, DEFAULT_CLUSTER) ?? [DEFAULT_ENDPOINT];

@@ -33,14 +33,15 @@ export interface ClusterRef {
 
 function requireRecord({ home, name }: ClusterRef): ClusterRecord {
   const record = readRecord(home, validateClusterName(name));
-  if (record === null) throw noClusterError(name);
+  if (record === null) throw noClusterError(home, name);
   return record;
 }
 
 /** The record of a running cluster. Throws NO_CLUSTER. */
 function requireRunning(cluster: ClusterRef): ClusterRecord {
   const record = requireRecord(cluster);
-  if (!isSupervised(record) || record.control === null) throw noClusterError(cluster.name);
+  if (!isSupervised(record) || record.control === null)
+    throw noClusterError(cluster.home, cluster.name);
   return record;
 }
 

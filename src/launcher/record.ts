@@ -134,9 +134,16 @@ export function isSupervised(record: ClusterRecord): boolean {
   return record.supervisor !== null && isAlive(record.supervisor);
 }
 
-export function noClusterError(name: string): RkvError {
-  return new RkvError('NO_CLUSTER', `no local cluster '${name}' is running`, {
-    hint: `rkv cluster up --name ${name}`,
+/** Lists the running clusters, since an unknown name is more often a typo than a new cluster. */
+export function noClusterError(home: string, name: string): RkvError {
+  const running = readRecords(home)
+    .filter((record) => record.name !== name && isSupervised(record))
+    .map((record) => record.name);
+  const message = `no local cluster '${name}' is running`;
+  const startHint = `rkv cluster up --name ${name}`;
+  if (running.length === 0) return new RkvError('NO_CLUSTER', message, { hint: startHint });
+  return new RkvError('NO_CLUSTER', `${message}; running clusters: ${running.join(', ')}`, {
+    hint: isRecorded(home, name) ? startHint : 'rkv cluster list',
   });
 }
 

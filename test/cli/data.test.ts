@@ -1,6 +1,6 @@
 /** JSON output and exit codes of the key-value commands, tested against a real gRPC server. */
 import type { Command } from '@oclif/core';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import Append from '../../commands/append.js';
 import Cad from '../../commands/cad.js';
 import Cas from '../../commands/cas.js';
@@ -385,4 +385,49 @@ describe('errors', () => {
     node.setHandler((_request, reply) => reply({ kind: 'failed', code: 'NOT_INTEGER' }));
     expect((await run(Incr, 'k')).code).toBe(1);
   });
+});
+
+describe('prefixes', () => {
+  beforeEach(async () => {
+    await run(Mset, 'user:1', 'a', 'user:2', 'b', 'users', 'c');
+  });
+
+  it('scan takes the prefix as an argument', async () => {
+    expect((await run(Scan, 'user:')).stdout).toBe('user:1\ta\nuser:2\tb\n');
+    expect((await run(Scan, 'user:', '--prefix', 'x')).code).toBe(2);
+  });
+
+  it('del deletes only the matching keys, and none in a dry run', async () => {
+    expect((await run(Del, '--prefix', 'user:', '--dry-run')).stdout).toBe('2\n');
+    expect((await run(Del, '--prefix', 'user:')).stdout).toBe('2\n');
+    expect((await run(Scan, '--keys-only')).stdout).toBe('users\n');
+    expect((await run(Del, '--prefix', 'user:', '--must-exist')).code).toBe(1);
+  });
+
+  it.each([
+    [[]],
+    [['--prefix', '']],
+    [['--prefix=', '--allow-empty-key']],
+    [['--prefix', '--dry-run']],
+    [['users', '--prefix', 'user:']],
+    [['users', '--dry-run']],
+  ])('del rejects %j', async (argv) => {
+    expect((await run(Del, ...argv)).code).toBe(2);
+    expect((await run(Scan, '--count-only')).stdout).toBe('3\n');
+  });
+});
+
+it('labels TTLs and cursors on a terminal', async () => {
+  await run(SetCommand, 'a', 'v', '--ttl', '60s');
+  await run(SetCommand, 'b', 'v');
+  for (const stream of [process.stdout, process.stderr]) {
+    const { isTTY } = stream;
+    stream.isTTY = true;
+    onTestFinished(() => {
+      stream.isTTY = isTTY;
+    });
+  }
+  expect((await run(Ttl, 'a')).stdout).toMatch(/^[\d.]+s\n$/);
+  const { stderr } = await run(Scan, '--limit', '1');
+  expect((await run(Scan, /--cursor=\S+/.exec(stderr)![0])).stdout).toBe('b\tv\n');
 });

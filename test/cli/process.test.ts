@@ -19,7 +19,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 
-const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'bin', 'dev.js');
+const PROGRAM = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'bin', 'run.js');
 /** Many pages of 1000 keys, each smaller than the stream's high-water mark. */
 const KEYS = 21_000;
 const BYTES_PER_KEY = 15;
@@ -48,7 +48,7 @@ afterAll(async () => {
 const environment = () => ({ ...process.env, RKV_ENDPOINTS: node.address });
 
 const rkv = (stdio: ('ignore' | 'pipe' | number)[], ...argv: string[]): ChildProcess =>
-  spawn(process.execPath, ['--import', 'tsx', PROGRAM, ...argv], {
+  spawn(process.execPath, [PROGRAM, ...argv], {
     stdio,
     env: environment(),
   });
@@ -166,7 +166,7 @@ it('exits with 141 when the reader closes the pipe', async () => {
 
 it('supports the common spellings of help and version', () => {
   const output = (...argv: string[]): string =>
-    execFileSync(process.execPath, ['--import', 'tsx', PROGRAM, ...argv], { encoding: 'utf8' });
+    execFileSync(process.execPath, [PROGRAM, ...argv], { encoding: 'utf8' });
   const help = output('cluster', 'up', '--help');
   expect(help).toContain('USAGE');
   expect(output('help', 'cluster', 'up')).toBe(help);
@@ -219,7 +219,7 @@ describe('stdout on a full disk gives one error line and exit code 5', () => {
     writeFileSync(path, '');
     truncateSync(path, 2 ** 20 - 100);
     const file = openSync(path, 'a');
-    const args = [process.execPath, '--import', 'tsx', PROGRAM, 'scan', '--limit', '100'];
+    const args = [process.execPath, PROGRAM, 'scan', '--limit', '100'];
     const child = spawn('sh', ['-c', 'ulimit -f 2048; exec "$@"', 'sh', ...args], {
       stdio: ['ignore', file, 'pipe'],
       env: environment(),

@@ -51,7 +51,8 @@ export async function inspectCluster(
   cluster: ClusterRef,
 ): Promise<{ view: ClusterView } & ClusterCapabilities> {
   const view = await clusterStatus(cluster);
-  if (view.supervisor === null || view.state !== 'running') throw noClusterError(cluster.name);
+  if (view.supervisor === null || view.state !== 'running')
+    throw noClusterError(cluster.home, cluster.name);
   const { proxied = false, nodes, name } = view;
   const inMemory = readRecord(cluster.home, name)?.options.engine === 'memory';
   return { view, proxied, nodes: nodes.length, inMemory, cluster: name };
