@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core';
-import { durationFlag } from '../../src/cli/client-command.js';
-import { ClusterCommand } from '../../src/cli/cluster-command.js';
+import { ClusterCommand, startFlags } from '../../src/cli/cluster-command.js';
 import { clusterUp } from '../../src/cli/cluster-up.js';
 import { flushAndExit } from '../../src/cli/exit.js';
 
@@ -20,14 +19,7 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
   ];
 
   static override flags = {
-    nodes: Flags.integer({ char: 'n', description: 'Number of nodes [default: 3]' }),
-    shards: Flags.integer({ description: 'Initial number of shards [default: 4]' }),
-    replicas: Flags.integer({ description: 'Replicas per shard; must be odd [default: 3]' }),
-    engine: Flags.string({ description: 'Storage engine: level or memory [default: level]' }),
-    file: Flags.string({
-      char: 'f',
-      description: 'Cluster configuration file (see configs/cluster.yaml)',
-    }),
+    ...startFlags,
     detach: Flags.boolean({ char: 'd', description: 'Run in the background' }),
     proxied: Flags.boolean({
       description: 'Route peer traffic through proxies and enable fault injection, for `rkv chaos`',
@@ -40,11 +32,6 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
       description: 'Node N uses five ports starting at this port + 10*N [default: 7400]',
     }),
     'data-dir': Flags.string({ description: "Parent directory for the nodes' data directories" }),
-    'wait-timeout': durationFlag({
-      description: 'Maximum time to wait for the cluster to become ready',
-      default: 30_000,
-      defaultHelp: async () => '30s',
-    }),
     'ready-file': Flags.string({
       description: 'File to create when the cluster is ready and remove when it stops',
     }),

@@ -6,6 +6,7 @@ import { DEFAULT_CLUSTER, rkvHome, validateClusterName } from '../launcher/home.
 import type { ClusterRef } from '../launcher/operations.js';
 import type { ClusterView } from '../launcher/view.js';
 import { BaseCommand } from './base-command.js';
+import { durationFlag } from './client-command.js';
 import type { Views } from './output.js';
 import { ADDRESS_COLUMNS, addressCells, lowDiskWarning } from './status-view.js';
 
@@ -14,6 +15,23 @@ export const nameFlag = Flags.string({
   aliases: ['cluster'],
   helpGroup: 'CLUSTER',
 });
+
+/** Flags shared by `cluster up` and `cluster run`. */
+export const startFlags = {
+  nodes: Flags.integer({ char: 'n', description: 'Number of nodes [default: 3]' }),
+  shards: Flags.integer({ description: 'Initial number of shards [default: 4]' }),
+  replicas: Flags.integer({ description: 'Replicas per shard; must be odd [default: 3]' }),
+  engine: Flags.string({ description: 'Storage engine: level or memory [default: level]' }),
+  file: Flags.string({
+    char: 'f',
+    description: 'Cluster configuration file (see configs/cluster.yaml)',
+  }),
+  'wait-timeout': durationFlag({
+    description: 'Maximum time to wait for the cluster to become ready',
+    default: 30_000,
+    defaultHelp: async () => '30s',
+  }),
+};
 
 export const nodeArg = Args.string({ description: 'Node ID' });
 

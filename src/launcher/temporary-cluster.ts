@@ -1,0 +1,107 @@
+/**
+ * Disposable clusters for `rkv cluster run` and `rkv/testing`. The supervisor runs in the calling
+ * process, so the nodes exit with it even if it is killed.
+ */
+import { rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { must } from '../common/assert.js';
+import { RkvError, toRkvError } from '../common/errors.js';
+import type { Program } from './child.js';
+import { removeDataDirs } from './cleanup.js';
+import { requireUnusedDataDirs } from './data-checks.js';
+import { clusterDir, type Environment, makeTempDir } from './home.js';
+import { type ClusterRef, clusterEnvironment } from './operations.js';
+import { planCluster } from './plan.js';
+import { tryReadRecord } from './record.js';
+import { loadClusterSpec, type SpecFlags } from './spec.js';
+import { Supervisor } from './supervisor.js';
+
+export interface TemporaryClusterOptions
+  extends Pick<SpecFlags, 'nodes' | 'shards' | 'replicas' | 'engine'> {
+  readonly file?: string | undefined;
+  /** Source of `RKV_*` server options. */
+  readonly env: Environment;
+  readonly program: Program;
+  readonly waitMs: number;
+  /** Cancels the startup. Has no effect once the cluster is ready. */
+  readonly signal?: AbortSignal;
+}
+
+export interface TemporaryCluster extends ClusterRef {
+  readonly endpoints: string[];
+  readonly httpUrl: string;
+  readonly redisUrl: string;
+  readonly env: Record<string, string>;
+  readonly logDir: string;
+  /** Stops the nodes and deletes their data. Later calls share the result of the first. */
+  stop(options?: { readonly keepLogs?: boolean }): Promise<void>;
+}
+
+/** Starts a cluster on free ports. If a node fails, the error says where the logs were kept. */
+export async function startTemporaryCluster(
+  options: TemporaryClusterOptions,
+): Promise<TemporaryCluster> {
+  const { nodes, shards, replicas, engine, file, env, program, waitMs, signal } = options;
+  const name = 'temporary';
+  const flags = { name, nodes, shards, replicas, engine, ports: 'auto' };
+  const spec = await loadClusterSpec({ file, env, flags });
+  const home = await makeTempDir([tmpdir(), process.env.RKV_HOME || '/tmp']);
+  const logDir = clusterDir(home, name);
+
+  let supervisor: Supervisor;
+  try {
+    signal?.throwIfAborted();
+    const plan = planCluster(spec, null, { home, waitMs });
+    requireUnusedDataDirs(plan.nodes);
+    supervisor = new Supervisor({ plan, program });
+  } catch (error) {
+    await rm(home, { recursive: true });
+    throw error;
+  }
+  void supervisor.ended.then(() => supervisor.disconnectClients());
+
+  const cleanUp = async (keepLogs: boolean): Promise<void> => {
+    await supervisor.stop();
+    const record = tryReadRecord(home, name);
+    if (record !== null) await removeDataDirs(record);
+    if (!keepLogs) await rm(home, { recursive: true, force: true, maxRetries: 3 });
+  };
+
+  const cancel = (): void => void supervisor.stop();
+  signal?.addEventListener('abort', cancel);
+  try {
+    await supervisor.start();
+    signal?.throwIfAborted();
+  } catch (cause) {
+    await cleanUp(!signal?.aborted);
+    signal?.throwIfAborted();
+    const { code, message } = toRkvError(cause);
+    throw new RkvError(code, `${message}; node logs are in ${logDir}`, { cause });
+  } finally {
+    signal?.removeEventListener('abort', cancel);
+  }
+
+  const view = supervisor.view();
+  const { http, redis } = must(view.nodes[0], 'first node').addresses;
+  const httpUrl = `http://${http}`;
+  const redisUrl = `redis://${redis}`;
+  let stopped: Promise<void> | undefined;
+  return {
+    home,
+    name,
+    logDir,
+    endpoints: view.nodes.flatMap(({ addresses }) => addresses.grpc ?? []),
+    httpUrl,
+    redisUrl,
+    env: {
+      ...clusterEnvironment(view),
+      RKV_HOME: home,
+      RKV_HTTP_URL: httpUrl,
+      REDIS_URL: redisUrl,
+    },
+    stop({ keepLogs = false } = {}) {
+      stopped ??= cleanUp(keepLogs);
+      return stopped;
+    },
+  };
+}

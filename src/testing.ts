@@ -1,0 +1,74 @@
+/** `rkv/testing`: real, disposable clusters for your own tests. */
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { RkvError } from './common/errors.js';
+import { killNode, restart } from './launcher/operations.js';
+import { startTemporaryCluster } from './launcher/temporary-cluster.js';
+
+/** Options for {@link startCluster}. */
+export interface TestClusterOptions {
+  /** Number of nodes, with IDs from 1. Default: 3. */
+  readonly nodes?: number;
+  /** Initial number of shards. Default: 4. */
+  readonly shards?: number;
+  /** Replicas per shard; must be odd. Default: 3, or 1 with fewer than three nodes. */
+  readonly replicas?: number;
+  /** Storage engine. Nodes that use `memory` cannot be restarted. Default: `level`. */
+  readonly engine?: 'level' | 'memory';
+  /** Path of a cluster file with further settings; see configs/cluster.yaml. */
+  readonly file?: string;
+  /** Maximum time for the start and for each restart, in milliseconds. Default: 30,000. */
+  readonly timeoutMs?: number;
+}
+
+/** A running cluster. It keeps the process alive until `stop` is called. */
+export interface TestCluster {
+  /** The gRPC address (`host:port`) of every node, for `connect`. */
+  readonly endpoints: readonly string[];
+  /** `http://host:port` of the first node. */
+  readonly httpUrl: string;
+  /** `redis://host:port` of the first node. */
+  readonly redisUrl: string;
+  /** The variables that `rkv cluster run` sets, to pass to child processes. */
+  readonly env: Readonly<Record<string, string>>;
+  /** The directory that holds `node-ID.log`. */
+  readonly logDir: string;
+  /** Sends SIGKILL to a node, which then stays down. Rejects with `NOT_FOUND` for an unknown ID. */
+  killNode(id: number): Promise<void>;
+  /** Restarts a running or killed node with its data, and waits until every shard is available. */
+  restartNode(id: number): Promise<void>;
+  /** Stops the nodes and deletes their data and, unless `keepLogs` is set, logs. Idempotent. */
+  stop(options?: { readonly keepLogs?: boolean }): Promise<void>;
+}
+
+/**
+ * Starts one process per node on free loopback ports, and resolves once every shard has served a
+ * write and a read. The nodes exit if this process dies.
+ *
+ * @example
+ * const cluster = await startCluster({ nodes: 3 });
+ * const client = await connect({ endpoints: cluster.endpoints });
+ * @throws {RkvError} `USAGE` or `CONFLICT` for invalid options; `NOT_READY` on timeout.
+ */
+export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  const { timeoutMs = 30_000, ...layout } = options;
+  if (!Number.isFinite(timeoutMs) || timeoutMs <= 0) {
+    throw new RkvError('USAGE', `timeoutMs must be a positive number, got ${timeoutMs}`);
+  }
+  const packageDir = dirname(createRequire(import.meta.url).resolve('rkv/package.json'));
+  const { home, name, ...cluster } = await startTemporaryCluster({
+    ...layout,
+    env: {},
+    program: { execPath: process.execPath, args: [join(packageDir, 'bin', 'run.js')] },
+    waitMs: timeoutMs,
+  });
+  return {
+    ...cluster,
+    async killNode(id) {
+      await killNode({ home, name }, id, 'SIGKILL', false);
+    },
+    async restartNode(id) {
+      await restart({ home, name }, id, timeoutMs);
+    },
+  };
+}
