@@ -6,7 +6,19 @@
 // by one thread cannot be reused by another.
 //
 // grpc-js logging is disabled because it duplicates errors that rkv already reports.
+import { userInfo } from 'node:os';
+
 process.env.GRPC_VERBOSITY ??= 'NONE';
+
+// Without these variables, oclif crashes while loading if the user has no passwd entry, as is
+// common in containers.
+try {
+  if (!process.env.HOME || !process.env.SHELL) userInfo();
+} catch {
+  process.env.HOME ||= '/';
+  process.env.SHELL ||= '/bin/sh';
+}
+
 if (process.argv[2] === 'serve' && !process.env.UV_THREADPOOL_SIZE) {
   const { respawn } = await import('./respawn.js');
   respawn({ UV_THREADPOOL_SIZE: '8', MALLOC_ARENA_MAX: process.env.MALLOC_ARENA_MAX ?? '2' });

@@ -1,5 +1,4 @@
 /** CLI entry point. Runs oclif and turns any error into one line on stderr and an exit code. */
-import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { Config, run, settings } from '@oclif/core';
 import { canCreate, rkvHome, userHome } from '../launcher/home.js';
@@ -21,7 +20,7 @@ export async function main(root: string): Promise<void> {
   // Otherwise NODE_ENV=test in the user's shell makes oclif look for TypeScript sources.
   settings.enableAutoTranspile = false;
   try {
-    completeEnvironment(argv);
+    if (argv[0]?.startsWith('autocomplete')) ensureWritableCache();
     await run(argv, root);
   } catch (thrown) {
     const commands = await Config.load(root).then(
@@ -34,16 +33,8 @@ export async function main(root: string): Promise<void> {
   setTimeout(() => process.exit(), LINGER_MS).unref();
 }
 
-/** oclif assumes a passwd entry and a writable home directory. Container users often have neither. */
-function completeEnvironment([command]: readonly string[]): void {
-  const { env } = process;
-  env.HOME ||= userHome();
-  try {
-    env.SHELL ??= userInfo().shell ?? '/bin/sh';
-  } catch {
-    env.SHELL = '/bin/sh';
-  }
-  if (command?.startsWith('autocomplete') && !canCreate(join(env.HOME, '.cache'))) {
-    env.XDG_CACHE_HOME ||= join(rkvHome(), 'cache');
-  }
+/** The autocomplete plugin writes to ~/.cache, which container users often cannot do. */
+function ensureWritableCache(): void {
+  if (canCreate(join(userHome(), '.cache'))) return;
+  process.env.XDG_CACHE_HOME ||= join(rkvHome(), 'cache');
 }

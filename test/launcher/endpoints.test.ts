@@ -94,7 +94,8 @@ describe('home', () => {
   it('is RKV_HOME, else XDG, else below ~/.local/state', () => {
     expect(rkvHome({ RKV_HOME: '/a', XDG_STATE_HOME: '/b', HOME: '/c' })).toBe('/a');
     expect(rkvHome({ XDG_STATE_HOME: '/b', HOME: '/c' })).toBe('/b/rkv');
-    expect(rkvHome({ HOME: '/c' })).toBe('/c/.local/state/rkv');
+    expect(rkvHome({ HOME: home })).toBe(join(home, '.local/state/rkv'));
+    expect(rkvHome({ HOME: '/dev/null' })).toBe(join(tmpdir(), `rkv-user-${process.getuid?.()}`));
     expect(rkvHome({})).toBe(join(homedir(), '.local/state/rkv'));
   });
 });
