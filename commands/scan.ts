@@ -1,8 +1,8 @@
-import { Flags } from '@oclif/core';
+import { Args, Flags } from '@oclif/core';
 import { parseBytesArg } from '../src/cli/bytes.js';
 import { DataCommand } from '../src/cli/data-command.js';
-import { limitPages, printJson, printRecords } from '../src/cli/scan-output.js';
-import type { ScanOptions } from '../src/client/types.js';
+import { printJson, printRecords } from '../src/cli/scan-output.js';
+import type { Page, ScanOptions } from '../src/client/types.js';
 import { decodeCursor, encodeCursor, scanItemJson } from '../src/common/kv-json.js';
 
 /** Large, because each page of an ordered scan seeks in every bucket. The server caps its bytes. */
@@ -12,15 +12,18 @@ const NON_STRING_NOTE =
   'Some keys are not strings, so their type is shown. Use a Redis client to read them.';
 
 export default class Scan extends DataCommand<typeof Scan> {
-  static override summary = 'List keys and values in byte order';
+  static override summary = 'List keys and values in byte order (alias: ls)';
+  static override hiddenAliases = ['ls'];
   static override description =
     'Streams the whole range. With --limit, prints the cursor for the next page to stderr. ' +
     'Each page is linearizable per shard, but the scan is not a snapshot. For hashes and ' +
     'other collections, prints the type instead of the value.';
   static override examples = [
-    '<%= config.bin %> scan --prefix user: --limit 10',
+    '<%= config.bin %> scan user: --limit 10',
     '<%= config.bin %> scan --hex --prefix 746d703a --keys-only | xargs -r <%= config.bin %> del --hex',
   ];
+
+  static override args = { prefix: Args.string({ description: 'Same as --prefix' }) };
 
   static override flags = {
     prefix: Flags.string({ description: 'Only include keys with this prefix' }),
@@ -50,10 +53,7 @@ export default class Scan extends DataCommand<typeof Scan> {
         await this.print({ count }, { text: () => `${count}` });
         return;
       }
-      const nextCursor = options.unordered
-        ? (await import('../src/client/unordered-scan.js')).cursorAfter
-        : undefined;
-      const pages = limitPages(client.scan(options), limit ?? null, nextCursor);
+      const pages = client.scan(options);
       const keysOnly = this.flags['keys-only'];
       if (this.format === 'json') await printJson(pages, keysOnly);
       else if (this.format === 'yaml') await this.#printYaml(pages, keysOnly);
@@ -62,13 +62,19 @@ export default class Scan extends DataCommand<typeof Scan> {
         const { cursor, hasNonStringKeys } = await printRecords(pages, view);
         // With --limit, scripts read the cursor from stderr, so print nothing else there.
         if (limit !== undefined) {
-          if (cursor !== null) this.note(cursor);
+          if (cursor !== null) this.#printCursor(cursor);
         } else if (hasNonStringKeys) this.note(NON_STRING_NOTE);
       }
     });
   }
 
-  async #printYaml(pages: ReturnType<typeof limitPages>, keysOnly: boolean): Promise<void> {
+  #printCursor(cursor: string): void {
+    this.note(
+      process.stderr.isTTY ? `To continue, repeat the command with --cursor=${cursor}` : cursor,
+    );
+  }
+
+  async #printYaml(pages: AsyncIterable<Page>, keysOnly: boolean): Promise<void> {
     const items: unknown[] = [];
     let cursor: Uint8Array | null = null;
     for await (const page of pages) {
@@ -79,7 +85,10 @@ export default class Scan extends DataCommand<typeof Scan> {
   }
 
   #options(): ScanOptions {
-    const { flags } = this;
+    if (this.args.prefix !== undefined && this.flags.prefix !== undefined) {
+      this.usageError('pass the prefix as an argument or with --prefix, not both');
+    }
+    const flags = { ...this.flags, prefix: this.args.prefix ?? this.flags.prefix };
     const bytes = (name: 'prefix' | 'from' | 'to') => {
       const arg = flags[name];
       return arg === undefined ? {} : { [name]: parseBytesArg(arg, this.hex, `--${name}`) };
@@ -96,7 +105,8 @@ export default class Scan extends DataCommand<typeof Scan> {
       reverse: flags.reverse,
       unordered: flags.unordered && !flags.reverse,
       keysOnly: flags['keys-only'],
-      pageSize: Math.min(flags.limit ?? MAX_PAGE_KEYS, MAX_PAGE_KEYS),
+      pageSize: MAX_PAGE_KEYS,
+      ...(flags.limit === undefined ? {} : { limit: flags.limit }),
       ...(cursor === undefined ? {} : { cursor }),
     };
   }

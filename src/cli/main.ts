@@ -1,5 +1,8 @@
 /** CLI entry point. Runs oclif and turns any error into one line on stderr and an exit code. */
+import { join } from 'node:path';
 import { Config, run, settings } from '@oclif/core';
+import { canCreate, rkvHome, userHome } from '../launcher/home.js';
+import { normalizeArgv } from './argv.js';
 import { exitOnOutputError, flushOutput } from './exit.js';
 import { reportError, wantsJson } from './report-error.js';
 
@@ -11,15 +14,13 @@ const LINGER_MS = 50;
 /**
  * Runs the CLI. `root` is the file URL of the script in bin/, from which oclif finds package.json.
  */
-export async function main(root: string, options: { development: boolean }): Promise<void> {
-  const args = process.argv.slice(2);
-  // Support `rkv help get`, like kubectl and etcdctl.
-  const argv = args[0] === 'help' ? [...args.slice(1), '--help'] : args;
+export async function main(root: string): Promise<void> {
+  const argv = normalizeArgv(process.argv.slice(2));
   exitOnOutputError(wantsJson(argv));
   // Otherwise NODE_ENV=test in the user's shell makes oclif look for TypeScript sources.
-  settings.enableAutoTranspile = options.development;
-  settings.debug = options.development;
+  settings.enableAutoTranspile = false;
   try {
+    if (argv[0]?.startsWith('autocomplete')) ensureWritableCache();
     await run(argv, root);
   } catch (thrown) {
     const commands = await Config.load(root).then(
@@ -30,4 +31,10 @@ export async function main(root: string, options: { development: boolean }): Pro
   }
   await flushOutput();
   setTimeout(() => process.exit(), LINGER_MS).unref();
+}
+
+/** The autocomplete plugin writes to ~/.cache, which container users often cannot do. */
+function ensureWritableCache(): void {
+  if (canCreate(join(userHome(), '.cache'))) return;
+  process.env.XDG_CACHE_HOME ||= join(rkvHome(), 'cache');
 }

@@ -33,14 +33,15 @@ export interface ClusterRef {
 
 function requireRecord({ home, name }: ClusterRef): ClusterRecord {
   const record = readRecord(home, validateClusterName(name));
-  if (record === null) throw noClusterError(name);
+  if (record === null) throw noClusterError(home, name);
   return record;
 }
 
 /** The record of a running cluster. Throws NO_CLUSTER. */
 function requireRunning(cluster: ClusterRef): ClusterRecord {
   const record = requireRecord(cluster);
-  if (!isSupervised(record) || record.control === null) throw noClusterError(cluster.name);
+  if (!isSupervised(record) || record.control === null)
+    throw noClusterError(cluster.home, cluster.name);
   return record;
 }
 
@@ -249,7 +250,7 @@ async function stop(cluster: ClusterRef): Promise<ClusterView> {
   return recordedView(cluster.home, requireRecord(cluster));
 }
 
-/** Falls back to SIGTERM if the control socket is gone, for example after a /tmp cleanup. */
+/** Falls back to SIGTERM if the supervisor does not respond on its control socket. */
 async function stopSupervisor(record: ClusterRecord): Promise<void> {
   if (record.supervisor !== null) resume(record.supervisor);
   const stopped =
