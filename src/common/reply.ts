@@ -36,10 +36,10 @@ export interface ErrorReply {
 
 /**
  * A flat array in RESP2. In RESP3, a set, a map of alternating keys and values, or (`pairs`) an
- * array of two-item arrays.
+ * array of two-item arrays. A `nested-map` is a map in RESP3 and two-item arrays in RESP2.
  */
 export interface AggregateReply {
-  readonly kind: 'set' | 'map' | 'pairs';
+  readonly kind: 'set' | 'map' | 'pairs' | 'nested-map';
   readonly items: readonly Reply[];
 }
 

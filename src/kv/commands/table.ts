@@ -20,6 +20,10 @@ import { SET_COMMANDS } from './sets.js';
 import { SORT_COMMANDS } from './sort.js';
 import { SORTED_SET_COMMANDS } from './sorted-sets.js';
 import type { CommandSpec } from './spec.js';
+import { STREAM_GROUP_COMMANDS } from './stream-groups.js';
+import { STREAM_INFO_COMMANDS } from './stream-info.js';
+import { STREAM_READ_COMMANDS } from './stream-reads.js';
+import { STREAM_COMMANDS } from './streams.js';
 import { STRING_COMMANDS } from './strings.js';
 import { TRANSACTION_COMMANDS } from './transaction.js';
 
@@ -41,6 +45,10 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...RKV_COMMANDS,
   ...KEYSPACE_COMMANDS,
   PURGE_COMMAND,
+  ...STREAM_COMMANDS,
+  ...STREAM_READ_COMMANDS,
+  ...STREAM_GROUP_COMMANDS,
+  ...STREAM_INFO_COMMANDS,
   ...TRANSACTION_COMMANDS,
 ];
 

@@ -22,9 +22,18 @@ export const HASH = 2;
 export const LIST = 3;
 export const SET = 4;
 export const ZSET = 5;
+export const STREAM = 6;
 
 /** The names that TYPE reports, indexed by type code. */
-export const TYPE_NAMES: readonly string[] = ['none', 'string', 'hash', 'list', 'set', 'zset'];
+export const TYPE_NAMES: readonly string[] = [
+  'none',
+  'string',
+  'hash',
+  'list',
+  'set',
+  'zset',
+  'stream',
+];
 
 /** An atomic, isolated view of the keyspace that includes its own writes. */
 export interface Txn {

@@ -4,6 +4,7 @@ import { HASH_TYPE } from './hash.js';
 import { LIST_TYPE } from './list.js';
 import { SET_TYPE } from './set.js';
 import { SORTED_SET_TYPE } from './sorted-set.js';
+import { STREAM_TYPE } from './stream-rdb.js';
 import { STRING_TYPE } from './string.js';
 import type { ValueType } from './value-type.js';
 
@@ -13,6 +14,7 @@ export const VALUE_TYPES: readonly ValueType[] = [
   LIST_TYPE,
   SET_TYPE,
   SORTED_SET_TYPE,
+  STREAM_TYPE,
 ];
 
 /** Returns the type of an existing key. */

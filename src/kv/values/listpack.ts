@@ -1,5 +1,5 @@
 /**
- * Decodes listpacks, which Redis 7 uses for small hashes (listpack specification, S. Sanfilippo).
+ * Listpacks, used for small collections and streams (listpack specification, S. Sanfilippo).
  */
 import { formatInteger } from '../../common/decimal.js';
 
@@ -85,4 +85,32 @@ export function decodeListpack(pack: Buffer): Buffer[] | null {
     offset === pack.length - 1 &&
     (declaredCount === UNKNOWN_COUNT || declaredCount === elements.length);
   return isValid ? elements : null;
+}
+
+type Item = Uint8Array | number | bigint;
+
+function encodeElement(item: Item): Uint8Array[] {
+  if (typeof item === 'object') {
+    if (item.length < 64) return [Buffer.of(0x80 | item.length), item];
+    const header = Buffer.alloc(5, STRING_32);
+    header.writeUInt32LE(item.length, 1);
+    return [header, item];
+  }
+  if (item >= 0 && item < 0x80) return [Buffer.of(Number(item))];
+  const bytes = Buffer.alloc(9, INT_64);
+  bytes.writeBigInt64LE(BigInt(item), 1);
+  return [bytes];
+}
+
+/** Encodes strings and signed 64-bit integers, not always in their shortest form. */
+export function encodeListpack(items: readonly Item[]): Buffer {
+  const elements = items.flatMap((item) => {
+    const chunks = encodeElement(item);
+    const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+    return [...chunks, Buffer.from(encodeBacklen(bytes))];
+  });
+  const pack = Buffer.concat([Buffer.alloc(HEADER_BYTES), ...elements, Buffer.of(END)]);
+  pack.writeUInt32LE(pack.length, 0);
+  pack.writeUInt16LE(Math.min(items.length, UNKNOWN_COUNT), 4);
+  return pack;
 }

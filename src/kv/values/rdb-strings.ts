@@ -20,7 +20,8 @@ const COMPRESSED = 3;
 
 const MAX_INTEGER_TEXT = 11;
 
-export function encodeLength(length: number): Buffer {
+export function encodeLength(value: number | bigint): Buffer {
+  const length = Number(value);
   if (length < 64) return Buffer.of(length);
   if (length < 16_384) return Buffer.of(0x40 | (length >> 8), length & 0xff);
   if (length < 2 ** 32) {
@@ -31,7 +32,7 @@ export function encodeLength(length: number): Buffer {
   }
   const bytes = Buffer.alloc(9);
   bytes[0] = LENGTH_64_BIT;
-  bytes.writeBigUInt64BE(BigInt(length), 1);
+  bytes.writeBigUInt64BE(BigInt(value), 1);
   return bytes;
 }
 
@@ -82,6 +83,14 @@ export class RdbReader {
     return header !== null && 'length' in header && Number.isSafeInteger(header.length)
       ? header.length
       : null;
+  }
+
+  /** Like `number`, but for the whole unsigned 64-bit range. */
+  uint64(): bigint | null {
+    if (this.#bytes[this.#offset] === LENGTH_64_BIT)
+      return this.take(9)?.readBigUInt64BE(1) ?? null;
+    const number = this.number();
+    return number === null ? null : BigInt(number);
   }
 
   /** Reads a string in any encoding. Returns null if it is malformed. */

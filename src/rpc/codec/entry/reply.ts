@@ -41,6 +41,7 @@ const TAG = {
   set: 13,
   map: 14,
   pairs: 15,
+  'nested-map': 16,
 } as const;
 
 export function readFlag(reader: ByteReader): boolean {
@@ -94,6 +95,7 @@ function writeTagged(out: ByteWriter, reply: TaggedReply): void {
     case 'set':
     case 'map':
     case 'pairs':
+    case 'nested-map':
       writeItems(out, reply.items);
       break;
     case 'null-array':
@@ -143,6 +145,8 @@ export function readReply(reader: ByteReader, depth = 0): Reply {
       return setReply(readItems(reader, depth));
     case TAG.map:
       return mapReply(readItems(reader, depth));
+    case TAG['nested-map']:
+      return { kind: 'nested-map', items: readItems(reader, depth) };
     case TAG.pairs:
       return pairsReply(readItems(reader, depth));
     default:

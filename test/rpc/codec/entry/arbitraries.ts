@@ -55,7 +55,7 @@ const few = <T>(item: fc.Arbitrary<T>) => fc.array(item, { maxLength: 2 });
 export const reply: fc.Arbitrary<Reply> = fc.oneof(
   leaf,
   few(few(leaf)),
-  fc.record({ kind: fc.constantFrom('set', 'map', 'pairs'), items: few(leaf) }),
+  fc.record({ kind: fc.constantFrom('set', 'map', 'pairs', 'nested-map'), items: few(leaf) }),
 );
 
 const replica = safeInteger<ReplicaId>(1);

@@ -1,0 +1,412 @@
+/** Commands that manage consumer groups and their pending entries. */
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { bulk, NULL_ARRAY, OK, type Reply } from '../../common/reply.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import type { Txn } from '../txn/txn.js';
+import { Stream } from '../types/stream.js';
+import { ConsumerGroup, type PendingEntry } from '../types/stream-group.js';
+import {
+  formatId,
+  parseBound,
+  parseId,
+  parseInclusiveBound,
+  type StreamId,
+  tryParseId,
+} from '../types/stream-id.js';
+import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import {
+  type Args,
+  type CommandSpec,
+  type KeyFlag,
+  type KeyPositions,
+  ONE_KEY,
+  READ,
+  UPDATE,
+} from './spec.js';
+import {
+  entryReply,
+  FAST_STREAM_WRITE,
+  openStream,
+  SLOW_STREAM_READ,
+  SLOW_STREAM_WRITE,
+} from './streams.js';
+
+const KEY_REQUIRED = new CommandError(
+  'ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use ' +
+    'the MKSTREAM option to create an empty stream automatically.',
+  'NO_SUCH_KEY',
+);
+const BAD_COUNT = new CommandError('ERR COUNT must be > 0');
+const DEFAULT_CLAIM_COUNT = 100;
+const MAX_CLAIM_COUNT = 2n ** 59n - 1n;
+/** XAUTOCLAIM examines this many pending entries for each one requested. */
+const CLAIM_SCAN_FACTOR = 10;
+const PENDING_LIMIT = 'Fails with more than about 50,000 pending entries; acknowledge them first.';
+
+const textArg = (args: Args, index: number): ByteKey => toByteKey(arg(args, index));
+
+export const subcommandKey = (...flags: KeyFlag[]): KeyPositions => ({
+  first: 2,
+  last: 2,
+  step: 1,
+  flags,
+});
+
+export const subcommandSyntaxError = (container: string, subcommand: string): CommandError =>
+  new CommandError(
+    `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. Try ${container} HELP.`,
+  );
+
+/** Opens the group of a subcommand whose arguments start with `key group`. */
+export function subcommandGroup(stream: Stream, args: Args): ConsumerGroup {
+  const group = ConsumerGroup.open(stream, textArg(args, 1));
+  if (group !== null) return group;
+  throw new CommandError(
+    `NOGROUP No such consumer group '${textArg(args, 1)}' for key name '${textArg(args, 0)}'`,
+    'NO_SUCH_KEY',
+  );
+}
+
+function requireStream(txn: Txn, args: Args): Stream {
+  const stream = openStream(txn, args);
+  if (stream === null) throw KEY_REQUIRED;
+  return stream;
+}
+
+function openGroup(txn: Txn, args: Args): ConsumerGroup | null {
+  const stream = openStream(txn, args);
+  return stream && ConsumerGroup.open(stream, textArg(args, 1));
+}
+
+function requireGroup(txn: Txn, args: Args): ConsumerGroup {
+  const group = openGroup(txn, args);
+  if (group !== null) return group;
+  throw new CommandError(
+    `NOGROUP No such key '${textArg(args, 0)}' or consumer group '${textArg(args, 1)}'`,
+    'NO_SUCH_KEY',
+  );
+}
+
+function parseGroupOptions(
+  args: Args,
+  subcommand: 'CREATE' | 'SETID',
+): { createsStream: boolean; entriesRead: bigint | null } {
+  let createsStream = false;
+  let entriesRead = -1n;
+  for (let i = 3; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'MKSTREAM' && subcommand === 'CREATE') createsStream = true;
+    else if (token === 'ENTRIESREAD' && i + 1 < args.length) entriesRead = int64Arg(args, ++i);
+    else throw subcommandSyntaxError('XGROUP', subcommand);
+    if (entriesRead < -1n)
+      throw new CommandError('ERR value for ENTRIESREAD must be positive or -1');
+  }
+  return { createsStream, entriesRead: entriesRead === -1n ? null : entriesRead };
+}
+
+function createGroup(txn: Txn, args: Args): Reply {
+  const { createsStream, entriesRead } = parseGroupOptions(args, 'CREATE');
+  const key = txn.key(arg(args, 0));
+  const stream = createsStream && !key.exists ? Stream.create(txn, key) : requireStream(txn, args);
+  const id = optionToken(args[2]) === '$' ? stream.lastId : parseId(arg(args, 2));
+  if (ConsumerGroup.open(stream, textArg(args, 1)) !== null)
+    throw new CommandError('BUSYGROUP Consumer Group name already exists');
+  const group = ConsumerGroup.create(stream, textArg(args, 1));
+  group.lastDeliveredId = id;
+  group.entriesRead = entriesRead;
+  group.save();
+  return OK;
+}
+
+function setGroupId(txn: Txn, args: Args): Reply {
+  const { entriesRead } = parseGroupOptions(args, 'SETID');
+  const group = subcommandGroup(requireStream(txn, args), args);
+  group.lastDeliveredId =
+    optionToken(args[2]) === '$' ? group.stream.lastId : parseInclusiveBound(arg(args, 2));
+  group.entriesRead = entriesRead;
+  group.save();
+  return OK;
+}
+
+function destroyGroup(txn: Txn, args: Args): Reply {
+  const group = ConsumerGroup.open(requireStream(txn, args), textArg(args, 1));
+  group?.destroy();
+  return group === null ? 0 : 1;
+}
+
+function createConsumer(txn: Txn, args: Args): Reply {
+  const group = subcommandGroup(requireStream(txn, args), args);
+  if (group.consumer(textArg(args, 2)) !== null) return 0;
+  group.ensureConsumer(textArg(args, 2), txn.now);
+  group.save();
+  return 1;
+}
+
+function deleteConsumer(txn: Txn, args: Args): Reply {
+  const group = subcommandGroup(requireStream(txn, args), args);
+  const pendingCount = group.deleteConsumer(textArg(args, 2));
+  group.save();
+  return pendingCount;
+}
+
+function xack(txn: Txn, args: Args): Reply {
+  const group = openGroup(txn, args);
+  if (group === null) return 0;
+  const acknowledged = args.slice(2).filter((text) => group.acknowledge(parseId(text)));
+  group.save();
+  return acknowledged.length;
+}
+
+const idleMs = (txn: Txn, { deliveredAt }: PendingEntry): number =>
+  Math.max(txn.now - deliveredAt, 0);
+
+function pendingSummary(group: ConsumerGroup): Reply {
+  const [first] = group.pendingEntries({ limit: 1 });
+  const [last] = group.pendingEntries({ limit: 1, reverse: true });
+  if (first === undefined || last === undefined) return [0, null, null, NULL_ARRAY];
+  const owners = group
+    .consumers()
+    .filter(({ pendingCount }) => pendingCount > 0)
+    .map(({ name, pendingCount }) => [bulk(name), formatInteger(pendingCount)]);
+  return [group.pendingCount, formatId(first.id), formatId(last.id), owners];
+}
+
+function xpending(txn: Txn, args: Args): Reply {
+  if (args.length === 2) return pendingSummary(requireGroup(txn, args));
+  if (args.length < 5 || args.length > 8) throw SYNTAX_ERROR;
+  const hasIdle = optionToken(args[2]) === 'IDLE';
+  const minIdleMs = hasIdle ? integerArg(args, 3) : 0;
+  const range = args.slice(hasIdle ? 4 : 2);
+  const count = integerArg(range, 2);
+  const query = {
+    start: parseBound(arg(range, 0), 'start'),
+    end: parseBound(arg(range, 1), 'end'),
+    limit: hasIdle ? Infinity : count,
+    consumer: range[3] && toByteKey(range[3]),
+  };
+  const replies: Reply[] = [];
+  for (const entry of requireGroup(txn, args).pendingEntries(query)) {
+    if (replies.length >= count) break;
+    const idle = idleMs(txn, entry);
+    if (idle >= minIdleMs)
+      replies.push([formatId(entry.id), bulk(entry.consumer), idle, entry.deliveryCount]);
+  }
+  return replies;
+}
+
+interface Claim {
+  readonly consumer: ByteKey;
+  readonly minIdleMs: number;
+  deliveredAt: number;
+  /** Replaces the delivery count, unless it is negative. */
+  retryCount: bigint;
+  justId: boolean;
+  force: boolean;
+  lastId: StreamId;
+}
+
+function claimInteger(args: Args, index: number, label: string, command = 'XCLAIM'): bigint {
+  const value = parseInteger(arg(args, index));
+  if (value === null) throw new CommandError(`ERR Invalid ${label} argument for ${command}`);
+  return value;
+}
+
+const defaultClaim = (txn: Txn, args: Args, command: string): Claim => ({
+  consumer: textArg(args, 2),
+  minIdleMs: Number(claimInteger(args, 3, 'min-idle-time', command)),
+  deliveredAt: txn.now,
+  retryCount: -1n,
+  justId: false,
+  force: false,
+  lastId: 0n,
+});
+
+/** Returns the reply for a claimed entry, or null. Drops a pending entry whose entry was deleted. */
+function claimEntry(txn: Txn, group: ConsumerGroup, id: StreamId, claim: Claim): Reply {
+  const entry = group.stream.entry(id);
+  if (entry === null) {
+    group.acknowledge(id);
+    return null;
+  }
+  const pending = group.pendingEntry(id);
+  if (pending === null ? !claim.force : idleMs(txn, pending) < claim.minIdleMs) return null;
+  const { consumer, deliveredAt, retryCount, justId } = claim;
+  const deliveries = (pending?.deliveryCount ?? 1n) + (justId ? 0n : 1n);
+  group.ensureConsumer(consumer, txn.now).activeAt = txn.now;
+  group.putPending({
+    id,
+    consumer,
+    deliveredAt,
+    deliveryCount: retryCount < 0n ? deliveries : retryCount,
+  });
+  return justId ? formatId(id) : entryReply(entry);
+}
+
+function parseClaimOptions(txn: Txn, options: Args, claim: Claim): void {
+  for (let i = 0; i < options.length; i++) {
+    const token = optionToken(options[i]);
+    const withValue = i + 1 < options.length ? token : '';
+    const integer = (): bigint => claimInteger(options, ++i, `${token} option`);
+    if (token === 'FORCE') claim.force = true;
+    else if (token === 'JUSTID') claim.justId = true;
+    else if (withValue === 'IDLE') claim.deliveredAt = txn.now - Number(integer());
+    else if (withValue === 'TIME') claim.deliveredAt = Number(integer()) - txn.wallOffsetMs;
+    else if (withValue === 'RETRYCOUNT') claim.retryCount = integer();
+    else if (withValue === 'LASTID') claim.lastId = parseId(arg(options, ++i));
+    else throw new CommandError(`ERR Unrecognized XCLAIM option '${textArg(options, i)}'`);
+  }
+  if (claim.deliveredAt + txn.wallOffsetMs < 0 || claim.deliveredAt > txn.now)
+    claim.deliveredAt = txn.now;
+}
+
+function xclaim(txn: Txn, args: Args): Reply {
+  const group = requireGroup(txn, args);
+  const claim = defaultClaim(txn, args, 'XCLAIM');
+  const ids: StreamId[] = [];
+  for (const text of args.slice(4)) {
+    const id = tryParseId(text);
+    if (id === null) break;
+    ids.push(id);
+  }
+  parseClaimOptions(txn, args.slice(4 + ids.length), claim);
+  if (claim.lastId > group.lastDeliveredId) group.lastDeliveredId = claim.lastId;
+  group.ensureConsumer(claim.consumer, txn.now).seenAt = txn.now;
+  const replies = ids.map((id) => claimEntry(txn, group, id, claim));
+  group.save();
+  return replies.filter((reply) => reply !== null);
+}
+
+function parseAutoClaim(txn: Txn, args: Args): { claim: Claim; start: StreamId; count: number } {
+  const claim = defaultClaim(txn, args, 'XAUTOCLAIM');
+  const start = parseBound(arg(args, 4), 'start');
+  let count = BigInt(DEFAULT_CLAIM_COUNT);
+  for (let i = 5; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'JUSTID') claim.justId = true;
+    else if (token === 'COUNT') count = int64Arg(args, ++i, BAD_COUNT);
+    else throw SYNTAX_ERROR;
+    if (count < 1n || count > MAX_CLAIM_COUNT) throw BAD_COUNT;
+  }
+  return { claim, start, count: Number(count) };
+}
+
+function xautoclaim(txn: Txn, args: Args): Reply {
+  const { claim, start, count } = parseAutoClaim(txn, args);
+  const group = requireGroup(txn, args);
+  group.ensureConsumer(claim.consumer, txn.now).seenAt = txn.now;
+  const maxExamined = count * CLAIM_SCAN_FACTOR;
+  const candidates = [...group.pendingEntries({ start, limit: maxExamined + 1 })];
+  const claimed: Reply[] = [];
+  const deleted: Reply[] = [];
+  let examined = 0;
+  for (const { id } of candidates) {
+    if (examined === maxExamined || claimed.length + deleted.length === count) break;
+    examined++;
+    const reply = claimEntry(txn, group, id, claim);
+    if (reply !== null) claimed.push(reply);
+    else if (group.pendingEntry(id) === null) deleted.push(formatId(id));
+  }
+  group.save();
+  return [formatId(candidates[examined]?.id ?? 0n), claimed, deleted];
+}
+
+export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
+  {
+    ...SLOW_STREAM_WRITE,
+    name: 'xgroup|create',
+    arity: -5,
+    flags: ['write', 'denyoom'],
+    keys: subcommandKey('RW', 'INSERT'),
+    complexity: 'O(1)',
+    summary: 'Creates a consumer group.',
+    usage: 'key group id | $ [MKSTREAM] [ENTRIESREAD count]',
+    handler: createGroup,
+  },
+  {
+    ...SLOW_STREAM_WRITE,
+    name: 'xgroup|setid',
+    arity: -5,
+    keys: subcommandKey('RW', 'UPDATE'),
+    complexity: 'O(1)',
+    summary: 'Sets the ID after which a group continues reading.',
+    usage: 'key group id | $ [ENTRIESREAD count]',
+    handler: setGroupId,
+  },
+  {
+    ...SLOW_STREAM_WRITE,
+    name: 'xgroup|destroy',
+    arity: 4,
+    keys: subcommandKey('RW', 'DELETE'),
+    complexity: 'O(N) with N consumers and pending entries',
+    summary: 'Deletes a consumer group.',
+    usage: 'key group',
+    differs: PENDING_LIMIT,
+    handler: destroyGroup,
+  },
+  {
+    ...SLOW_STREAM_WRITE,
+    name: 'xgroup|createconsumer',
+    arity: 5,
+    flags: ['write', 'denyoom'],
+    keys: subcommandKey('RW', 'INSERT'),
+    since: '6.2.0',
+    complexity: 'O(1)',
+    summary: 'Adds a consumer to a group.',
+    usage: 'key group consumer',
+    handler: createConsumer,
+  },
+  {
+    ...SLOW_STREAM_WRITE,
+    name: 'xgroup|delconsumer',
+    arity: 5,
+    keys: subcommandKey('RW', 'DELETE'),
+    complexity: 'O(N) with N pending entries of the consumer',
+    summary: 'Deletes a consumer and its pending entries.',
+    usage: 'key group consumer',
+    differs: PENDING_LIMIT,
+    handler: deleteConsumer,
+  },
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'xack',
+    arity: -4,
+    keys: UPDATE,
+    complexity: 'O(1) for each ID',
+    summary: 'Acknowledges entries, so that they are no longer pending.',
+    usage: 'key group id [id ...]',
+    handler: xack,
+  },
+  {
+    ...SLOW_STREAM_READ,
+    name: 'xpending',
+    arity: -3,
+    keys: READ,
+    complexity: 'O(N) with N pending entries examined, or N consumers for the summary',
+    summary: 'Lists or summarizes the unacknowledged entries of a group.',
+    usage: 'key group [[IDLE min-idle-time] start end count [consumer]]',
+    handler: xpending,
+  },
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'xclaim',
+    arity: -6,
+    keys: UPDATE,
+    complexity: 'O(1) for each ID',
+    summary: 'Assigns pending entries to another consumer.',
+    usage:
+      'key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]',
+    handler: xclaim,
+  },
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'xautoclaim',
+    arity: -6,
+    keys: { ...ONE_KEY, flags: ['RW', 'DELETE'] },
+    since: '6.2.0',
+    complexity: 'O(N) with N the count',
+    summary: 'Finds idle pending entries and assigns them to another consumer.',
+    usage: 'key group consumer min-idle-time start [COUNT count] [JUSTID]',
+    handler: xautoclaim,
+  },
+];

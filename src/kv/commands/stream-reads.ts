@@ -1,0 +1,269 @@
+/**
+ * XREAD and XREADGROUP. The handlers validate BLOCK but never wait, as inside MULTI: without data they
+ * return a null array. To block, the caller applies `resolveLastIds` once and repeats the command
+ * whenever one of its keys changes.
+ */
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { NULL_ARRAY, type Reply } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import type { Txn } from '../txn/txn.js';
+import { Stream } from '../types/stream.js';
+import { ConsumerGroup } from '../types/stream-group.js';
+import { formatId, MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
+import { arg, integerArg, optionToken } from './args.js';
+import type { Args, CommandSpec } from './spec.js';
+import { entryReply, SLOW_STREAM_READ, SLOW_STREAM_WRITE } from './streams.js';
+
+export interface StreamRead {
+  /** Null without BLOCK; 0 waits forever. */
+  blockMs: number | null;
+  count: number;
+  group: ByteKey | null;
+  consumer: ByteKey;
+  noAck: boolean;
+  keys: Args;
+  ids: Args;
+}
+
+const LAST_ID = 'rkv.xlastid';
+const BAD_TIMEOUT = new CommandError('ERR timeout is not an integer or out of range');
+/**
+ * An empty read records the consumer's seen time at most this often. Otherwise each retry of a
+ * blocked consumer would modify the key and wake the others.
+ */
+const SEEN_TIME_RESOLUTION_MS = 1000;
+
+/** Parses the option at `index`, and returns its number of arguments. */
+function parseOption(name: string, args: Args, index: number, read: StreamRead): number {
+  const token = optionToken(args[index]);
+  if (token === 'BLOCK') {
+    read.blockMs = integerArg(args, index + 1, BAD_TIMEOUT);
+    if (read.blockMs < 0) throw new CommandError('ERR timeout is negative');
+    return 1;
+  }
+  if (token === 'COUNT') {
+    const count = integerArg(args, index + 1);
+    read.count = count > 0 ? count : Infinity;
+    return 1;
+  }
+  if (token === 'GROUP') {
+    read.group = toByteKey(arg(args, index + 1));
+    read.consumer = toByteKey(arg(args, index + 2));
+  } else if (token === 'NOACK') read.noAck = true;
+  else throw SYNTAX_ERROR;
+  if (name === 'xread')
+    throw new CommandError(
+      `ERR The ${token} option is only supported by XREADGROUP. You called XREAD instead.`,
+    );
+  return token === 'GROUP' ? 2 : 0;
+}
+
+/**
+ * @param name - `xread` or `xreadgroup`.
+ * @throws {CommandError} If the options are invalid. The IDs are not checked.
+ */
+export function parseStreamRead(name: string, args: Args): StreamRead {
+  const read: StreamRead = {
+    blockMs: null,
+    count: Infinity,
+    group: null,
+    consumer: '',
+    noAck: false,
+    keys: [],
+    ids: [],
+  };
+  let i = 0;
+  while (optionToken(args[i]) !== 'STREAMS') i += 1 + parseOption(name, args, i, read);
+  const streamCount = (args.length - i - 1) / 2;
+  if (streamCount === 0) throw SYNTAX_ERROR;
+  if (!Number.isInteger(streamCount)) {
+    const symbol = name === 'xread' ? '$' : '>';
+    throw new CommandError(
+      `ERR Unbalanced '${name}' list of streams: for each stream key an ID or '${symbol}' must be specified.`,
+    );
+  }
+  read.keys = args.slice(i + 1, -streamCount);
+  read.ids = args.slice(-streamCount);
+  return read;
+}
+
+/**
+ * Replaces each `$` of an XREAD with the stream's current last ID, so that a retry finds the entries
+ * added in the meantime.
+ *
+ * @returns Null if there is nothing to replace. Otherwise run `lookup` and pass its array reply to
+ *   `resolve`, which returns the command to repeat.
+ * @throws {CommandError} If the options are invalid.
+ */
+export function resolveLastIds(
+  command: Command,
+): { readonly lookup: Command; resolve(lastIds: readonly Reply[]): Command } | null {
+  const { name, database, args } = command;
+  if (name !== 'xread') return null;
+  const { keys, ids } = parseStreamRead(name, args);
+  if (!ids.some((id) => optionToken(id) === '$')) return null;
+  return {
+    lookup: { name: LAST_ID, database, args: keys },
+    resolve(lastIds) {
+      const resolved = ids.map((id, i) =>
+        optionToken(id) === '$' ? (lastIds[i] as Uint8Array) : id,
+      );
+      return { name, database, args: [...args.slice(0, -ids.length), ...resolved] };
+    },
+  };
+}
+
+function streamKeyIndexes(name: string, args: Args): number[] | null {
+  try {
+    const { keys } = parseStreamRead(name, args);
+    return keys.map((_, i) => args.length - 2 * keys.length + i);
+  } catch (error) {
+    if (error instanceof CommandError) return null;
+    throw error;
+  }
+}
+
+const streamsReply = (items: readonly Reply[]): Reply =>
+  items.length === 0 ? NULL_ARRAY : { kind: 'nested-map', items };
+
+function xread(txn: Txn, args: Args): Reply {
+  const { keys, ids, count } = parseStreamRead('xread', args);
+  const items = keys.flatMap((key, i) => {
+    const stream = Stream.open(txn, txn.key(key));
+    const token = optionToken(ids[i]);
+    if (token === '$') return [];
+    if (token === '>')
+      throw new CommandError(
+        'ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
+      );
+    const start = parseId(arg(ids, i)) + 1n;
+    const entries = stream?.entries(start, MAX_ID, count) ?? [];
+    return entries.length === 0 ? [] : [key, entries.map(entryReply)];
+  });
+  return streamsReply(items);
+}
+
+function deliverNew(
+  txn: Txn,
+  group: ConsumerGroup,
+  { consumer, count, noAck }: StreamRead,
+): Reply[] {
+  const entries = group.stream.entries(group.lastDeliveredId + 1n, MAX_ID, count);
+  for (const { id } of entries) {
+    group.advanceTo(id);
+    if (!noAck) group.putPending({ id, consumer, deliveredAt: txn.now, deliveryCount: 1n });
+  }
+  return entries.map(entryReply);
+}
+
+function redeliver(
+  txn: Txn,
+  group: ConsumerGroup,
+  { consumer, count }: StreamRead,
+  after: StreamId,
+): Reply[] {
+  return [...group.pendingEntries({ consumer, start: after + 1n, limit: count })].map((pending) => {
+    const entry = group.stream.entry(pending.id);
+    if (entry === null) return [formatId(pending.id), NULL_ARRAY];
+    group.putPending({
+      ...pending,
+      deliveredAt: txn.now,
+      deliveryCount: pending.deliveryCount + 1n,
+    });
+    return entryReply(entry);
+  });
+}
+
+/** Returns null if the stream is to be left out of the reply. */
+function readGroup(
+  txn: Txn,
+  group: ConsumerGroup,
+  read: StreamRead,
+  idText: Uint8Array,
+): Reply[] | null {
+  const token = optionToken(idText);
+  if (token === '$') {
+    throw new CommandError(
+      'ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of ' +
+        'this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID ' +
+        'would just return an empty result set.',
+    );
+  }
+  // As in Redis, the highest ID is a synonym for `>`.
+  const after = token === '>' ? MAX_ID : parseId(idText);
+  const wantsNew = after === MAX_ID;
+  const consumer = group.ensureConsumer(read.consumer, txn.now);
+  const entries = wantsNew ? deliverNew(txn, group, read) : redeliver(txn, group, read, after);
+  const hasEntries = entries.length > 0;
+  if (hasEntries || txn.now - consumer.seenAt >= SEEN_TIME_RESOLUTION_MS) consumer.seenAt = txn.now;
+  if (hasEntries && wantsNew && !read.noAck) consumer.activeAt = txn.now;
+  group.save();
+  return wantsNew && !hasEntries ? null : entries;
+}
+
+function xreadgroup(txn: Txn, args: Args): Reply {
+  const read = parseStreamRead('xreadgroup', args);
+  const groupName = read.group;
+  if (groupName === null) throw new CommandError('ERR Missing GROUP option for XREADGROUP');
+  const items = read.keys.flatMap((key, i) => {
+    const stream = Stream.open(txn, txn.key(key));
+    const group = stream && ConsumerGroup.open(stream, groupName);
+    if (group === null)
+      throw new CommandError(
+        `NOGROUP No such key '${toByteKey(key)}' or consumer group '${groupName}' in XREADGROUP with GROUP option`,
+        'NO_SUCH_KEY',
+      );
+    const entries = readGroup(txn, group, read, arg(read.ids, i));
+    return entries === null ? [] : [key, entries];
+  });
+  return streamsReply(items);
+}
+
+const MOVABLE_KEYS = { first: 0, last: 0, step: 0, flags: ['RO', 'ACCESS'] } as const;
+
+export const STREAM_READ_COMMANDS: readonly CommandSpec[] = [
+  {
+    ...SLOW_STREAM_READ,
+    name: 'xread',
+    arity: -4,
+    flags: ['readonly', 'blocking', 'movablekeys'],
+    keys: MOVABLE_KEYS,
+    movableKeys: (args) => streamKeyIndexes('xread', args),
+    acl: [...SLOW_STREAM_READ.acl, '@blocking'],
+    complexity: 'O(N) with N entries returned',
+    summary: 'Returns the entries after the given IDs from one or more streams.',
+    usage: '[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]',
+    handler: xread,
+  },
+  {
+    ...SLOW_STREAM_WRITE,
+    name: 'xreadgroup',
+    arity: -7,
+    flags: ['write', 'blocking', 'movablekeys'],
+    keys: MOVABLE_KEYS,
+    movableKeys: (args) => streamKeyIndexes('xreadgroup', args),
+    acl: [...SLOW_STREAM_WRITE.acl, '@blocking'],
+    complexity: 'O(N) with N entries returned',
+    summary: 'Delivers new or pending entries to a consumer of a group.',
+    usage:
+      'GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]',
+    differs:
+      'An empty read resets the idle time at most once per second. Changes to a group count as changes to the key for WATCH.',
+    handler: xreadgroup,
+  },
+  {
+    ...SLOW_STREAM_READ,
+    name: LAST_ID,
+    arity: -2,
+    keys: { first: 1, last: -1, step: 1, flags: ['RO'] },
+    fanOut: 'in-order',
+    group: 'rkv',
+    since: '1.0.0',
+    complexity: 'O(N) with N keys',
+    summary: 'Returns the last ID of each stream, or 0-0 if it does not exist.',
+    usage: 'key [key ...]',
+    handler: (txn, args) =>
+      args.map((name) => formatId(Stream.open(txn, txn.key(name))?.lastId ?? 0n)),
+  },
+];

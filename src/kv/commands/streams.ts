@@ -1,0 +1,304 @@
+/** Commands that add, list and remove stream entries. */
+import { toByteKey } from '../../common/bytes.js';
+import { NULL_ARRAY, OK, type Reply } from '../../common/reply.js';
+import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
+import type { Txn } from '../txn/txn.js';
+import { NODE_ENTRIES, Stream, type StreamEntry } from '../types/stream.js';
+import {
+  formatId,
+  idTime,
+  MAX_ID,
+  parseBound,
+  parseId,
+  type StreamId,
+  streamId,
+} from '../types/stream-id.js';
+import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import {
+  type Args,
+  type CommandSpec,
+  type Handler,
+  type KeyPositions,
+  ONE_KEY,
+  READ,
+  READ_METADATA,
+  traits,
+  UPDATE,
+} from './spec.js';
+
+export const SLOW_STREAM_READ = { ...traits('stream', 'read', 'slow'), since: '5.0.0' };
+export const SLOW_STREAM_WRITE = { ...traits('stream', 'write', 'slow'), since: '5.0.0' };
+export const FAST_STREAM_WRITE = { ...traits('stream', 'write', 'fast'), since: '5.0.0' };
+
+const DELETE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'DELETE'] };
+const DEFAULT_TRIM_LIMIT = 100 * NODE_ENTRIES;
+const TRIM_USAGE = 'MAXLEN | MINID [= | ~] threshold [LIMIT count]';
+const TRIM_DIFFERENCE = `With \`~\`, entries are removed in multiples of ${NODE_ENTRIES}, whatever their size.`;
+const ID_TOO_SMALL = new CommandError(
+  'ERR The ID specified in XADD is equal or smaller than the target stream top item',
+);
+
+/** Opens the stream named by the first argument. Returns null if it does not exist. */
+export const openStream = (txn: Txn, args: Args): Stream | null =>
+  Stream.open(txn, txn.key(arg(args, 0)));
+export const entryReply = ({ id, fields }: StreamEntry): Reply => [formatId(id), fields];
+
+interface TrimOptions {
+  threshold: { readonly maxLength: number } | { readonly minId: StreamId } | null;
+  isApproximate: boolean;
+  /** 0 for no limit. */
+  limit: number | null;
+  createsStream: boolean;
+  /** Index of the first argument that is not an option. */
+  endIndex: number;
+}
+
+function nonNegativeArg(args: Args, index: number, option: string): number {
+  const value = integerArg(args, index);
+  if (value < 0) throw new CommandError(`ERR The ${option} argument must be >= 0.`);
+  return value;
+}
+
+const syntaxError = (detail: string): CommandError =>
+  new CommandError(`ERR syntax error, ${detail}`);
+
+/** Parses the MAXLEN or MINID option at `index`, and returns its number of arguments. */
+function parseThreshold(args: Args, index: number, options: TrimOptions): number {
+  if (options.threshold !== null)
+    throw syntaxError('MAXLEN and MINID options at the same time are not compatible');
+  const operator = index + 2 < args.length ? optionToken(args[index + 1]) : '';
+  const count = operator === '~' || operator === '=' ? 2 : 1;
+  options.isApproximate = operator === '~';
+  options.threshold =
+    optionToken(args[index]) === 'MAXLEN'
+      ? { maxLength: nonNegativeArg(args, index + count, 'MAXLEN') }
+      : { minId: parseId(arg(args, index + count)) };
+  return count;
+}
+
+function parseTrimOptions(args: Args, command: 'xadd' | 'xtrim'): TrimOptions {
+  const options: TrimOptions = {
+    threshold: null,
+    isApproximate: false,
+    limit: null,
+    createsStream: true,
+    endIndex: 0,
+  };
+  let i = 1;
+  for (; i < args.length; i++) {
+    const token = optionToken(args[i]);
+    if (token === 'NOMKSTREAM' && command === 'xadd') options.createsStream = false;
+    else if (i + 1 === args.length) break;
+    else if (token === 'MAXLEN' || token === 'MINID') i += parseThreshold(args, i, options);
+    else if (token === 'LIMIT') options.limit = nonNegativeArg(args, ++i, token);
+    else break;
+  }
+  options.endIndex = i;
+  return options;
+}
+
+function checkLimit({ limit, threshold, isApproximate }: TrimOptions): void {
+  if (limit && threshold === null)
+    throw syntaxError('LIMIT cannot be used without specifying a trimming strategy');
+  if (limit !== null && !isApproximate)
+    throw syntaxError('LIMIT cannot be used without the special ~ option');
+}
+
+/** Returns the number of entries removed. */
+function trim(stream: Stream, { threshold, isApproximate, limit }: TrimOptions): number {
+  if (threshold === null) return 0;
+  const maxCount = isApproximate && limit !== 0 ? (limit ?? DEFAULT_TRIM_LIMIT) : Infinity;
+  let count =
+    'minId' in threshold
+      ? stream.countBefore(threshold.minId, maxCount)
+      : Math.min(Math.max(stream.length - threshold.maxLength, 0), maxCount);
+  // Trimming in batches spares most XADD calls a range read.
+  if (isApproximate && count < stream.length) count -= count % NODE_ENTRIES;
+  if (count > 0) stream.deleteOldest(count);
+  return count;
+}
+
+/** The new entry gets the lowest ID in this inclusive range that is above the stream's last ID. */
+function parseNewId(txn: Txn, text: Uint8Array | undefined): { min: StreamId; max: StreamId } {
+  if (text === undefined || optionToken(text) === '*')
+    return { min: streamId(BigInt(txn.now + txn.wallOffsetMs), 0n), max: MAX_ID };
+  const hasAutoSequence = /^[^-]*-\*$/.test(toByteKey(text));
+  const min = parseId(hasAutoSequence ? text.subarray(0, -2) : text);
+  return { min, max: hasAutoSequence ? streamId(idTime(min) + 1n, 0n) - 1n : min };
+}
+
+function xadd(txn: Txn, args: Args): Reply {
+  const options = parseTrimOptions(args, 'xadd');
+  const { min, max } = parseNewId(txn, args[options.endIndex]);
+  checkLimit(options);
+  const fields = args.slice(options.endIndex + 1);
+  if (fields.length === 0 || fields.length % 2 === 1) throw wrongArity('xadd');
+  if (max === 0n) throw new CommandError('ERR The ID specified in XADD must be greater than 0-0');
+  const key = txn.key(arg(args, 0));
+  if (!key.exists && !options.createsStream) return null;
+  const stream = Stream.open(txn, key) ?? Stream.create(txn, key);
+  if (stream.lastId === MAX_ID)
+    throw new CommandError(
+      'ERR The stream has exhausted the last possible ID, unable to add more items',
+    );
+  const id = min > stream.lastId ? min : stream.lastId + 1n;
+  if (id > max) throw ID_TOO_SMALL;
+  stream.append(id, fields);
+  trim(stream, options);
+  stream.save();
+  return formatId(id);
+}
+
+function xtrim(txn: Txn, args: Args): Reply {
+  const options = parseTrimOptions(args, 'xtrim');
+  if (options.endIndex < args.length) throw SYNTAX_ERROR;
+  if (options.threshold === null && !options.limit)
+    throw syntaxError('XTRIM must be called with a trimming strategy');
+  checkLimit(options);
+  const stream = openStream(txn, args);
+  if (stream === null) return 0;
+  const count = trim(stream, options);
+  if (count > 0) stream.save();
+  return count;
+}
+
+function xdel(txn: Txn, args: Args): Reply {
+  const stream = openStream(txn, args);
+  if (stream === null) return 0;
+  const count = stream.delete(args.slice(1).map((text) => parseId(text)));
+  if (count > 0) stream.save();
+  return count;
+}
+
+const rangeHandler =
+  (reverse: boolean): Handler =>
+  (txn, args) => {
+    const start = parseBound(arg(args, reverse ? 2 : 1), 'start');
+    const end = parseBound(arg(args, reverse ? 1 : 2), 'end');
+    let count = Infinity;
+    for (let i = 3; i < args.length; i += 2) {
+      if (optionToken(args[i]) !== 'COUNT') throw SYNTAX_ERROR;
+      count = integerArg(args, i + 1);
+    }
+    const stream = openStream(txn, args);
+    if (stream === null) return [];
+    return count <= 0 ? NULL_ARRAY : stream.entries(start, end, count, reverse).map(entryReply);
+  };
+
+const idBelow = (bound: string): CommandError =>
+  new CommandError(`ERR The ID specified in XSETID is smaller than ${bound}`);
+
+function parseSetId(args: Args): {
+  id: StreamId;
+  entriesAdded: bigint | null;
+  maxDeletedId: StreamId;
+} {
+  const id = parseId(arg(args, 1));
+  let entriesAdded: bigint | null = null;
+  let maxDeletedId = 0n;
+  for (let i = 2; i < args.length; i += 2) {
+    const token = optionToken(args[i]);
+    if (token === 'ENTRIESADDED') entriesAdded = int64Arg(args, i + 1);
+    else if (token === 'MAXDELETEDID') maxDeletedId = parseId(arg(args, i + 1));
+    else throw SYNTAX_ERROR;
+    if (entriesAdded !== null && entriesAdded < 0n)
+      throw new CommandError('ERR entries_added must be positive');
+    if (id < maxDeletedId) throw idBelow('the provided max_deleted_entry_id');
+  }
+  return { id, entriesAdded, maxDeletedId };
+}
+
+function xsetid(txn: Txn, args: Args): Reply {
+  const { id, entriesAdded, maxDeletedId } = parseSetId(args);
+  const stream = openStream(txn, args);
+  if (stream === null) throw NO_SUCH_KEY;
+  if (id < stream.maxDeletedId) throw idBelow('current max_deleted_entry_id');
+  if (id < (stream.lastEntry()?.id ?? 0n)) throw idBelow('the target stream top item');
+  if (entriesAdded !== null && entriesAdded < stream.length)
+    throw new CommandError(
+      'ERR The entries_added specified in XSETID is smaller than the target stream length',
+    );
+  stream.lastId = id;
+  stream.entriesAdded = entriesAdded ?? stream.entriesAdded;
+  if (maxDeletedId > 0n) stream.maxDeletedId = maxDeletedId;
+  stream.save();
+  return OK;
+}
+
+export const STREAM_COMMANDS: readonly CommandSpec[] = [
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'xadd',
+    arity: -5,
+    flags: ['write', 'denyoom', 'fast'],
+    keys: UPDATE,
+    complexity: 'O(1), plus O(N) with N entries trimmed',
+    summary: 'Appends an entry to a stream.',
+    usage: `key [NOMKSTREAM] [${TRIM_USAGE}] * | id field value [field value ...]`,
+    differs: TRIM_DIFFERENCE,
+    handler: xadd,
+  },
+  {
+    ...SLOW_STREAM_WRITE,
+    name: 'xtrim',
+    arity: -4,
+    keys: DELETE,
+    complexity: 'O(N) with N entries removed',
+    summary: 'Removes the oldest entries of a stream.',
+    usage: `key ${TRIM_USAGE}`,
+    differs: `${TRIM_DIFFERENCE} One call can remove about 100,000 small entries.`,
+    handler: xtrim,
+  },
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'xdel',
+    arity: -3,
+    keys: DELETE,
+    complexity: 'O(1) for each ID',
+    summary: 'Removes stream entries by ID.',
+    usage: 'key id [id ...]',
+    handler: xdel,
+  },
+  {
+    ...traits('stream', 'read', 'fast'),
+    name: 'xlen',
+    arity: 2,
+    keys: READ_METADATA,
+    since: '5.0.0',
+    complexity: 'O(1)',
+    summary: 'Counts the entries of a stream.',
+    usage: 'key',
+    handler: (txn, args) => openStream(txn, args)?.length ?? 0,
+  },
+  {
+    ...SLOW_STREAM_READ,
+    name: 'xrange',
+    arity: -4,
+    keys: READ,
+    complexity: 'O(N) with N entries returned',
+    summary: 'Returns the entries in a range of IDs, oldest first.',
+    usage: 'key start end [COUNT count]',
+    handler: rangeHandler(false),
+  },
+  {
+    ...SLOW_STREAM_READ,
+    name: 'xrevrange',
+    arity: -4,
+    keys: READ,
+    complexity: 'O(N) with N entries returned',
+    summary: 'Returns the entries in a range of IDs, newest first.',
+    usage: 'key end start [COUNT count]',
+    handler: rangeHandler(true),
+  },
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'xsetid',
+    arity: -3,
+    flags: ['write', 'denyoom', 'fast'],
+    keys: UPDATE,
+    complexity: 'O(1)',
+    summary: 'Sets the last ID and the counters of a stream.',
+    usage: 'key last-id [ENTRIESADDED count] [MAXDELETEDID id]',
+    handler: xsetid,
+  },
+];

@@ -1,0 +1,270 @@
+/**
+ * Consumer groups, stored as elements of their stream. Names in brackets are length-prefixed.
+ *
+ *     g group                    the group's position and counters
+ *     c [group] consumer         a consumer
+ *     p [group] ID               a pending entry: delivered, but not acknowledged
+ *     q [group] [consumer] ID    index of the pending entries by consumer
+ */
+import { must } from '../../common/assert.js';
+import { asBuffer, type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
+import { CommandError } from '../txn/errors.js';
+import type { ElementRange, Key } from '../txn/txn.js';
+import { idRange, type Stream } from './stream.js';
+import { idInName, MAX_ID, nameWithId, readId, type StreamId, writeId } from './stream-id.js';
+
+/** Times are in cluster time. */
+export interface Consumer {
+  readonly name: ByteKey;
+  /** The last attempt to read or claim. */
+  seenAt: number;
+  /** The last successful read or claim, or null. */
+  activeAt: number | null;
+  pendingCount: number;
+}
+
+export interface PendingEntry {
+  readonly id: StreamId;
+  readonly consumer: ByteKey;
+  readonly deliveredAt: number;
+  readonly deliveryCount: bigint;
+}
+
+export interface PendingQuery {
+  readonly start?: StreamId;
+  readonly end?: StreamId;
+  readonly limit?: number;
+  readonly reverse?: boolean;
+  readonly consumer?: ByteKey | undefined;
+}
+
+/** A group name and a consumer name must fit in one element name. */
+const MAX_NAME_BYTES = 16 * 1024;
+const NAME_TOO_LONG = new CommandError(
+  `ERR group or consumer name exceeds the limit of ${MAX_NAME_BYTES} bytes`,
+  'LIMIT',
+);
+const GROUP_BYTES = 40;
+
+/** Ends with a colon, for `prefixRange`. */
+const scope = (name: ByteKey): ByteKey => `${name.length}:${name}:`;
+const prefixRange = (prefix: ByteKey, limit: number): ElementRange => ({
+  from: prefix,
+  to: `${prefix.slice(0, -1)};`,
+  limit,
+});
+
+function encodeConsumer({ seenAt, activeAt, pendingCount }: Consumer): Buffer {
+  const bytes = Buffer.allocUnsafe(24);
+  bytes.writeDoubleBE(seenAt, 0);
+  bytes.writeDoubleBE(activeAt ?? -1, 8);
+  bytes.writeDoubleBE(pendingCount, 16);
+  return bytes;
+}
+
+function decodeConsumer(name: ByteKey, value: Uint8Array): Consumer {
+  const bytes = asBuffer(value);
+  const activeAt = bytes.readDoubleBE(8);
+  return {
+    name,
+    seenAt: bytes.readDoubleBE(0),
+    activeAt: activeAt === -1 ? null : activeAt,
+    pendingCount: bytes.readDoubleBE(16),
+  };
+}
+
+function encodePending({ consumer, deliveredAt, deliveryCount }: PendingEntry): Buffer {
+  const bytes = Buffer.allocUnsafe(16 + consumer.length);
+  bytes.writeDoubleBE(deliveredAt, 0);
+  bytes.writeBigInt64BE(BigInt.asIntN(64, deliveryCount), 8);
+  bytes.write(consumer, 16, 'latin1');
+  return bytes;
+}
+
+function decodePending(id: StreamId, value: Uint8Array): PendingEntry {
+  const bytes = asBuffer(value);
+  return {
+    id,
+    deliveredAt: bytes.readDoubleBE(0),
+    deliveryCount: bytes.readBigInt64BE(8),
+    consumer: bytes.toString('latin1', 16),
+  };
+}
+
+/** A consumer group within one command. Call `save` after changing it or its consumers. */
+export class ConsumerGroup {
+  readonly stream: Stream;
+  readonly name: ByteKey;
+  lastDeliveredId: StreamId;
+  /** The position of `lastDeliveredId` among all entries ever added, or null if it is unknown. */
+  entriesRead: bigint | null;
+  pendingCount: number;
+  consumerCount: number;
+  readonly #key: Key;
+  readonly #consumerPrefix: ByteKey;
+  readonly #pendingPrefix: ByteKey;
+  readonly #openConsumers = new Map<ByteKey, Consumer>();
+
+  private constructor(stream: Stream, name: ByteKey, value: Uint8Array) {
+    this.stream = stream;
+    this.name = name;
+    this.#key = stream.key;
+    this.#consumerPrefix = `c${scope(name)}`;
+    this.#pendingPrefix = `p${scope(name)}`;
+    const bytes = asBuffer(value);
+    const entriesRead = bytes.readBigInt64BE(16);
+    this.lastDeliveredId = readId(bytes);
+    this.entriesRead = entriesRead === -1n ? null : entriesRead;
+    this.pendingCount = bytes.readDoubleBE(24);
+    this.consumerCount = bytes.readDoubleBE(32);
+  }
+
+  static open(stream: Stream, name: ByteKey): ConsumerGroup | null {
+    const value = stream.key.element(`g${name}`);
+    return value && new ConsumerGroup(stream, name, value);
+  }
+
+  /** The group must not exist. */
+  static create(stream: Stream, name: ByteKey): ConsumerGroup {
+    if (name.length > MAX_NAME_BYTES) throw NAME_TOO_LONG;
+    return new ConsumerGroup(stream, name, Buffer.alloc(GROUP_BYTES));
+  }
+
+  static all(stream: Stream): ConsumerGroup[] {
+    return stream.key
+      .range({ from: 'g', to: 'h' })
+      .map(({ name, value }) => new ConsumerGroup(stream, name.slice(1), value));
+  }
+
+  /** The number of entries still to be delivered, or null if it is unknown. */
+  get lag(): bigint | null {
+    const { stream, lastDeliveredId, entriesRead } = this;
+    if (stream.length === 0) return 0n;
+    if (lastDeliveredId < stream.firstId && !stream.hasGapFrom(0n)) return BigInt(stream.length);
+    const position =
+      entriesRead === null || stream.hasGapFrom(lastDeliveredId)
+        ? stream.entriesAddedUpTo(lastDeliveredId)
+        : entriesRead;
+    return position === null ? null : BigInt.asIntN(64, stream.entriesAdded - position);
+  }
+
+  /** Records the delivery of the next entry. */
+  advanceTo(id: StreamId): void {
+    const { stream, entriesRead, lastDeliveredId } = this;
+    const mayHaveSkipped = lastDeliveredId < stream.firstId || stream.hasGapFrom(lastDeliveredId);
+    this.entriesRead =
+      entriesRead === null || mayHaveSkipped ? stream.entriesAddedUpTo(id) : entriesRead + 1n;
+    this.lastDeliveredId = id;
+  }
+
+  /** Writes the records that have changed. */
+  save(): void {
+    const bytes = writeId(Buffer.allocUnsafe(GROUP_BYTES), this.lastDeliveredId);
+    bytes.writeBigInt64BE(BigInt.asIntN(64, this.entriesRead ?? -1n), 16);
+    bytes.writeDoubleBE(this.pendingCount, 24);
+    bytes.writeDoubleBE(this.consumerCount, 32);
+    this.#putIfChanged(`g${this.name}`, bytes);
+    for (const [name, consumer] of this.#openConsumers)
+      this.#putIfChanged(this.#consumerPrefix + name, encodeConsumer(consumer));
+  }
+
+  destroy(): void {
+    for (const { id } of [...this.pendingEntries({})]) this.acknowledge(id);
+    for (const { name } of this.consumers()) this.#key.deleteElement(this.#consumerPrefix + name);
+    this.#key.deleteElement(`g${this.name}`);
+  }
+
+  consumer(name: ByteKey): Consumer | null {
+    if (!this.#openConsumers.has(name)) {
+      const value = this.#key.element(this.#consumerPrefix + name);
+      if (value !== null) this.#openConsumers.set(name, decodeConsumer(name, value));
+    }
+    return this.#openConsumers.get(name) ?? null;
+  }
+
+  /** Returns a consumer, creating it if necessary. */
+  ensureConsumer(name: ByteKey, now: number): Consumer {
+    const existing = this.consumer(name);
+    if (existing !== null) return existing;
+    if (name.length > MAX_NAME_BYTES) throw NAME_TOO_LONG;
+    const consumer = { name, seenAt: now, activeAt: null, pendingCount: 0 };
+    this.#openConsumers.set(name, consumer);
+    this.consumerCount++;
+    return consumer;
+  }
+
+  /** Returns the saved consumers, ordered by name. */
+  consumers(): readonly Readonly<Consumer>[] {
+    return this.#key
+      .range(prefixRange(this.#consumerPrefix, this.consumerCount))
+      .map(({ name, value }) => decodeConsumer(name.slice(this.#consumerPrefix.length), value));
+  }
+
+  /** Returns the number of pending entries that were deleted with the consumer. */
+  deleteConsumer(name: ByteKey): number {
+    if (this.consumer(name) === null) return 0;
+    const entries = [...this.pendingEntries({ consumer: name })];
+    for (const { id } of entries) this.acknowledge(id);
+    this.#openConsumers.delete(name);
+    this.#key.deleteElement(this.#consumerPrefix + name);
+    this.consumerCount--;
+    return entries.length;
+  }
+
+  pendingEntry(id: StreamId): PendingEntry | null {
+    const value = this.#key.element(nameWithId(this.#pendingPrefix, id));
+    return value && decodePending(id, value);
+  }
+
+  /** Iterates in ID order. The stream must not be modified until the iteration ends. */
+  *pendingEntries(query: PendingQuery): Generator<PendingEntry, void> {
+    const { start = 0n, end = MAX_ID, limit = Infinity, reverse = false, consumer } = query;
+    const isWholeGroup = consumer === undefined;
+    let remaining = isWholeGroup ? this.pendingCount : (this.consumer(consumer)?.pendingCount ?? 0);
+    if (remaining === 0) return;
+    const prefix = isWholeGroup ? this.#pendingPrefix : this.#indexPrefix(consumer);
+    for (const { name, value } of this.#key.iterate({
+      ...idRange(prefix, start, end, limit),
+      reverse,
+    })) {
+      const id = idInName(name);
+      yield isWholeGroup
+        ? decodePending(id, value)
+        : must(this.pendingEntry(id), 'indexed pending entry');
+      if (--remaining === 0) return;
+    }
+  }
+
+  /** Adds, updates or reassigns a pending entry. Its consumer must exist. */
+  putPending(entry: PendingEntry): void {
+    const { id, consumer } = entry;
+    const old = this.#key.putElement(nameWithId(this.#pendingPrefix, id), encodePending(entry));
+    const previous = old && decodePending(id, old);
+    if (previous?.consumer === consumer) return;
+    if (previous !== null) this.#unassign(previous);
+    this.#key.putElement(nameWithId(this.#indexPrefix(consumer), id), EMPTY_BYTES);
+    must(this.consumer(consumer), 'consumer').pendingCount++;
+    this.pendingCount++;
+  }
+
+  /** Removes a pending entry. Returns whether it existed. */
+  acknowledge(id: StreamId): boolean {
+    const old = this.#key.deleteElement(nameWithId(this.#pendingPrefix, id));
+    if (old !== null) this.#unassign(decodePending(id, old));
+    return old !== null;
+  }
+
+  #unassign({ id, consumer }: PendingEntry): void {
+    this.#key.deleteElement(nameWithId(this.#indexPrefix(consumer), id));
+    must(this.consumer(consumer), 'consumer').pendingCount--;
+    this.pendingCount--;
+  }
+
+  #indexPrefix(consumer: ByteKey): ByteKey {
+    return `q${scope(this.name)}${scope(consumer)}`;
+  }
+
+  #putIfChanged(name: ByteKey, value: Buffer): void {
+    if (!value.equals(this.#key.element(name) ?? EMPTY_BYTES)) this.#key.putElement(name, value);
+  }
+}

@@ -1,0 +1,68 @@
+/** Stream entry IDs. */
+import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { bulk } from '../../common/reply.js';
+import { CommandError } from '../txn/errors.js';
+
+/** A 128-bit integer: milliseconds in the high half and a sequence number in the low half. */
+export type StreamId = bigint;
+
+export const ID_BYTES = 16;
+export const MAX_SEQUENCE = 2n ** 64n - 1n;
+export const MAX_ID: StreamId = 2n ** 128n - 1n;
+
+const MAX_ID_TEXT_BYTES = 127;
+/** Redis uses strtoull, which skips leading whitespace and a plus sign. */
+const ID_PATTERN = /^[\t-\r ]*\+?(\d+)(?:-[\t-\r ]*\+?(\d+))?$/;
+const INVALID_ID = new CommandError('ERR Invalid stream ID specified as stream command argument');
+
+export const streamId = (ms: bigint, sequence: bigint): StreamId => (ms << 64n) | sequence;
+export const idTime = (id: StreamId): bigint => id >> 64n;
+export const idSequence = (id: StreamId): bigint => id & MAX_SEQUENCE;
+export const formatId = (id: StreamId): Buffer => bulk(`${idTime(id)}-${idSequence(id)}`);
+
+export const readId = (bytes: Buffer, offset = 0): StreamId =>
+  streamId(bytes.readBigUInt64BE(offset), bytes.readBigUInt64BE(offset + 8));
+
+export function writeId(bytes: Buffer, id: StreamId, offset = 0): Buffer {
+  bytes.writeBigUInt64BE(idTime(id), offset);
+  bytes.writeBigUInt64BE(idSequence(id), offset + 8);
+  return bytes;
+}
+
+/** Big-endian, so that byte order equals ID order. */
+export const encodeId = (id: StreamId): Buffer => writeId(Buffer.allocUnsafe(ID_BYTES), id);
+export const nameWithId = (prefix: ByteKey, id: StreamId): ByteKey =>
+  prefix + toByteKey(encodeId(id));
+export const idInName = (name: ByteKey): StreamId => readId(fromByteKey(name.slice(-ID_BYTES)));
+
+/** Parses `ms-sequence` or `ms`. Returns null if the text is neither. */
+export function tryParseId(text: Uint8Array, defaultSequence = 0n): StreamId | null {
+  const match = text.length > MAX_ID_TEXT_BYTES ? null : ID_PATTERN.exec(toByteKey(text));
+  if (match === null) return null;
+  const ms = BigInt(match[1] as string);
+  const sequence = BigInt(match[2] ?? defaultSequence);
+  return ms > MAX_SEQUENCE || sequence > MAX_SEQUENCE ? null : streamId(ms, sequence);
+}
+
+/** Like `tryParseId`, but throws Redis's error. */
+export function parseId(text: Uint8Array, defaultSequence = 0n): StreamId {
+  const id = tryParseId(text, defaultSequence);
+  if (id === null) throw INVALID_ID;
+  return id;
+}
+
+/** Like `parseId`, but also accepts `-` and `+` for the lowest and highest ID. */
+export function parseInclusiveBound(text: Uint8Array, defaultSequence = 0n): StreamId {
+  const symbol = text.length === 1 ? toByteKey(text) : '';
+  if (symbol === '-') return 0n;
+  return symbol === '+' ? MAX_ID : parseId(text, defaultSequence);
+}
+
+/** Parses one end of a range, which is exclusive after `(`, and returns the inclusive bound. */
+export function parseBound(text: Uint8Array, side: 'start' | 'end'): StreamId {
+  const defaultSequence = side === 'start' ? 0n : MAX_SEQUENCE;
+  if (text[0] !== '('.charCodeAt(0)) return parseInclusiveBound(text, defaultSequence);
+  const id = parseId(text.subarray(1), defaultSequence) + (side === 'start' ? 1n : -1n);
+  if (id < 0n || id > MAX_ID) throw new CommandError(`ERR invalid ${side} ID for the interval`);
+  return id;
+}

@@ -1,0 +1,175 @@
+/**
+ * Streams. Each entry is an element named `e` + ID, whose value holds the length-prefixed fields and
+ * values. Consumer groups are further elements of the same key (see stream-group.ts).
+ */
+import { asBuffer, type ByteKey } from '../../common/bytes.js';
+import { type ElementRange, type Key, STREAM, type Txn } from '../txn/txn.js';
+import { idInName, MAX_ID, nameWithId, readId, type StreamId, writeId } from './stream-id.js';
+
+export interface StreamEntry {
+  readonly id: StreamId;
+  /** Alternating field names and values. */
+  readonly fields: readonly Uint8Array[];
+}
+
+/** Redis stores entries in nodes of this size (stream-node-max-entries). */
+export const NODE_ENTRIES = 100;
+
+const ENTRY_PREFIX = 'e';
+const HEADER_BYTES = 64;
+const LENGTH_BYTES = 4;
+/** Execution budget for decoding an entry and each of its fields. */
+const RECORD_STEPS = 100;
+const FIELD_STEPS = 16;
+
+/** The elements named `prefix` + ID, for the IDs from `start` to `end` inclusive. */
+export function idRange(
+  prefix: ByteKey,
+  start: StreamId,
+  end: StreamId,
+  limit: number,
+): ElementRange {
+  if (start > end) return { from: prefix, to: prefix };
+  const range = { from: nameWithId(prefix, start), to: `${nameWithId(prefix, end)}\0` };
+  return limit === Infinity ? range : { ...range, limit };
+}
+
+function encodeFields(fields: readonly Uint8Array[]): Buffer {
+  const bytes = Buffer.allocUnsafe(
+    fields.reduce((sum, field) => sum + LENGTH_BYTES + field.length, 0),
+  );
+  let offset = 0;
+  for (const field of fields) {
+    offset = bytes.writeUInt32BE(field.length, offset);
+    bytes.set(field, offset);
+    offset += field.length;
+  }
+  return bytes;
+}
+
+/** A stream within one command. Call `save` after changing it. */
+export class Stream {
+  readonly key: Key;
+  length: number;
+  /** The first remaining entry, or 0. Reads start here to skip the tombstones of trimmed entries. */
+  firstId: StreamId;
+  /** The highest ID ever added. */
+  lastId: StreamId;
+  /** The highest ID removed by XDEL. */
+  maxDeletedId: StreamId;
+  entriesAdded: bigint;
+  readonly #txn: Txn;
+
+  private constructor(txn: Txn, key: Key) {
+    const header = asBuffer(key.value());
+    this.#txn = txn;
+    this.key = key;
+    this.firstId = readId(header, 0);
+    this.lastId = readId(header, 16);
+    this.maxDeletedId = readId(header, 32);
+    this.entriesAdded = header.readBigUInt64BE(48);
+    this.length = header.readDoubleBE(56);
+  }
+
+  /** Returns null if the key does not exist. Throws `WRONG_TYPE`. */
+  static open(txn: Txn, key: Key): Stream | null {
+    return key.holds(STREAM) ? new Stream(txn, key) : null;
+  }
+
+  static create(txn: Txn, key: Key): Stream {
+    key.createCollection(STREAM, Buffer.alloc(HEADER_BYTES));
+    return new Stream(txn, key);
+  }
+
+  save(): void {
+    const header = Buffer.allocUnsafe(HEADER_BYTES);
+    writeId(header, this.firstId, 0);
+    writeId(header, this.lastId, 16);
+    writeId(header, this.maxDeletedId, 32);
+    header.writeBigUInt64BE(BigInt.asUintN(64, this.entriesAdded), 48);
+    header.writeDoubleBE(this.length, 56);
+    this.key.setHeader(header);
+  }
+
+  /** `id` must be greater than `lastId`. */
+  append(id: StreamId, fields: readonly Uint8Array[]): void {
+    this.key.putElement(nameWithId(ENTRY_PREFIX, id), encodeFields(fields));
+    if (this.length++ === 0) this.firstId = id;
+    this.lastId = id;
+    this.entriesAdded++;
+  }
+
+  entry(id: StreamId): StreamEntry | null {
+    const value = this.key.element(nameWithId(ENTRY_PREFIX, id));
+    return value && this.#decode(id, value);
+  }
+
+  /** Returns the entries from `start` to `end` inclusive. */
+  entries(start = 0n, end = MAX_ID, limit = Infinity, reverse = false): StreamEntry[] {
+    return this.key
+      .range({ ...this.#liveRange(start, end, limit), reverse })
+      .map(({ name, value }) => this.#decode(idInName(name), value));
+  }
+
+  lastEntry(): StreamEntry | null {
+    return this.entries(0n, MAX_ID, 1, true)[0] ?? null;
+  }
+
+  /** Counts the entries with an ID below `id`, up to `limit`. */
+  countBefore(id: StreamId, limit: number): number {
+    return this.key.range(this.#liveRange(0n, id - 1n, limit)).length;
+  }
+
+  /** Returns the number of entries that existed. */
+  delete(ids: readonly StreamId[]): number {
+    const deleted = ids.filter(
+      (id) => this.key.deleteElement(nameWithId(ENTRY_PREFIX, id)) !== null,
+    );
+    this.length -= deleted.length;
+    for (const id of deleted) if (id > this.maxDeletedId) this.maxDeletedId = id;
+    if (deleted.includes(this.firstId)) this.firstId = this.entries(0n, MAX_ID, 1)[0]?.id ?? 0n;
+    return deleted.length;
+  }
+
+  /** `count` must not exceed `length`. */
+  deleteOldest(count: number): void {
+    const elements = this.key.range(this.#liveRange(0n, MAX_ID, count + 1));
+    const [survivor] = elements.splice(count);
+    for (const { name } of elements) this.key.deleteElement(name);
+    this.length -= count;
+    this.firstId = survivor === undefined ? 0n : idInName(survivor.name);
+  }
+
+  /** Whether XDEL has left a gap at or after `id`. */
+  hasGapFrom(id: StreamId): boolean {
+    return this.length > 0 && this.maxDeletedId >= this.firstId && this.maxDeletedId >= id;
+  }
+
+  /** The number of entries ever added up to `id`, or null if the counters do not determine it. */
+  entriesAddedUpTo(id: StreamId): bigint | null {
+    if (this.entriesAdded === 0n) return 0n;
+    if (id > this.lastId) return null;
+    if (this.length === 0 || id === this.lastId) return this.entriesAdded;
+    if (id > this.firstId || this.hasGapFrom(0n)) return null;
+    return this.entriesAdded - BigInt(this.length) + (id === this.firstId ? 1n : 0n);
+  }
+
+  #liveRange(start: StreamId, end: StreamId, limit: number): ElementRange {
+    const from = start > this.firstId ? start : this.firstId;
+    const to = end < this.lastId ? end : this.lastId;
+    return idRange(ENTRY_PREFIX, from, to, Math.min(limit, this.length));
+  }
+
+  #decode(id: StreamId, value: Uint8Array): StreamEntry {
+    this.#txn.charge(RECORD_STEPS);
+    const bytes = asBuffer(value);
+    const fields: Uint8Array[] = [];
+    for (let offset = 0; offset < bytes.length; ) {
+      this.#txn.charge(FIELD_STEPS);
+      const start = offset + LENGTH_BYTES;
+      offset = start + bytes.readUInt32BE(offset);
+      fields.push(bytes.subarray(start, offset));
+    }
+    return { id, fields };
+  }
+}

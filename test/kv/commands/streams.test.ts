@@ -1,0 +1,99 @@
+/** What the comparison with Redis cannot check: time, cost and the support for blocking. */
+import { beforeEach, describe, expect, it } from 'vitest';
+import { must } from '../../../src/common/assert.js';
+import { crc64 } from '../../../src/common/crc64.js';
+import type { Reply } from '../../../src/common/reply.js';
+import { commandKeys } from '../../../src/kv/commands/inspect.js';
+import { parseStreamRead, resolveLastIds } from '../../../src/kv/commands/stream-reads.js';
+import { command, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
+
+let keyspace: MemoryKeyspace;
+const parse = (line: string) => command(...(line.split(' ') as [string]));
+const run = (line: string): unknown => plain(keyspace.execute(parse(line)));
+
+beforeEach(() => {
+  keyspace = new MemoryKeyspace();
+  run('xgroup|create s g 0 MKSTREAM');
+});
+
+describe('streams', () => {
+  it('derives IDs from the wall clock, but never goes backwards', () => {
+    keyspace.wallOffsetMs = 5000;
+    const time = keyspace.now + 5000;
+    expect(run('xadd s * f v')).toBe(`${time}-0`);
+    run('xtrim s MAXLEN 0');
+    keyspace.wallOffsetMs = 0;
+    expect(run('xadd s * f v')).toBe(`${time}-1`);
+    run(`xsetid s ${time}-18446744073709551615`);
+    expect(run('xadd s * f v')).toBe(`${time + 1}-0`);
+  });
+
+  it('claims an entry once it has been idle long enough', () => {
+    run('xadd s 1 f v');
+    run('xreadgroup GROUP g alice STREAMS s >');
+    keyspace.advance(99);
+    expect(run('xclaim s g bob 100 1')).toEqual([]);
+    keyspace.advance(1);
+    expect(run('xautoclaim s g bob 100 - JUSTID')).toEqual(['0-0', ['1-0'], []]);
+    keyspace.wallOffsetMs = 500;
+    run(`xclaim s g bob 0 1 TIME ${keyspace.now + 470}`);
+    expect(run('xpending s g - + 9')).toEqual([['1-0', 'bob', 30, 2n]]);
+  });
+
+  it.each([
+    'xadd s MAXLEN 1000 * f v',
+    'xrevrange s + - COUNT 1',
+    'xreadgroup GROUP g c COUNT 1 STREAMS s >',
+    'xack s g 7',
+    'xpending s g',
+    'xautoclaim s g d 0 250 COUNT 1',
+    'xinfo|stream s',
+  ])('reads few elements of a long stream: %s', (line) => {
+    for (let i = 1; i <= 1000; i++) run(`xadd s ${i} f v`);
+    run('xreadgroup GROUP g c COUNT 500 STREAMS s >');
+    expect(String(run(line))).not.toMatch(/^-/);
+    expect(keyspace.elementsRead).toBeLessThan(30);
+  });
+
+  it('rejects a damaged dump or restores a usable stream', () => {
+    run('xadd s 1 f v');
+    run('xadd s 2 g w');
+    run('xreadgroup GROUP g c STREAMS s >');
+    const dump = keyspace.execute(parse('dump s')) as Uint8Array;
+    for (let bit = 8; bit < (dump.length - 10) * 8; bit++) {
+      const damaged = Buffer.from(dump);
+      damaged[bit >> 3] = damaged.readUInt8(bit >> 3) ^ (1 << (bit & 7));
+      damaged.writeBigUInt64LE(crc64(damaged.subarray(0, -8)), dump.length - 8);
+      expect(keyspace.run('restore', 's', 0, damaged, 'REPLACE')).toMatch(/^OK|Bad data format/);
+      expect(run('xinfo|stream s FULL')).toContain('entries');
+    }
+  });
+});
+
+describe('support for blocking reads', () => {
+  it('finds the timeout and the keys, even if names look like options', () => {
+    const read = parse('xreadgroup GROUP STREAMS BLOCK BLOCK 50 STREAMS a b > >');
+    expect(parseStreamRead(read.name, read.args).blockMs).toBe(50);
+    expect(plain(commandKeys(read))).toEqual(['a', 'b']);
+  });
+
+  it('resolves $ so that a retry sees only newer entries', () => {
+    run('xadd s 1 f old');
+    const { lookup, resolve } = must(
+      resolveLastIds(parse('xread BLOCK 0 STREAMS s t u $ $ 5')),
+      'lookup',
+    );
+    const retry = resolve(keyspace.execute(lookup) as Reply[]);
+    expect(plain(keyspace.execute(retry))).toBeNull();
+    for (const key of 'stu') run(`xadd ${key} 2 f new`);
+    const entries = [['2-0', ['f', 'new']]];
+    expect(plain(keyspace.execute(retry))).toEqual(['s', entries, 't', entries]);
+  });
+
+  it('does not modify the key when an empty group read is repeated', () => {
+    run('xreadgroup GROUP g c STREAMS s >');
+    keyspace.advance(10);
+    expect(run('xreadgroup GROUP g c STREAMS s >')).toBeNull();
+    expect(keyspace.mutations).toEqual([]);
+  });
+});
