@@ -17,6 +17,7 @@ const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   'sorted-set': 'Sorted sets',
   stream: 'Streams',
   transactions: 'Transactions',
+  pubsub: 'Pub/sub',
   cluster: 'Cluster',
   server: 'Server',
 };

@@ -125,6 +125,12 @@ export function glob(pattern: Uint8Array, ignoreCase = false): (text: string) =>
   return (text) => matches(elements, ignoreCase ? text.toLowerCase() : text, steps);
 }
 
+/** Like `glob`, but with a fresh step budget for each input. The caller limits the pattern's length. */
+export function reusableGlob(pattern: Uint8Array): (text: string) => boolean {
+  const elements = compile(toByteKey(pattern));
+  return (text) => matches(elements, text, { remaining: MAX_STEPS });
+}
+
 /** Returns the prefix shared by all matches, truncated to the maximum key length. */
 export function literalPrefix(pattern: Uint8Array): Uint8Array {
   if (pattern.length > MAX_PATTERN_BYTES) return EMPTY_BYTES;

@@ -39,7 +39,8 @@ export interface ErrorReply {
  * array of two-item arrays. A `nested-map` is a map in RESP3 and two-item arrays in RESP2.
  */
 export interface AggregateReply {
-  readonly kind: 'set' | 'map' | 'pairs' | 'nested-map';
+  /** `published` is internal and never reaches a client; see `PublishedReply`. */
+  readonly kind: 'published' | 'set' | 'map' | 'pairs' | 'nested-map';
   readonly items: readonly Reply[];
 }
 

@@ -70,6 +70,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   readonly #campaigns: EagerCampaigns;
   readonly #reconciler: PlacementReconciler;
   readonly #snapshots: SnapshotManager;
+  readonly #writeListeners: ReplicaObserver['onWritesApplied'][] = [];
   #desired = EMPTY_DESIRED_STATE;
 
   constructor(deps: RaftStoreDeps) {
@@ -179,6 +180,9 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       const target = this.replicas.get(group);
       if (target !== undefined) this.mergeApplier.afterApply(target, merge);
     },
+    onWritesApplied: (batches) => {
+      for (const listener of this.#writeListeners) listener(batches);
+    },
     onMergeStep: (group) => {
       this.mergeApplier.onMergeStepApplied(group);
       this.merges.onMergeStepApplied(group);
@@ -209,6 +213,11 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       if (preferredNode(replica.descriptor, null) === this.node) this.#campaigns.start(group, true);
       this.scheduler.wake(group);
     }
+  }
+
+  /** Subscribes to the writes that any local replica applies. The listener runs during apply. */
+  onWritesApplied(listener: ReplicaObserver['onWritesApplied']): void {
+    this.#writeListeners.push(listener);
   }
 
   /** Called whenever the cluster metadata changes. */

@@ -41,6 +41,11 @@ export const METHOD = {
   queryRemoved: 9,
   metadata: 10,
   queryApplied: 11,
+  // Served by `Messenger`.
+  publish: 20,
+  countSubscribers: 21,
+  registerWaiter: 22,
+  wakeWaiter: 23,
 } as const;
 
 const CONTROL_TIMEOUT_MS = 5_000;

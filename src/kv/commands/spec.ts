@@ -24,7 +24,16 @@ export type CommandFlag =
   | 'allow_busy';
 
 /** Key access flags reported by COMMAND GETKEYSANDFLAGS. */
-export type KeyFlag = 'RO' | 'RW' | 'OW' | 'RM' | 'ACCESS' | 'UPDATE' | 'INSERT' | 'DELETE';
+export type KeyFlag =
+  | 'RO'
+  | 'RW'
+  | 'OW'
+  | 'RM'
+  | 'ACCESS'
+  | 'UPDATE'
+  | 'INSERT'
+  | 'DELETE'
+  | 'NOT_KEY';
 
 export type CommandGroup =
   | 'bitmap'
@@ -34,6 +43,7 @@ export type CommandGroup =
   | 'hash'
   | 'hyperloglog'
   | 'list'
+  | 'pubsub'
   | 'rkv'
   | 'server'
   | 'set'

@@ -5,6 +5,7 @@ import type { Command } from '../../common/request.js';
 import { optionToken } from './args.js';
 import { BITFIELD_COMMANDS } from './bitfield.js';
 import { BIT_COMMANDS } from './bits.js';
+import { BLOCKING_COMMANDS } from './blocking.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
 import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
@@ -14,6 +15,7 @@ import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMAND } from './lcs.js';
 import { LIST_COMMANDS } from './lists.js';
+import { PUBLISH_COMMANDS } from './publish.js';
 import { PURGE_COMMAND } from './purge.js';
 import { RKV_COMMANDS } from './rkv.js';
 import { SET_COMMANDS } from './sets.js';
@@ -40,6 +42,8 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...SORTED_SET_COMMANDS,
   ...SORT_COMMANDS,
   ...KEY_COMMANDS,
+  ...BLOCKING_COMMANDS,
+  ...PUBLISH_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...DUMP_COMMANDS,
   ...RKV_COMMANDS,

@@ -18,7 +18,7 @@ import {
   wrongArity,
 } from './errors.js';
 import type { Mutation, TxnSource } from './source.js';
-import type { Key, Txn } from './txn.js';
+import type { ChannelMessage, Key, Txn } from './txn.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
 
@@ -34,6 +34,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly #seed: number;
   #random: Prng | null = null;
   #retainedBytes = 0;
+  #messages: ChannelMessage[] | null = null;
   /** Most commands open one key, and need no map. */
   #firstKey: BufferedKey | null = null;
   #otherKeys: Map<string, BufferedKey> | null = null;
@@ -66,10 +67,11 @@ export class BufferedTxn implements Txn, KeyOwner {
    */
   run(request: Command | readonly Command[]): Reply {
     try {
-      const reply =
+      let reply: Reply =
         'name' in request
           ? this.#dispatch(request)
           : request.map((command) => this.#dispatch(command));
+      if (this.#messages !== null) reply = { kind: 'published', items: [reply, this.#messages] };
       if (replyBytes(reply) > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
       this.mutations = this.#collectMutations();
       return reply;
@@ -113,6 +115,14 @@ export class BufferedTxn implements Txn, KeyOwner {
       this.#otherKeys.set(id, opened);
     }
     return opened;
+  }
+
+  publish(message: ChannelMessage): void {
+    this.charge(KEY_STEPS);
+    this.retain(replyBytes(message));
+    this.#messages ??= [];
+    this.#messages.push(message);
+    this.undoLog?.push(() => this.#messages?.pop());
   }
 
   isExpired(expiresAt: EpochMs | null): boolean {

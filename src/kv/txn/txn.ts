@@ -35,6 +35,19 @@ export const TYPE_NAMES: readonly string[] = [
   'stream',
 ];
 
+/** A pub/sub message for a channel or a shard channel. */
+export type ChannelMessage = readonly [
+  kind: 'channel' | 'shard',
+  channel: Uint8Array,
+  payload: Uint8Array,
+];
+
+/** Carries a request's messages, with its reply, to the node that sends them after the commit. */
+export interface PublishedReply {
+  readonly kind: 'published';
+  readonly items: readonly [reply: Reply, messages: readonly ChannelMessage[]];
+}
+
 /** An atomic, isolated view of the keyspace that includes its own writes. */
 export interface Txn {
   /** The database of the running command. */
@@ -62,6 +75,9 @@ export interface Txn {
    * @throws {TxnAbortedError} If the budget is exhausted.
    */
   charge(steps: number): void;
+
+  /** Queues a message that is sent only if the transaction commits. It counts toward the reply size. */
+  publish(message: ChannelMessage): void;
 
   /** Runs a nested command. If it fails, its writes are rolled back and an error is returned. */
   call(command: Command): Reply;

@@ -322,6 +322,8 @@ export class Replica implements ReplicaStatus {
     const { index } = entry;
     this.#requests.onEntryApplied(entry, applied);
     if (entry.kind === 'config') this.#onConfig(index, applied.payload);
+    if (applied.payload?.kind === 'writes')
+      this.#deps.observer.onWritesApplied(applied.payload.batches);
     if (applied.payload?.kind === 'mergeStep') this.#deps.observer.onMergeStep(this.group);
     if (applied.merge !== undefined) this.#deps.observer.onMerge(this.group, applied.merge);
     if (applied.split !== undefined) this.#deps.observer.onSplit(this.group, applied.split);

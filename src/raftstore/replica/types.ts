@@ -9,6 +9,7 @@ import type { AppliedMerge } from '../../common/shard/merge.js';
 import type { WriteRequest } from '../../kv/evaluation/evaluator.js';
 import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type { Message, Raft, SoftState } from '../../raft/types.js';
+import type { WriteBatch } from '../../rpc/codec/entry/types.js';
 import type { Log, LogEntry } from '../../storage/wal/log.js';
 import type { ClusterClock } from '../cluster-clock.js';
 import type { ReadIndexBatcher } from '../read-index-batcher.js';
@@ -63,6 +64,7 @@ export interface ReplicaObserver {
   /** Whether a commit-merge entry must wait for the local source replica to freeze. */
   isMergeBlocked(target: Descriptor, entry: CommittedEntry): boolean;
   onMerge(group: GroupId, merge: AppliedMerge): void;
+  onWritesApplied(batches: readonly WriteBatch[]): void;
   /** A hold, freeze or release entry was applied. */
   onMergeStep(group: GroupId): void;
   /** A membership change was applied. `before` lists the previous members. */

@@ -4,14 +4,18 @@
  */
 
 import { Balancer } from '../../cluster/balancer/balancer.js';
+import { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { Identity } from '../../cluster/membership/identity-file.js';
 import { bootstrapClusterId } from '../../cluster/membership/initial-groups.js';
 import { handleJoinRequest } from '../../cluster/membership/join-handler.js';
 import { MetaClient } from '../../cluster/metadata/meta-client.js';
 import { startMetadataPoller } from '../../cluster/metadata/metadata-poller.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
+import { Messenger } from '../../cluster/peers/messenger.js';
 import { PeerClient, serveCall } from '../../cluster/peers/peer-rpc.js';
 import { peerServices } from '../../cluster/peers/peer-services.js';
+import { withPublishing } from '../../cluster/pubsub/publishing-router.js';
+import { PubSub } from '../../cluster/pubsub/pubsub.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
@@ -140,10 +144,16 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const { randomBytes } = environment;
   const forwarder = new Forwarder(clock, raftStore.leaders, peers);
   const routing = createRouting({ node: self, clock, raftStore, meta, forwarder, randomBytes });
-  const router = createRouter(routing);
+  const messenger = new Messenger(self, transport);
+  const pubsub = new PubSub(messenger, () => [...link.connected.keys()].filter(routing.alive));
+  const router = withPublishing(createRouter(routing), pubsub);
+  const { requestTimeoutMs } = options;
+  const blocking = new BlockingService({ clock, messenger, router, routing, requestTimeoutMs });
+  raftStore.onWritesApplied((batches) => blocking.queues.onApplied(batches));
+  closers.push(() => blocking.close());
   const registration = new Registration({ context, raftStore, meta, metaClient, transport });
   const report = localReport(context, raftStore, local, registration);
-  servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, report });
+  servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, messenger, report });
   closers.push(async () => {
     registration.stop();
     raftStore.stop();
@@ -190,7 +200,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   closers.push(() => grpcServer.close());
   const { connected } = link;
-  const respDeps = { options, logger, admin, validator, routing, connected };
+  const respDeps = { options, logger, admin, validator, routing, connected, pubsub, blocking };
   const redis = await startRespIfSupported({ ...deps, ...respDeps }, environment);
   if (redis !== null) closers.push(() => redis.close());
   const httpOptions = httpServerOptions({ ...api, metrics: context.metrics.api.http }, options);
@@ -218,7 +228,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         raftStore,
         storage,
         transport,
-        servers: [grpcServer, redis, http].filter((server) => server !== null),
+        servers: [grpcServer, redis, http, blocking].filter((server) => server !== null),
       }),
   };
 }
@@ -229,6 +239,7 @@ interface PeerHandlerDeps {
   readonly metaClient: MetaClient;
   readonly peers: PeerClient;
   readonly forwarder: Forwarder;
+  readonly messenger: Messenger;
   readonly report: () => NodeReport;
 }
 
@@ -236,7 +247,7 @@ interface PeerHandlerDeps {
 function servePeers(
   { clock, dataDir }: NodeContext,
   link: PeerLink,
-  { raftStore, meta, metaClient, peers, forwarder, report }: PeerHandlerDeps,
+  { raftStore, meta, metaClient, peers, forwarder, messenger, report }: PeerHandlerDeps,
 ): void {
   const services = peerServices({
     raftStore,
@@ -256,7 +267,10 @@ function servePeers(
     localReport: report,
   };
   link.serve(
-    (method, body, respond) => serveCall(services, clock, method, body, respond),
+    (method, body, respond) => {
+      if (!messenger.serve(method, body, respond))
+        serveCall(services, clock, method, body, respond);
+    },
     (request) =>
       handleJoinRequest(
         { clusterId, immutableOptions: storedOptions, ...readDeps, metaClient },

@@ -1,7 +1,9 @@
 /** Configures the node's RESP server and gives it a view of the node and the cluster. */
 
+import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { PeerClient } from '../../cluster/peers/peer-rpc.js';
+import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { Router, RouterDeps } from '../../cluster/router/types.js';
 import { splitAddress } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
@@ -36,6 +38,8 @@ export interface NodeRespDeps {
   readonly meta: MetadataState;
   readonly peers: PeerClient;
   readonly router: Router;
+  readonly blocking: BlockingService;
+  readonly pubsub: PubSub;
   readonly routing: RouterDeps;
   readonly admin: Admin;
   readonly validator: CommandValidator;
@@ -127,6 +131,8 @@ export async function startNodeRespServer(
     listen: listenRedis === OFF ? null : listenRedis,
     listenCluster: listenRedisCluster === OFF ? null : listenRedisCluster,
     router,
+    blocking: deps.blocking,
+    pubsub: deps.pubsub,
     validator,
     clock,
     logger,

@@ -1,9 +1,11 @@
 /** Per-connection state visible to commands: name, database, protocol, transaction and flags. */
 
+import type { Waiter } from '../../cluster/blocking/waiter.js';
 import type { Command } from '../../common/request.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import type { Args } from '../../kv/commands/spec.js';
 import type { Protocol } from './codec/reply-writer.js';
+import type { ClientSubscriber, PushTarget } from './subscriber.js';
 import type { RespLimits } from './types.js';
 
 export type Mode = 'standalone' | 'cluster';
@@ -11,11 +13,9 @@ export type Mode = 'standalone' | 'cluster';
 /** Set by CLIENT REPLY; `skip` suppresses the next reply. */
 export type ReplyMode = 'on' | 'off' | 'skip';
 
-export interface ClientControl {
+export interface ClientControl extends PushTarget {
   /** Closes the connection after sending pending replies. */
   endWhenSent(): void;
-  /** Closes the connection immediately. */
-  destroy(): void;
   setProtocol(protocol: Protocol): void;
   /** Whether all replies have been written to the socket. */
   readonly idle: boolean;
@@ -46,6 +46,10 @@ export class Client {
   watched: Map<string, Watched> | null = null;
   /** Approximate memory used by `watched`. */
   watchedBytes = 0;
+  /** The blocking command that is running. */
+  waiter: Waiter | null = null;
+  /** Created by the first subscription. */
+  subscriber: ClientSubscriber | null = null;
   noEvict = false;
   noTouch = false;
   isMonitor = false;
@@ -68,6 +72,15 @@ export class Client {
     this.control = init.control;
   }
 
+  get isSubscribed(): boolean {
+    return this.subscriber?.isSubscribed === true;
+  }
+
+  /** RESP2 cannot tell messages from replies, so its subscribers are limited to a few commands. */
+  get isInSubscriberMode(): boolean {
+    return this.isSubscribed && this.protocol === 2;
+  }
+
   /** Also clears the watched keys. */
   endTransaction(): void {
     this.transaction = null;
@@ -85,6 +98,7 @@ export class Client {
     this.database = 0;
     this.reply = 'on';
     this.endTransaction();
+    this.subscriber?.unsubscribeAll();
     this.noEvict = false;
     this.noTouch = false;
     this.isMonitor = false;

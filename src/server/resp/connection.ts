@@ -78,6 +78,15 @@ export class Connection implements ClientControl {
     this.#scheduleFlush();
   }
 
+  sendPush(items: readonly Uint8Array[]): void {
+    if (this.#closed || this.#draining) return;
+    this.#out.push(items.length);
+    for (const item of items) this.#out.bulk(item);
+    const { outputBytes, subscriberOutputBytes } = this.#context.limits;
+    if (this.unsentBytes > Math.min(outputBytes, subscriberOutputBytes)) this.#closeSlowClient();
+    this.#scheduleFlush();
+  }
+
   onData(chunk: Buffer): void {
     if (this.#closed || this.#draining) return;
     this.#context.stats.inputBytes += chunk.length;
@@ -89,6 +98,8 @@ export class Connection implements ClientControl {
 
   onEnd(): void {
     this.#halfClosed = true;
+    // A client that has exited looks the same, and must not be given an element.
+    this.#pipeline.stopBlocking();
     this.#pump();
   }
 
@@ -114,6 +125,7 @@ export class Connection implements ClientControl {
   }
 
   endWhenSent(): void {
+    this.#pipeline.stopBlocking();
     this.#draining = true;
     this.#scheduleFlush();
   }
@@ -121,6 +133,7 @@ export class Connection implements ClientControl {
   destroy(): void {
     // Do not run commands that are already buffered.
     this.#draining = true;
+    this.#pipeline.stopBlocking();
     this.#socket.destroy();
   }
 
@@ -158,9 +171,13 @@ export class Connection implements ClientControl {
 
   #applyBackPressure(hasBacklog: boolean): void {
     const { inputBytes, stallTimeoutMs } = this.#context.limits;
+    // A paused socket would not report the disconnect of a blocked client.
+    const isWaiting = this.client.waiter !== null;
+    if (isWaiting && this.unreadBytes >= inputBytes) this.#pipeline.stopBlocking();
     const waitsForClient = this.#socket.writableLength > 0;
     const blocked =
-      hasBacklog && this.unreadBytes >= (waitsForClient ? inputBytes : MAX_UNREAD_BYTES);
+      hasBacklog &&
+      this.unreadBytes >= (waitsForClient || isWaiting ? inputBytes : MAX_UNREAD_BYTES);
     const mayDeadlock = blocked && waitsForClient;
     if (mayDeadlock !== this.#mayDeadlock) {
       this.#mayDeadlock = mayDeadlock;

@@ -33,8 +33,13 @@ export class IdleSweeper {
   #sweep(): void {
     const cutoff = this.#clock.monotonic() - this.#settings.number(IDLE_TIMEOUT) * 1000;
     for (const client of this.#clients.all()) {
-      // Monitors never time out.
-      if (client.lastActiveAt < cutoff && !client.isMonitor && client.control.idle) {
+      // Monitors and subscribers never time out.
+      if (
+        client.lastActiveAt < cutoff &&
+        !client.isMonitor &&
+        !client.isSubscribed &&
+        client.control.idle
+      ) {
         client.control.destroy();
       }
     }

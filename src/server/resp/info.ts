@@ -65,7 +65,7 @@ function clients({ context }: InfoRequest): Fields {
       'client_recent_max_output_buffer',
       Math.max(0, ...all.slice(0, 1000).map((client) => client.control.unsentBytes)),
     ],
-    ['blocked_clients', 0],
+    ['blocked_clients', all.filter(({ waiter }) => waiter?.isBlocked).length],
     ['tracking_clients', 0],
     ['watching_clients', all.filter((client) => client.watched !== null).length],
   ];
@@ -125,8 +125,9 @@ function stats({ context, localStats }: InfoRequest): Fields {
     ['keyspace_misses', counters.keyspaceMisses],
     ['total_error_replies', counters.errorReplies],
     ['unexpected_error_replies', counters.unexpected],
-    ['pubsub_channels', 0],
-    ['pubsub_patterns', 0],
+    ['pubsub_channels', context.pubsub.subscriptions.byName('channel').size],
+    ['pubsub_patterns', context.pubsub.subscriptions.byName('pattern').size],
+    ['pubsubshard_channels', context.pubsub.subscriptions.byName('shard').size],
     ['rkv_forwarded_requests', localStats.forwarded],
   ];
 }

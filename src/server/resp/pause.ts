@@ -1,5 +1,7 @@
 /** Implements CLIENT PAUSE for this node's Redis clients. */
+
 import type { Clock, Timer } from '../../common/clock.js';
+import { isPublish } from '../../kv/commands/publish.js';
 import type { Client } from './client.js';
 import type { CommandInfo } from './commands/spec.js';
 
@@ -42,10 +44,10 @@ export class ClientPause {
     return this.#timer !== null;
   }
 
-  /** CLIENT is never blocked, so that CLIENT UNPAUSE works. EXEC counts as a write. */
+  /** CLIENT is never blocked, so that CLIENT UNPAUSE works. EXEC and PUBLISH count as writes. */
   blocks({ writes, fullName }: CommandInfo): boolean {
     if (this.#timer === null || fullName.startsWith('client|')) return false;
-    return this.#all || writes || fullName === 'exec';
+    return this.#all || writes || fullName === 'exec' || isPublish(fullName);
   }
 
   onResume(client: Client, resume: () => void): void {

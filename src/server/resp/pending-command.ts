@@ -59,7 +59,7 @@ export class PendingCommand {
   /** Memory held by `result` or `bytes` until earlier replies have been written. */
   resultBytes = 0;
   /** Monotonic milliseconds. */
-  readonly arrivedAt: number;
+  arrivedAt: number;
 
   constructor(entry: RegisteredCommand, args: Args, size: number, arrivedAt: number) {
     this.entry = entry;

@@ -2,16 +2,20 @@
  * Schedules one connection's pipelined commands and writes their replies in request order.
  *
  * Data commands run concurrently unless they conflict on a key (see key-order.ts). A barrier (a
- * keyspace-wide or multi-step local command) waits for all earlier commands and blocks later ones.
+ * script, or a blocking, keyspace-wide or multi-step local command) waits for all earlier commands
+ * and holds back later ones. PUBLISH overlaps only with other PUBLISH commands.
  *
  * To keep the hot path cheap, a data command allocates one `PendingCommand` and one closure, and no
  * promise.
  */
 
+import { MAX_WAIT_KEYS } from '../../cluster/blocking/blocking-service.js';
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import { toByteKey } from '../../common/bytes.js';
 import type { MonoMs } from '../../common/ids.js';
+import { errorReply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.js';
+import { planWait, type WaitPlan } from '../../kv/commands/blocking.js';
 import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
@@ -24,12 +28,19 @@ import { enqueue, flagTransactionError } from './multi.js';
 import { PendingCommand } from './pending-command.js';
 import type { LocalSpec, RespContext } from './registry.js';
 import { keyIndexes } from './registry.js';
-import { resolveCommand } from './resolve.js';
+import { resolveCommand, restrictToSubscriberMode } from './resolve.js';
 import { reportHandlerError, resultBytes, writeResult } from './results.js';
 import { collectBatch, encodeBatch, splitBatchResult } from './write-batching.js';
 
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
+
+/** Ends a wait by closing the connection. Never sent. */
+const ABANDONED = errorReply('INTERNAL', 'ERR the connection is closing');
+const TOO_MANY_WAIT_KEYS = errorReply(
+  'LIMIT',
+  `ERR a command can block on at most ${MAX_WAIT_KEYS} keys`,
+);
 
 export interface PipelineListener {
   /**
@@ -55,6 +66,9 @@ export class Pipeline {
   /** Whether the barrier is blocked by CLIENT PAUSE. */
   #paused = false;
   #closed = false;
+  #mayBlock = true;
+  /** Whether the running commands are PUBLISH commands, which pub/sub itself keeps in order. */
+  #isPublishing = false;
   /** Commands whose replies have not been written. */
   inFlight = 0;
   inFlightBytes = 0;
@@ -88,8 +102,15 @@ export class Pipeline {
     return this.#head === null;
   }
 
+  /** From now on, a blocking command closes the connection, unless it has already taken data. */
+  stopBlocking(): void {
+    this.#mayBlock = false;
+    this.#client.waiter?.cancel(ABANDONED);
+  }
+
   /** Discards pending commands and any later results. */
   close(): void {
+    this.stopBlocking();
     this.#closed = true;
     this.#head = null;
     this.#tail = null;
@@ -107,7 +128,8 @@ export class Pipeline {
       client.reply = 'on';
       silent = true;
     }
-    const entry = resolveCommand(registry, parsed);
+    const resolved = resolveCommand(registry, parsed);
+    const entry = client.isInSubscriberMode ? restrictToSubscriberMode(resolved) : resolved;
     if (typeof entry === 'string') {
       if (looksLikeHttp(parsed)) {
         this.#context.clientLog.warn(client.address, { client: client.address }, HTTP_REFUSED);
@@ -195,7 +217,9 @@ export class Pipeline {
       return;
     }
     this.#append(pending);
-    if (entry.isBarrier || this.#paused) {
+    const publishes = entry.spec.group === 'pubsub';
+    if (this.#running === 0) this.#isPublishing = publishes;
+    if ((entry.isBarrier && !publishes) || publishes !== this.#isPublishing || this.#paused) {
       this.#barrier = pending;
       this.#maybeRunBarrier();
       return;
@@ -360,7 +384,34 @@ export class Pipeline {
       this.#context.scheduler.run(() => {
         if (!this.#closed) this.#runLocal(barrier, spec, true);
       });
-    } else this.#execute(barrier);
+    } else if (spec.flags.includes('blocking')) this.#executeBlocking(barrier);
+    else this.#execute(barrier);
+  }
+
+  #executeBlocking(pending: PendingCommand): void {
+    const plan = planWait(pending.command);
+    if (plan === null) this.#execute(pending);
+    else if (plan.conditions.length > MAX_WAIT_KEYS) this.#onResult(pending, TOO_MANY_WAIT_KEYS);
+    else if (this.#mayBlock) void this.#wait(pending, plan);
+    else this.#abandon();
+  }
+
+  async #wait(pending: PendingCommand, plan: WaitPlan): Promise<void> {
+    const client = this.#client;
+    const waiter = this.#context.blocking.start(pending.command, plan);
+    client.waiter = waiter;
+    const result = await waiter.result;
+    client.waiter = null;
+    // Time spent blocked counts as neither idle time nor latency.
+    client.lastActiveAt = this.#context.clock.monotonic();
+    if (waiter.isBlocked) pending.arrivedAt = client.lastActiveAt;
+    if (result === ABANDONED) this.#abandon();
+    else this.#onResult(pending, result);
+  }
+
+  #abandon(): void {
+    this.close();
+    this.#client.control.endWhenSent();
   }
 
   #finish(pending: PendingCommand): void {

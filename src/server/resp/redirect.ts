@@ -32,6 +32,8 @@ export function checkRedirect(
   args: readonly Uint8Array[],
 ): string | null {
   if (client.mode === 'standalone' || client.watched !== null) return null;
+  // Every node serves every shard channel.
+  if (entry.spec.group === 'pubsub') return null;
   const slot = commonSlot(entry, args);
   if (slot === null) return null;
   const bucket = slotToBucket(slot);

@@ -4,6 +4,8 @@
  * registry.
  */
 
+import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
+import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { RoutedRequest, RoutedResponse, Router } from '../../cluster/router/types.js';
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
@@ -31,7 +33,7 @@ export interface RegisteredCommand {
   readonly nameTokens: 1 | 2;
   readonly writes: boolean;
   readonly isKeyspaceWide: boolean;
-  /** Whether the keys of a data command are unknown, so that it must run alone in a pipeline. */
+  /** Whether a data command must run alone in a pipeline: it may block, or its keys are unknown. */
   readonly isBarrier: boolean;
   /** Argument index of the key of a single-key command; otherwise -1. */
   readonly singleKeyIndex: number;
@@ -62,7 +64,9 @@ function register(spec: RespSpec, container: string | null): RegisteredCommand {
         ? spec.handler === undefined
         : spec.kind === 'local' && spec.isKeyspaceWide === true,
     isBarrier:
-      spec.kind === 'data' && (spec.hasUndeclaredKeys ?? (keys ?? spec.movableKeys) === undefined),
+      spec.kind === 'data' &&
+      (spec.flags.includes('blocking') ||
+        (spec.hasUndeclaredKeys ?? (keys ?? spec.movableKeys) === undefined)),
     singleKeyIndex: single ? keys.first - nameTokens : -1,
     subcommands: isContainer
       ? new NameTable(subentries.map((sub) => [sub.spec.name, sub] as const))
@@ -140,6 +144,8 @@ export function keyIndexes(
 /** State shared by all connections of the RESP server. */
 export interface RespContext {
   readonly router: Router;
+  readonly blocking: BlockingService;
+  readonly pubsub: PubSub;
   readonly validator: CommandValidator;
   readonly clock: Clock;
   readonly logger: RespLogger;
@@ -192,7 +198,7 @@ export interface LocalCall {
  */
 export interface LocalSpec extends BaseSpec {
   readonly kind: 'local';
-  /** Writes exactly one RESP value to `call.out`, unless it turns replies off. */
+  /** Writes exactly one RESP value to `call.out`, except for CLIENT REPLY and subscriptions. */
   readonly handle: (call: LocalCall) => void | Promise<void>;
   /** Waits for all earlier commands on the connection to complete. */
   readonly isBarrier?: true;

@@ -19,6 +19,16 @@ function checkArity(entry: RegisteredCommand, argc: number): RegisteredCommand |
   return isWithinLimit ? entry : tooManyArguments(entry.fullName);
 }
 
+const SUBSCRIBER_COMMANDS = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
+
+/** Turns a command that a RESP2 subscriber may not run into Redis's error. */
+export function restrictToSubscriberMode(
+  entry: RegisteredCommand | string,
+): RegisteredCommand | string {
+  if (typeof entry === 'string' || SUBSCRIBER_COMMANDS.test(entry.fullName)) return entry;
+  return `ERR Can't execute '${entry.fullName}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
+}
+
 export function resolveCommand(
   registry: CommandRegistry,
   parsed: Parsed,

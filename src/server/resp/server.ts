@@ -139,6 +139,8 @@ function createContext(options: RespServerOptions): RespContext {
   const pause = new ClientPause(clock);
   return {
     router,
+    blocking: options.blocking,
+    pubsub: options.pubsub,
     validator,
     clock,
     logger,
@@ -167,6 +169,7 @@ function createContext(options: RespServerOptions): RespContext {
     onDisconnect(client) {
       clients.remove(client);
       monitors.delete(client);
+      client.subscriber?.unsubscribeAll();
       pause.removeClient(client);
     },
     atIterationEnd,

@@ -1,5 +1,7 @@
 /** Options, limits and dependencies of the RESP server. */
 
+import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
+import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
 import type { ApiMetrics } from '../../common/metrics.js';
@@ -18,6 +20,8 @@ export interface RespLimits extends RequestLimits {
   readonly unsentBytes: number;
   /** Unsent reply bytes at which a connection is closed. */
   readonly outputBytes: number;
+  /** Unsent bytes at which a pub/sub subscriber is disconnected, if below `outputBytes`. */
+  readonly subscriberOutputBytes: number;
   /** Unexecuted request bytes buffered for a client that is not reading its replies. */
   readonly inputBytes: number;
   /** A connection at `inputBytes` is closed if the client reads nothing for this long. */
@@ -41,6 +45,7 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   inFlightBytes: 32 * MIB,
   unsentBytes: 8 * MIB,
   outputBytes: 256 * MIB,
+  subscriberOutputBytes: 32 * MIB,
   inputBytes: 64 * MIB,
   stallTimeoutMs: 10_000,
   timeoutMs: 5000,
@@ -118,6 +123,8 @@ export interface RespServerOptions {
   /** Like `listen`, for cluster clients. */
   readonly listenCluster: string | null;
   readonly router: Router;
+  readonly blocking: BlockingService;
+  readonly pubsub: PubSub;
   readonly validator: CommandValidator;
   readonly clock: Clock;
   readonly metrics?: ApiMetrics;

@@ -16,11 +16,7 @@ const MAX_BYTES = 64 * 1024;
 
 /** RKV.* commands are excluded because the writes of a transaction share one revision. */
 const isBatchable = ({ entry, keys, mayBatch }: PendingCommand): boolean =>
-  mayBatch &&
-  entry.writes &&
-  keys?.length === 1 &&
-  entry.spec.group !== 'rkv' &&
-  !entry.spec.flags.includes('blocking');
+  mayBatch && entry.writes && keys?.length === 1 && entry.spec.group !== 'rkv';
 
 /** Returns `first` and the chain of batchable commands blocked only by it. */
 export function collectBatch(first: PendingCommand): readonly PendingCommand[] {

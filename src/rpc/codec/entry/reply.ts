@@ -42,6 +42,7 @@ const TAG = {
   map: 14,
   pairs: 15,
   'nested-map': 16,
+  published: 20,
 } as const;
 
 export function readFlag(reader: ByteReader): boolean {
@@ -92,6 +93,7 @@ function writeTagged(out: ByteWriter, reply: TaggedReply): void {
     case 'double':
       out.double(reply.value);
       break;
+    case 'published':
     case 'set':
     case 'map':
     case 'pairs':
@@ -141,6 +143,8 @@ export function readReply(reader: ByteReader, depth = 0): Reply {
       return doubleReply(reader.double());
     case TAG['null-array']:
       return NULL_ARRAY;
+    case TAG.published:
+      return { kind: 'published', items: readItems(reader, depth) };
     case TAG.set:
       return setReply(readItems(reader, depth));
     case TAG.map:

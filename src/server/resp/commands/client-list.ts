@@ -10,6 +10,8 @@ import { SYNTAX_ERROR } from './parse.js';
 
 const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
 
+const clientType = (client: Client): string => (client.isSubscribed ? 'pubsub' : 'normal');
+
 export const text = (arg: Uint8Array | undefined): string =>
   arg === undefined ? '' : toByteKey(arg);
 
@@ -38,7 +40,7 @@ export function list(call: LocalCall): void {
       out.error(`ERR Unknown client type '${text(args[1])}'`);
       return;
     }
-    if (type !== 'normal') clients = [];
+    clients = clients.filter((client) => clientType(client) === type);
   } else if (token === 'ID' && args.length > 1) {
     const ids = args.slice(1).map(parsePositiveInteger);
     if (ids.includes(null)) {
@@ -89,7 +91,7 @@ function killFilters({
       case 'TYPE': {
         const type = value.toLowerCase();
         if (!TYPES.includes(type)) return `ERR Unknown client type '${value}'`;
-        filters.set(token, () => type === 'normal');
+        filters.set(token, (candidate) => clientType(candidate) === type);
         break;
       }
       case 'USER':
@@ -148,7 +150,9 @@ export function kill(call: LocalCall): void {
 function clientFlags(client: Client): string {
   let flags = '';
   if (client.isMonitor) flags += 'O';
+  if (client.isSubscribed) flags += 'P';
   if (client.transaction !== null) flags += 'x';
+  if (client.waiter?.isBlocked) flags += 'b';
   if (client.noEvict) flags += 'e';
   if (client.noTouch) flags += 'T';
   if (client.readonlyReads) flags += 'r';
@@ -158,7 +162,7 @@ function clientFlags(client: Client): string {
 /** Formats one line of CLIENT LIST. `now` is in monotonic milliseconds. */
 function formatClientLine(client: Client, now: number): string {
   const seconds = (ms: number): number => Math.max(0, Math.floor((now - ms) / 1000));
-  const { transaction, watched, control } = client;
+  const { transaction, watched, control, subscriber } = client;
   const fields: readonly (readonly [string, string | number])[] = [
     ['id', client.id],
     ['addr', client.address],
@@ -169,9 +173,9 @@ function formatClientLine(client: Client, now: number): string {
     ['idle', seconds(client.lastActiveAt)],
     ['flags', clientFlags(client)],
     ['db', client.database],
-    ['sub', 0],
-    ['psub', 0],
-    ['ssub', 0],
+    ['sub', subscriber?.names.channel.size ?? 0],
+    ['psub', subscriber?.names.pattern.size ?? 0],
+    ['ssub', subscriber?.names.shard.size ?? 0],
     ['multi', transaction?.queued.length ?? -1],
     ['watch', watched?.size ?? 0],
     ['qbuf', control.unreadBytes],

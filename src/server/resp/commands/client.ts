@@ -2,6 +2,7 @@
 
 import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/decimal.js';
+import { errorReply, NULL_ARRAY } from '../../../common/reply.js';
 import { optionToken } from '../../../kv/commands/args.js';
 import type { CommandFlag } from '../../../kv/commands/spec.js';
 import type { Client } from '../client.js';
@@ -13,6 +14,8 @@ import { localSpecBuilder } from './local-spec.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './parse.js';
 
 const FLAGS: readonly CommandFlag[] = ['noscript', 'loading', 'stale'];
+
+const UNBLOCKED = errorReply('NOT_ALLOWED', 'UNBLOCKED client unblocked via CLIENT UNBLOCK');
 
 function setName({ args, client, out }: LocalCall): void {
   const name = args[0] as Uint8Array;
@@ -93,14 +96,19 @@ function trackingInfo({ out }: LocalCall): void {
   out.array(0);
 }
 
-/** There are no blocking commands, so no client can be unblocked. */
-function unblock({ args, out }: LocalCall): void {
+async function unblock({ args, context, out }: LocalCall): Promise<void> {
+  const id = parseInteger(args[0] as Uint8Array);
   const reason = optionToken(args[1]);
   if (args.length > 2) out.error(SYNTAX_ERROR);
   else if (args.length === 2 && reason !== 'TIMEOUT' && reason !== 'ERROR') {
     out.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
-  } else if (parseInteger(args[0] as Uint8Array) === null) out.error(NOT_AN_INTEGER);
-  else out.integer(0);
+  } else if (id === null) out.error(NOT_AN_INTEGER);
+  else {
+    const waiter = context.clients.get(Number(id))?.waiter;
+    const cancelReply = reason === 'ERROR' ? UNBLOCKED : NULL_ARRAY;
+    waiter?.cancel(cancelReply);
+    out.integer(Number((await waiter?.result) === cancelReply));
+  }
 }
 
 function pause({ args, context, out }: LocalCall): void {
@@ -268,7 +276,9 @@ const CLIENT: ContainerSpec = {
       usage: '<id> [TIMEOUT|ERROR]',
       arity: -3,
       since: '5.0.0',
-      summary: 'Always returns 0: there are no blocking commands.',
+      summary: 'Ends the wait of a blocked client.',
+      differs: NODE_LOCAL_NOTE,
+      isBarrier: true,
       handle: unblock,
     }),
     sub({

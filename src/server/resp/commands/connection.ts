@@ -1,6 +1,6 @@
 /** Connection commands other than CLIENT. */
 
-import { toByteKey } from '../../../common/bytes.js';
+import { EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/decimal.js';
 import { optionToken } from '../../../kv/commands/args.js';
 import { parseDatabase } from '../database.js';
@@ -31,10 +31,14 @@ export function validateLabel(label: Uint8Array, subject: string): string | null
 
 export const CLIENT_NAMES = 'Client names';
 
-function ping({ args, out }: LocalCall): void {
+function ping({ args, client, out }: LocalCall): void {
   const [message] = args;
   if (args.length > 1) out.error("ERR wrong number of arguments for 'ping' command");
-  else if (message === undefined) out.pong();
+  else if (client.isInSubscriberMode) {
+    out.array(2);
+    out.text('pong');
+    out.bulk(message ?? EMPTY_BYTES);
+  } else if (message === undefined) out.pong();
   else out.bulk(message);
 }
 

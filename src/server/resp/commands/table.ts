@@ -10,6 +10,7 @@ import { DEBUG_SPECS } from './debug.js';
 import { INFO_SPECS } from './info.js';
 import { KEYSPACE_SPECS } from './keyspace.js';
 import { MEMORY_SPECS } from './memory.js';
+import { PUBSUB_SPECS } from './pubsub.js';
 import { SERVER_SPECS } from './server.js';
 import { SLOW_SPECS } from './slowlog.js';
 import { TRANSACTION_SPECS } from './transactions.js';
@@ -26,4 +27,5 @@ export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
   ...DEBUG_SPECS,
   ...TRANSACTION_SPECS,
   ...KEYSPACE_SPECS,
+  ...PUBSUB_SPECS,
 ]);

@@ -3,9 +3,14 @@
  * order, so any ordering that a test observes comes from the server.
  */
 
+import { randomUUID } from 'node:crypto';
+import { BlockingService } from '../../../../src/cluster/blocking/blocking-service.js';
+import { Messenger } from '../../../../src/cluster/peers/messenger.js';
+import { PubSub } from '../../../../src/cluster/pubsub/pubsub.js';
 import type { RoutedResponse, Router } from '../../../../src/cluster/router/types.js';
 import { systemClock } from '../../../../src/common/clock.js';
 import { RkvError } from '../../../../src/common/errors.js';
+import type { NodeId } from '../../../../src/common/ids.js';
 import type { Command, ReadMode } from '../../../../src/common/request.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
 import type {
@@ -120,11 +125,35 @@ function fakeNode(nodeId: number): RespNodeView {
 
 const quiet = { info: () => undefined, warn: () => undefined, error: () => undefined };
 
+/** Pub/sub and blocking commands for a node without peers or shard leaders. */
+function isolatedServices(router: Router): Pick<RespServerOptions, 'blocking' | 'pubsub'> {
+  const messenger = new Messenger(1 as NodeId, {
+    call: () => Promise.reject(new Error('no peers')),
+  });
+  const routing = {
+    route: () => null,
+    leader: () => null,
+    onChange: () => undefined,
+    newSession: randomUUID,
+  };
+  return {
+    pubsub: new PubSub(messenger, () => []),
+    blocking: new BlockingService({
+      clock: systemClock,
+      messenger,
+      router,
+      routing,
+      requestTimeoutMs: 5000,
+    }),
+  };
+}
+
 /** Server options for one of the three nodes. */
 export const serverOptions = (router: Router, nodeId = 1): RespServerOptions => ({
   listen: '127.0.0.1:0',
   listenCluster: '127.0.0.1:0',
   router,
+  ...isolatedServices(router),
   validator: createValidator(),
   clock: systemClock,
   logger: quiet,

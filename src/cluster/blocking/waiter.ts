@@ -1,0 +1,208 @@
+/**
+ * One blocking command, on the node that holds the client's connection. It registers with the
+ * leaders of its keys and runs the command whenever one of them wakes it.
+ *
+ * A timeout or cancellation never interrupts a running attempt, which may already have removed an
+ * element. It takes effect only if that attempt finds nothing.
+ */
+import { must } from '../../common/assert.js';
+import { type Clock, sleep, type Timer } from '../../common/clock.js';
+import { ERRORS, RkvError } from '../../common/errors.js';
+import type { NodeId } from '../../common/ids.js';
+import {
+  isArrayReply,
+  isErrorReply,
+  NULL_ARRAY,
+  type Reply,
+  type TaggedReply,
+} from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import {
+  planWait,
+  readinessCheck,
+  type WaitCondition,
+  type WaitPlan,
+} from '../../kv/commands/blocking.js';
+import { resolveLastIds } from '../../kv/commands/stream-reads.js';
+import { getSpec } from '../../kv/commands/table.js';
+import type { RoutedResponse } from '../router/types.js';
+import { RENEW_MS, RETRY_MS } from './wait-queues.js';
+
+export interface WaiterDeps {
+  readonly clock: Clock;
+  readonly execute: (command: Command) => Promise<RoutedResponse>;
+  readonly leaderOf: (key: Uint8Array) => NodeId | null;
+  /** Calls `WaitQueues.register` on a node. Resolves with undefined if it does not respond. */
+  readonly register: (
+    leader: NodeId,
+    conditions: readonly WaitCondition[],
+  ) => Promise<readonly number[] | undefined>;
+}
+
+const isEmpty = (response: RoutedResponse): boolean =>
+  response === null || (response as TaggedReply).kind === 'null-array';
+
+/** The request had no effect, and may succeed once the shard is available again. */
+const isTransient = (response: RoutedResponse): boolean =>
+  response instanceof RkvError &&
+  response.kind === 'refused' &&
+  response.code !== 'FULL' &&
+  ERRORS[response.code].retryable;
+
+export class Waiter {
+  /** The command's reply, a null array after the timeout, or the reply passed to `cancel`. */
+  readonly result: Promise<RoutedResponse>;
+  /** Whether the command has found no data and has joined the queues. */
+  isBlocked = false;
+  readonly #deps: WaiterDeps;
+  #command: Command;
+  #conditions: readonly WaitCondition[];
+  /** The node at which each condition was last registered. */
+  #leaders: readonly (NodeId | null)[] = [];
+  #renewal: Timer | null = null;
+  #hasTimedOut = false;
+  /** Data was available at the start, but was left to earlier waiters. */
+  #hasYielded = false;
+  #cancelReply: Reply | undefined;
+  /** Wake-ups that are answered after the next attempt. */
+  readonly #wakeUps: ((isWaiting: boolean) => void)[] = [];
+  #resume: (() => void) | null = null;
+  #isFinished = false;
+
+  constructor(deps: WaiterDeps, command: Command, { conditions, timeoutMs }: WaitPlan) {
+    this.#deps = deps;
+    this.#command = command;
+    this.#conditions = conditions;
+    this.result = this.#run(timeoutMs);
+  }
+
+  /** Runs the command again, and resolves with whether it is still waiting. */
+  async wake(): Promise<boolean> {
+    if (this.#isFinished) return false;
+    this.#resume?.();
+    return new Promise((resolve) => this.#wakeUps.push(resolve));
+  }
+
+  /** Ends the wait with `reply`, unless an attempt that is already running succeeds. */
+  cancel(reply: Reply): void {
+    this.#cancelReply ??= reply;
+    this.#resume?.();
+  }
+
+  /** Follows the keys to their new leaders after a failover, split, merge or move. */
+  onRoutingChanged(): void {
+    if (this.#leaders.length === 0) return;
+    if (this.#conditions.some(([, key], i) => this.#deps.leaderOf(key) !== this.#leaders[i]))
+      void this.#register();
+  }
+
+  get #shouldStop(): boolean {
+    return this.#hasTimedOut || this.#cancelReply !== undefined;
+  }
+
+  async #run(timeoutMs: number): Promise<RoutedResponse> {
+    const { clock } = this.#deps;
+    const onTimeout = (): void => {
+      this.#hasTimedOut = true;
+      this.#resume?.();
+    };
+    const timeout = timeoutMs > 0 ? clock.after(timeoutMs, onTimeout) : null;
+    try {
+      const isStreamRead = getSpec(this.#command).group === 'stream';
+      let response = await this.#withRetries(() =>
+        isStreamRead ? this.#startStreamRead() : this.#startPop(),
+      );
+      while (isEmpty(response) && !this.#shouldStop) response = await this.#attemptWhenWoken();
+      // The earlier waiters may have gone, and a null reply must mean that the keys were empty.
+      if (isEmpty(response) && this.#hasYielded) response = await this.#attempt();
+      if (isEmpty(response)) return this.#cancelReply ?? NULL_ARRAY;
+      return isTransient(response) ? (this.#cancelReply ?? response) : response;
+    } finally {
+      timeout?.cancel();
+      this.#isFinished = true;
+      this.#conditions = [];
+      void this.#register();
+      for (const respond of this.#wakeUps.splice(0)) respond(false);
+    }
+  }
+
+  /** Pops right away only if that leaves an element for every client that was already waiting. */
+  async #startPop(): Promise<RoutedResponse> {
+    const conditions = this.#conditions;
+    const [waitersAhead, lengths] = await Promise.all([
+      this.#register(),
+      Promise.all(conditions.map((condition) => this.#deps.execute(readinessCheck(condition)))),
+    ]);
+    for (const [i, condition] of conditions.entries()) {
+      const length = lengths[i] as RoutedResponse;
+      if (length instanceof RkvError) return length;
+      if (isErrorReply(length) || Number(length) > (waitersAhead.get(condition) ?? 0))
+        return this.#attempt();
+      this.#hasYielded ||= length !== 0;
+    }
+    return null;
+  }
+
+  /** Always runs the command once, since it may create a consumer or return pending entries. */
+  async #startStreamRead(): Promise<RoutedResponse> {
+    const lastIds = resolveLastIds(this.#command);
+    if (lastIds !== null) {
+      const ids = await this.#deps.execute(lastIds.lookup);
+      if (ids instanceof RkvError || !isArrayReply(ids)) return ids;
+      this.#command = lastIds.resolve(ids);
+      this.#conditions = must(planWait(this.#command), 'wait plan').conditions;
+    }
+    const response = await this.#attempt();
+    if (isEmpty(response)) await this.#register();
+    return response;
+  }
+
+  async #attemptWhenWoken(): Promise<RoutedResponse> {
+    this.isBlocked = true;
+    if (this.#wakeUps.length === 0) {
+      await new Promise<void>((resolve) => {
+        this.#resume = resolve;
+      });
+    }
+    if (this.#shouldStop) return null;
+    const response = await this.#withRetries(() => this.#attempt());
+    // Each leader checks its key again, so a wake-up that arrived during the attempt is not lost.
+    if (isEmpty(response)) for (const respond of this.#wakeUps.splice(0)) respond(true);
+    return response;
+  }
+
+  async #attempt(): Promise<RoutedResponse> {
+    return this.#cancelReply === undefined ? this.#deps.execute(this.#command) : null;
+  }
+
+  async #withRetries(request: () => Promise<RoutedResponse>): Promise<RoutedResponse> {
+    for (;;) {
+      const response = await request();
+      if (!isTransient(response) || this.#shouldStop) return response;
+      await sleep(this.#deps.clock, RETRY_MS);
+    }
+  }
+
+  /** Registers with the current leaders and leaves the former ones. Counts the other waiters. */
+  async #register(): Promise<Map<WaitCondition, number>> {
+    const { clock, leaderOf, register } = this.#deps;
+    const byLeader = new Map(this.#leaders.map((leader) => [leader, [] as WaitCondition[]]));
+    this.#leaders = this.#conditions.map((condition) => {
+      const leader = leaderOf(condition[1]);
+      if (!byLeader.has(leader)) byLeader.set(leader, []);
+      byLeader.get(leader)?.push(condition);
+      return leader;
+    });
+    this.#renewal?.cancel();
+    if (!this.#isFinished) this.#renewal = clock.after(RENEW_MS, () => void this.#register());
+    const otherWaiters = new Map<WaitCondition, number>();
+    await Promise.all(
+      Array.from(byLeader, async ([leader, conditions]) => {
+        const counts = leader === null ? undefined : await register(leader, conditions);
+        for (const [i, condition] of conditions.entries())
+          otherWaiters.set(condition, counts?.[i] ?? 0);
+      }),
+    );
+    return otherWaiters;
+  }
+}

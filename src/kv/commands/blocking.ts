@@ -1,0 +1,246 @@
+/**
+ * Blocking commands. Handlers never wait: without data they return null, as Redis does inside MULTI.
+ * `planWait` describes what a command waits for, and cluster/blocking does the waiting.
+ */
+import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
+import { bulk, isArrayReply, isErrorReply, NULL_ARRAY, type Reply } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import { CommandError } from '../txn/errors.js';
+import { STREAM, type Txn } from '../txn/txn.js';
+import { List } from '../types/list.js';
+import { SortedSet } from '../types/sorted-set.js';
+import { Stream } from '../types/stream.js';
+import { ConsumerGroup } from '../types/stream-group.js';
+import { MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
+import { parseDouble } from '../values/strtod.js';
+import { arg } from './args.js';
+import {
+  COUNTED_POP,
+  choiceArg,
+  countedKeys,
+  multiPopArgs,
+  POP,
+  TRANSFER,
+} from './collection-args.js';
+import { type Args, type CommandFlag, type CommandSpec, READ_METADATA, traits } from './spec.js';
+import { parseStreamRead } from './stream-reads.js';
+
+const READY = 'rkv.ready';
+const CONDITION_KINDS = ['LIST', 'ZSET', 'STREAM', 'GROUP'] as const;
+const LIST_ENDS = ['LEFT', 'RIGHT'];
+
+/**
+ * What a client waits for: an element of a list or sorted set, a stream entry after the ID in
+ * `detail`, or an undelivered entry for the consumer group in `detail`.
+ */
+export type WaitCondition = readonly [
+  database: number,
+  key: Uint8Array,
+  kind: (typeof CONDITION_KINDS)[number],
+  detail: Uint8Array,
+];
+
+export interface WaitPlan {
+  /** 0 waits forever. */
+  readonly timeoutMs: number;
+  readonly conditions: readonly WaitCondition[];
+}
+
+/** A read that returns how many waiting clients the key can serve now, at least. */
+export const readinessCheck = ([database, key, kind, detail]: WaitCondition): Command => ({
+  name: READY,
+  database,
+  args: [key, bulk(kind), detail],
+});
+
+const hasEntryAfter = (stream: Stream | null, id: StreamId): number =>
+  stream?.entries(id + 1n, MAX_ID, 1).length ?? 0;
+
+function ready(txn: Txn, args: Args): Reply {
+  const key = txn.key(arg(args, 0));
+  const kind = choiceArg(args, 1, CONDITION_KINDS);
+  if (kind === 'LIST') return new List(key).length;
+  if (kind === 'ZSET') return new SortedSet(key).size;
+  if (kind === 'STREAM') return hasEntryAfter(Stream.open(txn, key), parseId(arg(args, 2)));
+  const stream = key.type === STREAM ? Stream.open(txn, key) : null;
+  const group = stream && ConsumerGroup.open(stream, toByteKey(arg(args, 2)));
+  // The consumers of a deleted group are woken to receive an error.
+  return group === null ? 1 : hasEntryAfter(stream, group.lastDeliveredId);
+}
+
+/** Parses a timeout in seconds and returns milliseconds. */
+function timeoutArg(args: Args, index: number): number {
+  const seconds = parseDouble(arg(args, index));
+  if (seconds === null) throw new CommandError('ERR timeout is not a float or out of range');
+  const timeoutMs = Math.ceil(seconds * 1000);
+  if (timeoutMs >= 2 ** 63) throw new CommandError('ERR timeout is out of range');
+  if (timeoutMs < 0) throw new CommandError('ERR timeout is negative');
+  return timeoutMs;
+}
+
+interface BlockingPop extends CommandSpec {
+  /** Validates all arguments, and returns the keys to pop from. */
+  readonly parse: (args: Args) => { readonly sources: Args; readonly timeoutMs: number };
+}
+
+/** Runs the command that a blocking one is named after: LPOP for BLPOP. */
+const callNonBlocking = (txn: Txn, name: string, args: Args): Reply =>
+  txn.call({ name: name.slice(1), database: txn.database, args });
+
+function blockingTraits(name: string, access: 'write' | 'grow', speed: 'fast' | 'slow') {
+  const { group, flags, acl } = traits(
+    name.startsWith('bz') ? 'sorted-set' : 'list',
+    access,
+    speed,
+  );
+  const slowFlags: CommandFlag[] = [...flags.filter((flag) => flag !== 'fast'), 'blocking'];
+  return {
+    name,
+    group,
+    flags: slowFlags.concat(speed === 'fast' ? ['fast'] : []),
+    acl: [...acl, '@blocking'],
+    complexity: 'O(1) per key and element',
+  };
+}
+
+function singlePop(
+  name: string,
+  since: string,
+  speed: 'fast' | 'slow',
+  summary: string,
+): BlockingPop {
+  const parse = (args: Args) => ({
+    sources: args.slice(0, -1),
+    timeoutMs: timeoutArg(args, args.length - 1),
+  });
+  return {
+    ...blockingTraits(name, 'write', speed),
+    arity: -3,
+    keys: { ...POP, last: -2 },
+    since,
+    summary,
+    usage: 'key [key ...] timeout',
+    parse,
+    handler(txn, args) {
+      const source = parse(args).sources.find((key) => txn.key(key).exists);
+      if (source === undefined) return NULL_ARRAY;
+      const popped = callNonBlocking(txn, name, [source]);
+      if (isErrorReply(popped)) return popped;
+      return isArrayReply(popped) ? [source, ...popped] : [source, popped];
+    },
+  };
+}
+
+function multiPop(name: string, ends: readonly string[], summary: string): BlockingPop {
+  const parse = (args: Args) => ({
+    sources: multiPopArgs(args.slice(1), ends).names,
+    timeoutMs: timeoutArg(args, 0),
+  });
+  return {
+    ...blockingTraits(name, 'write', 'slow'),
+    arity: -5,
+    flags: ['write', 'blocking', 'movablekeys'],
+    keys: COUNTED_POP,
+    movableKeys: (args) => countedKeys(args, 1),
+    since: '7.0.0',
+    summary,
+    usage: `timeout numkeys key [key ...] ${ends.join('|')} [COUNT count]`,
+    parse,
+    handler(txn, args) {
+      parse(args);
+      return callNonBlocking(txn, name, args.slice(1));
+    },
+  };
+}
+
+function move(name: string, since: string, endCount: number, summary: string): BlockingPop {
+  const parse = (args: Args) => {
+    for (let i = 0; i < endCount; i++) choiceArg(args, 2 + i, LIST_ENDS);
+    return { sources: args.slice(0, 1), timeoutMs: timeoutArg(args, 2 + endCount) };
+  };
+  return {
+    ...blockingTraits(name, 'grow', 'slow'),
+    arity: 4 + endCount,
+    keys: TRANSFER,
+    since,
+    summary,
+    usage: `source destination ${'LEFT|RIGHT '.repeat(endCount)}timeout`,
+    parse,
+    handler(txn, args) {
+      parse(args);
+      return callNonBlocking(txn, name, args.slice(0, -1));
+    },
+  };
+}
+
+const POPS: readonly BlockingPop[] = [
+  singlePop('blpop', '2.0.0', 'slow', 'Waits for a list to exist and takes its head.'),
+  singlePop('brpop', '2.0.0', 'slow', 'Waits for a list to exist and takes its tail.'),
+  singlePop(
+    'bzpopmin',
+    '5.0.0',
+    'fast',
+    'Waits for a sorted set to exist and takes its lowest member.',
+  ),
+  singlePop(
+    'bzpopmax',
+    '5.0.0',
+    'fast',
+    'Waits for a sorted set to exist and takes its highest member.',
+  ),
+  multiPop('blmpop', LIST_ENDS, 'Waits for a list to exist and takes elements from it.'),
+  multiPop('bzmpop', ['MIN', 'MAX'], 'Waits for a sorted set to exist and takes members from it.'),
+  move('blmove', '6.2.0', 2, 'Waits for a list to exist and moves an element to another.'),
+  move(
+    'brpoplpush',
+    '2.2.0',
+    0,
+    'Waits for a list to exist and moves its tail to the head of another.',
+  ),
+];
+
+/**
+ * Describes the wait of a command that has the `blocking` flag.
+ *
+ * @returns Null if the command should simply run: it has no BLOCK option, or has invalid arguments
+ *   that its handler reports.
+ */
+export function planWait({ name, database, args }: Command): WaitPlan | null {
+  try {
+    const pop = POPS.find((spec) => spec.name === name);
+    if (pop !== undefined) {
+      const { sources, timeoutMs } = pop.parse(args);
+      const kind = pop.group === 'list' ? 'LIST' : 'ZSET';
+      return { timeoutMs, conditions: sources.map((key) => [database, key, kind, EMPTY_BYTES]) };
+    }
+    const { blockMs, keys, ids, group } = parseStreamRead(name, args);
+    if (blockMs === null) return null;
+    return {
+      timeoutMs: blockMs,
+      conditions: keys.map((key, i) =>
+        group === null
+          ? [database, key, 'STREAM', arg(ids, i)]
+          : [database, key, 'GROUP', bulk(group)],
+      ),
+    };
+  } catch (error) {
+    if (error instanceof CommandError) return null;
+    throw error;
+  }
+}
+
+export const BLOCKING_COMMANDS: readonly CommandSpec[] = [
+  ...POPS,
+  {
+    name: READY,
+    arity: 4,
+    ...traits('generic', 'read', 'fast'),
+    group: 'rkv',
+    keys: READ_METADATA,
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Returns a positive number if a blocking command on the key would not have to wait.',
+    usage: 'key LIST ""|ZSET ""|STREAM id|GROUP group',
+    handler: ready,
+  },
+];

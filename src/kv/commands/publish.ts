@@ -1,0 +1,51 @@
+/**
+ * PUBLISH and SPUBLISH. The handlers run only inside transactions and scripts, where they queue the
+ * message until the commit. See cluster/pubsub for delivery.
+ */
+import { MAX_KEY_BYTES } from '../../common/limits.js';
+import { CommandError } from '../txn/errors.js';
+import type { ChannelMessage } from '../txn/txn.js';
+import { arg } from './args.js';
+import { type Args, type CommandSpec, ONE_KEY } from './spec.js';
+
+export const CHANNEL_TOO_LONG = new CommandError(
+  `ERR channel names and patterns are limited to ${MAX_KEY_BYTES} bytes`,
+  'LIMIT',
+);
+
+export const isPublish = (name: string): boolean => name === 'publish' || name === 'spublish';
+
+/** @throws {CommandError} If the channel name is too long. */
+export function parseMessage(name: string, args: Args): ChannelMessage {
+  if (arg(args, 0).length > MAX_KEY_BYTES) throw CHANNEL_TOO_LONG;
+  return [name === 'publish' ? 'channel' : 'shard', arg(args, 0), arg(args, 1)];
+}
+
+const publishCommand = (name: string, since: string, summary: string): CommandSpec => ({
+  name,
+  arity: 3,
+  flags: ['pubsub', 'loading', 'stale', 'fast'],
+  acl: ['@pubsub', '@fast'],
+  group: 'pubsub',
+  since,
+  complexity: 'O(N) with N nodes, subscribers and patterns',
+  summary,
+  usage: 'channel message',
+  differs: 'Returns 0 inside a script, because the message is sent only after the script commits.',
+  handler(txn, args) {
+    txn.publish(parseMessage(name, args));
+    return 0;
+  },
+});
+
+export const PUBLISH_COMMANDS: readonly CommandSpec[] = [
+  publishCommand('publish', '2.0.0', 'Sends a message to the subscribers of a channel.'),
+  {
+    ...publishCommand(
+      'spublish',
+      '7.0.0',
+      'Sends a message to the subscribers of a shard channel.',
+    ),
+    keys: { ...ONE_KEY, flags: ['NOT_KEY'] },
+  },
+];
