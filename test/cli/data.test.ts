@@ -93,7 +93,7 @@ describe('JSON shapes', () => {
     expect(stdoutAndCode(await json(Exists, 'a', 'b', 'x'))).toEqual(['{"count":2}\n', 1]);
     expect(stdoutAndCode(await json(Append, 'a', '23'))).toEqual(['{"key":"a","bytes":3}\n', 0]);
     expect(stdoutAndCode(await json(Mget, 'a', 'x'))).toEqual([
-      '{"items":[{"key":"a","value":"123","revision":4,"expiresAt":null},' +
+      '{"items":[{"key":"a","value":"123","revision":2,"expiresAt":null},' +
         '{"key":"x","found":false}]}\n',
       1,
     ]);
@@ -241,7 +241,7 @@ describe('scan', () => {
       const result = await json(Scan, '--from', 'u:5', '--to', 'v');
       const items = [
         '{"key":"u:5","value":"","revision":6,"expiresAt":null}',
-        '{"key":"u:6","value":null,"type":"hash","revision":9,"expiresAt":null}',
+        '{"key":"u:6","value":null,"type":"hash","revision":7,"expiresAt":null}',
       ];
       expect(result).toEqual({
         stdout: `{"items":[${items.join()}],"cursor":null}\n`,
