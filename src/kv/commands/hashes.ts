@@ -1,11 +1,11 @@
 /** Hash commands. Field expiry is in `hash-expiry.ts`. */
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { mapReply, OK, pairsReply } from '../../common/reply.js';
-import { decodeMember } from '../collections/element-names.js';
-import { randomMembers } from '../collections/sample.js';
 import { CommandError, wrongArity } from '../txn/errors.js';
 import { type Element, HASH, type Txn } from '../txn/txn.js';
+import { decodeMember } from '../types/element-names.js';
 import { decodeField, Hash, isLiveField } from '../types/hash.js';
+import { randomMembers } from '../types/sample.js';
 import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
 import { arg, int64Arg, randomCountArgs } from './args.js';
 import { addFloats, addIntegers, longDouble } from './arithmetic.js';

@@ -4,14 +4,14 @@ import { formatInteger } from '../../common/decimal.js';
 import { RkvError } from '../../common/errors.js';
 import { glob } from '../../common/glob.js';
 import type { Reply } from '../../common/reply.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import { type Element, HASH, type Txn } from '../txn/txn.js';
 import {
   decodeHashCode,
   decodeMember,
   MEMBERS_TO,
   memberPosition,
-} from '../collections/element-names.js';
-import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
-import { type Element, HASH, type Txn } from '../txn/txn.js';
+} from '../types/element-names.js';
 import { arg, integerArg, optionToken } from './args.js';
 import type { Args } from './spec.js';
 

@@ -1,9 +1,9 @@
 /** Set commands. Arguments and keys are checked in Redis's order, so that errors match. */
 import { type Reply, setReply } from '../../common/reply.js';
-import { decodeMember, memberName } from '../collections/element-names.js';
-import { randomMembers } from '../collections/sample.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import { type Key, SET, type Txn } from '../txn/txn.js';
+import { decodeMember, memberName } from '../types/element-names.js';
+import { randomMembers } from '../types/sample.js';
 import { addToSet, decodeMembers, memberRecords, removeFromSet } from '../types/set.js';
 import { difference, intersection, type SetOperation, union } from '../types/set-algebra.js';
 import { arg } from './args.js';

@@ -2,11 +2,11 @@
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { formatDouble } from '../../common/double.js';
 import { bulk, doubleReply, NULL_ARRAY, pairsReply, type Reply } from '../../common/reply.js';
-import { decodeMember } from '../collections/element-names.js';
-import { randomMembers } from '../collections/sample.js';
 import { sortSteps } from '../txn/budget.js';
 import { CommandError, NOT_A_FLOAT, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
 import { type Element, type Key, SET, type Txn, ZSET } from '../txn/txn.js';
+import { decodeMember } from '../types/element-names.js';
+import { randomMembers } from '../types/sample.js';
 import { memberCount, memberRecords } from '../types/set.js';
 import { difference, intersection } from '../types/set-algebra.js';
 import {

@@ -9,6 +9,10 @@ import { asBuffer, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/byte
 import type { EpochMs } from '../../common/ids.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { MAX_ELEMENT_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
+import { toClusterTime, toUnixTime } from '../commands/expiry.js';
+import { BAD_FORMAT, CommandError, VALUE_TOO_LARGE } from '../txn/errors.js';
+import { type Element, HASH, type Key, type Txn } from '../txn/txn.js';
+import { decodeHash, encodeHash, HASH_RDB_TYPES } from '../values/dump-hash.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
@@ -19,11 +23,7 @@ import {
   MEMBERS_FROM,
   MEMBERS_TO,
   memberName,
-} from '../collections/element-names.js';
-import { toClusterTime, toUnixTime } from '../commands/expiry.js';
-import { BAD_FORMAT, CommandError, VALUE_TOO_LARGE } from '../txn/errors.js';
-import { type Element, HASH, type Key, type Txn } from '../txn/txn.js';
-import { decodeHash, encodeHash, HASH_RDB_TYPES } from '../values/dump-hash.js';
+} from './element-names.js';
 import type { ValueType } from './value-type.js';
 
 const HAS_EXPIRY = 1;

@@ -1,7 +1,7 @@
 /** Union, intersection and difference over the member records of sets and sorted sets. */
 import type { ByteKey } from '../../common/bytes.js';
-import { MEMBERS_FROM, MEMBERS_TO } from '../collections/element-names.js';
 import type { Element, Key } from '../txn/txn.js';
+import { MEMBERS_FROM, MEMBERS_TO } from './element-names.js';
 import { memberCount, memberRecords } from './set.js';
 
 /** Takes at least one key and returns one record per resulting member. */

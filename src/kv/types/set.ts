@@ -1,15 +1,10 @@
 /** Sets. Each member is a record with an empty value, named by `memberName`. */
 import { type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
-import {
-  decodeMember,
-  MEMBERS_FROM,
-  MEMBERS_TO,
-  memberName,
-} from '../collections/element-names.js';
 import { BAD_FORMAT } from '../txn/errors.js';
 import { type Element, type Key, SET, type Txn } from '../txn/txn.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
+import { decodeMember, MEMBERS_FROM, MEMBERS_TO, memberName } from './element-names.js';
 import { readListpack, readSequence, wellFormed } from './rdb-items.js';
 import type { ValueType } from './value-type.js';
 

@@ -4,11 +4,11 @@
  * changes a constant number of records; they are found by counting index records.
  */
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
-import { memberName } from '../collections/element-names.js';
 import { BAD_FORMAT } from '../txn/errors.js';
 import { type Element, type Key, type Txn, ZSET } from '../txn/txn.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { parseDouble } from '../values/strtod.js';
+import { memberName } from './element-names.js';
 import { readListpack, readSequence, wellFormed } from './rdb-items.js';
 import { fitsListpack, memberCount } from './set.js';
 import type { ValueType } from './value-type.js';

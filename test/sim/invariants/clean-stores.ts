@@ -8,13 +8,13 @@
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
 import { getUint56 } from '../../../src/common/integers.js';
+import { HASH } from '../../../src/kv/txn/txn.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
   expiryIndexMember,
   expiryIndexTime,
-} from '../../../src/kv/collections/element-names.js';
-import { HASH } from '../../../src/kv/txn/txn.js';
+} from '../../../src/kv/types/element-names.js';
 import { decodeField } from '../../../src/kv/types/hash.js';
 import { elementNameOffset, generationName } from '../../../src/storage/store/encoding/elements.js';
 import {

@@ -4,7 +4,6 @@
  */
 import { isErrorCode } from '../../../common/errors.js';
 import {
-  type AggregateReply,
   doubleReply,
   type ErrorReply,
   errorReply,
@@ -42,10 +41,7 @@ const TAG = {
 } as const;
 
 const AGGREGATE_KINDS = new Map(
-  (['set', 'map', 'pairs', 'nested-map'] as const).map((kind) => [
-    TAG[kind],
-    kind as AggregateReply['kind'],
-  ]),
+  (['set', 'map', 'pairs', 'nested-map'] as const).map((kind) => [TAG[kind], kind]),
 );
 
 const LIST_ITEM = bytesField(1);
