@@ -1,0 +1,36 @@
+/** Runs real libraries with default settings and no hash tags, on three nodes and four shards. */
+import { execa } from 'execa';
+import { beforeAll, it } from 'vitest';
+import { installSubproject } from '../../scripts/lib/subproject.js';
+import { PYTHON } from '../server/resp/differential/server.js';
+import { canRun } from '../support/dependencies.js';
+import { useSandbox } from './support.js';
+
+const sandbox = useSandbox('all');
+let cwd: string;
+let ports: string[];
+
+beforeAll(async () => {
+  cwd = await installSubproject('test/applications');
+  const { nodes } = await sandbox.up(['-n', '3', '--shards', '4']);
+  ports = nodes.map(({ addresses }) => addresses.redis!.split(':')[1]!);
+});
+
+// The programs make their own assertions, and execa rejects with their output if one fails.
+it.for(['bullmq', 'rate-limiter-flexible', 'redlock', 'keyv', 'socket.io'])(
+  'runs %s',
+  async (library, { signal }) => {
+    await execa({
+      cwd,
+      cancelSignal: signal,
+    })`${process.execPath} libraries.js ${library} ${ports}`;
+  },
+);
+
+it.skipIf(!canRun(PYTHON, ['-c', 'import celery, redis']))('runs Celery', async ({ signal }) => {
+  await execa({
+    cwd,
+    cancelSignal: signal,
+    killSignal: 'SIGINT',
+  })`${PYTHON} celery_app.py ${ports}`;
+});
