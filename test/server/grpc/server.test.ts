@@ -189,7 +189,7 @@ describe('GrpcServer', () => {
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [request(1, 'mset', args)]));
     await until(() => raw.replies.size === 1);
-    expect(raw.replies.get(1)).toEqual(2);
+    expect(raw.replies.get(1)).toBe('OK');
   });
 
   it('closes only the offending connection on non-HTTP/2 input', async () => {

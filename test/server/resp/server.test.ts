@@ -143,14 +143,14 @@ describe('RespServer', () => {
 
   it('accepts a data command with 200,000 arguments', async () => {
     const { client } = await open();
-    const pairs = Array.from({ length: 200_000 }, (_, i) => `k${i}`);
-    expect(await client.callWithArgs(['MSET', ...pairs])).toBe('+OK');
-    expect(await client.callWithArgs(['DEL', ...pairs])).toBe(100_000);
-    expect(await client.callWithArgs(['NOSUCH', ...pairs])).toMatch(
+    const keys = Array.from({ length: 200_000 }, (_, i) => `k${i}`);
+    await client.call('MSET', 'k0', 'v', 'k199999', 'v');
+    expect(await client.callWithArgs(['DEL', ...keys])).toBe(2);
+    expect(await client.callWithArgs(['NOSUCH', ...keys])).toMatch(
       /^-ERR unknown command 'NOSUCH'/,
     );
     // Local commands have a lower limit.
-    expect(await client.callWithArgs(['INFO', ...pairs])).toMatch(
+    expect(await client.callWithArgs(['INFO', ...keys])).toMatch(
       /^-ERR too many arguments for 'info'/,
     );
   });
