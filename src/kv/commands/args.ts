@@ -1,5 +1,4 @@
 /** Parses command arguments, throwing Redis's errors. */
-import { toByteKey } from '../../common/bytes.js';
 import { INT64_MAX, parseInteger } from '../../common/decimal.js';
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Args } from './spec.js';
@@ -14,8 +13,14 @@ export function arg(args: Args, index: number): Uint8Array {
 }
 
 /** Returns the argument in uppercase, or an empty string if it cannot be an option. */
-export const optionToken = (value: Uint8Array | undefined): string =>
-  value === undefined || value.length > MAX_OPTION_BYTES ? '' : toByteKey(value).toUpperCase();
+export function optionToken(value: Uint8Array | undefined): string {
+  if (value === undefined || value.length > MAX_OPTION_BYTES) return '';
+  let token = '';
+  // Only ASCII letters are folded: toUpperCase() would turn the byte 0xdf into SS.
+  for (const byte of value)
+    token += String.fromCharCode(byte >= 0x61 && byte <= 0x7a ? byte - 0x20 : byte);
+  return token;
+}
 
 /** Parses a signed 64-bit integer. */
 export function int64Arg(args: Args, index: number, error = NOT_AN_INTEGER): bigint {

@@ -14,7 +14,7 @@ const BAD_OFFSET = new CommandError(
 const BAD_BIT = new CommandError('ERR bit is not an integer or out of range', 'OUT_OF_RANGE');
 const STRICT_ARGUMENTS = 'Invalid arguments are an error even if the key does not exist.';
 const SCANNED_BYTES_PER_STEP = 4;
-const COMBINED_BYTES_PER_STEP = 8;
+const COMBINED_BYTES_PER_STEP = 2;
 const POPCOUNT = Uint8Array.from(
   { length: 256 },
   (_, byte) => byte.toString(2).replaceAll('0', '').length,
@@ -222,7 +222,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the sources',
     summary: 'Combines strings bitwise and stores the result.',
-    differs: 'The sources, padded to the longest one, are limited to about 120 MiB in total.',
+    differs: 'The sources, padded to the longest one, are limited to about 40 MiB in total.',
     handler(txn, args) {
       const operation = parseOperation(args);
       const sources = args.slice(2).map((name) => readString(txn.key(name)) ?? EMPTY_BYTES);

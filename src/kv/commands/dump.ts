@@ -23,7 +23,7 @@ const VALKEY_VERSION = 80;
 const CHECKSUM_BYTES = 8;
 const FOOTER_BYTES = 2 + CHECKSUM_BYTES;
 const CHECKSUMMED_BYTES_PER_STEP = 2;
-const CHUNK_STEPS = 20;
+const CHUNK_STEPS = 50;
 
 const BAD_PAYLOAD = new CommandError(
   'ERR DUMP payload version or checksum are wrong',

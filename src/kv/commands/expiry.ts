@@ -23,7 +23,7 @@ export const UNIT_DESCRIPTIONS: Readonly<Record<TimeUnit, string>> = {
 };
 
 export const isTimeUnit = (token: string): token is TimeUnit =>
-  Object.hasOwn(UNIT_DESCRIPTIONS, token);
+  token === 'EX' || token === 'PX' || token === 'EXAT' || token === 'PXAT';
 const isRelative = (unit: TimeUnit): boolean => unit === 'EX' || unit === 'PX';
 const unitMs = (unit: TimeUnit): number => (unit === 'EX' || unit === 'EXAT' ? 1000 : 1);
 const clampTime = (timeMs: number): EpochMs =>

@@ -244,7 +244,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N fields returned',
     summary: 'Returns random fields.',
     differs:
-      'Returns at most 250,000 fields. Samples of a large hash are only approximately uniform.',
+      'Limited to about 100,000 fields. Samples of a large hash are only approximately uniform.',
     handler(txn, args) {
       const options = args.length === 1 ? null : randomCountArgs(args, 'WITHVALUES');
       const { key, length } = openHash(txn, args);

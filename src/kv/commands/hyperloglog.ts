@@ -24,6 +24,7 @@ const NOT_HLL = new CommandError(
 );
 const CORRUPT_HLL = new CommandError('INVALIDOBJ Corrupted HLL object detected', 'CORRUPT_HLL');
 const HASH_STEPS = 128;
+const HASH_STEPS_PER_BYTE = 2;
 
 function readSketch(key: Key): Uint8Array | null {
   const value = readString(key);
@@ -91,7 +92,7 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
       const original = copySketch(txn, key);
       let sketch = original;
       for (const element of args.slice(1)) {
-        txn.charge(HASH_STEPS + element.length);
+        txn.charge(HASH_STEPS + element.length * HASH_STEPS_PER_BYTE);
         const { register, count } = hashElement(element);
         sketch = raise(txn, sketch, register, count);
       }

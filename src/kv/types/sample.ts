@@ -1,13 +1,15 @@
 /** Random sampling of a collection's members. */
 import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../../common/limits.js';
 import type { Prng } from '../../common/prng.js';
-import { BYTES_PER_STEP, ELEMENT_SCAN_STEPS } from '../txn/budget.js';
+import { BYTES_PER_STEP } from '../txn/budget.js';
 import { REPLY_TOO_LARGE } from '../txn/errors.js';
 import type { Element, Key, Txn } from '../txn/txn.js';
 import { MEMBERS_FROM, MEMBERS_TO, memberPosition } from './element-names.js';
 
 /** Extra candidates, which even out the gaps between hash codes. */
 const EXTRA_CANDIDATES = 32;
+/** Includes decoding the member for the reply. */
+const SAMPLE_STEPS = 180;
 
 /** Returns up to `count` distinct items in random order (partial Fisher-Yates shuffle). */
 function sampleWithoutReplacement<T>(items: readonly T[], count: number, prng: Prng): T[] {
@@ -57,7 +59,7 @@ export function randomMembers(
   if (memberCount === 0 || count === 0) return [];
   const size = count < 0 ? -count : Math.min(count, memberCount);
   if (size > MAX_REPLY_ELEMENTS) throw REPLY_TOO_LARGE;
-  txn.charge(size * ELEMENT_SCAN_STEPS);
+  txn.charge(size * SAMPLE_STEPS);
   const limit = Math.min(size + EXTRA_CANDIDATES, memberCount);
   const candidates = readCandidates(txn, key, limit, isLive);
   const distinct = sampleWithoutReplacement(candidates, size, txn.random);
