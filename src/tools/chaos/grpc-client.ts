@@ -1,8 +1,15 @@
 /** A workload client that uses the rkv gRPC client. */
 import type { Client } from '../../client/client.js';
+import type { CallOptions, CallResult } from '../../client/types.js';
 import type { HistoryOut } from '../verify/history.js';
+import { executeOnCollection } from './collections.js';
 import type { WorkloadOperation } from './operations.js';
 import type { WorkloadClient } from './workload-client.js';
+
+function scalars(result: CallResult): string[] {
+  if (result === null) return [];
+  return Array.isArray(result) ? result.flatMap(scalars) : [String(result)];
+}
 
 export class GrpcWorkloadClient implements WorkloadClient {
   readonly #client: Client;
@@ -14,13 +21,20 @@ export class GrpcWorkloadClient implements WorkloadClient {
   }
 
   async execute(next: WorkloadOperation): Promise<HistoryOut> {
-    const { key } = next;
+    const { key, collection } = next;
     const client = this.#client;
-    const options = { timeoutMs: this.#timeoutMs };
+    const timeoutMs = this.#timeoutMs;
+    const options: CallOptions =
+      next.op === 'get' && next.follower
+        ? { timeoutMs, read: { kind: 'follower' } }
+        : { timeoutMs };
+    if (collection !== undefined)
+      return executeOnCollection(collection, next, (name, args) =>
+        client.call(name, args, options).then(scalars),
+      );
     switch (next.op) {
       case 'get': {
-        const read = next.follower ? ({ kind: 'follower' } as const) : undefined;
-        const item = await client.get(key, { ...options, ...(read === undefined ? {} : { read }) });
+        const item = await client.get(key, options);
         return { value: item === null ? null : item.value.toString('latin1') };
       }
       case 'set':

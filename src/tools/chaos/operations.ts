@@ -1,10 +1,10 @@
 /**
- * Generates random operations on registers, counters and append-only strings, with unique values
- * and a few hot keys.
+ * Generates random operations on registers, counters, append-only strings and collections, with
+ * unique values and a few hot keys.
  */
 import type { Prng } from '../../common/prng.js';
 
-export type WorkloadOperation =
+type StringOperation =
   | {
       readonly op: 'get';
       readonly key: string;
@@ -15,14 +15,41 @@ export type WorkloadOperation =
   | {
       readonly op: 'set' | 'append' | 'incr';
       readonly key: string;
-      readonly args: readonly [string];
+      readonly args: readonly [value: string, ...options: string[]];
     }
   | { readonly op: 'cas'; readonly key: string; readonly args: readonly [string, string] };
 
-type KeyKind = 'register' | 'counter' | 'list';
+export type CollectionType = 'list' | 'set' | 'hash' | 'zset';
 
-/** Half of the keys are registers. */
-const KEY_KINDS: readonly KeyKind[] = ['register', 'counter', 'register', 'list'];
+export type WorkloadOperation = StringOperation & {
+  /** Set if the key holds a collection that stands in for the string. */
+  readonly collection?: CollectionType;
+};
+
+/** The only member of each set, hash and sorted set. */
+export const MEMBER = 'member';
+/** All list elements have this size, so that a list's length gives the size of its contents. */
+export const LIST_ELEMENT_BYTES = 12;
+
+type KeyKind = 'register' | 'counter' | 'log' | CollectionType;
+
+const KEY_KINDS: readonly KeyKind[] = [
+  'register',
+  'counter',
+  'register',
+  'log',
+  'list',
+  'zset',
+  'set',
+  'hash',
+];
+const keyKind = (index: number): KeyKind => KEY_KINDS[index % KEY_KINDS.length] as KeyKind;
+
+function onKind(kind: KeyKind, operation: StringOperation): WorkloadOperation {
+  const isString = kind === 'register' || kind === 'counter' || kind === 'log';
+  return isString ? operation : { ...operation, collection: kind };
+}
+
 /** Half of the operations go to this many keys. */
 const HOT_KEYS = 8;
 
@@ -45,6 +72,13 @@ export class OperationGenerator {
     return Array.from({ length: this.#keys }, (_, index) => this.#keyName(index));
   }
 
+  /** A leader read of every key. */
+  get finalReads(): WorkloadOperation[] {
+    return this.keys.map((key, index) =>
+      onKind(keyKind(index), { op: 'get', key, args: [], follower: false }),
+    );
+  }
+
   /** Records a value that a client read or wrote. */
   observe(key: string, value: string): void {
     this.#seen.set(key, value);
@@ -54,33 +88,36 @@ export class OperationGenerator {
     const prng = this.#prng;
     const hot = prng.below(2) === 0;
     const index = prng.below(hot ? Math.min(HOT_KEYS, this.#keys) : this.#keys);
-    const key = this.#keyName(index);
+    const kind = keyKind(index);
+    return onKind(kind, this.#operation(kind, this.#keyName(index)));
+  }
+
+  #operation(kind: KeyKind, key: string): StringOperation {
+    const prng = this.#prng;
     const roll = prng.below(100);
-    switch (KEY_KINDS[index % KEY_KINDS.length] as KeyKind) {
+    if (roll < 45) return { op: 'get', key, args: [], follower: prng.below(3) === 0 };
+    if (roll >= (kind === 'set' ? 75 : 96)) return { op: 'del', key, args: [] };
+    switch (kind) {
       case 'register':
-        if (roll < 45) return this.#get(key);
         if (roll < 70) return { op: 'set', key, args: [this.#nextValue()] };
         if (roll < 92)
           return { op: 'cas', key, args: [this.#seen.get(key) ?? '', this.#nextValue()] };
-        if (roll < 95) return { op: 'append', key, args: [`+${this.#nextValue()}`] };
-        return { op: 'del', key, args: [] };
+        return { op: 'append', key, args: [`+${this.#nextValue()}`] };
       case 'counter':
-        if (roll < 45) return this.#get(key);
-        if (roll < 97) return { op: 'incr', key, args: [String(1 + prng.below(1000))] };
-        return { op: 'del', key, args: [] };
+      case 'hash':
+      case 'zset':
+        return { op: 'incr', key, args: [String(1 + prng.below(1000))] };
+      case 'log':
+        return { op: 'append', key, args: [`${this.#nextValue()},`] };
       case 'list':
-        if (roll < 45) return this.#get(key);
-        if (roll < 97) return { op: 'append', key, args: [`${this.#nextValue()},`] };
-        return { op: 'del', key, args: [] };
+        return { op: 'append', key, args: [this.#nextValue().padEnd(LIST_ELEMENT_BYTES, ',')] };
+      case 'set':
+        return { op: 'set', key, args: [MEMBER, 'NX'] };
     }
   }
 
-  #get(key: string): WorkloadOperation {
-    return { op: 'get', key, args: [], follower: this.#prng.below(3) === 0 };
-  }
-
   #keyName(index: number): string {
-    return `${this.#prefix}${KEY_KINDS[index % KEY_KINDS.length]}:${index}`;
+    return `${this.#prefix}${keyKind(index)}:${index}`;
   }
 
   #nextValue(): string {

@@ -8,6 +8,7 @@
 import { type ErrorCode, RkvError } from '../../common/errors.js';
 import type { RespValue } from '../../server/resp/codec/resp-value.js';
 import type { HistoryOut } from '../verify/history.js';
+import { executeOnCollection } from './collections.js';
 import type { WorkloadOperation } from './operations.js';
 import { type CommandArgs, RedisConnection } from './redis-connection.js';
 import type { WorkloadClient } from './workload-client.js';
@@ -48,6 +49,13 @@ function parseText(reply: RespValue): string | null {
 const parseInteger = (reply: RespValue): bigint =>
   reply.kind === 'integer' ? BigInt(reply.value) : unexpected(reply);
 
+function scalars(reply: RespValue): string[] {
+  if (isNull(reply)) return [];
+  if (reply.kind === 'map') return reply.entries.flat().flatMap(scalars);
+  if ('items' in reply) return reply.items.flatMap(scalars);
+  return [String('value' in reply ? reply.value : parseText(reply))];
+}
+
 /** Parses a SET reply: true for OK, false for null (condition not met). */
 function wasApplied(reply: RespValue): boolean {
   if (isNull(reply)) return false;
@@ -74,7 +82,11 @@ export class RedisWorkloadClient implements WorkloadClient {
   }
 
   async execute(next: WorkloadOperation): Promise<HistoryOut> {
-    const { key } = next;
+    const { key, collection } = next;
+    if (collection !== undefined)
+      return executeOnCollection(collection, next, (name, args) =>
+        this.#call([name, ...args]).then(scalars),
+      );
     switch (next.op) {
       case 'get':
         return { value: parseText(await this.#call(['GET', key])) };

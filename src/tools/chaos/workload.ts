@@ -58,17 +58,16 @@ export class Workload {
    * Returns an error message, or null on success.
    */
   async readBack(): Promise<string | null> {
-    const keys = this.keys.values();
+    const reads = this.#generator.finalReads.values();
     let failure: string | null = null;
     const readKeys = async (workloadClient: WorkloadClient, index: number): Promise<void> => {
-      for (const key of keys) {
-        const next: WorkloadOperation = { op: 'get', key, args: [], follower: false };
+      for (const next of reads) {
         for (
           let attemptsLeft = READ_BACK_ATTEMPTS;
           await this.#execute(index, workloadClient, next);
         ) {
           attemptsLeft -= 1;
-          if (attemptsLeft === 0) failure = `key ${key} could not be read`;
+          if (attemptsLeft === 0) failure = `key ${next.key} could not be read`;
           if (failure !== null) return;
           await new Promise((resolve) => setTimeout(resolve, ERROR_BACKOFF_MS));
         }

@@ -146,7 +146,7 @@ describe('operations', () => {
       const family = key.split(':')[1] ?? '';
       seen.set(family, (seen.get(family) ?? new Set()).add(op));
       keys.add(key);
-      if (op === 'incr' || args.length === 0) continue;
+      if (op === 'incr' || family === 'set' || args.length === 0) continue;
       written += 1;
       values.add(args.at(-1) ?? '');
     }
@@ -155,6 +155,10 @@ describe('operations', () => {
     expect(Object.fromEntries([...seen].map(([name, ops]) => [name, [...ops].sort()]))).toEqual({
       register: ['append', 'cas', 'del', 'get', 'set'],
       counter: ['del', 'get', 'incr'],
+      hash: ['del', 'get', 'incr'],
+      zset: ['del', 'get', 'incr'],
+      set: ['del', 'get', 'set'],
+      log: ['append', 'del', 'get'],
       list: ['append', 'del', 'get'],
     });
   });
