@@ -8,6 +8,7 @@
  */
 import { availableParallelism, totalmem } from 'node:os';
 import { execa } from 'execa';
+import { COLLECTION_SCENARIOS } from './bench/collections.js';
 import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
@@ -18,7 +19,12 @@ import { ROOT } from './lib/paths.js';
 import { isInstalled } from './lib/process.js';
 import { runMain, type Scope } from './lib/scope.js';
 
-const SCENARIOS = [...THROUGHPUT_SCENARIOS, ...FOOTPRINT_SCENARIOS, ...RESHARDING_SCENARIOS];
+const SCENARIOS = [
+  ...THROUGHPUT_SCENARIOS,
+  ...COLLECTION_SCENARIOS,
+  ...FOOTPRINT_SCENARIOS,
+  ...RESHARDING_SCENARIOS,
+];
 const USAGE =
   'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--rounds N] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
