@@ -1,5 +1,5 @@
 /**
- * Intentional differences from Redis 7.0.15. The differential test accepts only these, and
+ * Intentional differences from Redis 7.2. The differential test accepts only these, and
  * docs/reference/redis-commands.md is generated from them.
  */
 
@@ -32,13 +32,16 @@ const isError = (reply: string) => reply.startsWith('-');
 export const DIFFERENCES: readonly Difference[] = [
   {
     commands: ['bitcount', 'bitpos'],
-    description: 'Invalid arguments are an error even if the key does not exist, as in Redis 7.2.',
+    description: 'Invalid arguments are an error even if the key does not exist.',
     covers: ({ ours, theirs }) => isError(ours) && /^(:(0|-1)\r\n|-WRONGTYPE)/.test(theirs),
   },
   {
-    commands: ['getex'],
-    description: 'An invalid expiry is an error even if the key does not exist.',
-    covers: ({ ours, theirs }) => isError(ours) && /^(\$-1|_|-WRONGTYPE)/.test(theirs),
+    commands: ['lset'],
+    description: 'An index beyond 32 bits is out of range; Redis 7.2 can wrap it around.',
+  },
+  {
+    commands: ['smembers', 'sunion', 'sinter', 'sdiff', 'sscan', 'zscan'],
+    description: 'Member order is unspecified and differs from that of small collections in Redis.',
   },
   {
     commands: ['get', 'getdel', 'getex', 'getset', 'mget', 'dump', 'hget', 'set'],
@@ -56,11 +59,6 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: ['hgetall', 'hkeys', 'hvals', 'hscan'],
     description: 'Field order is unspecified; Redis keeps insertion order for small hashes.',
-  },
-  {
-    commands: ['lcs'],
-    description: 'If several arguments are invalid, a different one may be reported.',
-    covers: ({ ours, theirs }) => isError(ours) && isError(theirs),
   },
   {
     commands: ['hello'],
@@ -105,11 +103,6 @@ export const DIFFERENCES: readonly Difference[] = [
     commands: ['command', 'command|count', 'command|docs', 'command|list'],
     description: 'Describes the commands that rkv supports, without argument details or history.',
     covers: ({ ours, theirs }) => ours[0] === theirs[0],
-  },
-  {
-    commands: ['command|getkeys', 'command|getkeysandflags'],
-    description: 'Accepts a command with no arguments, as in Redis 7.2.',
-    covers: ({ tokens, ours, theirs }) => tokens.length === 3 && isError(ours) && isError(theirs),
   },
   {
     commands: ['client|kill', 'client|unblock', 'client|pause'],
@@ -171,11 +164,6 @@ export const DIFFERENCES: readonly Difference[] = [
       ].some((kind) => kind.test(ours) && kind.test(theirs)),
   },
   {
-    commands: ['restore'],
-    description: 'An invalid TTL is reported even if the key already exists.',
-    covers: ({ ours, theirs }) => isError(ours) && theirs.startsWith('-BUSYKEY'),
-  },
-  {
     commands: ['dump'],
     description:
       'Payloads differ but are compatible in both directions. Field expiry needs Redis 7.4.',
@@ -197,10 +185,12 @@ export const DIFFERENCES: readonly Difference[] = [
     covers: ({ ours }) => ours === '-ERR invalid cursor\r\n',
   },
   {
-    commands: ['hscan'],
-    description: 'An invalid cursor ends the scan; Redis restarts it for small hashes.',
-    covers: ({ tokens, ours }) =>
-      !/^\d+$/.test(tokens[2] ?? '') && ours === '*2\r\n$1\r\n0\r\n*0\r\n',
+    commands: ['hscan', 'sscan', 'zscan'],
+    description: 'The cursor and COUNT also apply to small collections, which Redis returns whole.',
+    covers: ({ tokens, ours, theirs }) =>
+      ours.startsWith('*2') &&
+      theirs.startsWith('*2') &&
+      (tokens[2] !== '0' || !ours.startsWith('*2\r\n$1\r\n0\r\n')),
   },
   {
     commands: ['wait'],

@@ -1,35 +1,27 @@
 /**
- * Redis 7.0 commands that rkv does not support. A container command stands for all its subcommands.
+ * Redis 7.2 commands that rkv does not support. A container command stands for all its subcommands.
  * The differential test fails if Redis has a command that is neither implemented nor listed here.
  */
 export const MISSING: readonly { commands: readonly string[]; status: string }[] = [
   {
     commands: [
-      ...['blmove', 'blmpop', 'blpop', 'brpop', 'brpoplpush', 'lindex', 'linsert', 'llen', 'lmove'],
-      ...['lmpop', 'lpop', 'lpos', 'lpush', 'lpushx', 'lrange', 'lrem', 'lset', 'ltrim', 'rpop'],
-      ...['rpoplpush', 'rpush', 'rpushx'],
+      'blmove',
+      'blmpop',
+      'blpop',
+      'brpop',
+      'brpoplpush',
+      'bzmpop',
+      'bzpopmax',
+      'bzpopmin',
     ],
-    status: 'Planned: lists and blocking pops',
+    status: 'Planned: blocking pops',
   },
   {
     commands: [
-      ...['sadd', 'scard', 'sdiff', 'sdiffstore', 'sinter', 'sintercard', 'sinterstore'],
-      ...['sismember', 'smembers', 'smismember', 'smove', 'spop', 'srandmember', 'srem', 'sscan'],
-      ...['sunion', 'sunionstore'],
+      ...['geoadd', 'geodist', 'geohash', 'geopos', 'georadius', 'georadius_ro'],
+      ...['georadiusbymember', 'georadiusbymember_ro', 'geosearch', 'geosearchstore'],
     ],
-    status: 'Planned: sets',
-  },
-  {
-    commands: [
-      ...['bzmpop', 'bzpopmax', 'bzpopmin', 'geoadd', 'geodist', 'geohash', 'geopos', 'georadius'],
-      ...['georadius_ro', 'georadiusbymember', 'georadiusbymember_ro', 'geosearch'],
-      ...['geosearchstore', 'zadd', 'zcard', 'zcount', 'zdiff', 'zdiffstore', 'zincrby', 'zinter'],
-      ...['zintercard', 'zinterstore', 'zlexcount', 'zmpop', 'zmscore', 'zpopmax', 'zpopmin'],
-      ...['zrandmember', 'zrange', 'zrangebylex', 'zrangebyscore', 'zrangestore', 'zrank', 'zrem'],
-      ...['zremrangebylex', 'zremrangebyrank', 'zremrangebyscore', 'zrevrange', 'zrevrangebylex'],
-      ...['zrevrangebyscore', 'zrevrank', 'zscan', 'zscore', 'zunion', 'zunionstore'],
-    ],
-    status: 'Planned: sorted sets',
+    status: 'Not planned: geospatial indexes',
   },
   {
     commands: [

@@ -282,21 +282,11 @@ describe.skipIf(!REDIS_CLI)(REDIS_CLI ? 'redis-cli' : SKIP_REASONS.cli, () => {
 describe.skipIf(!REDIS_BENCHMARK)(
   REDIS_BENCHMARK ? 'redis-benchmark' : SKIP_REASONS.benchmark,
   () => {
-    it('-t ping,set,get,incr,hset,mset ends without an error', async () => {
-      const tests = [
-        '-t',
-        'ping,set,get,incr,hset,mset',
-        '-n',
-        '2000',
-        '-c',
-        '20',
-        '-r',
-        '1000',
-        '-q',
-      ];
+    it('completes its default tests without an error', async () => {
+      const tests = ['-n', '600', '-c', '20', '-r', '1000', '-q'];
       const output = await runProgram('redis-benchmark', ['-p', `${portOf('redis', 1)}`, ...tests]);
       expect(output).not.toMatch(/error/i);
-      for (const name of ['PING_INLINE', 'PING_MBULK', 'SET', 'GET', 'INCR', 'HSET', 'MSET']) {
+      for (const name of ['PING_INLINE', 'SET', 'SPOP', 'ZPOPMIN', 'LRANGE_600', 'MSET']) {
         expect(output).toMatch(new RegExp(`${name}.*requests per second`));
       }
     });

@@ -1,7 +1,7 @@
 /** Compares rkv's and Redis's replies, allowing for nondeterminism. */
 import { DIFFERENCES } from '../../../../scripts/redis/differences.js';
 import type { Tokens } from './raw-client.js';
-import { isNear, replyShape, sorted, withSortedSets } from './reply.js';
+import { isNear, parseTree, replyShape, sorted, withSortedSets } from './reply.js';
 
 /**
  * - `set`, `pairs`: items or key-value pairs in any order.
@@ -29,6 +29,15 @@ const RULES: Readonly<Record<string, Rule>> = {
   scan: 'page',
   hscan: 'pages',
   hrandfield: 'random',
+  smembers: 'set',
+  sunion: 'set',
+  sinter: 'set',
+  sdiff: 'set',
+  sscan: 'page',
+  zscan: 'pages',
+  spop: 'random',
+  srandmember: 'random',
+  zrandmember: 'random',
   ttl: 'near-seconds',
   expiretime: 'near-seconds',
   pttl: 'near',
@@ -69,9 +78,14 @@ function equal(rule: Rule, { ours, theirs, tookMs, tokens, protocol }: Exchange)
     case 'near-seconds':
       return isNear(ours, theirs, 1 + tookMs / 1000);
     case 'random': {
-      // The generated counts cover all fields. Without a count, only the type can be compared.
       const width = tokens.length > 3 && protocol === 2 ? 2 : 1;
       if (tokens.length === 2) return replyShape(ours) === replyShape(theirs);
+      // Only a sample that is smaller than requested is known to be complete.
+      const size = parseTree(theirs).items.length / width;
+      if (size > 0 && size === Math.abs(Number(tokens[2])))
+        return (
+          parseTree(ours).items.length === size * width && replyShape(ours) === replyShape(theirs)
+        );
       return sorted(ours, width) === sorted(theirs, width);
     }
     case 'shape':

@@ -1,5 +1,5 @@
 /**
- * Maps each RESP command to its test. A command needs a generator (compared with a real Redis),
+ * Maps each RESP command to its test. A command needs a generator or template (compared with Redis),
  * expected replies in newer.ts, or an entry in `TESTED_ELSEWHERE`.
  */
 import { BITS, HYPERLOGLOGS } from './families/bits.js';
@@ -10,6 +10,7 @@ import { STRINGS } from './families/strings.js';
 import { TRANSACTIONS } from './families/transactions.js';
 import { NEWER } from './newer.js';
 import { ALL_SPECS, isNewer, type SpecSummary } from './scenarios.js';
+import { TEMPLATE_COMMANDS } from './templates.js';
 
 const GENERATED = new Set(
   [
@@ -37,6 +38,7 @@ const expected = new Set(NEWER.map(({ name }) => name));
 /** Returns the test file that covers the command, or null. */
 export function findTest({ name, ...spec }: SpecSummary): string | null {
   if (name in TESTED_ELSEWHERE) return TESTED_ELSEWHERE[name]?.[0] ?? null;
+  if (TEMPLATE_COMMANDS.includes(name)) return 'test/integration/redis-commands.test.ts';
   if (expected.has(name)) return DIFFERENTIAL;
   return GENERATED.has(name) && !isNewer({ name, ...spec }) ? DIFFERENTIAL : null;
 }

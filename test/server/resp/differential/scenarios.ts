@@ -45,8 +45,8 @@ export const ALL_SPECS: ReadonlyMap<string, SpecSummary> = new Map(
   }),
 );
 
-/** The version of Debian's redis-server. */
-const REDIS_VERSION = [7, 0, 15];
+/** The version that `.ci/run` installs. */
+const REDIS_VERSION = [7, 2, 0];
 
 /** Whether the command is too new for the reference Redis. */
 export function isNewer({ since }: SpecSummary): boolean {

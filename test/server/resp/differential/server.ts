@@ -1,5 +1,5 @@
 /**
- * Runs a redis-server in a temporary directory on a free port. `.ci/run` installs Debian's package;
+ * Runs a redis-server in a temporary directory on a free port. `.ci/run` installs Redis 7.2;
  * tests that need it are skipped if it is missing, except in CI.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { canRun } from '../../../support/dependencies.js';
 
-/** Debian's packages redis-server, redis-tools and python3-redis. */
-export const REDIS_SERVER = canRun('redis-server', ['--version']);
+/** Replies differ between Redis versions, so comparisons need this one. */
+export const REDIS_SERVER = canRun('sh', ['-c', 'redis-server --version | grep -F v=7.2.']);
 export const REDIS_CLI = canRun('redis-cli', ['--version']);
 export const REDIS_BENCHMARK = canRun('redis-benchmark', ['--version']);
 /** Debian's Python: the one its python3-redis belongs to. */
@@ -19,7 +19,7 @@ export const PYTHON = '/usr/bin/python3';
 export const PYTHON_REDIS = canRun(PYTHON, ['-c', 'import redis']);
 
 export const SKIP_REASONS = {
-  server: 'redis-server is not installed',
+  server: 'redis-server 7.2 is not on the PATH',
   cli: 'redis-cli is not installed',
   benchmark: 'redis-benchmark is not installed',
   python: 'python3-redis is not installed',

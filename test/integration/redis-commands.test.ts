@@ -1,0 +1,160 @@
+/**
+ * Compares data commands of all types with Redis. Most cases call the handlers in memory, which is
+ * fast enough for every boundary value; random sequences also run on a real node.
+ */
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { formatDouble } from '../../src/common/double.js';
+import { createPrng } from '../../src/common/prng.js';
+import { isArrayReply, type Reply } from '../../src/common/reply.js';
+import { command, MemoryKeyspace } from '../kv/support/memory-keyspace.js';
+import { mismatch } from '../server/resp/differential/compare.js';
+import { startSingleNode } from '../server/resp/differential/differential.js';
+import { RawClient, type Tokens } from '../server/resp/differential/raw-client.js';
+import { parseTree } from '../server/resp/differential/reply.js';
+import {
+  boundarySequences,
+  randomSequence,
+  readBack,
+} from '../server/resp/differential/sequences.js';
+import { REDIS_SERVER, RedisServer, SKIP_REASONS } from '../server/resp/differential/server.js';
+import { TEMPLATES, UNCOMPARED_TEMPLATES } from '../server/resp/differential/templates.js';
+import { useSandbox } from './support.js';
+
+const SEED = Number(process.env.RKV_SEED ?? 1);
+
+type Server = Pick<RawClient, 'pipeline'>;
+
+function encodeResp2(reply: Reply): string {
+  if (reply === null) return '$-1\r\n';
+  if (typeof reply === 'string') return `+${reply}\r\n`;
+  if (typeof reply !== 'object') return `:${BigInt(reply)}\r\n`;
+  if (reply instanceof Uint8Array)
+    return `$${reply.length}\r\n${Buffer.from(reply).toString('latin1')}\r\n`;
+  if (isArrayReply(reply)) return `*${reply.length}\r\n${reply.map(encodeResp2).join('')}`;
+  if (reply.kind === 'error') return `-${reply.text}\r\n`;
+  if (reply.kind === 'null-array') return '*-1\r\n';
+  return encodeResp2(
+    reply.kind === 'double' ? Buffer.from(formatDouble(reply.value)) : reply.items,
+  );
+}
+
+function inMemory(): Server {
+  const keyspace = new MemoryKeyspace();
+  keyspace.advance(Date.now() - keyspace.now);
+  return {
+    pipeline: async (commands) =>
+      commands.map(([name, ...args]) => encodeResp2(keyspace.execute(command(name!, ...args)))),
+  };
+}
+
+describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'data commands' : SKIP_REASONS.server, () => {
+  const sandbox = useSandbox('all');
+  let server: RedisServer;
+  let redis: Record<2 | 3, RawClient>;
+  beforeAll(async () => {
+    server = await RedisServer.start(['--proto-max-bulk-len', '8mb', '--locale-collate', 'C']);
+    redis = { 2: await RawClient.connect(server.port), 3: await RawClient.connect(server.port, 3) };
+  });
+  beforeEach(() => redis[2].call(['flushall']));
+  afterAll(() => server?.stop());
+
+  /** Returns the first mismatch of each sequence, after the commands that led to it. */
+  async function compare(
+    rkv: Server,
+    sequences: Tokens[][],
+    protocol: 2 | 3 = 2,
+  ): Promise<string[]> {
+    const [theirs, ours] = await Promise.all(
+      [redis[protocol], rkv].map((side) => side.pipeline(sequences.flat())),
+    );
+    let position = 0;
+    return sequences.flatMap((sequence) => {
+      const problems = sequence.map((tokens) =>
+        mismatch({
+          name: tokens[0]!,
+          tokens,
+          protocol,
+          ours: ours![position]!,
+          theirs: theirs![position++]!,
+          tookMs: 0,
+        }),
+      );
+      const first = problems.findIndex((problem) => problem !== null);
+      if (first === -1) return [];
+      const history = sequence.slice(0, first).map((tokens) => tokens.join(' '));
+      return [`${JSON.stringify(history)}\n${problems[first]}`];
+    });
+  }
+
+  function randomSequences(count: number, seed: number): Tokens[][] {
+    const prng = createPrng(seed);
+    return Array.from({ length: count }, () => randomSequence(prng, 80));
+  }
+
+  it('match in random sequences', async () => {
+    expect(await compare(inMemory(), randomSequences(400, SEED))).toEqual([]);
+  });
+
+  it('match in random sequences on a node, in RESP2 and RESP3', async () => {
+    const ports = await startSingleNode(sandbox);
+    for (const protocol of [2, 3] as const) {
+      const rkv = await RawClient.connect(ports.redis, protocol);
+      for (const sequence of randomSequences(25, SEED + protocol))
+        expect(await compare(rkv, [sequence], protocol)).toEqual([]);
+      rkv.close();
+    }
+  });
+
+  it.each(TEMPLATES.filter((template) => [...boundarySequences(template)].length > 0))(
+    'match at the boundaries of %s',
+    async (template) => {
+      expect(await compare(inMemory(), [...boundarySequences(template)])).toEqual([]);
+    },
+  );
+
+  const items = (count: number, item: (i: number) => string | string[]): string[] =>
+    Array.from({ length: count }, (_, i) => item(i)).flat();
+
+  it.each([
+    ['a small list', 'rpush', ['a', '', '-5', '\xff']],
+    ['a list of many nodes', 'rpush', items(3000, (i) => `element ${i}`)],
+    ['a list with a large element', 'rpush', ['a', 'x'.repeat(20_000)]],
+    ['a 16-bit intset', 'sadd', ['1', '-2']],
+    ['a 32-bit intset', 'sadd', ['1', '-70000']],
+    ['a 64-bit intset', 'sadd', ['1', '-9223372036854775808']],
+    ['a small set', 'sadd', ['a', '', '1']],
+    ['a large set', 'sadd', items(600, (i) => `m${i}`)],
+    ['a small sorted set', 'zadd', ['-inf', 'a', '0.1', '', '3', '7', '1e300', 'b']],
+    ['a large sorted set', 'zadd', items(600, (i) => [`${i / 8 - 9}`, `m${i}`])],
+  ])('exchange DUMP payloads of %s', async (_title, name, args) => {
+    const rkv = inMemory();
+    const create = [
+      ['del', 'k'],
+      [name, 'k', ...args],
+    ];
+    const [ours, theirs] = await Promise.all(
+      [rkv, redis[2]].map(async (side) => (await side.pipeline([...create, ['dump', 'k']]))[2]!),
+    );
+    expect(await rkv.pipeline([['object|encoding', 'k']])).toEqual(
+      await redis[2].pipeline([['object', 'encoding', 'k']]),
+    );
+    // Each restored key is compared with the other side's copy.
+    for (const [side, dumped] of [
+      [rkv, theirs],
+      [redis[2], ours],
+    ] as const) {
+      expect(
+        await side.pipeline([['restore', 'k', '0', parseTree(dumped!).text, 'REPLACE']]),
+      ).toEqual(['+OK\r\n']);
+      expect(await compare(rkv, [readBack('k')])).toEqual([]);
+    }
+  });
+});
+
+it.each(UNCOMPARED_TEMPLATES)(
+  'handles the boundaries of %s without an internal error',
+  async (template) => {
+    const commands = [...boundarySequences(template)].flat();
+    await expect(inMemory().pipeline(commands)).resolves.toHaveLength(commands.length);
+  },
+);

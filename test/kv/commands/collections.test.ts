@@ -1,0 +1,141 @@
+/**
+ * Cost and storage of lists, sets and sorted sets. Their replies are compared with Redis in
+ * test/integration/redis-commands.test.ts.
+ */
+import { describe, expect, it } from 'vitest';
+import { crc64 } from '../../../src/common/crc64.js';
+import { createPrng } from '../../../src/common/prng.js';
+import { commandKeys } from '../../../src/kv/commands/inspect.js';
+import { fitsArity, isWrite } from '../../../src/kv/commands/spec.js';
+import { getSpec } from '../../../src/kv/commands/table.js';
+import { randomSequence } from '../../server/resp/differential/sequences.js';
+import { Driver, show } from '../driver.js';
+import { command, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
+
+const SIZE = 2_000;
+const MEMBERS = Array.from({ length: SIZE }, (_, i) => `m${i}`);
+
+const parse = (line: string) => command(...(line.split(' ') as [string]));
+
+/** Keys `list`, `set` and `zset` hold `MEMBERS`; each score is the member's rank. */
+function largeCollections(line: string): MemoryKeyspace {
+  const keyspace = new MemoryKeyspace();
+  if (line.includes(' list')) keyspace.run('rpush', 'list', ...MEMBERS);
+  if (line.includes(' set')) keyspace.run('sadd', 'set', ...MEMBERS);
+  if (line.includes(' zset'))
+    keyspace.run('zadd', 'zset', ...MEMBERS.flatMap((member, i) => [i, member]));
+  keyspace.run('sadd', 'small', 'm7', 'x');
+  return keyspace;
+}
+
+describe('a large collection', () => {
+  it.each([
+    ['lpush list x', SIZE + 1],
+    ['lpop list', 'm0'],
+    ['rpop list 2', ['m1999', 'm1998']],
+    ['lindex list 1000', 'm1000'],
+    ['lrange list 1000 1001', ['m1000', 'm1001']],
+    ['ltrim list 1 -2', 'OK'],
+    ['ltrim list 1000 1001', 'OK'],
+    ['lrem list -1 m1995', 1],
+    ['linsert list AFTER m3 x', SIZE + 1],
+    ['sadd set x m1', 1],
+    ['srem set x m1', 1],
+    ['spop set', expect.stringMatching(/^m/)],
+    ['sinter set small', ['m7']],
+    ['sdiff small set', ['x']],
+    ['zadd zset 1000 x', 1],
+    ['zrem zset m1000', 1],
+    ['zpopmin zset', ['m0', 0]],
+    ['zpopmax zset', ['m1999', 1999]],
+    ['zrange zset -2 -1', ['m1998', 'm1999']],
+    ['zrangebyscore zset (1000 inf LIMIT 1 1', ['m1002']],
+    ['zrank zset m1990', 1990],
+    ['zrevrank zset m3', 1996],
+    ['zcount zset 2 (1995', 1993],
+    ['zremrangebyscore zset 2 inf', SIZE - 2],
+    ['del list set zset', 3],
+  ])('is neither scanned nor rewritten by %s', (line, reply) => {
+    const keyspace = largeCollections(line);
+    expect(plain(keyspace.execute(parse(line)))).toEqual(reply);
+    expect(keyspace.elementsRead).toBeLessThan(SIZE / 10);
+    const writes = keyspace.mutations.flatMap((mutation) =>
+      mutation.kind === 'collection' ? mutation.changes : [],
+    );
+    expect(writes.length).toBeLessThan(10);
+  });
+
+  it.each([
+    ['ltrim list 5 6', 'lrange list 0 -1', ['m5', 'm6']],
+    ['zremrangebyrank zset 1 -2', 'zrange zset 0 -1', ['m0', 'm1999']],
+    ['zremrangebyscore zset 1 1998', 'zrange zset 0 -1', ['m0', 'm1999']],
+  ])('keeps its expiry when %s rebuilds it', (line, read, kept) => {
+    const keyspace = largeCollections(line);
+    const key = line.split(' ')[1]!;
+    keyspace.run('expire', key, 100);
+    keyspace.execute(parse(line));
+    expect(plain(keyspace.execute(parse(read)))).toEqual(kept);
+    expect(keyspace.run('ttl', key)).toBe(100);
+  });
+
+  it('yields each member once to SPOP', () => {
+    const keyspace = largeCollections('spop set');
+    const popped = MEMBERS.map(() => keyspace.run('spop', 'set'));
+    expect(popped.sort()).toEqual([...MEMBERS].sort());
+    expect(keyspace.run('exists', 'set')).toBe(0);
+  });
+
+  it.each([
+    'srandmember set -9000000000',
+    'zrandmember zset -9000000000',
+    `sort list ALPHA${' GET #'.repeat(500)} STORE small`,
+    `sunionstore small${' set'.repeat(500)}`,
+  ])('rejects excessive work and changes nothing (%#)', (line) => {
+    const keyspace = largeCollections(line);
+    expect(show(keyspace.execute(parse(line)))).toMatch(/TOO_LARGE$/);
+    expect(keyspace.mutations).toEqual([]);
+  });
+});
+
+it.each([
+  ['lmpop 2 a b LEFT', 'a b'],
+  ['zunionstore a 2 b c WEIGHTS 1 2', 'a b c'],
+  ['zinter 3 a b', ''],
+  ['sort a BY STORE STORE b', 'a b'],
+])('routes %s by its keys', (line, keys) => {
+  expect(commandKeys(parse(line)).join(' ')).toBe(keys);
+});
+
+it.each([
+  ['an empty list', '0100'],
+  ['a truncated list', '01020161'],
+  ['an unknown list node', '1201030161'],
+  ['a duplicate set member', '020201610161'],
+  ['an intset of width 0', '0b080000000001000000'],
+  ['a NaN score', '05010161000000000000f87f'],
+])('RESTORE rejects %s and keeps the old value', (_title, hex) => {
+  const body = Buffer.from(`${hex}0a00`, 'hex');
+  const checksum = Buffer.alloc(8);
+  checksum.writeBigUInt64LE(crc64(body));
+  const keyspace = new MemoryKeyspace();
+  keyspace.run('set', 'k', 'old');
+  expect(keyspace.run('restore', 'k', 0, Buffer.concat([body, checksum]), 'REPLACE')).toBe(
+    '-ERR Bad data format',
+  );
+  expect(keyspace.run('get', 'k')).toBe('old');
+});
+
+it('gives the same replies from the store, across restarts, as from memory', async () => {
+  const prng = createPrng(1);
+  const keyspace = new MemoryKeyspace();
+  let driver = await Driver.open({ time: keyspace.now });
+  for (const [name, ...args] of Array.from({ length: 25 }, () => randomSequence(prng, 80)).flat()) {
+    const request = command(name!, ...args);
+    const spec = getSpec(request);
+    if (!fitsArity(spec, request.args) || /rand|spop/.test(spec.name)) continue;
+    const reply = await (isWrite(spec) ? driver.send(request) : driver.read(spec.name, ...args));
+    expect(reply, `${name} ${args.join(' ')}`).toBe(show(keyspace.execute(request)));
+    if (prng.below(40) === 0) driver = await driver.restart();
+  }
+  expect(await driver.scrub()).toBeNull();
+});
