@@ -1,6 +1,6 @@
 /** Commands on keys of any type. */
 import fc from 'fast-check';
-import { dumpHash } from '../../../../../src/kv/values/dump.js';
+import { MemoryKeyspace } from '../../../../kv/support/memory-keyspace.js';
 import {
   epochMilliseconds,
   epochSeconds,
@@ -21,14 +21,9 @@ const pattern = fc.constantFrom(
   ...['*', '{k}*', '{k}[ab]', '{k}[^a]', '?', '*a', '__*', '\\{k}a', '[', '[a', '{k}[a-b]', ''],
 );
 
-/** A hash dump without field expiries, in the encoding that Redis 7.0 uses for large hashes. */
-const HASH_DUMP = dumpHash(
-  ['f', 'g', '10'].map((name) => ({
-    field: Buffer.from(name),
-    value: Buffer.from(`${name}-7`),
-    expiresAt: null,
-  })),
-).toString('latin1');
+const keyspace = new MemoryKeyspace();
+keyspace.run('hset', 'h', 'f', 'f-7', 'g', 'g-7', '10', '10-7');
+const HASH_DUMP = keyspace.run('dump', 'h') as string;
 const DAMAGED = `${HASH_DUMP.slice(0, 3)}x${HASH_DUMP.slice(4)}`;
 
 export const KEYS_FAMILY: Family = {
