@@ -56,7 +56,7 @@ export function redisCommandReference(): string[] {
     return names.length === 0 ? [] : [[names.join(', '), status]];
   });
   return [
-    'The commands that rkv supports, and how they differ from Redis 7.0.',
+    'The commands that rkv supports, and how they differ from Redis 7.2.',
     ...sections,
     '## Unsupported commands',
     markdownTable(['Commands', 'Status'], unsupported),

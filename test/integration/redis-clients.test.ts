@@ -286,7 +286,7 @@ describe.skipIf(!REDIS_BENCHMARK)(
       const tests = ['-n', '600', '-c', '20', '-r', '1000', '-q'];
       const output = await runProgram('redis-benchmark', ['-p', `${portOf('redis', 1)}`, ...tests]);
       expect(output).not.toMatch(/error/i);
-      for (const name of ['PING_INLINE', 'SET', 'SPOP', 'ZPOPMIN', 'LRANGE_600', 'MSET']) {
+      for (const name of ['PING_INLINE', 'SET', 'SPOP', 'ZPOPMIN', 'LRANGE_600', 'MSET', 'XADD']) {
         expect(output).toMatch(new RegExp(`${name}.*requests per second`));
       }
     });

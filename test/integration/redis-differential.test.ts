@@ -173,15 +173,18 @@ describe.skipIf(!REDIS_SERVER)(
     });
 
     it('reports the same arity, flags, keys and categories', async () => {
-      // ASKING and WAIT follow later Redis versions, and subcommands often differ.
-      const names = [...ALL_SPECS.keys()].filter((name) => !/\||^(asking|wait)$/.test(name));
+      // ASKING, WAIT and WAITAOF follow later Redis versions, and subcommands often differ.
+      const names = [...ALL_SPECS.keys()].filter(
+        (name) => !/\||^(asking|wait|waitaof)$/.test(name),
+      );
       const [ours, theirs] = [
         await fetchCommandInfo(singleNode.redis, names),
         await fetchCommandInfo(redis.port, names),
       ];
       const shared = names.filter((name) => theirs.has(name));
       expect(shared.length).toBeGreaterThan(60);
-      for (const name of shared) expect([name, ours.get(name)]).toEqual([name, theirs.get(name)]);
+      for (const name of shared)
+        expect.soft([name, ours.get(name)]).toEqual([name, theirs.get(name)]);
     });
   },
 );

@@ -48,7 +48,7 @@ beforeAll(async () => {
   let log = '';
   for await (const bytes of redis.stdout!) {
     log += String(bytes);
-    if (log.includes('ready to accept connections')) break;
+    if (/ready to accept connections/i.test(log)) break;
   }
   redis.stdout!.resume();
 });

@@ -31,6 +31,8 @@ const GROUPS: readonly (readonly [tips: readonly string[], names: string])[] = [
   [[ANY_OUTPUT, ALL_NODES, SUM], 'slowlog|len'],
   [[ANY_OUTPUT, ALL_NODES, SPECIAL], 'latency|doctor latency|history latency|latest'],
   [[ANY_ORDER], 'command command|docs command|info command|list hgetall hkeys hvals'],
+  [[ANY_ORDER], 'sdiff sinter smembers sunion'],
+  [[ANY_OUTPUT], 'spop srandmember sscan zrandmember zscan xadd xautoclaim xclaim xpending xtrim'],
   [
     [ANY_OUTPUT],
     'client|info client|list cluster|count-failure-reports cluster|getkeysinslot cluster|info ' +

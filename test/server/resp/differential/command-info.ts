@@ -8,13 +8,13 @@ export interface CommandInfo {
   /** First, last, step. */
   readonly keys: readonly number[];
   readonly acl: readonly string[];
-  /** Cluster tips, except for commands whose tips changed after Redis 7.0. */
+  /** Cluster tips, except for commands whose tips changed after Redis 7.2. */
   readonly tips: readonly string[];
   /** The RESP3 type byte of each element. */
   readonly types: string;
 }
 
-const CHANGED_TIPS: ReadonlySet<string> = new Set(['msetnx', 'randomkey', 'scan']);
+const CHANGED_TIPS: ReadonlySet<string> = new Set(['msetnx']);
 
 /** Returns the info by full command name, omitting unknown commands. */
 export async function fetchCommandInfo(
