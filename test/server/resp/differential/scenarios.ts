@@ -226,7 +226,10 @@ const isKnownWatchDivergence = (
 /** Runs a scenario on both servers and returns each mismatch with the commands that led to it. */
 export async function run(scenario: Scenario, ours: number, theirs: number): Promise<string[]> {
   const problems: string[] = [];
-  const { protocol, pipelined, steps } = scenario;
+  const { protocol, steps } = scenario;
+  // Redis 7.2 drops the error of a failed authentication if earlier replies are still unsent.
+  const authenticates = steps.some(({ tokens }) => tokens.some((token) => /^auth$/i.test(token)));
+  const pipelined = scenario.pipelined && !authenticates;
   await Promise.all([empty(ours), empty(theirs)]);
   const clients: Both<RawClient>[] = [];
   try {
