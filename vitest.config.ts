@@ -24,7 +24,7 @@ const PROJECTS = [
   {
     name: 'unit',
     include: ['test/**/*.test.ts'],
-    exclude: [...SIMULATION, ...INTEGRATION, 'test/long/**'],
+    exclude: [...SIMULATION, ...INTEGRATION, 'test/long/**', '**/node_modules/**'],
     testTimeout: 120_000,
   },
   { name: 'smoke', include: SMOKE },

@@ -6,8 +6,10 @@
  * `--against REF` builds a git commit and alternates between it and the working tree. Otherwise,
  * scenarios that have reference systems (Redis, etcd) alternate with those.
  */
+
 import { availableParallelism, totalmem } from 'node:os';
 import { execa } from 'execa';
+import { BULLMQ_SCENARIO } from './bench/bullmq.js';
 import { COLLECTION_SCENARIOS } from './bench/collections.js';
 import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
@@ -21,6 +23,7 @@ import { runMain, type Scope } from './lib/scope.js';
 
 const SCENARIOS = [
   ...THROUGHPUT_SCENARIOS,
+  BULLMQ_SCENARIO,
   ...COLLECTION_SCENARIOS,
   ...FOOTPRINT_SCENARIOS,
   ...RESHARDING_SCENARIOS,

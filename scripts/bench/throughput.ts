@@ -133,13 +133,19 @@ async function* rkvOverHttp({ scope, root, quick }: BenchContext): AsyncGenerato
 }
 
 /** One unreplicated Redis process that syncs every write. */
-async function* redis({ scope, quick }: BenchContext): AsyncGenerator<Sample> {
+export async function startDurableRedis({
+  scope,
+}: BenchContext): Promise<{ port: number; pids: number[] }> {
   const port = await freePort();
   const durability = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
   const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', scope.tempDir('redis')];
   const server = scope.adopt(spawn('redis-server', [...args, ...durability], { stdio: 'ignore' }));
   await waitFor('redis-server to start', () => execa`redis-cli -p ${port} ping`);
-  yield* redisBenchmark({ port, pids: [server.pid!] }, quick);
+  return { port, pids: [server.pid!] };
+}
+
+async function* redis(context: BenchContext): AsyncGenerator<Sample> {
+  yield* redisBenchmark(await startDurableRedis(context), context.quick);
 }
 
 async function* bare({ scope, quick }: BenchContext): AsyncGenerator<Sample> {

@@ -41,25 +41,32 @@ function describeDifferences(spec: RespSpec): string {
   return [...notes].join(' ').trim();
 }
 
+function commandRow(spec: RespSpec): string[] {
+  const name = displayName(spec.name);
+  if (spec.kind === 'local' && spec.alwaysFails)
+    return [name, spec.since, 'Unsupported', spec.differs ?? spec.summary];
+  const differences = describeDifferences(spec);
+  return [name, spec.since, differences === '' ? 'Supported' : 'Different', differences];
+}
+
 /** Returns the Markdown blocks of docs/reference/redis-commands.md. */
 export function redisCommandReference(): string[] {
   const specs = RESP_SPECS.flatMap(expandSubcommands);
   const supported = new Set([...RESP_SPECS, ...specs].map(({ name }) => name));
   const sections = Object.entries(GROUP_TITLES).flatMap(([group, title]) => {
-    const rows = specs
-      .filter((spec) => spec.group === group)
-      .map((spec) => [displayName(spec.name), spec.since, describeDifferences(spec)]);
+    const rows = specs.filter((spec) => spec.group === group).map(commandRow);
     if (rows.length === 0) return [];
-    return [`## ${title}`, markdownTable(['Command', 'In Redis since', 'Differences'], rows)];
+    return [`## ${title}`, markdownTable(['Command', 'In Redis since', 'Status', 'Notes'], rows)];
   });
-  const unsupported = MISSING.flatMap(({ commands, status }) => {
+  const unsupported = MISSING.flatMap(({ commands, reason }) => {
     const names = commands.filter((name) => !supported.has(name)).map(displayName);
-    return names.length === 0 ? [] : [[names.join(', '), status]];
+    return names.length === 0 ? [] : [[names.join(', '), reason]];
   });
   return [
-    'The commands that rkv supports, and how they differ from Redis 7.2.',
+    'Every Redis 7.2 command, and the later ones that rkv implements. The [Redis guide](../guide/redis.md) has the ' +
+      'guarantees and limits that apply to all of them. There are no keyspace notifications and no eviction.',
     ...sections,
     '## Unsupported commands',
-    markdownTable(['Commands', 'Status'], unsupported),
+    markdownTable(['Commands', 'Reason'], unsupported),
   ];
 }

@@ -44,7 +44,7 @@ export const DIFFERENCES: readonly Difference[] = [
     description: 'Member order is unspecified and differs from that of small collections in Redis.',
   },
   {
-    commands: ['get', 'getdel', 'getex', 'getset', 'mget', 'dump', 'hget', 'set'],
+    commands: ['get', 'getdel', 'getex', 'getset', 'mget', 'dump', 'set'],
     description: 'HyperLogLog values do not cache their cardinality (bytes 8 to 15).',
     covers: ({ ours, theirs }) =>
       ours.includes('HYLL') && withoutCachedCardinality(ours) === withoutCachedCardinality(theirs),
@@ -72,7 +72,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: ['client|info', 'client|list'],
-    description: 'IDs, addresses and sizes differ. Includes fields added in Redis 7.2 and later.',
+    description: 'IDs, addresses and sizes differ. Includes fields added after Redis 7.2.',
     covers: ({ tokens, ours, theirs }) => {
       const [ourLines, theirLines] = [clientLines(ours), clientLines(theirs)];
       const isClientInfo = /info/i.test(tokens[1] ?? '');
@@ -85,6 +85,7 @@ export const DIFFERENCES: readonly Difference[] = [
     commands: [
       ...['client|help', 'cluster|help', 'command|help', 'config|help', 'latency|help'],
       ...['memory|help', 'object|help', 'slowlog|help'],
+      ...['pubsub|help', 'script|help', 'xgroup|help', 'xinfo|help'],
     ],
     description: 'Lists the subcommands that rkv supports, with different wording.',
     covers: ({ ours, theirs }) => heading(ours) === heading(theirs),
@@ -121,7 +122,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: ['lastsave'],
-    description: 'Returns the current time.',
+    description: 'Always returns the current time.',
     covers: ({ ours, theirs }) => ours[0] === ':' && theirs[0] === ':',
   },
   {
@@ -152,8 +153,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: ['object|encoding', 'object|idletime', 'object|refcount'],
-    description:
-      'Returns plausible constants: rkv uses different encodings and does not track access times.',
+    description: 'Emulated: rkv has its own storage format and does not track access times.',
     covers: ({ ours, theirs }) =>
       [
         /^\$\d+\r\n(int|embstr|raw)\r\n$/,

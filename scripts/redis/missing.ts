@@ -2,61 +2,42 @@
  * Redis 7.2 commands that rkv does not support. A container command stands for all its subcommands.
  * The differential test fails if Redis has a command that is neither implemented nor listed here.
  */
-export const MISSING: readonly { commands: readonly string[]; status: string }[] = [
-  {
-    commands: [
-      'blmove',
-      'blmpop',
-      'blpop',
-      'brpop',
-      'brpoplpush',
-      'bzmpop',
-      'bzpopmax',
-      'bzpopmin',
-    ],
-    status: 'Planned: blocking pops',
-  },
+export const MISSING: readonly { commands: readonly string[]; reason: string }[] = [
   {
     commands: [
       ...['geoadd', 'geodist', 'geohash', 'geopos', 'georadius', 'georadius_ro'],
       ...['georadiusbymember', 'georadiusbymember_ro', 'geosearch', 'geosearchstore'],
     ],
-    status: 'Not planned: geospatial indexes',
+    reason: 'Geospatial indexes are not implemented.',
   },
   {
-    commands: [
-      ...['xack', 'xadd', 'xautoclaim', 'xclaim', 'xdel', 'xgroup', 'xinfo', 'xlen', 'xpending'],
-      ...['xrange', 'xread', 'xreadgroup', 'xrevrange', 'xsetid', 'xtrim'],
-    ],
-    status: 'Planned: streams',
+    commands: ['fcall', 'fcall_ro', 'function'],
+    reason: 'Function libraries are not implemented. Use SCRIPT LOAD, which is durable in rkv.',
+  },
+  { commands: ['acl'], reason: 'There is only the default user.' },
+  {
+    commands: ['swapdb'],
+    reason: 'Each stored key includes its database, so a swap would rewrite all of them.',
   },
   {
-    commands: [
-      ...['psubscribe', 'publish', 'pubsub', 'punsubscribe', 'spublish', 'ssubscribe', 'subscribe'],
-      ...['sunsubscribe', 'unsubscribe'],
-    ],
-    status: 'Planned: pub/sub',
+    commands: ['latency|graph', 'latency|histogram'],
+    reason: 'Use the dashboard, or the histograms at `/metrics`.',
   },
   {
-    commands: [
-      ...['eval', 'eval_ro', 'evalsha', 'evalsha_ro', 'fcall', 'fcall_ro', 'function', 'script'],
-    ],
-    status: 'Planned: scripts',
-  },
-  { commands: ['acl'], status: 'Planned: users' },
-  {
-    commands: [
-      ...['latency|graph', 'latency|histogram', 'memory|malloc-stats', 'memory|purge', 'lolwut'],
-      'swapdb',
-    ],
-    status: 'Not planned',
+    commands: ['memory|malloc-stats', 'memory|purge', 'module', 'pfdebug', 'pfselftest', 'lolwut'],
+    reason: "Specific to Redis's implementation.",
   },
   {
-    commands: [
-      ...['bgrewriteaof', 'bgsave', 'failover', 'migrate', 'module', 'pfdebug', 'pfselftest'],
-      ...['psync', 'replconf', 'replicaof', 'restore-asking', 'save', 'shutdown', 'slaveof'],
-      'sync',
-    ],
-    status: 'Not applicable: rkv persists and replicates every write automatically',
+    commands: ['bgrewriteaof', 'bgsave', 'save'],
+    reason: 'Every write is already on disk when it is acknowledged.',
   },
+  {
+    commands: ['failover', 'psync', 'replconf', 'replicaof', 'slaveof', 'sync'],
+    reason: 'Raft handles replication and failover.',
+  },
+  {
+    commands: ['migrate', 'restore-asking'],
+    reason: 'Use `rkv shard move` within a cluster, and DUMP and RESTORE between clusters.',
+  },
+  { commands: ['shutdown'], reason: 'Send SIGTERM to the node, or run `rkv cluster down`.' },
 ];

@@ -202,6 +202,8 @@ export interface LocalSpec extends BaseSpec {
   readonly handle: (call: LocalCall) => void | Promise<void>;
   /** Waits for all earlier commands on the connection to complete. */
   readonly isBarrier?: true;
+  /** Exists only to return a helpful error. The reference lists it as unsupported. */
+  readonly alwaysFails?: true;
   /** Reads many shards, so it is not allowed inside MULTI. */
   readonly isKeyspaceWide?: true;
 }

@@ -222,6 +222,7 @@ const CLIENT: ContainerSpec = {
       arity: 3,
       since: '7.0.0',
       summary: 'Has no effect: clients are never evicted.',
+      differs: 'Has no effect.',
       handle: onOff((client, on) => {
         client.noEvict = on;
       }),
@@ -232,6 +233,7 @@ const CLIENT: ContainerSpec = {
       arity: 3,
       since: '7.2.0',
       summary: 'Has no effect: access times are not tracked.',
+      differs: 'Has no effect.',
       handle: onOff((client, on) => {
         client.noTouch = on;
       }),
@@ -265,6 +267,7 @@ const CLIENT: ContainerSpec = {
       arity: 3,
       since: '6.0.0',
       summary: 'Always fails, because it requires tracking.',
+      alwaysFails: true,
       handle: ({ out }) =>
         out.error(
           'ERR CLIENT CACHING can be called only when the client is in tracking mode with ' +

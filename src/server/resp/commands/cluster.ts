@@ -249,7 +249,8 @@ const unsupported = ([name, since, alternative]: readonly [string, string, strin
     acl: ['@admin', '@slow', '@dangerous'],
     complexity: 'O(1)',
     summary: `Not supported; use ${alternative}.`,
-    differs: `Always returns an error; use ${alternative}.`,
+    differs: `rkv manages its own cluster; use ${alternative}.`,
+    alwaysFails: true,
     handle: ({ out }) =>
       out.error(
         `ERR CLUSTER ${name.toUpperCase()} is not supported because rkv manages its own ` +

@@ -79,7 +79,7 @@ export const CONVERSATIONS: Readonly<Record<string, string>> = {
     B: psubscribe n*; ssubscribe news; subscribe news; ping; get k; client getname; get; unknown
     C: publish news 1; spublish news 2; publish nothing 3; publish other 4; pubsub numpat
     C: pubsub channels n*; pubsub numsub news none news; pubsub numsub; pubsub shardchannels
-    C: pubsub shardnumsub news sport; pubsub CHANNELS a b; pubsub unknown; publish news
+    C: pubsub shardnumsub news sport; pubsub CHANNELS a b; pubsub unknown; pubsub help me; publish news
     A: unsubscribe news none; unsubscribe; punsubscribe; get k
     B: sunsubscribe news; reset
     C: publish news 5; pubsub channels; pubsub numpat`,

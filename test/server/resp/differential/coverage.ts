@@ -2,6 +2,7 @@
  * Maps each RESP command to its test. A command needs a generator or template (compared with Redis),
  * expected replies in newer.ts, or an entry in `TESTED_ELSEWHERE`.
  */
+import { CONVERSATIONS } from './conversations.js';
 import { BITS, HYPERLOGLOGS } from './families/bits.js';
 import { CLUSTER, CONNECTION, SERVER } from './families/connection.js';
 import { HASHES } from './families/hashes.js';
@@ -35,10 +36,14 @@ export const DIFFERENTIAL = 'test/integration/redis-differential.test.ts';
 
 const expected = new Set(NEWER.map(({ name }) => name));
 
+const appearsInConversation = (name: string): boolean =>
+  new RegExp(`[:;] ${name.replace('|', ' ')}\\b`).test(Object.values(CONVERSATIONS).join());
+
 /** Returns the test file that covers the command, or null. */
 export function findTest({ name, ...spec }: SpecSummary): string | null {
   if (name in TESTED_ELSEWHERE) return TESTED_ELSEWHERE[name]?.[0] ?? null;
   if (TEMPLATE_COMMANDS.includes(name)) return 'test/integration/redis-commands.test.ts';
+  if (appearsInConversation(name)) return 'test/integration/redis-messaging.test.ts';
   if (expected.has(name)) return DIFFERENTIAL;
   return GENERATED.has(name) && !isNewer({ name, ...spec }) ? DIFFERENTIAL : null;
 }
