@@ -36,6 +36,10 @@ export type RouteResult =
   | { readonly kind: 'dropped' }
   /** Not applied. The shard no longer owns the key. */
   | { readonly kind: 'moved' }
+  /** Not applied. The command needs keys of another shard, or keeps finding its keys locked. */
+  | { readonly kind: 'needs-coordinator' }
+  /** A follower found a transaction's lock. Read at the leader, which waits for its release. */
+  | { readonly kind: 'locked' }
   /** The deadline passed while the request was in flight. */
   | { readonly kind: 'late' }
   /** Not delivered. */

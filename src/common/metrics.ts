@@ -54,9 +54,17 @@ export interface NodeRequestTotals extends RequestTotals {
   readonly uptimeMs: number;
 }
 
+/** Counts the transactions that one node has coordinated or recovered. */
+export class TxnMetrics {
+  readonly commits = { singleShard: 0, crossShard: 0 };
+  readonly recoveries = { committed: 0, aborted: 0 };
+  conflicts = 0;
+}
+
 /** The counters of one node. Not global, since a process can run several nodes. */
 export class NodeMetrics {
   readonly api = { resp: new ApiMetrics(), grpc: new ApiMetrics(), http: new ApiMetrics() };
+  readonly transactions = new TxnMetrics();
   readonly walSync = new LatencyHistogram();
 
   requestTotals(): RequestTotals {

@@ -1,10 +1,12 @@
 /** Applies write batches to a replica's store. No command runs here. */
+
 import { assert, must } from '../common/assert.js';
 import { applyPatches } from '../common/bytes.js';
 import type { Revision } from '../common/ids.js';
-import type { KeyWrite, WriteBatch } from '../rpc/codec/entry/types.js';
+import type { KeyWrite, TxnStep, WriteBatch } from '../rpc/codec/entry/types.js';
 import { collectionRef } from '../storage/store/encoding/elements.js';
 import type { PrefetchRequest, ShardState } from '../storage/store/types.js';
+import type { LockTable } from './locks/lock-table.js';
 import { hasExpired } from './scan.js';
 import type { Sessions } from './sessions/sessions.js';
 import { NONE } from './txn/txn.js';
@@ -22,14 +24,17 @@ export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[
 export function applyBatches(
   state: ShardState,
   sessions: Sessions,
+  locks: LockTable,
   batches: readonly WriteBatch[],
 ): void {
   let { revision } = state.descriptor;
   for (const batch of batches) {
-    const { requestId, writes, clears } = batch;
-    if (writes.length + clears.length > 0) revision++;
+    const { requestId, writes, clears, step } = batch;
+    if (writes.length + clears.length > 0)
+      revision = Math.max(revision + 1, step?.keyRevision ?? 0) as Revision;
     assert(batch.revision === revision, 'a batch must be applied to the state it was evaluated on');
-    for (const write of writes) applyWrite(state, write, revision);
+    for (const write of writes) applyWrite(state, write, revision, step?.keyRevision ?? revision);
+    if (step !== undefined) applyLockWrites(state, locks, step);
     for (const clear of clears) state.clearDatabase(clear.database, revision, clear);
     if (requestId !== null) sessions.record(requestId, batch.replies);
   }
@@ -37,10 +42,23 @@ export function applyBatches(
   state.update({ revision });
 }
 
-function applyWrite(state: ShardState, write: KeyWrite, revision: Revision): void {
+function applyLockWrites(state: ShardState, locks: LockTable, { lockWrites }: TxnStep): void {
+  for (const write of lockWrites) {
+    const existed = locks.apply(write);
+    if (write.value === null) state.deleteRecord('locks', write.bucket, write.key);
+    else state.putRecord('locks', write.bucket, write.key, write.value, !existed);
+  }
+}
+
+function applyWrite(
+  state: ShardState,
+  write: KeyWrite,
+  shardRevision: Revision,
+  revision: Revision,
+): void {
   const { type, expiresAt, patches, collection, elementsMoved } = write;
   if (type === NONE) {
-    state.deleteKey(write, revision, elementsMoved);
+    state.deleteKey(write, shardRevision, elementsMoved);
     return;
   }
   const old = state.meta(write);
@@ -60,6 +78,6 @@ function applyWrite(state: ShardState, write: KeyWrite, revision: Revision): voi
     state.elements.write(
       collectionRef(write, collection),
       collection.elements,
-      generation === revision,
+      generation === shardRevision,
     );
 }

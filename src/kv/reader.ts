@@ -2,34 +2,47 @@
  * Executes read-only commands against the applied state, after the replica has reached the read
  * index. Returns synchronously unless data must be loaded in the background.
  */
+
 import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import { createPrng } from '../common/prng.js';
 import type { Command } from '../common/request.js';
+import { contains } from '../common/shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
 import { parseBucketScan, randomKey, scanBuckets } from './bucket-scan.js';
+import { LOCKED_SCAN } from './commands/internal.js';
 import { requestedBuckets } from './commands/keyspace.js';
 import { getSpec } from './commands/table.js';
+import { RemoteReads } from './evaluation/remote-reads.js';
 import { type Interruption, requestSeed, ShardSource } from './evaluation/shard-source.js';
+import type { LockTable } from './locks/lock-table.js';
+import { decodeStep, toKeyRef } from './locks/messages.js';
 import { parseScanRange, type ScanLimits, scan } from './scan.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
 
 export class Reader {
   readonly #state: ShardState;
+  readonly #locks: () => LockTable;
   readonly #limits: ScanLimits;
   readonly #unpinKeys: () => void;
   #requestCount = 0;
 
-  constructor(state: ShardState, limits: ScanLimits, unpinKeys: () => void) {
+  constructor(
+    state: ShardState,
+    locks: () => LockTable,
+    limits: ScanLimits,
+    unpinKeys: () => void,
+  ) {
     this.#state = state;
+    this.#locks = locks;
     this.#limits = limits;
     this.#unpinKeys = unpinKeys;
   }
 
   read(command: Command, time: ReadTime): ReadResult | Promise<ReadResult> {
     const seed = requestSeed(time.now, this.#requestCount++);
-    const { handler, keys } = getSpec(command);
-    if (handler === undefined) return this.#readKeyspace(command, time, seed);
+    const { plan, keys } = getSpec(command);
+    if (plan !== undefined) return this.#readKeyspace(command, time, seed);
     const source = new ShardSource(this.#state, null, command, seed, time.deadline ?? null);
     source.bypassesKeyCache = keys?.flags.includes('ACCESS') === true;
     const result = this.#attempt(source, time);
@@ -40,11 +53,27 @@ export class Reader {
     source.now = Math.max(time.now, this.#state.descriptor.clusterTime) as EpochMs;
     source.wallOffsetMs = time.wallOffsetMs;
     source.logTimeSynced = time.logTimeSynced;
-    const attempt = source.attempt();
+    source.locks = this.#locks();
+    const attempt =
+      source.command.name === 'txn.read' ? this.#readForCoordinator(source) : source.attempt();
     if (attempt.kind === 'loading') return attempt;
     source.release();
     if (source.hasPinnedKeys) this.#unpinKeys();
     return attempt.kind === 'reply' ? { kind: 'reply', reply: attempt.reply } : attempt;
+  }
+
+  #readForCoordinator(source: ShardSource): ReadResult | Interruption {
+    const [policy, items] = decodeStep<'txn.read'>(source.command);
+    if (policy === 'ignore') source.locks = null;
+    source.keysToLoad = items.map(([bucket, key]) => toKeyRef(bucket, key));
+    const reads = new RemoteReads(source);
+    const result = source.attemptStep(
+      (): ReadResult => ({
+        kind: 'reply',
+        reply: [this.#state.descriptor.clusterTime, items.map((item) => reads.read(item))],
+      }),
+    );
+    return result.kind === 'locked' && policy === 'fail' ? { kind: 'reply', reply: null } : result;
   }
 
   /** Each attempt starts over on the latest applied state, so the result is a consistent view. */
@@ -71,6 +100,15 @@ export class Reader {
     const { name, database } = command;
     const buckets = requestedBuckets(command, state.descriptor.range);
     if (buckets === null) return { kind: 'moved' };
+    // Newer locks belong to transactions that had not committed when the read began.
+    if (name !== LOCKED_SCAN && !time.hasWaitedForLocks) {
+      const locks = this.#locks()
+        .all()
+        .filter(
+          ({ bucket, isShared, keys }) => !isShared && keys.size > 0 && contains(buckets, bucket),
+        );
+      if (locks.length > 0) return { kind: 'locked', locks };
+    }
     switch (name) {
       case 'dbsize':
         return { kind: 'reply', reply: state.counts(database, buckets).keys };
@@ -79,6 +117,7 @@ export class Reader {
       case 'rkv.walk':
         return scanBuckets(state, parseBucketScan(command, limits), time);
       case 'rkv.scan':
+      case LOCKED_SCAN:
         return scan(state, parseScanRange(command, buckets, limits, time.deadline), time);
       default:
         throw new RkvError('NOT_ALLOWED', `${name} is not a read-only command`);

@@ -2,6 +2,7 @@
  * The interface between a replica and its state machine. Commands run on the leader (see
  * `evaluation/`); the state machine applies the resulting write batches and serves reads.
  */
+
 import type { EpochMs, LogIndex, MonoMs, Term } from '../common/ids.js';
 import type { Reply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
@@ -10,6 +11,7 @@ import type { AppliedMerge } from '../common/shard/merge.js';
 import type { EntryKind } from '../raft/types.js';
 import type { EntryPayload } from '../rpc/codec/entry/types.js';
 import type { ShardState } from '../storage/store/types.js';
+import type { Lock, LockTable } from './locks/lock-table.js';
 import type { Sessions } from './sessions/sessions.js';
 
 export interface CommittedEntry {
@@ -44,6 +46,8 @@ export interface AppliedEntry {
 export interface StateMachine {
   readonly state: ShardState;
   readonly sessions: Sessions;
+  /** Replaced by a split or merge. */
+  readonly locks: LockTable;
   readonly clusterTime: EpochMs;
   /** Loads the records that the entry needs. Returns undefined if it can be applied immediately. */
   prefetch(entry: CommittedEntry): Promise<void> | undefined;
@@ -61,6 +65,9 @@ export interface StateMachine {
 export type ReadResult =
   | { readonly kind: 'reply'; readonly reply: Reply }
   | { readonly kind: 'needs-time' }
+  /** Transactions that may have committed hold these locks. Read again once they are released. */
+  | { readonly kind: 'locked'; readonly locks: readonly Lock[] }
+  | { readonly kind: 'needs-coordinator' }
   | { readonly kind: 'moved' };
 
 /** Applies the metadata group's commands, which are opaque to this module. */
@@ -83,5 +90,7 @@ export interface ReadTime {
   readonly now: EpochMs;
   /** Log time has been advanced for this read and alone decides what has expired. */
   readonly logTimeSynced: boolean;
+  /** The locks that an earlier try of this read returned have been released. */
+  readonly hasWaitedForLocks?: boolean;
   readonly deadline: MonoMs | undefined;
 }

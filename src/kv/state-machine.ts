@@ -3,6 +3,7 @@
  * synchronously and deterministically, and `read` queries the applied state. The applied index,
  * revision counter, log time and session horizon are written in the same batch as the data.
  */
+
 import { assert, must, unreachable } from '../common/assert.js';
 import type { EpochMs, GroupId, LogIndex } from '../common/ids.js';
 import type { Command } from '../common/request.js';
@@ -18,6 +19,7 @@ import { decodeConfig, decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../rpc/codec/entry/types.js';
 import type { ShardState } from '../storage/store/types.js';
 import { applyBatches, keysToPrefetch } from './apply.js';
+import { LockTable } from './locks/lock-table.js';
 import { Reader } from './reader.js';
 import type { ScanLimits } from './scan.js';
 import { SESSION_LIMITS, type SessionLimits, Sessions } from './sessions/sessions.js';
@@ -44,15 +46,16 @@ export interface StateMachineOptions {
 /** Keeps a scan page within one peer message and one event-loop time slice. */
 export const SCAN_LIMITS: ScanLimits = { maxKeys: 1000, maxBytes: 1024 * 1024, budgetMs: 5 };
 
-/** Loads the session table and returns a state machine at `state.descriptor.applied`. */
+/** Loads sessions and locks, and returns a state machine at `state.descriptor.applied`. */
 export async function createStateMachine(options: StateMachineOptions): Promise<ShardStateMachine> {
   const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
-  return new ShardStateMachine(options, sessions);
+  return new ShardStateMachine(options, sessions, await LockTable.load(options.state));
 }
 
 export class ShardStateMachine implements StateMachine {
   readonly state: ShardState;
   readonly sessions: Sessions;
+  locks: LockTable;
   readonly #options: StateMachineOptions;
   readonly #meta: MetadataApplier | null;
   readonly #mergeSource: (group: GroupId) => StateMachine | undefined;
@@ -60,14 +63,18 @@ export class ShardStateMachine implements StateMachine {
   /** Prefetched and not yet applied. */
   readonly #prepared = new Map<LogIndex, EntryPayload | null>();
 
-  constructor(options: StateMachineOptions, sessions: Sessions) {
+  constructor(options: StateMachineOptions, sessions: Sessions, locks: LockTable) {
+    this.locks = locks;
     this.#options = options;
     this.state = options.state;
     this.sessions = sessions;
     this.#meta = options.meta ?? null;
     this.#mergeSource = options.mergeSource ?? (() => undefined);
-    this.#reader = new Reader(options.state, options.scan ?? SCAN_LIMITS, () =>
-      this.#maybeUnpin('read'),
+    this.#reader = new Reader(
+      options.state,
+      () => this.locks,
+      options.scan ?? SCAN_LIMITS,
+      () => this.#maybeUnpin('read'),
     );
   }
 
@@ -121,7 +128,7 @@ export class ShardStateMachine implements StateMachine {
     switch (payload.kind) {
       case 'writes':
         assert(payload.timestamp === this.clusterTime, 'writes must not be evaluated in the past');
-        applyBatches(this.state, this.sessions, payload.batches);
+        applyBatches(this.state, this.sessions, this.locks, payload.batches);
         return { payload };
       case 'split':
         return { payload, ...this.#split(payload.request) };
@@ -168,8 +175,10 @@ export class ShardStateMachine implements StateMachine {
       new ShardStateMachine(
         { ...this.#options, state: childState },
         sessions.forSplitChild(childState, request.at),
+        LockTable.copyOf([this.locks], child.range),
       );
     sessions.afterSplit(request.at);
+    this.locks = LockTable.copyOf([this.locks], state.descriptor.range);
     return { split: { child, stateMachine } };
   }
 
@@ -186,6 +195,7 @@ export class ShardStateMachine implements StateMachine {
     sessions.beforeMerge(mergeSource.sessions);
     state.merge(request.source, merged);
     sessions.afterMerge(mergeSource.sessions, this.clusterTime);
+    this.locks = LockTable.copyOf([this.locks, mergeSource.locks], state.descriptor.range);
     return { merge: { request, source } };
   }
 

@@ -1,7 +1,7 @@
 /** Handlers for the peer RPCs defined in peer-rpc.ts. */
 
 import { groupId, type MonoMs, nodeId, replicaId } from '../../common/ids.js';
-import { findSpec } from '../../kv/commands/table.js';
+import { isPeerCommand } from '../../kv/commands/table.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js';
 import type { MetaClient } from '../metadata/meta-client.js';
@@ -32,7 +32,7 @@ export function peerServices(deps: PeerServicesDeps): PeerServices {
       ) {
         const { relay: _relay, ...write } = forward;
         deps.forward(leader, write, deadline - deps.now(), done);
-      } else if (replica === undefined || findSpec(command.name) === undefined) {
+      } else if (replica === undefined || !isPeerCommand(command.name)) {
         done({ kind: 'not-leader' });
       } else if (forward.kind === 'write') {
         replica.write({ write: forward.write, deadline, done });

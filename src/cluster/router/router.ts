@@ -1,7 +1,7 @@
 /**
- * Routes a validated request to the local or remote replicas of its shards. A multi-shard command
- * is partitioned and its replies are merged. Each part is linearizable, but the command as a whole
- * is neither atomic nor a snapshot.
+ * Routes a validated request to the local or remote replicas of its shards. A command whose keys
+ * span shards goes to the transaction coordinator. A keyspace-wide command runs on each shard
+ * independently, and the replies are merged.
  */
 
 import { RkvError } from '../../common/errors.js';
@@ -9,14 +9,16 @@ import type { MonoMs } from '../../common/ids.js';
 import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../common/shard/slot.js';
-import { fansOut, mergeFanOut, type ReplyPart } from '../../kv/commands/fan-out.js';
 import { commandKeys, hasSingleKey } from '../../kv/commands/inspect.js';
 import { type CommandSpec, isWrite, type KeyspacePlan } from '../../kv/commands/spec.js';
 import { getSpec } from '../../kv/commands/table.js';
 import { CommandError } from '../../kv/txn/errors.js';
+import { Coordinator } from '../txn/coordinator.js';
+import { Resolver } from '../txn/resolver.js';
+import { ShardClient } from '../txn/shard-client.js';
 import { partitionCommand, singlePart } from './partition.js';
 import { Relays } from './relays.js';
-import { planChunks, type SendPart, scatterGather } from './scatter-gather.js';
+import { type SendPart, scatterGather } from './scatter-gather.js';
 import { NodeSessions } from './sessions.js';
 import { ShardRequest, type ShardRequestDeps } from './shard-request.js';
 import type { RoutedRequest, RoutedResponse, Router, RouterDeps } from './types.js';
@@ -30,7 +32,7 @@ const SCAN_LIMITS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };
 /** Retry delay when the routing has not changed. */
 const RETRY_MS = 25;
 
-export function createRouter(deps: RouterDeps): Router {
+export function createRouter(deps: RouterDeps): Router & { readonly resolver: Resolver } {
   const sessions = new NodeSessions(() => deps.newSession());
   const scans = new Semaphore(() => deps.monotonic(), SCAN_LIMITS);
   let waiting: ShardRequest[] = [];
@@ -67,27 +69,33 @@ export function createRouter(deps: RouterDeps): Router {
     },
   };
 
-  return {
+  const router: Router = {
     execute(request, done) {
       const { command } = request;
       const spec = getSpec(command);
-      const send = partSender(requestDeps, request, spec);
+      const send = partSender(requestDeps, coordinator, request, spec);
       if (hasSingleKey(spec)) {
         send(singlePart(keyBucket(command.args[0] as Uint8Array), command), done, null);
       } else if (spec.plan !== undefined) {
         executeKeyspaceWide({ deps, scans, send }, request, spec, done);
-      } else if (fansOut(spec, command)) {
-        const chunks = planChunks(spec, partitionCommand(deps, command));
-        scatterGather(spec, (parts) => mergeFanOut(spec, parts), chunks, send, done);
       } else {
         const [first = 0, ...otherBuckets] = new Set<number>(commandKeys(command).map(keyBucket));
         send(singlePart(first, command, otherBuckets), done, null);
       }
     },
   };
+  const shards = new ShardClient(requestDeps);
+  const resolver = new Resolver(deps, shards);
+  const coordinator = new Coordinator({ routing: deps, router, shards, resolver });
+  return { ...router, resolver };
 }
 
-function partSender(deps: ShardRequestDeps, request: RoutedRequest, spec: CommandSpec): SendPart {
+function partSender(
+  deps: ShardRequestDeps,
+  coordinator: Coordinator,
+  request: RoutedRequest,
+  spec: CommandSpec,
+): SendPart {
   return ({ bucket, otherBuckets, command, parent = null }, done, onRepartition) =>
     new ShardRequest(deps, {
       bucket,
@@ -99,6 +107,7 @@ function partSender(deps: ShardRequestDeps, request: RoutedRequest, spec: Comman
       read: request.read,
       deadline: request.deadline,
       onRepartition,
+      onEscalate: (tries) => void coordinator.execute(request, tries).then(done),
       done,
     }).run();
 }
@@ -128,9 +137,8 @@ function executeKeyspaceWide(
     done(new RkvError('NO_LEADER', 'there is no routing table yet', { hint: 'rkv status' }));
     return;
   }
-  const merge = (replies: readonly ReplyPart[]) => plan.merge(replies.map(({ reply }) => reply));
   const work = (onDone: (response: RoutedResponse) => void): void =>
-    scatterGather(spec, merge, planChunks(spec, parts), send, onDone);
+    scatterGather(spec, plan.merge, parts, send, onDone);
   if (plan.isScan) withPermit(scans, deadline, done, work);
   else work(done);
 }

@@ -3,6 +3,7 @@
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, NodeId } from '../../common/ids.js';
 import { epoch, nodeId, shardId } from '../../common/ids.js';
+import type { TxnMetrics } from '../../common/metrics.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
@@ -18,6 +19,7 @@ export interface RoutingDeps {
   readonly raftStore: RaftStore;
   readonly meta: MetadataState;
   readonly forwarder: Forwarder;
+  readonly metrics: TxnMetrics;
   readonly randomBytes: (count: number) => Buffer;
 }
 
@@ -104,9 +106,11 @@ export function createRouting(deps: RoutingDeps): RouterDeps {
   };
   return {
     node: deps.node,
+    metrics: deps.metrics,
     monotonic: () => clock.monotonic(),
     clusterNow: () => raftStore.clusterClock.now(),
-    after: (ms, run) => void clock.after(ms, run),
+    wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
+    after: (ms, run) => clock.after(ms, run),
     defer: (run) => clock.defer(run),
     // Request IDs contain a timestamp, so requests wait until the cluster time is known.
     route: (bucket) => (raftStore.clusterClock.trusted ? (table.routes[bucket] ?? null) : null),

@@ -36,10 +36,11 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export interface ShardRequestOptions {
   readonly bucket: number;
-  /** Further buckets of an atomic command. They must be in the same shard as `bucket`. */
+  /** Further buckets of an atomic command. */
   readonly otherBuckets: readonly number[];
   readonly command: Command;
-  readonly access: 'read' | 'write';
+  /** An idempotent write changes no user-visible outcome, so it never reports `OUTCOME_UNKNOWN`. */
+  readonly access: 'read' | 'write' | 'idempotent-write';
   readonly requestId: RequestId | null;
   readonly read: ReadMode;
   readonly deadline: MonoMs;
@@ -50,6 +51,8 @@ export interface ShardRequestOptions {
    * command.
    */
   readonly onRepartition: ((parts: readonly Part[]) => void) | null;
+  /** Called instead of `done` if one shard cannot run an atomic command by itself. */
+  readonly onEscalate: (parent: ParentRequest, reason: 'spans-shards' | 'shard-declined') => void;
   readonly done: (response: RoutedResponse) => void;
 }
 
@@ -58,6 +61,8 @@ export class ShardRequest {
   readonly #request: ShardRequestOptions;
   #nodeRequestId: { readonly group: GroupId; readonly requestId: RequestId } | null = null;
   #mayBeApplied = false;
+  /** A follower found a lock. The leader is the first to learn of its release. */
+  #readsAtLeader = false;
   #tries = 0;
   #changeCountAtLastTry = 0;
   /** End of the `LOCAL_WAIT_MS` period, or 0 if it has not started. */
@@ -87,20 +92,29 @@ export class ShardRequest {
       onRepartition !== null && this.#tries > 1 ? partitionCommand(routing, command) : NO_PARTS;
     if (route === null) this.#retry();
     else if (parts.length > 1) this.#delegateToParts(parts);
-    else if (this.#isCrossShard(route)) this.#finish(this.#crossShardError());
+    else if (this.#isCrossShard(route)) this.#escalate('spans-shards');
     else {
       if (routing.leader(route.group) !== null) this.#deps.relays.onLeader(route.group);
-      if (access === 'write') this.#write(route);
-      else this.#read(route);
+      if (access === 'read') this.#read(route);
+      else this.#write(route);
     }
   }
 
   /** After a split, hands the command to one request per shard, keeping the original request ID. */
   #delegateToParts(parts: readonly Part[]): void {
+    const parent = this.#handOver(parts.length);
+    this.#request.onRepartition?.(parts.map((part) => ({ ...part, parent })));
+  }
+
+  #escalate(reason: 'spans-shards' | 'shard-declined'): void {
+    this.#request.onEscalate(this.#handOver(1), reason);
+  }
+
+  #handOver(successors: number): ParentRequest {
     const nodeRequestId = this.#mayBeApplied ? this.#nodeRequestId : null;
     const mayBeApplied = this.#mayBeApplied;
     if (nodeRequestId === null) this.#releaseRequestId();
-    let remaining = parts.length;
+    let remaining = successors;
     const end = (): void => {
       if (--remaining > 0) return;
       if (nodeRequestId !== null)
@@ -108,9 +122,7 @@ export class ShardRequest {
       this.#request.parent?.end();
     };
     const requestId = nodeRequestId?.requestId ?? this.#request.requestId;
-    this.#request.onRepartition?.(
-      parts.map((part) => ({ ...part, parent: { requestId, mayBeApplied, end } })),
-    );
+    return { requestId, mayBeApplied, end };
   }
 
   /** Checked on every try, because the shard may have split. */
@@ -124,11 +136,6 @@ export class ShardRequest {
 
   get #isOutcomeUnknown(): boolean {
     return this.#mayBeApplied && this.#request.access === 'write';
-  }
-
-  #crossShardError(): RkvError {
-    if (this.#isOutcomeUnknown) return this.#deadlineError();
-    return new RkvError('CROSS_SHARD', ERRORS.CROSS_SHARD.help);
   }
 
   #write(route: ShardRoute): void {
@@ -216,6 +223,7 @@ export class ShardRequest {
     const { routing } = this.#deps;
     const leader = routing.leader(route.group);
     const localNode = local?.readable ? routing.node : null;
+    if (this.#readsAtLeader) return leader;
     if (this.#request.read.kind === 'follower') {
       if (localNode !== null && !local?.isLeader) return localNode;
       const others = route.nodes.filter((node) => node !== leader && routing.alive(node));
@@ -235,7 +243,15 @@ export class ShardRequest {
   readonly #onResponse = (response: RouteResult): void => {
     switch (response.kind) {
       case 'reply':
+        if (this.#request.access === 'write' && this.#request.command.name !== 'txn.commit')
+          this.#deps.routing.metrics.commits.singleShard++;
         this.#finish(response.reply);
+        return;
+      case 'needs-coordinator':
+        this.#escalate('shard-declined');
+        return;
+      case 'locked':
+        this.#onLocked();
         return;
       case 'refused':
         this.#onRefused(response.code);
@@ -257,6 +273,13 @@ export class ShardRequest {
         unreachable(response);
     }
   };
+
+  #onLocked(): void {
+    const isRepeat = this.#readsAtLeader;
+    this.#readsAtLeader = true;
+    if (isRepeat) this.#retry();
+    else this.run();
+  }
 
   #onRefused(code: keyof typeof ERRORS): void {
     // The rejection covers only this try. An earlier try whose response was lost may still apply.

@@ -1,8 +1,10 @@
 /** The router's interface and dependencies. */
 
+import type { Timer } from '../../common/clock.js';
 import type { RkvError } from '../../common/errors.js';
 import type { ForwardRequest, RouteResult } from '../../common/forward.js';
 import type { Epoch, EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
+import type { TxnMetrics } from '../../common/metrics.js';
 import type { Reply } from '../../common/reply.js';
 import type {
   Command,
@@ -61,9 +63,11 @@ export interface LocalShard {
 /** The router's access to the routing table, local replicas and other nodes. */
 export interface RouterDeps {
   readonly node: NodeId;
+  readonly metrics: TxnMetrics;
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
-  after(ms: number, run: () => void): void;
+  wallOffsetMs(): number;
+  after(ms: number, run: () => void): Timer;
   defer(run: () => void): void;
   /** The route to the bucket's shard, or null if there is no routing table yet. */
   route(bucket: number): ShardRoute | null;

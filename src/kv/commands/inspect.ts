@@ -1,7 +1,10 @@
 /** What routing and admission need to know about a validated command without running it. */
+
+import { toByteKey } from '../../common/bytes.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
+import type { KeyRef } from '../../storage/store/types.js';
 import { type CommandSpec, keyIndexes } from './spec.js';
 import { getSpec } from './table.js';
 import { decodeExec, EXEC } from './transaction.js';
@@ -12,6 +15,23 @@ export function commandKeys(command: Command): readonly Uint8Array[] {
   if (name !== EXEC) return keyIndexes(getSpec(command), args).map((i) => args[i] as Uint8Array);
   const { watched, commands } = decodeExec(args);
   return [...watched.map(({ key }) => key), ...commands.flatMap(commandKeys)];
+}
+
+const keyRef = (database: number, key: Uint8Array): KeyRef => ({
+  bucket: keyBucket(key),
+  database,
+  key: toByteKey(key),
+});
+
+/** The keys to load or lock before the handler runs. Only a hint: it may open others. */
+export function declaredKeys(command: Command): readonly KeyRef[] {
+  if (command.name !== EXEC)
+    return commandKeys(command).map((key) => keyRef(command.database, key));
+  const { watched, commands } = decodeExec(command.args);
+  return [
+    ...watched.map(({ database, key }) => keyRef(database, key)),
+    ...commands.flatMap(declaredKeys),
+  ];
 }
 
 /**

@@ -34,11 +34,9 @@ const deleteCommand = (name: string, speed: 'fast' | 'slow', since: string): Com
   arity: -2,
   ...traits('generic', 'write', speed),
   keys: { first: 1, last: -1, step: 1, flags: ['RM', 'DELETE'] },
-  fanOut: 'sum',
   since,
   complexity: 'O(N) with N keys',
   summary: 'Deletes keys. Collections are reclaimed in the background.',
-  differs: 'Atomic per shard, not across shards.',
   handler(txn, args) {
     let deleted = 0;
     for (const keyName of args) {
@@ -54,7 +52,6 @@ const existsCommand = (name: string, since: string, differs: string): CommandSpe
   arity: -2,
   ...traits('generic', 'read', 'fast'),
   keys: { ...READ_METADATA, last: -1 },
-  fanOut: 'sum',
   since,
   complexity: 'O(N) with N keys',
   summary: 'Counts how many of the given keys exist.',

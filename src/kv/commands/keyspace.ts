@@ -142,7 +142,7 @@ function mergePages({ reverse, limit, output }: ScanOptions, pages: readonly Sca
   return [next, output === 'COUNTONLY' ? count : items.slice(0, count)];
 }
 
-function planScan(args: Args): KeyspacePlan {
+export function planScan(args: Args): KeyspacePlan {
   const options = parseScan(args);
   const merge = (pages: readonly Reply[]): Reply => mergePages(options, pages as ScanReply[]);
   const slot = prefixSlot(options.prefix);

@@ -39,7 +39,6 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
     arity: -2,
     ...traits('rkv', 'read', 'fast'),
     keys: { ...READ, last: -1 },
-    fanOut: 'in-order',
     usage: 'key [key ...]',
     since: '1.0.0',
     complexity: 'O(N) with N keys',

@@ -155,8 +155,7 @@ const COMMON = {
   arity: -2,
   group: 'generic',
   complexity: 'O(N log N) with N elements',
-  differs:
-    'Keys named by BY and GET must be in the shard of the sorted key; use a hash tag. ALPHA compares bytes and ignores the locale. LIMIT does not reduce the sorting work.',
+  differs: 'ALPHA compares bytes and ignores the locale. LIMIT does not reduce the sorting work.',
 } as const;
 
 export const SORT_COMMANDS: readonly CommandSpec[] = [

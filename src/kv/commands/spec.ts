@@ -115,11 +115,6 @@ export interface CommandSpec extends BaseSpec {
   readonly handler?: Handler;
   /** Set instead of `handler`. Validates the arguments, throwing `CommandError`. */
   readonly plan?: (args: Args) => KeyspacePlan;
-  /**
-   * Lets the router divide the command among shards. The arguments must be groups of `keys.step`,
-   * each starting with a key. The replies are added up, put in key order, or all equal.
-   */
-  readonly fanOut?: 'sum' | 'in-order' | 'same';
   /** May access keys that its arguments do not name, so a pipeline runs nothing alongside it. */
   readonly hasUndeclaredKeys?: true;
 }

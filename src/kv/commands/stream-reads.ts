@@ -257,7 +257,6 @@ export const STREAM_READ_COMMANDS: readonly CommandSpec[] = [
     name: LAST_ID,
     arity: -2,
     keys: { first: 1, last: -1, step: 1, flags: ['RO'] },
-    fanOut: 'in-order',
     group: 'rkv',
     since: '1.0.0',
     complexity: 'O(N) with N keys',

@@ -196,11 +196,9 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     arity: -2,
     ...traits('string', 'read', 'fast'),
     keys: { ...READ, last: -1 },
-    fanOut: 'in-order',
     since: '1.0.0',
     complexity: 'O(N) with N keys',
     summary: 'Returns the values of several keys.',
-    differs: 'Across shards, each value is linearizable but the reply is not a snapshot.',
     handler: (txn, args) =>
       args.map((name) => {
         const key = txn.key(name);
@@ -212,11 +210,9 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     arity: -3,
     ...traits('string', 'grow', 'slow'),
     keys: { ...OVERWRITE, last: -1, step: 2 },
-    fanOut: 'same',
     since: '1.0.1',
     complexity: 'O(N) with N keys',
     summary: 'Sets the values of several keys.',
-    differs: 'Atomic per shard, not across shards.',
     handler(txn, args) {
       if (args.length % 2 !== 0) throw wrongArity('mset');
       setPairs(txn, args);

@@ -10,6 +10,7 @@ import { EXPIRY_COMMANDS } from './expiry.js';
 import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
+import { INTERNAL_COMMANDS } from './internal.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMAND } from './lcs.js';
@@ -58,8 +59,16 @@ assert(byName.size === COMMAND_TABLE.length, 'command names must be unique');
 /** Looks up a lowercase command name. */
 export const findSpec = (name: string): CommandSpec | undefined => byName.get(name);
 
+const withInternal = new Map(
+  [...COMMAND_TABLE, ...INTERNAL_COMMANDS].map((spec) => [spec.name, spec]),
+);
+
+/** Whether another node may send this command. Unlike `findSpec`, includes the internal ones. */
+export const isPeerCommand = (name: string): boolean => withInternal.has(name);
+
 /** Returns the spec of a validated command. */
-export const getSpec = ({ name }: Command): CommandSpec => must(byName.get(name), 'command spec');
+export const getSpec = ({ name }: Command): CommandSpec =>
+  must(withInternal.get(name), 'command spec');
 
 /** Converts a name as a user types it (`OBJECT`, followed by `ENCODING`) to its form in the table. */
 export function normalizeCommand({ name, database, args }: Command): Command {

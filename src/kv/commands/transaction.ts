@@ -86,7 +86,6 @@ export const TRANSACTION_COMMANDS: readonly CommandSpec[] = [
     arity: -2,
     flags: ['readonly', 'fast'],
     keys: { first: 1, last: -1, step: 1, flags: ['RO'] },
-    fanOut: 'in-order',
     acl: ['@transaction', '@read', '@fast'],
     group: 'rkv',
     since: '1.0.0',

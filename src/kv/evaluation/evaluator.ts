@@ -6,13 +6,13 @@
  * batch, in order, or discard the evaluator. An outcome may be reported only once an entry proposed
  * after the evaluation has been applied, since it can depend on batches that never commit.
  */
+
 import type { ErrorCode } from '../../common/errors.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
-import { isArrayReply, OK, type Reply } from '../../common/reply.js';
+import { OK, type Reply } from '../../common/reply.js';
 import type { Command, RequestId } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
-import { keyBucket } from '../../common/shard/slot.js';
 import type {
   BucketReply,
   DatabaseClear,
@@ -20,16 +20,18 @@ import type {
   WriteBatch,
 } from '../../rpc/codec/entry/types.js';
 import { batchBytes } from '../../rpc/codec/entry/write-batch.js';
-import type { ShardState } from '../../storage/store/types.js';
-import { fansOut, mergeFanOut, splitCommand } from '../commands/fan-out.js';
-import { primaryBucket } from '../commands/inspect.js';
+import type { KeyRef, ShardState } from '../../storage/store/types.js';
+import { declaredKeys, primaryBucket } from '../commands/inspect.js';
 import { requestedBuckets } from '../commands/keyspace.js';
-import type { CommandSpec } from '../commands/spec.js';
 import { getSpec } from '../commands/table.js';
+import { conflicts, type Lock, type LockScope, LockTable } from '../locks/lock-table.js';
+import { decodeStep, type StepMessage, toKeyId } from '../locks/messages.js';
 import { recordBytes } from '../sessions/retained-reply.js';
 import type { Sessions } from '../sessions/sessions.js';
+import type { StateMachine } from '../state-machine-types.js';
 import { OVER_BUDGET } from '../txn/errors.js';
 import { toKeyWrites } from './key-writes.js';
+import { type Blocked, Participant, type StepEffects } from './participant.js';
 import { ProposedState } from './proposed-state.js';
 import { type Interruption, requestSeed, ShardSource } from './shard-source.js';
 
@@ -58,7 +60,10 @@ export interface Evaluated {
   readonly bytes: number;
 }
 
-export type Evaluation = Evaluated | Exclude<Interruption, { kind: 'needs-time' }>;
+export type Evaluation =
+  | Evaluated
+  | Blocked
+  | Exclude<Interruption, { kind: 'needs-time' | 'locked' }>;
 
 const NOTHING: readonly never[] = [];
 const MOVED = { kind: 'moved' } as const;
@@ -72,33 +77,69 @@ const withoutBatch = (outcome: Outcome): Evaluated => ({
   bytes: 0,
 });
 const refused = (code: ErrorCode): Evaluated => withoutBatch({ kind: 'refused', code });
-const duplicate = (reply: Reply): Evaluated => withoutBatch({ kind: 'reply', reply });
+const replyOnly = (reply: Reply): Evaluated => withoutBatch({ kind: 'reply', reply });
+
+function blockedOnKey(lock: Lock, refs: readonly KeyRef[]): Blocked {
+  const keys = new Set(refs.map(toKeyId));
+  const buckets = new Set(refs.map(({ bucket }) => bucket));
+  const isDelayedBy = (scope: LockScope): boolean =>
+    buckets.has(scope.bucket) &&
+    conflicts({ bucket: scope.bucket, isShared: false, keys, ranges: NOTHING }, scope);
+  return { kind: 'blocked', lock, isDelayedBy };
+}
 
 export class Evaluator {
+  readonly #machine: StateMachine;
   readonly #state: ShardState;
   readonly #sessions: Sessions;
   readonly #proposed = new ProposedState();
   /** The shard's revision after all proposed batches. */
   #revision = 0;
+  /** The lock table after all proposed batches, and the applied table that it was copied from. */
+  #lockTables: { readonly proposed: LockTable; readonly applied: LockTable } | null = null;
   #requestCount = 0;
   /** The source of the request that is waiting for a load. */
   #suspended: ShardSource | null = null;
 
   /** Every entry in the log must have been applied before the first evaluation. */
-  constructor(state: ShardState, sessions: Sessions) {
-    this.#state = state;
-    this.#sessions = sessions;
+  constructor(machine: StateMachine) {
+    this.#machine = machine;
+    this.#state = machine.state;
+    this.#sessions = machine.sessions;
+  }
+
+  /** A split or merge replaces the applied table. Both are barriers, so nothing is proposed then. */
+  get #locks(): LockTable {
+    const applied = this.#machine.locks;
+    if (this.#lockTables?.applied !== applied)
+      this.#lockTables = {
+        applied,
+        proposed: LockTable.copyOf([applied], this.#state.descriptor.range),
+      };
+    return this.#lockTables.proposed;
+  }
+
+  /** Whether the last evaluation returned `loading`. */
+  get isSuspended(): boolean {
+    return this.#suspended !== null;
+  }
+
+  /** Whether evaluating a blocked write again would be pointless. */
+  isStillBlocked({ lock }: Blocked): boolean {
+    return lock !== null && this.#locks.isHeld(lock);
   }
 
   /**
    * Evaluates a write. After `loading`, call again with the same request.
    *
+   * @param waiters - The earlier writes that are blocked. A lock request does not overtake them.
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
   evaluate(
     { command, requestId }: WriteRequest,
     time: EvaluationTime,
     deadline: MonoMs | null = null,
+    waiters: readonly Blocked[] = NOTHING,
   ): Evaluation {
     if (this.#suspended?.command !== command) this.release();
     const source =
@@ -116,7 +157,7 @@ export class Evaluator {
     source.now = time.now;
     source.wallOffsetMs = time.wallOffsetMs;
     source.revision = (this.#revision + 1) as Revision;
-    const evaluation = this.#evaluate(source, requestId);
+    const evaluation = this.#evaluate(source, requestId, waiters);
     if (evaluation.kind !== 'loading') this.release();
     return evaluation;
   }
@@ -132,57 +173,108 @@ export class Evaluator {
     this.#suspended = null;
   }
 
-  #evaluate(source: ShardSource, requestId: RequestId | null): Evaluation {
+  #evaluate(
+    source: ShardSource,
+    requestId: RequestId | null,
+    waiters: readonly Blocked[],
+  ): Evaluation {
     const { command } = source;
     const { range, mergeState } = this.#state.descriptor;
     if (mergeState.kind === 'frozen') return MOVED;
     const spec = getSpec(command);
-    if (spec.handler === undefined) return this.#flush(source, requestId);
-    if (fansOut(spec, command)) return this.#fanOut(spec, source, requestId);
+    if (spec.plan !== undefined) return this.#flush(source, requestId);
+    if (spec.handler === undefined)
+      return source.attemptStep(() =>
+        command.name === 'txn.commit'
+          ? this.#commit(source, requestId)
+          : this.#step(source, waiters),
+      ) as Evaluation;
     const bucket = primaryBucket(spec, command);
     if (!contains(range, bucket)) return MOVED;
     const rejection = this.#checkSession(requestId, source.now);
     if (rejection !== null) return rejection;
     const recorded = this.#recordedReply(requestId, bucket);
-    if (recorded !== undefined) return duplicate(recorded);
+    if (recorded !== undefined) return replyOnly(recorded);
+    source.locks = this.#locks;
     const attempt = source.attempt();
+    if (attempt.kind === 'locked')
+      return blockedOnKey(attempt.locks[0], [attempt.ref, ...declaredKeys(command)]);
     if (attempt.kind !== 'reply') return attempt as Evaluation;
     const { reply, txn } = attempt;
-    const isTableFull = this.#proposed.replyBytes > this.#sessions.freeBytes;
-    if (isTableFull && recordBytes(reply) > SMALL_RECORD_BYTES) return refused('OVERLOADED');
+    if (!this.#canRecord(reply)) return refused('OVERLOADED');
     // The reply is recorded even if nothing changed: a delayed duplicate might find different data.
     return this.#accept(requestId, reply, [{ bucket, reply }], toKeyWrites(txn.mutations, source));
   }
 
-  /**
-   * After a split or merge, the router divides a retry differently. Each bucket therefore records
-   * its own part of the reply, and only the parts without a record are run.
-   */
-  #fanOut(spec: CommandSpec, source: ShardSource, requestId: RequestId | null): Evaluation {
-    const parts = splitCommand(spec, source.command, keyBucket);
-    if (!parts.every(({ group }) => contains(this.#state.descriptor.range, group))) return MOVED;
+  #canRecord(reply: Reply): boolean {
+    const isTableFull = this.#proposed.replyBytes > this.#sessions.freeBytes;
+    return !isTableFull || recordBytes(reply) <= SMALL_RECORD_BYTES;
+  }
+
+  /** The steps other than the commit are idempotent, and need no deduplication. */
+  #step(source: ShardSource, waiters: readonly Blocked[]): Evaluation {
+    const message = decodeStep(source.command);
+    if (!message[1].every(([bucket]) => contains(this.#state.descriptor.range, bucket)))
+      return MOVED;
+    const participant = new Participant(source, this.#locks);
+    switch (source.command.name) {
+      case 'txn.resolve':
+        return this.#acceptStep(participant.resolve(message as StepMessage<'txn.resolve'>));
+      case 'txn.check':
+        return this.#acceptStep(participant.check(message as StepMessage<'txn.check'>));
+      case 'txn.forget':
+        return this.#acceptStep(participant.forget(message as StepMessage<'txn.forget'>));
+      default: {
+        const result = participant.lock(message as StepMessage<'txn.lock'>, waiters);
+        return result.kind === 'blocked' ? result : this.#acceptStep(result);
+      }
+    }
+  }
+
+  /** Deduplicates in the same bucket as a single-shard try of the request would. */
+  #commit(source: ShardSource, requestId: RequestId | null): Evaluation {
+    const message = decodeStep<'txn.commit'>(source.command);
+    const [[[id, bucket, expiresAt], , reply]] = message;
+    const { range } = this.#state.descriptor;
+    if (!contains(range, bucket)) return MOVED;
+    // This comes first: after any other reply, the coordinator releases its locks without writing.
+    const record = this.#locks.commitRecords.get(id);
+    if (record !== undefined) return replyOnly(['committed', record[2].map((item) => item[0])]);
     const rejection = this.#checkSession(requestId, source.now);
     if (rejection !== null) return rejection;
-    const replyByBucket = new Map(
-      parts.map(({ group }) => [group, this.#recordedReply(requestId, group)]),
-    );
-    const fresh = parts.filter(({ group }) => replyByBucket.get(group) === undefined);
-    const attempt = source.attempt(fresh.map(({ command }) => command));
-    if (attempt.kind !== 'reply') return attempt as Evaluation;
-    const replies = fresh.map(({ group: bucket }, i) => ({
-      bucket,
-      reply: isArrayReply(attempt.reply) ? (attempt.reply[i] as Reply) : attempt.reply,
-    }));
-    for (const { bucket, reply } of replies) replyByBucket.set(bucket, reply);
-    const merged = mergeFanOut(
-      spec,
-      parts.map(({ group, positions }) => ({
-        positions,
-        reply: replyByBucket.get(group) as Reply,
-      })),
-    );
-    if (fresh.length === 0) return duplicate(merged);
-    return this.#accept(requestId, merged, replies, toKeyWrites(attempt.txn.mutations, source));
+    const firstReply = this.#recordedReply(requestId, bucket);
+    if (firstReply !== undefined) return replyOnly(['duplicate', firstReply]);
+    if (source.now >= expiresAt) return replyOnly(['expired']);
+    if (!this.#canRecord(reply)) return refused('OVERLOADED');
+    const effects = new Participant(source, this.#locks).commit(message, range);
+    return this.#acceptStep(effects, requestId, [{ bucket, reply }]);
+  }
+
+  /** The coordinator has checked the size. */
+  #acceptStep(
+    { reply, writes, lockWrites, keyRevision }: StepEffects,
+    requestId: RequestId | null = null,
+    replies: readonly BucketReply[] = NOTHING,
+  ): Evaluated {
+    if (lockWrites.length === 0 && requestId === null) return replyOnly(reply);
+    if (writes.length > 0) this.#revision = Math.max(this.#revision + 1, keyRevision);
+    const revision = this.#revision as Revision;
+    const batch = {
+      requestId,
+      replies,
+      revision,
+      writes,
+      clears: NOTHING,
+      step: { lockWrites, keyRevision },
+    };
+    for (const write of lockWrites) this.#locks.apply(write);
+    this.#proposed.add(batch);
+    return {
+      kind: 'evaluated',
+      outcome: { kind: 'reply', reply },
+      batch,
+      bytes: batchBytes(batch),
+    };
   }
 
   /** FLUSHDB and FLUSHALL. Clears the buckets that have no record of this request. */
@@ -191,6 +283,9 @@ export class Evaluator {
     if (buckets === null) return MOVED;
     const rejection = this.#checkSession(requestId, now);
     if (rejection !== null) return rejection;
+    const isDelayedBy = ({ bucket }: LockScope): boolean => contains(buckets, bucket);
+    const lock = this.#locks.all().find(isDelayedBy);
+    if (lock !== undefined) return { kind: 'blocked', lock, isDelayedBy };
     const database = command.name === 'flushall' ? null : command.database;
     const replies: BucketReply[] = [];
     const clears: DatabaseClear[] = [];
@@ -201,7 +296,7 @@ export class Evaluator {
       clears.push({ first: adjacent?.first ?? bucket, last: bucket, database });
     }
     return clears.length === 0
-      ? duplicate(OK)
+      ? replyOnly(OK)
       : this.#accept(requestId, OK, replies, NOTHING, clears);
   }
 

@@ -61,7 +61,7 @@ export class ProposedState {
       ?.find((record) => record.bucket === bucket)?.reply;
   }
 
-  add({ requestId, replies, revision, writes }: WriteBatch): void {
+  add({ requestId, replies, revision, writes, step }: WriteBatch): void {
     for (const write of writes) {
       const { database, type, expiresAt, value, collection } = write;
       const generation = collection?.generation ?? 0;
@@ -69,7 +69,7 @@ export class ProposedState {
       this.#keys[database] ??= new Map();
       this.#keys[database].set(write.key, {
         type,
-        revision,
+        revision: step?.keyRevision ?? revision,
         expiresAt,
         generation,
         size: value.length,
@@ -87,7 +87,7 @@ export class ProposedState {
     }
     session.pendingBatches++;
     session.watermark = Math.max(session.watermark, requestId.ackWatermark);
-    // The chunks of a large fan-out command share a sequence number.
+    // After a merge, the parts of a FLUSHDB can share a sequence number.
     session.replies.set(
       requestId.sequence,
       session.replies.get(requestId.sequence)?.concat(replies) ?? replies,
@@ -96,9 +96,10 @@ export class ProposedState {
   }
 
   /** Forgets the oldest batch once it is applied, keeping whatever later batches overwrote. */
-  remove({ requestId, replies, revision, writes }: WriteBatch): void {
+  remove({ requestId, replies, revision, writes, step }: WriteBatch): void {
     for (const write of writes) {
-      if (this.key(write)?.revision === revision) this.#keys[write.database]?.delete(write.key);
+      if (this.key(write)?.revision === (step?.keyRevision ?? revision))
+        this.#keys[write.database]?.delete(write.key);
       if (write.type === NONE && this.lastDeletionRevision(write) === revision)
         this.#deletionRevisions.delete(bucketId(write));
       if (write.collection !== null) this.#removeElements(write, write.collection);

@@ -3,10 +3,11 @@
  * applied overlay and the store. If data must be loaded first, the attempt is discarded, and what
  * is loaded stays pinned for the next attempt.
  */
+
 import { must } from '../../common/assert.js';
-import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey } from '../../common/bytes.js';
 import { yieldToEventLoop } from '../../common/clock.js';
-import { ERRORS, toRkvError } from '../../common/errors.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
 import { errorReply, type Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
@@ -15,9 +16,10 @@ import { keyBucket } from '../../common/shard/slot.js';
 import { mergeSorted, type NameRange } from '../../common/sorted-map.js';
 import { collectionRef } from '../../storage/store/encoding/elements.js';
 import type { CollectionRef, KeyRef, ShardState } from '../../storage/store/types.js';
-import { commandKeys } from '../commands/inspect.js';
+import { commandKeys, declaredKeys } from '../commands/inspect.js';
+import type { Lock, LockTable } from '../locks/lock-table.js';
 import { BufferedTxn } from '../txn/buffered-txn.js';
-import { OVER_BUDGET, TxnAbortedError } from '../txn/errors.js';
+import { OVER_BUDGET } from '../txn/errors.js';
 import type { ElementVersion, TxnSource } from '../txn/source.js';
 import { type ElementRange, NONE } from '../txn/txn.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
@@ -26,6 +28,10 @@ import type { ProposedKey, ProposedState } from './proposed-state.js';
 export type Interruption =
   /** A key of the command belongs to another shard. */
   | { readonly kind: 'moved' }
+  /** The handler opened an undeclared key of another shard, or a key range. */
+  | { readonly kind: 'needs-coordinator' }
+  /** A cross-shard transaction has locked a key. */
+  | { readonly kind: 'locked'; readonly locks: readonly [Lock]; readonly ref: KeyRef }
   /** A read met an expiry time that has passed on the clock, but not yet in log time. */
   | { readonly kind: 'needs-time' }
   /** Try again when `loaded` resolves. */
@@ -40,7 +46,6 @@ type KeyVersion = Omit<ProposedKey, 'value'> & { readonly value?: Uint8Array };
 
 /** Unwinds the handler. */
 const INTERRUPTED = new Error('the attempt was interrupted');
-const CROSS_SHARD = new TxnAbortedError(`CROSSSLOT ${ERRORS.CROSS_SHARD.help}`, 'CROSS_SHARD');
 
 /** Limit on the elements or values that one request loads into memory. */
 const MAX_LOADED_BYTES = 96 * 1024 * 1024;
@@ -62,6 +67,10 @@ export class ShardSource implements TxnSource {
   logTimeSynced = false;
   /** Read the first key with its value and do not cache it, which is cheapest for a GET. */
   bypassesKeyCache = false;
+  /** The locks to respect, if any. */
+  locks: LockTable | null = null;
+  /** What to load if reads are too slow to block on. Defaults to the command's declared keys. */
+  keysToLoad: readonly KeyRef[] | null = null;
 
   readonly command: Command;
   readonly #state: ShardState;
@@ -99,17 +108,15 @@ export class ShardSource implements TxnSource {
   }
 
   /**
-   * Runs the command, or the given parts of it.
+   * Runs the command.
    *
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
-  attempt(request: Command | readonly Command[] = this.command): Attempt {
-    this.#firstRef = null;
-    this.#collectionKey = null;
-    this.#blockingReads = 0;
+  attempt(): Attempt {
+    this.#reset();
     const txn = new BufferedTxn(this, this.#seed);
     try {
-      return { kind: 'reply', reply: txn.run(request), txn };
+      return { kind: 'reply', reply: txn.run(this.command), txn };
     } catch (thrown) {
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
       const error = toRkvError(thrown);
@@ -118,6 +125,25 @@ export class ShardSource implements TxnSource {
       const text = `ERR internal error in '${this.command.name}': ${error.message}`;
       return { kind: 'reply', reply: errorReply('INTERNAL', text), txn };
     }
+  }
+
+  /** Like `attempt`, for a transaction step, which reads this source directly. */
+  attemptStep<T>(step: () => T): T | Interruption {
+    this.#reset();
+    try {
+      return step();
+    } catch (thrown) {
+      if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
+      if (thrown !== OVER_BUDGET) throw thrown;
+      const error = new RkvError('OVERLOADED', 'the data of the transaction could not be loaded');
+      return { kind: 'loading', loaded: Promise.reject(error) };
+    }
+  }
+
+  #reset(): void {
+    this.#firstRef = null;
+    this.#collectionKey = null;
+    this.#blockingReads = 0;
   }
 
   /** Unpins what the attempts have loaded. */
@@ -189,6 +215,10 @@ export class ShardSource implements TxnSource {
       : mergeSorted<ElementVersion>(proposed.range(range), applied, range.reverse);
   }
 
+  scanKeys(): never {
+    return this.#interrupt({ kind: 'needs-coordinator' });
+  }
+
   /** Returns the collection that an existing key held before the transaction. */
   collection(ref: KeyRef): CollectionRef {
     if (ref !== this.#collectionKey) {
@@ -205,6 +235,8 @@ export class ShardSource implements TxnSource {
   #lookup(ref: KeyRef): KeyVersion | null {
     const state = this.#state;
     if (!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey();
+    const lock = this.locks?.findBlocker(ref, this.#proposed === null ? 'read' : 'write');
+    if (lock !== undefined) this.#interrupt({ kind: 'locked', locks: [lock], ref });
     if (this.#proposed !== null) {
       const proposed = this.#proposed.key(ref);
       if (proposed !== undefined) return proposed.type === NONE ? null : proposed;
@@ -223,9 +255,10 @@ export class ShardSource implements TxnSource {
   #onForeignKey(): never {
     const { range } = this.#state.descriptor;
     // The router only knows the declared keys, so a retry would come back to this shard.
-    if (commandKeys(this.command).every((key) => contains(range, keyBucket(key))))
-      throw CROSS_SHARD;
-    return this.#interrupt({ kind: 'moved' });
+    const routedBuckets =
+      this.keysToLoad?.map(({ bucket }) => bucket) ?? commandKeys(this.command).map(keyBucket);
+    const isUndeclared = routedBuckets.every((bucket) => contains(range, bucket));
+    return this.#interrupt({ kind: isUndeclared ? 'needs-coordinator' : 'moved' });
   }
 
   #beforeKeyRead(): void {
@@ -245,10 +278,10 @@ export class ShardSource implements TxnSource {
   /** Loads all declared keys in the background. */
   #loadKeys(): never {
     this.#hasLoadedKeys = true;
-    const { database } = this.command;
-    const requests = commandKeys(this.command).map(
-      (key) => ({ bucket: keyBucket(key), database, key: toByteKey(key), need: 'value' }) as const,
-    );
+    const { range } = this.#state.descriptor;
+    const requests = (this.keysToLoad ?? declaredKeys(this.command))
+      .filter(({ bucket }) => contains(range, bucket))
+      .map((ref) => ({ ...ref, need: 'value' }) as const);
     const loaded =
       this.#state.load(requests, MAX_LOADED_BYTES) ?? yieldToEventLoop(this.#state.clock);
     return this.#interrupt({ kind: 'loading', loaded });

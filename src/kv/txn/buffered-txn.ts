@@ -1,4 +1,5 @@
 /** Runs commands against a `TxnSource` and collects their writes as mutations. */
+
 import { toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
@@ -6,6 +7,7 @@ import { createPrng, type Prng } from '../../common/prng.js';
 import { type Reply, replyBytes } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
+import type { NameRange } from '../../common/sorted-map.js';
 import { fitsArity } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { KEY_STEPS, MAX_STEPS, MAX_WRITTEN_BYTES } from './budget.js';
@@ -18,7 +20,7 @@ import {
   wrongArity,
 } from './errors.js';
 import type { Mutation, TxnSource } from './source.js';
-import type { Key, Txn } from './txn.js';
+import type { Key, KeyRevision, Txn } from './txn.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
 
@@ -58,18 +60,14 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   /**
-   * Runs the request and sets `mutations`. Call once. Several commands succeed or fail together, and
-   * their replies form an array.
+   * Runs the request and sets `mutations`. Call once.
    *
    * @returns The reply, which is an error if the command failed or exceeded a limit.
    * @throws Whatever the source throws.
    */
-  run(request: Command | readonly Command[]): Reply {
+  run(command: Command): Reply {
     try {
-      const reply =
-        'name' in request
-          ? this.#dispatch(request)
-          : request.map((command) => this.#dispatch(command));
+      const reply = this.#dispatch(command);
       if (replyBytes(reply) > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
       this.mutations = this.#collectMutations();
       return reply;
@@ -113,6 +111,13 @@ export class BufferedTxn implements Txn, KeyOwner {
       this.#otherKeys.set(id, opened);
     }
     return opened;
+  }
+
+  scanKeys(range: NameRange): readonly KeyRevision[] {
+    if (range.to !== null && range.from >= range.to) return [];
+    const keys = this.source.scanKeys(this.database, range);
+    this.charge(KEY_STEPS * (1 + keys.length));
+    return keys;
   }
 
   isExpired(expiresAt: EpochMs | null): boolean {

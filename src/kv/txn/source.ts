@@ -1,8 +1,10 @@
 /** The input and output of a transaction: the data it reads and the mutations it produces. */
+
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
+import type { NameRange } from '../../common/sorted-map.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import type { ElementRange } from './txn.js';
+import type { ElementRange, KeyRevision } from './txn.js';
 
 /** A key's metadata before the transaction. */
 export interface SourceKey {
@@ -44,6 +46,8 @@ export interface TxnSource {
   element(ref: KeyRef, name: ByteKey): Uint8Array | null;
   /** Iterates lazily over the whole range. `limit` is only a hint for read-ahead. */
   elements(ref: KeyRef, range: ElementRange): Iterable<ElementVersion>;
+  /** The live keys of a non-empty range, in ascending order. */
+  scanKeys(database: number, range: NameRange): readonly KeyRevision[];
 }
 
 export interface ElementChange extends ElementVersion {

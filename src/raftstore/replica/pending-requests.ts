@@ -52,12 +52,16 @@ export class PendingRequests {
   readonly loadSampler: LoadSampler;
   #writeCount = 0;
   #readCount = 0;
+  /** Number of requests that have waited for a transaction's lock. */
+  lockWaits = 0;
 
   constructor(deps: PendingRequestsDeps) {
     this.#deps = deps;
     this.loadSampler = new LoadSampler(deps.group);
     const { raft, clock, clusterClock, ticker, readBatcher, limits, replica } = deps;
     this.#reads = new ReadQueue(limits, {
+      isLeader: () => replica.isLeader,
+      onLockWait: () => this.lockWaits++,
       machine: () => replica.machine,
       applied: () => replica.applied,
       monotonic: () => clock.monotonic(),
@@ -106,7 +110,16 @@ export class PendingRequests {
     const { raft, clock, limits, clusterVersion, wake, fail } = this.#deps;
     const { lastIndex } = raft.status();
     const monotonic = (): MonoMs => clock.monotonic();
-    return new WriteQueue({ machine, lastIndex, limits, clusterVersion, monotonic, wake, fail });
+    return new WriteQueue({
+      machine,
+      lastIndex,
+      limits,
+      clusterVersion,
+      monotonic,
+      wake,
+      fail,
+      onLockWait: () => this.lockWaits++,
+    });
   }
 
   read(pending: PendingRead): void {

@@ -10,6 +10,7 @@
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, LogIndex, MonoMs } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
+import type { Lock } from '../../kv/locks/lock-table.js';
 import type { ReadResult, StateMachine } from '../../kv/state-machine-types.js';
 import type { ReadState } from '../../raft/types.js';
 import type { PendingRead, ReplicaLimits } from './types.js';
@@ -28,7 +29,17 @@ interface Round {
   readonly batch: number;
 }
 
+interface ParkedRead {
+  readonly read: PendingRead;
+  readonly locks: readonly Lock[];
+}
+
+/** A read that keeps finding new locks must queue for a shared lock, through the coordinator. */
+const MAX_LOCK_WAITS = 2;
+
 export interface ReadQueueDeps {
+  isLeader(): boolean;
+  onLockWait(): void;
   machine(): StateMachine | null;
   applied(): LogIndex;
   monotonic(): MonoMs;
@@ -59,6 +70,7 @@ export class ReadQueue {
   #waiting: PendingRead[] = [];
   #rounds = new Map<number, Round>();
   #confirmed: ConfirmedRound[] = [];
+  #parked: ParkedRead[] = [];
   #nextContext = 1;
   /** Every write acknowledged before this time has been applied locally. */
   #freshAsOf: MonoMs | null = null;
@@ -74,7 +86,7 @@ export class ReadQueue {
   }
 
   get pending(): number {
-    return this.#waiting.length + this.#rounds.size + this.#confirmed.length;
+    return this.#waiting.length + this.#rounds.size + this.#confirmed.length + this.#parked.length;
   }
 
   /** Runs a stale read if the local state is fresh enough. Returns false if it must be queued. */
@@ -130,11 +142,36 @@ export class ReadQueue {
 
   /** Runs the reads whose index is applied, including those deferred by the time budget. */
   onApplied(applied: LogIndex): void {
+    if (this.#parked.length > 0) this.#runUnlocked();
     if (this.#confirmed.length === 0) return;
     const reached = this.#confirmed.filter((confirmed) => confirmed.index <= applied);
     if (reached.length === 0) return;
     this.#confirmed = this.#confirmed.filter((confirmed) => confirmed.index > applied);
     this.#runAll(reached);
+  }
+
+  #runUnlocked(): void {
+    const table = this.#deps.machine()?.locks;
+    for (const parked of this.#parked.splice(0)) {
+      if (!this.#deps.isLeader()) parked.read.done({ kind: 'not-leader' });
+      else if (parked.locks.some((lock) => table?.isHeld(lock))) this.#parked.push(parked);
+      else this.run(parked.read, false);
+    }
+  }
+
+  #park(read: PendingRead, locks: readonly Lock[]): void {
+    const machine = this.#deps.machine();
+    const lockWaits = (read.lockWaits ?? 0) + 1;
+    if (machine === null || !this.#deps.isLeader()) read.done({ kind: 'locked' });
+    else if (lockWaits > MAX_LOCK_WAITS) read.done({ kind: 'needs-coordinator' });
+    else if (this.#parked.length >= this.#limits.maxWaitingRequests)
+      read.done({ kind: 'refused', code: 'OVERLOADED' });
+    else {
+      if (lockWaits === 1) this.#deps.onLockWait();
+      // A merge would bring locks that the read has not waited for.
+      const rangeEpoch = read.rangeEpoch ?? machine.state.descriptor.rangeEpoch;
+      this.#parked.push({ read: { ...read, lockWaits, rangeEpoch }, locks });
+    }
   }
 
   /** Runs reads until the time budget is spent and defers the rest to the next iteration. */
@@ -184,6 +221,7 @@ export class ReadQueue {
         now: this.#deps.clusterNow(),
         wallOffsetMs: this.#deps.wallOffsetMs(),
         logTimeSynced: timeAdvanced,
+        hasWaitedForLocks: (read.lockWaits ?? 0) > 0,
         deadline: read.deadline,
       });
     } catch (error) {
@@ -205,10 +243,14 @@ export class ReadQueue {
       this.#deps.advanceLogTime(read);
       return;
     }
+    if (result.kind === 'locked') {
+      this.#park(read, result.locks);
+      return;
+    }
     // The process may have paused since the lease check. If the lease expired, retry with
     // ReadIndex.
     if (read.mode.kind === 'lease' && !this.#deps.leaseHolds()) {
-      if (this.add({ ...read, mode: LINEARIZABLE })) this.#deps.wake();
+      if (this.add({ ...read, mode: LINEARIZABLE, lockWaits: 0 })) this.#deps.wake();
       else read.done({ kind: 'refused', code: 'OVERLOADED' });
       return;
     }
@@ -236,6 +278,7 @@ export class ReadQueue {
   rejectAll(): void {
     const reads = [
       ...this.#waiting,
+      ...this.#parked.splice(0).map(({ read }) => read),
       ...[...this.#rounds.values()].flatMap((round) => round.reads),
       ...this.#confirmed.flatMap((confirmed) => confirmed.reads),
     ];
@@ -248,6 +291,12 @@ export class ReadQueue {
   }
 
   rejectTimedOut(now: MonoMs): void {
+    if (this.#parked.length > 0) {
+      this.#parked = this.#parked.filter(
+        ({ read }) => this.#removeTimedOut([read], now).length > 0,
+      );
+      this.#runUnlocked();
+    }
     this.#waiting = this.#removeTimedOut(this.#waiting, now);
     for (const round of this.#rounds.values()) round.reads = this.#removeTimedOut(round.reads, now);
     this.#confirmed = this.#confirmed.map((confirmed) => ({

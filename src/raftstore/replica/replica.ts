@@ -161,6 +161,10 @@ export class Replica implements ReplicaStatus {
     return this.#requests.traffic;
   }
 
+  get lockWaits(): number {
+    return this.#requests.lockWaits;
+  }
+
   get loadSampler(): LoadSampler {
     return this.#requests.loadSampler;
   }

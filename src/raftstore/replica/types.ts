@@ -34,6 +34,8 @@ export interface PendingRead {
   readonly deadline: MonoMs;
   /** An earlier deadline for queueing, which leaves time to try another replica. */
   readonly waitUntil?: MonoMs;
+  /** How often the read has waited for locks on this replica. */
+  readonly lockWaits?: number;
   readonly done: ResultCallback;
 }
 

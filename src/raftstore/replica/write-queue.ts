@@ -6,15 +6,18 @@
  * evaluation order and never dropped individually: one that Raft rejects is held and offered again.
  * A queue serves one term and one state machine, and is then closed with everything in it.
  */
+
 import { assert } from '../../common/assert.js';
 import { RkvError } from '../../common/errors.js';
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
 import {
   type Evaluated,
+  type Evaluation,
   type EvaluationTime,
   Evaluator,
   type Outcome,
 } from '../../kv/evaluation/evaluator.js';
+import type { Blocked } from '../../kv/evaluation/participant.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
@@ -43,6 +46,7 @@ export interface WriteQueueDeps {
   readonly clusterVersion: () => number;
   readonly monotonic: () => MonoMs;
   readonly wake: () => void;
+  readonly onLockWait: () => void;
   readonly fail: (error: unknown) => void;
 }
 
@@ -64,6 +68,18 @@ interface WriteEntry {
   id: EntryId | null;
 }
 
+interface QueuedWrite extends PendingWrite {
+  /** The result of the previous evaluation. */
+  readonly blocked?: Blocked;
+}
+
+interface ParkedWrite extends Blocked {
+  readonly pending: PendingWrite;
+}
+
+const releasesLocks = ({ batch }: Evaluated): boolean =>
+  batch?.step?.lockWrites.some(({ value }) => value === null) === true;
+
 function requestBytes({ write }: PendingWrite): number {
   let size = 48;
   for (const arg of write.command.args) size += arg.length + 4;
@@ -78,8 +94,11 @@ export class WriteQueue {
   readonly machine: StateMachine;
   readonly #deps: WriteQueueDeps;
   readonly #evaluator: Evaluator;
-  #waiting: PendingWrite[] = [];
+  #waiting: QueuedWrite[] = [];
   #waitingBytes = 0;
+  /** Writes that wait for locks, in arrival order. Writes to other keys overtake them. */
+  readonly #parked: ParkedWrite[] = [];
+  #parkedBytes = 0;
   /** Evaluated, but not yet accepted by Raft. */
   readonly #held: WriteEntry[] = [];
   readonly #inFlight: WriteEntry[] = [];
@@ -92,7 +111,7 @@ export class WriteQueue {
   constructor(deps: WriteQueueDeps) {
     this.#deps = deps;
     this.machine = deps.machine;
-    this.#evaluator = new Evaluator(deps.machine.state, deps.machine.sessions);
+    this.#evaluator = new Evaluator(deps.machine);
     this.#barrier = deps.lastIndex;
   }
 
@@ -140,14 +159,17 @@ export class WriteQueue {
     const sliceEnd = monotonic() + EVALUATION_SLICE_MS;
     // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
-      const evaluation = this.#evaluator.evaluate(pending.write, time, pending.deadline);
+      const { write, deadline, blocked } = pending;
+      const evaluation =
+        blocked !== undefined && this.#evaluator.isStillBlocked(blocked)
+          ? blocked
+          : this.#evaluator.evaluate(write, time, deadline, this.#parked);
       if (evaluation.kind === 'loading') {
         this.#awaitLoad(pending, evaluation.loaded);
         return;
       }
       this.#dequeue();
-      if (evaluation.kind === 'moved') pending.done(evaluation);
-      else this.#hold(pending, evaluation, time.now);
+      this.#dispatch(pending, evaluation, time.now);
       if (this.#proposedBytes >= MAX_PROPOSED_BYTES || endsWithClear(this.#held.at(-1))) return;
       if (monotonic() > sliceEnd) {
         wake();
@@ -195,6 +217,7 @@ export class WriteQueue {
     this.#evaluator.release();
     const unproposed = [
       ...this.#held.splice(0).flatMap(({ requests }) => requests),
+      ...this.#parked.splice(0).map(({ pending }) => pending),
       ...this.#waiting.splice(0),
     ];
     const proposed = this.#inFlight.splice(0).flatMap(({ requests }) => requests);
@@ -212,6 +235,15 @@ export class WriteQueue {
     }
     // Raft does not signal that a leadership transfer was abandoned.
     if (this.#held.length > 0) this.#deps.wake();
+    // A split, or the timeout of an earlier waiter, also unblocks writes.
+    if (this.#parked.length > 0) {
+      this.#unpark();
+      this.#deps.wake();
+    }
+    this.#rejectWaiting(({ deadline, blocked }) => blocked !== undefined && deadline <= now, {
+      kind: 'refused',
+      code: 'TIMEOUT',
+    });
     this.#rejectWaiting(({ deadline }) => deadline <= now, { kind: 'refused', code: 'NOT_READY' });
   }
 
@@ -223,6 +255,42 @@ export class WriteQueue {
 
   #dequeue(): void {
     this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
+  }
+
+  #dispatch(
+    pending: QueuedWrite,
+    evaluation: Exclude<Evaluation, { kind: 'loading' }>,
+    now: EpochMs,
+  ): void {
+    if (evaluation.kind === 'evaluated') {
+      this.#hold(pending, evaluation, now);
+      if (this.#parked.length > 0 && releasesLocks(evaluation)) this.#unpark();
+    } else if (evaluation.kind === 'blocked') this.#park(pending, evaluation);
+    else pending.done(evaluation);
+  }
+
+  /** Parked writes get half of the queue's capacity, which leaves room for the releases. */
+  #park(pending: QueuedWrite, blocked: Blocked): void {
+    const { maxWaitingBytes, maxWaitingRequests } = this.#deps.limits;
+    if (2 * this.#parked.length >= maxWaitingRequests || 2 * this.#parkedBytes >= maxWaitingBytes) {
+      pending.done({ kind: 'refused', code: 'OVERLOADED' });
+      return;
+    }
+    if (pending.blocked === undefined) this.#deps.onLockWait();
+    this.#parked.push({ ...blocked, pending });
+    this.#parkedBytes += requestBytes(pending);
+  }
+
+  /** Returns the parked writes to the front of the queue. */
+  #unpark(): void {
+    const writes = this.#parked
+      .splice(0)
+      .map(({ pending, ...blocked }) => ({ ...pending, blocked }));
+    // A write that is being loaded stays first, or it would lose its pinned data.
+    const loading = this.#waiting.splice(0, this.#evaluator.isSuspended ? 1 : 0);
+    this.#waiting = loading.concat(writes, this.#waiting);
+    this.#waitingBytes += this.#parkedBytes;
+    this.#parkedBytes = 0;
   }
 
   #hold(
@@ -273,7 +341,7 @@ export class WriteQueue {
     });
   }
 
-  #rejectWaiting(shouldReject: (pending: PendingWrite) => boolean, result: ShardResult): void {
+  #rejectWaiting(shouldReject: (pending: QueuedWrite) => boolean, result: ShardResult): void {
     const rejected = this.#waiting.filter(shouldReject);
     if (rejected.length === 0) return;
     if (rejected[0] === this.#waiting[0]) this.#evaluator.release();

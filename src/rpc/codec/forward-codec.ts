@@ -28,6 +28,8 @@ const RESPONSE_KINDS = [
   'moved',
   'late',
   'unreachable',
+  'needs-coordinator',
+  'locked',
 ] as const;
 
 const writer = new ByteWriter();
@@ -136,6 +138,8 @@ export function decodeForwardResponse(bytes: Uint8Array): RouteResult {
     case 'dropped':
     case 'moved':
     case 'late':
+    case 'needs-coordinator':
+    case 'locked':
     case 'unreachable':
       return { kind };
     default:

@@ -195,6 +195,36 @@ export const METRICS: readonly MetricDefinition[] = [
     'Reads submitted to the replica.',
     perReplica(({ traffic }) => traffic.reads),
   ),
+  counter(
+    'rkv_txn_commits_total',
+    'Write commands and transactions that this node received and committed.',
+    {
+      labels: ['scope'],
+      collect: ({ metrics }) => [
+        [metrics.transactions.commits.singleShard, 'single_shard'],
+        [metrics.transactions.commits.crossShard, 'cross_shard'],
+      ],
+    },
+  ),
+  counter(
+    'rkv_txn_conflicts_total',
+    'Cross-shard attempts that met a conflict. The server retries them.',
+    perNode(({ metrics }) => metrics.transactions.conflicts),
+  ),
+  counter(
+    'rkv_txn_lock_waits_total',
+    "Requests that waited at the replica for a transaction's lock.",
+    perReplica(({ lockWaits }) => lockWaits),
+  ),
+  counter(
+    'rkv_txn_recoveries_total',
+    'Abandoned transactions that this node completed, or whose locks it released.',
+    {
+      labels: ['outcome'],
+      collect: ({ metrics }) =>
+        Object.entries(metrics.transactions.recoveries).map(([outcome, count]) => [count, outcome]),
+    },
+  ),
   gauge(
     'rkv_shard_keys',
     'Keys in the replica.',

@@ -16,6 +16,8 @@ import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
+import { startTxnRecovery } from '../../cluster/txn/recovery.js';
+import type { Resolver } from '../../cluster/txn/resolver.js';
 import { isLoopback } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
@@ -139,7 +141,15 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const metaClient = new MetaClient(self, clock, raftStore, peers);
   const { randomBytes } = environment;
   const forwarder = new Forwarder(clock, raftStore.leaders, peers);
-  const routing = createRouting({ node: self, clock, raftStore, meta, forwarder, randomBytes });
+  const routing = createRouting({
+    node: self,
+    clock,
+    raftStore,
+    meta,
+    forwarder,
+    randomBytes,
+    metrics: context.metrics.transactions,
+  });
   const router = createRouter(routing);
   const registration = new Registration({ context, raftStore, meta, metaClient, transport });
   const report = localReport(context, raftStore, local, registration);
@@ -199,7 +209,10 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const http = startHttpServer ? await startHttpServer({ ...httpOptions, metricSources }) : null;
   if (http !== null) closers.push(() => http.close());
   local.diskSpace.onReady();
-  const background = startBackground(context, raftStore, local, peers, balancer);
+  const background = startBackground(context, raftStore, local, peers, {
+    balancer,
+    resolver: router.resolver,
+  });
   registration.start({
     grpc: options.advertiseGrpc ?? grpcServer.address,
     redis: advertised(options.advertiseRedis, redis?.address),
@@ -346,13 +359,13 @@ function localReport(
   });
 }
 
-/** Starts the metadata poller, scrubber and balancer. `stop` also stops the disk space monitor. */
+/** Starts the periodic tasks. `stop` also stops the disk space monitor. */
 function startBackground(
   { nodeOptions: { options }, clock, logger, failure }: NodeContext,
   raftStore: RaftStore,
   { storage: { state }, diskSpace, meta }: LocalState,
   peers: PeerClient,
-  balancer: Balancer,
+  { balancer, resolver }: { readonly balancer: Balancer; readonly resolver: Resolver },
 ): { stop(): void } {
   const bytesPerSecond = options.scrubBytesPerSecond;
   const poller = startMetadataPoller({ clock, raftStore, meta, peers });
@@ -364,9 +377,11 @@ function startBackground(
     bytesPerSecond,
     onFatal: failure.report,
   });
+  const txnRecovery = startTxnRecovery(clock, raftStore, resolver);
   balancer.start();
   return {
     stop() {
+      txnRecovery.stop();
       balancer.stop();
       scrubber.stop();
       poller.stop();

@@ -13,7 +13,7 @@ import type {
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
 import type { NameRange } from '../../common/sorted-map.js';
 
-/** The tables within a bucket. `history` and `locks` are reserved. */
+/** The tables within a bucket. `history` is reserved. */
 export type Table =
   | 'gcMarkers'
   | 'elements'

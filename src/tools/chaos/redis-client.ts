@@ -22,7 +22,6 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   LOADING: 'NOT_READY',
   OOM: 'FULL',
   MOVED: 'MOVED',
-  CROSSSLOT: 'CROSS_SHARD',
   EXECABORT: 'NOT_READY',
 };
 

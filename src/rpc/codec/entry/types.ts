@@ -54,6 +54,20 @@ export interface DatabaseClear extends BucketRange {
   readonly database: number | null;
 }
 
+/** Stores or (null) deletes a lock or a commit record. */
+export interface LockTableWrite {
+  readonly bucket: number;
+  readonly key: ByteKey;
+  readonly value: Uint8Array | null;
+}
+
+/** The additional effects of a step of a cross-shard transaction. */
+export interface TxnStep {
+  readonly lockWrites: readonly LockTableWrite[];
+  /** The revision of the written keys, equal in all shards. The shard's rises to at least this. */
+  readonly keyRevision: Revision;
+}
+
 /** The result of evaluating one request on the leader. Replicas apply it unconditionally. */
 export interface WriteBatch {
   /** Null for the leader's own writes, such as expiry. */
@@ -63,6 +77,7 @@ export interface WriteBatch {
   readonly revision: Revision;
   readonly writes: readonly KeyWrite[];
   readonly clears: readonly DatabaseClear[];
+  readonly step?: TxnStep;
 }
 
 export type EntryPayload =

@@ -5,8 +5,19 @@ import { replyBytes } from '../../../common/reply.js';
 import { type ByteReader, malformed } from './reader.js';
 import { readFlag, readReply, writeReply } from './reply.js';
 import { RequestIdReader, RequestIdWriter } from './request-ids.js';
-import type { BucketReply, CollectionWrite, DatabaseClear, KeyWrite, WriteBatch } from './types.js';
+import type {
+  BucketReply,
+  CollectionWrite,
+  DatabaseClear,
+  KeyWrite,
+  TxnStep,
+  WriteBatch,
+} from './types.js';
 import type { ByteWriter } from './writer.js';
+
+// Flags of a batch.
+const HAS_REQUEST_ID = 1;
+const HAS_STEP = 2;
 
 // Flags of a key write.
 const PATCHED = 1;
@@ -19,8 +30,10 @@ const UPDATE = 1;
 const INSERT = 2;
 
 /** Returns an upper bound on the encoded size of a batch. */
-export function batchBytes({ replies, writes, clears }: WriteBatch): number {
+export function batchBytes({ replies, writes, clears, step }: WriteBatch): number {
   let bytes = 64 + 4 * clears.length;
+  if (step !== undefined)
+    for (const { key, value } of step.lockWrites) bytes += 16 + key.length + (value?.length ?? 0);
   for (const { reply } of replies) bytes += 32 + replyBytes(reply);
   for (const { key, value, patches, collection } of writes) {
     bytes += 20 + key.length;
@@ -38,7 +51,7 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
   const requestIds = new RequestIdWriter(out);
   out.varint(batches.length);
   for (const batch of batches) {
-    out.byte(batch.requestId === null ? 0 : 1);
+    out.byte((batch.requestId ? HAS_REQUEST_ID : 0) | (batch.step ? HAS_STEP : 0));
     if (batch.requestId !== null) requestIds.write(batch.requestId);
     out.varint(batch.replies.length);
     for (const { bucket, reply } of batch.replies) {
@@ -54,19 +67,45 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
       out.byte(last);
       writeOptional(out, database);
     }
+    if (batch.step !== undefined) writeStep(out, batch.step);
   }
 }
 
 export function readBatches(reader: ByteReader): WriteBatch[] {
   const requestIds = new RequestIdReader(reader);
-  return reader.list(() => ({
-    requestId: readFlag(reader) ? requestIds.read() : null,
-    replies: reader.list(readBucketReply),
-    revision: revision(reader.varint()),
-    writes: reader.list(readKey),
-    clears: reader.list(readClear),
-  }));
+  return reader.list(() => {
+    const flags = reader.byte();
+    if (flags > (HAS_REQUEST_ID | HAS_STEP)) throw malformed(`batch flags ${flags}`);
+    const batch = {
+      requestId: flags & HAS_REQUEST_ID ? requestIds.read() : null,
+      replies: reader.list(readBucketReply),
+      revision: revision(reader.varint()),
+      writes: reader.list(readKey),
+      clears: reader.list(readClear),
+    };
+    return flags & HAS_STEP ? { ...batch, step: readStep(reader) } : batch;
+  });
 }
+
+function writeStep(out: ByteWriter, { keyRevision, lockWrites }: TxnStep): void {
+  out.varint(keyRevision);
+  out.varint(lockWrites.length);
+  for (const { bucket, key, value } of lockWrites) {
+    out.byte(bucket);
+    out.text(key);
+    out.byte(value === null ? 0 : 1);
+    if (value !== null) out.bytes(value);
+  }
+}
+
+const readStep = (reader: ByteReader): TxnStep => ({
+  keyRevision: revision(reader.varint()),
+  lockWrites: reader.list(() => ({
+    bucket: reader.byte(),
+    key: reader.text(),
+    value: readFlag(reader) ? reader.bytes() : null,
+  })),
+});
 
 function writeOptional(out: ByteWriter, value: number | null): void {
   out.byte(value === null ? 0 : 1);

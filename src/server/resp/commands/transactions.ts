@@ -1,6 +1,6 @@
 /**
  * MULTI, EXEC, DISCARD, WATCH and UNWATCH. The queued commands become one RKV.EXEC command,
- * so a single log entry on one shard checks the watched revisions and runs them.
+ * which atomically checks the watched revisions and runs them.
  */
 
 import { copyBytes, toByteKey } from '../../../common/bytes.js';
@@ -211,9 +211,8 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     complexity: 'Depends on the commands in the transaction',
     summary: 'Runs all queued commands atomically, unless a watched key has changed.',
     differs:
-      'All keys, including watched keys, must be in one shard (CROSSSLOT). Keyspace-wide ' +
-      'commands such as KEYS, DBSIZE and FLUSHALL cannot be queued. The commands share one ' +
-      'execution budget.',
+      'Keyspace-wide commands such as KEYS, DBSIZE and FLUSHALL cannot be queued. The commands ' +
+      'share one execution budget.',
     isBarrier: true,
     handle: exec,
   },

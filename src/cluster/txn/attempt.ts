@@ -1,0 +1,263 @@
+/** The read phase of one attempt: acquires keys and fetches data until the handler completes. */
+import { must } from '../../common/assert.js';
+import { fromByteKey } from '../../common/bytes.js';
+import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
+import { MAX_REPLY_BYTES } from '../../common/limits.js';
+import { bulk, replyBytes, type ScanReply, unwrapReply } from '../../common/reply.js';
+import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.js';
+import { BUCKETS } from '../../common/shard/slot.js';
+import { growsData } from '../../kv/commands/inspect.js';
+import { LOCK_TO_GROW, LOCKED_SCAN } from '../../kv/commands/internal.js';
+import { INLINE_VALUE_BYTES } from '../../kv/evaluation/remote-reads.js';
+import type {
+  KeyId,
+  KeyIdRange,
+  KeySnapshot,
+  LockItem,
+  LockPolicy,
+  ReadItem,
+  ReadItemResult,
+  TxnRef,
+} from '../../kv/locks/messages.js';
+import { OVER_BUDGET } from '../../kv/txn/errors.js';
+import { type KeyRevision, MAX_SCANNED_KEYS } from '../../kv/txn/txn.js';
+import type { RoutedResponse, Router, RouterDeps } from '../router/types.js';
+import type { RemoteKey } from './remote-key.js';
+import { Footprint, type HandlerResult, RemoteSource } from './remote-source.js';
+import type { ShardClient } from './shard-client.js';
+
+/** Ends an attempt that must be retried. */
+export const CONFLICT = new Error('the transaction attempt met a conflict');
+
+const MAX_FETCHED_BYTES = 96 * 1024 * 1024;
+/** Keeps a shard's lock records within one log entry. */
+const MAX_LOCKED_BYTES = MAX_REPLY_BYTES;
+/** Also bounds the number of keys, so that their snapshots fit in one reply. */
+const LOCK_OVERHEAD_BYTES = 112;
+const MAX_CLOCK_WAIT_MS = 100;
+
+export interface AttemptDeps {
+  readonly routing: RouterDeps;
+  readonly router: Router;
+  readonly shards: ShardClient;
+}
+
+export interface AttemptOptions {
+  readonly command: Command;
+  readonly seed: number;
+  /** What to acquire first. The attempt adds what it discovers, for the benefit of a retry. */
+  readonly footprint: Footprint;
+  readonly read: ReadMode;
+  readonly deadline: MonoMs;
+  /** Null to read without locks. `waits` locks the footprint in bucket order, waiting for holders. */
+  readonly locking: {
+    readonly txn: TxnRef;
+    readonly isShared: boolean;
+    readonly waits: boolean;
+  } | null;
+}
+
+export class Attempt {
+  readonly source: RemoteSource;
+  /** Includes the buckets whose lock request failed, since it may still have been applied. */
+  readonly lockedBuckets = new Set<number>();
+  latestLogTime = 0;
+  readonly #deps: AttemptDeps;
+  readonly #options: AttemptOptions;
+  #fetchedBytes = 0;
+  #acquiredBytes = 0;
+  #hasRun = false;
+
+  constructor(deps: AttemptDeps, options: AttemptOptions) {
+    this.#deps = deps;
+    this.#options = options;
+    this.source = new RemoteSource(deps.routing.wallOffsetMs());
+    if (options.locking === null) this.source.now = deps.routing.clusterNow();
+  }
+
+  /** @throws `CONFLICT`, `OVER_BUDGET`, or an `RkvError` if a shard is unavailable. */
+  async run(): Promise<HandlerResult> {
+    const { source } = this;
+    const { command, seed, footprint } = this.#options;
+    await this.#acquire(footprint);
+    for (;;) {
+      this.#hasRun = true;
+      const result = source.run(command, seed);
+      if (result !== null) return result;
+      const { discovered } = source;
+      for (const [id, bucket] of discovered.keys) footprint.keys.set(id, bucket);
+      for (const [id, range] of discovered.ranges) footprint.ranges.set(id, range);
+      if (this.#deps.routing.monotonic() >= this.#options.deadline) throw CONFLICT;
+      // Fetching is cheaper than locking, and may show that the new keys are not needed.
+      if (source.incomplete.size > 0) await this.#fetch();
+      else await this.#acquire(discovered);
+    }
+  }
+
+  /**
+   * Reads the keys again. If none has changed, expired or been locked for writing, they all had
+   * these values at one moment between the two reads.
+   */
+  validate(keys: readonly RemoteKey[]): Promise<void> {
+    const items = keys.map(({ bucket, id }): ReadItem => [bucket, id, 0, [], []]);
+    return this.#read('fail', items, ([, id], [snapshot], logTime) => {
+      const key = this.#key(id);
+      if (!key.isUnchanged(snapshot) || key.mayExpireBetween(this.source.now, logTime))
+        throw CONFLICT;
+    });
+  }
+
+  async #acquire(footprint: Footprint): Promise<void> {
+    const { keys, ranges } = footprint;
+    for (const id of keys.keys()) this.#acquiredBytes += LOCK_OVERHEAD_BYTES + id.length;
+    for (const id of ranges.keys())
+      this.#acquiredBytes += BUCKETS * (LOCK_OVERHEAD_BYTES + id.length);
+    if (this.#acquiredBytes > MAX_LOCKED_BYTES) throw OVER_BUDGET;
+    if (this.#options.locking === null && ranges.size === 0) {
+      const items = Array.from(
+        keys,
+        ([id, bucket]): ReadItem => [bucket, id, INLINE_VALUE_BYTES, [], []],
+      );
+      await this.#read('wait', items, ([bucket, id], [snapshot], logTime) =>
+        this.#addKey(bucket, id, snapshot, logTime),
+      );
+    } else await this.#lock(footprint);
+    await this.#syncLogTimes();
+    for (const [id, range] of ranges) this.source.scans.set(id, await this.#scan(range));
+  }
+
+  #lock({ keys, ranges }: Footprint): Promise<void> {
+    const { locking, command, deadline } = this.#options;
+    if (locking === null) throw CONFLICT;
+    // Only the first acquisition is in bucket order. Waiting in a later one could deadlock.
+    const waits = locking.waits && this.lockedBuckets.size === 0;
+    const items = lockItems(keys, [...ranges.values()]);
+    for (const [bucket] of items) this.lockedBuckets.add(bucket);
+    return this.#deps.shards.send(
+      {
+        name: 'txn.lock',
+        alias: growsData(command) ? LOCK_TO_GROW : 'txn.lock',
+        header: [locking.txn, locking.isShared, waits],
+        deadline,
+        isSequential: waits,
+        onResult: (result, locked) => {
+          this.latestLogTime = Math.max(this.latestLogTime, result[0]);
+          if (result.length === 1) throw CONFLICT;
+          const [logTime, revision, snapshots] = result;
+          this.#countFetched(replyBytes(snapshots));
+          this.source.revision = Math.max(this.source.revision, revision + 1) as Revision;
+          for (const [i, [bucket, ids]] of locked.entries()) {
+            for (const [j, id] of ids.entries())
+              this.#addKey(bucket, id, snapshots[i]?.[j] as KeySnapshot, logTime);
+          }
+        },
+      },
+      items,
+    );
+  }
+
+  #addKey(bucket: number, id: KeyId, snapshot: KeySnapshot, logTime: EpochMs): void {
+    const { source } = this;
+    const known = source.keys.get(id);
+    if (known !== undefined) {
+      known.logTime = logTime;
+      return;
+    }
+    const key = source.addKey(bucket, id, snapshot, logTime);
+    // Time stays fixed between runs where possible, because a script may derive key names from it.
+    if (this.#hasRun ? key.mayExpireBetween(source.now, logTime) : logTime > source.now)
+      source.now = logTime;
+  }
+
+  /** An expiry may only be observed once the key's own shard has logged it. Locking again does that. */
+  async #syncLogTimes(): Promise<void> {
+    const { source } = this;
+    const { routing } = this.#deps;
+    if (source.now === 0) source.now = routing.clusterNow();
+    for (let waitMs = 1; ; waitMs = Math.min(2 * waitMs, MAX_CLOCK_WAIT_MS)) {
+      const behind = new Footprint();
+      for (const key of source.keys.values())
+        if (key.mayExpireBetween(key.logTime, source.now)) behind.keys.set(key.id, key.bucket);
+      if (behind.keys.size === 0) return;
+      if (routing.monotonic() >= this.#options.deadline) throw CONFLICT;
+      await new Promise<void>((resolve) => routing.after(waitMs, resolve));
+      await this.#lock(behind);
+    }
+  }
+
+  #fetch(): Promise<void> {
+    const items = Array.from(this.source.incomplete, (key) => key.takeMisses());
+    return this.#read('ignore', items, (item, result) => {
+      const key = this.#key(item[1]);
+      if (!key.isUnchanged(result[0])) throw CONFLICT;
+      key.add(item, result);
+    });
+  }
+
+  #read(
+    policy: LockPolicy,
+    items: readonly ReadItem[],
+    onItem: (item: ReadItem, result: ReadItemResult, logTime: EpochMs) => void,
+  ): Promise<void> {
+    const { deadline, read } = this.#options;
+    return this.#deps.shards.send(
+      {
+        name: 'txn.read',
+        header: policy,
+        deadline,
+        read,
+        onResult: (result, requested) => {
+          if (result === null) throw CONFLICT;
+          const [logTime, results] = result;
+          this.#countFetched(replyBytes(results));
+          for (const [i, item] of requested.entries())
+            onItem(item, results[i] as ReadItemResult, logTime);
+        },
+      },
+      items,
+    );
+  }
+
+  async #scan([from, to]: KeyIdRange): Promise<KeyRevision[]> {
+    const { deadline } = this.#options;
+    const bounds = [fromByteKey(from.slice(1)), fromByteKey(to.slice(1)), bulk('KEYSONLY')];
+    const found: KeyRevision[] = [];
+    for (let args: Uint8Array[] = bounds; ; ) {
+      const command = { name: LOCKED_SCAN, database: from.charCodeAt(0), args };
+      const [cursor, items] = unwrapReply<ScanReply>(
+        await new Promise<RoutedResponse>((resolve) =>
+          this.#deps.router.execute(
+            { command, requestId: null, read: LINEARIZABLE, deadline },
+            resolve,
+          ),
+        ),
+      );
+      this.#countFetched(replyBytes(items));
+      for (const [key, , revision] of items) found.push({ key, revision });
+      if (found.length > MAX_SCANNED_KEYS) throw OVER_BUDGET;
+      if (cursor === null) return found;
+      args = [...bounds, bulk('CURSOR'), cursor];
+    }
+  }
+
+  #key(id: KeyId): RemoteKey {
+    return must(this.source.keys.get(id), 'an acquired key');
+  }
+
+  #countFetched(bytes: number): void {
+    this.#fetchedBytes += bytes;
+    if (this.#fetchedBytes > MAX_FETCHED_BYTES) throw OVER_BUDGET;
+  }
+}
+
+/** Keys are hashed, so a range is locked in every bucket. */
+function lockItems(keys: ReadonlyMap<KeyId, number>, ranges: readonly KeyIdRange[]): LockItem[] {
+  const byBucket = new Map<number, KeyId[]>();
+  if (ranges.length > 0) for (let bucket = 0; bucket < BUCKETS; bucket++) byBucket.set(bucket, []);
+  for (const [id, bucket] of keys) {
+    const ids = byBucket.get(bucket);
+    if (ids === undefined) byBucket.set(bucket, [id]);
+    else ids.push(id);
+  }
+  return Array.from(byBucket, ([bucket, ids]) => [bucket, ids, ranges]);
+}

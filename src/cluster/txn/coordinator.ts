@@ -1,0 +1,247 @@
+/**
+ * Runs a command whose keys span shards, using two-phase locking: lock and read the keys, run the
+ * handler here, then commit all writes with one log entry in the primary bucket. The coordinator
+ * keeps no durable state, and retries conflicts until the request's deadline.
+ *
+ * @see docs/internals/transactions.md
+ */
+import { ERRORS, RkvError, toRkvError } from '../../common/errors.js';
+import type { EpochMs, MonoMs } from '../../common/ids.js';
+import { MAX_BATCH_BYTES } from '../../common/limits.js';
+import { type Reply, replyBytes } from '../../common/reply.js';
+import { LINEARIZABLE, requestBytes } from '../../common/request.js';
+import { declaredKeys, primaryBucket } from '../../kv/commands/inspect.js';
+import { isWrite } from '../../kv/commands/spec.js';
+import { getSpec } from '../../kv/commands/table.js';
+import { requestSeed } from '../../kv/evaluation/shard-source.js';
+import { type ResolveItem, type TxnRef, toKeyId } from '../../kv/locks/messages.js';
+import { encodeMutations } from '../../kv/locks/mutation-codec.js';
+import { OVER_BUDGET } from '../../kv/txn/errors.js';
+import type { Mutation, TxnSource } from '../../kv/txn/source.js';
+import type { ParentRequest } from '../router/partition.js';
+import type { RoutedRequest, RoutedResponse } from '../router/types.js';
+import { Attempt, type AttemptDeps, CONFLICT } from './attempt.js';
+import { KeyQueue } from './key-queue.js';
+import { Footprint, type HandlerResult } from './remote-source.js';
+import type { Resolver } from './resolver.js';
+
+/** An attempt must commit within its lease. A crashed coordinator blocks its keys for this long. */
+const LEASE_MS = 2_000;
+/** For large requests, and after a lease has run out. */
+const LONG_LEASE_MS = 4_000;
+const LARGE_REQUEST_BYTES = 128 * 1024;
+/** From the third attempt on, the delay before a retry grows by this much each time. */
+const BACKOFF_STEP_MS = 2;
+
+export interface CoordinatorDeps extends AttemptDeps {
+  readonly resolver: Resolver;
+}
+
+/** The state of a request across its attempts. */
+interface Transaction extends RoutedRequest {
+  readonly isReadOnly: boolean;
+  readonly footprint: Footprint;
+  readonly seed: number;
+  leaseMs: number;
+  /** The next lease starts no earlier than this, in case the local clock is behind a shard's. */
+  latestLogTime: number;
+  isContended: boolean;
+}
+
+export class Coordinator {
+  readonly #deps: CoordinatorDeps;
+  readonly #queue = new KeyQueue();
+  #idPrefix: string | null = null;
+  #sequence = 0;
+
+  constructor(deps: CoordinatorDeps) {
+    this.#deps = deps;
+  }
+
+  /** Takes over a request from its single-shard tries, which `parent` describes. Never rejects. */
+  async execute(request: RoutedRequest, parent: ParentRequest): Promise<RoutedResponse> {
+    const { command } = request;
+    const txn: Transaction = {
+      ...request,
+      requestId: parent.requestId,
+      isReadOnly: !isWrite(getSpec(command)),
+      footprint: new Footprint(),
+      seed: requestSeed(this.#deps.routing.clusterNow(), this.#sequence++),
+      leaseMs: requestBytes(command) < LARGE_REQUEST_BYTES ? LEASE_MS : LONG_LEASE_MS,
+      latestLogTime: 0,
+      isContended: false,
+    };
+    try {
+      for (const ref of declaredKeys(command)) txn.footprint.keys.set(toKeyId(ref), ref.bucket);
+      return await (txn.isReadOnly ? this.#read(txn) : this.#write(txn));
+    } catch (thrown) {
+      const error = toRkvError(thrown);
+      if (txn.isReadOnly) return error.kind === 'unknown' ? timedOut() : error;
+      return parent.mayBeApplied
+        ? new RkvError('OUTCOME_UNKNOWN', ERRORS.OUTCOME_UNKNOWN.help, { cause: error })
+        : error;
+    } finally {
+      parent.end();
+    }
+  }
+
+  /** Tries without locks first, which writes nothing to any log. */
+  async #read(txn: Transaction): Promise<Reply> {
+    const attempt = new Attempt(this.#deps, { ...txn, locking: null });
+    try {
+      const { reply } = await attempt.run();
+      // WATCH needs no snapshot, since EXEC checks each key. Stale replicas cannot provide one.
+      const needsSnapshot = txn.command.name !== 'rkv.revision' && txn.read.kind !== 'stale';
+      if (needsSnapshot) await attempt.validate([...attempt.source.keys.values()]);
+      return reply;
+    } catch (thrown) {
+      if (thrown === OVER_BUDGET) return OVER_BUDGET.reply;
+      if (thrown !== CONFLICT) throw thrown;
+      this.#deps.routing.metrics.conflicts++;
+      return this.#retryWithLocks({ ...txn, requestId: null, isContended: true });
+    }
+  }
+
+  async #write(txn: Transaction): Promise<Reply> {
+    const { routing } = this.#deps;
+    const { ready, leave } = this.#queue.enter([...txn.footprint.keys.keys()]);
+    try {
+      if (ready !== null) {
+        txn.isContended = await new Promise<boolean>((resolve) => {
+          const timer = routing.after(txn.deadline - routing.monotonic(), () => resolve(true));
+          void ready.then(resolve).then(() => timer.cancel());
+        });
+      }
+      return await this.#retryWithLocks(txn);
+    } finally {
+      leave(txn.isContended);
+    }
+  }
+
+  async #retryWithLocks(txn: Transaction): Promise<Reply> {
+    const { routing } = this.#deps;
+    let lastError: RkvError | null = null;
+    for (let retries = 0; routing.monotonic() < txn.deadline; retries++) {
+      const leaseEnd = routing.monotonic() + txn.leaseMs;
+      try {
+        return await this.#attemptWithLocks(txn, Math.min(leaseEnd, txn.deadline) as MonoMs);
+      } catch (thrown) {
+        const hasLeaseExpired = routing.monotonic() >= leaseEnd;
+        if (thrown === CONFLICT) routing.metrics.conflicts++;
+        else if (hasLeaseExpired && thrown instanceof RkvError && thrown.retryable)
+          lastError = thrown;
+        else throw thrown;
+        if (hasLeaseExpired) txn.leaseMs = LONG_LEASE_MS;
+        txn.isContended = true;
+      }
+      if (retries > 0)
+        await new Promise<void>((resolve) => routing.after(retries * BACKOFF_STEP_MS, resolve));
+    }
+    throw lastError ?? timedOut();
+  }
+
+  async #attemptWithLocks(txn: Transaction, deadline: MonoMs): Promise<Reply> {
+    const { routing, resolver } = this.#deps;
+    const { command, isReadOnly } = txn;
+    this.#idPrefix ??= routing.newSession();
+    const ref: TxnRef = [
+      this.#idPrefix + (this.#sequence++).toString(36),
+      primaryBucket(getSpec(command), command),
+      (Math.max(routing.clusterNow(), txn.latestLogTime) + txn.leaseMs) as EpochMs,
+    ];
+    const locking = { txn: ref, isShared: isReadOnly, waits: txn.isContended };
+    const attempt = new Attempt(this.#deps, { ...txn, read: LINEARIZABLE, deadline, locking });
+    const { source } = attempt;
+    let result: HandlerResult;
+    try {
+      result = await attempt.run();
+      // Shared locks do not stop other readers from seeing a key expire.
+      if (isReadOnly)
+        await attempt.validate(
+          [...source.keys.values()].filter((key) =>
+            key.mayExpireBetween(source.now, Number.MAX_SAFE_INTEGER),
+          ),
+        );
+      else if (commitBytes(result, source) > MAX_BATCH_BYTES) throw OVER_BUDGET;
+    } catch (thrown) {
+      if (thrown !== OVER_BUDGET) {
+        void resolver.release(ref, attempt.lockedBuckets);
+        throw thrown;
+      }
+      // An error is committed too, because an earlier try of the request may have succeeded.
+      result = { reply: OVER_BUDGET.reply, mutations: [] };
+    } finally {
+      txn.latestLogTime = attempt.latestLogTime;
+    }
+    if (!isReadOnly) return this.#commit(txn, ref, attempt, result);
+    // Committing proves that no lock was released early.
+    await this.#commit(txn, ref, attempt, { reply: null, mutations: [] });
+    return result.reply;
+  }
+
+  /** If the primary's answer is lost, the locks stay until recovery learns the outcome. */
+  async #commit(
+    txn: Transaction,
+    ref: TxnRef,
+    { source, lockedBuckets }: Attempt,
+    { reply, mutations }: HandlerResult,
+  ): Promise<Reply> {
+    const { routing, shards, resolver } = this.#deps;
+    const { revision } = source;
+    const items = resolveItems(lockedBuckets, mutations);
+    const result = await shards.commit(
+      [[ref, revision, reply], items],
+      txn.requestId,
+      txn.deadline,
+    );
+    if (result[0] === 'committed') {
+      const [, unresolved] = result;
+      if (!txn.isReadOnly) routing.metrics.commits.crossShard++;
+      void resolver.complete([
+        ref,
+        revision,
+        items.filter(([bucket]) => unresolved.includes(bucket)),
+      ]);
+      return reply;
+    }
+    void resolver.release(ref, lockedBuckets);
+    if (result[0] === 'expired') throw CONFLICT;
+    return result[1];
+  }
+}
+
+const timedOut = (): RkvError =>
+  new RkvError('TIMEOUT', 'the transaction did not finish before its deadline and changed nothing');
+
+function resolveItems(buckets: ReadonlySet<number>, mutations: readonly Mutation[]): ResolveItem[] {
+  const byBucket = new Map(Array.from(buckets, (bucket) => [bucket, [] as Mutation[]]));
+  for (const mutation of mutations)
+    (byBucket.get(mutation.ref.bucket) as Mutation[]).push(mutation);
+  return Array.from(byBucket, ([bucket, own]) => [
+    bucket,
+    own.length === 0 ? null : encodeMutations(own),
+  ]);
+}
+
+/** Covers the release of a lock in every bucket. */
+const COMMIT_OVERHEAD_BYTES = 16 * 1024;
+const KEY_OVERHEAD_BYTES = 24;
+const COLLECTION_OVERHEAD_BYTES = 64;
+const ELEMENT_OVERHEAD_BYTES = 16;
+
+/** Bounds the commit's log entry and those that follow it, which no shard may reject. */
+function commitBytes({ reply, mutations }: HandlerResult, source: TxnSource): number {
+  let bytes = COMMIT_OVERHEAD_BYTES + replyBytes(reply);
+  for (const mutation of mutations) {
+    bytes += KEY_OVERHEAD_BYTES + mutation.ref.key.length;
+    if (mutation.kind === 'string') bytes += mutation.value.length;
+    if (mutation.kind !== 'collection') continue;
+    const { header, base, changes } = mutation;
+    bytes += COLLECTION_OVERHEAD_BYTES + header.length;
+    if (base !== null) bytes += base.key.length + (source.meta(base)?.size ?? 0);
+    for (const { name, value, previous } of changes)
+      bytes +=
+        ELEMENT_OVERHEAD_BYTES + name.length + (value?.length ?? 0) + (previous?.length ?? 0);
+  }
+  return bytes;
+}

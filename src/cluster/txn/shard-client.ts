@@ -1,0 +1,150 @@
+/** Sends transaction steps to the shards that currently own their buckets. */
+import { RkvError } from '../../common/errors.js';
+import type { MonoMs } from '../../common/ids.js';
+import type { Reply } from '../../common/reply.js';
+import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
+import {
+  encodeStep,
+  type StepMessage,
+  type StepName,
+  type Steps,
+} from '../../kv/locks/messages.js';
+import {
+  ShardRequest,
+  type ShardRequestDeps,
+  type ShardRequestOptions,
+} from '../router/shard-request.js';
+
+/** Larger steps are divided, so that a shard can do other work in between. */
+const MAX_STEP_KEYS = 2048;
+const BYTES_PER_KEY = 128;
+
+const REGROUP = Symbol('regroup');
+/** A read kept finding its keys locked. */
+const CONTENDED = null;
+
+export interface StepRequest<Name extends StepName> {
+  readonly name: Name;
+  /** Sends the step under another command name. */
+  readonly alias?: string;
+  readonly header: Steps[Name]['header'];
+  readonly deadline: MonoMs;
+  readonly read?: ReadMode;
+  /** Visits the shards one at a time, in bucket order, and stops at the first error. */
+  readonly isSequential?: boolean;
+  /** Receives each shard's result and the items that it covers. May throw. */
+  readonly onResult?: (
+    result: Steps[Name]['result'],
+    items: readonly Steps[Name]['item'][],
+  ) => void;
+}
+
+type Item = Steps[StepName]['item'];
+
+/** Estimates the work for an item, in keys. */
+function weight([, payload]: Item): number {
+  if (Array.isArray(payload)) return payload.length;
+  return payload instanceof Uint8Array || typeof payload === 'string'
+    ? 1 + payload.length / BYTES_PER_KEY
+    : 1;
+}
+
+export class ShardClient {
+  readonly #deps: ShardRequestDeps;
+
+  constructor(deps: ShardRequestDeps) {
+    this.#deps = deps;
+  }
+
+  /** Rejects with the first error, but only after every shard has responded or timed out. */
+  async send<Name extends StepName>(
+    step: StepRequest<Name>,
+    items: readonly Steps[Name]['item'][],
+  ): Promise<void> {
+    const groups = this.#groupByShard(items);
+    if (step.isSequential || groups.length === 1) {
+      for (const group of groups) await this.#sendGroup(step, group);
+      return;
+    }
+    const results = await Promise.allSettled(groups.map((group) => this.#sendGroup(step, group)));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+
+  /** @throws {RkvError} `OUTCOME_UNKNOWN` if the transaction may have committed. */
+  async commit(
+    message: StepMessage<'txn.commit'>,
+    requestId: RequestId | null,
+    deadline: MonoMs,
+  ): Promise<Steps['txn.commit']['result']> {
+    const [[[, primaryBucket]]] = message;
+    const options = { access: 'write', requestId, deadline, read: LINEARIZABLE } as const;
+    const result = await this.#request(encodeStep('txn.commit', message), [primaryBucket], options);
+    return result as Steps['txn.commit']['result'];
+  }
+
+  #groupByShard<T extends Item>(items: readonly T[]): T[][] {
+    const groups: T[][] = [];
+    let shard: number | undefined;
+    let keys = Infinity;
+    for (const item of [...items].sort((a, b) => a[0] - b[0])) {
+      const owner = this.#deps.routing.route(item[0])?.group;
+      keys += weight(item);
+      if (owner === shard && keys <= MAX_STEP_KEYS) groups.at(-1)?.push(item);
+      else {
+        groups.push([item]);
+        shard = owner;
+        keys = weight(item);
+      }
+    }
+    return groups;
+  }
+
+  async #sendGroup<Name extends StepName>(
+    step: StepRequest<Name>,
+    items: readonly Steps[Name]['item'][],
+  ): Promise<void> {
+    const { name, alias = name, header, deadline, read = LINEARIZABLE } = step;
+    const result = await this.#request(
+      { ...encodeStep(name, [header, items]), name: alias },
+      items.map((item) => item[0]),
+      {
+        access: name === 'txn.read' ? 'read' : 'idempotent-write',
+        requestId: null,
+        deadline,
+        read,
+      },
+    );
+    if (result === REGROUP) await this.send(step, items);
+    else step.onResult?.(result as Steps[Name]['result'], items);
+  }
+
+  #request(
+    command: Command,
+    [bucket = 0, ...otherBuckets]: readonly number[],
+    {
+      access,
+      requestId,
+      deadline,
+      read,
+    }: Pick<ShardRequestOptions, 'access' | 'requestId' | 'deadline' | 'read'>,
+  ): Promise<Reply | typeof REGROUP> {
+    return new Promise((resolve, reject) => {
+      new ShardRequest(this.#deps, {
+        bucket,
+        otherBuckets,
+        command,
+        access,
+        requestId,
+        parent: null,
+        read,
+        deadline,
+        onRepartition: null,
+        onEscalate(parent, reason) {
+          parent.end();
+          resolve(reason === 'spans-shards' ? REGROUP : CONTENDED);
+        },
+        done: (response) => (response instanceof RkvError ? reject(response) : resolve(response)),
+      }).run();
+    });
+  }
+}

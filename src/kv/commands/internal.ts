@@ -1,0 +1,26 @@
+/** Specs of the commands that only transaction coordinators send. See `locks/messages.ts`. */
+import { planScan } from './keyspace.js';
+import { type CommandSpec, traits } from './spec.js';
+
+/** RKV.SCAN without waiting for locks, for a transaction that has locked the range. */
+export const LOCKED_SCAN = 'txn.scan';
+/** `txn.lock` on behalf of a command that a nearly full disk rejects. */
+export const LOCK_TO_GROW = 'txn.lock-to-grow';
+
+const internal = (name: string, access: 'read' | 'write' | 'grow'): CommandSpec => ({
+  name,
+  arity: -2,
+  ...traits('transactions', access, 'slow'),
+  since: '1.0.0',
+  complexity: 'O(N) with N keys',
+  summary: 'A step of a cross-shard transaction.',
+});
+
+export const INTERNAL_COMMANDS: readonly CommandSpec[] = [
+  ...['txn.lock', 'txn.commit', 'txn.resolve', 'txn.check', 'txn.forget'].map((name) =>
+    internal(name, 'write'),
+  ),
+  internal(LOCK_TO_GROW, 'grow'),
+  internal('txn.read', 'read'),
+  { ...internal(LOCKED_SCAN, 'read'), plan: planScan },
+];

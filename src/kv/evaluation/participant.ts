@@ -1,0 +1,163 @@
+/**
+ * A shard's side of a cross-shard transaction. The leader evaluates each step like any other write,
+ * and replies once its effects are in the log.
+ *
+ * @see docs/internals/transactions.md
+ */
+import type { Revision } from '../../common/ids.js';
+import type { Reply } from '../../common/reply.js';
+import { type BucketRange, contains } from '../../common/shard/descriptor.js';
+import type { KeyWrite, LockTableWrite } from '../../rpc/codec/entry/types.js';
+import {
+  conflicts,
+  deleteCommitRecord,
+  deleteLock,
+  type Lock,
+  type LockScope,
+  type LockTable,
+  putCommitRecord,
+  putLock,
+} from '../locks/lock-table.js';
+import { type StepMessage, toKeyId, toKeyRef } from '../locks/messages.js';
+import { decodeMutations } from '../locks/mutation-codec.js';
+import { toKeyWrites } from './key-writes.js';
+import { INLINE_VALUE_BYTES, RemoteReads } from './remote-reads.js';
+import type { ShardSource } from './shard-source.js';
+
+/** A write that must wait. */
+export interface Blocked {
+  readonly kind: 'blocked';
+  /** Null if it waits behind an earlier waiter. */
+  readonly lock: Lock | null;
+  /** Whether granting a lock would prolong the wait. Such requests queue behind this one. */
+  readonly isDelayedBy: (scope: LockScope) => boolean;
+}
+
+export interface StepEffects {
+  readonly kind: 'effects';
+  readonly reply: Reply;
+  readonly lockWrites: readonly LockTableWrite[];
+  readonly writes: readonly KeyWrite[];
+  /** The revision of the written keys. */
+  readonly keyRevision: Revision;
+}
+
+const effects = (reply: Reply, lockWrites: readonly LockTableWrite[] = []): StepEffects => ({
+  kind: 'effects',
+  reply,
+  lockWrites,
+  writes: [],
+  keyRevision: 0 as Revision,
+});
+
+/** Evaluates one step. Changes nothing itself, so an interrupted step can run again. */
+export class Participant {
+  readonly #source: ShardSource;
+  readonly #locks: LockTable;
+
+  /** @param locks - Must include the proposed batches. */
+  constructor(source: ShardSource, locks: LockTable) {
+    this.#source = source;
+    this.#locks = locks;
+  }
+
+  lock(
+    [[txn, isShared, waits], items]: StepMessage<'txn.lock'>,
+    waiters: readonly Blocked[],
+  ): StepEffects | Blocked {
+    const source = this.#source;
+    const [id, , expiresAt] = txn;
+    if (source.now >= expiresAt) return effects([source.now]);
+    const revision = (source.revision - 1) as Revision;
+    const wanted = items.map(([bucket, keys, ranges]): Lock => {
+      const held = this.#locks.get(bucket, id);
+      return {
+        bucket,
+        txn,
+        isShared,
+        revision: held?.revision ?? revision,
+        keys: new Set([...(held?.keys ?? []), ...keys]),
+        ranges: [...(held?.ranges ?? []), ...ranges],
+      };
+    });
+    const blocked = this.#checkAvailable(id, wanted, waiters);
+    if (blocked !== null) return waits ? blocked : effects([source.now]);
+    const refs = items.map(([bucket, keys]) => keys.map((key) => toKeyRef(bucket, key)));
+    source.keysToLoad = refs.flat();
+    const reads = new RemoteReads(source);
+    const snapshots = refs.map((keys) =>
+      keys.map((ref) => reads.snapshot(ref, INLINE_VALUE_BYTES)),
+    );
+    return effects([source.now, revision, snapshots], wanted.map(putLock));
+  }
+
+  /** Applies this shard's writes and records the others. The request must not be a duplicate. */
+  commit([[txn, revision], items]: StepMessage<'txn.commit'>, owned: BucketRange): StepEffects {
+    const remote = items.filter(([bucket]) => !contains(owned, bucket));
+    const local = this.resolve([
+      [txn[0], revision],
+      items.filter(([bucket]) => contains(owned, bucket)),
+    ]);
+    const hasRemoteWrites = remote.some(([, mutations]) => mutations !== null);
+    return {
+      ...local,
+      reply: ['committed', remote.map(([bucket]) => bucket)],
+      lockWrites: local.lockWrites.concat(
+        hasRemoteWrites ? putCommitRecord([txn, revision, remote]) : [],
+      ),
+    };
+  }
+
+  resolve([[id, revision], items]: StepMessage<'txn.resolve'>): StepEffects {
+    const source = this.#source;
+    const lockWrites: LockTableWrite[] = [];
+    const mutations = items.flatMap(([bucket, encoded]) => {
+      const lock = this.#locks.get(bucket, id);
+      if (lock === undefined) return [];
+      lockWrites.push(deleteLock(bucket, id));
+      // A delayed duplicate can recreate a lock after its writes were applied. Applying them raised
+      // the shard's revision to at least the transaction's, which identifies such a lock.
+      if (encoded === null || lock.revision >= revision) return [];
+      const decoded = decodeMutations(bucket, encoded);
+      // A lock is incomplete only if `rkv recover` restored the shard from an outdated replica.
+      return decoded.every(({ ref }) => lock.keys.has(toKeyId(ref))) ? decoded : [];
+    });
+    source.revision = Math.max(source.revision, revision) as Revision;
+    source.keysToLoad = mutations.map(({ ref }) => ref);
+    return {
+      ...effects(null, lockWrites),
+      writes: toKeyWrites(mutations, source),
+      keyRevision: revision,
+    };
+  }
+
+  /** The answer is final: this step's entry advances log time, so any later commit is rejected. */
+  check([[id, , expiresAt]]: StepMessage<'txn.check'>): StepEffects {
+    return effects(this.#source.now >= expiresAt && !this.#locks.commitRecords.has(id));
+  }
+
+  forget([, items]: StepMessage<'txn.forget'>): StepEffects {
+    const stored = items.filter(([, id]) => this.#locks.commitRecords.has(id));
+    return effects(
+      null,
+      stored.map(([bucket, id]) => deleteCommitRecord(bucket, id)),
+    );
+  }
+
+  #checkAvailable(
+    id: string,
+    wanted: readonly Lock[],
+    waiters: readonly Blocked[],
+  ): Blocked | null {
+    const isDelayedBy = (scope: LockScope): boolean =>
+      wanted.some((lock) => conflicts(lock, scope));
+    for (const candidate of wanted) {
+      const lock = this.#locks.findConflict(candidate);
+      if (lock !== undefined) return { kind: 'blocked', lock, isDelayedBy };
+    }
+    if (!waiters.some((waiter) => wanted.some(waiter.isDelayedBy))) return null;
+    // A holder skips the queue, because the waiters may be waiting for it.
+    if (this.#locks.all().some(({ txn }) => txn[0] === id)) return null;
+    return { kind: 'blocked', lock: null, isDelayedBy };
+  }
+}

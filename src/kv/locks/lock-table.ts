@@ -1,0 +1,154 @@
+/**
+ * A shard's locks and commit records, indexed in memory. Each one is stored under a single bucket,
+ * so it follows splits, merges and snapshots.
+ */
+import type { Revision } from '../../common/ids.js';
+import { type BucketRange, contains } from '../../common/shard/descriptor.js';
+import { decodeReply, encodeReply } from '../../rpc/codec/entry/reply.js';
+import type { LockTableWrite } from '../../rpc/codec/entry/types.js';
+import type { KeyRef, ShardState } from '../../storage/store/types.js';
+import { type KeyId, type KeyIdRange, type ResolveItem, type TxnRef, toKeyId } from './messages.js';
+
+/** Keys and key ranges of one bucket. Ranges are always shared. */
+export interface LockScope {
+  readonly bucket: number;
+  readonly isShared: boolean;
+  readonly keys: ReadonlySet<KeyId>;
+  readonly ranges: readonly KeyIdRange[];
+}
+
+/** Everything that one transaction has locked in one bucket. */
+export interface Lock extends LockScope {
+  readonly txn: TxnRef;
+  /** The shard's revision when the lock was created. */
+  readonly revision: Revision;
+}
+
+/** Kept by the primary until all of a committed transaction's writes have been applied. */
+export type CommitRecord = readonly [
+  txn: TxnRef,
+  revision: Revision,
+  items: readonly ResolveItem[],
+];
+
+type StoredLock = readonly [TxnRef, Revision, boolean, readonly KeyId[], readonly KeyIdRange[]];
+
+// A record's key is one of these, followed by the transaction ID.
+const LOCK = 'l';
+const COMMIT = 'c';
+
+export const putLock = ({
+  bucket,
+  txn,
+  revision,
+  isShared,
+  keys,
+  ranges,
+}: Lock): LockTableWrite => ({
+  bucket,
+  key: LOCK + txn[0],
+  value: encodeReply([txn, revision, isShared, [...keys], ranges] satisfies StoredLock),
+});
+
+export const deleteLock = (bucket: number, id: string): LockTableWrite => ({
+  bucket,
+  key: LOCK + id,
+  value: null,
+});
+
+export function putCommitRecord(record: CommitRecord): LockTableWrite {
+  const [[id, bucket]] = record;
+  return { bucket, key: COMMIT + id, value: encodeReply(record) };
+}
+
+export const deleteCommitRecord = (bucket: number, id: string): LockTableWrite => ({
+  bucket,
+  key: COMMIT + id,
+  value: null,
+});
+
+const covers = ({ keys, ranges }: LockScope, key: KeyId): boolean =>
+  keys.has(key) || ranges.some(([from, to]) => from <= key && key < to);
+
+function writesInto(writer: LockScope, other: LockScope): boolean {
+  if (writer.isShared) return false;
+  for (const key of writer.keys) if (covers(other, key)) return true;
+  return false;
+}
+
+export const conflicts = (a: LockScope, b: LockScope): boolean =>
+  a.bucket === b.bucket && (writesInto(a, b) || writesInto(b, a));
+
+export class LockTable {
+  /** By bucket, then by transaction ID. Has no empty buckets. */
+  readonly #locks = new Map<number, Map<string, Lock>>();
+  readonly commitRecords = new Map<string, CommitRecord>();
+
+  static async load(state: ShardState): Promise<LockTable> {
+    const table = new LockTable();
+    for await (const record of state.records('locks')) table.apply(record);
+    return table;
+  }
+
+  /** Copies the part of some tables that lies within `buckets`. */
+  static copyOf(tables: readonly LockTable[], buckets: BucketRange): LockTable {
+    const copy = new LockTable();
+    for (const table of tables) {
+      for (const [bucket, locks] of table.#locks)
+        if (contains(buckets, bucket)) copy.#locks.set(bucket, new Map(locks));
+      for (const [id, record] of table.commitRecords)
+        if (contains(buckets, record[0][1])) copy.commitRecords.set(id, record);
+    }
+    return copy;
+  }
+
+  get(bucket: number, id: string): Lock | undefined {
+    return this.#locks.get(bucket)?.get(id);
+  }
+
+  isHeld({ bucket, txn: [id] }: Lock): boolean {
+    return this.get(bucket, id) !== undefined;
+  }
+
+  all(): Lock[] {
+    return [...this.#locks.values()].flatMap((locks) => [...locks.values()]);
+  }
+
+  /** Returns a lock that a single-shard command must wait for before it opens the key. */
+  findBlocker(ref: KeyRef, access: 'read' | 'write'): Lock | undefined {
+    const locks = this.#locks.get(ref.bucket);
+    if (locks === undefined) return undefined;
+    const key = toKeyId(ref);
+    for (const lock of locks.values()) {
+      if (access === 'write' ? covers(lock, key) : !lock.isShared && lock.keys.has(key))
+        return lock;
+    }
+    return undefined;
+  }
+
+  /** Returns another transaction's lock that conflicts with `wanted`. */
+  findConflict(wanted: Lock): Lock | undefined {
+    for (const [id, lock] of this.#locks.get(wanted.bucket) ?? [])
+      if (id !== wanted.txn[0] && conflicts(lock, wanted)) return lock;
+    return undefined;
+  }
+
+  /** @returns Whether the record existed before. */
+  apply({ bucket, key, value }: LockTableWrite): boolean {
+    const id = key.slice(1);
+    if (key.startsWith(COMMIT)) {
+      const existed = this.commitRecords.delete(id);
+      if (value !== null) this.commitRecords.set(id, decodeReply(value) as CommitRecord);
+      return existed;
+    }
+    const locks = this.#locks.get(bucket) ?? new Map<string, Lock>();
+    const existed = locks.delete(id);
+    if (value !== null) {
+      const [txn, revision, isShared, keys, ranges] = decodeReply(value) as StoredLock;
+      locks.set(id, { bucket, txn, revision, isShared, keys: new Set(keys), ranges });
+    }
+    if (locks.size === 0) this.#locks.delete(bucket);
+    else this.#locks.set(bucket, locks);
+    return existed;
+  }
+}

@@ -1,0 +1,56 @@
+/** Encodes one bucket's mutations for a commit record. Strings are sent whole, not as patches. */
+import type { ByteKey } from '../../common/bytes.js';
+import type { EpochMs } from '../../common/ids.js';
+import { decodeReply, encodeReply } from '../../rpc/codec/entry/reply.js';
+import type { Mutation } from '../txn/source.js';
+import { type KeyId, toKeyId, toKeyRef } from './messages.js';
+
+type Change = readonly [name: ByteKey, value: Uint8Array | null, previous: Uint8Array | null];
+
+type MutationTuple =
+  | readonly [key: KeyId]
+  | readonly [key: KeyId, expiresAt: EpochMs | null, value: Uint8Array]
+  | readonly [
+      key: KeyId,
+      expiresAt: EpochMs | null,
+      header: Uint8Array,
+      type: number,
+      nextElementExpiry: EpochMs | null,
+      base: KeyId | null,
+      changes: readonly Change[],
+    ];
+
+function toTuple(mutation: Mutation): MutationTuple {
+  const key = toKeyId(mutation.ref);
+  if (mutation.kind === 'delete') return [key];
+  if (mutation.kind === 'string') return [key, mutation.expiresAt, mutation.value];
+  const { expiresAt, header, type, nextElementExpiry, base } = mutation;
+  const changes = mutation.changes.map(
+    ({ name, value, previous }): Change => [name, value, previous],
+  );
+  return [key, expiresAt, header, type, nextElementExpiry, base && toKeyId(base), changes];
+}
+
+function fromTuple(bucket: number, tuple: MutationTuple): Mutation {
+  const ref = toKeyRef(bucket, tuple[0]);
+  if (tuple.length === 1) return { kind: 'delete', ref };
+  if (tuple.length === 3)
+    return { kind: 'string', ref, expiresAt: tuple[1], value: tuple[2], patches: null };
+  const [, expiresAt, header, type, nextElementExpiry, base, changes] = tuple;
+  return {
+    kind: 'collection',
+    ref,
+    expiresAt,
+    header,
+    type,
+    nextElementExpiry,
+    base: base === null ? null : toKeyRef(bucket, base),
+    changes: changes.map(([name, value, previous]) => ({ name, value, previous })),
+  };
+}
+
+export const encodeMutations = (mutations: readonly Mutation[]): Uint8Array =>
+  encodeReply(mutations.map(toTuple));
+
+export const decodeMutations = (bucket: number, bytes: Uint8Array): Mutation[] =>
+  (decodeReply(bytes) as readonly MutationTuple[]).map((tuple) => fromTuple(bucket, tuple));
