@@ -44,8 +44,8 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: EVALUATOR,
-        find: 'this.#state = state;',
-        replace: 'this.#state = state; state.proposed = this.#proposed;',
+        find: 'this.#state = machine.state;',
+        replace: 'this.#state = machine.state; machine.state.proposed = this.#proposed;',
       },
       {
         file: 'src/kv/reader.ts',
@@ -62,7 +62,7 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
         file: EVALUATOR,
         find: 'const { reply, txn } = attempt;',
         replace:
-          'const { reply, txn } = attempt; if (txn.mutations.length === 0) return duplicate(reply);',
+          'const { reply, txn } = attempt; if (txn.mutations.length === 0) return replyOnly(reply);',
       },
     ],
     caughtBy: [scenario('duplicate of an empty pop')],

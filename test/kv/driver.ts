@@ -58,7 +58,7 @@ export interface WriteStep {
 export async function evaluateStep(
   machine: StateMachine,
   { time, writes }: WriteStep,
-  evaluator = new Evaluator(machine.state, machine.sessions),
+  evaluator = new Evaluator(machine),
 ) {
   const now = at(Math.max(time, machine.clusterTime));
   const batches: WriteBatch[] = [];
@@ -69,7 +69,7 @@ export async function evaluateStep(
     if (evaluation.kind === 'loading') {
       loads++;
       await evaluation.loaded;
-    } else if (evaluation.kind === 'moved') outcomes.push('moved');
+    } else if (evaluation.kind !== 'evaluated') outcomes.push(evaluation.kind);
     else {
       outcomes.push(outcome(evaluation.outcome));
       if (evaluation.batch !== null) batches.push(evaluation.batch);
@@ -106,7 +106,7 @@ export class Driver {
     this.node = node;
     this.state = machine.state;
     this.machine = machine;
-    this.evaluator = new Evaluator(machine.state, machine.sessions);
+    this.evaluator = new Evaluator(machine);
     this.time = options.time ?? 1_000_000;
     this.#options = options;
     this.#kill = kill;

@@ -4,7 +4,6 @@ import { RkvError } from '../../../src/common/errors.js';
 import type { RouteResult } from '../../../src/common/forward.js';
 import { groupId, nodeId } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
-import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { localNode, ok, setup } from './support.js';
 
 // Slots by Redis Cluster: {b} is 3300 (bucket 51, shard 1), {a} is 15495 (bucket 242, shard 2).
@@ -266,21 +265,9 @@ describe('reads', () => {
 });
 
 describe('several shards', () => {
-  it('mget is partitioned and its replies are merged in request order', () => {
+  it('a partly applied flushdb has an unknown outcome', () => {
     const { state, run, responses } = setup();
-    run('mget', [`${SECOND}1`, `${FIRST}1`, `${SECOND}2`]);
-    const item = (text: string) => Buffer.from(text);
-    state.local[0]?.done({ kind: 'reply', reply: [item('f1')] });
-    state.forwarded[0]?.done({
-      kind: 'reply',
-      reply: [item('s1'), item('s2')],
-    });
-    expect(responses).toEqual([[item('s1'), item('f1'), item('s2')]]);
-  });
-
-  it('a partly applied mset has an unknown outcome', () => {
-    const { state, run, responses } = setup();
-    run('mset', [`${FIRST}1`, 'v', `${SECOND}1`, 'v']);
+    run('flushdb', []);
     state.local[0]?.done(ok);
     state.forwarded[0]?.done({ kind: 'refused', code: 'FULL' });
     expect(errorCode(responses[0])).toBe('OUTCOME_UNKNOWN');
@@ -345,28 +332,13 @@ describe('several shards', () => {
     expect(state.local.map(({ argText }) => argText)).toEqual(['buckets 51-51']);
   });
 
-  it('sends an atomic command to its shard, or rejects it with CROSS_SHARD', () => {
-    const { state, run, responses } = setup();
-    run('rename', [`${FIRST}1`, `${FIRST}2`]);
-    expect(state.local).toHaveLength(1);
-    state.local[0]?.done(ok);
-    run('rename', [FIRST, SECOND]);
+  it('takes locks only for a command whose keys span shards', () => {
+    const { state, run } = setup();
     run('rename', [SECOND, `${SECOND}1`]);
-    expect(state.local).toHaveLength(1);
-    expect(state.forwarded).toHaveLength(1);
-    const commands = [FIRST, SECOND].map((key) => ({
-      name: 'get',
-      database: 0,
-      args: [Buffer.from(key)],
-    }));
-    for (const some of [commands, commands.slice(1)]) {
-      const exec = encodeExec({ watched: [], commands: some }, 0);
-      run('rkv.exec', exec.args);
-    }
-    expect(state.forwarded).toHaveLength(2);
-    expect(
-      responses.map((response) => (response instanceof RkvError ? response.code : response)),
-    ).toEqual([1, 'CROSS_SHARD', 'CROSS_SHARD']);
+    run('rename', [FIRST, SECOND]);
+    expect(state.forwarded).toMatchObject(
+      ['rename', 'txn.lock'].map((name) => ({ forward: { write: { command: { name } } } })),
+    );
   });
 
   it('routes a cursor to the shard that owns its bucket', () => {

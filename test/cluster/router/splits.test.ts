@@ -5,7 +5,7 @@ import type { RouteResult } from '../../../src/common/forward.js';
 import { groupId, nodeId } from '../../../src/common/ids.js';
 import { setup } from './support.js';
 
-// Buckets by Redis Cluster: {b} 51, {foo} 190, {bar} 79.
+// Buckets by Redis Cluster: {b} 51, {bar} 79.
 const LOW = '{b}';
 const HIGH = '{bar}';
 
@@ -23,28 +23,21 @@ function split({ state, clock }: ReturnType<typeof setup>): void {
 }
 
 describe('a split during a command', () => {
-  it('sends each key to its new shard', () => {
+  it('leaves the outcome unknown if a try was lost and the coordinator is rejected', async () => {
     const fixture = setup();
     const { state, run, responses } = fixture;
     run('del', [LOW, HIGH]);
-    expect(state.local).toHaveLength(1);
-    state.local[0]?.done({ kind: 'moved' });
+    state.local[0]?.done({ kind: 'dropped' });
     split(fixture);
-    expect(state.local).toHaveLength(2);
-    expect(state.forwarded).toHaveLength(1);
-    expect(state.forwarded[0]?.forward).toMatchObject({
-      group: 3,
-      write: { command: { args: [Buffer.from(HIGH)] } },
-    });
-    state.local[1]?.done(integer(1));
-    state.forwarded[0]?.done(integer(1));
-    expect(responses).toEqual([2]);
+    state.local[1]?.done({ kind: 'refused', code: 'OVERLOADED' });
+    state.forwarded[0]?.done({ kind: 'refused', code: 'OVERLOADED' });
+    await expect.poll(() => responses).toMatchObject([{ code: 'OUTCOME_UNKNOWN' }]);
   });
 
   it('starts each part once, even if the first completes synchronously', () => {
     const fixture = setup();
     const { state, run, responses } = fixture;
-    run('exists', [LOW, HIGH, '{foo}'], { kind: 'stale', maxStalenessMs: 1000 });
+    run('dbsize', [], { kind: 'stale', maxStalenessMs: 1000 });
     state.local[0]?.done({ kind: 'moved' });
     state.local.push = (...requests) => {
       for (const { done } of requests) done(integer(1));
@@ -59,7 +52,7 @@ describe('a split during a command', () => {
   it('responds once if a part is rejected synchronously', () => {
     const fixture = setup();
     const { state, run, responses } = fixture;
-    run('del', [LOW, HIGH, '{foo}']);
+    run('flushdb', []);
     state.forwarded[0]?.done(integer(1));
     state.local[0]?.done({ kind: 'moved' });
     state.local.push = (...requests) => {
@@ -67,13 +60,15 @@ describe('a split during a command', () => {
       return 0;
     };
     split(fixture);
+    state.forwarded[1]?.done(integer(1));
     expect(responses).toHaveLength(1);
   });
 
   it('keeps the request ID of a possibly applied try for both shards', () => {
     const fixture = setup();
     const { state, run, responses, clock } = fixture;
-    run('del', [LOW, HIGH]);
+    run('flushdb', []);
+    state.forwarded.pop()?.done(integer(1));
     const requestId = state.local[0]?.requestId;
     state.local[0]?.done({ kind: 'dropped' });
     split(fixture);

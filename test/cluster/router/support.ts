@@ -9,6 +9,7 @@ import type {
 import type { ForwardRequest, RouteResult } from '../../../src/common/forward.js';
 import type { EpochMs, GroupId, MonoMs, NodeId } from '../../../src/common/ids.js';
 import { epoch, groupId, nodeId } from '../../../src/common/ids.js';
+import { TxnMetrics } from '../../../src/common/metrics.js';
 import {
   type Command,
   LINEARIZABLE,
@@ -66,7 +67,9 @@ export function setup() {
     node: localNode,
     monotonic: () => clock.monotonic(),
     clusterNow: () => 5 as EpochMs,
-    after: (ms, run) => void clock.after(ms, run),
+    metrics: new TxnMetrics(),
+    wallOffsetMs: () => 0,
+    after: (ms, run) => clock.after(ms, run),
     defer: (run) => clock.defer(run),
     route,
     firstBuckets: () => {

@@ -202,7 +202,7 @@ it('redirects a declared key of another shard, but rejects an undeclared one', a
   const driver = await Driver.open({ descriptor: { range: { first: bucket, last: bucket } } });
   await driver.write('rpush', 'a', 'b');
   expect(await driver.write('rename', 'a', 'b')).toBe('moved');
-  expect(await driver.write('sort', 'a', 'BY', '*')).toBe('CROSS_SHARD');
+  expect(await driver.write('sort', 'a', 'BY', '*')).toBe('needs-coordinator');
 });
 
 it.each([

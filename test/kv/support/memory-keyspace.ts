@@ -3,10 +3,15 @@ import { must } from '../../../src/common/assert.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import { isArrayReply, type Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
-import { SortedMap } from '../../../src/common/sorted-map.js';
+import { type NameRange, SortedMap } from '../../../src/common/sorted-map.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
 import type { Mutation, SourceKey, TxnSource } from '../../../src/kv/txn/source.js';
-import { type Element, type ElementRange, STRING } from '../../../src/kv/txn/txn.js';
+import {
+  type Element,
+  type ElementRange,
+  type KeyRevision,
+  STRING,
+} from '../../../src/kv/txn/txn.js';
 import type { KeyRef } from '../../../src/storage/store/types.js';
 
 export type Token = string | number | bigint | Uint8Array;
@@ -106,6 +111,20 @@ export class MemoryKeyspace implements TxnSource {
       this.elementsRead++;
       yield element;
     }
+  }
+
+  scanKeys(database: number, { from, to }: NameRange): KeyRevision[] {
+    const prefix = `${database}:`;
+    return [...this.#keys]
+      .filter(
+        ([id]) => id.startsWith(prefix) && id >= prefix + from && (to === null || id < prefix + to),
+      )
+      .filter(([, { expiresAt }]) => expiresAt === null || !this.isExpired(expiresAt))
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([id, { revision }]) => ({
+        key: Buffer.from(id.slice(prefix.length), 'latin1'),
+        revision,
+      }));
   }
 
   #build(mutation: Mutation): MemoryKey | null {

@@ -40,6 +40,8 @@ function setup() {
     },
   } as unknown as StateMachine;
   const queue = new ReadQueue(limits, {
+    isLeader: () => true,
+    onLockWait: () => undefined,
     machine: () => machine,
     wallOffsetMs: () => 0,
     applied: () => state.applied,

@@ -263,7 +263,6 @@ describe('error replies', () => {
       /^-TRYAGAIN .*nothing was changed$/,
     ],
     [new RkvError('FULL', 'free disk space is below the reserve'), /^-OOM .*nothing was changed$/],
-    [new RkvError('CROSS_SHARD', 'keys of several shards: the transaction layer'), /^-CROSSSLOT /],
     [new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'), /^-UNKNOWNOUTCOME .*may or may not/],
     [WRONG_TYPE.reply, /^-WRONGTYPE Operation against a key/],
   ])('%o', async (answer, text) => {

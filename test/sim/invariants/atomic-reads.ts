@@ -1,5 +1,5 @@
 /**
- * A single-shard command reads a consistent snapshot: values that are always written together are
+ * A command reads a consistent snapshot: values that are always written together are
  * seen together. Source: Bailis et al. 2014, "Scalable atomic visibility with RAMP transactions"
  * (fractured reads).
  */

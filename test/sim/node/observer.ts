@@ -159,6 +159,9 @@ export class Observer {
     return {
       state: machine.state,
       sessions: machine.sessions,
+      get locks() {
+        return machine.locks;
+      },
       get clusterTime() {
         return machine.clusterTime;
       },
@@ -197,8 +200,10 @@ export class Observer {
 
 function countBatches(coverage: Coverage, batches: readonly WriteBatch[]): void {
   if (batches.length === 0) coverage.hitKind('batch', 'none, for a duplicate or late request');
-  for (const { requestId, writes, clears } of batches) {
-    if (requestId === null) {
+  for (const { requestId, writes, clears, step } of batches) {
+    if (step !== undefined)
+      coverage.hitKind('batch', requestId === null ? 'transaction step' : 'cross-shard commit');
+    else if (requestId === null) {
       for (const { collection } of writes)
         coverage.hitKind('batch', collection ? 'expired elements' : 'expired key');
     } else if (writes.length + clears.length === 0) coverage.hitKind('batch', 'reply only');

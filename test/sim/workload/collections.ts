@@ -21,8 +21,7 @@ import {
 import type { Mix, OperationGenerator } from './workload.js';
 
 const QUEUES = ['queue0', 'queue1'];
-/** Same hash tag, for SMOVE. */
-const SETS = ['{set}0', '{set}1'];
+const SETS = ['set0', 'set2'];
 const SORTED_SETS = ['zset0', 'zset1'];
 const MEMBERS = ['a', 'b', 'c', 'd', 'e'];
 /** The modeled value of a member of a queue or set. */

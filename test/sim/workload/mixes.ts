@@ -2,6 +2,7 @@
 
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Focus } from '../plan.js';
+import { audit } from './bank.js';
 import { collections, readAllCollections } from './collections.js';
 import { conditions, readAllPairs } from './conditions.js';
 import { expiringHashes } from './expiring-hashes.js';
@@ -130,6 +131,7 @@ export function finalOperations(
     ...readAllTransactionKeys(),
     ...locateAllRenamed(),
     ...readAllPairs(),
+    audit(),
   ];
   return [writeToEveryShard(workload, shards), ...strings, ...others];
 }

@@ -1,5 +1,5 @@
 /**
- * Moves one hash between the keys of a hash tag with RENAME, RENAMENX, or COPY and DEL in one EXEC. The
+ * Moves one hash between the keys of a prefix with RENAME, RENAMENX, or COPY and DEL in one EXEC. The
  * checker models its location as a register, so a move is a compare-and-set. Seeing the hash at two
  * keys, or only partially, is an atomicity violation.
  */
@@ -18,11 +18,12 @@ import {
 } from './operation.js';
 import type { Mix, OperationGenerator, Workload } from './workload.js';
 
-const TAGS = 3;
+/** Keys without a hash tag are spread over the shards. */
+const PREFIXES = ['{m0}', '{m1}', 'moved'];
 const KEYS = ['p', 'q', 'r'];
 const FIELDS = Array.from({ length: 7 }, (_, index) => `m${index}`);
 
-const randomTag = (workload: Workload): string => `{m${workload.below(TAGS)}}`;
+const randomPrefix = (workload: Workload): string => workload.pick(PREFIXES);
 const line = (key: string, op: string, args: readonly string[], out: Line['out']): Line => ({
   op,
   key,
@@ -31,12 +32,12 @@ const line = (key: string, op: string, args: readonly string[], out: Line['out']
 });
 
 /** Picks a source and destination; the source is usually where this client last saw the hash. */
-function pickMove(workload: Workload): readonly [hashTag: string, from: string, to: string] {
-  const hashTag = randomTag(workload);
-  const last = KEYS.indexOf(workload.lastSeen(hashTag));
+function pickMove(workload: Workload): readonly [prefix: string, from: string, to: string] {
+  const prefix = randomPrefix(workload);
+  const last = KEYS.indexOf(workload.lastSeen(prefix));
   const from = last === -1 || workload.below(4) === 0 ? workload.below(KEYS.length) : last;
   const to = (from + 1 + workload.below(KEYS.length - 1)) % KEYS.length;
-  return [hashTag, KEYS[from] as string, KEYS[to] as string];
+  return [prefix, KEYS[from] as string, KEYS[to] as string];
 }
 
 const moved = (reply: Reply): HistoryOut => ({
@@ -45,25 +46,25 @@ const moved = (reply: Reply): HistoryOut => ({
 
 /** Fails if the source is absent, which the checker ignores. */
 const rename: OperationGenerator = (workload) => {
-  const [hashTag, from, to] = pickMove(workload);
-  const command = buildCommand('rename', [hashTag + from, hashTag + to]);
-  return write('rename', command, { lines: [line(hashTag, 'cas', [from, to], moved)] });
+  const [prefix, from, to] = pickMove(workload);
+  const command = buildCommand('rename', [prefix + from, prefix + to]);
+  return write('rename', command, { lines: [line(prefix, 'cas', [from, to], moved)] });
 };
 
 /** Succeeds only if the source exists and the destination does not. */
 const renamenx: OperationGenerator = (workload) => {
-  const [hashTag, from, to] = pickMove(workload);
-  const command = buildCommand('renamenx', [hashTag + from, hashTag + to]);
-  return write('renamenx', command, { lines: [line(hashTag, 'cas', [from, to], moved)] });
+  const [prefix, from, to] = pickMove(workload);
+  const command = buildCommand('renamenx', [prefix + from, prefix + to]);
+  return write('renamenx', command, { lines: [line(prefix, 'cas', [from, to], moved)] });
 };
 
 const copyAndDelete: OperationGenerator = (workload) => {
-  const [hashTag, from, to] = pickMove(workload);
+  const [prefix, from, to] = pickMove(workload);
   const commands = [
-    buildCommand('copy', [hashTag + from, hashTag + to, 'REPLACE']),
-    buildCommand('del', [hashTag + from]),
+    buildCommand('copy', [prefix + from, prefix + to, 'REPLACE']),
+    buildCommand('del', [prefix + from]),
   ];
-  const lines = [line(hashTag, 'cas', [from, to], inExec(0, moved))];
+  const lines = [line(prefix, 'cas', [from, to], inExec(0, moved))];
   const checkAtomic = (reply: Reply): string | null => {
     const [copied, deleted] = [replyCount(replyAt(reply, 0)), replyCount(replyAt(reply, 1))];
     return copied === deleted ? null : `copied ${copied}, then deleted ${deleted}`;
@@ -71,19 +72,23 @@ const copyAndDelete: OperationGenerator = (workload) => {
   return write('exec of copy and del', buildExec(commands), { lines, checkAtomic });
 };
 
-const deleteAll = (hashTag: string) =>
+const deleteAll = (prefix: string) =>
   buildCommand(
     'del',
-    KEYS.map((key) => hashTag + key),
+    KEYS.map((key) => prefix + key),
   );
 
 const recreate: OperationGenerator = (workload) => {
-  const [hashTag, key, value] = [randomTag(workload), workload.pick(KEYS), workload.paddedValue()];
+  const [prefix, key, value] = [
+    randomPrefix(workload),
+    workload.pick(KEYS),
+    workload.paddedValue(),
+  ];
   const fields = FIELDS.flatMap((field) => [field, value]);
-  const commands = [deleteAll(hashTag), buildCommand('hset', [hashTag + key, ...fields])];
+  const commands = [deleteAll(prefix), buildCommand('hset', [prefix + key, ...fields])];
   const lines = [
     line(
-      hashTag,
+      prefix,
       'set',
       [key],
       inExec(1, () => ({ applied: true })),
@@ -93,11 +98,11 @@ const recreate: OperationGenerator = (workload) => {
 };
 
 const remove: OperationGenerator = (workload) => {
-  const hashTag = randomTag(workload);
+  const prefix = randomPrefix(workload);
   const checkAtomic = (reply: Reply): string | null =>
     (replyCount(reply) ?? 0) > 1 ? `the hash existed at ${replyCount(reply)} keys` : null;
-  const lines = [line(hashTag, 'del', [], moved)];
-  return write('del of a renamed hash', deleteAll(hashTag), { lines, checkAtomic });
+  const lines = [line(prefix, 'del', [], moved)];
+  return write('del of a renamed hash', deleteAll(prefix), { lines, checkAtomic });
 };
 
 /** Extracts the hash's location, and any atomicity violation, from the reply. */
@@ -118,12 +123,12 @@ function parseLocation(reply: Reply): {
   };
 }
 
-const locate = (hashTag: string): Operation => {
-  const commands = KEYS.map((key) => buildCommand('hgetall', [hashTag + key]));
+const locate = (prefix: string): Operation => {
+  const commands = KEYS.map((key) => buildCommand('hgetall', [prefix + key]));
   const out = (reply: Reply): HistoryOut | null =>
     isArrayReply(reply) ? { value: parseLocation(reply).location } : null;
   return write('exec of hgetall', buildExec(commands), {
-    lines: [line(hashTag, 'get', [], out)],
+    lines: [line(prefix, 'get', [], out)],
     checkAtomic: (reply) => (isArrayReply(reply) ? parseLocation(reply).problem : null),
   });
 };
@@ -134,10 +139,9 @@ const RENAME_MIX: Mix = [
   [60, copyAndDelete],
   [70, recreate],
   [74, remove],
-  [100, (workload) => locate(randomTag(workload))],
+  [100, (workload) => locate(randomPrefix(workload))],
 ];
 
 export const renames: OperationGenerator = (workload) => workload.sample(RENAME_MIX);
 
-export const locateAllRenamed = (): Operation[] =>
-  Array.from({ length: TAGS }, (_, index) => locate(`{m${index}}`));
+export const locateAllRenamed = (): Operation[] => PREFIXES.map(locate);

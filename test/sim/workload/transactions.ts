@@ -1,11 +1,13 @@
 /**
- * Single-shard transactions: EXECs (some with WATCH) that append to and read lists such as `{g0}a`,
- * and counters in two hashes that always change together.
+ * Transactions within and across shards: EXECs (some with WATCH) that append to and read lists,
+ * counters in two hashes that always change together, and bank transfers.
  */
+
 import { isArrayReply, type Reply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { HistoryOut } from '../../../src/tools/verify/history.js';
 import type { ListStep } from '../../../src/tools/verify/list-append.js';
+import { bank } from './bank.js';
 import {
   buildCommand,
   buildExec,
@@ -27,17 +29,18 @@ import {
 } from './operation.js';
 import type { Mix, OperationGenerator, Workload } from './workload.js';
 
-const TAGS = 3;
-const LISTS = ['a', 'b', 'c'];
+/** Keys without a hash tag are spread over the shards. */
+const PREFIXES = ['{g0}', 'g1', 'g2'];
+const LISTS = ['a', 'b', 'c', 'd'];
+/** These lists are strings of separated elements. The others are real lists. */
+const STRING_LISTS = ['a', 'd'];
 
-const randomTag = (workload: Workload): string => `{g${workload.below(TAGS)}}`;
-const randomListKey = (workload: Workload, hashTag: string): string =>
-  hashTag + workload.pick(LISTS);
+const randomPrefix = (workload: Workload): string => workload.pick(PREFIXES);
+const randomListKey = (workload: Workload, prefix: string): string => prefix + workload.pick(LISTS);
 
 // Lists.
 
-/** List `a` is a string of separated elements. The others are real lists. */
-const isString = (key: string): boolean => key.endsWith('a');
+const isString = (key: string): boolean => STRING_LISTS.includes(key.slice(-1));
 const SEPARATOR = ';';
 const parseList = (reply: Reply | undefined): readonly string[] | null => {
   const value = replyValue(reply);
@@ -63,9 +66,9 @@ const readCommand = (key: string): ListCommand => ({
   step: (reply) => ({ kind: 'read', key, list: parseList(reply) }),
 });
 
-const randomCommands = (workload: Workload, hashTag: string): ListCommand[] =>
+const randomCommands = (workload: Workload, prefix: string): ListCommand[] =>
   Array.from({ length: 1 + workload.below(4) }, () => {
-    const key = randomListKey(workload, hashTag);
+    const key = randomListKey(workload, prefix);
     return workload.below(5) < 3 ? appendTo(workload, key) : readCommand(key);
   });
 
@@ -77,7 +80,7 @@ const observeExec =
   });
 
 const execLists: OperationGenerator = (workload) => {
-  const listCommands = randomCommands(workload, randomTag(workload));
+  const listCommands = randomCommands(workload, randomPrefix(workload));
   const command = buildExec(listCommands.map((listCommand) => listCommand.command));
   return write('exec', command, { lists: observeExec(listCommands) });
 };
@@ -90,7 +93,7 @@ const observeSingle =
   });
 
 const appendAlone: OperationGenerator = (workload) => {
-  const listCommand = appendTo(workload, randomListKey(workload, randomTag(workload)));
+  const listCommand = appendTo(workload, randomListKey(workload, randomPrefix(workload)));
   return write('append to a list', listCommand.command, { lists: observeSingle(listCommand) });
 };
 
@@ -99,14 +102,23 @@ const readList = (key: string): Operation => {
   return read('get of a list', listCommand.command, { lists: observeSingle(listCommand) });
 };
 
+/** Unlike an EXEC, this takes no locks. */
+const readStringLists: OperationGenerator = (workload) => {
+  const prefix = randomPrefix(workload);
+  const keys = STRING_LISTS.map((name) => prefix + name);
+  return read('mget of lists', buildCommand('mget', keys), {
+    lists: observeExec(keys.map(readCommand)),
+  });
+};
+
 /** WATCH, GET, MULTI … EXEC. If EXEC succeeds, the GET counts as a read within the transaction. */
 const watchList: OperationGenerator = (workload) => {
-  const hashTag = randomTag(workload);
-  const key = randomListKey(workload, hashTag);
+  const prefix = randomPrefix(workload);
+  const key = randomListKey(workload, prefix);
   let revision = 0;
   let seen: readonly string[] | null = null;
   const exec = (): Operation => {
-    const listCommands = [appendTo(workload, key), ...randomCommands(workload, hashTag)];
+    const listCommands = [appendTo(workload, key), ...randomCommands(workload, prefix)];
     const watched = [{ database: 0, key: latin1(key), revision }];
     const command = buildExec(
       listCommands.map((listCommand) => listCommand.command),
@@ -151,23 +163,23 @@ function findMismatch(values: readonly (string | null | undefined)[]): string | 
 }
 
 const counterLine = (
-  hashTag: string,
+  prefix: string,
   index: number,
   op: string,
   args: string[],
   out: Line['out'],
 ): Line => {
   const [hash, field] = COUNTERS[index] as (typeof COUNTERS)[number];
-  return { op, key: `${hashTag}${hash}/${field}`, args, out };
+  return { op, key: `${prefix}${hash}/${field}`, args, out };
 };
 
 const add: OperationGenerator = (workload) => {
-  const [hashTag, by] = [randomTag(workload), String(1 + workload.below(9))];
+  const [prefix, by] = [randomPrefix(workload), String(1 + workload.below(9))];
   const commands = COUNTERS.map(([hash, field]) =>
-    buildCommand('hincrby', [hashTag + hash, field, by]),
+    buildCommand('hincrby', [prefix + hash, field, by]),
   );
   const lines = COUNTERS.map((_, index) =>
-    counterLine(hashTag, index, 'incr', [by], inExec(index, numberOut)),
+    counterLine(prefix, index, 'incr', [by], inExec(index, numberOut)),
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch(COUNTERS.map((_, index) => replyCount(replyAt(reply, index))?.toString()));
@@ -175,10 +187,10 @@ const add: OperationGenerator = (workload) => {
 };
 
 const remove: OperationGenerator = (workload) => {
-  const hashTag = randomTag(workload);
-  const commands = [buildCommand('del', [`${hashTag}h`]), buildCommand('del', [`${hashTag}i`])];
+  const prefix = randomPrefix(workload);
+  const commands = [buildCommand('del', [`${prefix}h`]), buildCommand('del', [`${prefix}i`])];
   const lines = [0, 0, 1].map((replyIndex, index) =>
-    counterLine(hashTag, index, 'del', [], inExec(replyIndex, deletedOut)),
+    counterLine(prefix, index, 'del', [], inExec(replyIndex, deletedOut)),
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch([0, 1].map((index) => replyCount(replyAt(reply, index))?.toString()));
@@ -189,11 +201,11 @@ const valueOut = (value: string | null | undefined): HistoryOut =>
   value === undefined ? {} : { value };
 
 const readBothHashes: OperationGenerator = (workload) => {
-  const hashTag = randomTag(workload);
-  const commands = COUNTERS.map(([hash, field]) => buildCommand('hget', [hashTag + hash, field]));
+  const prefix = randomPrefix(workload);
+  const commands = COUNTERS.map(([hash, field]) => buildCommand('hget', [prefix + hash, field]));
   const lines = COUNTERS.map((_, index) =>
     counterLine(
-      hashTag,
+      prefix,
       index,
       'get',
       [],
@@ -205,37 +217,39 @@ const readBothHashes: OperationGenerator = (workload) => {
   return write('exec of hget', buildExec(commands), { lines, checkAtomic });
 };
 
-const readFirstHash = (hashTag: string): Operation => {
+const readFirstHash = (prefix: string): Operation => {
   const fieldValue = (reply: Reply, field: string): string | null | undefined => {
     const found = replyFields(reply);
     return found === null ? undefined : (found.get(field) ?? null);
   };
   const lines = ['x', 'y'].map((field, index) =>
-    counterLine(hashTag, index, 'get', [], (reply) => valueOut(fieldValue(reply, field))),
+    counterLine(prefix, index, 'get', [], (reply) => valueOut(fieldValue(reply, field))),
   );
   const checkAtomic = (reply: Reply): string | null =>
     findMismatch([fieldValue(reply, 'x'), fieldValue(reply, 'y')]);
-  return read('hgetall', buildCommand('hgetall', [`${hashTag}h`]), {
+  return read('hgetall', buildCommand('hgetall', [`${prefix}h`]), {
     lines,
     checkAtomic,
   });
 };
 
 const TRANSACTION_MIX: Mix = [
-  [30, execLists],
-  [40, appendAlone],
-  [52, (workload) => readList(randomListKey(workload, randomTag(workload)))],
-  [64, watchList],
-  [80, add],
-  [86, remove],
-  [93, readBothHashes],
-  [100, (workload) => readFirstHash(randomTag(workload))],
+  [20, bank],
+  [42, execLists],
+  [49, readStringLists],
+  [55, appendAlone],
+  [63, (workload) => readList(randomListKey(workload, randomPrefix(workload)))],
+  [73, watchList],
+  [85, add],
+  [89, remove],
+  [94, readBothHashes],
+  [100, (workload) => readFirstHash(randomPrefix(workload))],
 ];
 
 export const transactions: OperationGenerator = (workload) => workload.sample(TRANSACTION_MIX);
 
 export const readAllTransactionKeys = (): Operation[] =>
-  Array.from({ length: TAGS }, (_, index) => `{g${index}}`).flatMap((hashTag) => [
-    ...LISTS.map((name) => readList(hashTag + name)),
-    readFirstHash(hashTag),
+  PREFIXES.flatMap((prefix) => [
+    ...LISTS.map((name) => readList(prefix + name)),
+    readFirstHash(prefix),
   ]);

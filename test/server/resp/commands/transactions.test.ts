@@ -115,7 +115,6 @@ describe('MULTI', () => {
 
   it('returns a single error for cross-shard keys or an unknown outcome', async () => {
     for (const [error, text] of [
-      [new RkvError('CROSS_SHARD', 'the transaction layer'), /^-CROSSSLOT /],
       [new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'), /^-UNKNOWNOUTCOME /],
     ] as const) {
       const { fake, client } = await open('manual');

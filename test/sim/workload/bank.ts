@@ -1,0 +1,50 @@
+/** Transfers between accounts in different shards. Every read of all accounts must total zero. */
+import type { Reply } from '../../../src/common/reply.js';
+import {
+  buildCommand,
+  buildExec,
+  inExec,
+  numberOut,
+  type Operation,
+  replyItems,
+  replyValue,
+  write,
+} from './operation.js';
+import { buildMget } from './strings.js';
+import type { OperationGenerator } from './workload.js';
+
+const ACCOUNTS = Array.from({ length: 6 }, (_, index) => `account${index}`);
+
+const transfer: OperationGenerator = (workload) => {
+  const from = workload.pick(ACCOUNTS);
+  const to = workload.pick(ACCOUNTS.filter((account) => account !== from));
+  const amount = 1 + workload.below(1_000_000);
+  const changes = [
+    [from, String(-amount)],
+    [to, String(amount)],
+  ] as const;
+  return write('transfer', buildExec(changes.map((args) => buildCommand('incrby', args))), {
+    lines: changes.map(([key, by], i) => ({
+      op: 'incr',
+      key,
+      args: [by],
+      out: inExec(i, numberOut),
+    })),
+  });
+};
+
+function checkTotal(reply: Reply): string | null {
+  const balances = replyItems(reply)?.map((item) => Number(replyValue(item)));
+  return balances?.reduce((sum, balance) => sum + balance) === 0
+    ? null
+    : `the balances are ${balances}`;
+}
+
+export const audit = (): Operation => ({
+  ...buildMget(ACCOUNTS),
+  name: 'audit',
+  checkAtomic: checkTotal,
+});
+
+export const bank: OperationGenerator = (workload) =>
+  workload.below(2) === 0 ? transfer(workload) : audit();
