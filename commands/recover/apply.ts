@@ -17,7 +17,7 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
   static override flags = { yes: Flags.boolean({ description: 'Skip the confirmation prompt' }) };
 
   async run(): Promise<void> {
-    const [{ readPlan }, { checkLostNodesUnreachable, planTable }, { applyPlan }] =
+    const [{ readPlan }, { checkLostNodesUnreachable, inDoubtReport, planTable }, { applyPlan }] =
       await Promise.all([
         import('../../src/tools/recover/plan.js'),
         import('../../src/cli/recover.js'),
@@ -27,14 +27,14 @@ export default class RecoverApply extends BaseCommand<typeof RecoverApply> {
     await checkLostNodesUnreachable(plan);
     const table = await this.table();
     if (!this.flags.yes) await this.#confirm(planTable(table, plan), plan.cluster.name);
-    await applyPlan(plan);
+    const inDoubt = await applyPlan(plan);
     const { dropLostNodes } = await import('../../src/launcher/operations.js');
     await dropLostNodes(plan);
     const lost = plan.lost.map(({ node }) => node);
     const nodes = plan.survivors.map(({ node }) => node);
     await this.print(
-      { recovered: true, nodes, lost },
-      { text: () => `recovered: start node ${nodes.join(', ')}` },
+      { recovered: true, nodes, lost, inDoubt },
+      { text: () => `${inDoubtReport(inDoubt)}recovered: start node ${nodes.join(', ')}` },
     );
   }
 

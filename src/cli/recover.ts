@@ -1,6 +1,8 @@
 /** Helpers shared by `recover plan` and `recover apply`. */
+
 import { connect } from '../client/connect.js';
 import { RkvError } from '../common/errors.js';
+import type { InDoubtTransaction } from '../tools/recover/in-doubt.js';
 import type { PlannedShard, RecoveryPlan } from '../tools/recover/plan.js';
 import { formatSize } from './status-view.js';
 import type { Cell, TableRenderer } from './table.js';
@@ -54,4 +56,19 @@ export function planTable(
   const head = ['SHARD', 'SLOTS', 'NODE', 'INDEX', 'AS OF', 'KEYS', 'BYTES', 'OUTCOME'];
   const nodes = lost.map(({ node }) => node).join(', ');
   return `cluster ${cluster.name}: nodes ${nodes} are permanently lost\n${table(head, rows)}\n`;
+}
+
+const MAX_LISTED_KEYS = 10;
+
+/** One line per transaction, or an empty string. */
+export function inDoubtReport(transactions: readonly InDoubtTransaction[]): string {
+  if (transactions.length === 0) return '';
+  const lines = transactions.map(({ outcome, keys }) => {
+    const names = keys
+      .slice(0, MAX_LISTED_KEYS)
+      .map(({ database, key }) => `${JSON.stringify(key)} (db ${database})`);
+    if (keys.length > names.length) names.push(`and ${keys.length - names.length} more`);
+    return `  ${outcome}: ${names.join(', ')}\n`;
+  });
+  return `These transactions are resolved at startup. Check their keys, since a shard that lost writes may lack its part:\n${lines.join('')}`;
 }

@@ -1,8 +1,10 @@
 /** Applies a recovery plan after checking that it is still valid. */
+
 import { RkvError } from '../../common/errors.js';
 import { recoverFrom } from './apply.js';
 import type { Assessment } from './assess.js';
 import { requireIdentity } from './data-dir.js';
+import type { InDoubtTransaction } from './in-doubt.js';
 import { knownBootIds, type RecoveryPlan, validateSurvivors } from './plan.js';
 import type { Survivor } from './survivor.js';
 
@@ -12,7 +14,7 @@ const HINT = 'Create a new plan with `rkv recover plan`.';
  * @throws {RkvError} `WRONG_IDENTITY` or `CONFLICT` if the cluster has changed since the plan was
  *   made.
  */
-export async function applyPlan(plan: RecoveryPlan): Promise<void> {
+export async function applyPlan(plan: RecoveryPlan): Promise<readonly InDoubtTransaction[]> {
   for (const { dir, diskId, node } of plan.survivors) {
     const identity = await requireIdentity(dir);
     if (identity.diskId === diskId) continue;
@@ -20,10 +22,11 @@ export async function applyPlan(plan: RecoveryPlan): Promise<void> {
     throw new RkvError('WRONG_IDENTITY', message, { hint: HINT });
   }
   const dirs = plan.survivors.map(({ dir }) => dir);
-  await recoverFrom(dirs, (survivors, assessment) => {
+  const { inDoubt } = await recoverFrom(dirs, (survivors, assessment) => {
     validateSurvivors(survivors);
     checkLostNodes(plan, survivors, assessment);
   });
+  return inDoubt;
 }
 
 /**

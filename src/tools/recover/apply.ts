@@ -4,6 +4,7 @@
  * therefore be rerun after a crash at any point: groups already recovered have quorum and are
  * skipped.
  */
+
 import { join } from 'node:path';
 import { encodeIdentity } from '../../cluster/membership/identity-file.js';
 import { createInitialGroups } from '../../cluster/membership/initial-groups.js';
@@ -26,6 +27,7 @@ import {
 } from './assess.js';
 import { withStorage } from './data-dir.js';
 import { forceSingleMember, toWalRecords } from './force.js';
+import { findInDoubt, type InDoubtTransaction } from './in-doubt.js';
 import { replayLogs } from './replay-logs.js';
 import { inspectSurvivor, type SurvivingReplica, type Survivor } from './survivor.js';
 
@@ -56,11 +58,11 @@ export type AssessmentCheck = (survivors: readonly Survivor[], assessment: Asses
 export async function recoverFrom(
   dirs: readonly string[],
   check: AssessmentCheck,
-): Promise<Assessment> {
+): Promise<Assessment & { readonly inDoubt: readonly InDoubtTransaction[] }> {
   const before = await inspectSurvivors(dirs);
   const first = assess(before);
   check(before, first);
-  if (!needsRecovery(first) && first.lost.length === 0) return first;
+  if (!needsRecovery(first) && first.lost.length === 0) return { ...first, inDoubt: [] };
   const forcedGroups = [first.meta, ...first.shards].flatMap((outcome) =>
     outcome.kind === 'kept' ? [outcome.copy.descriptor.shard] : [],
   );
@@ -71,11 +73,12 @@ export async function recoverFrom(
   const reassessed = assess(replayed);
   check(replayed, reassessed);
   const assessment = { ...reassessed, meta: metadataOutcome(reassessed) };
+  const inDoubt = await findInDoubt(replayed, assessment.shards);
   const metadataNode = assessment.meta.copy.node;
   const order = (survivor: Survivor): number => (survivor.identity.nodeId === metadataNode ? 1 : 0);
   for (const survivor of [...replayed].sort((a, b) => order(a) - order(b)))
     await rewriteDataDir(survivor, assessment);
-  return assessment;
+  return { ...assessment, inDoubt };
 }
 
 /**
