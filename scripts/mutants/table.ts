@@ -4,6 +4,7 @@ import { RAFT_MUTANTS } from './raft.js';
 import { REGRESSION_MUTANTS } from './regressions.js';
 import { SHARD_MUTANTS } from './shards.js';
 import { STORE_MUTANTS } from './store.js';
+import { TRANSACTION_MUTANTS } from './transactions.js';
 import { WAL_MUTANTS } from './wal.js';
 
 export const MUTANTS = [
@@ -12,6 +13,7 @@ export const MUTANTS = [
   ...STORE_MUTANTS,
   ...KV_MUTANTS,
   ...EVALUATION_MUTANTS,
+  ...TRANSACTION_MUTANTS,
   ...SHARD_MUTANTS,
   ...REGRESSION_MUTANTS,
 ];

@@ -53,6 +53,9 @@ export function convergenceProblem(
     for (const { id, replica } of replicas) {
       if (replica.quarantined) return `the replica of group ${group} on node ${id} is quarantined`;
       if (replica.machine === null) return `group ${group} on node ${id} is installing a snapshot`;
+      const { locks } = replica.machine;
+      if (locks.all().length + locks.commitRecords.size > 0)
+        return `group ${group} on node ${id} has unfinished transactions`;
       if (replica.applied !== commit) {
         return `group ${group} on node ${id} has applied ${replica.applied} of ${commit}`;
       }

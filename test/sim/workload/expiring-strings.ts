@@ -2,8 +2,10 @@
 
 import {
   buildCommand,
+  buildExec,
   type ExpiryEvent,
   read,
+  replyAt,
   replyCount,
   replyValue,
   write,
@@ -30,6 +32,23 @@ const get: OperationGenerator = (workload) => {
   return read('get of a key that expires', buildCommand('get', [key]), {
     expiryEvents,
   });
+};
+
+/** Usually spans shards, whose log times differ. */
+const getTwo: OperationGenerator = (workload) => {
+  const keys = [pickKey(workload), workload.key('t')];
+  const expiryEvents = keys.map(
+    (key, i): ExpiryEvent => ({
+      kind: 'read',
+      key,
+      seen: (reply) => replyValue(replyAt(reply, i)),
+    }),
+  );
+  return workload.below(2) === 0
+    ? read('mget of keys that expire', buildCommand('mget', keys), { expiryEvents })
+    : write('exec of keys that expire', buildExec(keys.map((key) => buildCommand('get', [key]))), {
+        expiryEvents,
+      });
 };
 
 const persist: OperationGenerator = (workload) => {
@@ -64,7 +83,8 @@ const getex: OperationGenerator = (workload) => {
 
 const MIX: Mix = [
   [36, set],
-  [85, get],
+  [75, get],
+  [85, getTwo],
   [89, persist],
   [96, expire],
   [100, getex],

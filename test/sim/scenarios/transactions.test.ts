@@ -1,0 +1,188 @@
+/** Cross-shard transactions under contention, crashes and resharding. */
+import { expect, it, vi } from 'vitest';
+import { unwrapReply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import { MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
+import { requestMerge } from '../jobs.js';
+import { buildExec } from '../workload/operation.js';
+import { command } from './client.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
+
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
+
+/** In shards 1 to 4. */
+const KEYS = ['b', 'c', 'd', 'a'];
+const INCR_ALL = buildExec(KEYS.map((key) => command('incr', key)));
+const READ_ALL = command('mget', ...KEYS);
+const ALL_EQUAL = /^(\d+),\1,\1,\1$/;
+
+async function open(): Promise<Scenario> {
+  const scenario = await Scenario.open({ options: { shards: 4, balanceMs: 0 } });
+  await scenario.execute(INCR_ALL);
+  await scenario.converge();
+  return scenario;
+}
+
+const lockTables = ({ cluster }: Scenario) =>
+  cluster.nodes
+    .filter(({ serving }) => serving)
+    .flatMap(({ running }) =>
+      [...(running?.raftStore?.replicas.values() ?? [])].flatMap(
+        ({ machine }) => machine?.locks ?? [],
+      ),
+    );
+const hasLocks = (scenario: Scenario): boolean =>
+  lockTables(scenario).some((table) => table.all().length > 0);
+const hasCommitted = (scenario: Scenario): boolean =>
+  lockTables(scenario).some((table) => table.commitRecords.size > 0);
+
+it.each([
+  ['coordinator', [1]],
+  ["primary's leader", [2]],
+  ["other shards' leader", [3]],
+  ['whole cluster', [1, 2, 3]],
+])('is all or nothing, and runs once, wherever the %s loses power', async (_, victims) => {
+  const scenario = await open();
+  const { groupIds } = scenario.cluster;
+  for (let round = 0; round < 10; round++) {
+    await scenario.makeLeader(2, groupIds.slice(1, 2));
+    await scenario.makeLeader(3, groupIds.slice(2));
+    for (const id of [1, 2, 3]) scenario.slowDisk(id);
+    const requestId = scenario.nextRequestId();
+    const attempt = scenario.send(INCR_ALL, scenario.node(1), requestId);
+    await scenario.advance(5 + 30 * round);
+    const expected = KEYS.map(() => round + 2).join();
+    const wasAcknowledged = attempt.reply !== undefined;
+    for (const id of victims) scenario.cutPower(id);
+    await scenario.start(...victims);
+    expect(await scenario.execute(READ_ALL)).toMatch(wasAcknowledged ? expected : ALL_EQUAL);
+    expect(await scenario.execute(INCR_ALL, scenario.node(3), requestId)).toBe(expected);
+    expect(await scenario.execute(READ_ALL)).toBe(expected);
+    await scenario.converge();
+  }
+});
+
+it.each([
+  ['aborts', hasLocks, '1,1,1,1'],
+  ['completes', hasCommitted, '2,2,2,2'],
+])(
+  '%s an abandoned transaction within five seconds, across a merge',
+  async (_, isReached, expected) => {
+    const scenario = await open();
+    await scenario.makeLeader(2);
+    scenario.send(INCR_ALL, scenario.node(1));
+    await scenario.until('the step is reached', () => isReached(scenario));
+    scenario.kill(1);
+    const deadline = scenario.cluster.timeline.now + 5000;
+    await scenario.start(1);
+    requestMerge(scenario.cluster, 1, 2);
+    await scenario.until('the shards merge', () => scenario.leader(2) === null);
+    expect(hasLocks(scenario)).toBe(true);
+    await scenario.until(
+      'nothing is left',
+      () => !hasLocks(scenario) && !hasCommitted(scenario),
+      deadline - scenario.cluster.timeline.now,
+    );
+    expect(await scenario.execute(READ_ALL)).toBe(expected);
+  },
+);
+
+it('shows an acknowledged transaction to a read that arrives before its writes', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(2);
+  for (const id of [1, 2, 3]) scenario.slowDisk(id);
+  await scenario.execute(INCR_ALL);
+  const reads = [1, 2, 3].map((id) => scenario.send(command('get', 'a'), scenario.node(id)));
+  for (const read of reads) expect(await scenario.awaitReply(read)).toBe('2');
+});
+
+it('does not combine an old value with one that was written after it changed', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(2);
+  // An abandoned lock delays the MGET's read of `a`, but not that of `b`.
+  scenario.send(command('mset', 'c', '0', '{a}locked', '0'), scenario.node(1));
+  await scenario.until('the keys are locked', () => hasLocks(scenario));
+  scenario.kill(1);
+  await scenario.advance(100);
+  const read = scenario.send(command('mget', 'b', 'a', '{a}locked'));
+  await scenario.advance(100);
+  await scenario.execute(command('mset', 'b', '2', 'a', '2'));
+  expect(await scenario.awaitReply(read)).toBe('2,2,');
+});
+
+it('serves other commands on hot keys before a backlog of transactions has drained', async () => {
+  const scenario = await open();
+  const backlog = Array.from({ length: 90 }, (_, i) =>
+    scenario.send(INCR_ALL, scenario.node(1 + (i % 3))),
+  );
+  await scenario.awaitReply(backlog[3]!);
+  expect(await scenario.execute(READ_ALL)).toMatch(ALL_EQUAL);
+  for (const other of [
+    command('get', 'b'),
+    command('incr', 'b'),
+    command('dbsize'),
+    command('flushdb'),
+  ])
+    await scenario.awaitReply(scenario.send(other));
+  expect(backlog.some(({ reply }) => reply === undefined)).toBe(true);
+  for (const attempt of backlog) await scenario.awaitReply(attempt);
+});
+
+it('gives the same replies across shards as in one keyspace', async () => {
+  const scenario = await open();
+  const model = new MemoryKeyspace();
+  const numbers = (count: number, step = 1): string[] =>
+    Array.from({ length: count }, (_, i) => String(i * step));
+  const parse = (line: string): Command => command(...(line.split(' ') as [string]));
+  const commands = [
+    command('sadd', '{a}set', ...numbers(700, 2)),
+    command('sadd', '{b}set', ...numbers(500, 3)),
+    command('rpush', '{c}list', ...numbers(600)),
+    command('zadd', '{d}zset', ...numbers(800)),
+    command('mset', ...numbers(600).flatMap((n) => [`weight${n}`, String((Number(n) * 37) % 601)])),
+    command('mset', 'a', 'x'.repeat(20_000), 'b', 'y'),
+    ...[
+      'mget a b missing',
+      'bitop xor c a b',
+      'sinter {a}set {b}set',
+      'sdiffstore {c}set {a}set {b}set',
+      'smove {a}set {c}set 6',
+      'zunionstore {a}zset 2 {d}zset {c}set',
+      'zrangestore {b}zset {a}zset 100 300 rev',
+      'zinter 2 {b}zset {d}zset withscores',
+      'zmpop 2 {a}none {d}zset max count 70',
+      'sort_ro {c}list by weight* get weight* limit 0 20',
+      'sort {c}list by weight* store {a}list',
+      'lmove {a}list {c}list right left',
+      'lmove {a}list b right left',
+      'rename {a}list {d}list',
+      'copy {d}list {b}list db 3',
+      'msetnx fresh 1 b 1',
+    ].map(parse),
+    buildExec(
+      [
+        'rename {d}list {d}renamed',
+        'lrem {d}renamed -1 300',
+        'incr b',
+        'linsert {c}list before 400 x',
+        'zrank {a}zset 501',
+        ...Array(80).fill('zpopmin {a}zset'),
+        ...Array(80).fill('rpop {c}list'),
+      ].map(parse),
+    ),
+    ...[
+      'lrange {d}renamed 0 -1',
+      'lrange {c}list 0 -1',
+      'zrange {a}zset 0 -1',
+      'get c',
+      'del a b fresh {d}list {c}set',
+    ].map(parse),
+  ];
+  for (const request of commands) {
+    const attempt = scenario.send(request);
+    await scenario.until('it replies', () => attempt.reply !== undefined);
+    const reply = attempt.reply instanceof Error ? unwrapReply(attempt.reply) : attempt.reply!;
+    expect(plain(reply), request.name).toEqual(plain(model.execute(request)));
+  }
+  await scenario.converge();
+});
