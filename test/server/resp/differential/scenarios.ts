@@ -45,8 +45,8 @@ export const ALL_SPECS: ReadonlyMap<string, SpecSummary> = new Map(
   }),
 );
 
-/** The version of Debian's redis-server. */
-const REDIS_VERSION = [7, 0, 15];
+/** The version that `.ci/run` installs. */
+const REDIS_VERSION = [7, 2, 0];
 
 /** Whether the command is too new for the reference Redis. */
 export function isNewer({ since }: SpecSummary): boolean {
@@ -226,7 +226,10 @@ const isKnownWatchDivergence = (
 /** Runs a scenario on both servers and returns each mismatch with the commands that led to it. */
 export async function run(scenario: Scenario, ours: number, theirs: number): Promise<string[]> {
   const problems: string[] = [];
-  const { protocol, pipelined, steps } = scenario;
+  const { protocol, steps } = scenario;
+  // Redis 7.2 drops the error of a failed authentication if earlier replies are still unsent.
+  const authenticates = steps.some(({ tokens }) => tokens.some((token) => /^auth$/i.test(token)));
+  const pipelined = scenario.pipelined && !authenticates;
   await Promise.all([empty(ours), empty(theirs)]);
   const clients: Both<RawClient>[] = [];
   try {
