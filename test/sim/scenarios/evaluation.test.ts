@@ -32,6 +32,7 @@ it('proposes a held write once a leadership transfer is abandoned', async () => 
     '11',
     '12',
   ]);
+  expect(await scenario.get('n', leader)).toBe('12');
 });
 
 it('neither serves nor builds on a batch that was never committed', async () => {
