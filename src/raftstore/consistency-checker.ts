@@ -7,7 +7,7 @@ import type { GroupId, LogIndex, MonoMs, ReplicaId } from '../common/ids.js';
 import type { ClusterClock } from './cluster-clock.js';
 import type { LeaderCache } from './leader-cache.js';
 import type { Quarantine } from './quarantine.js';
-import { Replica } from './replica/replica.js';
+import type { Replica } from './replica/replica.js';
 import type { DigestReport, RaftStoreDeps } from './types.js';
 
 export interface ReportedDigest {

@@ -3,7 +3,7 @@
 import type { GroupId, NodeId } from '../common/ids.js';
 import type { LeaderCache } from './leader-cache.js';
 import type { NodeHeartbeats } from './node-heartbeats.js';
-import { Replica } from './replica/replica.js';
+import type { Replica } from './replica/replica.js';
 import type { Scheduler } from './scheduler.js';
 
 export interface PeerMonitorDeps {

@@ -60,3 +60,9 @@ describe('package-lock.json', () => {
     expect(manifest.allowScripts['classic-level']).toBe(false);
   });
 });
+
+it('ships the classic-level version that ADR 19 depends on', () => {
+  expect(manifest.bundleDependencies).toContain('level');
+  const copies = packages.filter(([path]) => packageName(path) === 'classic-level');
+  expect(copies.map(([, entry]) => entry)).toMatchObject([{ version: '3.0.0', inBundle: true }]);
+});

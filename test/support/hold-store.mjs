@@ -1,6 +1,6 @@
 // Holds the LevelDB lock on the given directory until killed.
-import { ClassicLevel } from 'classic-level';
+import { Level } from 'level';
 
-await new ClassicLevel(process.argv[2]).open();
+await new Level(process.argv[2]).open();
 process.stdout.write('held\n');
 setInterval(() => undefined, 1000);

@@ -7,20 +7,19 @@
 import type { RoutedRequest, RoutedResponse, Router } from '../../cluster/router/types.js';
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
-import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
-import { type Command } from '../../common/request.js';
+import type { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
+import type { Command } from '../../common/request.js';
 import type { CommandValidator } from '../validator.js';
-import type { Client } from './client.js';
-import { Clients } from './client.js';
+import type { Client, Clients } from './client.js';
 import { NameTable } from './codec/name-table.js';
 import type { Args, BaseSpec, CommandStats, DataSpec, ReplyOut } from './commands/spec.js';
-import { IdleSweeper } from './idle-sweeper.js';
-import { ClientPause } from './pause.js';
-import { LocalScheduler } from './scheduler.js';
-import { Settings } from './settings.js';
-import { Slowlog } from './slowlog.js';
-import { RespStats } from './stats.js';
-import { type RespLimits, type RespLogger, type RespNodeView } from './types.js';
+import type { IdleSweeper } from './idle-sweeper.js';
+import type { ClientPause } from './pause.js';
+import type { LocalScheduler } from './scheduler.js';
+import type { Settings } from './settings.js';
+import type { Slowlog } from './slowlog.js';
+import type { RespStats } from './stats.js';
+import type { RespLimits, RespLogger, RespNodeView } from './types.js';
 
 export interface RegisteredCommand {
   readonly spec: RespSpec;

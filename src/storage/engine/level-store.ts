@@ -1,6 +1,6 @@
 /** The on-disk `OrderedStore`: one LevelDB database per node, through classic-level. */
 import { readdir, statfs } from 'node:fs/promises';
-import { ClassicLevel } from 'classic-level';
+import { Level } from 'level';
 import { type LevelDatabase, wrapLevelDatabase } from './abstract-store.js';
 import { StoreOpenFailed, storeErrorCode } from './errors.js';
 import { withIteratorSnapshots } from './iterator-snapshots.js';
@@ -46,7 +46,7 @@ const TABLE_BYTES = 8 * MIB;
  */
 const TABLES_PER_COMPACTION = 25;
 
-interface NativeDatabase extends LevelDatabase {
+interface ClassicLevel extends LevelDatabase {
   open(): Promise<void>;
   del(key: Uint8Array, options: { readonly sync: boolean }): Promise<void>;
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
@@ -86,10 +86,10 @@ export async function openLevelStore(
   });
 }
 
-async function openDatabase(dir: string, config: LevelStoreOptions): Promise<NativeDatabase> {
+async function openDatabase(dir: string, config: LevelStoreOptions): Promise<ClassicLevel> {
   const tableBytes = chooseTableBytes(await config.freeBytes(dir));
   const names = await readdir(dir).catch((): string[] => []);
-  const db = new ClassicLevel<Buffer, Buffer>(dir, {
+  const db = new Level<Buffer, Buffer>(dir, {
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
     // If only the CURRENT file is lost, creating a database would delete every table.
@@ -104,7 +104,7 @@ async function openDatabase(dir: string, config: LevelStoreOptions): Promise<Nat
     maxFileSize: tableBytes,
     // A lookup scans linearly from a restart point. The default of 16 can span an entire block.
     blockRestartInterval: 2,
-  }) as unknown as NativeDatabase;
+  }) as unknown as ClassicLevel;
   await db.open();
   return db;
 }

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { ClassicLevel } from 'classic-level';
+import { Level } from 'level';
 import { StoreOpenFailed, storeErrorCode } from './errors.js';
 
 export interface StoreLock {
@@ -28,7 +28,7 @@ export async function lockStore(dir: string, scratchDir = tmpdir()): Promise<Sto
     if (proxyDir !== null) await rm(proxyDir, { recursive: true, force: true });
   };
   // Fall back to opening the store itself. LevelDB takes the lock before it writes.
-  const db = new ClassicLevel(proxyDir ?? dir);
+  const db = new Level(proxyDir ?? dir);
   try {
     await db.open();
     return { release: () => db.close().finally(remove) };

@@ -8,8 +8,7 @@ import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Rng } from '../world/rng.js';
 import type { Fault } from './fault.js';
-import type { Trigger } from './trigger-watcher.js';
-import { TriggerWatcher } from './trigger-watcher.js';
+import type { Trigger, TriggerWatcher } from './trigger-watcher.js';
 
 /** Triggers that have no dedicated fault. */
 const GENERAL_TRIGGERS: readonly Trigger[] = [

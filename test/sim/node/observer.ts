@@ -11,8 +11,8 @@ import type { NodeObserver } from '../../../src/server/node/environment.js';
 import type { RunningNode } from '../../../src/server/node/types.js';
 import type { Log, LogRecord, RestoredLog } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
-import { SimTransport } from '../network/transport.js';
-import { Process } from '../world/process.js';
+import type { SimTransport } from '../network/transport.js';
+import type { Process } from '../world/process.js';
 import type { Timeline } from '../world/timeline.js';
 import { type GcStep, hasFlushedRecords } from './gc-tracker.js';
 

@@ -81,10 +81,10 @@ const operation = (
 ): Operation => {
   const {
     lines = [],
-    expiryEvents: expiryEvents = [],
+    expiryEvents = [],
     lists = null,
-    checkAtomic: checkAtomic = null,
-    onReply: onReply = null,
+    checkAtomic = null,
+    onReply = null,
     staleMs = 0,
   } = checks;
   return { name, command, write, lines, expiryEvents, lists, checkAtomic, onReply, staleMs };
