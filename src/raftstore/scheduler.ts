@@ -21,6 +21,11 @@ export interface SchedulerDeps {
   readonly onReplicaFatal: (group: GroupId, error: unknown) => void;
 }
 
+/** A replica that blocks the event loop for this long, as a runaway script does, causes a pause. */
+const STALL_MS = 100;
+/** Long enough to deliver overdue ticks and send heartbeats. */
+const PAUSE_MS = 10;
+
 export class Scheduler {
   readonly #deps: SchedulerDeps;
   readonly #walBatcher: WalBatcher;
@@ -28,6 +33,8 @@ export class Scheduler {
   /** Initially true, which suppresses runs until `start`. */
   #scheduled = true;
   #running = false;
+  /** The groups whose commands wait for the end of the pause. Null if there is no pause. */
+  #postponed: Set<GroupId> | null = null;
   #stopped = false;
 
   constructor(deps: SchedulerDeps) {
@@ -56,6 +63,15 @@ export class Scheduler {
     for (const group of this.#deps.replicas.keys()) this.wake(group);
   }
 
+  /**
+   * Returns true if the group must not execute commands now, and wakes it later. Without this pause,
+   * slow commands on several shards would add up to an election timeout.
+   */
+  postponeCommands(group: GroupId): boolean {
+    this.#postponed?.add(group);
+    return this.#postponed !== null;
+  }
+
   /** Adds records to the WAL frame written at the end of the current or next run. */
   write(records: readonly LogRecord[], sync: boolean, onDurable: () => void): void {
     this.#walBatcher.add(records, sync, onDurable);
@@ -82,10 +98,25 @@ export class Scheduler {
   }
 
   #process(group: GroupId): void {
+    const startedAt = this.#deps.clock.monotonic();
     try {
       this.#deps.replicas.get(group)?.process();
     } catch (error) {
       this.#deps.onReplicaFatal(group, error);
     }
+    if (this.#deps.clock.monotonic() - startedAt >= STALL_MS) this.#pauseCommands(group);
+  }
+
+  #pauseCommands(slowGroup: GroupId): void {
+    if (this.#postponed !== null) return;
+    const postponed = new Set<GroupId>();
+    this.#postponed = postponed;
+    this.#deps.clock.after(PAUSE_MS, () => {
+      this.#postponed = null;
+      // The slow group goes last, so that it cannot starve the others.
+      postponed.delete(slowGroup);
+      this.#woken.delete(slowGroup);
+      for (const group of [...postponed, slowGroup]) this.wake(group);
+    });
   }
 }

@@ -37,6 +37,7 @@ export interface PendingRequestsDeps
   readonly limits: ReplicaLimits;
   readonly replica: ReplicaStatus;
   readonly wake: () => void;
+  readonly postponeCommands: () => boolean;
   readonly fail: (error: unknown) => void;
 }
 
@@ -66,6 +67,7 @@ export class PendingRequests {
       advanceLogTime: (read) => this.#advanceLogTime(read),
       leaseHolds: () => ticker.upToDate && raft.hasValidLease(),
       wake: deps.wake,
+      postponeCommands: deps.postponeCommands,
       fail: deps.fail,
       canStartRound: () => readBatcher.canStartRound(deps.group),
       startRound: (reads) => readBatcher.startRound(reads),
@@ -169,7 +171,7 @@ export class PendingRequests {
     };
     const now = Math.max(clusterClock.now(), writes?.machine.clusterTime ?? 0) as EpochMs;
     if (writes !== null) {
-      if (this.#shouldEvaluate(writes))
+      if (this.#shouldEvaluate(writes) && !this.#deps.postponeCommands())
         writes.evaluate({ now, wallOffsetMs: clusterClock.wallOffsetMs });
       if (!writes.propose(propose)) return;
     }

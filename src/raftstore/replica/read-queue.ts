@@ -39,6 +39,8 @@ export interface ReadQueueDeps {
   leaseHolds(): boolean;
   /** Schedules the replica for processing. */
   wake(): void;
+  /** Whether commands must wait. If so, the replica is woken later. */
+  postponeCommands(): boolean;
   fail(error: unknown): void;
   /** Whether a round may start now. If not, the replica is woken later. */
   canStartRound(): boolean;
@@ -139,6 +141,10 @@ export class ReadQueue {
 
   /** Runs reads until the time budget is spent and defers the rest to the next iteration. */
   #runAll(all: readonly ConfirmedRound[]): void {
+    if (this.#deps.postponeCommands()) {
+      this.#confirmed.push(...all);
+      return;
+    }
     const end = this.#deps.monotonic() + this.#limits.runMs;
     let outOfTime = false;
     for (const { index, reads, startedAt } of all) {

@@ -105,6 +105,7 @@ export class Replica implements ReplicaStatus {
       ...deps,
       replica: this,
       wake: () => scheduler.wake(group),
+      postponeCommands: () => scheduler.postponeCommands(group),
       fail: this.#fail,
     });
     this.#applier = new Applier(

@@ -40,6 +40,7 @@ function setup() {
     },
   } as unknown as StateMachine;
   const queue = new ReadQueue(limits, {
+    postponeCommands: () => false,
     machine: () => machine,
     wallOffsetMs: () => 0,
     applied: () => state.applied,

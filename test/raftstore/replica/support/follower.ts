@@ -175,6 +175,7 @@ export class Follower {
       clusterVersion: () => 1,
       ticker: { upToDate: true, resumeFullRate: noop },
       scheduler: {
+        postponeCommands: () => false,
         wake: noop,
         write: (records, _sync, onDurable) => {
           for (const record of records) this.#storeRecord(record);
