@@ -33,6 +33,11 @@ const RESP_WORKLOADS = [
   { workload: 'SET, 1 client', flags: '-t set -c 1', requests: 3_000 },
 ];
 
+/** A fixed-window rate limiter with three calls. */
+const RATE_LIMITER = `
+  redis.call('SET', KEYS[1], 0, 'EX', ARGV[2], 'NX')
+  return {redis.call('INCRBY', KEYS[1], ARGV[1]), redis.call('PTTL', KEYS[1])}`;
+
 /** The fixed workload of `etcdctl check perf --load xl`. It runs for one minute. */
 const ETCD_WORKLOAD = 'SET new keys, 1000 clients, 1 KiB values';
 
@@ -92,6 +97,35 @@ async function* rkvOverResp({ scope, root, quick }: BenchContext): AsyncGenerato
     await cluster.waitUntilIdle();
     yield sample;
     await cluster.waitForBalancedLeaders();
+  }
+}
+
+/** Alternates SET and the rate limiter on the same node. The first round warms up both. */
+async function* rkvRateLimiter({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
+  const cluster = await TempCluster.start(scope, { root });
+  const nodes = await cluster.runningNodes();
+  const port = Number(nodes[0]?.addresses.redis?.split(':')[1]);
+  const { stdout: sha } = await execa`redis-cli -p ${port} script load ${RATE_LIMITER}`;
+  if (sha.startsWith('ERR unknown command')) {
+    console.error('Skipping the baseline: it predates Lua scripts.');
+    return;
+  }
+  const workloads = ['64 clients, cold start', '64 clients'].flatMap((round) => [
+    { workload: `SET, ${round}`, flags: '-t set -c 64', requests: 100_000 },
+    {
+      workload: `Rate limiter, ${round}`,
+      flags: `-c 64 evalsha ${sha} 1 limit:__rand_int__ 1 600`,
+      requests: 100_000,
+    },
+  ]);
+  await cluster.waitForBalancedLeaders();
+  for await (const sample of redisBenchmark(
+    { port, pids: nodes.map(({ pid }) => pid) },
+    quick,
+    workloads,
+  )) {
+    await cluster.waitUntilIdle();
+    yield sample;
   }
 }
 
@@ -231,6 +265,12 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
     description: 'HTTP PUT (wrk) and RESP SET against node 1, with 256-byte values',
     requires: ['wrk', 'redis-benchmark'],
     run: rkvOverHttp,
+  },
+  {
+    name: 'rate-limiter',
+    description: 'a three-call Lua script (EVALSHA) and SET against node 1',
+    requires: ['redis-benchmark', 'redis-cli'],
+    run: rkvRateLimiter,
   },
   { name: 'grpc', description: '`rkv bench` through the TypeScript client', run: rkvOverGrpc },
   {

@@ -16,6 +16,7 @@ const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   set: 'Sets',
   'sorted-set': 'Sorted sets',
   stream: 'Streams',
+  scripting: 'Scripting',
   transactions: 'Transactions',
   cluster: 'Cluster',
   server: 'Server',

@@ -25,24 +25,12 @@ export const MISSING: readonly { commands: readonly string[]; status: string }[]
   },
   {
     commands: [
-      ...['xack', 'xadd', 'xautoclaim', 'xclaim', 'xdel', 'xgroup', 'xinfo', 'xlen', 'xpending'],
-      ...['xrange', 'xread', 'xreadgroup', 'xrevrange', 'xsetid', 'xtrim'],
-    ],
-    status: 'Planned: streams',
-  },
-  {
-    commands: [
       ...['psubscribe', 'publish', 'pubsub', 'punsubscribe', 'spublish', 'ssubscribe', 'subscribe'],
       ...['sunsubscribe', 'unsubscribe'],
     ],
     status: 'Planned: pub/sub',
   },
-  {
-    commands: [
-      ...['eval', 'eval_ro', 'evalsha', 'evalsha_ro', 'fcall', 'fcall_ro', 'function', 'script'],
-    ],
-    status: 'Planned: scripts',
-  },
+  { commands: ['fcall', 'fcall_ro', 'function'], status: 'Not planned: use EVAL' },
   { commands: ['acl'], status: 'Planned: users' },
   {
     commands: [

@@ -258,6 +258,18 @@ export class KvService {
         const elements = pairs.map(([member, score]) => [member, bulk(formatDouble(score.value))]);
         return { length, elements, cursor: next };
       }
+      case 'stream': {
+        const length = await this.#call<number>(context, 'xlen', [key]);
+        const args = [key, cursor, '+', 'COUNT', ELEMENTS_PER_PAGE + 1];
+        const entries = await this.#call<[Uint8Array, Uint8Array[]][]>(context, 'xrange', args);
+        const [next] = entries.splice(ELEMENTS_PER_PAGE);
+        const [equals, space] = [bulk('='), bulk(' ')];
+        const elements = entries.map(([id, fields]) => [
+          id,
+          Buffer.concat(fields.flatMap((part, i) => [i % 2 === 0 ? space : equals, part]).slice(1)),
+        ]);
+        return { length, elements, cursor: next === undefined ? null : toByteKey(next[0]) };
+      }
       default:
         return null;
     }

@@ -51,4 +51,5 @@ export const VALUE_VIEWS: Readonly<Record<string, ValueView>> = {
   list: collectionView('element', ['Index', 'Value']),
   set: collectionView('member', ['Member']),
   zset: collectionView('member', ['Member', 'Score']),
+  stream: collectionView('message', ['ID', 'Fields']),
 };

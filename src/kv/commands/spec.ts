@@ -35,6 +35,7 @@ export type CommandGroup =
   | 'hyperloglog'
   | 'list'
   | 'rkv'
+  | 'scripting'
   | 'server'
   | 'set'
   | 'sorted-set'

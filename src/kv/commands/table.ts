@@ -16,6 +16,7 @@ import { LCS_COMMAND } from './lcs.js';
 import { LIST_COMMANDS } from './lists.js';
 import { PURGE_COMMAND } from './purge.js';
 import { RKV_COMMANDS } from './rkv.js';
+import { scriptingCommands } from './scripting.js';
 import { SET_COMMANDS } from './sets.js';
 import { SORT_COMMANDS } from './sort.js';
 import { SORTED_SET_COMMANDS } from './sorted-sets.js';
@@ -49,6 +50,7 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...STREAM_READ_COMMANDS,
   ...STREAM_GROUP_COMMANDS,
   ...STREAM_INFO_COMMANDS,
+  ...scriptingCommands((name) => findSpec(name)),
   ...TRANSACTION_COMMANDS,
 ];
 

@@ -15,6 +15,7 @@ import { peerServices } from '../../cluster/peers/peer-services.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
+import { ScriptCache } from '../../cluster/router/script-cache.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
 import { isLoopback } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
@@ -140,7 +141,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const { randomBytes } = environment;
   const forwarder = new Forwarder(clock, raftStore.leaders, peers);
   const routing = createRouting({ node: self, clock, raftStore, meta, forwarder, randomBytes });
-  const router = createRouter(routing);
+  const router = new ScriptCache(createRouter(routing), routing);
   const registration = new Registration({ context, raftStore, meta, metaClient, transport });
   const report = localReport(context, raftStore, local, registration);
   servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, report });

@@ -2,6 +2,7 @@
  * Maps each RESP command to its test. A command needs a generator or template (compared with Redis),
  * expected replies in newer.ts, or an entry in `TESTED_ELSEWHERE`.
  */
+import { COMMAND_TABLE } from '../../../../src/kv/commands/table.js';
 import { BITS, HYPERLOGLOGS } from './families/bits.js';
 import { CLUSTER, CONNECTION, SERVER } from './families/connection.js';
 import { HASHES } from './families/hashes.js';
@@ -26,8 +27,20 @@ const GENERATED = new Set(
   ].flatMap(Object.keys),
 );
 
-/** Node-local commands with a dedicated test. */
+const testedIn = (file: string, names: readonly string[]) =>
+  Object.fromEntries(
+    names.map((name) => [name, [file, name.replace('|', ' ').toUpperCase()] as const]),
+  );
+const commandsOf = (group: string): string[] =>
+  COMMAND_TABLE.filter((spec) => spec.group === group).map(({ name }) => name);
+
+/** Commands with a dedicated test, and text that the test file must contain. */
 export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
+  ...testedIn('test/integration/handlers/streams.test.ts', commandsOf('stream')),
+  ...testedIn('test/integration/handlers/scripting.test.ts', commandsOf('scripting')),
+  ...testedIn('test/integration/scripting.test.ts', ['script|help', 'xgroup|help', 'xinfo|help']),
+  'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
+  'rkv.scripts': ['test/cluster/router/script-cache.test.ts', 'fetches a script'],
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],
 };
 

@@ -1,0 +1,198 @@
+/**
+ * A node's script cache, in front of the router. It rewrites EVALSHA to EVAL, so that a script is
+ * found whichever shard or leader runs it.
+ *
+ * The cache holds the scripts that this node's clients have sent, and copies of those in the durable
+ * store (kv/scripting/script-store.ts). A digest always denotes the same source, so a stale entry can
+ * only delay the effect of SCRIPT FLUSH.
+ */
+import { LRUCache } from 'lru-cache';
+import { RkvError } from '../../common/errors.js';
+import type { EpochMs, MonoMs } from '../../common/ids.js';
+import { MAX_REQUEST_BYTES } from '../../common/limits.js';
+import {
+  bulk,
+  isArrayReply,
+  isErrorReply,
+  OK,
+  type Reply,
+  replyBytes,
+} from '../../common/reply.js';
+import { type Command, LINEARIZABLE } from '../../common/request.js';
+import { arg } from '../../kv/commands/args.js';
+import {
+  FETCH_SCRIPTS,
+  type FetchedScripts,
+  scriptKeyIndexes,
+} from '../../kv/commands/scripting.js';
+import { getSpec } from '../../kv/commands/table.js';
+import { decodeExec, EXEC, encodeExec } from '../../kv/commands/transaction.js';
+import { MAX_STORED_BYTES, MAX_STORED_SCRIPTS } from '../../kv/scripting/script-store.js';
+import { parseSha, sha1Hex } from '../../kv/scripting/source.js';
+import type { RoutedRequest, RoutedResponse, Router, RouterDeps } from './types.js';
+
+interface CachedScript {
+  readonly body: Uint8Array;
+  cachedAt: EpochMs;
+  checkedAt: MonoMs;
+}
+
+type Done = (response: RoutedResponse) => void;
+type Clocks = Pick<RouterDeps, 'monotonic' | 'clusterNow'>;
+
+/** How often a script in use is checked against SCRIPT FLUSH on other nodes. */
+const CHECK_INTERVAL_MS = 1000;
+/** If the store does not reply within this time, the cached script is used anyway. */
+const CHECK_TIMEOUT_MS = 250;
+
+const isScripting = (command: Command): boolean => getSpec(command).group === 'scripting';
+const takesSha = ({ name }: Command): boolean => name === 'evalsha' || name === 'evalsha_ro';
+const takesSource = ({ name }: Command): boolean =>
+  name === 'eval' || name === 'eval_ro' || name === 'script|load';
+
+export class ScriptCache implements Router {
+  readonly #router: Router;
+  readonly #clocks: Clocks;
+  /** Larger than the store, so that the scripts of one lookup do not evict each other. */
+  readonly #scripts = new LRUCache<string, CachedScript>({
+    maxSize: 3 * MAX_STORED_BYTES,
+    sizeCalculation: ({ body }) => body.length + Math.ceil(MAX_STORED_BYTES / MAX_STORED_SCRIPTS),
+  });
+
+  constructor(router: Router, clocks: Clocks) {
+    this.#router = router;
+    this.#clocks = clocks;
+  }
+
+  execute(request: RoutedRequest, done: Done): void {
+    const { command } = request;
+    const transaction = command.name === EXEC ? decodeExec(command.args) : null;
+    if (!(transaction?.commands.some(isScripting) ?? isScripting(command))) {
+      this.#router.execute(request, done);
+      return;
+    }
+    const commands = transaction?.commands ?? [command];
+    this.#refresh(commands, request.deadline, done, () => {
+      const expanded = this.#expand(commands);
+      const rewritten =
+        transaction === null
+          ? (expanded[0] as Command)
+          : encodeExec({ ...transaction, commands: expanded }, command.database);
+      if (replyBytes(rewritten.args, 0) > MAX_REQUEST_BYTES) {
+        done(
+          new RkvError('LIMIT', `the request and its scripts exceed ${MAX_REQUEST_BYTES} bytes`),
+        );
+        return;
+      }
+      this.#router.execute({ ...request, command: rewritten }, (response) => {
+        if (response instanceof RkvError) done(response);
+        else if (transaction === null) done(this.#onReply(command, response));
+        else
+          done(
+            isArrayReply(response)
+              ? response.map((reply, i) => this.#onReply(commands[i] as Command, reply))
+              : response,
+          );
+      });
+    });
+  }
+
+  /** Returns the digests that are not cached or are due for a check. */
+  #digestsToFetch(commands: readonly Command[], now: MonoMs): string[] {
+    const shas = commands.flatMap((command) => {
+      if (command.name === 'script|exists')
+        return command.args.map(parseSha).filter((sha) => this.#scripts.has(sha));
+      if (!takesSha(command)) return [];
+      const sha = parseSha(arg(command.args, 0));
+      const cached = this.#scripts.get(sha);
+      if (cached === undefined) return [sha];
+      if (now - cached.checkedAt < CHECK_INTERVAL_MS) return [];
+      // Concurrent requests do not wait for this check.
+      cached.checkedAt = now;
+      return [sha];
+    });
+    return shas.length > 1 ? [...new Set(shas)] : shas;
+  }
+
+  #refresh(
+    commands: readonly Command[],
+    deadline: MonoMs,
+    onFailure: Done,
+    onReady: () => void,
+  ): void {
+    const now = this.#clocks.monotonic();
+    const shas = this.#digestsToFetch(commands, now);
+    if (shas.length === 0) {
+      onReady();
+      return;
+    }
+    const isOnlyCheck = shas.every((sha) => this.#scripts.has(sha));
+    const lookup = {
+      command: { name: FETCH_SCRIPTS, database: 0, args: shas.map(bulk) },
+      requestId: null,
+      read: LINEARIZABLE,
+      deadline: isOnlyCheck
+        ? ((now + Math.min(CHECK_TIMEOUT_MS, (deadline - now) / 2)) as MonoMs)
+        : deadline,
+    };
+    const requestedAt = this.#clocks.clusterNow();
+    this.#router.execute(lookup, (response) => {
+      const hasFailed = response instanceof RkvError || isErrorReply(response);
+      if (!hasFailed) this.#onFetched(shas, response as FetchedScripts, requestedAt);
+      if (hasFailed && !isOnlyCheck) onFailure(response);
+      else onReady();
+    });
+  }
+
+  #onFetched(
+    shas: readonly string[],
+    [flushedAt, bodies]: FetchedScripts,
+    requestedAt: EpochMs,
+  ): void {
+    for (const [i, sha] of shas.entries()) {
+      const body = bodies[i];
+      if (body) this.#add(sha, body, requestedAt);
+      else if ((this.#scripts.peek(sha)?.cachedAt ?? Infinity) < flushedAt)
+        this.#scripts.delete(sha);
+    }
+  }
+
+  /** Caches the sources among the commands, and inserts the source at the first use of each digest. */
+  #expand(commands: readonly Command[]): Command[] {
+    const included = new Set<string>();
+    return commands.map((command) => {
+      const { name, database, args } = command;
+      // Cached before it runs: clients switch to EVALSHA even if their first EVAL times out.
+      if (takesSource(command))
+        this.#add(sha1Hex(arg(args, 0)), arg(args, 0), this.#clocks.clusterNow());
+      if (!takesSha(command) || scriptKeyIndexes(args) === null) return command;
+      const sha = parseSha(arg(args, 0));
+      const cached = this.#scripts.get(sha);
+      if (cached === undefined || included.has(sha)) return command;
+      included.add(sha);
+      return {
+        name: name === 'evalsha' ? 'eval' : 'eval_ro',
+        database,
+        args: args.with(0, cached.body),
+      };
+    });
+  }
+
+  #onReply(command: Command, reply: Reply): Reply {
+    const { name, args } = command;
+    if (name === 'script|exists' && isArrayReply(reply))
+      return reply.map(
+        (isStored, i) => isStored || Number(this.#scripts.has(parseSha(arg(args, i)))),
+      );
+    if (name === 'script|flush' && reply === OK) this.#scripts.clear();
+    if (takesSource(command) && isErrorReply(reply) && reply.code === 'BAD_SCRIPT')
+      this.#scripts.delete(sha1Hex(arg(args, 0)));
+    return reply;
+  }
+
+  #add(sha: string, source: Uint8Array, cachedAt: EpochMs): void {
+    // An unpooled copy does not pin a socket buffer.
+    const body = this.#scripts.peek(sha)?.body ?? Buffer.from(new Uint8Array(source).buffer);
+    this.#scripts.set(sha, { body, cachedAt, checkedAt: this.#clocks.monotonic() });
+  }
+}

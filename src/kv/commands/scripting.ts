@@ -1,0 +1,186 @@
+/**
+ * EVAL, EVALSHA and SCRIPT. The node that receives an EVALSHA rewrites it to EVAL (see
+ * cluster/router/script-cache.ts), so a shard needs no state to run a script.
+ */
+import { parseSafeInteger } from '../../common/decimal.js';
+import { bulk, OK, type Reply } from '../../common/reply.js';
+import { withInterpreter } from '../scripting/interpreter.js';
+import { type FindSpec, Invocation } from '../scripting/invocation.js';
+import { ScriptStore } from '../scripting/script-store.js';
+import { parseSha } from '../scripting/source.js';
+import { CommandError } from '../txn/errors.js';
+import type { Txn } from '../txn/txn.js';
+import { arg, integerArg, optionToken } from './args.js';
+import type { Args, CommandSpec } from './spec.js';
+
+export const FETCH_SCRIPTS = 'rkv.scripts';
+export type FetchedScripts = readonly [flushedAt: number, bodies: readonly (Uint8Array | null)[]];
+
+const NO_SCRIPT = new CommandError('NOSCRIPT No matching script. Please use EVAL.', 'NO_SCRIPT');
+const SCRIPTING = { group: 'scripting', since: '2.6.0', acl: ['@slow', '@scripting'] } as const;
+
+/** The scripts that each transaction has run. Only the first use in an EXEC carries the source. */
+const scriptsByTxn = new WeakMap<Txn, Map<string, Uint8Array>>();
+
+/** Returns null if `numkeys` is invalid. */
+export function scriptKeyIndexes(args: Args): number[] | null {
+  const count = parseSafeInteger(arg(args, 1), 0);
+  return count === null || count > args.length - 2
+    ? null
+    : args.slice(0, count).map((_, i) => i + 2);
+}
+
+function keyCountArg(args: Args): number {
+  const count = integerArg(args, 1);
+  if (count < 0) throw new CommandError("ERR Number of keys can't be negative");
+  if (count > args.length - 2)
+    throw new CommandError("ERR Number of keys can't be greater than number of args");
+  return count;
+}
+
+function evalCommand(name: string, summary: string, findSpec: FindSpec): CommandSpec {
+  const isReadOnly = name.endsWith('_ro');
+  const takesSha = name.startsWith('evalsha');
+  return {
+    ...SCRIPTING,
+    name,
+    arity: -3,
+    flags: isReadOnly
+      ? ['readonly', 'noscript', 'movablekeys']
+      : ['write', 'denyoom', 'noscript', 'movablekeys'],
+    keys: {
+      first: 0,
+      last: 0,
+      step: 0,
+      flags: isReadOnly ? ['RO', 'ACCESS'] : ['RW', 'ACCESS', 'UPDATE'],
+    },
+    movableKeys: scriptKeyIndexes,
+    hasUndeclaredKeys: true,
+    since: isReadOnly ? '7.0.0' : '2.6.0',
+    complexity: 'Depends on the script',
+    summary,
+    usage: `${takesSha ? 'sha1' : 'script'} numkeys [key ...] [arg ...]`,
+    differs:
+      'A script that exceeds its time or memory limit fails and writes nothing. Scripts cannot call keyspace-wide commands.',
+    handler(txn, args) {
+      const keysEnd = 2 + keyCountArg(args);
+      const scripts = scriptsByTxn.get(txn) ?? new Map<string, Uint8Array>();
+      const body = takesSha ? scripts.get(parseSha(arg(args, 0))) : arg(args, 0);
+      if (body === undefined) throw NO_SCRIPT;
+      const invocation = new Invocation(txn, findSpec);
+      return withInterpreter(invocation, (interpreter) => {
+        const script = interpreter.compile(body);
+        scriptsByTxn.set(txn, scripts.set(script.sha, body));
+        invocation.isReadOnly = script.flags?.includes('no-writes') ?? isReadOnly;
+        if (isReadOnly && !invocation.isReadOnly)
+          throw new CommandError(
+            'ERR Can not execute a script with write flag using *_ro command.',
+          );
+        return interpreter.run(script, args.slice(2, keysEnd), args.slice(keysEnd));
+      });
+    },
+  };
+}
+
+function storedBodies(txn: Txn, shas: Args): (Uint8Array | null)[] {
+  const store = new ScriptStore(txn);
+  return shas.map((sha) => store.get(parseSha(sha)));
+}
+
+function flushScripts(txn: Txn, args: Args): Reply {
+  const mode = args.length === 0 ? 'SYNC' : optionToken(args[0]);
+  if (args.length > 1 || (mode !== 'SYNC' && mode !== 'ASYNC'))
+    throw new CommandError('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
+  new ScriptStore(txn).flush(txn.now);
+  scriptsByTxn.delete(txn);
+  return OK;
+}
+
+/** @param findSpec - Looks up the commands that scripts call. Importing the table would be a cycle. */
+export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] => [
+  evalCommand('eval', 'Runs a Lua script atomically.', findSpec),
+  evalCommand('evalsha', 'Runs a cached Lua script atomically.', findSpec),
+  evalCommand('eval_ro', 'Runs a read-only Lua script.', findSpec),
+  evalCommand('evalsha_ro', 'Runs a cached read-only Lua script.', findSpec),
+  {
+    ...SCRIPTING,
+    name: 'script|load',
+    arity: 3,
+    flags: ['write', 'noscript'],
+    complexity: 'O(N) with N bytes of source',
+    summary: 'Stores a script and returns its SHA-1 digest.',
+    usage: 'script',
+    differs: 'Durable and cluster-wide. Beyond 10,000 scripts or 12 MiB, the oldest are evicted.',
+    handler(txn, args) {
+      const body = arg(args, 0);
+      const { sha } = withInterpreter(new Invocation(txn, findSpec), (interpreter) =>
+        interpreter.compile(body),
+      );
+      new ScriptStore(txn).add(sha, body);
+      return bulk(sha);
+    },
+  },
+  {
+    ...SCRIPTING,
+    name: 'script|exists',
+    arity: -3,
+    flags: ['noscript'],
+    complexity: 'O(N) with N digests',
+    summary: 'Checks which scripts are cached.',
+    usage: 'sha1 [sha1 ...]',
+    handler: (txn, args) => storedBodies(txn, args).map((body) => Number(body !== null)),
+  },
+  {
+    ...SCRIPTING,
+    name: 'script|flush',
+    arity: -2,
+    flags: ['write', 'noscript'],
+    complexity: 'O(1)',
+    summary: 'Removes all cached scripts.',
+    usage: '[ASYNC | SYNC]',
+    differs: 'Other nodes may accept EVALSHA for about another second.',
+    handler: flushScripts,
+  },
+  {
+    ...SCRIPTING,
+    name: 'script|kill',
+    arity: 2,
+    flags: ['noscript', 'allow_busy'],
+    complexity: 'O(1)',
+    summary: 'Stops a long-running script.',
+    differs: 'Always replies NOTBUSY, because scripts are stopped automatically.',
+    handler() {
+      throw new CommandError('NOTBUSY No scripts in execution right now.', 'NOT_ALLOWED');
+    },
+  },
+  {
+    ...SCRIPTING,
+    name: 'script|debug',
+    arity: 3,
+    flags: ['noscript'],
+    since: '3.2.0',
+    complexity: 'O(1)',
+    summary: 'Sets the debug mode of scripts.',
+    usage: 'NO',
+    differs: 'There is no debugger; only NO is accepted.',
+    handler(_, args) {
+      if (optionToken(args[0]) === 'NO') return OK;
+      throw new CommandError('ERR the Lua debugger is not supported', 'NOT_ALLOWED');
+    },
+  },
+  {
+    ...SCRIPTING,
+    name: FETCH_SCRIPTS,
+    arity: -2,
+    flags: ['readonly', 'noscript'],
+    group: 'rkv',
+    since: '1.0.0',
+    complexity: 'O(N) with N digests',
+    summary: 'Returns the time of the last SCRIPT FLUSH and the source of loaded scripts.',
+    usage: 'sha1 [sha1 ...]',
+    handler: (txn, args): FetchedScripts => [
+      new ScriptStore(txn).flushedAt,
+      storedBodies(txn, args),
+    ],
+  },
+];

@@ -1,0 +1,189 @@
+/** Compiles and runs scripts in the process's Lua interpreter, which is created on first use. */
+import { LRUCache } from 'lru-cache';
+import { assert, must } from '../../common/assert.js';
+import { toByteKey } from '../../common/bytes.js';
+import type { Reply } from '../../common/reply.js';
+import type { Args } from '../commands/spec.js';
+import { BYTES_PER_STEP } from '../txn/budget.js';
+import { CommandError, OVER_BUDGET, TxnAbortedError } from '../txn/errors.js';
+import type { Invocation } from './invocation.js';
+import { BIT } from './libraries/bit.js';
+import { cjsonLibrary, defaultJsonSettings } from './libraries/cjson.js';
+import { CMSGPACK } from './libraries/cmsgpack.js';
+import { redisLibrary } from './libraries/redis.js';
+import { baseOverrides, mathOverrides, stringOverrides } from './libraries/standard.js';
+import { STRUCT } from './libraries/struct.js';
+import { readReply, scriptError } from './replies.js';
+import { SANDBOX_SOURCE } from './sandbox.js';
+import { invalidScript, parseSource, sha1Hex } from './source.js';
+import { GLOBALS, type HostFunction, type Library, LuaStack, REGISTRY } from './stack.js';
+import { LuaInstance } from './wasm.js';
+
+/** Valid only within the `withInterpreter` call that compiled it. */
+export interface CompiledScript {
+  readonly sha: string;
+  /** Null without a shebang. */
+  readonly flags: readonly string[] | null;
+  readonly reference: number;
+}
+
+// The main thread's stack.
+const SCRIPT_GLOBALS = 1;
+const ERROR_HANDLER = 2;
+const RESULT = 3;
+
+const MAX_COMPILED_SCRIPTS = 1000;
+const MAX_COMPILED_SOURCE_BYTES = 4 * 1024 * 1024;
+/** WebAssembly memory cannot shrink, so an interpreter that has grown beyond this is replaced. */
+const MAX_IDLE_MEMORY_BYTES = 48 * 1024 * 1024;
+const SCRIPT_STEPS = 200;
+
+const OVER_TIME_LIMIT = new TxnAbortedError(
+  'ERR the script exceeded its time limit; nothing was written. Split the work into smaller calls',
+  'TOO_LARGE',
+);
+
+export class Interpreter {
+  invocation: Invocation | null = null;
+  readonly #instance = new LuaInstance((steps) => this.invocation?.charge(steps));
+  readonly #lua: LuaStack;
+  /** Keyed by source, which is cheaper to look up than to digest. */
+  readonly #compiled = new LRUCache<string, CompiledScript>({
+    max: MAX_COMPILED_SCRIPTS,
+    maxSize: MAX_COMPILED_SOURCE_BYTES,
+    sizeCalculation: (_, source) => source.length + 1,
+    dispose: ({ reference }) => this.#lua.releaseReference(reference),
+  });
+
+  constructor() {
+    const { api } = this.#instance;
+    const state = api.luaL_newstate();
+    api.luaL_openlibs(state);
+    this.#lua = new LuaStack(this.#instance, state);
+    const running = (): Invocation => must(this.invocation, 'running script');
+    this.#install('_G', baseOverrides);
+    this.#install('string', stringOverrides);
+    this.#install('math', () => mathOverrides(running));
+    this.#install('redis', () => redisLibrary(running));
+    this.#install('cjson', () =>
+      cjsonLibrary(() => this.invocation?.jsonSettings ?? defaultJsonSettings()),
+    );
+    this.#install('cmsgpack', () => CMSGPACK);
+    this.#install('struct', () => STRUCT);
+    this.#install('bit', () => BIT);
+    const isReady = this.#lua.compile(SANDBOX_SOURCE, '=sandbox') && this.#lua.protectedCall(2);
+    assert(isReady, 'the Lua sandbox must load');
+  }
+
+  get memoryBytes(): number {
+    return this.#instance.heap.length;
+  }
+
+  /** @throws {CommandError} `BAD_SCRIPT` if the script is invalid. */
+  compile(body: Uint8Array): CompiledScript {
+    const lua = this.#lua;
+    lua.charge(SCRIPT_STEPS + body.length / BYTES_PER_STEP);
+    const source = toByteKey(body);
+    const cached = this.#compiled.get(source);
+    if (cached !== undefined) return cached;
+    const { code, flags } = parseSource(source);
+    if (!lua.compile(code, '@user_script')) {
+      const message = lua.text(-1);
+      lua.pop();
+      throw invalidScript(`Error compiling script (new function): ${message}`);
+    }
+    const script = { sha: sha1Hex(body), flags, reference: lua.createReference() };
+    this.#compiled.set(source, script);
+    return script;
+  }
+
+  /** A script's error is returned instead of thrown, which keeps the writes made before it. */
+  run({ reference, sha }: CompiledScript, keys: Args, args: Args): Reply {
+    const lua = this.#lua;
+    this.#setGlobalArray('KEYS', keys);
+    this.#setGlobalArray('ARGV', args);
+    lua.getItem(REGISTRY, reference);
+    const reply = lua.protectedCall(1, ERROR_HANDLER)
+      ? readReply(lua, RESULT, must(this.invocation, 'running script').protocol)
+      : this.#readError(sha);
+    lua.top = ERROR_HANDLER;
+    return reply;
+  }
+
+  #readError(sha: string): Reply {
+    const lua = this.#lua;
+    // Lua bypasses the error handler if an allocation or the handler itself fails.
+    if (lua.type(RESULT) !== 'table') throw new Error(lua.text(RESULT));
+    lua.getField(RESULT, 'text');
+    const text = lua.text(-1);
+    if (lua.getField(RESULT, 'position') === 'nil') return scriptError(text);
+    return scriptError(`${text} script: ${sha}, on ${lua.text(-1)}.`);
+  }
+
+  #setGlobalArray(name: string, values: Args): void {
+    const lua = this.#lua;
+    lua.push(name);
+    lua.pushArray(values, (value) => lua.push(value));
+    lua.setPair(SCRIPT_GLOBALS);
+  }
+
+  /** Adds functions to a global table, creating it if necessary. */
+  #install(name: string, create: (original: (name: string) => HostFunction) => Library): void {
+    const lua = this.#lua;
+    lua.push(name);
+    if (lua.getField(GLOBALS, name) === 'nil') {
+      lua.pop();
+      lua.pushTable();
+    }
+    const table = lua.top;
+    const library = create((functionName) => {
+      lua.getField(table, functionName);
+      return lua.nativeFunction(-1);
+    });
+    lua.top = table;
+    for (const [functionName, run] of Object.entries(library)) {
+      lua.push(functionName);
+      lua.pushFunction(run);
+      lua.setPair(table);
+    }
+    lua.setPair(GLOBALS);
+  }
+}
+
+let idleInterpreter: Interpreter | null = null;
+
+/**
+ * Calls `use` with the interpreter, charging its work to the invocation's transaction.
+ *
+ * @throws {TxnAbortedError} If the script exceeds a limit or crashes the interpreter.
+ */
+export function withInterpreter<T>(
+  invocation: Invocation,
+  use: (interpreter: Interpreter) => T,
+): T {
+  const interpreter = idleInterpreter ?? new Interpreter();
+  let isReusable = false;
+  interpreter.invocation = invocation;
+  try {
+    const result = use(interpreter);
+    isReusable = true;
+    if (invocation.abandonedBy !== null) throw invocation.abandonedBy;
+    return result;
+  } catch (thrown) {
+    // Any other exception may have unwound the interpreter in the middle of an operation.
+    isReusable ||= thrown instanceof CommandError;
+    const isExpected = thrown instanceof CommandError || thrown instanceof TxnAbortedError;
+    const cause = invocation.abandonedBy ?? (isExpected ? thrown : crashed(thrown));
+    throw cause === OVER_BUDGET ? OVER_TIME_LIMIT : cause;
+  } finally {
+    interpreter.invocation = null;
+    idleInterpreter =
+      isReusable && interpreter.memoryBytes <= MAX_IDLE_MEMORY_BYTES ? interpreter : null;
+  }
+}
+
+const crashed = (thrown: unknown): TxnAbortedError =>
+  new TxnAbortedError(
+    `ERR the script was aborted (${String(thrown)}); nothing was written`,
+    'SCRIPT_FAILED',
+  );

@@ -1,0 +1,122 @@
+/** The state of one running script, and the commands that it calls. */
+import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { MAX_USER_DATABASE } from '../../common/limits.js';
+import type { Prng } from '../../common/prng.js';
+import { OK, type Reply } from '../../common/reply.js';
+import { arg, optionToken } from '../commands/args.js';
+import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
+import { NOT_AN_INTEGER } from '../txn/errors.js';
+import type { Txn } from '../txn/txn.js';
+import { defaultJsonSettings } from './libraries/cjson.js';
+import { type Protocol, scriptError } from './replies.js';
+
+export type FindSpec = (name: string) => CommandSpec | undefined;
+
+const UNKNOWN_COMMAND = scriptError('ERR Unknown Redis command called from script');
+const WRONG_ARITY = scriptError('ERR Wrong number of args calling Redis command from script');
+const NOT_ALLOWED = scriptError('ERR This Redis command is not allowed from script');
+const READ_ONLY = scriptError('ERR Write commands are not allowed from read-only scripts.');
+const ABANDONED = scriptError('ERR the attempt was abandoned');
+const SERVER_COMMANDS =
+  /^(keys|scan|info|config|client|cluster|multi|exec|discard|watch|unwatch|auth|hello|[ps]?subscribe)$/;
+
+/** How long an abandoned script may take to unwind before its interpreter is discarded. */
+const UNWIND_STEPS = 20_000;
+
+const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
+
+export class Invocation {
+  protocol: Protocol = 2;
+  isReadOnly = false;
+  readonly jsonSettings = defaultJsonSettings();
+  /**
+   * An exception from the transaction, such as a cache miss. These are too frequent to discard the
+   * interpreter each time. The script is unwound with a Lua error instead, and the exception is
+   * rethrown afterwards, whether or not the script caught that error.
+   */
+  abandonedBy: unknown = null;
+  readonly #txn: Txn;
+  readonly #findSpec: FindSpec;
+  #database: number;
+  #seeded: Prng | null = null;
+  #unwindSteps = 0;
+
+  constructor(txn: Txn, findSpec: FindSpec) {
+    this.#txn = txn;
+    this.#findSpec = findSpec;
+    this.#database = txn.database;
+  }
+
+  get random(): Prng {
+    return this.#seeded ?? this.#txn.random;
+  }
+
+  set random(seeded: Prng) {
+    this.#seeded = seeded;
+  }
+
+  charge(steps: number): void {
+    if (this.abandonedBy === null) this.#txn.charge(steps);
+    else this.#unwindSteps += steps;
+    if (this.#unwindSteps > UNWIND_STEPS) throw this.abandonedBy;
+  }
+
+  /** @param tokens - The command name, followed by its arguments. */
+  isKnownCommand(tokens: Args): boolean {
+    return (
+      this.#resolve(tokens) !== undefined ||
+      this.#callLocal(lowercase(tokens[0]), []) !== UNKNOWN_COMMAND
+    );
+  }
+
+  /** Runs a command. Never throws; check `abandonedBy` afterwards. */
+  call(tokens: Args): Reply {
+    if (this.abandonedBy !== null) return ABANDONED;
+    const spec = this.#resolve(tokens);
+    if (spec === undefined) return this.#callLocal(lowercase(tokens[0]), tokens.slice(1));
+    const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
+    if (!fitsArity(spec, args)) return WRONG_ARITY;
+    if (spec.handler === undefined || spec.flags.includes('noscript')) return NOT_ALLOWED;
+    if (this.isReadOnly && isWrite(spec)) return READ_ONLY;
+    try {
+      return this.#txn.call({ name: spec.name, database: this.#database, args });
+    } catch (thrown) {
+      this.abandonedBy = thrown;
+      return ABANDONED;
+    }
+  }
+
+  #resolve(tokens: Args): CommandSpec | undefined {
+    const name = lowercase(tokens[0]);
+    if (name.includes('|')) return undefined;
+    return this.#findSpec(name) ?? this.#findSpec(`${name}|${lowercase(tokens[1])}`);
+  }
+
+  /** Handles the commands that belong to the Redis server instead of the command table. */
+  #callLocal(name: string, args: Args): Reply {
+    switch (name) {
+      case 'ping':
+        return args.length > 1 ? WRONG_ARITY : (args[0] ?? 'PONG');
+      case 'echo':
+        return args.length === 1 ? arg(args, 0) : WRONG_ARITY;
+      case 'select':
+        return args.length === 1 ? this.#select(parseInteger(arg(args, 0))) : WRONG_ARITY;
+      case 'time': {
+        const ms = this.#txn.now + this.#txn.wallOffsetMs;
+        return args.length > 0
+          ? WRONG_ARITY
+          : [Math.floor(ms / 1000), (ms % 1000) * 1000].map(formatInteger);
+      }
+      default:
+        return SERVER_COMMANDS.test(name) ? NOT_ALLOWED : UNKNOWN_COMMAND;
+    }
+  }
+
+  #select(database: bigint | null): Reply {
+    if (database === null) return NOT_AN_INTEGER.reply;
+    if (database < 0 || database > MAX_USER_DATABASE)
+      return scriptError('ERR DB index is out of range');
+    this.#database = Number(database);
+    return OK;
+  }
+}

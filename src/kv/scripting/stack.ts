@@ -1,0 +1,267 @@
+/** A binary-safe view of Lua's C API. JavaScript strings are latin1: one character per byte. */
+import type { LuaApi, LuaInstance } from './wasm.js';
+
+const TYPES = [
+  'nil',
+  'boolean',
+  'userdata',
+  'number',
+  'string',
+  'table',
+  'function',
+  'userdata',
+  'thread',
+] as const;
+
+export const REGISTRY = -10_000;
+export const GLOBALS = -10_002;
+
+const HOST_CALL_STEPS = 40;
+const STRING_STEPS = 16;
+/** Also limits the bytes that one script can make the host allocate. */
+const READ_BYTES_PER_STEP = 4;
+
+/** Takes its arguments from the stack, pushes its results and returns their number. */
+export type HostFunction = (lua: LuaStack) => number;
+export type Library = Readonly<Record<string, HostFunction>>;
+type Scalar = null | boolean | number | string | Uint8Array;
+
+/** The stack of one Lua thread. Indexes start at 1; negative ones count from the top. */
+export class LuaStack {
+  readonly charge: (steps: number) => void;
+  readonly #instance: LuaInstance;
+  readonly #api: LuaApi;
+  readonly #state: number;
+
+  constructor(instance: LuaInstance, state: number) {
+    this.charge = instance.charge;
+    this.#instance = instance;
+    this.#api = instance.api;
+    this.#state = state;
+  }
+
+  get top(): number {
+    return this.#api.lua_gettop(this.#state);
+  }
+
+  set top(index: number) {
+    this.#api.lua_settop(this.#state, index);
+  }
+
+  pop(count = 1): void {
+    this.top = -count - 1;
+  }
+
+  /** Makes room for one more level of nested tables. Lua does not check for overflow on push. */
+  reserve(): void {
+    if (!this.#api.lua_checkstack(this.#state, 12)) this.fail('stack overflow');
+  }
+
+  /** A missing argument is `nil`. */
+  type(index: number): (typeof TYPES)[number] {
+    return TYPES[this.#api.lua_type(this.#state, index)] ?? 'nil';
+  }
+
+  isStringOrNumber(index: number): boolean {
+    return this.#api.lua_isstring(this.#state, index) !== 0;
+  }
+
+  boolean(index: number): boolean {
+    return this.#api.lua_toboolean(this.#state, index) !== 0;
+  }
+
+  /** Raises a Lua error unless the value converts to a number. */
+  number(index: number): number {
+    return this.#api.luaL_checknumber(this.#state, index);
+  }
+
+  /** Truncates a number. `fallback` makes the argument optional. */
+  integer(index: number, fallback?: number): number {
+    if (fallback !== undefined && this.type(index) === 'nil') return fallback;
+    return Math.trunc(this.number(index)) || 0;
+  }
+
+  length(index: number): number {
+    return this.#api.lua_objlen(this.#state, index);
+  }
+
+  /** Converts a number in place, and raises a Lua error for any other non-string. */
+  text(index: number): string {
+    const pointer = this.#api.luaL_checklstring(this.#state, index, 0);
+    return this.#instance.heap.toString('latin1', pointer, pointer + this.#chargeString(index));
+  }
+
+  /** Like `text`, but returns a copy of the bytes. */
+  bytes(index: number): Buffer {
+    const pointer = this.#api.luaL_checklstring(this.#state, index, 0);
+    const bytes = Buffer.allocUnsafe(this.#chargeString(index));
+    this.#instance.heap.copy(bytes, 0, pointer, pointer + bytes.length);
+    return bytes;
+  }
+
+  /** Returns 1, so that a host function can end with `return lua.push(result)`. */
+  push(value: Scalar): 1 {
+    if (value === null) this.#api.lua_pushnil(this.#state);
+    else if (typeof value === 'number') this.#api.lua_pushnumber(this.#state, value);
+    else if (typeof value === 'boolean') this.#api.lua_pushboolean(this.#state, Number(value));
+    else {
+      this.charge(STRING_STEPS);
+      const pointer = this.#instance.copyIn(value);
+      this.#api.lua_pushlstring(this.#state, pointer, value.length);
+      this.#instance.release(pointer);
+    }
+    return 1;
+  }
+
+  pushCopy(index: number): void {
+    this.#api.lua_pushvalue(this.#state, index);
+  }
+
+  /** Pushes `cjson.null`, the only userdata that scripts can obtain. */
+  pushNullPointer(): void {
+    this.#api.lua_pushlightuserdata(this.#state, 0);
+  }
+
+  pushTable(arraySize = 0): void {
+    this.reserve();
+    this.#api.lua_createtable(this.#state, arraySize, 0);
+  }
+
+  pushArray<T>(items: readonly T[], pushItem: (item: T) => void): void {
+    this.pushTable(items.length);
+    for (let i = 0; i < items.length; i++) {
+      pushItem(items[i] as T);
+      this.setItem(-2, i + 1);
+    }
+  }
+
+  /** Pushes `{[name] = value}`. */
+  pushRecord(name: string, value: Scalar): 1 {
+    this.pushTable();
+    this.push(name);
+    this.push(value);
+    this.setPair(-3);
+    return 1;
+  }
+
+  /** Host functions are never freed, so create them only during setup. */
+  pushFunction(run: HostFunction): void {
+    const pointer = this.#instance.addFunction((state) => {
+      this.charge(HOST_CALL_STEPS);
+      return run(state === this.#state ? this : new LuaStack(this.#instance, state));
+    });
+    this.#api.lua_pushcclosure(this.#state, pointer, 0);
+  }
+
+  /** Returns a C function without upvalues, to be run on the caller's stack frame. */
+  nativeFunction(index: number): HostFunction {
+    const run = this.#instance.api.__indirect_function_table.get(
+      this.#api.lua_tocfunction(this.#state, index),
+    );
+    return (lua) => run(lua.#state);
+  }
+
+  /** Pops a value into an existing slot. */
+  replace(index: number): void {
+    this.#api.lua_replace(this.#state, index);
+  }
+
+  /** Pushes a field and returns its type. `table` must not count from the top. */
+  getField(table: number, name: string): (typeof TYPES)[number] {
+    this.push(name);
+    this.#api.lua_rawget(this.#state, table);
+    return this.type(-1);
+  }
+
+  getItem(table: number, key: number): void {
+    this.#api.lua_rawgeti(this.#state, table, key);
+  }
+
+  /** Pops a value into a table. */
+  setItem(table: number, key: number): void {
+    this.#api.lua_rawseti(this.#state, table, key);
+  }
+
+  /** Pops a key and a value into a table. */
+  setPair(table: number): void {
+    this.#api.lua_rawset(this.#state, table);
+  }
+
+  /** Calls `visit` with the stack indexes of each key and value. Keys must not be converted. */
+  forEachPair(table: number, visit: (key: number, value: number) => void): void {
+    this.reserve();
+    this.push(null);
+    const key = this.top;
+    while (this.#api.lua_next(this.#state, table)) {
+      visit(key, key + 1);
+      this.top = key;
+    }
+  }
+
+  /** Returns the number of pairs, and the highest key if all keys are positive integers. */
+  tableShape(table: number): { size: number; maxIndex: number | null } {
+    let size = 0;
+    let maxIndex: number | null = 0;
+    this.forEachPair(table, (key) => {
+      size++;
+      const index = this.type(key) === 'number' ? this.number(key) : 0;
+      maxIndex =
+        maxIndex !== null && index >= 1 && Number.isInteger(index)
+          ? Math.max(maxIndex, index)
+          : null;
+    });
+    return { size, maxIndex };
+  }
+
+  /** Pops a value into the registry and returns its key. */
+  createReference(): number {
+    return this.#api.luaL_ref(this.#state, REGISTRY);
+  }
+
+  releaseReference(reference: number): void {
+    this.#api.luaL_unref(this.#state, REGISTRY, reference);
+  }
+
+  /** Pushes the compiled function and returns true, or pushes an error message. */
+  compile(source: string, chunkName: string): boolean {
+    // Lua does not verify bytecode. After a space, its signature is just a syntax error.
+    const text = source.startsWith('\x1b') ? ` ${source}` : source;
+    const pointer = this.#instance.copyIn(`${text}${chunkName}\0`);
+    const status = this.#api.luaL_loadbuffer(
+      this.#state,
+      pointer,
+      text.length,
+      pointer + text.length,
+    );
+    this.#instance.release(pointer);
+    return status === 0;
+  }
+
+  /** Calls the function on top. Returns false, with the error on the stack, if it fails. */
+  protectedCall(results: number, handlerIndex = 0): boolean {
+    return this.#api.lua_pcall(this.#state, 0, results, handlerIndex) === 0;
+  }
+
+  /** Raises the value on top as a Lua error. */
+  raise(): never {
+    return this.#api.lua_error(this.#state);
+  }
+
+  /** Raises a message, prefixed with the position in the script. */
+  fail(message: string): never {
+    this.#api.luaL_where(this.#state, 1);
+    this.push(message);
+    this.#api.lua_concat(this.#state, 2);
+    return this.raise();
+  }
+
+  failArgument(index: number, message: string): never {
+    return this.#api.luaL_argerror(this.#state, index, this.#instance.copyIn(`${message}\0`));
+  }
+
+  #chargeString(index: number): number {
+    const length = this.length(index);
+    this.charge(STRING_STEPS + length / READ_BYTES_PER_STEP);
+    return length;
+  }
+}

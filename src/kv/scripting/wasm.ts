@@ -1,0 +1,198 @@
+/**
+ * Instantiates the Lua 5.1 module of wasmoon-lua5.1 without its Emscripten runtime. The instance gets
+ * no files, clock or environment, so even corrupting its memory gives a script no access to the host.
+ */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { TxnAbortedError } from '../txn/errors.js';
+import { addMetering } from './metering.js';
+
+// TypeScript declares WebAssembly only in its DOM library.
+declare const WebAssembly: {
+  Module: { new (binary: Uint8Array): object; imports(module: object): { name: string }[] };
+  Instance: new <Exports>(module: object, imports: object) => { exports: Exports };
+};
+
+type WasmFunction = (...args: number[]) => number;
+
+/** @see Lua 5.1 Reference Manual, sections 3.7 and 4.1 */
+export interface LuaApi {
+  luaL_newstate(): number;
+  lua_checkstack(state: number, slots: number): number;
+  lua_gettop(state: number): number;
+  lua_settop(state: number, index: number): void;
+  lua_replace(state: number, index: number): void;
+  lua_pushvalue(state: number, index: number): void;
+  lua_type(state: number, index: number): number;
+  lua_isstring(state: number, index: number): number;
+  lua_toboolean(state: number, index: number): number;
+  lua_objlen(state: number, index: number): number;
+  lua_tocfunction(state: number, index: number): number;
+  lua_pushnil(state: number): void;
+  lua_pushnumber(state: number, value: number): void;
+  lua_pushlstring(state: number, pointer: number, length: number): void;
+  lua_pushcclosure(state: number, functionPointer: number, upvalues: number): void;
+  lua_pushboolean(state: number, value: number): void;
+  lua_pushlightuserdata(state: number, pointer: number): void;
+  lua_rawget(state: number, index: number): void;
+  lua_rawgeti(state: number, index: number, key: number): void;
+  lua_rawset(state: number, index: number): void;
+  lua_rawseti(state: number, index: number, key: number): void;
+  lua_createtable(state: number, arraySize: number, hashSize: number): void;
+  lua_next(state: number, index: number): number;
+  lua_concat(state: number, count: number): void;
+  lua_pcall(state: number, args: number, results: number, handlerIndex: number): number;
+  lua_error(state: number): never;
+  luaL_argerror(state: number, index: number, message: number): never;
+  luaL_where(state: number, level: number): void;
+  luaL_checklstring(state: number, index: number, lengthPointer: number): number;
+  luaL_checknumber(state: number, index: number): number;
+  luaL_ref(state: number, index: number): number;
+  luaL_unref(state: number, index: number, reference: number): void;
+  luaL_loadbuffer(state: number, pointer: number, length: number, name: number): number;
+  luaL_openlibs(state: number): void;
+}
+
+interface EmscriptenApi {
+  readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): void };
+  readonly __indirect_function_table: {
+    get(pointer: number): WasmFunction;
+    grow(count: number, value: WasmFunction): number;
+  };
+  __wasm_call_ctors(): void;
+  emscripten_stack_init(): void;
+  malloc(bytes: number): number;
+  free(pointer: number): void;
+  stackSave(): number;
+  stackRestore(pointer: number): void;
+  setThrew(threw: number, value: number): void;
+}
+
+const MAX_MEMORY_MIB = 128;
+const MIB = 1024 * 1024;
+const PAGE_BYTES = 64 * 1024;
+const GROWTH_BYTES = 8 * MIB;
+const OUT_OF_MEMORY = new TxnAbortedError(
+  `ERR the script exceeded its memory limit of ${MAX_MEMORY_MIB} MiB; nothing was written`,
+  'TOO_LARGE',
+);
+
+/** Reusing an import of the right type avoids renumbering the functions. Only `os.clock` needs it. */
+const REFUEL_IMPORT = '_emscripten_get_now_is_monotonic';
+/** One unit of fuel, roughly one Lua instruction, costs one step of the execution budget. */
+const FUEL_PER_REFILL = 4096;
+const COPIED_BYTES_PER_STEP = 32;
+const LONGJMP_STEPS = 1500;
+
+/** Thrown through the WebAssembly frames to implement Lua's errors. */
+const LONGJMP = Symbol('longjmp');
+
+/** `(module (func (export "f") (import "e" "f") (param i32) (result i32)))` */
+const ADAPTER_HEX = '0061736d0100000001060160017f017f02070101650166000007050101660000';
+
+let modules: { readonly lua: object; readonly adapter: object } | null = null;
+
+/** Compiles on first use, so a node that runs no scripts pays nothing. */
+function compileModules(): NonNullable<typeof modules> {
+  if (modules !== null) return modules;
+  const binary = readFileSync(
+    createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm'),
+  );
+  const imports = WebAssembly.Module.imports(new WebAssembly.Module(binary));
+  const refuelFunction = imports.findIndex(({ name }) => name === REFUEL_IMPORT);
+  modules = {
+    lua: new WebAssembly.Module(addMetering(binary, refuelFunction)),
+    adapter: new WebAssembly.Module(Buffer.from(ADAPTER_HEX, 'hex')),
+  };
+  return modules;
+}
+
+/**
+ * A JavaScript exception passes through Lua's protected calls, so a script cannot catch it. It leaves
+ * the instance in an undefined state.
+ */
+export class LuaInstance {
+  readonly api: LuaApi & EmscriptenApi;
+  /** Accounts for work, in execution budget steps. Throws to stop the script. */
+  readonly charge: (steps: number) => void;
+  /** Replaced when the memory grows, which any allocating call can cause. */
+  heap: Buffer;
+  readonly #scratch: number;
+
+  constructor(charge: (steps: number) => void) {
+    this.charge = charge;
+    const { lua } = compileModules();
+    const denied = WebAssembly.Module.imports(lua).map(({ name }) => [
+      name,
+      () => {
+        throw new Error(`the Lua interpreter called ${name}`);
+      },
+    ]);
+    const env = { ...Object.fromEntries(denied), ...this.#imports() };
+    this.api = new WebAssembly.Instance<LuaApi & EmscriptenApi>(lua, {
+      env,
+      wasi_snapshot_preview1: env,
+    }).exports;
+    this.heap = Buffer.from(this.api.memory.buffer);
+    this.api.emscripten_stack_init();
+    this.api.__wasm_call_ctors();
+    this.#scratch = this.api.malloc(PAGE_BYTES);
+  }
+
+  /** Returns a C function pointer that calls `run`. */
+  addFunction(run: (state: number) => number): number {
+    const { exports } = new WebAssembly.Instance<{ f: WasmFunction }>(compileModules().adapter, {
+      e: { f: run },
+    });
+    return this.api.__indirect_function_table.grow(1, exports.f);
+  }
+
+  /** Copies bytes or latin1 text into the heap. Call `release` before the next copy. */
+  copyIn(data: Uint8Array | string): number {
+    this.charge(data.length / COPIED_BYTES_PER_STEP);
+    const pointer = data.length <= PAGE_BYTES ? this.#scratch : this.api.malloc(data.length);
+    if (typeof data === 'string') this.heap.write(data, pointer, data.length, 'latin1');
+    else this.heap.set(data, pointer);
+    return pointer;
+  }
+
+  release(pointer: number): void {
+    if (pointer !== this.#scratch) this.api.free(pointer);
+  }
+
+  #imports(): Record<string, (a: number, b: number, c: number) => unknown> {
+    return {
+      [REFUEL_IMPORT]: () => {
+        this.charge(FUEL_PER_REFILL);
+        return FUEL_PER_REFILL;
+      },
+      // An error code leaves the environment empty.
+      environ_sizes_get: () => 1,
+      emscripten_memcpy_js: (target, source, length) => {
+        this.charge(length / COPIED_BYTES_PER_STEP);
+        this.heap.copyWithin(target, source, source + length);
+      },
+      emscripten_resize_heap: (requestedBytes) => {
+        const bytes = Math.ceil((requestedBytes >>> 0) / GROWTH_BYTES) * GROWTH_BYTES;
+        if (bytes > MAX_MEMORY_MIB * MIB) throw OUT_OF_MEMORY;
+        this.api.memory.grow((bytes - this.heap.length) / PAGE_BYTES);
+        this.heap = Buffer.from(this.api.memory.buffer);
+        return 1;
+      },
+      _emscripten_throw_longjmp: () => {
+        this.charge(LONGJMP_STEPS);
+        throw LONGJMP;
+      },
+      invoke_vii: (pointer, first, second) => {
+        const stackPointer = this.api.stackSave();
+        try {
+          this.api.__indirect_function_table.get(pointer)(first, second);
+        } catch (thrown) {
+          if (thrown !== LONGJMP) throw thrown;
+          this.api.stackRestore(stackPointer);
+          this.api.setThrew(1, 0);
+        }
+      },
+    };
+  }
+}

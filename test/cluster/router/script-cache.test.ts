@@ -1,0 +1,120 @@
+import { beforeEach, expect, it } from 'vitest';
+import { ScriptCache } from '../../../src/cluster/router/script-cache.js';
+import type { Router } from '../../../src/cluster/router/types.js';
+import { RkvError } from '../../../src/common/errors.js';
+import type { MonoMs } from '../../../src/common/ids.js';
+import { bulk, replyBytes } from '../../../src/common/reply.js';
+import { type Command, LINEARIZABLE } from '../../../src/common/request.js';
+import { FETCH_SCRIPTS } from '../../../src/kv/commands/scripting.js';
+import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { MAX_SCRIPT_BYTES, sha1Hex } from '../../../src/kv/scripting/source.js';
+import { command, MemoryKeyspace, plain, type Token } from '../../kv/support/memory-keyspace.js';
+
+const SCRIPT = 'return 7';
+const SHA = sha1Hex(bulk(SCRIPT));
+const largeScript = (n: number): string => `return ${n} --`.padEnd(MAX_SCRIPT_BYTES, 'x');
+
+let keyspace: MemoryKeyspace;
+let routed: Command[];
+let isStoreDown: boolean;
+
+beforeEach(() => {
+  keyspace = new MemoryKeyspace();
+  routed = [];
+  isStoreDown = false;
+});
+
+const router: Router = {
+  execute(request, done) {
+    keyspace.advance(1);
+    routed.push(request.command);
+    const fails = isStoreDown && request.command.name === FETCH_SCRIPTS;
+    done(fails ? new RkvError('NO_LEADER', 'no leader') : keyspace.execute(request.command));
+  },
+};
+
+function startNode(): (name: string, ...args: Token[]) => unknown {
+  const cache = new ScriptCache(router, {
+    monotonic: () => Number(keyspace.now) as MonoMs,
+    clusterNow: () => keyspace.now,
+  });
+  return (name, ...args) => {
+    let result: unknown;
+    cache.execute(
+      {
+        command: command(name, ...args),
+        requestId: null,
+        read: LINEARIZABLE,
+        deadline: Infinity as MonoMs,
+      },
+      (response) => {
+        result = response instanceof RkvError ? response.code : plain(response);
+      },
+    );
+    return result;
+  };
+}
+
+it('fetches a script loaded through another node once', () => {
+  const [a, b] = [startNode(), startNode()];
+  expect(a('script|load', SCRIPT)).toBe(SHA);
+  expect(keyspace.mutations[0]?.ref.bucket).toBe(0);
+  expect([b('evalsha', SHA, 0), b('evalsha_ro', SHA.toUpperCase(), 0)]).toEqual([7, 7]);
+  expect(routed.map(({ name }) => name)).toEqual(['script|load', FETCH_SCRIPTS, 'eval', 'eval_ro']);
+});
+
+it('keeps a script sent with EVAL, unless it does not compile', () => {
+  const node = startNode();
+  node('script|flush');
+  node('eval', SCRIPT, 0);
+  node('eval', '(', 0);
+  keyspace.advance(60_000);
+  expect(node('evalsha', SHA, 0)).toBe(7);
+  expect(node('script|exists', SHA, sha1Hex(bulk('(')), 'short')).toEqual([1, 0, 0]);
+});
+
+it('applies a flush on every node', () => {
+  const [a, b, c] = [startNode(), startNode(), startNode()];
+  a('script|load', SCRIPT);
+  b('evalsha', SHA, 0);
+  c('eval', SCRIPT, 0);
+  a('script|flush');
+  expect(a('evalsha', SHA, 0)).toMatch(/^-NOSCRIPT/);
+  expect(b('script|exists', SHA)).toEqual([0]);
+  keyspace.advance(1000);
+  expect(c('evalsha', SHA, 0)).toMatch(/^-NOSCRIPT/);
+});
+
+it('runs cached scripts while the store is unavailable', () => {
+  const node = startNode();
+  node('script|load', SCRIPT);
+  keyspace.advance(60_000);
+  isStoreDown = true;
+  expect(node('evalsha', SHA, 0)).toBe(7);
+  expect(startNode()('evalsha', SHA, 0)).toBe('NO_LEADER');
+});
+
+it('sends a script only once per transaction', () => {
+  const sha = startNode()('script|load', largeScript(1)) as string;
+  const commands = [command('evalsha', sha, 9), ...Array(20).fill(command('evalsha', sha, 0))];
+  const { name, args } = encodeExec({ watched: [], commands }, 0);
+  expect(startNode()(name, ...args)).toEqual([
+    expect.stringMatching(/Number of keys/),
+    ...Array(20).fill(1),
+  ]);
+  expect(replyBytes(routed.at(-1)?.args ?? [])).toBeLessThan(2 * MAX_SCRIPT_BYTES);
+});
+
+it('evicts the oldest scripts from the store and from the node', () => {
+  const node = startNode();
+  const shas = Array.from({ length: 40 }, (_, i) => {
+    node('script|load', SCRIPT);
+    return node('script|load', largeScript(i)) as string;
+  });
+  expect(startNode()('script|exists', ...shas, SHA)).toEqual([
+    ...Array(29).fill(0),
+    ...Array(12).fill(1),
+  ]);
+  expect(node('evalsha', shas[0] as string, 0)).toMatch(/^-NOSCRIPT/);
+  expect(node('script|load', `${largeScript(0)}x`)).toMatch(/exceeds the limit/);
+});

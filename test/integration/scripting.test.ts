@@ -1,0 +1,109 @@
+/** Scripts and streams on three nodes and four shards. */
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Client } from '../../src/client/client.js';
+import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
+import { connectToCluster } from './writers.js';
+
+/** One key for each quarter of the slots. */
+const KEYS = ['a', 'b', 'c', 'd'];
+const INCREMENT = "return redis.call('incr', KEYS[1])";
+const RUNAWAY = "string.find(string.rep('a', 200), string.rep('.-', 12) .. 'b')";
+
+const sandbox = useSandbox('all');
+let cluster: LocalCluster;
+let client: Client;
+let first: Redis;
+let second: Redis;
+const connections: Redis[] = [];
+
+function connectRedis(nodeIndex: number): Redis {
+  const redis = new Redis(`redis://${cluster.nodes[nodeIndex]?.addresses.redis}`);
+  // Connection errors are expected while the nodes restart.
+  connections.push(redis.on('error', () => undefined));
+  return redis;
+}
+
+beforeAll(async () => {
+  cluster = await sandbox.up();
+  client = await connectToCluster(cluster);
+  [first, second] = [connectRedis(0), connectRedis(1)];
+});
+afterAll(async () => {
+  for (const redis of connections) redis.disconnect();
+  await client?.close();
+});
+
+it('finds a script on every shard after one EVAL, in pipelines and in MULTI', async () => {
+  const sha = (await first.eval('return redis.sha1hex(ARGV[1])', 0, INCREMENT)) as string;
+  const pipeline = first.pipeline().eval(INCREMENT, 1, 'other');
+  for (const key of KEYS) pipeline.evalsha(sha, 1, key);
+  expect(await pipeline.exec()).toEqual(Array(5).fill([null, 1]));
+  const replies = await first.multi().evalsha(sha, 1, 'a').incr('a').evalsha(sha, 1, 'a').exec();
+  expect(replies).toEqual([2, 3, 4].map((value) => [null, value]));
+});
+
+it.each([
+  ['SCRIPT HELP', 'LOAD'],
+  ['XGROUP HELP', 'SETID'],
+  ['XINFO HELP', 'GROUPS'],
+])('%s lists the subcommands', async (line, subcommand) => {
+  expect(String(await first.call(...(line.split(' ') as [string])))).toContain(subcommand);
+});
+
+it('pages through a stream in the key viewer', async () => {
+  await first.eval(
+    "for i = 1, 101 do redis.call('xadd', KEYS[1], i, 'f', i, 'g', 0) end",
+    1,
+    'log',
+  );
+  const page = async (cursor: string) =>
+    (
+      await fetch(
+        `http://${cluster.nodes[0]?.addresses.http}/v1/inspect?key=log&database=0&cursor=${cursor}`,
+      )
+    ).json();
+  expect(await page('0')).toMatchObject({
+    type: 'stream',
+    contents: { length: 101, cursor: '101-0' },
+  });
+  const cells = ['101-0', 'f=101 g=0'].map((text) => ({ base64: btoa(text) }));
+  expect(await page('101-0')).toMatchObject({ contents: { elements: [cells], cursor: null } });
+});
+
+it('stops concurrent runaway scripts without a write or an election', async () => {
+  const terms = async () => (await client.admin.status()).shards.map(({ term }) => term);
+  // A leadership transfer would also advance a term.
+  await waitFor(
+    'balanced leaders',
+    async () =>
+      new Set((await client.admin.status()).shards.map(({ leader }) => leader)).size === 3,
+  );
+  const before = await terms();
+  const calls = KEYS.flatMap((key) => [
+    connectRedis(0).eval(`redis.call('set', KEYS[1], 1) ${RUNAWAY}`, 1, `{${key}}lost`),
+    connectRedis(0).eval_ro(RUNAWAY, 1, key),
+  ]);
+  await Promise.all(calls.map((call) => expect(call).rejects.toThrow(/time limit/)));
+  expect(await first.del(KEYS.map((key) => `{${key}}lost`))).toBe(0);
+  expect(await terms()).toEqual(before);
+});
+
+it('keeps loaded scripts, stream entries and pending entries when every node is killed', async () => {
+  const consume = `redis.call('incr', KEYS[1] .. ':calls')
+    return redis.call('xreadgroup', 'group', 'g', 'c', 'count', 1, 'streams', KEYS[1], '>')`;
+  const sha = (await first.script('LOAD', consume)) as string;
+  await first.flushall();
+  expect(await first.dbsize()).toBe(0);
+  await first.xgroup('CREATE', '{a}s', 'g', 0, 'MKSTREAM');
+  for (const id of ['1-0', '2-0']) await first.xadd('{a}s', id, 'f', 'v');
+  expect(await first.evalsha(sha, 1, '{a}s')).toEqual([['{a}s', [['1-0', ['f', 'v']]]]]);
+
+  for (const { pid } of cluster.nodes) kill(pid as number);
+  await waitFor('the restart', () => second.mget(KEYS));
+  expect(await second.evalsha(sha, 1, '{a}s')).toEqual([['{a}s', [['2-0', ['f', 'v']]]]]);
+  expect(await second.get('{a}s:calls')).toBe('2');
+  expect(await second.xpending('{a}s', 'g')).toEqual([2, '1-0', '2-0', [['c', '2']]]);
+  await second.script('FLUSH');
+  await expect(second.evalsha(sha, 1, '{a}s')).rejects.toThrow(/^NOSCRIPT/);
+});

@@ -1,0 +1,189 @@
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { withInterpreter } from '../../../src/kv/scripting/interpreter.js';
+import { Invocation } from '../../../src/kv/scripting/invocation.js';
+import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
+import { command, MemoryKeyspace, plain, type Token } from '../support/memory-keyspace.js';
+
+let keyspace: MemoryKeyspace;
+const run = (script: string, ...args: Token[]): unknown => keyspace.run('eval', script, 0, ...args);
+const currentInterpreter = (): unknown =>
+  withInterpreter(
+    new Invocation(new BufferedTxn(keyspace, 0), () => undefined),
+    (interpreter) => interpreter,
+  );
+
+beforeEach(() => {
+  keyspace = new MemoryKeyspace();
+});
+
+function expectAbort(script: string, reason: RegExp): void {
+  expect(run(`redis.call('set', 'k', 'v') ${script}`)).toMatch(reason);
+  expect(run("return redis.call('exists', 'k')")).toBe(0);
+}
+
+describe('isolation', () => {
+  it.each([
+    'io',
+    'os',
+    'debug',
+    'package',
+    'require',
+    'module',
+    'dofile',
+    'loadfile',
+    'print',
+    'getfenv',
+    'setfenv',
+    'newproxy',
+  ])('hides %s, also from loaded chunks and coroutines', (name) => {
+    const hidden = `nonexistent global variable '${name}'`;
+    expect(run(`return ${name}`)).toContain(hidden);
+    expect(
+      run(`return coroutine.wrap(function() return loadstring('return ${name}')() end)()`),
+    ).toContain(hidden);
+  });
+
+  it('rejects bytecode', () => {
+    const bytecode = run('return string.dump(function() return 7 end)') as string;
+    expect(bytecode.slice(0, 4)).toBe('\x1bLua');
+    expect(run(bytecode)).toMatch(/^-ERR Error compiling/);
+    expect(run('return type((loadstring(ARGV[1])))', bytecode)).toBe('nil');
+    expect(run('return type((load(function() return table.remove(ARGV) end)))', bytecode)).toBe(
+      'nil',
+    );
+  });
+
+  it.each([
+    'x = 1',
+    'redis = nil',
+    'redis.call = nil',
+    "rawset(_G, 'x', 1)",
+    'table.insert(math, 1)',
+    'setmetatable(_G, {})',
+    "getmetatable('').__index = nil",
+    "getmetatable('').__index.len = nil",
+    "rawget(_G, 'string').len = nil",
+  ])('rejects a change to shared state: %s', (script) => {
+    expect(run(script)).toMatch(/readonly table|protected metatable/);
+  });
+
+  it('resets settings for each script', () => {
+    expect(
+      run(
+        "redis.setresp(3) redis.call('select', 1) cjson.encode_number_precision(1) return redis.call('set', 'k', cjson.encode(1.26))",
+      ),
+    ).toBe('OK');
+    expect(run("return {type(redis.call('get', 'k')), cjson.encode(1.26)}")).toEqual([
+      'boolean',
+      '1.26',
+    ]);
+  });
+
+  it('cannot reach the hidden database or nest scripts', () => {
+    expect(run("redis.call('select', 255)")).toMatch(/out of range/);
+    expect(run("redis.call('rkv.exec', 0, 255, 'get', 1, 'k')")).toMatch(/not allowed/);
+    expect(run("redis.call('eval', 'return 1', 0)")).toMatch(/not allowed/);
+  });
+});
+
+describe('values', () => {
+  it('passes every byte through arguments, commands and the source', () => {
+    const bytes = String.fromCharCode(...Array(256).keys()).repeat(300);
+    expect(run("redis.call('set', 'k\0', ARGV[1]) return redis.call('get', 'k\\0')", bytes)).toBe(
+      bytes,
+    );
+    expect(keyspace.run('exists', 'k')).toBe(0);
+  });
+
+  it('keeps integers beyond 32 bits and 14 digits', () => {
+    expect(run("return string.format('%d', 1700000000000)")).toBe('1700000000000');
+    expect(run("return redis.call('echo', 1700000000123*4096+1)")).toBe('6963200000503809');
+  });
+
+  it('reports wall-clock time', () => {
+    keyspace.wallOffsetMs = 1234;
+    expect(run("return redis.call('time')")).toEqual(['1800000001', '234000']);
+  });
+});
+
+describe('limits', () => {
+  it.each([
+    'while true do end',
+    'while true do pcall(function() while true do end end) end',
+    'xpcall(error, function() while true do end end)',
+    'coroutine.resume(coroutine.create(function() while true do end end))',
+    "string.find(string.rep('a', 200), string.rep('.-', 12) .. 'b')",
+    "string.rep('', 2^31 - 1)",
+    'table.insert({}, -2^31 + 1, 1)',
+    'while true do pcall(error) end',
+    "while true do redis.pcall('incr', 'n') end",
+    "while true do redis.pcall('xgroup', 'setid', 'n', 'g', 0, 'bad') end",
+    "while true do string.format('%d %g', 2^40, 1e300) end",
+    "while true do struct.unpack('d', struct.pack('d', 1)) end",
+    'while true do cjson.decode(\'{"a":[1.5,"b"]}\') end',
+    'local t = {} for i = 1, 2e5 do t[i] = {} end while true do collectgarbage() end',
+    'local t = {1.5} for i = 1, 40 do t = {t, t} end cjson.encode(t)',
+    'local t = {1.5} for i = 2, 9 do t[i] = t end cmsgpack.pack(t)',
+    'local t = {} t[1] = t t[2] = t return t',
+  ])('stops %s', (script) => expectAbort(script, /^-ERR the script exceeded its time limit/));
+
+  it('stops a script that allocates too much, even inside pcall', () => {
+    expectAbort("pcall(function() local s = 'x' while true do s = s .. s end end)", /memory limit/);
+  });
+
+  it('replaces an interpreter whose native stack overflowed', () => {
+    const before = currentInterpreter();
+    expectAbort("pcall(string.find, ('a'):rep(3e5), ('a?'):rep(3e5))", /script was aborted/);
+    expect(currentInterpreter() === before).toBe(false);
+  });
+
+  it('shares one budget among the scripts of a transaction', () => {
+    const busy = command('eval', "for i = 1, 1e6 do end return redis.call('incr', 'n')", 0);
+    expect(keyspace.run('eval', ...busy.args)).toBe(1);
+    expect(
+      plain(keyspace.execute(encodeExec({ watched: [], commands: Array(500).fill(busy) }, 0))),
+    ).toMatch(/time limit/);
+    expect(keyspace.run('get', 'n')).toBe('1');
+  });
+
+  it.each([
+    ['unpack({1}, 0, 2147483647)', /too many results to unpack/],
+    ['unpack({1}, -2^31, 2^31 - 1)', /too many results to unpack/],
+    ['local function f() return 1 + f() end f()', /stack overflow/],
+    ['assert(pcall(coroutine.yield))', /attempt to yield/],
+    ["cjson.decode(('['):rep(1e5))", /too many nested/],
+    ["cmsgpack.unpack(('\\145'):rep(1e5))", /stack overflow/],
+    ["cmsgpack.unpack(('\\1'):rep(1e5))", /stack overflow/],
+    ["error('plain')", /plain/],
+    ['error({})', /unknown error/],
+  ])('treats %s as an ordinary error, which keeps earlier writes', (script, message) => {
+    expect(run(`redis.call('set', 'k', 'v') ${script}`)).toMatch(message);
+    expect(keyspace.run('get', 'k')).toBe('v');
+  });
+});
+
+describe('an interrupted attempt', () => {
+  it.each([
+    ["redis.call('get', 'k')", true],
+    ["redis.pcall('get', 'k') return 1", true],
+    ["pcall(redis.call, 'get', 'k') return 1", true],
+    ["while true do pcall(redis.call, 'get', 'k') end", false],
+  ])('cannot be hidden by %s', (script, keepsInterpreter) => {
+    const before = currentInterpreter();
+    const cacheMiss = new Error('cache miss');
+    const read = vi.spyOn(keyspace, 'meta').mockImplementation(() => {
+      throw cacheMiss;
+    });
+    expect(() => run(script)).toThrow(cacheMiss);
+    expect(read).toHaveBeenCalledOnce();
+    expect(currentInterpreter() === before).toBe(keepsInterpreter);
+  });
+
+  it('draws the same random numbers when it is rerun', () => {
+    const draw = (seed: number) =>
+      new BufferedTxn(keyspace, seed).run(command('eval', 'return math.random(1e9)', 0));
+    expect(draw(1)).toBe(draw(1));
+    expect(draw(1)).not.toBe(draw(2));
+  });
+});
