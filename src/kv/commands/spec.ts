@@ -45,6 +45,7 @@ export type CommandGroup =
   | 'list'
   | 'pubsub'
   | 'rkv'
+  | 'scripting'
   | 'server'
   | 'set'
   | 'sorted-set'

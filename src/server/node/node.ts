@@ -19,6 +19,7 @@ import { PubSub } from '../../cluster/pubsub/pubsub.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
+import { ScriptCache } from '../../cluster/router/script-cache.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
 import { startTxnRecovery } from '../../cluster/txn/recovery.js';
 import type { Resolver } from '../../cluster/txn/resolver.js';
@@ -156,7 +157,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   const messenger = new Messenger(self, transport);
   const pubsub = new PubSub(messenger, () => [...link.connected.keys()].filter(routing.alive));
-  const router = withPublishing(createRouter(routing), pubsub);
+  const router = new ScriptCache(withPublishing(createRouter(routing), pubsub), routing);
   const { requestTimeoutMs } = options;
   const blocking = new BlockingService({ clock, messenger, router, routing, requestTimeoutMs });
   raftStore.onWritesApplied((batches) => blocking.queues.onApplied(batches));
