@@ -51,6 +51,21 @@ describe.skipIf(!REDIS_SERVER)('compared with Redis', () => {
   });
 });
 
+it('runs pipelined scripts in order, each with its own outcome', async () => {
+  const client = clientOf(1);
+  const increment = "return redis.call('incr', 'undeclared')";
+  const scripts = numbers(100).map(() => increment);
+  scripts[10] = "redis.call('incr', 'undeclared') error('keeps its write')";
+  scripts[98] = "redis.call('incr', 'undeclared') while true do end";
+  const replies = scripts.map((script, i) =>
+    client.eval(script, 1, `key:${i}`).catch(() => 'failed'),
+  );
+  expect(await client.get('undeclared')).toBe('99');
+  expect(await Promise.all(replies)).toEqual(
+    scripts.map((script, i) => (script === increment ? Math.min(i + 1, 99) : 'failed')),
+  );
+});
+
 describe('pub/sub', () => {
   it('keeps the order of pipelined messages, also from transactions and scripts', async () => {
     const subscriber = clientOf(2);

@@ -157,7 +157,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   const messenger = new Messenger(self, transport);
   const pubsub = new PubSub(messenger, () => [...link.connected.keys()].filter(routing.alive));
-  const router = new ScriptCache(withPublishing(createRouter(routing), pubsub), routing);
+  const shardRouter = createRouter(routing);
+  const router = new ScriptCache(withPublishing(shardRouter, pubsub), routing);
   const { requestTimeoutMs } = options;
   const blocking = new BlockingService({ clock, messenger, router, routing, requestTimeoutMs });
   raftStore.onWritesApplied((batches) => blocking.queues.onApplied(batches));
@@ -222,7 +223,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   local.diskSpace.onReady();
   const background = startBackground(context, raftStore, local, peers, {
     balancer,
-    resolver: router.resolver,
+    resolver: shardRouter.resolver,
   });
   registration.start({
     grpc: options.advertiseGrpc ?? grpcServer.address,

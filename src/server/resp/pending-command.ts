@@ -25,7 +25,7 @@ const PLACEHOLDER_ENTRY: RegisteredCommand = {
   nameTokens: 1,
   writes: false,
   isKeyspaceWide: false,
-  isBarrier: false,
+  ordering: 'barrier',
   singleKeyIndex: -1,
   subcommands: null,
   subentries: [],

@@ -2,8 +2,8 @@
  * Schedules one connection's pipelined commands and writes their replies in request order.
  *
  * Data commands run concurrently unless they conflict on a key (see key-order.ts). A barrier (a
- * script, or a blocking, keyspace-wide or multi-step local command) waits for all earlier commands
- * and holds back later ones. PUBLISH overlaps only with other PUBLISH commands.
+ * blocking, keyspace-wide or multi-step local command) waits for all earlier commands
+ * and holds back later ones. See `Ordering` for scripts and PUBLISH.
  *
  * To keep the hot path cheap, a data command allocates one `PendingCommand` and one closure, and no
  * promise.
@@ -26,7 +26,7 @@ import { KeyOrder } from './key-order.js';
 import { feedMonitors } from './monitor.js';
 import { enqueue, flagTransactionError } from './multi.js';
 import { PendingCommand } from './pending-command.js';
-import type { LocalSpec, RespContext } from './registry.js';
+import type { LocalSpec, Ordering, RespContext } from './registry.js';
 import { keyIndexes } from './registry.js';
 import { resolveCommand, restrictToSubscriberMode } from './resolve.js';
 import { reportHandlerError, resultBytes, writeResult } from './results.js';
@@ -34,6 +34,9 @@ import { collectBatch, encodeBatch, splitBatchResult } from './write-batching.js
 
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
+
+/** All scripts are ordered as writes to one imaginary key. */
+const SCRIPT_KEYS = [''];
 
 /** Ends a wait by closing the connection. Never sent. */
 const ABANDONED = errorReply('INTERNAL', 'ERR the connection is closing');
@@ -67,8 +70,8 @@ export class Pipeline {
   #paused = false;
   #closed = false;
   #mayBlock = true;
-  /** Whether the running commands are PUBLISH commands, which pub/sub itself keeps in order. */
-  #isPublishing = false;
+  /** Shared by all running commands. */
+  #ordering: Ordering = 'by-key';
   /** Commands whose replies have not been written. */
   inFlight = 0;
   inFlightBytes = 0;
@@ -217,9 +220,8 @@ export class Pipeline {
       return;
     }
     this.#append(pending);
-    const publishes = entry.spec.group === 'pubsub';
-    if (this.#running === 0) this.#isPublishing = publishes;
-    if ((entry.isBarrier && !publishes) || publishes !== this.#isPublishing || this.#paused) {
+    if (this.#running === 0) this.#ordering = entry.ordering;
+    if (entry.ordering === 'barrier' || entry.ordering !== this.#ordering || this.#paused) {
       this.#barrier = pending;
       this.#maybeRunBarrier();
       return;
@@ -243,6 +245,10 @@ export class Pipeline {
 
   #trackKeys(pending: PendingCommand): void {
     const { entry, args } = pending;
+    if (entry.ordering === 'script') {
+      this.#order.enter(pending, SCRIPT_KEYS, true);
+      return;
+    }
     const keyIndex = entry.singleKeyIndex;
     const keys =
       keyIndex >= 0

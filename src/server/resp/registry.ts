@@ -24,6 +24,16 @@ import type { Slowlog } from './slowlog.js';
 import type { RespStats } from './stats.js';
 import type { RespLimits, RespLogger, RespNodeView } from './types.js';
 
+/**
+ * How a pipeline orders a data command. Commands of different kinds never overlap.
+ *
+ * - `by-key`: after earlier commands on the same keys.
+ * - `script`: after the previous script, whose keys are unknown, or in one batch with it.
+ * - `publish`: immediately, since pub/sub itself keeps the order.
+ * - `barrier`: alone.
+ */
+export type Ordering = 'by-key' | 'script' | 'publish' | 'barrier';
+
 export interface RegisteredCommand {
   readonly spec: RespSpec;
   /** For example, `get` or `client|kill`. */
@@ -32,8 +42,7 @@ export interface RegisteredCommand {
   readonly nameTokens: 1 | 2;
   readonly writes: boolean;
   readonly isKeyspaceWide: boolean;
-  /** Whether a data command must run alone in a pipeline: it may block, or its keys are unknown. */
-  readonly isBarrier: boolean;
+  readonly ordering: Ordering;
   /** Argument index of the key of a single-key command; otherwise -1. */
   readonly singleKeyIndex: number;
   readonly subcommands: NameTable<RegisteredCommand> | null;
@@ -42,6 +51,15 @@ export interface RegisteredCommand {
   /** Runs when a container command is called without a subcommand. */
   readonly bare: RegisteredCommand | null;
   readonly stats: CommandStats;
+}
+
+function orderingOf(spec: RespSpec): Ordering {
+  if (spec.kind !== 'data' || spec.flags.includes('blocking')) return 'barrier';
+  if (spec.group === 'pubsub') return 'publish';
+  if (spec.name === 'eval' || spec.name === 'evalsha') return 'script';
+  return spec.hasUndeclaredKeys || (spec.keys ?? spec.movableKeys) === undefined
+    ? 'barrier'
+    : 'by-key';
 }
 
 function register(spec: RespSpec, container: string | null): RegisteredCommand {
@@ -62,10 +80,7 @@ function register(spec: RespSpec, container: string | null): RegisteredCommand {
       spec.kind === 'data'
         ? spec.handler === undefined
         : spec.kind === 'local' && spec.isKeyspaceWide === true,
-    isBarrier:
-      spec.kind === 'data' &&
-      (spec.flags.includes('blocking') ||
-        (spec.hasUndeclaredKeys ?? (keys ?? spec.movableKeys) === undefined)),
+    ordering: orderingOf(spec),
     singleKeyIndex: single ? keys.first - nameTokens : -1,
     subcommands: isContainer
       ? new NameTable(subentries.map((sub) => [sub.spec.name, sub] as const))

@@ -1,6 +1,7 @@
 /**
  * Batches a connection's pipelined writes to one key, such as repeated INCRs or HSETs. They would
  * otherwise run one at a time; as a transaction they keep their order and need only one log entry.
+ * Consecutive scripts are batched too, since libraries send many at once over one connection.
  */
 
 import type { RoutedResponse } from '../../cluster/router/types.js';
@@ -12,6 +13,8 @@ import type { PendingCommand } from './pending-command.js';
 
 /** Keeps a batch well below the limits of a log entry. */
 const MAX_COMMANDS = 128;
+/** A batch shares one execution budget, and is rerun as a whole when it finds an undeclared key. */
+const MAX_SCRIPTS = 32;
 const MAX_BYTES = 64 * 1024;
 
 /** RKV.* commands are excluded because the writes of a transaction share one revision. */
@@ -23,7 +26,8 @@ export function collectBatch(first: PendingCommand): readonly PendingCommand[] {
   const batch = [first];
   if (!isBatchable(first)) return batch;
   let bytes = first.size;
-  for (let last = first; batch.length < MAX_COMMANDS; ) {
+  const maxLength = first.entry.ordering === 'script' ? MAX_SCRIPTS : MAX_COMMANDS;
+  for (let last = first; batch.length < maxLength; ) {
     const { dependents } = last;
     const next = dependents?.length === 1 ? dependents[0] : undefined;
     if (next === undefined || next.blockers > 1 || !isBatchable(next)) break;
@@ -47,6 +51,6 @@ export function splitBatchResult(
   count: number,
 ): readonly RoutedResponse[] | null {
   if (result instanceof RkvError)
-    return result.code === 'FULL' ? null : new Array(count).fill(result);
+    return result.code === 'FULL' || result.kind === 'usage' ? null : new Array(count).fill(result);
   return isArrayReply(result) ? result : null;
 }
