@@ -6,8 +6,8 @@ import { notFoundJson, valueJson } from '../src/common/kv-json.js';
 export default class Mget extends DataCommand<typeof Mget> {
   static override summary = 'Get the values of multiple keys';
   static override description =
-    'Prints a tab-separated key and value for each existing key, in argument order. Each ' +
-    'read is linearizable, but the result is not a snapshot. Exits with 1 if any key does ' +
+    'Prints a tab-separated key and value for each existing key, in argument order. The ' +
+    'result is a snapshot, except for stale reads. Exits with 1 if any key does ' +
     'not exist.';
   static override examples = ['<%= config.bin %> mget a b c -o json'];
   static override args = {

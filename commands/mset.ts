@@ -3,7 +3,7 @@ import { DataCommand } from '../src/cli/data-command.js';
 
 export default class Mset extends DataCommand<typeof Mset> {
   static override summary = 'Set the values of multiple keys';
-  static override description = 'The write is atomic within each shard, but not across shards.';
+  static override description = 'The write is atomic, also across shards.';
   static override examples = ['<%= config.bin %> mset a 1 b 2'];
   static override args = {
     pairs: Args.string({

@@ -27,7 +27,7 @@ export const sleep = (clock: Clock, ms: number): Promise<void> =>
   new Promise((resolve) => void clock.after(ms, resolve));
 
 /** Resolves at the end of this event-loop iteration. Used to time-slice long work. */
-export const yieldToEventLoop = (clock: Clock): Promise<void> =>
+export const yieldToEventLoop = (clock: Pick<Clock, 'defer'>): Promise<void> =>
   new Promise((resolve) => clock.defer(resolve));
 
 /** Node's maximum timer delay. A longer timer would fire immediately. */

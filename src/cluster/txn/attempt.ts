@@ -1,9 +1,11 @@
 /** The read phase of one attempt: acquires keys and fetches data until the handler completes. */
+
 import { must } from '../../common/assert.js';
 import { fromByteKey } from '../../common/bytes.js';
+import { yieldToEventLoop } from '../../common/clock.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
-import { bulk, replyBytes, type ScanReply, unwrapReply } from '../../common/reply.js';
+import { bulk, type Reply, replyBytes, type ScanReply, unwrapReply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import { growsData } from '../../kv/commands/inspect.js';
@@ -32,8 +34,13 @@ export const CONFLICT = new Error('the transaction attempt met a conflict');
 const MAX_FETCHED_BYTES = 96 * 1024 * 1024;
 /** Keeps a shard's lock records within one log entry. */
 const MAX_LOCKED_BYTES = MAX_REPLY_BYTES;
-/** Also bounds the number of keys, so that their snapshots fit in one reply. */
-const LOCK_OVERHEAD_BYTES = 112;
+const LOCK_OVERHEAD_BYTES = 48;
+export const MAX_KEYS = MAX_LOCKED_BYTES / LOCK_OVERHEAD_BYTES;
+/** The snapshots of a bucket's keys must fit in one reply. */
+const MAX_KEYS_PER_BUCKET = 100_000;
+/** With more keys, the attempt yields to the event loop between its phases. */
+const MANY_KEYS = 4096;
+const FETCHED_ITEM_BYTES = 8;
 const MAX_CLOCK_WAIT_MS = 100;
 
 export interface AttemptDeps {
@@ -79,15 +86,18 @@ export class Attempt {
   async run(): Promise<HandlerResult> {
     const { source } = this;
     const { command, seed, footprint } = this.#options;
+    const { routing } = this.#deps;
+    if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing);
     await this.#acquire(footprint);
     for (;;) {
       this.#hasRun = true;
       const result = source.run(command, seed);
+      if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing);
       if (result !== null) return result;
       const { discovered } = source;
       for (const [id, bucket] of discovered.keys) footprint.keys.set(id, bucket);
       for (const [id, range] of discovered.ranges) footprint.ranges.set(id, range);
-      if (this.#deps.routing.monotonic() >= this.#options.deadline) throw CONFLICT;
+      if (routing.monotonic() >= this.#options.deadline) throw CONFLICT;
       // Fetching is cheaper than locking, and may show that the new keys are not needed.
       if (source.incomplete.size > 0) await this.#fetch();
       else await this.#acquire(discovered);
@@ -144,7 +154,7 @@ export class Attempt {
           this.latestLogTime = Math.max(this.latestLogTime, result[0]);
           if (result.length === 1) throw CONFLICT;
           const [logTime, revision, snapshots] = result;
-          this.#countFetched(replyBytes(snapshots));
+          this.#countFetched(snapshots);
           this.source.revision = Math.max(this.source.revision, revision + 1) as Revision;
           for (const [i, [bucket, ids]] of locked.entries()) {
             for (const [j, id] of ids.entries())
@@ -209,7 +219,7 @@ export class Attempt {
         onResult: (result, requested) => {
           if (result === null) throw CONFLICT;
           const [logTime, results] = result;
-          this.#countFetched(replyBytes(results));
+          this.#countFetched(results);
           for (const [i, item] of requested.entries())
             onItem(item, results[i] as ReadItemResult, logTime);
         },
@@ -232,7 +242,7 @@ export class Attempt {
           ),
         ),
       );
-      this.#countFetched(replyBytes(items));
+      this.#countFetched(items);
       for (const [key, , revision] of items) found.push({ key, revision });
       if (found.length > MAX_SCANNED_KEYS) throw OVER_BUDGET;
       if (cursor === null) return found;
@@ -244,8 +254,8 @@ export class Attempt {
     return must(this.source.keys.get(id), 'an acquired key');
   }
 
-  #countFetched(bytes: number): void {
-    this.#fetchedBytes += bytes;
+  #countFetched(data: Reply): void {
+    this.#fetchedBytes += replyBytes(data, FETCHED_ITEM_BYTES);
     if (this.#fetchedBytes > MAX_FETCHED_BYTES) throw OVER_BUDGET;
   }
 }
@@ -257,7 +267,7 @@ function lockItems(keys: ReadonlyMap<KeyId, number>, ranges: readonly KeyIdRange
   for (const [id, bucket] of keys) {
     const ids = byBucket.get(bucket);
     if (ids === undefined) byBucket.set(bucket, [id]);
-    else ids.push(id);
+    else if (ids.push(id) > MAX_KEYS_PER_BUCKET) throw OVER_BUDGET;
   }
   return Array.from(byBucket, ([bucket, ids]) => [bucket, ids, ranges]);
 }

@@ -20,7 +20,7 @@ import { OVER_BUDGET } from '../../kv/txn/errors.js';
 import type { Mutation, TxnSource } from '../../kv/txn/source.js';
 import type { ParentRequest } from '../router/partition.js';
 import type { RoutedRequest, RoutedResponse } from '../router/types.js';
-import { Attempt, type AttemptDeps, CONFLICT } from './attempt.js';
+import { Attempt, type AttemptDeps, CONFLICT, MAX_KEYS } from './attempt.js';
 import { KeyQueue } from './key-queue.js';
 import { Footprint, type HandlerResult } from './remote-source.js';
 import type { Resolver } from './resolver.js';
@@ -72,7 +72,10 @@ export class Coordinator {
       isContended: false,
     };
     try {
-      for (const ref of declaredKeys(command)) txn.footprint.keys.set(toKeyId(ref), ref.bucket);
+      for (const ref of declaredKeys(command)) {
+        // The attempt rejects a footprint of this size.
+        if (txn.footprint.keys.set(toKeyId(ref), ref.bucket).size > MAX_KEYS) break;
+      }
       return await (txn.isReadOnly ? this.#read(txn) : this.#write(txn));
     } catch (thrown) {
       const error = toRkvError(thrown);

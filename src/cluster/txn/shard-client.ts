@@ -1,4 +1,5 @@
 /** Sends transaction steps to the shards that currently own their buckets. */
+import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
@@ -66,8 +67,15 @@ export class ShardClient {
       for (const group of groups) await this.#sendGroup(step, group);
       return;
     }
-    const results = await Promise.allSettled(groups.map((group) => this.#sendGroup(step, group)));
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
+    const errors: unknown[] = [];
+    const sent: Promise<unknown>[] = [];
+    for (const group of groups) {
+      sent.push(this.#sendGroup(step, group).catch((error: unknown) => errors.push(error)));
+      if (group.reduce((keys, item) => keys + weight(item), 0) > MAX_STEP_KEYS / 2)
+        await yieldToEventLoop(this.#deps.routing);
+    }
+    await Promise.all(sent);
+    if (errors.length > 0) throw errors[0];
   }
 
   /** @throws {RkvError} `OUTCOME_UNKNOWN` if the transaction may have committed. */

@@ -194,33 +194,26 @@ describe('sessions and buckets', () => {
   const low = must(byBucket[0], 'lowest');
   const high = must(byBucket[3], 'highest');
 
-  it('record a partial reply in each bucket that a request touched', async () => {
+  it("record the whole reply in the first key's bucket", async () => {
     const driver = await Driver.open();
     await driver.write('mset', low.key, 1, high.key, 2);
     const mdel = command('del', low.key, high.key, 'absent');
     expect(await driver.send(mdel, makeId(1, 1))).toBe('2');
-    expect(await driver.send(mdel, makeId(1, 1))).toBe('2');
-    // Simulate a split: each half deduplicates its own part.
-    expect(await driver.send(command('del', low.key), makeId(1, 1))).toBe('1');
-    expect(await driver.send(command('del', high.key), makeId(1, 1))).toBe('1');
     const again = await driver.restart();
+    again.state.update({ range: { first: 0, last: low.bucket } });
     expect(await again.send(mdel, makeId(1, 1))).toBe('2');
   });
 
-  it('run only the unexecuted part of a request after a merge', async () => {
+  it('run only the unexecuted part of FLUSHDB after a merge', async () => {
     const driver = await Driver.open();
+    await driver.send(
+      { ...command('flushdb'), buckets: { first: 0, last: low.bucket } },
+      makeId(1, 1),
+    );
     await driver.write('mset', low.key, 1, high.key, 2);
-    expect(await driver.send(command('del', low.key), makeId(1, 1))).toBe('1');
-    await driver.write('set', low.key, 'made again');
-    const both = command('del', low.key, high.key);
-    expect(await driver.send(both, makeId(1, 1))).toBe('2');
-    expect(await driver.send(both, makeId(1, 1))).toBe('2');
-    expect(await driver.read('exists', low.key, high.key)).toBe('1');
     const again = await driver.restart();
-    expect(await again.send(both, makeId(1, 1))).toBe('2');
-    expect(await again.send(both, makeId(2, 2))).toBe('1');
-    // One record per bucket, plus the last request of the driver's session.
-    expect(again.machine.sessions.counts.records).toBe(3);
+    expect(await again.send(command('flushdb'), makeId(1, 1))).toBe('OK');
+    expect(await again.read('mget', low.key, high.key)).toBe('[1, null]');
   });
 
   it('record nothing for a key that has left the range', async () => {

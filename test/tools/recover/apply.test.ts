@@ -1,4 +1,5 @@
 /** Plans and applies recovery on data directories built offline. */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,9 +12,10 @@ import {
 import { encodeMetaCommand } from '../../../src/cluster/metadata/codec.js';
 import type { MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
-import { type EpochMs, META_GROUP, nodeId, replicaId } from '../../../src/common/ids.js';
+import { type EpochMs, META_GROUP, nodeId, replicaId, revision } from '../../../src/common/ids.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
+import { putCommitRecord, putLock } from '../../../src/kv/locks/lock-table.js';
 import type { EntryPayload } from '../../../src/rpc/codec/entry/types.js';
 import { applyPlan } from '../../../src/tools/recover/apply-plan.js';
 import { withStorage } from '../../../src/tools/recover/data-dir.js';
@@ -157,4 +159,38 @@ it('names a directory that lost its WAL, and can plan without it', async () => {
     details: { hint: expect.stringContaining('without this directory') },
   });
   expect((await planRecovery([nodeDir(1)])).lost.map(({ node }) => node)).toEqual([2, 3, 4]);
+});
+
+it('reports the transactions that the logs leave unfinished', async () => {
+  await bootstrap([1], 3);
+  const txn = (id: string) => [id, 0, 1 as EpochMs] as const;
+  const lock = (key: string) =>
+    putLock({
+      bucket: 1,
+      txn: txn(key),
+      revision: revision(0),
+      isShared: false,
+      keys: new Set([`\0${key}`]),
+      ranges: [],
+    });
+  const lockWrites = [
+    lock('decided'),
+    lock('abandoned'),
+    putCommitRecord([txn('decided'), revision(1), []]),
+  ];
+  const step = { lockWrites, keyRevision: revision(0) };
+  const batches = [
+    { requestId: null, replies: [], revision: revision(0), writes: [], clears: [], step },
+  ];
+  const { replicas } = await inspectSurvivor(nodeDir(1));
+  const shard = replicas.find(({ descriptor }) => descriptor.shard === 1)!;
+  const records = toWalRecords(shard, [{ kind: 'writes', timestamp: 1 as EpochMs, batches }]);
+  await withStorage(
+    nodeDir(1),
+    ({ log }) => new Promise<void>((resolve) => log.write(records, true, resolve)),
+  );
+  expect(await applyPlan(await planRecovery([nodeDir(1)]))).toEqual([
+    { outcome: 'commit', keys: [{ database: 0, key: 'decided' }] },
+    { outcome: 'abort', keys: [{ database: 0, key: 'abandoned' }] },
+  ]);
 });

@@ -1,0 +1,73 @@
+/** Redis commands whose keys span shards, on real nodes. */
+import { Redis } from 'ioredis';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { type LocalCluster, useSandbox } from './support.js';
+
+const sandbox = useSandbox('all');
+let cluster: LocalCluster;
+
+beforeAll(async () => {
+  cluster = await sandbox.up();
+}, 60_000);
+
+/** One in each quarter of the slots. */
+const ACCOUNTS = ['b', 'c', 'd', 'a'];
+
+function connectTo(index: number): Redis {
+  const redis = new Redis(
+    `redis://${cluster.nodes[index % cluster.nodes.length]?.addresses.redis}`,
+  );
+  onTestFinished(() => redis.disconnect());
+  return redis;
+}
+
+it('lets 64 clients transfer among four keys, while every MGET sees the same total', async () => {
+  await connectTo(0).mset(ACCOUNTS.flatMap((key) => [key, 1000]));
+  const expected = ACCOUNTS.map(() => 1000);
+  const clients = Array.from({ length: 64 }, async (_, client) => {
+    const redis = connectTo(client);
+    for (let round = 0; round < 6; round++) {
+      const from = client % 4;
+      const to = (from + 1 + (round % 3)) % 4;
+      const replies = await redis
+        .multi()
+        .decrby(ACCOUNTS[from]!, client)
+        .incrby(ACCOUNTS[to]!, client)
+        .exec();
+      expect(replies?.map(([error]) => error)).toEqual([null, null]);
+      expected[from]! -= client;
+      expected[to]! += client;
+      const balances = await redis.mget(ACCOUNTS);
+      expect(balances.reduce((sum, balance) => sum + Number(balance), 0)).toBe(4000);
+    }
+  });
+  await Promise.all(clients);
+  expect(await connectTo(1).mget(ACCOUNTS)).toEqual(expected.map(String));
+  const metrics = await (await fetch(`http://${cluster.nodes[0]?.addresses.http}/metrics`)).text();
+  expect(metrics).toMatch(/^rkv_txn_commits_total\{scope="cross_shard"\} [1-9]/m);
+});
+
+it('aborts EXEC if a watched key of another shard has changed', async () => {
+  const redis = connectTo(0);
+  await redis.watch('{a}watched');
+  await connectTo(1).mset('{a}watched', 1, '{c}other', 1);
+  expect(await redis.multi().incr('{b}count').exec()).toBeNull();
+  await redis.watch('{a}watched');
+  expect(await redis.multi().incr('{b}count').exec()).toEqual([[null, 1]]);
+});
+
+it('runs MSET, MGET and DEL on 20,000 keys', async () => {
+  const redis = connectTo(2);
+  const keys = Array.from({ length: 20_000 }, (_, i) => `bulk:${i}`);
+  await redis.mset(keys.flatMap((key) => [key, key]));
+  expect(await redis.mget(keys)).toEqual(keys);
+  expect(await redis.del(keys)).toBe(keys.length);
+});
+
+it('writes nothing if a transaction is too large', async () => {
+  const redis = connectTo(0);
+  const keys = ACCOUNTS.map((tag) => `{${tag}}large`);
+  const commands = keys.map((key) => ['setrange', key, 5_000_000, 'x']);
+  await expect(redis.multi(commands).exec()).rejects.toThrow('too much data');
+  expect(await redis.exists(keys)).toBe(0);
+});
