@@ -8,6 +8,12 @@ export type { Client } from './client/client.js';
 export { connect } from './client/connect.js';
 export type { SubmitOptions } from './client/dispatcher.js';
 export type {
+  Isolation,
+  Transaction,
+  TransactionOptions,
+  TransactionScanOptions,
+} from './client/transaction.js';
+export type {
   Bytes,
   CallArgument,
   CallOptions,
@@ -52,6 +58,14 @@ export type {
   ShardStatus,
   Topology,
 } from './common/status.js';
+export type {
+  CompareOperator,
+  TxnCompare,
+  TxnOperation,
+  TxnOperationResult,
+  TxnRequest,
+  TxnResult,
+} from './common/txn.js';
 export type { Options } from './config/options.js';
 export { type EmbeddedOptions, startNode } from './embedded.js';
 export type { RunningNode } from './server/node/types.js';

@@ -77,25 +77,22 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
 
   /** Decodes a value. `-` reads raw bytes from stdin, regardless of --hex. */
   protected async valueOrStdin(arg: string): Promise<Buffer> {
-    return arg === '-' ? readStdin() : this.value(arg);
+    return arg === '-' ? readStdin('value', MAX_VALUE_BYTES) : this.value(arg);
   }
 }
 
 /**
- * Reads all of stdin, throwing `LIMIT` as soon as it exceeds the maximum value size. Rejects a
+ * Reads all of stdin, throwing `LIMIT` as soon as it exceeds `maxBytes`. Rejects a
  * directory, which Node reads as empty: `< "$DIR/$FILE"` with FILE unset would erase the value.
  */
-async function readStdin(): Promise<Buffer> {
+export async function readStdin(subject: string, maxBytes: number): Promise<Buffer> {
   if (fstatSync(0).isDirectory()) throw new RkvError('USAGE', 'stdin is a directory, not a file');
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of process.stdin) {
     bytes += (chunk as Buffer).length;
-    if (bytes > MAX_VALUE_BYTES) {
-      throw new RkvError(
-        'LIMIT',
-        `stdin exceeds the maximum value size of ${MAX_VALUE_BYTES} bytes`,
-      );
+    if (bytes > maxBytes) {
+      throw new RkvError('LIMIT', `stdin exceeds the maximum ${subject} size of ${maxBytes} bytes`);
     }
     chunks.push(chunk as Buffer);
   }

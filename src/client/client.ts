@@ -1,11 +1,13 @@
 /** Typed key-value operations on top of the command table. */
 
 import { RkvError } from '../common/errors.js';
+import { withIdempotencyKey } from '../common/idempotency.js';
 import { type ItemReply, type Reply, unwrapReply } from '../common/reply.js';
-import type { Command } from '../common/request.js';
+import { type Command, LINEARIZABLE } from '../common/request.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import { keyBucket } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
+import { encodeTxn, type TxnRequest, type TxnResult } from '../common/txn.js';
 import { AbortListeners } from './abort-listeners.js';
 import { AdminClient } from './admin.js';
 import { toCallResult, toPage, toValue, toWriteResult } from './decode.js';
@@ -19,6 +21,7 @@ import {
   toArgument,
   toBytes,
 } from './encode.js';
+import { runTransaction, type Transaction, type TransactionOptions } from './transaction.js';
 import type {
   Bytes,
   CallArgument,
@@ -118,7 +121,7 @@ export class Client {
       }
       let unwatch: (() => void) | null = null;
       const pending = this.#dispatcher.submit(
-        command,
+        withIdempotencyKey(command, options.idempotencyKey),
         (result) => {
           unwatch?.();
           if (result instanceof RkvError) reject(result);
@@ -275,6 +278,31 @@ export class Client {
   /** Compare-and-delete: deletes the key only if its value equals `expected`. */
   async cad(key: Bytes, expected: Bytes, options: CallOptions = {}): Promise<WriteResult> {
     return toWriteResult(await this.#run('rkv.del', [key, 'IFEQ', expected].map(toBytes), options));
+  }
+
+  /**
+   * Atomically runs `success` if every comparison holds, and `failure` otherwise. The keys may be in
+   * any shards.
+   *
+   * @throws {RkvError} `USAGE`, `LIMIT`, or an operation's error, such as `WRONG_TYPE`. Nothing was
+   *   written, unless the code is `OUTCOME_UNKNOWN`, which means everything or nothing.
+   */
+  async txn(request: TxnRequest, options: Omit<CallOptions, 'read'> = {}): Promise<TxnResult> {
+    const { name, args, decode } = encodeTxn(request);
+    return decode(await this.#run(name, args, { ...options, read: LINEARIZABLE }));
+  }
+
+  /**
+   * Runs `callback`, commits its writes atomically and returns its result. If it throws, nothing is
+   * written. After a conflict it runs again, so it must have no effects outside the transaction.
+   *
+   * @throws {RkvError} `TXN_CONFLICT` after `maxAttempts` conflicts, or the errors of {@link txn}.
+   */
+  transaction<T>(
+    callback: (tx: Transaction) => T | Promise<T>,
+    options: TransactionOptions = {},
+  ): Promise<T> {
+    return runTransaction(this, callback, options);
   }
 
   /** Returns one page of a key range, in byte order unless `unordered` is set. */

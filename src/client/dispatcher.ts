@@ -43,6 +43,7 @@ const KNOWN_READS: ReadonlySet<string> = new Set([
   'rkv.get',
   'rkv.mget',
   'rkv.scan',
+  'rkv.txn_ro',
 ]);
 
 /** Per-request overrides for `Client.submit`. */

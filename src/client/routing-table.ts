@@ -6,6 +6,7 @@
 import type { Command } from '../common/request.js';
 import { BUCKETS, keyBucket } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
+import { READ_ONLY_TXN, TXN } from '../common/txn.js';
 
 export class RoutingTable {
   #leaders = new Array<string | null>(BUCKETS).fill(null);
@@ -73,6 +74,6 @@ export class RoutingTable {
  * a key, and a wrong guess only costs a forwarding hop.
  */
 export function routingBucket({ name, args }: Command): number {
-  const key = args[0];
+  const key = args[name === TXN || name === READ_ONLY_TXN ? 1 : 0];
   return key === undefined || name === 'rkv.scan' ? -1 : keyBucket(key);
 }

@@ -53,6 +53,11 @@ export interface CallOptions {
   readonly database?: number;
   /** Read consistency. Ignored for writes. */
   readonly read?: ReadMode;
+  /**
+   * Makes a write safe to repeat from any client: for an hour, the same request with this key returns
+   * its first result, and a different one fails with `CONFLICT`. Up to 255 printable ASCII characters.
+   */
+  readonly idempotencyKey?: string | undefined;
 }
 
 /** Options for `Client.execute`, which takes the database from the command. */

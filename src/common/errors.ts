@@ -74,6 +74,7 @@ export const ERRORS = {
   CANCELLED: spec('refused', false, 5, 'the request was canceled before it was sent'),
   EXPIRED: spec('refused', false, 5, 'the retry arrived after the deduplication window'),
   SETTLED: spec('refused', false, 5, 'a delayed duplicate of a request that has already completed'),
+  TXN_CONFLICT: spec('refused', true, 5, 'an interactive transaction conflicted on every attempt'),
   INCONCLUSIVE: spec('refused', true, 5, 'the check was inconclusive'),
   OUTCOME_UNKNOWN: spec(
     'unknown',

@@ -1,6 +1,8 @@
 /** JSON for keys and values, shared by the CLI and HTTP. Never rename or remove a field. */
+
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from './bytes.js';
+import { RkvError } from './errors.js';
 
 export interface StoredValue {
   readonly value: Uint8Array;
@@ -84,3 +86,16 @@ export function encodeCursor(cursor: Uint8Array): string {
 
 export const decodeCursor = (text: string): Buffer | null =>
   /^(\.|[\w-])[\w-]*$/.test(text) ? Buffer.from(text.replace('.', ''), 'base64url') : null;
+
+/** The inverse of `bytesField`. Throws `USAGE` unless exactly one valid form is given. */
+export function decodeBytesField(name: string, text: string | undefined, base64?: string): Buffer {
+  const input = text ?? base64;
+  if (input === undefined || (text !== undefined && base64 !== undefined)) {
+    throw new RkvError('USAGE', `each item needs exactly one of ${name} and ${name}Base64`);
+  }
+  const encoding = text === undefined ? 'base64' : 'utf8';
+  const bytes = Buffer.from(input, encoding);
+  // Buffer.from skips invalid base64 and replaces lone surrogates, which would store other bytes.
+  if (bytes.toString(encoding) === input) return bytes;
+  throw new RkvError('USAGE', `a ${name} is not valid ${encoding}`);
+}

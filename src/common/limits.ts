@@ -13,6 +13,8 @@ export const MAX_FORWARDED_REPLY_BYTES = 20 * 1024 * 1024;
 /** Largest reply to a collection read, a transaction or a multi-shard scan page. */
 export const MAX_REPLY_BYTES = 16 * 1024 * 1024 - 64 * 1024;
 export const MAX_REPLY_ELEMENTS = 250_000;
+/** Comparisons plus operations in one conditional transaction. */
+export const MAX_TXN_ITEMS = 10_000;
 export const MAX_REQUEST_BYTES = 16 * 1024 * 1024;
 /** Largest write batch of one command or transaction, including its reply. */
 export const MAX_BATCH_BYTES = MAX_REQUEST_BYTES + MAX_KEY_BYTES;
@@ -21,5 +23,7 @@ export const MAX_USER_DATABASE = 15;
 
 /** Hidden database used by readiness probes. Databases are numbered 0 to 255. */
 export const PROBE_DATABASE = 255;
+/** Hidden database that holds the results of requests with an idempotency key. */
+export const IDEMPOTENCY_DATABASE = 254;
 /** Deduplication window. A retry arriving later than this after its first attempt is rejected. */
 export const SESSION_WINDOW_MS = 10 * 60 * 1000;

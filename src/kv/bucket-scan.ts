@@ -3,16 +3,18 @@
  * A position consists only of a bucket and a key, so cursors stay valid on any node and across
  * splits and merges.
  */
+
 import { must } from '../common/assert.js';
 import { asBuffer, EMPTY_BYTES } from '../common/bytes.js';
 import type { MonoMs } from '../common/ids.js';
+import { maxKey, prefixEnd } from '../common/key-range.js';
 import type { Prng } from '../common/prng.js';
 import type { Command } from '../common/request.js';
 import { type BucketRange, contains } from '../common/shard/descriptor.js';
 import { BUCKETS, keySlot } from '../common/shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
 import { parseWalk, type RandomKeyReply, type WalkOptions } from './commands/keyspace.js';
-import { hasExpired, maxKey, prefixEnd, type ScanLimits } from './scan.js';
+import { hasExpired, type ScanLimits } from './scan.js';
 import { encodePosition, keyHash, type ScanPosition } from './scan-cursor.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
 

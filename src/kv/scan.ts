@@ -6,6 +6,7 @@
 import { must } from '../common/assert.js';
 import { asBuffer, EMPTY_BYTES } from '../common/bytes.js';
 import type { MonoMs } from '../common/ids.js';
+import { keyRange, maxKey, minEnd } from '../common/key-range.js';
 import type { ScanItem } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
@@ -21,24 +22,6 @@ export interface ScanLimits {
   readonly budgetMs: number;
 }
 
-const compare = (a: Uint8Array, b: Uint8Array): number => Buffer.compare(a, b);
-export const maxKey = (a: Uint8Array, b: Uint8Array): Uint8Array => (compare(a, b) >= 0 ? a : b);
-/** Null means unbounded. */
-const minEnd = (a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null => {
-  if (a === null) return b;
-  return b === null || compare(a, b) <= 0 ? a : b;
-};
-
-/** Returns the exclusive upper bound of keys starting with `prefix`, or null if unbounded. */
-export function prefixEnd(prefix: Uint8Array): Uint8Array | null {
-  let length = prefix.length;
-  while (length > 0 && prefix[length - 1] === 0xff) length--;
-  if (length === 0) return null;
-  const end = Buffer.from(prefix.subarray(0, length));
-  end[length - 1] = (end[length - 1] as number) + 1;
-  return end;
-}
-
 /** Returns null if the requested range is empty. */
 export function parseScanRange(
   command: Command,
@@ -48,13 +31,12 @@ export function parseScanRange(
 ): ScanRange | null {
   const options = parseScan(command.args);
   const { prefix, reverse, cursor } = options;
-  let from = maxKey(options.from, prefix);
-  let to = minEnd(options.to.length === 0 ? null : options.to, prefixEnd(prefix));
+  let { from, to } = keyRange(prefix, options.from, options.to);
   if (cursor !== null && reverse) to = minEnd(to, cursor);
   if (cursor !== null && !reverse) {
     from = maxKey(from, Buffer.concat([asBuffer(cursor), Buffer.of(0)]));
   }
-  if (to !== null && compare(from, to) >= 0) return null;
+  if (to !== null && Buffer.compare(from, to) >= 0) return null;
   return {
     database: command.database,
     buckets,

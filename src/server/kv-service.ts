@@ -9,6 +9,7 @@ import type { Clock } from '../common/clock.js';
 import { formatInteger } from '../common/decimal.js';
 import { formatDouble } from '../common/double.js';
 import { RkvError } from '../common/errors.js';
+import { withIdempotencyKey } from '../common/idempotency.js';
 import type { MonoMs } from '../common/ids.js';
 import type { KeyedValue, StoredValue } from '../common/kv-json.js';
 import { MAX_USER_DATABASE } from '../common/limits.js';
@@ -23,6 +24,7 @@ import {
   type WriteReply,
 } from '../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
+import { encodeTxn, type TxnResult } from '../common/txn.js';
 import { type CommandValidator } from './validator.js';
 
 /** Maximum keys in one batch or scan page. */
@@ -34,6 +36,8 @@ export interface CallContext {
   readonly timeoutMs: number;
   /** Ignored by writes. Default: linearizable. */
   readonly read?: ReadMode;
+  /** Makes a repeated write or transaction return its first result. */
+  readonly idempotencyKey?: string | undefined;
 }
 
 /** What a write requires of its key: absence, presence or a revision. Revision 0 means absent. */
@@ -179,6 +183,12 @@ export class KvService {
     return BigInt(await this.#call<number | bigint>(context, 'incrby', [key, by]));
   }
 
+  /** Validates and runs a `TxnRequest`. If an operation fails, nothing is written. */
+  async txn(context: CallContext, request: unknown): Promise<TxnResult> {
+    const { name, args, decode } = encodeTxn(request);
+    return decode(await this.#call(context, name, args));
+  }
+
   /** Returns one page of keys in byte order. */
   async scan(context: CallContext, query: ScanQuery): Promise<ScanPage> {
     const args: Argument[] = [query.from, query.to, 'LIMIT', query.limit];
@@ -268,7 +278,11 @@ export class KvService {
     name: string,
     args: readonly Argument[],
   ): Promise<Shape> {
-    return unwrapReply(await this.#execute(context, buildCommand(context.database, name, args)));
+    const command = withIdempotencyKey(
+      buildCommand(context.database, name, args),
+      context.idempotencyKey,
+    );
+    return unwrapReply(await this.#execute(context, command));
   }
 
   #execute({ timeoutMs, read = LINEARIZABLE }: CallContext, command: Command): Promise<Reply> {

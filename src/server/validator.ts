@@ -2,7 +2,9 @@
  * Validates commands for every API: name, arity, size limits and database. The layers below assume
  * that commands have passed this check. Handlers parse everything else.
  */
+import { toByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
+import { checkIdempotencyKey, ONCE, wrappedCommand } from '../common/idempotency.js';
 import {
   MAX_DUMP_BYTES,
   MAX_KEY_BYTES,
@@ -57,12 +59,25 @@ function checkTransaction(args: Args): RkvError | null {
   }
 }
 
+/** Scripts, blocking commands and messages have effects that a stored reply cannot stand for. */
+const isReplayable = ({ handler, flags }: CommandSpec): boolean =>
+  handler !== undefined && !flags.some((flag) => ['noscript', 'blocking', 'pubsub'].includes(flag));
+
+function checkOnce(command: Command): RkvError | null {
+  const wrapped = wrappedCommand(command);
+  const spec = findSpec(wrapped.name);
+  if (spec !== undefined && !isReplayable(spec))
+    return new RkvError('USAGE', `'${spec.name}' does not accept an idempotency key`);
+  return checkIdempotencyKey(toByteKey(command.args[0] as Uint8Array)) ?? checkCommand(wrapped);
+}
+
 function checkCommand(command: Command): RkvError | null {
   const { name, database, args } = command;
   const spec = findSpec(name);
   if (spec === undefined)
     return new RkvError('UNKNOWN_COMMAND', `unknown data command '${name.slice(0, 128)}'`);
   if (!fitsArity(spec, args)) return replyError(wrongArity(name).reply);
+  if (name === ONCE) return checkRequestSize(command) ?? checkOnce(command);
   return (
     checkDatabase(database) ??
     checkRequestSize(command) ??

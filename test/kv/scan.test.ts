@@ -3,8 +3,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asBuffer } from '../../src/common/bytes.js';
+import { prefixEnd } from '../../src/common/key-range.js';
 import type { ScanReply } from '../../src/common/reply.js';
-import { prefixEnd } from '../../src/kv/scan.js';
 import { bytes, command, Driver } from './driver.js';
 
 const key = fc.oneof(

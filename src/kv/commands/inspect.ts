@@ -1,7 +1,8 @@
 /** What routing and admission need to know about a validated command without running it. */
 
 import { toByteKey } from '../../common/bytes.js';
-import { PROBE_DATABASE } from '../../common/limits.js';
+import { ONCE, wrappedCommand } from '../../common/idempotency.js';
+import { IDEMPOTENCY_DATABASE, PROBE_DATABASE } from '../../common/limits.js';
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import type { KeyRef } from '../../storage/store/types.js';
@@ -12,6 +13,7 @@ import { decodeExec, EXEC } from './transaction.js';
 /** Returns the keys that a command names, in order and including duplicates. */
 export function commandKeys(command: Command): readonly Uint8Array[] {
   const { name, args } = command;
+  if (name === ONCE) return [args[0] as Uint8Array, ...commandKeys(wrappedCommand(command))];
   if (name !== EXEC) return keyIndexes(getSpec(command), args).map((i) => args[i] as Uint8Array);
   const { watched, commands } = decodeExec(args);
   return [...watched.map(({ key }) => key), ...commands.flatMap(commandKeys)];
@@ -25,6 +27,10 @@ const keyRef = (database: number, key: Uint8Array): KeyRef => ({
 
 /** The keys to load or lock before the handler runs. Only a hint: it may open others. */
 export function declaredKeys(command: Command): readonly KeyRef[] {
+  if (command.name === ONCE) {
+    const record = keyRef(IDEMPOTENCY_DATABASE, command.args[0] as Uint8Array);
+    return [record, ...declaredKeys(wrappedCommand(command))];
+  }
   if (command.name !== EXEC)
     return commandKeys(command).map((key) => keyRef(command.database, key));
   const { watched, commands } = decodeExec(command.args);
@@ -40,6 +46,7 @@ export function declaredKeys(command: Command): readonly KeyRef[] {
  */
 export function growsData(command: Command): boolean {
   if (command.database === PROBE_DATABASE) return false;
+  if (command.name === ONCE) return growsData(wrappedCommand(command));
   if (command.name === EXEC) return decodeExec(command.args).commands.some(growsData);
   return getSpec(command).flags.includes('denyoom');
 }

@@ -33,7 +33,7 @@ function integerAtLeast(args: Args, index: number, min: number): number {
   return value;
 }
 
-function boundArg(args: Args, index: number): Uint8Array {
+export function boundArg(args: Args, index: number): Uint8Array {
   const bound = arg(args, index);
   // One extra byte allows the successor of the longest key.
   if (bound.length <= MAX_KEY_BYTES + 1) return bound;

@@ -5,6 +5,7 @@ import type { Command } from '../../common/request.js';
 import { optionToken } from './args.js';
 import { BITFIELD_COMMANDS } from './bitfield.js';
 import { BIT_COMMANDS } from './bits.js';
+import { CONDITIONAL_TXN_COMMANDS } from './conditional-txn.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
 import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
@@ -15,6 +16,7 @@ import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMAND } from './lcs.js';
 import { LIST_COMMANDS } from './lists.js';
+import { ONCE_COMMAND } from './once.js';
 import { PURGE_COMMAND } from './purge.js';
 import { RKV_COMMANDS } from './rkv.js';
 import { SET_COMMANDS } from './sets.js';
@@ -44,6 +46,8 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...EXPIRY_COMMANDS,
   ...DUMP_COMMANDS,
   ...RKV_COMMANDS,
+  ...CONDITIONAL_TXN_COMMANDS,
+  ONCE_COMMAND,
   ...KEYSPACE_COMMANDS,
   PURGE_COMMAND,
   ...STREAM_COMMANDS,

@@ -1,7 +1,9 @@
 /** Implements the typed RPCs of proto/kv.proto. */
+
 import { RkvError } from '../../common/errors.js';
 import type { KeyedValue, StoredValue } from '../../common/kv-json.js';
 import { ITEM_OVERHEAD_BYTES } from '../../common/reply.js';
+import { COMPARE_OPERATORS, type TxnOperationResult } from '../../common/txn.js';
 import { rkv } from '../../rpc/codec/generated/client.js';
 import {
   type CallContext,
@@ -73,6 +75,15 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
     },
   );
 
+  methods.unary(method('Kv/Txn', v1.TxnRequest, v1.TxnReply), async (request, timeout) => {
+    const { succeeded, results } = await kv.txn(context(request, timeout), {
+      compare: request.compare.map(toCompare),
+      success: request.success.map(toOperation),
+      failure: request.failure.map(toOperation),
+    });
+    return { succeeded, results: results.map(toOperationReply) };
+  });
+
   methods.serverStream(
     method('Kv/Scan', v1.ScanRequest, v1.ScanReply),
     async function* (request, timeout) {
@@ -92,13 +103,19 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 }
 
 function context(
-  request: { database: number; read?: number; maxStalenessMs?: number | null },
+  request: {
+    database: number;
+    read?: number;
+    maxStalenessMs?: number | null;
+    idempotencyKey?: string;
+  },
   timeout: Timeout,
 ): CallContext {
   const kind = READ_MODES[request.read ?? 0];
   if (kind === undefined) throw new RkvError('USAGE', `unknown read mode ${request.read}`);
   const read = toReadMode(kind, request.maxStalenessMs ?? undefined);
-  return { database: request.database, timeoutMs: timeout(), read };
+  const idempotencyKey = request.idempotencyKey || undefined;
+  return { database: request.database, timeoutMs: timeout(), read, idempotencyKey };
 }
 
 function toCondition({ ifAbsent, ifPresent, ifRevision }: rkv.v1.PutRequest) {
@@ -115,6 +132,48 @@ const toItem = ({ value, revision, expiresAt }: StoredValue) => ({
   revision,
   expiresAtMs: expiresAt,
 });
+
+const nonEmpty = (bytes?: Uint8Array | null) => (bytes?.length ? bytes : undefined);
+
+/** Passes on every field that is set, so that `KvService.txn` rejects those that do not belong. */
+function toCompare(compare: rkv.v1.Compare.$Properties) {
+  const count = compare.count ?? undefined;
+  return {
+    key: nonEmpty(compare.key) ?? (count === undefined ? '' : undefined),
+    op: compare.op ? (COMPARE_OPERATORS[compare.op] ?? compare.op) : undefined,
+    value: compare.value ?? undefined,
+    integer: compare.integer?.toString(),
+    revision: compare.revision ?? undefined,
+    exists: compare.exists ?? undefined,
+    count,
+    prefix: nonEmpty(compare.prefix),
+    from: nonEmpty(compare.start),
+    to: nonEmpty(compare.end),
+  };
+}
+
+function toOperation(operation: rkv.v1.Operation.$Properties) {
+  const { kind, put, increment } = operation;
+  return {
+    op: kind,
+    key: nonEmpty(kind && operation[kind]?.key) ?? '',
+    ...(put && { value: nonEmpty(put.value) ?? '', ttlMs: put.ttlMs ?? undefined }),
+    by: increment?.by?.toString(),
+  };
+}
+
+function toOperationReply(result: TxnOperationResult) {
+  switch (result.op) {
+    case 'get':
+      return { get: { key: result.key, item: result.item && toItem(result.item) } };
+    case 'put':
+      return { put: { revision: result.revision } };
+    case 'delete':
+      return { delete: { deleted: result.deleted } };
+    case 'increment':
+      return { increment: { value: String(result.value) as unknown as number } };
+  }
+}
 
 function* toScanReplies(page: readonly KeyedValue[]) {
   const items: rkv.v1.ScanItem.$Properties[] = [];

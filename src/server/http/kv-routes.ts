@@ -1,10 +1,12 @@
 /** The key-value routes. JSON responses have the same shapes as the CLI's. */
+
 import type { IncomingHttpHeaders } from 'node:http';
 import { type Static, Type } from '@sinclair/typebox';
 import { asBuffer, EMPTY_BYTES } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import {
   bytesField,
+  decodeBytesField,
   decodeCursor,
   encodeCursor,
   formatTimestamp,
@@ -13,6 +15,7 @@ import {
   valueJson,
 } from '../../common/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
+import { COMPARE_OPERATORS, txnResultJson } from '../../common/txn.js';
 import {
   type CallContext,
   type Condition,
@@ -54,6 +57,9 @@ const KeyParams = Type.Object({
   key: Type.String({ description: 'Percent-encoded bytes. May contain slashes.' }),
 });
 const IF_MATCH = { 'if-match': optionalText("The key's expected ETag, or * if it must exist.") };
+const IDEMPOTENCY_KEY = {
+  'idempotency-key': optionalText('For an hour, repeating the request returns its first result.'),
+};
 const KEY = {
   key: optionalText('The key, if it is UTF-8.'),
   keyBase64: optionalText('Replaces `key` for binary keys.'),
@@ -74,6 +80,36 @@ const Item = Type.Object({
   found: optionalFlag('False for a missing key; otherwise absent.'),
 });
 
+const oneOf = (choices: readonly string[]) => Type.Union(choices.map((text) => Type.Literal(text)));
+const Int64 = Type.Optional(Type.Union([Type.Integer(), Type.String()]));
+const Compare = strict({
+  ...KEY,
+  op: Type.Optional(oneOf(COMPARE_OPERATORS)),
+  ...VALUE,
+  integer: Int64,
+  revision: Type.Optional(Type.Integer()),
+  exists: optionalFlag('Whether the key must exist. Takes no `op`.'),
+  count: Type.Optional(Type.Integer({ description: 'The number of keys in a range.' })),
+  ...Object.fromEntries(
+    ['prefix', 'from', 'to'].flatMap((name) => [
+      [name, optionalText('Restricts the range of `count`, as in a scan.')],
+      [`${name}Base64`, optionalText(`Replaces \`${name}\` for binary keys.`)],
+    ]),
+  ),
+});
+const Operation = strict({
+  op: oneOf(['get', 'put', 'delete', 'increment']),
+  ...KEY,
+  ...VALUE,
+  ttlMs: Type.Optional(Type.Integer()),
+  by: Int64,
+});
+const OperationResult = Type.Object({
+  op: Type.String(),
+  ...Item.properties,
+  deleted: optionalFlag('Whether a deleted key existed.'),
+});
+
 export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
   const context = (query: Static<typeof ReadQuery>): CallContext => ({
     database: query.database ?? 0,
@@ -83,6 +119,10 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       parseDuration('maxStaleness', query.maxStaleness),
     ),
   });
+  const writeContext = (
+    query: Static<typeof WriteQuery>,
+    headers: { 'idempotency-key'?: string },
+  ): CallContext => ({ ...context(query), idempotencyKey: headers['idempotency-key'] });
 
   app.route({
     method: 'GET',
@@ -132,6 +172,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       headers: Type.Object({
         ...IF_MATCH,
         'if-none-match': optionalText('* if the key must not exist.'),
+        ...IDEMPOTENCY_KEY,
       }),
       consumes: [OCTET_STREAM],
       body: RawValue,
@@ -140,7 +181,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     async handler(request, reply) {
       const { query, body = EMPTY_BYTES } = request;
       const key = pathKey(request);
-      const revision = await kv.put(context(query), key, body, {
+      const revision = await kv.put(writeContext(query, request.headers), key, body, {
         ttlMs: parseDuration('ttl', query.ttl),
         condition: parseCondition(request.headers),
       });
@@ -158,14 +199,14 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       summary: 'Delete a key, if it exists',
       params: KeyParams,
       querystring: WriteQuery,
-      headers: Type.Object(IF_MATCH),
+      headers: Type.Object({ ...IF_MATCH, ...IDEMPOTENCY_KEY }),
       response: responses(Type.Object({ ...KEY, deleted: Type.Boolean() })),
     },
     async handler(request) {
       const key = pathKey(request);
       const condition = parseCondition(request.headers);
       if (condition === 'absent') throw new RkvError('USAGE', 'DELETE supports only If-Match');
-      const deleted = await kv.delete(context(request.query), key, condition);
+      const deleted = await kv.delete(writeContext(request.query, request.headers), key, condition);
       return { ...bytesField('key', key), deleted };
     },
   });
@@ -221,6 +262,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
         by: Type.Optional(Type.String({ pattern: '^-?\\d{1,19}$', default: '1' })),
         ...WriteQuery.properties,
       }),
+      headers: Type.Object(IDEMPOTENCY_KEY),
       response: responses(Type.Object({ ...KEY, value: Type.String() })),
     },
     async handler(request) {
@@ -228,7 +270,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       if (body !== undefined) throw new RkvError('USAGE', 'pass the amount as ?by=N, with no body');
       rejectCondition(headers);
       const key = pathKey(request);
-      const value = await kv.increment(context(query), key, BigInt(query.by ?? 1));
+      const value = await kv.increment(writeContext(query, headers), key, BigInt(query.by ?? 1));
       return { ...bytesField('key', key), value: String(value) };
     },
   });
@@ -265,6 +307,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       operationId: 'batchPut',
       summary: 'Set several keys',
       querystring: WriteQuery,
+      headers: Type.Object(IDEMPOTENCY_KEY),
       body: strict({ items: Type.Array(strict({ ...KEY, ...VALUE })) }),
       response: responses(Type.Object({ written: Type.Integer() })),
     },
@@ -273,9 +316,9 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       checkBatchSize(body.items);
       const items = body.items.map((item) => ({
         key: decodeKey(item),
-        value: decodeBytes('value', item.value, item.valueBase64),
+        value: decodeBytesField('value', item.value, item.valueBase64),
       }));
-      await kv.batchPut(context(query), items);
+      await kv.batchPut(writeContext(query, headers), items);
       return { written: items.length };
     },
   });
@@ -289,13 +332,41 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       operationId: 'batchDelete',
       summary: 'Delete several keys, and count those that existed',
       querystring: WriteQuery,
+      headers: Type.Object(IDEMPOTENCY_KEY),
       body: Keys,
       response: responses(Type.Object({ deleted: Type.Integer() })),
     },
     async handler({ query, body, headers }) {
       rejectCondition(headers);
       checkBatchSize(body.keys);
-      return { deleted: await kv.batchDelete(context(query), body.keys.map(decodeKey)) };
+      return {
+        deleted: await kv.batchDelete(writeContext(query, headers), body.keys.map(decodeKey)),
+      };
+    },
+  });
+
+  app.route({
+    method: 'POST',
+    url: '/v1/txn',
+    bodyLimit: MAX_REQUEST_BYTES,
+    schema: {
+      tags,
+      operationId: 'txn',
+      summary: 'Atomically run `success` if every comparison holds, and `failure` otherwise',
+      querystring: WriteQuery,
+      headers: Type.Object(IDEMPOTENCY_KEY),
+      body: strict({
+        compare: Type.Optional(Type.Array(Compare)),
+        success: Type.Optional(Type.Array(Operation)),
+        failure: Type.Optional(Type.Array(Operation)),
+      }),
+      response: responses(
+        Type.Object({ succeeded: Type.Boolean(), results: Type.Array(OperationResult) }),
+      ),
+    },
+    async handler({ query, body, headers }) {
+      rejectCondition(headers);
+      return txnResultJson(await kv.txn(writeContext(query, headers), body));
     },
   });
 }
@@ -329,17 +400,5 @@ function rejectCondition(headers: IncomingHttpHeaders): void {
 
 const decodeKey = (item: Static<typeof Keys>['keys'][number]): Buffer =>
   typeof item === 'string'
-    ? decodeBytes('key', item)
-    : decodeBytes('key', item.key, item.keyBase64);
-
-function decodeBytes(name: string, text: string | undefined, base64?: string): Buffer {
-  const input = text ?? base64;
-  if (input === undefined || (text !== undefined && base64 !== undefined)) {
-    throw new RkvError('USAGE', `each item needs exactly one of ${name} and ${name}Base64`);
-  }
-  const encoding = text === undefined ? 'base64' : 'utf8';
-  const bytes = Buffer.from(input, encoding);
-  // Buffer.from skips invalid base64 and replaces lone surrogates, which would store other bytes.
-  if (bytes.toString(encoding) === input) return bytes;
-  throw new RkvError('USAGE', `a ${name} is not valid ${encoding}`);
-}
+    ? decodeBytesField('key', item)
+    : decodeBytesField('key', item.key, item.keyBase64);

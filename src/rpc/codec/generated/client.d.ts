@@ -206,6 +206,9 @@ export namespace rkv {
             /** PutRequest ifRevision. */
             ifRevision?: (number|null);
 
+            /** PutRequest idempotencyKey. */
+            idempotencyKey: string;
+
             /**
              * Creates a new PutRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -258,6 +261,9 @@ export namespace rkv {
 
                 /** PutRequest ifRevision */
                 ifRevision?: (number|null);
+
+                /** PutRequest idempotencyKey */
+                idempotencyKey?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -360,6 +366,9 @@ export namespace rkv {
             /** DeleteRequest ifRevision. */
             ifRevision?: (number|null);
 
+            /** DeleteRequest idempotencyKey. */
+            idempotencyKey: string;
+
             /**
              * Creates a new DeleteRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -400,6 +409,9 @@ export namespace rkv {
 
                 /** DeleteRequest ifRevision */
                 ifRevision?: (number|null);
+
+                /** DeleteRequest idempotencyKey */
+                idempotencyKey?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -789,6 +801,9 @@ export namespace rkv {
             /** BatchPutRequest database. */
             database: number;
 
+            /** BatchPutRequest idempotencyKey. */
+            idempotencyKey: string;
+
             /**
              * Creates a new BatchPutRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -826,6 +841,9 @@ export namespace rkv {
 
                 /** BatchPutRequest database */
                 database?: (number|null);
+
+                /** BatchPutRequest idempotencyKey */
+                idempotencyKey?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -922,6 +940,9 @@ export namespace rkv {
             /** IncrementRequest database. */
             database: number;
 
+            /** IncrementRequest idempotencyKey. */
+            idempotencyKey: string;
+
             /**
              * Creates a new IncrementRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -962,6 +983,9 @@ export namespace rkv {
 
                 /** IncrementRequest database */
                 database?: (number|null);
+
+                /** IncrementRequest idempotencyKey */
+                idempotencyKey?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
@@ -1307,6 +1331,745 @@ export namespace rkv {
 
             /** Shape of a ScanItem. */
             type $Shape = rkv.v1.ScanItem.$Properties;
+        }
+
+        /**
+         * Properties of a TxnRequest.
+         * @deprecated Use rkv.v1.TxnRequest.$Properties instead.
+         */
+        interface ITxnRequest extends rkv.v1.TxnRequest.$Properties {
+        }
+
+        /** Represents a TxnRequest. */
+        class TxnRequest {
+
+            /**
+             * Constructs a new TxnRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.TxnRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** TxnRequest compare. */
+            compare: rkv.v1.Compare.$Properties[];
+
+            /** TxnRequest success. */
+            success: rkv.v1.Operation.$Properties[];
+
+            /** TxnRequest failure. */
+            failure: rkv.v1.Operation.$Properties[];
+
+            /** TxnRequest database. */
+            database: number;
+
+            /** TxnRequest idempotencyKey. */
+            idempotencyKey: string;
+
+            /**
+             * Creates a new TxnRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns TxnRequest instance
+             */
+            static create(properties: rkv.v1.TxnRequest.$Shape): rkv.v1.TxnRequest & rkv.v1.TxnRequest.$Shape;
+            static create(properties?: rkv.v1.TxnRequest.$Properties): rkv.v1.TxnRequest;
+
+            /**
+             * Encodes the specified TxnRequest message. Does not implicitly {@link rkv.v1.TxnRequest.verify|verify} messages.
+             * @param message TxnRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.TxnRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a TxnRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.TxnRequest & rkv.v1.TxnRequest.$Shape} TxnRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.TxnRequest & rkv.v1.TxnRequest.$Shape;
+        }
+
+        namespace TxnRequest {
+
+            /** Properties of a TxnRequest. */
+            interface $Properties {
+
+                /** TxnRequest compare */
+                compare?: (rkv.v1.Compare.$Properties[]|null);
+
+                /** TxnRequest success */
+                success?: (rkv.v1.Operation.$Properties[]|null);
+
+                /** TxnRequest failure */
+                failure?: (rkv.v1.Operation.$Properties[]|null);
+
+                /** TxnRequest database */
+                database?: (number|null);
+
+                /** TxnRequest idempotencyKey */
+                idempotencyKey?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a TxnRequest. */
+            type $Shape = {
+              compare?: rkv.v1.Compare.$Shape[]|null;
+              success?: rkv.v1.Operation.$Shape[]|null;
+              failure?: rkv.v1.Operation.$Shape[]|null;
+              database?: number|null;
+              idempotencyKey?: string|null;
+              $unknowns?: Uint8Array[];
+            };
+        }
+
+        /**
+         * Properties of a Compare.
+         * @deprecated Use rkv.v1.Compare.$Properties instead.
+         */
+        interface ICompare extends rkv.v1.Compare.$Properties {
+        }
+
+        /** Represents a Compare. */
+        class Compare {
+
+            /**
+             * Constructs a new Compare.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.Compare.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Compare key. */
+            key: Uint8Array;
+
+            /** Compare op. */
+            op: rkv.v1.Compare.Operator;
+
+            /** Compare value. */
+            value?: (Uint8Array|null);
+
+            /** Compare integer. */
+            integer?: (number|null);
+
+            /** Compare revision. */
+            revision?: (number|null);
+
+            /** Compare exists. */
+            exists?: (boolean|null);
+
+            /** Compare count. */
+            count?: (number|null);
+
+            /** Compare prefix. */
+            prefix: Uint8Array;
+
+            /** Compare start. */
+            start: Uint8Array;
+
+            /** Compare end. */
+            end: Uint8Array;
+
+            /** Compare target. */
+            target?: ("value"|"integer"|"revision"|"exists"|"count");
+
+            /**
+             * Creates a new Compare instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Compare instance
+             */
+            static create(properties: rkv.v1.Compare.$Shape): rkv.v1.Compare & rkv.v1.Compare.$Shape;
+            static create(properties?: rkv.v1.Compare.$Properties): rkv.v1.Compare;
+
+            /**
+             * Encodes the specified Compare message. Does not implicitly {@link rkv.v1.Compare.verify|verify} messages.
+             * @param message Compare message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.Compare.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a Compare message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.Compare & rkv.v1.Compare.$Shape} Compare
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Compare & rkv.v1.Compare.$Shape;
+        }
+
+        namespace Compare {
+
+            /** Properties of a Compare. */
+            interface $Properties {
+
+                /** Compare key */
+                key?: (Uint8Array|null);
+
+                /** Compare op */
+                op?: (rkv.v1.Compare.Operator|null);
+
+                /** Compare value */
+                value?: (Uint8Array|null);
+
+                /** Compare integer */
+                integer?: (number|null);
+
+                /** Compare revision */
+                revision?: (number|null);
+
+                /** Compare exists */
+                exists?: (boolean|null);
+
+                /** Compare count */
+                count?: (number|null);
+
+                /** Compare prefix */
+                prefix?: (Uint8Array|null);
+
+                /** Compare start */
+                start?: (Uint8Array|null);
+
+                /** Compare end */
+                end?: (Uint8Array|null);
+
+                /** Compare target */
+                target?: ("value"|"integer"|"revision"|"exists"|"count");
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Narrowed shape of a Compare. */
+            type $Shape = {
+              key?: Uint8Array|null;
+              op?: rkv.v1.Compare.Operator|null;
+              value?: Uint8Array|null;
+              integer?: number|null;
+              revision?: number|null;
+              exists?: boolean|null;
+              count?: number|null;
+              prefix?: Uint8Array|null;
+              start?: Uint8Array|null;
+              end?: Uint8Array|null;
+              $unknowns?: Uint8Array[];
+            } & (
+              ({ target?: undefined; value?: null; integer?: null; revision?: null; exists?: null; count?: null }|{ target?: "value"; value: Uint8Array; integer?: null; revision?: null; exists?: null; count?: null }|{ target?: "integer"; value?: null; integer: number; revision?: null; exists?: null; count?: null }|{ target?: "revision"; value?: null; integer?: null; revision: number; exists?: null; count?: null }|{ target?: "exists"; value?: null; integer?: null; revision?: null; exists: boolean; count?: null }|{ target?: "count"; value?: null; integer?: null; revision?: null; exists?: null; count: number })
+            );
+
+            /** Operator enum. */
+            enum Operator {
+
+                /** EQUAL value */
+                EQUAL = 0,
+
+                /** NOT_EQUAL value */
+                NOT_EQUAL = 1,
+
+                /** LESS value */
+                LESS = 2,
+
+                /** LESS_OR_EQUAL value */
+                LESS_OR_EQUAL = 3,
+
+                /** GREATER value */
+                GREATER = 4,
+
+                /** GREATER_OR_EQUAL value */
+                GREATER_OR_EQUAL = 5
+            }
+        }
+
+        /**
+         * Properties of an Operation.
+         * @deprecated Use rkv.v1.Operation.$Properties instead.
+         */
+        interface IOperation extends rkv.v1.Operation.$Properties {
+        }
+
+        /** Represents an Operation. */
+        class Operation {
+
+            /**
+             * Constructs a new Operation.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.Operation.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** Operation get. */
+            get?: (rkv.v1.Operation.Key.$Properties|null);
+
+            /** Operation put. */
+            put?: (rkv.v1.Operation.Put.$Properties|null);
+
+            /** Operation delete. */
+            delete?: (rkv.v1.Operation.Key.$Properties|null);
+
+            /** Operation increment. */
+            increment?: (rkv.v1.Operation.Increment.$Properties|null);
+
+            /** Operation kind. */
+            kind?: ("get"|"put"|"delete"|"increment");
+
+            /**
+             * Creates a new Operation instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns Operation instance
+             */
+            static create(properties: rkv.v1.Operation.$Shape): rkv.v1.Operation & rkv.v1.Operation.$Shape;
+            static create(properties?: rkv.v1.Operation.$Properties): rkv.v1.Operation;
+
+            /**
+             * Encodes the specified Operation message. Does not implicitly {@link rkv.v1.Operation.verify|verify} messages.
+             * @param message Operation message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.Operation.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an Operation message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.Operation & rkv.v1.Operation.$Shape} Operation
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Operation & rkv.v1.Operation.$Shape;
+        }
+
+        namespace Operation {
+
+            /** Properties of an Operation. */
+            interface $Properties {
+
+                /** Operation get */
+                get?: (rkv.v1.Operation.Key.$Properties|null);
+
+                /** Operation put */
+                put?: (rkv.v1.Operation.Put.$Properties|null);
+
+                /** Operation delete */
+                "delete"?: (rkv.v1.Operation.Key.$Properties|null);
+
+                /** Operation increment */
+                increment?: (rkv.v1.Operation.Increment.$Properties|null);
+
+                /** Operation kind */
+                kind?: ("get"|"put"|"delete"|"increment");
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Narrowed shape of an Operation. */
+            type $Shape = {
+              get?: rkv.v1.Operation.Key.$Shape|null;
+              put?: rkv.v1.Operation.Put.$Shape|null;
+              "delete"?: rkv.v1.Operation.Key.$Shape|null;
+              increment?: rkv.v1.Operation.Increment.$Shape|null;
+              $unknowns?: Uint8Array[];
+            } & (
+              ({ kind?: undefined; get?: null; put?: null; "delete"?: null; increment?: null }|{ kind?: "get"; get: rkv.v1.Operation.Key.$Shape; put?: null; "delete"?: null; increment?: null }|{ kind?: "put"; get?: null; put: rkv.v1.Operation.Put.$Shape; "delete"?: null; increment?: null }|{ kind?: "delete"; get?: null; put?: null; "delete": rkv.v1.Operation.Key.$Shape; increment?: null }|{ kind?: "increment"; get?: null; put?: null; "delete"?: null; increment: rkv.v1.Operation.Increment.$Shape })
+            );
+
+            /**
+             * Properties of a Key.
+             * @deprecated Use rkv.v1.Operation.Key.$Properties instead.
+             */
+            interface IKey extends rkv.v1.Operation.Key.$Properties {
+            }
+
+            /** Represents a Key. */
+            class Key {
+
+                /**
+                 * Constructs a new Key.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rkv.v1.Operation.Key.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** Key key. */
+                key: Uint8Array;
+
+                /**
+                 * Creates a new Key instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns Key instance
+                 */
+                static create(properties: rkv.v1.Operation.Key.$Shape): rkv.v1.Operation.Key & rkv.v1.Operation.Key.$Shape;
+                static create(properties?: rkv.v1.Operation.Key.$Properties): rkv.v1.Operation.Key;
+
+                /**
+                 * Encodes the specified Key message. Does not implicitly {@link rkv.v1.Operation.Key.verify|verify} messages.
+                 * @param message Key message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rkv.v1.Operation.Key.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a Key message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rkv.v1.Operation.Key & rkv.v1.Operation.Key.$Shape} Key
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Operation.Key & rkv.v1.Operation.Key.$Shape;
+            }
+
+            namespace Key {
+
+                /** Properties of a Key. */
+                interface $Properties {
+
+                    /** Key key */
+                    key?: (Uint8Array|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a Key. */
+                type $Shape = rkv.v1.Operation.Key.$Properties;
+            }
+
+            /**
+             * Properties of a Put.
+             * @deprecated Use rkv.v1.Operation.Put.$Properties instead.
+             */
+            interface IPut extends rkv.v1.Operation.Put.$Properties {
+            }
+
+            /** Represents a Put. */
+            class Put {
+
+                /**
+                 * Constructs a new Put.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rkv.v1.Operation.Put.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** Put key. */
+                key: Uint8Array;
+
+                /** Put value. */
+                value: Uint8Array;
+
+                /** Put ttlMs. */
+                ttlMs?: (number|null);
+
+                /**
+                 * Creates a new Put instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns Put instance
+                 */
+                static create(properties: rkv.v1.Operation.Put.$Shape): rkv.v1.Operation.Put & rkv.v1.Operation.Put.$Shape;
+                static create(properties?: rkv.v1.Operation.Put.$Properties): rkv.v1.Operation.Put;
+
+                /**
+                 * Encodes the specified Put message. Does not implicitly {@link rkv.v1.Operation.Put.verify|verify} messages.
+                 * @param message Put message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rkv.v1.Operation.Put.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a Put message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rkv.v1.Operation.Put & rkv.v1.Operation.Put.$Shape} Put
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Operation.Put & rkv.v1.Operation.Put.$Shape;
+            }
+
+            namespace Put {
+
+                /** Properties of a Put. */
+                interface $Properties {
+
+                    /** Put key */
+                    key?: (Uint8Array|null);
+
+                    /** Put value */
+                    value?: (Uint8Array|null);
+
+                    /** Put ttlMs */
+                    ttlMs?: (number|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of a Put. */
+                type $Shape = rkv.v1.Operation.Put.$Properties;
+            }
+
+            /**
+             * Properties of an Increment.
+             * @deprecated Use rkv.v1.Operation.Increment.$Properties instead.
+             */
+            interface IIncrement extends rkv.v1.Operation.Increment.$Properties {
+            }
+
+            /** Represents an Increment. */
+            class Increment {
+
+                /**
+                 * Constructs a new Increment.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rkv.v1.Operation.Increment.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** Increment key. */
+                key: Uint8Array;
+
+                /** Increment by. */
+                by?: (number|null);
+
+                /**
+                 * Creates a new Increment instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns Increment instance
+                 */
+                static create(properties: rkv.v1.Operation.Increment.$Shape): rkv.v1.Operation.Increment & rkv.v1.Operation.Increment.$Shape;
+                static create(properties?: rkv.v1.Operation.Increment.$Properties): rkv.v1.Operation.Increment;
+
+                /**
+                 * Encodes the specified Increment message. Does not implicitly {@link rkv.v1.Operation.Increment.verify|verify} messages.
+                 * @param message Increment message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rkv.v1.Operation.Increment.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes an Increment message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rkv.v1.Operation.Increment & rkv.v1.Operation.Increment.$Shape} Increment
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.Operation.Increment & rkv.v1.Operation.Increment.$Shape;
+            }
+
+            namespace Increment {
+
+                /** Properties of an Increment. */
+                interface $Properties {
+
+                    /** Increment key */
+                    key?: (Uint8Array|null);
+
+                    /** Increment by */
+                    by?: (number|null);
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Shape of an Increment. */
+                type $Shape = rkv.v1.Operation.Increment.$Properties;
+            }
+        }
+
+        /**
+         * Properties of a TxnReply.
+         * @deprecated Use rkv.v1.TxnReply.$Properties instead.
+         */
+        interface ITxnReply extends rkv.v1.TxnReply.$Properties {
+        }
+
+        /** Represents a TxnReply. */
+        class TxnReply {
+
+            /**
+             * Constructs a new TxnReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.TxnReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** TxnReply succeeded. */
+            succeeded: boolean;
+
+            /** TxnReply results. */
+            results: rkv.v1.TxnReply.Result.$Properties[];
+
+            /**
+             * Creates a new TxnReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns TxnReply instance
+             */
+            static create(properties: rkv.v1.TxnReply.$Shape): rkv.v1.TxnReply & rkv.v1.TxnReply.$Shape;
+            static create(properties?: rkv.v1.TxnReply.$Properties): rkv.v1.TxnReply;
+
+            /**
+             * Encodes the specified TxnReply message. Does not implicitly {@link rkv.v1.TxnReply.verify|verify} messages.
+             * @param message TxnReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.TxnReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a TxnReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.TxnReply & rkv.v1.TxnReply.$Shape} TxnReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.TxnReply & rkv.v1.TxnReply.$Shape;
+        }
+
+        namespace TxnReply {
+
+            /** Properties of a TxnReply. */
+            interface $Properties {
+
+                /** TxnReply succeeded */
+                succeeded?: (boolean|null);
+
+                /** TxnReply results */
+                results?: (rkv.v1.TxnReply.Result.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a TxnReply. */
+            type $Shape = {
+              succeeded?: boolean|null;
+              results?: rkv.v1.TxnReply.Result.$Shape[]|null;
+              $unknowns?: Uint8Array[];
+            };
+
+            /**
+             * Properties of a Result.
+             * @deprecated Use rkv.v1.TxnReply.Result.$Properties instead.
+             */
+            interface IResult extends rkv.v1.TxnReply.Result.$Properties {
+            }
+
+            /** Represents a Result. */
+            class Result {
+
+                /**
+                 * Constructs a new Result.
+                 * @param [properties] Properties to set
+                 */
+                constructor(properties?: rkv.v1.TxnReply.Result.$Properties);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+
+                /** Result get. */
+                get?: (rkv.v1.BatchGetReply.Result.$Properties|null);
+
+                /** Result put. */
+                put?: (rkv.v1.PutReply.$Properties|null);
+
+                /** Result delete. */
+                delete?: (rkv.v1.DeleteReply.$Properties|null);
+
+                /** Result increment. */
+                increment?: (rkv.v1.IncrementReply.$Properties|null);
+
+                /** Result kind. */
+                kind?: ("get"|"put"|"delete"|"increment");
+
+                /**
+                 * Creates a new Result instance using the specified properties.
+                 * @param [properties] Properties to set
+                 * @returns Result instance
+                 */
+                static create(properties: rkv.v1.TxnReply.Result.$Shape): rkv.v1.TxnReply.Result & rkv.v1.TxnReply.Result.$Shape;
+                static create(properties?: rkv.v1.TxnReply.Result.$Properties): rkv.v1.TxnReply.Result;
+
+                /**
+                 * Encodes the specified Result message. Does not implicitly {@link rkv.v1.TxnReply.Result.verify|verify} messages.
+                 * @param message Result message or plain object to encode
+                 * @param [writer] Writer to encode to
+                 * @returns Writer
+                 */
+                static encode(message: rkv.v1.TxnReply.Result.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+                /**
+                 * Decodes a Result message from the specified reader or buffer.
+                 * @param reader Reader or buffer to decode from
+                 * @param [length] Message length if known beforehand
+                 * @returns {rkv.v1.TxnReply.Result & rkv.v1.TxnReply.Result.$Shape} Result
+                 * @throws {Error} If the payload is not a reader or valid buffer
+                 * @throws {$protobuf.util.ProtocolError} If required fields are missing
+                 */
+                static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.TxnReply.Result & rkv.v1.TxnReply.Result.$Shape;
+            }
+
+            namespace Result {
+
+                /** Properties of a Result. */
+                interface $Properties {
+
+                    /** Result get */
+                    get?: (rkv.v1.BatchGetReply.Result.$Properties|null);
+
+                    /** Result put */
+                    put?: (rkv.v1.PutReply.$Properties|null);
+
+                    /** Result delete */
+                    "delete"?: (rkv.v1.DeleteReply.$Properties|null);
+
+                    /** Result increment */
+                    increment?: (rkv.v1.IncrementReply.$Properties|null);
+
+                    /** Result kind */
+                    kind?: ("get"|"put"|"delete"|"increment");
+
+                    /** Unknown fields preserved while decoding when enabled */
+                    $unknowns?: Uint8Array[];
+                }
+
+                /** Narrowed shape of a Result. */
+                type $Shape = {
+                  get?: rkv.v1.BatchGetReply.Result.$Shape|null;
+                  put?: rkv.v1.PutReply.$Shape|null;
+                  "delete"?: rkv.v1.DeleteReply.$Shape|null;
+                  increment?: rkv.v1.IncrementReply.$Shape|null;
+                  $unknowns?: Uint8Array[];
+                } & (
+                  ({ kind?: undefined; get?: null; put?: null; "delete"?: null; increment?: null }|{ kind?: "get"; get: rkv.v1.BatchGetReply.Result.$Shape; put?: null; "delete"?: null; increment?: null }|{ kind?: "put"; get?: null; put: rkv.v1.PutReply.$Shape; "delete"?: null; increment?: null }|{ kind?: "delete"; get?: null; put?: null; "delete": rkv.v1.DeleteReply.$Shape; increment?: null }|{ kind?: "increment"; get?: null; put?: null; "delete"?: null; increment: rkv.v1.IncrementReply.$Shape })
+                );
+            }
         }
 
         /**
