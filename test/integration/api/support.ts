@@ -5,7 +5,8 @@ import { type IncomingMessage, type OutgoingHttpHeaders, request } from 'node:ht
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { afterAll, beforeAll } from 'vitest';
+import { afterAll, beforeAll, onTestFinished } from 'vitest';
+import { connect } from '../../../src/client/connect.js';
 import { splitAddress } from '../../../src/common/address.js';
 import { type EmbeddedOptions, startNode } from '../../../src/embedded.js';
 import type { RunningNode } from '../../../src/server/node/types.js';
@@ -67,4 +68,12 @@ export function useNode(options: EmbeddedOptions['options'] = {}) {
     await rm(dataDir, { recursive: true, force: true });
   });
   return addresses;
+}
+
+/** Connects the TypeScript client for the duration of the current test, and deletes all keys. */
+export async function connectToEmptyNode(address: string) {
+  const client = await connect({ endpoints: [address], timeoutMs: 30_000 });
+  onTestFinished(() => client.close());
+  await client.call('FLUSHALL');
+  return client;
 }
