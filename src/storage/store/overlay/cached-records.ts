@@ -8,7 +8,7 @@
  */
 import type { ByteKey } from '../../../common/bytes.js';
 import type { EpochMs, StoragePrefix } from '../../../common/ids.js';
-import { PROBE_DATABASE } from '../../../common/limits.js';
+import { MAX_USER_DATABASE } from '../../../common/limits.js';
 import { dataKeyLength, earliestExpiry, keyRecordValue, toKeyRecord } from '../encoding/records.js';
 import type { KeyMeta, KeyRecord, KeyRef, Table } from '../types.js';
 
@@ -158,7 +158,7 @@ export class KeyMap {
     for (const [mapDatabase, map] of this.maps.entries()) {
       if (
         map === undefined ||
-        (database === null ? mapDatabase === PROBE_DATABASE : mapDatabase !== database)
+        (database === null ? mapDatabase > MAX_USER_DATABASE : mapDatabase !== database)
       )
         continue;
       yield* map.values();
