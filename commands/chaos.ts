@@ -56,7 +56,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
       defaultHelp: async () => '60s',
     }),
     seed: Flags.string({ description: 'Random seed for the fault schedule [default: random]' }),
-    verify: Flags.boolean({ description: 'Check linearizability and replica consistency' }),
+    verify: Flags.boolean({ description: 'Check linearizability, transactions and replicas' }),
     record: Flags.string({
       description: 'Write the operation history to a file, for `rkv verify`',
       helpValue: 'FILE',

@@ -4,7 +4,7 @@ import { RkvError } from '../../common/errors.js';
 import type { ClusterView } from '../../launcher/view.js';
 import { GrpcWorkloadClient } from './grpc-client.js';
 import { RedisWorkloadClient } from './redis-client.js';
-import type { Via, WorkloadClient } from './workload-client.js';
+import type { ChaosClient, Via } from './workload-client.js';
 
 export interface WorkloadClientOptions {
   readonly view: ClusterView;
@@ -14,7 +14,7 @@ export interface WorkloadClientOptions {
   readonly timeoutMs: number;
 }
 
-type ClientFactory = (settings: WorkloadClientOptions) => (index: number) => WorkloadClient;
+type ClientFactory = (settings: WorkloadClientOptions) => (index: number) => ChaosClient;
 
 function redisAddresses({ nodes, name }: ClusterView): readonly string[] {
   const addresses = nodes.flatMap(({ addresses: { redis } }) => (redis === null ? [] : [redis]));
@@ -41,7 +41,7 @@ const FACTORIES: Readonly<Record<Via, ClientFactory>> = {
 export function createWorkloadClients(
   via: Via,
   settings: WorkloadClientOptions,
-): readonly WorkloadClient[] {
+): readonly ChaosClient[] {
   const make = FACTORIES[via](settings);
   return Array.from({ length: settings.clients }, (_, index) => make(index));
 }

@@ -1,19 +1,24 @@
 /** A workload client that uses the rkv gRPC client. */
 import type { Client } from '../../client/client.js';
 import type { CallOptions, CallResult } from '../../client/types.js';
+import type { TxnOperation } from '../../common/txn.js';
 import type { HistoryOut } from '../verify/history.js';
 import { executeOnCollection } from './collections.js';
 import type { WorkloadOperation } from './operations.js';
-import type { WorkloadClient } from './workload-client.js';
+import type { ChaosClient, TransactionStep } from './workload-client.js';
 
 function scalars(result: CallResult): string[] {
   if (result === null) return [];
   return Array.isArray(result) ? result.flatMap(scalars) : [String(result)];
 }
 
-export class GrpcWorkloadClient implements WorkloadClient {
+/** Low, so that a contended transaction does not delay the end of the run. */
+const MAX_ATTEMPTS = 5;
+
+export class GrpcWorkloadClient implements ChaosClient {
   readonly #client: Client;
   readonly #timeoutMs: number;
+  #transactionCount = 0;
 
   constructor(client: Client, timeoutMs: number) {
     this.#client = client;
@@ -48,6 +53,34 @@ export class GrpcWorkloadClient implements WorkloadClient {
       case 'del':
         return { applied: await client.del(key, options) };
     }
+  }
+
+  /** Alternates between conditional and interactive transactions. Only the latter can append. */
+  async transact(steps: readonly TransactionStep[]): Promise<string[]> {
+    if (this.#transactionCount++ % 2 === 0 || steps.some(([name]) => name === 'append'))
+      return this.#transactInteractively(steps);
+    const success = steps.map(
+      ([name, key, by]): TxnOperation =>
+        name === 'incrby' ? { op: 'increment', key, by } : { op: 'get', key },
+    );
+    const { results } = await this.#client.txn({ success }, { timeoutMs: this.#timeoutMs });
+    return results.map((result) => (result.op === 'get' ? String(result.item?.value ?? '') : ''));
+  }
+
+  #transactInteractively(steps: readonly TransactionStep[]): Promise<string[]> {
+    return this.#client.transaction(
+      async (tx) => {
+        const values: string[] = [];
+        for (const [name, key, operand] of steps) {
+          const value = String((await tx.get(key))?.value ?? '');
+          if (name === 'append') tx.set(key, value + operand);
+          if (name === 'incrby') tx.set(key, String(Number(value) + operand));
+          values.push(value);
+        }
+        return values;
+      },
+      { timeoutMs: this.#timeoutMs, maxAttempts: MAX_ATTEMPTS },
+    );
   }
 
   /** No-op: the connection is shared and owned by the run. */

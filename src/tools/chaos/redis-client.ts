@@ -11,7 +11,7 @@ import type { HistoryOut } from '../verify/history.js';
 import { executeOnCollection } from './collections.js';
 import type { WorkloadOperation } from './operations.js';
 import { type CommandArgs, RedisConnection } from './redis-connection.js';
-import type { WorkloadClient } from './workload-client.js';
+import type { ChaosClient, TransactionStep } from './workload-client.js';
 
 /**
  * RESP error prefixes that guarantee the command was not applied. Any other error counts as an
@@ -61,7 +61,7 @@ function wasApplied(reply: RespValue): boolean {
   return reply.kind === 'simple' && reply.text === 'OK' ? true : unexpected(reply);
 }
 
-export class RedisWorkloadClient implements WorkloadClient {
+export class RedisWorkloadClient implements ChaosClient {
   readonly #nodes: readonly string[];
   readonly #timeoutMs: number;
   readonly #handshake: readonly CommandArgs[];
@@ -100,6 +100,16 @@ export class RedisWorkloadClient implements WorkloadClient {
       case 'cas':
         return { applied: await this.#compareAndSet(key, next.args[0], next.args[1]) };
     }
+  }
+
+  async transact(steps: readonly TransactionStep[]): Promise<string[]> {
+    const commands: readonly CommandArgs[] = steps.every(([name]) => name === 'get')
+      ? [['MGET', ...steps.map(([, key]) => key)]]
+      : [['MULTI'], ...steps, ['EXEC']];
+    const connection = await this.#open();
+    const reply = unwrapReply((await connection.send(commands, this.#timeoutMs)).at(-1));
+    if (reply.kind !== 'array') return unexpected(reply);
+    return reply.items.map((item) => scalars(item).join(''));
   }
 
   close(): void {

@@ -26,11 +26,16 @@ function reshardLines({ reshards }: ChaosReport): string[] {
   return [`shards      ${counts.join(', ')}`];
 }
 
-function verificationLines({ history, replicas }: Verification): string[] {
+function verificationLines({ history, transactions, replicas }: Verification): string[] {
   const lines: string[] = [];
   if (history.kind === 'linearizable') {
     lines.push(`history     ${history.operations} operations on ${history.keys} keys checked`);
   }
+  const { transfers, audits, appends, anomalies } = transactions;
+  lines.push(
+    `multi-key   ${transfers} transfers, ${audits} audits and ${appends} list-append transactions checked`,
+    ...anomalies,
+  );
   if (replicas.kind === 'equal') lines.push(`replicas    ${replicas.replicas} with equal digests`);
   if (history.kind !== 'violation') return lines;
   for (const { key, part } of history.parts) {

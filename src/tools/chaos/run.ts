@@ -27,6 +27,7 @@ import { Recorder } from './recorder.js';
 import { Resharder } from './resharder.js';
 import { planFaults } from './schedule.js';
 import { RunStats } from './stats.js';
+import { TransactionWorkload } from './transactions.js';
 import type {
   ChaosOptions,
   ChaosReport,
@@ -38,13 +39,16 @@ import type {
 } from './types.js';
 import { computeVerdict, RECOVERY_MS } from './verdict.js';
 import { Workload } from './workload.js';
-import type { WorkloadClient } from './workload-client.js';
+import type { ChaosClient } from './workload-client.js';
 
 /** How long to wait for the cluster to be ready before the first fault. */
 const READY_TIMEOUT_MS = 20_000;
 /** A key whose check takes longer is reported as undecided. */
 const KEY_CHECK_TIMEOUT_MS = 10_000;
 const DELETE_BATCH_SIZE = 64;
+/** Transactions have their own clients, and add this fraction to the requested rate. */
+const TRANSACTION_SHARE = 0.1;
+const TRANSACTION_CLIENTS = 6;
 
 /** Returns a running cluster's view and capabilities. Rejects with `NO_CLUSTER`. */
 export async function inspectCluster(
@@ -77,11 +81,17 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
   };
   const recorder = options.record === null ? null : await Recorder.open(options.record);
   const connections: Client[] = [];
-  let workloadClients: readonly WorkloadClient[] = [];
+  let workloadClients: readonly ChaosClient[] = [];
   try {
     const view = await waitUntilReady(cluster, READY_TIMEOUT_MS);
     connections.push(...(await connectAll(view, options.timeoutMs)));
-    workloadClients = createWorkloadClients(options.via, { ...options, view, connections });
+    const clients = options.clients + TRANSACTION_CLIENTS;
+    workloadClients = createWorkloadClients(options.via, {
+      ...options,
+      clients,
+      view,
+      connections,
+    });
     const report = await new Run(request, options, view, {
       connections,
       workloadClients,
@@ -109,7 +119,7 @@ function connectAll({ nodes }: ClusterView, timeoutMs: number): Promise<Client[]
 /** Resources that `runChaos` owns and closes. */
 interface RunDeps {
   readonly connections: readonly Client[];
-  readonly workloadClients: readonly WorkloadClient[];
+  readonly workloadClients: readonly ChaosClient[];
   readonly recorder: Recorder | null;
 }
 
@@ -119,6 +129,7 @@ class Run {
   readonly #nodes: readonly number[];
   readonly #client: Client;
   readonly #workload: Workload;
+  readonly #transactions: TransactionWorkload;
   readonly #injector: Injector;
   readonly #resharder: Resharder | null;
   readonly #leaders: LeaderMonitor;
@@ -146,10 +157,18 @@ class Run {
     this.#observers = recorder === null ? [this.#stats] : [this.#stats, recorder];
     this.#leaders = new LeaderMonitor(() => bestTopology(connections));
     this.#quarantines = new QuarantineMonitor(client);
+    const prefix = `chaos:${randomBytes(4).toString('hex')}:`;
+    this.#transactions = new TransactionWorkload({
+      clients: workloadClients.slice(options.clients),
+      intervalMs: (1000 * TRANSACTION_CLIENTS) / (TRANSACTION_SHARE * options.opsPerSecond),
+      prefix: `${prefix}txn:`,
+      seed: options.seed,
+      nowUs,
+    });
     this.#workload = new Workload({
       ...options,
-      workloadClients,
-      prefix: `chaos:${randomBytes(4).toString('hex')}:`,
+      workloadClients: workloadClients.slice(0, options.clients),
+      prefix,
       nowUs,
       onDone: (op) => this.#onOperation(op),
     });
@@ -182,7 +201,7 @@ class Run {
     const { signal, cluster } = this.#request;
     const { seed, durationMs, rates, keep, via } = this.#options;
     try {
-      const work = this.#workload.run();
+      const work = Promise.all([this.#workload.run(), this.#transactions.run()]);
       this.#resharder?.start();
       await this.#injectFaults(planFaults(seed, durationMs, rates));
       await this.#resharder?.stop();
@@ -190,6 +209,7 @@ class Run {
       // The workload runs until here, because recovering under load is the harder case.
       const endUs = this.#nowUs();
       this.#workload.stop();
+      this.#transactions.stop();
       await work;
       const findings = {
         durationMs: Math.round(endUs / 1000),
@@ -203,7 +223,8 @@ class Run {
       const shouldVerify = this.#options.verify && !interrupted;
       // Without a final read, a write lost late in the run would only be detected by chance.
       if (shouldVerify && notServing === null)
-        findings.notServing = await this.#workload.readBack();
+        findings.notServing =
+          (await this.#workload.readBack()) ?? (await this.#transactions.readBack());
       const proof = shouldVerify ? await this.#verify() : null;
       if (!keep) await this.#cleanUp();
       const verdict = proof === null ? null : computeVerdict(findings, proof);
@@ -212,6 +233,7 @@ class Run {
       this.#leaders.stop();
       this.#quarantines.stop();
       this.#workload.stop();
+      this.#transactions.stop();
       await this.#resharder?.stop();
     }
   }
@@ -251,17 +273,18 @@ class Run {
     const problems = [...this.#quarantines.found, ...failedNodes(await clusterStatus(cluster))];
     log('checking the history');
     const history = checkAll(this.#checker);
-    if (problems.length === 0) return { history, replicas };
+    const transactions = this.#transactions.check();
+    if (problems.length === 0) return { history, transactions, replicas };
     const mismatches = replicas.kind === 'differ' ? replicas.what : [];
     const differ: ReplicaFinding = {
       kind: 'differ',
       what: [...new Set([...problems, ...mismatches])],
     };
-    return { history, replicas: differ };
+    return { history, transactions, replicas: differ };
   }
 
   async #cleanUp(): Promise<void> {
-    const { keys } = this.#workload;
+    const keys = [...this.#workload.keys, ...this.#transactions.keys];
     try {
       for (let i = 0; i < keys.length; i += DELETE_BATCH_SIZE) {
         await this.#client.mdel(keys.slice(i, i + DELETE_BATCH_SIZE));

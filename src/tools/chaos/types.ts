@@ -77,7 +77,16 @@ export interface Findings {
 /** Results of the `--verify` checks. */
 export interface Verification {
   readonly history: HistoryFinding;
+  readonly transactions: TransactionFinding;
   readonly replicas: ReplicaFinding;
+}
+
+/** The numbers of successful transactions of each kind, and descriptions of any anomalies. */
+export interface TransactionFinding {
+  readonly transfers: number;
+  readonly audits: number;
+  readonly appends: number;
+  readonly anomalies: readonly string[];
 }
 
 export type HistoryFinding =

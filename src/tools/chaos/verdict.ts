@@ -19,10 +19,11 @@ export function computeVerdict(findings: Findings, proof: Verification): Verdict
   return { kind: 'linearizable' };
 }
 
-function violations({ history, replicas }: Verification): string[] {
+function violations({ history, transactions, replicas }: Verification): string[] {
   const keys = history.kind === 'violation' ? history.parts.map(({ key }) => key) : [];
   return [
     ...keys.map((key) => `the history of key ${key} is not linearizable`),
+    ...(transactions.anomalies.length > 0 ? ['transactions are not strictly serializable'] : []),
     ...(replicas.kind === 'differ' ? replicas.what : []),
   ];
 }
@@ -64,10 +65,12 @@ export function unmetRequirements(findings: Findings): string[] {
   return reasons;
 }
 
-function incompleteChecks({ history, replicas }: Verification): string[] {
+function incompleteChecks({ history, transactions, replicas }: Verification): string[] {
   const undecided = history.kind === 'undecided' ? history.keys : [];
   return [
     ...undecided.map((key) => `the history of key ${key} could not be decided in time`),
+    ...(transactions.transfers === 0 ? ['no bank transfer committed'] : []),
+    ...(transactions.appends === 0 ? ['no list-append transaction committed'] : []),
     ...(replicas.kind === 'not-compared' ? [replicas.why] : []),
   ];
 }

@@ -12,6 +12,19 @@ export interface WorkloadClient {
   close(): void;
 }
 
+export type TransactionStep =
+  | readonly [name: 'get', key: string]
+  | readonly [name: 'append', key: string, suffix: string]
+  | readonly [name: 'incrby', key: string, amount: number];
+
+/** Executes one transaction at a time. Throws like `WorkloadClient`. */
+export interface TransactionClient {
+  /** Returns a string per step. That of a `get` is the value, or empty for a missing key. */
+  transact(steps: readonly TransactionStep[]): Promise<string[]>;
+}
+
+export type ChaosClient = WorkloadClient & TransactionClient;
+
 /** Help text for each value of `--via`. */
 export const VIA_HELP = {
   grpc: 'the rkv client, which routes requests to leaders',

@@ -33,6 +33,7 @@ const GOOD: Findings = {
 const ALL_FAILED = { done: 0, failed: 2 };
 const VERIFIED: Verification = {
   history: { kind: 'linearizable', operations: 6_015, keys: 64 },
+  transactions: { transfers: 9, audits: 9, appends: 9, anomalies: [] },
   replicas: { kind: 'equal', replicas: 15 },
 };
 const operations = (change: Partial<Findings['operations']>): Findings => ({
@@ -106,6 +107,7 @@ describe('computeVerdict', () => {
   it('inconclusive: a key that was not decided, replicas that were not compared', () => {
     const proof: Verification = {
       history: { kind: 'undecided', keys: ['k'] },
+      transactions: VERIFIED.transactions,
       replicas: { kind: 'not-compared', why: 'no digest' },
     };
     expect(computeVerdict(GOOD, proof)).toEqual({
@@ -180,4 +182,13 @@ describe('the report', () => {
       verdict: null,
     });
   });
+});
+
+it.each([
+  [{ anomalies: ['G2'] }, 'violation'],
+  [{ transfers: 0 }, 'inconclusive'],
+  [{ appends: 0 }, 'inconclusive'],
+])('judges transactions with %j as %s', (finding, kind) => {
+  const transactions = { ...VERIFIED.transactions, ...finding };
+  expect(computeVerdict(GOOD, { ...VERIFIED, transactions }).kind).toBe(kind);
 });
