@@ -14,6 +14,7 @@ import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
 import { RESHARDING_SCENARIOS } from './bench/resharding.js';
 import type { Scenario } from './bench/scenario.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
+import { TRANSACTION_SCENARIO } from './bench/transactions.js';
 import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { isInstalled } from './lib/process.js';
@@ -21,6 +22,7 @@ import { runMain, type Scope } from './lib/scope.js';
 
 const SCENARIOS = [
   ...THROUGHPUT_SCENARIOS,
+  TRANSACTION_SCENARIO,
   ...COLLECTION_SCENARIOS,
   ...FOOTPRINT_SCENARIOS,
   ...RESHARDING_SCENARIOS,
