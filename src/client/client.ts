@@ -192,7 +192,7 @@ export class Client {
     return (await this.#run('del', [toBytes(key)], options)) === 1;
   }
 
-  /** Deletes keys and returns how many existed. Atomic within a shard, but not across shards. */
+  /** Deletes keys atomically and returns how many existed. */
   async mdel(keys: readonly Bytes[], options: CallOptions = {}): Promise<number> {
     if (keys.length === 0) return 0;
     return this.#run('del', keys.map(toBytes), options);
@@ -221,17 +221,14 @@ export class Client {
     return this.#run('append', [toBytes(key), toBytes(value)], options);
   }
 
-  /**
-   * Returns the values in argument order, with null for missing keys. Each read is linearizable,
-   * but keys in different shards are not read at the same instant.
-   */
+  /** Reads keys atomically. Returns the values in argument order, with null for missing keys. */
   async mget(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Value | null)[]> {
     if (keys.length === 0) return [];
     const items = await this.#run<(ItemReply | null)[]>('rkv.mget', keys.map(toBytes), options);
     return items.map(toValue);
   }
 
-  /** Sets keys and returns how many were written. Atomic within a shard, but not across shards. */
+  /** Sets keys atomically and returns how many were written. */
   async mset(pairs: Iterable<readonly [Bytes, Bytes]>, options: CallOptions = {}): Promise<number> {
     const args: Uint8Array[] = [];
     for (const [key, value] of pairs) args.push(toBytes(key), toBytes(value));

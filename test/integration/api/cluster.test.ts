@@ -74,9 +74,11 @@ it('moves replicas, then drains and removes a node', async () => {
 });
 
 describe.runIf(canRun('curl', ['--version']) && canRun('grpcurl', ['-version']))(
-  'docs/api.md',
+  'documented examples',
   () => {
-    const page = readFileSync(join(PROJECT, 'docs/api.md'), 'utf8');
+    const page = ['docs/api.md', 'docs/guide/transactions.md']
+      .map((path) => readFileSync(join(PROJECT, path), 'utf8'))
+      .join('');
     const blocks = (language: string) =>
       [...page.matchAll(/```(\w+)\n(.*?)```/gs)]
         .filter((match) => match[1] === language)
@@ -125,8 +127,16 @@ it('reads the same bytes through every API and node, also after the leader is ki
   }
   expect((await http(1, 'POST /v1/shards/1/transfer?timeout=30s', { to: 3 })).status).toBe(200);
   await writeAndReadBack(3, [1, 2, 3]);
+  const incrementOnce = async (node: number) =>
+    (
+      await send(address(node, 'http'), 'POST /v1/increment/once', undefined, {
+        'idempotency-key': 'failover',
+      })
+    ).json.value;
+  expect(await incrementOnce(3)).toBe('1');
   await kill(3);
   await waitUntilReady(address(2, 'http'));
+  expect([await incrementOnce(2), await incrementOnce(1)]).toEqual(['1', '1']);
   await writeAndReadBack(2, [1, 2]);
 });
 
