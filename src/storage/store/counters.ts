@@ -11,7 +11,7 @@ import {
   getUint56,
   putUint56,
 } from '../../common/integers.js';
-import { MAX_USER_DATABASE } from '../../common/limits.js';
+import { MAX_USER_DATABASE, PROBE_DATABASE } from '../../common/limits.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 
@@ -194,10 +194,11 @@ export class BucketCounters {
     let bytes = 0;
     for (const [index, count] of this.entries) {
       const entryDatabase = index & 0xff;
-      if (database === undefined ? entryDatabase > MAX_USER_DATABASE : entryDatabase !== database)
+      if (database === undefined ? entryDatabase === PROBE_DATABASE : entryDatabase !== database)
         continue;
       if (!contains(buckets, bucketOfCount(index))) continue;
-      keys += count.keys;
+      // Idempotency records are not user keys, but compaction and snapshots must know their size.
+      if (database !== undefined || entryDatabase <= MAX_USER_DATABASE) keys += count.keys;
       bytes += count.bytes;
     }
     return { keys, bytes };

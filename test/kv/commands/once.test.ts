@@ -9,7 +9,7 @@ it('repeats the first reply until the window ends', () => {
     keyspace.advance(elapsedMs);
     return keyspace.run('rkv.once', 'id', 'incr', 'n');
   });
-  expect(replies).toEqual([1, 1, 2]);
+  expect(replies).toEqual([1n, 1n, 2n]);
 });
 
 it.each([
