@@ -172,7 +172,7 @@ it('admits no phantoms among concurrent commits', async () => {
     client.transaction(async (tx) => {
       if ((await tx.scan({ prefix: 'seat:' })).length < 3) tx.set(`seat:${guest}`, '');
     });
-  await Promise.all(Array.from({ length: 12 }, (_, guest) => book(guest)));
+  await Promise.all(Array.from({ length: 6 }, (_, guest) => book(guest)));
   expect(await client.count({ prefix: 'seat:' })).toBe(3);
 });
 

@@ -29,6 +29,9 @@ const GENERATED = new Set(
 /** Node-local commands with a dedicated test. */
 export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],
+  'rkv.once': ['test/kv/commands/once.test.ts', 'repeats the first reply'],
+  'rkv.txn': ['test/kv/commands/conditional-txn.test.ts', 'runs only the failure branch'],
+  'rkv.txn_ro': ['test/kv/commands/conditional-txn.test.ts', 'compares 9'],
 };
 
 export const DIFFERENTIAL = 'test/integration/redis-differential.test.ts';
