@@ -15,6 +15,7 @@ import { peerServices } from '../../cluster/peers/peer-services.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
 import { createRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
+import { ScriptCache } from '../../cluster/router/script-cache.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
 import { startTxnRecovery } from '../../cluster/txn/recovery.js';
 import type { Resolver } from '../../cluster/txn/resolver.js';
@@ -150,7 +151,8 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     randomBytes,
     metrics: context.metrics.transactions,
   });
-  const router = createRouter(routing);
+  const { resolver, ...shardRouter } = createRouter(routing);
+  const router = new ScriptCache(shardRouter, routing);
   const registration = new Registration({ context, raftStore, meta, metaClient, transport });
   const report = localReport(context, raftStore, local, registration);
   servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, report });
@@ -211,7 +213,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   local.diskSpace.onReady();
   const background = startBackground(context, raftStore, local, peers, {
     balancer,
-    resolver: router.resolver,
+    resolver,
   });
   registration.start({
     grpc: options.advertiseGrpc ?? grpcServer.address,

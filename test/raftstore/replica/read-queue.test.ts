@@ -42,6 +42,7 @@ function setup() {
   const queue = new ReadQueue(limits, {
     isLeader: () => true,
     onLockWait: () => undefined,
+    postponeCommands: () => false,
     machine: () => machine,
     wallOffsetMs: () => 0,
     applied: () => state.applied,
