@@ -42,7 +42,7 @@ const DEFAULT_CLAIM_COUNT = 100;
 const MAX_CLAIM_COUNT = 2n ** 59n - 1n;
 /** XAUTOCLAIM examines this many pending entries for each one requested. */
 const CLAIM_SCAN_FACTOR = 10;
-const PENDING_LIMIT = 'Fails with more than about 50,000 pending entries; acknowledge them first.';
+const PENDING_LIMIT = 'Fails with more than about 25,000 pending entries; acknowledge them first.';
 
 const textArg = (args: Args, index: number): ByteKey => toByteKey(arg(args, index));
 

@@ -246,7 +246,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N entries removed',
     summary: 'Removes the oldest entries of a stream.',
     usage: `key ${TRIM_USAGE}`,
-    differs: `${TRIM_DIFFERENCE} One call can remove about 100,000 small entries.`,
+    differs: `${TRIM_DIFFERENCE} One call can remove about 50,000 small entries.`,
     handler: xtrim,
   },
   {

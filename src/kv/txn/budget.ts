@@ -13,8 +13,8 @@ export const BYTES_PER_STEP = 16;
 export const KEY_STEPS = 100;
 export const ELEMENT_LOOKUP_STEPS = 60;
 export const ELEMENT_SCAN_STEPS = 40;
-/** Allows about 100,000 writes per transaction. */
-export const WRITE_STEPS = 220;
+/** Covers evaluating, encoding and applying a write. Allows about 50,000 per transaction. */
+export const WRITE_STEPS = 420;
 
 const COMPARISON_STEPS = 12;
 /** The cost of sorting this many items. */
