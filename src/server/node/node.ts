@@ -157,7 +157,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   const messenger = new Messenger(self, transport);
   const pubsub = new PubSub(messenger, () => [...link.connected.keys()].filter(routing.alive));
-  const shardRouter = createRouter(routing);
+  const { resolver, ...shardRouter } = createRouter(routing);
   const router = new ScriptCache(withPublishing(shardRouter, pubsub), routing);
   const { requestTimeoutMs } = options;
   const blocking = new BlockingService({ clock, messenger, router, routing, requestTimeoutMs });
@@ -223,7 +223,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   local.diskSpace.onReady();
   const background = startBackground(context, raftStore, local, peers, {
     balancer,
-    resolver: shardRouter.resolver,
+    resolver,
   });
   registration.start({
     grpc: options.advertiseGrpc ?? grpcServer.address,

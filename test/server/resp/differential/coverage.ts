@@ -43,6 +43,9 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
   'rkv.scripts': ['test/cluster/router/script-cache.test.ts', 'fetches a script'],
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],
+  'rkv.once': ['test/kv/commands/once.test.ts', 'repeats the first reply'],
+  'rkv.txn': ['test/kv/commands/conditional-txn.test.ts', 'runs only the failure branch'],
+  'rkv.txn_ro': ['test/kv/commands/conditional-txn.test.ts', 'compares 9'],
 };
 
 export const DIFFERENTIAL = 'test/integration/redis-differential.test.ts';
