@@ -14,6 +14,10 @@ const SEEDS = ['test/sim/seeds.test.ts'];
 const SIMULATION = ['test/sim/*.test.ts', 'test/sim/scenarios/**/*.test.ts'];
 const INTEGRATION = [
   'test/integration/**/*.test.ts',
+  // These spawn many processes.
+  'test/launcher/{processes,supervisor,readiness,data-checks,fault-injector,membership}.test.ts',
+  'test/cli/process.test.ts',
+  'test/tools/recover/apply.test.ts',
   // These compare replies with a real redis-server.
   'test/server/resp/commands/differential.test.ts',
   'test/server/resp/commands/hashes.test.ts',

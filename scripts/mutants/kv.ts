@@ -7,7 +7,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/evaluation/evaluator.ts',
-        find: 'if (recorded !== undefined) return duplicate(recorded);',
+        find: 'if (recorded !== undefined) return replyOnly(recorded);',
         replace: '',
       },
     ],

@@ -7,8 +7,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/evaluation/evaluator.ts',
-        find: 'if (!contains(range, bucket)) return MOVED;',
-        replace: '',
+        find: 'primaryBucket(spec, command);\n    if (!contains(range, bucket)) return MOVED;',
+        replace: 'primaryBucket(spec, command);',
       },
       {
         file: 'src/kv/evaluation/shard-source.ts',

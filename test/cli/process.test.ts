@@ -150,7 +150,9 @@ it('a slow reader gets a small result, and an error', async () => {
     code: 0,
     out: Buffer.from('v\n'),
   });
-  node.setHandler((_request, reply) => reply(errorReply('WRONG_TYPE', 'ERR failed')));
+  node.setHandler((_request, reply) =>
+    reply(errorReply('WRONG_TYPE', 'ERR the key holds a value of a different type')),
+  );
   const { code, err } = await runWithFullPipes('get', keyAt(1));
   node.setHandler(null);
   expect([code, err]).toEqual([1, 'rkv: the key holds a value of a different type\n']);

@@ -32,7 +32,8 @@ function findInvalid(pattern: RegExp, isValid: (captured: string) => boolean): s
 it('quotes only rkv commands and flags that exist', async () => {
   const commands = await loadCliCommands();
   const isValid = (line: string): boolean => {
-    if (/^(help|version)\b/.test(line)) return true;
+    // oclif and its plugin provide these.
+    if (/^(help|version|autocomplete)\b/.test(line)) return true;
     const command = commands.find(({ name }) => `${line} `.startsWith(`${name} `));
     if (command === undefined) {
       const topic = line.replace('--help', '').trim();

@@ -196,7 +196,7 @@ describe('with a running cluster', () => {
     const name = sandbox.newName();
     const up = await sandbox.rkv(['cluster', 'up', '-n', '2', '-d', '--name', name]);
     expect(up.code).toBe(0);
-    expect(up.stderr.trimEnd().split('\n')).toHaveLength(1);
+    expect(up.stderr).toMatch(/^.*\ndashboard: \S+\n$/);
     expect(up.stderr).toMatch(/factor 1|one replica/);
     await sandbox.cluster(name);
   });

@@ -175,7 +175,8 @@ it('restarts a cluster on a nearly full disk and names the affected nodes', {
   Object.assign(sandbox.env, { RKV_DISK_RESERVE_BYTES: '128MiB', RKV_BALLAST_BYTES: '4MiB' });
   const { name } = await sandbox.up(['--data-dir', disk]);
   const rkv = (...args: string[]) => sandbox.rkv([...args, '--cluster', name]);
-  const allNodesWarning = /^disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*\n$/;
+  const allNodesWarning =
+    /^disk nearly full: node 1 \([\d.]+ MiB free\), node 2 .*, node 3 .*\n(dashboard: .*\n)?$/;
   expect(await rkv('set', 'k', 'v')).toMatchObject({ code: 0 });
   // Stay below the reserve even after the ballast is released.
   await fillUntil(100 * MIB);

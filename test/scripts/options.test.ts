@@ -24,6 +24,6 @@ it.each([
 it('--help prints the usage', () => {
   expect(run('scripts/mutants.ts', '--help')).toMatchObject({
     status: 0,
-    stdout: 'usage: npm run mutants -- [--only NAME] [--list]\n',
+    stdout: 'usage: npm run mutants -- [--only NAME] [--quick] [--list]\n',
   });
 });

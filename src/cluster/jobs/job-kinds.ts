@@ -240,7 +240,7 @@ function finishDrainWhenEmpty(metadata: ClusterMetadata, node: number): Step {
     ({ members, desired }) => members.some(isOnNode) || desired?.some(isOnNode),
   );
   if (incoming === undefined) return { do: 'finish' };
-  return { do: 'wait', reason: `waits until shard ${incoming.id} has settled` };
+  return { do: 'wait', reason: `waiting for a pending change to shard ${incoming.id}` };
 }
 
 /** A read replica can be dropped without a replacement. */

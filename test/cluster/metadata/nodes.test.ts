@@ -51,7 +51,7 @@ describe('a node that joins', () => {
   });
 
   it('must support the cluster version', () => {
-    const raised = { ...newMetadata(), clusterVersion: 3 };
+    const raised = { ...newMetadata(), clusterVersion: newMetadata().clusterVersion + 1 };
     expect(applyMetaCommand(raised, join).reply).toMatchObject({ code: 'CONFLICT' });
   });
 });

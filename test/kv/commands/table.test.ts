@@ -31,7 +31,8 @@ it('has handlers that survive arbitrary arguments and write only if flagged', ()
       const request = command(spec.name, ...args);
       const reply = keyspace.execute(request);
       encodeReply(reply);
-      const mayWrite = isWrite(spec) && !isErrorReply(reply);
+      // RKV.ONCE also records the error of the command that it wraps.
+      const mayWrite = isWrite(spec) && (!isErrorReply(reply) || spec.name === 'rkv.once');
       const hasKeys = keyIndexes(spec, request.args).every((i) => i < length);
       expect(hasKeys && (mayWrite || keyspace.mutations.length === 0), `${spec.name} ${args}`).toBe(
         true,

@@ -46,6 +46,7 @@ async function openLeader(maxEntriesInFlight = 100) {
     },
     replica: { isLeader: true, unavailable: false, machine: driver.machine },
     wake: () => undefined,
+    postponeCommands: () => false,
     fail: expect.fail,
   } as unknown as PendingRequestsDeps);
   /** Queues writes and returns the number of batches that are then proposed. */

@@ -155,6 +155,7 @@ describe('the report', () => {
         'longest gap 900 ms without a success',
         'afterwards  all shards available',
         'history     6015 operations on 64 keys checked',
+        'multi-key   9 transfers, 9 audits and 9 list-append transactions checked',
         'replicas    15 with equal digests',
         'linearizable',
       ].join('\n'),
