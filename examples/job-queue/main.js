@@ -81,7 +81,9 @@ await waitForWorker();
 // Check what the cluster has stored, not what the worker remembers.
 const results = new Map((await queue.getCompleted()).map((job) => [job.id, job.returnvalue]));
 const lost = acknowledged.filter(({ id, data }) => results.get(id) !== data * data);
-console.log(`\n${acknowledged.length} acknowledged, ${results.size} completed, ${lost.length} lost`);
+console.log(
+  `\n${acknowledged.length} acknowledged, ${results.size} completed, ${lost.length} lost`,
+);
 console.log(`${runs - results.size} repeated runs, ${errorCount} errors handled by BullMQ`);
 await worker.close();
 await queue.close();

@@ -25,7 +25,7 @@ import {
 } from '../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
 import { encodeTxn, type TxnResult } from '../common/txn.js';
-import { type CommandValidator } from './validator.js';
+import type { CommandValidator } from './validator.js';
 
 /** Maximum keys in one batch or scan page. */
 export const MAX_BATCH_KEYS = 10_000;

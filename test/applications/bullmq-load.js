@@ -14,7 +14,11 @@ async function jobsPerSecond(action) {
 }
 
 const queue = new Queue(randomUUID(), options);
-const worker = new Worker(queue.name, async () => undefined, { ...options, concurrency: CONCURRENCY, autorun: false });
+const worker = new Worker(queue.name, async () => undefined, {
+  ...options,
+  concurrency: CONCURRENCY,
+  autorun: false,
+});
 await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
 
 let added = 0;
@@ -22,14 +26,17 @@ async function produce() {
   while (added < jobCount) await queue.add('job', { number: added++ });
 }
 
-const consume = () => new Promise((resolve, reject) => {
-  let completed = 0;
-  worker.on('completed', () => ++completed === jobCount && resolve());
-  worker.on('error', reject).run().catch(reject);
-});
+const consume = () =>
+  new Promise((resolve, reject) => {
+    let completed = 0;
+    worker.on('completed', () => ++completed === jobCount && resolve());
+    worker.on('error', reject).run().catch(reject);
+  });
 
 const metrics = {
-  'added jobs/s': await jobsPerSecond(() => Promise.all(Array.from({ length: CONCURRENCY }, produce))),
+  'added jobs/s': await jobsPerSecond(() =>
+    Promise.all(Array.from({ length: CONCURRENCY }, produce)),
+  ),
   'processed jobs/s': await jobsPerSecond(consume),
 };
 console.log(JSON.stringify(metrics));

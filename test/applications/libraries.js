@@ -34,14 +34,19 @@ async function bullmq() {
   const queue = new Queue('jobs', { connection: nodes[0] });
   const events = new QueueEvents('jobs', { connection: nodes[1], lastEventId: '0' });
   const flows = new FlowProducer({ connection: nodes[2] });
-  const workers = nodes.map((connection) => new Worker('jobs', async (job) => processors[job.name](job), { connection }));
+  const workers = nodes.map(
+    (connection) => new Worker('jobs', async (job) => processors[job.name](job), { connection }),
+  );
   const components = [...workers, events, flows, queue];
   for (const component of components) component.on('error', exitOnError);
   queue.setMaxListeners(0);
   const run = async (...job) => (await queue.add(...job)).waitUntilFinished(events);
 
   const batch = await queue.addBulk(times(50, (data) => ({ name: 'double', data })));
-  assert.deepEqual(await Promise.all(batch.map((job) => job.waitUntilFinished(events))), times(50, (i) => 2 * i));
+  assert.deepEqual(
+    await Promise.all(batch.map((job) => job.waitUntilFinished(events))),
+    times(50, (i) => 2 * i),
+  );
 
   assert.equal(await run('flaky', {}, { attempts: 3, backoff: 20 }), 'recovered');
   await assert.rejects(run('flaky', {}, { attempts: 2 }), /try again/);
@@ -58,7 +63,12 @@ async function bullmq() {
   const flow = await flows.add({ queueName: 'jobs', name: 'sum', children });
   assert.equal(await flow.job.waitUntilFinished(events), 12);
 
-  assert.deepEqual(await queue.getJobCounts('completed', 'failed', 'active', 'delayed'), { completed: 57, failed: 1, active: 0, delayed: 0 });
+  assert.deepEqual(await queue.getJobCounts('completed', 'failed', 'active', 'delayed'), {
+    completed: 57,
+    failed: 1,
+    active: 0,
+    delayed: 0,
+  });
   await queue.obliterate();
   assert.equal(await queue.getJob('later'), undefined);
   for (const component of components) await component.close();
@@ -66,7 +76,9 @@ async function bullmq() {
 
 async function rateLimiter() {
   const { RateLimiterRedis } = await import('rate-limiter-flexible');
-  const limiters = nodes.map((node) => new RateLimiterRedis({ storeClient: new Redis(node), points: 20, duration: 600 }));
+  const limiters = nodes.map(
+    (node) => new RateLimiterRedis({ storeClient: new Redis(node), points: 20, duration: 600 }),
+  );
   const results = await Promise.allSettled(times(60, (i) => limiters[i % 3].consume('user')));
   assert.equal(results.filter(({ status }) => status === 'fulfilled').length, 20);
   assert.equal((await limiters[0].get('user')).consumedPoints, 60);
@@ -91,9 +103,15 @@ async function keyv() {
   for (const cache of [writer, reader]) cache.on('error', exitOnError);
   const keys = times(10, (i) => `page:${i}`);
   await writer.setMany(keys.map((key) => ({ key, value: { key } })));
-  assert.deepEqual(await reader.getMany(keys), keys.map((key) => ({ key })));
+  assert.deepEqual(
+    await reader.getMany(keys),
+    keys.map((key) => ({ key })),
+  );
   await writer.deleteMany(keys.slice(5));
-  assert.deepEqual(await reader.hasMany(keys), times(10, (i) => i < 5));
+  assert.deepEqual(
+    await reader.hasMany(keys),
+    times(10, (i) => i < 5),
+  );
   assert.equal(await writer.set('brief', 1, 50), true);
   await waitUntil(async () => !(await reader.has('brief')));
   await writer.clear();
@@ -106,18 +124,22 @@ async function socketIo() {
   const { Server } = await import('socket.io');
   const { io } = await import('socket.io-client');
   for (const adapter of [createAdapter, createShardedAdapter]) {
-    const pairs = await Promise.all(urls.map(async (url) => {
-      const [publisher, subscriber] = await Promise.all(times(2, () => createClient({ url }).connect()));
-      const http = createServer().listen(0, '127.0.0.1');
-      await once(http, 'listening');
-      const server = new Server(http, { adapter: adapter(publisher, subscriber) });
-      server.on('connection', (socket) => socket.join('room'));
-      const client = io(`http://127.0.0.1:${http.address().port}`);
-      client.on('question', (answer) => answer(url));
-      await once(client, 'connect');
-      await subscriber.ping();
-      return { server, client };
-    }));
+    const pairs = await Promise.all(
+      urls.map(async (url) => {
+        const [publisher, subscriber] = await Promise.all(
+          times(2, () => createClient({ url }).connect()),
+        );
+        const http = createServer().listen(0, '127.0.0.1');
+        await once(http, 'listening');
+        const server = new Server(http, { adapter: adapter(publisher, subscriber) });
+        server.on('connection', (socket) => socket.join('room'));
+        const client = io(`http://127.0.0.1:${http.address().port}`);
+        client.on('question', (answer) => answer(url));
+        await once(client, 'connect');
+        await subscriber.ping();
+        return { server, client };
+      }),
+    );
     const room = pairs[0].server.to('room');
     const greetings = Promise.all(pairs.map(({ client }) => once(client, 'greeting')));
     room.emit('greeting', 'hello');
@@ -127,5 +149,7 @@ async function socketIo() {
   }
 }
 
-await { bullmq, 'rate-limiter-flexible': rateLimiter, redlock, keyv, 'socket.io': socketIo }[name]();
+await { bullmq, 'rate-limiter-flexible': rateLimiter, redlock, keyv, 'socket.io': socketIo }[
+  name
+]();
 process.exit(0);

@@ -3,6 +3,7 @@
  * key in a hidden database, in the same transaction as the write. They therefore survive whatever
  * the write survives.
  */
+// biome-ignore lint/correctness/noNodejsModules: hashing is deterministic and does no I/O.
 import { createHash } from 'node:crypto';
 import { IDEMPOTENCY_WINDOW_MS, ONCE, wrappedCommand } from '../../common/idempotency.js';
 import type { EpochMs } from '../../common/ids.js';

@@ -5,7 +5,7 @@
  */
 
 import { must } from '../../common/assert.js';
-import { type ByteKey } from '../../common/bytes.js';
+import type { ByteKey } from '../../common/bytes.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';

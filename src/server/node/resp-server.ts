@@ -23,7 +23,7 @@ import type {
   RespServer,
   RespServerOptions,
 } from '../resp/types.js';
-import { type CommandValidator } from '../validator.js';
+import type { CommandValidator } from '../validator.js';
 import { RELEASE } from './release.js';
 
 export interface NodeRespDeps {

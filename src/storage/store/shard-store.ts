@@ -10,7 +10,7 @@ import type { Clock } from '../../common/clock.js';
 import type { EpochMs, GroupId, Revision, StoragePrefix } from '../../common/ids.js';
 import { META_GROUP } from '../../common/ids.js';
 import { putUint56, UINT56_BYTES } from '../../common/integers.js';
-import { type BucketRange, type Descriptor, type Span } from '../../common/shard/descriptor.js';
+import type { BucketRange, Descriptor, Span } from '../../common/shard/descriptor.js';
 import type { ShardAccess, StoreContext } from './context.js';
 import type { BucketCounters } from './counters.js';
 import { ShardElements } from './elements/element-store.js';

@@ -87,7 +87,8 @@ export class AcknowledgedIsDurable implements Invariant {
     const { members } = machine.state.descriptor;
     const voters = members.filter((member) => member.role === 'voter').map((member) => member.node);
     const { index, term, bytes } = entry;
-    for (const { requestId } of payload.batches) { if (requestId === null) continue;
+    for (const { requestId } of payload.batches) {
+      if (requestId === null) continue;
       const key = requestKey(requestId);
       const entries = this.#entries.get(key) ?? [];
       entries.push({ group, index, term, bytes, voters });

@@ -13,7 +13,11 @@ export class AtMostOnce implements Invariant {
   /** Where each request ran, by session, sequence number and bucket. */
   readonly #executions = new Map<string, string>();
 
-  onApplied(_node: NodeId, group: GroupId, { entry, result }: Pick<Applied, 'entry' | 'result'>): void {
+  onApplied(
+    _node: NodeId,
+    group: GroupId,
+    { entry, result }: Pick<Applied, 'entry' | 'result'>,
+  ): void {
     if (result.payload?.kind !== 'writes') return;
     for (const [position, { requestId, replies }] of result.payload.batches.entries()) {
       if (requestId === null) continue;
@@ -24,7 +28,11 @@ export class AtMostOnce implements Invariant {
         const first = this.#executions.get(key) ?? here;
         this.#executions.set(key, first);
         this.checks++;
-        assertInvariant(this.name, first === here, () => `request ${requestId.sequence} of a session ran at ${first} and again at ${here}`);
+        assertInvariant(
+          this.name,
+          first === here,
+          () => `request ${requestId.sequence} of a session ran at ${first} and again at ${here}`,
+        );
       }
     }
   }

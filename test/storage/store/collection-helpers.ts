@@ -158,8 +158,6 @@ export async function countRecords(store: OrderedStore, table: number): Promise<
   return records;
 }
 
-export const bytesOfText = (text: string): Buffer => fromByteKey(text);
-
 export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await condition())) await new Promise((resolve) => setImmediate(resolve));
 }

@@ -7,6 +7,7 @@
  */
 import { assert, unreachable } from '../../../common/assert.js';
 import { asBuffer } from '../../../common/bytes.js';
+import { formatDouble } from '../../../common/double.js';
 import {
   COLON,
   COMMA,
@@ -23,7 +24,6 @@ import {
   TILDE,
   ZERO,
 } from './ascii.js';
-import { formatDouble } from '../../../common/double.js';
 import { ReplyBuffer } from './reply-buffer.js';
 import type { Collection, RespValue } from './resp-value.js';
 

@@ -26,19 +26,13 @@ export type Collection =
   | { readonly kind: 'map'; readonly entries: readonly (readonly [RespValue, RespValue])[] };
 
 export const simple = (text: string): RespValue => ({ kind: 'simple', text });
-export const error = (text: string): RespValue => ({ kind: 'error', text });
 export const integer = (value: number | bigint): RespValue => ({ kind: 'integer', value });
 export const bulk = (bytes: Uint8Array | string): RespValue => ({
   kind: 'bulk',
   bytes: typeof bytes === 'string' ? Buffer.from(bytes) : bytes,
 });
 export const array = (items: readonly RespValue[]): RespValue => ({ kind: 'array', items });
-export const map = (entries: readonly (readonly [RespValue, RespValue])[]): RespValue => ({
-  kind: 'map',
-  entries,
-});
 export const NULL: RespValue = { kind: 'null' };
-export const OK: RespValue = simple('OK');
 
 /** Downgrades RESP3 types as Redis does for a RESP2 client. */
 export function toResp2(value: RespValue): RespValue {

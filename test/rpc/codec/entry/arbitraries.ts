@@ -11,7 +11,7 @@ import type {
   ShardId,
   Term,
 } from '../../../../src/common/ids.js';
-import { type Reply } from '../../../../src/common/reply.js';
+import type { Reply } from '../../../../src/common/reply.js';
 import type { RequestId } from '../../../../src/common/request.js';
 import type { MergeStepRequest } from '../../../../src/common/shard/merge.js';
 import type { ConfChange } from '../../../../src/raft/types.js';

@@ -313,7 +313,9 @@ describe('the server', () => {
     expect(await tester.call('DEBUG', 'SLEEP', '0.01')).toBe('+OK');
     expect(await tester.call('DEBUG', 'OBJECT', 'a')).toBe('-ERR no such key');
     await tester.call('SET', 'a', 'value');
-    expect(await tester.call('DEBUG', 'OBJECT', 'a')).toMatch(/encoding:embstr serializedlength:49 /);
+    expect(await tester.call('DEBUG', 'OBJECT', 'a')).toMatch(
+      /encoding:embstr serializedlength:49 /,
+    );
     expect(await tester.call('MEMORY', 'USAGE', 'a', 'SAMPLES', '5')).toBe(49);
     expect(await tester.call('MEMORY', 'USAGE', 'none')).toBeNull();
     expect(await tester.call('MEMORY', 'USAGE', 'a', 'SAMPLES')).toBe('-ERR syntax error');
