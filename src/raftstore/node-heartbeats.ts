@@ -1,7 +1,7 @@
 /**
  * Node-level liveness. Each node periodically sends every peer a heartbeat with its clocks and the
  * groups it leads. Quiesced groups rely on this instead of Raft heartbeats: when a node goes
- * silent, every group it led is woken.
+ * silent, the groups it led and the leaders it followed are woken.
  */
 
 import type { Timer } from '../common/clock.js';
@@ -210,6 +210,20 @@ export class NodeHeartbeats {
     const at = this.#lastSeenAt.get(node);
     if (at !== undefined) this.#silentSince.set(node, at);
     this.#lastSeenAt.delete(node);
+    this.#wakeLeadersOf(node);
+  }
+
+  /** A quiesced leader skips CheckQuorum, so it would never step down after losing its quorum. */
+  #wakeLeadersOf(node: NodeId): void {
+    for (const [group, replica] of this.#deps.replicas) {
+      if (replica.stopped || !replica.isLeader || !replica.view().quiesced) continue;
+      const follower = replica.locations.replicaOnNode(node);
+      if (follower === null) continue;
+      replica.raft.wake();
+      // Keeps the group from quiescing again until the follower responds.
+      replica.raft.reportUnreachable(follower);
+      this.#deps.scheduler.wake(group);
+    }
   }
 
   #send(): void {

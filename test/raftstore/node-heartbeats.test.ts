@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../src/common/ids.js';
 import { NodeHeartbeats, type NodeHeartbeatsDeps } from '../../src/raftstore/node-heartbeats.js';
 import type { NodeHeartbeat } from '../../src/rpc/transport/transport.js';
+import { id, TestReplica } from '../raft/support/build.js';
 import { manualClock } from '../support/manual-clock.js';
 
 const HEARTBEAT_MS = 100;
@@ -17,13 +18,15 @@ function setup(nodes: number) {
     referenceTime: () => 0,
     adjust: () => undefined,
     onHeartbeat: () => undefined,
+    onPeerDown: () => undefined,
   };
   const health = { acceptsLeadership: true };
   const components = {
     node: nodeId(1),
     allQuiesced: () => false,
     replicas: new Map<number, unknown>(),
-    leaders: { update: () => undefined, invalidateNode: () => undefined },
+    scheduler: { wake: () => undefined },
+    leaders: { get: () => nodeId(1), update: () => undefined, invalidateNode: () => undefined },
     clusterClock,
     health,
   };
@@ -154,3 +157,29 @@ describe('silentMs', () => {
     expect(heartbeats.silentMs(nodeId(2))).toBe(0);
   });
 });
+
+it.each(['go silent', 'disconnect'])(
+  'a quiesced leader steps down when its followers %s',
+  (how) => {
+    const { heartbeats, clock, receiveFrom, replicas } = setup(3);
+    const leader = new TestReplica({}, { quiesceTicks: 3, checkQuorum: true }).becomeLeader();
+    const view = () => leader.raft.status();
+    const runTicks = (): void => {
+      for (let i = 0; i < 100; i++) leader.tick().drain();
+    };
+    leader.drain();
+    for (const from of [2, 3]) {
+      const result = { ok: true, match: view().lastIndex } as const;
+      leader.step('append-reply', from, view().term, { result, round: 0 }).drain();
+    }
+    replicas.set(1, { raft: leader.raft, isLeader: true, view, locations: { replicaOnNode: id } });
+    receiveFrom(2, 3);
+    runTicks();
+    expect(view()).toMatchObject({ role: 'leader', quiesced: true });
+
+    if (how === 'go silent') clock.advance(2 * ELECTION_MS);
+    else for (const peer of [2, 3]) heartbeats.onPeerDown(nodeId(peer));
+    runTicks();
+    expect(view().leader).toBeNull();
+  },
+);
