@@ -23,7 +23,9 @@ import {
 } from '../common/ids.js';
 import type { EntryId } from '../raft/types.js';
 import type { FailureSignal } from '../server/node/errors.js';
+import { FileMonitor } from '../storage/file-monitor.js';
 import { openFileLog } from '../storage/wal/file-log.js';
+import { nodeLogFs } from '../storage/wal/fs.js';
 import type { Log, LogRecord } from '../storage/wal/log.js';
 import { openMemoryLog } from '../storage/wal/memory-log.js';
 
@@ -160,11 +162,20 @@ export async function openDiskStorage(
     freshClusterId: bootstrapClusterId(CLUSTER_NAME, members),
     immutableOptions: { members: [...members.keys()].join() },
   });
+  const monitor = new FileMonitor({
+    dir,
+    hasStore: false,
+    files: nodeLogFs,
+    clock: systemClock,
+    // Drops the hint, which names a command of the key-value server.
+    onLost: ({ code, message }) => failure.report(new RkvError(code, message)),
+  });
   let log: Log | undefined;
   let saving = Promise.resolve();
   let closed = false;
   const close = async (): Promise<void> => {
     closed = true;
+    monitor.stop();
     await Promise.allSettled([saving, log?.close()]);
     await dataDir.release();
   };
@@ -175,6 +186,7 @@ export async function openDiskStorage(
       clusterId: dataDir.identity.clusterId,
       nodeId: self,
       clock: systemClock,
+      files: monitor.files,
       onFatal: failure.report,
       maxLogBytesPerGroup: options.retainedLogBytes,
     });
@@ -185,11 +197,16 @@ export async function openDiskStorage(
     }
     await alignLog(log, snapshot, options);
     await dataDir.persistBoot();
+    if (snapshot !== null) monitor.requireFile(snapshotPath);
+    await monitor.start();
     const saveSnapshot = (next: Snapshot): Promise<void> => {
       if (closed) return Promise.reject(new RkvError('CANCELLED', 'the node has stopped'));
       if (next.index > savedIndex) {
         savedIndex = next.index;
-        saving = saving.then(() => replaceFile(snapshotPath, encodeSnapshot(next)));
+        saving = saving.then(async () => {
+          await replaceFile(snapshotPath, encodeSnapshot(next));
+          monitor.requireFile(snapshotPath);
+        });
       }
       return saving;
     };

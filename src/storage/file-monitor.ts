@@ -23,6 +23,8 @@ const MAX_MANIFEST_BYTES = 1024 * 1024;
 export interface FileMonitorOptions {
   /** The data directory. */
   readonly dir: string;
+  /** False for a directory without a LevelDB store. Default: true. */
+  readonly hasStore?: boolean;
   readonly files: LogFs;
   readonly clock: Clock;
   /** Called at most once, with `STORAGE_FAILED`. */
@@ -42,6 +44,9 @@ export class FileMonitor {
   readonly #options: FileMonitorOptions;
   /** The store's lock file, then the WAL segments from oldest to newest. */
   readonly #expected = new Map<string, BigIntStats>();
+  /** Files that are replaced in normal operation, so only their existence is checked. */
+  readonly #required = new Set<string>();
+  readonly #storeLock: string | null;
   #tables: readonly string[] = [];
   #loss: RkvError | null = null;
   /** Null unless the monitor is running. */
@@ -49,7 +54,9 @@ export class FileMonitor {
 
   constructor(options: FileMonitorOptions) {
     this.#options = options;
-    const { files } = options;
+    const { dir, files, hasStore = true } = options;
+    this.#storeLock = hasStore ? join(dir, 'db', 'LOCK') : null;
+    this.requireFile(join(dir, 'node.json'));
     this.files = {
       ...files,
       write: (fd, buffer, at, length, position, done) => {
@@ -70,12 +77,17 @@ export class FileMonitor {
   /** Call when the store and the WAL are open, before the first write. */
   async start(): Promise<void> {
     const { dir, files } = this.#options;
-    await this.#expect(join(dir, 'db', 'LOCK'));
+    if (this.#storeLock !== null) await this.#expect(this.#storeLock);
     for (const number of await listSegments(files, join(dir, 'wal'))) {
       await this.#expect(join(dir, 'wal', segmentName(number)));
     }
     await this.#findLostStoreFile();
     this.#schedule();
+  }
+
+  /** From now on, reports a loss if `path` does not exist. */
+  requireFile(path: string): void {
+    this.#required.add(path);
   }
 
   stop(): void {
@@ -106,21 +118,23 @@ export class FileMonitor {
   }
 
   async #findLostFile(): Promise<string | null> {
-    const identityPath = join(this.#options.dir, 'node.json');
-    if ((await statIfExists(identityPath)) === null) return identityPath;
+    for (const path of this.#required) {
+      if ((await statIfExists(path)) === null) return path;
+    }
     const expected = [...this.#expected];
     for (const [i, [path, before]] of expected.entries()) {
       const now = await statIfExists(path);
       if (!this.#expected.has(path)) continue;
       if (now === null || now.size < before.size) return path;
       // Some network file systems keep an inode number stable only while the file is open.
-      const isOpen = i === 0 || i === expected.length - 1;
+      const isOpen = path === this.#storeLock || i === expected.length - 1;
       if (isOpen && (now.ino !== before.ino || now.dev !== before.dev)) return path;
     }
     return this.#findLostStoreFile();
   }
 
   async #findLostStoreFile(): Promise<string | null> {
+    if (this.#storeLock === null) return null;
     const db = join(this.#options.dir, 'db');
     const names = await readdir(db);
     const manifest = names.find((name) => name.startsWith('MANIFEST-'));

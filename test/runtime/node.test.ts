@@ -132,6 +132,20 @@ it.each([
   await expect(start(1, single())).rejects.toMatchObject({ code: 'CORRUPT' });
 });
 
+it.each(['wal', 'snapshot', 'node.json'])(
+  'stops if its %s is deleted while it runs',
+  async (name) => {
+    const node = await start(1, single());
+    for (const item of numbered(6)) await node.propose(item, SLOW);
+    await waitFor('the file', () => rm(join(dir, '1', name), { recursive: true }).then(() => true));
+    expect(await node.failed).toMatchObject({
+      code: 'STORAGE_FAILED',
+      message: expect.stringContaining(join(dir, '1', name)),
+    });
+    await expect(node.propose('after')).rejects.toMatchObject({ code: 'CANCELLED' });
+  },
+);
+
 it('rejects invalid options, invalid commands and a changed membership', async () => {
   await expect(start(4)).rejects.toMatchObject({ code: 'USAGE' });
   const node = await start(1, single());
