@@ -84,19 +84,19 @@ export function describeProbeFailure(thrown: unknown): string {
   return error.message;
 }
 
-export const ADDRESS_COLUMNS = ['HOST', 'GRPC', 'REDIS', 'PEER'] as const;
+export const ADDRESS_COLUMNS = ['HOST', 'GRPC', 'REDIS', 'HTTP', 'PEER'] as const;
 
 /**
- * Returns the cells for `ADDRESS_COLUMNS`: the host once, then only ports, to fit 80 columns. A
+ * Returns the cells for `ADDRESS_COLUMNS`: the host once, then only ports, to save width. A
  * listener on a different host keeps its full address.
  */
-export function addressCells({ grpc, redis, peer }: Addresses): Cell[] {
-  const firstAddress = grpc ?? redis ?? peer;
-  if (firstAddress === null) return [null, null, null, null];
+export function addressCells({ grpc, redis, http, peer }: Addresses): Cell[] {
+  const firstAddress = grpc ?? redis ?? http ?? peer;
+  if (firstAddress === null) return ADDRESS_COLUMNS.map(() => null);
   const host = firstAddress.slice(0, firstAddress.lastIndexOf(':'));
   const stripHost = (address: string | null): string | null =>
     address?.startsWith(`${host}:`) ? address.slice(host.length + 1) : address;
-  return [host, stripHost(grpc), stripHost(redis), stripHost(peer)];
+  return [host, ...[grpc, redis, http, peer].map(stripHost)];
 }
 
 export function nodesTable(table: TableRenderer, nodes: readonly NodeStatus[]): string {

@@ -109,8 +109,8 @@ describe('cluster commands', () => {
     const { stdout } = await runCommand(ClusterStatus, ['-o', 'table']);
     expect(stdout.replaceAll(dir, 'FOLDER')).toMatchInlineSnapshot(`
       "default  stopped
-      NODE  STATE  PID  HOST       GRPC  REDIS  PEER  RESTARTS
-      1     down   -    127.0.0.1  7410  7411   7413  0
+      NODE  STATE  PID  HOST       GRPC  REDIS  HTTP  PEER  RESTARTS
+      1     down   -    127.0.0.1  7410  7411   -     7413  0
       folder  FOLDER
       logs    FOLDER/node-*.log
       "

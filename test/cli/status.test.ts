@@ -50,7 +50,7 @@ const status = (overrides: Partial<ShardStatus> = {}): ClusterStatus => ({
       addresses: {
         grpc: '127.0.0.1:7410',
         redis: '127.0.0.1:7411',
-        http: null,
+        http: '127.0.0.1:7412',
         peer: '127.0.0.1:7413',
         redisCluster: null,
       },
@@ -90,8 +90,8 @@ describe('status', () => {
     expect(stdout).toMatchInlineSnapshot(`
       "cluster default (c1), version 1: ok
 
-      NODE  STATE  HOST       GRPC  REDIS  PEER  LEADERS  REPLICAS  UPTIME  VERSION
-      1     up     127.0.0.1  7410  7411   7413  3        3         1m1s    0.1.0
+      NODE  STATE  HOST       GRPC  REDIS  HTTP  PEER  LEADERS  REPLICAS  UPTIME  VERSION
+      1     up     127.0.0.1  7410  7411   7412  7413  3        3         1m1s    0.1.0
 
       SHARD  SLOTS      STATE    LEADER  TERM  COMMIT  APPLIED  LAG  KEYS  SIZE     READS/S  WRITES/S  NODES
       meta   -          serving  1       3     120     119      1    10    2.0 KiB  0        0         1
@@ -107,7 +107,7 @@ describe('status', () => {
     const addresses = { ...entry.addresses, redis: null, peer: '10.0.0.1:7413' };
     node.setStatus({ ...base, nodes: [{ ...entry, addresses }] });
     const { stdout } = await run(NodeList, '-o', 'table');
-    expect(stdout.split('\n')[1]).toMatch(/^1 +up +127\.0\.0\.1 +7410 +- +10\.0\.0\.1:7413 /);
+    expect(stdout.split('\n')[1]).toMatch(/^1 +up +127\.0\.0\.1 +7410 +- +7412 +10\.0\.0\.1:7413 /);
   });
 
   it('shows why the cluster is degraded, if known', async () => {
