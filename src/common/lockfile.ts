@@ -29,8 +29,8 @@ export interface ProcessIdentity {
   readonly pidNamespace?: string;
 }
 
-/** `unseen`: the process belongs to another container or host, so its state is unknown. */
-export type Liveness = 'alive' | 'gone' | 'unseen';
+/** `unknown`: the process belongs to another container or host and cannot be checked. */
+export type Liveness = 'alive' | 'gone' | 'unknown';
 
 export interface FileLock {
   /** Removes the lock if it is still ours. */
@@ -96,7 +96,7 @@ function isObservable({ machineBoot, host, pidNamespace: namespace }: ProcessIde
 }
 
 export function checkLiveness(identity: ProcessIdentity): Liveness {
-  if (!isObservable(identity)) return 'unseen';
+  if (!isObservable(identity)) return 'unknown';
   return isRunningLocally(identity) ? 'alive' : 'gone';
 }
 

@@ -10,7 +10,7 @@ import { killOrphanedNodes } from './processes.js';
 import { removeFiles } from './ready-files.js';
 import {
   type ClusterRecord,
-  dirsOwnedByOriginal,
+  dirsSharedWithCopySource,
   isRecorded,
   isSupervised,
   tryReadRecord,
@@ -21,7 +21,7 @@ import {
  * ID, since --data-dir can point anywhere. Excludes those that a copy shares with its original.
  */
 async function ownedDataDirs(record: ClusterRecord): Promise<string[]> {
-  const shared = dirsOwnedByOriginal(record);
+  const shared = dirsSharedWithCopySource(record);
   const dataDirs = record.nodes
     .map(({ dataDir }) => dataDir)
     .filter((dir) => !shared.includes(dir));

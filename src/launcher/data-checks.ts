@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { RkvError } from '../common/errors.js';
 import { findData } from '../common/volume.js';
 import type { ClusterRecord, NodeRecord } from './record.js';
-import { dirsOwnedByOriginal } from './record.js';
+import { dirsSharedWithCopySource } from './record.js';
 
 interface Owner {
   readonly clusterId?: unknown;
@@ -70,7 +70,7 @@ export function requireClusterData(record: ClusterRecord): void {
   if (!hasPersistentData(record)) return;
   const { name, copyOf = '' } = record;
   const wipe = `rkv cluster down --wipe --name ${name}`;
-  const shared = dirsOwnedByOriginal(record);
+  const shared = dirsSharedWithCopySource(record);
   if (shared.length > 0) {
     const prefix = `cluster '${name}' is a copy of the one in ${copyOf}, which owns the data in`;
     throw new RkvError('CONFLICT', `${prefix} ${shared.join(', ')}`, {

@@ -72,7 +72,7 @@ export function requireVisibleSupervisor(
   cluster: string,
   supervisor: ProcessIdentity | null,
 ): void {
-  if (supervisor === null || checkLiveness(supervisor) !== 'unseen') return;
+  if (supervisor === null || checkLiveness(supervisor) !== 'unknown') return;
   const onHost = supervisor.host === undefined ? '' : ` on ${supervisor.host}`;
   throw runningElsewhereError(
     cluster,

@@ -13,7 +13,7 @@ import { ensureNodesStopped, requireVisibleSupervisor } from './lock.js';
 import { resume, terminateSupervisor } from './processes.js';
 import {
   type ClusterRecord,
-  dirsOwnedByOriginal,
+  dirsSharedWithCopySource,
   isRecorded,
   isSameDir,
   isSupervised,
@@ -163,7 +163,7 @@ export async function dropLostNodes(recovered: RecoveryResult, home = rkvHome())
 }
 
 function matchesRecovery(record: ClusterRecord, { cluster, survivors }: RecoveryResult): boolean {
-  if (record.clusterId !== cluster.id || dirsOwnedByOriginal(record).length > 0) return false;
+  if (record.clusterId !== cluster.id || dirsSharedWithCopySource(record).length > 0) return false;
   return survivors.every(({ node, dir }) =>
     record.nodes.some(({ id, dataDir }) => id === node && isSameDir(dataDir, dir)),
   );

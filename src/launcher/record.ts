@@ -213,7 +213,7 @@ const detachFromOriginal = (record: ClusterRecord, copyOf: string): ClusterRecor
 /**
  * For a copied cluster, returns the external data directories, which still belong to the original.
  */
-export function dirsOwnedByOriginal({ copyOf, nodes }: ClusterRecord): string[] {
+export function dirsSharedWithCopySource({ copyOf, nodes }: ClusterRecord): string[] {
   if (copyOf === undefined) return [];
   const outside = nodes.filter(
     ({ log, dataDir }) => relativeIfInside(dirname(log), dataDir) === null,

@@ -65,10 +65,10 @@ describe('lock file', () => {
     if (identity.startTicks === null) return;
     expect(checkLiveness(identity)).toBe('alive');
     expect(checkLiveness({ ...identity, host: 'renamed since' })).toBe('alive');
-    expect(checkLiveness({ ...identity, pidNamespace: 'pid:[1]' })).toBe('unseen');
+    expect(checkLiveness({ ...identity, pidNamespace: 'pid:[1]' })).toBe('unknown');
     expect(checkLiveness({ ...identity, machineBoot: 'another' })).toBe('gone');
     const foreign = { ...identity, machineBoot: 'another', host: 'another' };
-    expect(checkLiveness(foreign)).toBe('unseen');
+    expect(checkLiveness(foreign)).toBe('unknown');
     await writeFile(path, JSON.stringify(foreign));
     const held = await acquireLock(path, (holder) => checkLiveness(holder) !== 'gone');
     expect(held).toEqual({ kind: 'in-use', holder: foreign });

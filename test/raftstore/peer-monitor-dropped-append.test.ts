@@ -45,7 +45,7 @@ function setup() {
   const queues = new PeerQueues(
     PEER,
     { limits, clock: manualClock(), handler },
-    { scheduleFlush: noop, scheduleSweep: noop, onOffer: noop, onViolation: noop },
+    { scheduleFlush: noop, scheduleSweep: noop, onSnapshotOffer: noop, onViolation: noop },
   );
   const frames: AppendFrame[] = [];
   let open = false;

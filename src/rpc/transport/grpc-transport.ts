@@ -134,7 +134,7 @@ class GrpcNode implements PeerContext {
     });
   }
 
-  onOffer(peer: Peer, offer: number): void {
+  onSnapshotOffer(peer: Peer, offer: number): void {
     const { address, lastSeen } = peer;
     let running = 0;
     for (const { from } of this.fetches) if (from === peer.node) running += 1;

@@ -326,7 +326,7 @@ export class MemoryNode implements MemoryTransport {
       scheduleFlush: () => this.scheduleFlush(),
       scheduleSweep: () => this.scheduleSweep(),
       // Snapshots bypass offers here and go straight to the receiver's handler.
-      onOffer: () => undefined,
+      onSnapshotOffer: () => undefined,
       onViolation: (reason) => this.disconnect(node, reason),
     });
     const peer = { queues, link: null };

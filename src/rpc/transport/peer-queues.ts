@@ -33,7 +33,7 @@ export interface QueueEvents {
   scheduleFlush(): void;
   /** Requests periodic checks for timed-out requests. */
   scheduleSweep(): void;
-  onOffer(offer: number): void;
+  onSnapshotOffer(offer: number): void;
   /** The peer violated the protocol. */
   onViolation(reason: string): void;
 }
@@ -132,7 +132,7 @@ export class PeerQueues {
     }
     if (heartbeat !== null) handler.onHeartbeat(this.node, heartbeat);
     if (messages.length > 0) handler.onMessages(this.node, messages);
-    for (const offer of offers) this.events.onOffer(offer);
+    for (const offer of offers) this.events.onSnapshotOffer(offer);
   }
 
   onAppend({ messages, counted, acked }: AppendFrame): void {
@@ -141,6 +141,7 @@ export class PeerQueues {
       this.events.onViolation('the peer acknowledged an envelope that was never sent');
       return;
     }
+    // Only envelopes that carry appends count toward the flow-control window.
     if (counted) append.recordReceived();
     if (messages.length > 0) options.handler.onMessages(this.node, messages);
     if (append.ackPending && this.ackTimer === null) {

@@ -29,7 +29,7 @@ export interface PeerContext {
   scheduleFlush(): void;
   /** Requests periodic checks for timed-out requests. */
   scheduleSweep(): void;
-  onOffer(peer: Peer, offer: number): void;
+  onSnapshotOffer(peer: Peer, offer: number): void;
   onDown(peer: Peer): void;
 }
 
@@ -60,7 +60,7 @@ export class Peer {
     this.queues = new PeerQueues(node, options, {
       scheduleFlush: () => context.scheduleFlush(),
       scheduleSweep: () => context.scheduleSweep(),
-      onOffer: (offer) => context.onOffer(this, offer),
+      onSnapshotOffer: (offer) => context.onSnapshotOffer(this, offer),
       onViolation: (reason) => this.resetConnection(reason),
     });
     this.dialer = new Dialer(options, {

@@ -61,17 +61,18 @@ export function formatChaosReport(report: ChaosReport): string {
     `leaders     ${leaderChanges} changes`,
     `longest gap ${longestGapMs} ms without a success`,
     `afterwards  ${notServing === null ? 'all shards available' : notServing}`,
-    ...(report.proof === null ? [] : verificationLines(report.proof)),
+    ...(report.verification === null ? [] : verificationLines(report.verification)),
   ];
   if (report.verdict !== null) lines.push(verdictLine(report.verdict));
   return lines.join('\n');
 }
 
 /** Converts the report to its `--json` form, whose field names must stay stable. */
-export function chaosReportToJson(report: ChaosReport): object {
+export function chaosReportToJson({ verification, ...report }: ChaosReport): object {
   const { ok } = report.operations;
   return {
     ...report,
+    proof: verification,
     operations: { ...report.operations, perSecond: (ok * 1000) / report.durationMs },
     faults: Object.fromEntries(report.faults),
     reshards:

@@ -204,10 +204,10 @@ class Run {
       // Without a final read, a write lost late in the run would only be detected by chance.
       if (shouldVerify && notServing === null)
         findings.notServing = await this.#workload.readBack();
-      const proof = shouldVerify ? await this.#verify() : null;
+      const verification = shouldVerify ? await this.#verify() : null;
       if (!keep) await this.#cleanUp();
-      const verdict = proof === null ? null : computeVerdict(findings, proof);
-      return { ...findings, cluster: cluster.name, via, seed, interrupted, proof, verdict };
+      const verdict = verification === null ? null : computeVerdict(findings, verification);
+      return { ...findings, cluster: cluster.name, via, seed, interrupted, verification, verdict };
     } finally {
       this.#leaders.stop();
       this.#quarantines.stop();

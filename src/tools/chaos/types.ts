@@ -105,7 +105,7 @@ export interface ChaosReport extends Findings {
   readonly seed: number;
   /** Whether a signal ended the run early. */
   readonly interrupted: boolean;
-  readonly proof: Verification | null;
+  readonly verification: Verification | null;
   /** Null without `--verify`, or if the run was interrupted. */
   readonly verdict: Verdict | null;
   /** Why the recorded history is incomplete; null if it is complete or was not requested. */

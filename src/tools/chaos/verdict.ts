@@ -11,10 +11,10 @@ export const MAX_UNKNOWN_RATIO = 0.2;
 /** All shards must be available this long after the last fault. */
 export const RECOVERY_MS = 10_000;
 
-export function computeVerdict(findings: Findings, proof: Verification): Verdict {
-  const violated = violations(proof);
+export function computeVerdict(findings: Findings, verification: Verification): Verdict {
+  const violated = violations(verification);
   if (violated.length > 0) return { kind: 'violation', reasons: violated };
-  const inconclusive = [...unmetRequirements(findings), ...incompleteChecks(proof)];
+  const inconclusive = [...unmetRequirements(findings), ...incompleteChecks(verification)];
   if (inconclusive.length > 0) return { kind: 'inconclusive', reasons: inconclusive };
   return { kind: 'linearizable' };
 }

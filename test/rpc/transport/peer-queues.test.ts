@@ -13,7 +13,7 @@ test('sends a delayed ack once a blocked stream drains', () => {
   const queues = new PeerQueues(
     nodeId(2),
     { limits, clock, handler: recorder() },
-    { scheduleFlush: none, scheduleSweep: none, onOffer: none, onViolation: none },
+    { scheduleFlush: none, scheduleSweep: none, onSnapshotOffer: none, onViolation: none },
   );
   const sent: AppendFrame[] = [];
   let open = false;

@@ -277,7 +277,7 @@ export class SimTransport implements GrpcTransport {
       scheduleFlush: () => this.#scheduleFlush(),
       scheduleSweep: () => this.#scheduleSweep(),
       // Unused: snapshots are streamed directly to the receiver's handler.
-      onOffer: () => undefined,
+      onSnapshotOffer: () => undefined,
       onViolation: (reason) => {
         throw new Error(`node ${node} violated the peer protocol: ${reason}`);
       },

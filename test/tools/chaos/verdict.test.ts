@@ -104,11 +104,11 @@ describe('computeVerdict', () => {
   });
 
   it('inconclusive: a key that was not decided, replicas that were not compared', () => {
-    const proof: Verification = {
+    const verification: Verification = {
       history: { kind: 'undecided', keys: ['k'] },
       replicas: { kind: 'not-compared', why: 'no digest' },
     };
-    expect(computeVerdict(GOOD, proof)).toEqual({
+    expect(computeVerdict(GOOD, verification)).toEqual({
       kind: 'inconclusive',
       reasons: ['the history of key k could not be decided in time', 'no digest'],
     });
@@ -135,7 +135,7 @@ describe('the report', () => {
     via: 'grpc',
     seed: 7,
     interrupted: false,
-    proof: VERIFIED,
+    verification: VERIFIED,
     verdict: computeVerdict(GOOD, VERIFIED),
     unrecorded: null,
     ...change,
@@ -160,17 +160,17 @@ describe('the report', () => {
   });
 
   it('shows the counterexample', () => {
-    const proof = { ...VERIFIED, history: BROKEN };
-    const lines = formatChaosReport(report({ proof, verdict: computeVerdict(GOOD, proof) })).split(
-      '\n',
-    );
+    const verification = { ...VERIFIED, history: BROKEN };
+    const lines = formatChaosReport(
+      report({ verification, verdict: computeVerdict(GOOD, verification) }),
+    ).split('\n');
     expect(lines.at(-1)).toBe('violation: the history of key k is not linearizable');
     const shown = lines.find((line) => line.startsWith('  {')) ?? '';
     expect(JSON.parse(shown)).toEqual(GET);
   });
 
   it('has no verdict without --verify, and serializes to JSON', () => {
-    const plain = report({ proof: null, verdict: null, interrupted: true });
+    const plain = report({ verification: null, verdict: null, interrupted: true });
     expect(formatChaosReport(plain)).toContain('interrupted');
     expect(formatChaosReport(plain).endsWith('all shards available')).toBe(true);
     expect(JSON.parse(JSON.stringify(chaosReportToJson(plain)))).toMatchObject({
