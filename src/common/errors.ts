@@ -78,7 +78,7 @@ export const ERRORS = {
   ),
   MOVED: spec('refused', true, 5, 'the key has moved to another shard'),
   STALE: spec('refused', true, 5, 'no replica satisfies the requested staleness bound'),
-  TIMEOUT: spec('refused', true, 5, 'the request timed out and changed nothing'),
+  TIMEOUT: spec('refused', true, 5, 'the request timed out'),
   CANCELLED: spec('refused', false, 5, 'the request was canceled before it was sent'),
   EXPIRED: spec('refused', false, 5, 'the retry arrived after the deduplication window'),
   SETTLED: spec('refused', false, 5, 'a delayed duplicate of a request that has already completed'),

@@ -56,6 +56,17 @@ it('aborts EXEC if a watched key of another shard has changed', async () => {
   expect(await redis.multi().incr('{b}count').exec()).toEqual([[null, 1]]);
 });
 
+it('runs scripts atomically on keys that they do not declare', async () => {
+  const script = `local id = redis.call('incr', KEYS[1])
+    redis.call('hset', 'job:' .. id, 'position', redis.call('rpush', '{a}jobs', id))
+    return id`;
+  const ids = await Promise.all(
+    [0, 1, 2, 3, 4, 5].map((i) => connectTo(i).eval(script, 1, '{b}id')),
+  );
+  expect(ids.sort()).toEqual([1, 2, 3, 4, 5, 6]);
+  expect(await connectTo(0).sort('{a}jobs', 'GET', 'job:*->position')).toEqual(ids.map(String));
+});
+
 it('runs MSET, MGET and DEL on 20,000 keys', async () => {
   const redis = connectTo(2);
   const keys = Array.from({ length: 20_000 }, (_, i) => `bulk:${i}`);

@@ -10,10 +10,12 @@ import { Semaphore, type SemaphoreLimits } from '../../common/semaphore.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { BUCKETS, keyBucket } from '../../common/shard/slot.js';
 import { commandKeys, hasSingleKey } from '../../kv/commands/inspect.js';
+import { LOCKED_SCAN } from '../../kv/commands/internal.js';
 import { type CommandSpec, isWrite, type KeyspacePlan } from '../../kv/commands/spec.js';
 import { getSpec } from '../../kv/commands/table.js';
 import { CommandError } from '../../kv/txn/errors.js';
 import { Coordinator } from '../txn/coordinator.js';
+import { Pacer } from '../txn/pacer.js';
 import { Resolver } from '../txn/resolver.js';
 import { ShardClient } from '../txn/shard-client.js';
 import { partitionCommand, singlePart } from './partition.js';
@@ -34,7 +36,9 @@ const RETRY_MS = 25;
 
 export function createRouter(deps: RouterDeps): Router & { readonly resolver: Resolver } {
   const sessions = new NodeSessions(() => deps.newSession());
-  const scans = new Semaphore(() => deps.monotonic(), SCAN_LIMITS);
+  // Clients' scans wait for locks, so the holders of those locks must not queue behind them.
+  const lockedScans = new Semaphore(() => deps.monotonic(), SCAN_LIMITS);
+  const clientScans = new Semaphore(() => deps.monotonic(), SCAN_LIMITS);
   let waiting: ShardRequest[] = [];
   let armed = false;
   let changeCount = 0;
@@ -77,6 +81,7 @@ export function createRouter(deps: RouterDeps): Router & { readonly resolver: Re
       if (hasSingleKey(spec)) {
         send(singlePart(keyBucket(command.args[0] as Uint8Array), command), done, null);
       } else if (spec.plan !== undefined) {
+        const scans = spec.name === LOCKED_SCAN ? lockedScans : clientScans;
         executeKeyspaceWide({ deps, scans, send }, request, spec, done);
       } else {
         const [first = 0, ...otherBuckets] = new Set<number>(commandKeys(command).map(keyBucket));
@@ -86,7 +91,13 @@ export function createRouter(deps: RouterDeps): Router & { readonly resolver: Re
   };
   const shards = new ShardClient(requestDeps);
   const resolver = new Resolver(deps, shards);
-  const coordinator = new Coordinator({ routing: deps, router, shards, resolver });
+  const coordinator = new Coordinator({
+    routing: deps,
+    router,
+    shards,
+    resolver,
+    pacer: new Pacer(deps),
+  });
   return { ...router, resolver };
 }
 

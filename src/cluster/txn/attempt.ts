@@ -24,6 +24,7 @@ import type {
 import { OVER_BUDGET } from '../../kv/txn/errors.js';
 import { type KeyRevision, MAX_SCANNED_KEYS } from '../../kv/txn/txn.js';
 import type { RoutedResponse, Router, RouterDeps } from '../router/types.js';
+import type { Pacer } from './pacer.js';
 import type { RemoteKey } from './remote-key.js';
 import { Footprint, type HandlerResult, RemoteSource } from './remote-source.js';
 import type { ShardClient } from './shard-client.js';
@@ -47,6 +48,7 @@ export interface AttemptDeps {
   readonly routing: RouterDeps;
   readonly router: Router;
   readonly shards: ShardClient;
+  readonly pacer: Pacer;
 }
 
 export interface AttemptOptions {
@@ -91,13 +93,15 @@ export class Attempt {
     await this.#acquire(footprint);
     for (;;) {
       this.#hasRun = true;
-      const result = source.run(command, seed);
+      const result = await this.#deps.pacer.run(() => {
+        if (routing.monotonic() >= this.#options.deadline) throw CONFLICT;
+        return source.run(command, seed);
+      });
       if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing);
       if (result !== null) return result;
       const { discovered } = source;
       for (const [id, bucket] of discovered.keys) footprint.keys.set(id, bucket);
       for (const [id, range] of discovered.ranges) footprint.ranges.set(id, range);
-      if (routing.monotonic() >= this.#options.deadline) throw CONFLICT;
       // Fetching is cheaper than locking, and may show that the new keys are not needed.
       if (source.incomplete.size > 0) await this.#fetch();
       else await this.#acquire(discovered);

@@ -5,6 +5,7 @@
  *
  * @see docs/internals/transactions.md
  */
+
 import { ERRORS, RkvError, toRkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
@@ -14,13 +15,14 @@ import { declaredKeys, primaryBucket } from '../../kv/commands/inspect.js';
 import { isWrite } from '../../kv/commands/spec.js';
 import { getSpec } from '../../kv/commands/table.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';
-import { type ResolveItem, type TxnRef, toKeyId } from '../../kv/locks/messages.js';
+import { type KeyId, type ResolveItem, type TxnRef, toKeyId } from '../../kv/locks/messages.js';
 import { encodeMutations } from '../../kv/locks/mutation-codec.js';
 import { OVER_BUDGET } from '../../kv/txn/errors.js';
 import type { Mutation, TxnSource } from '../../kv/txn/source.js';
 import type { ParentRequest } from '../router/partition.js';
 import type { RoutedRequest, RoutedResponse } from '../router/types.js';
 import { Attempt, type AttemptDeps, CONFLICT, MAX_KEYS } from './attempt.js';
+import { groupableCommands, OpenGroups } from './group-commit.js';
 import { KeyQueue } from './key-queue.js';
 import { Footprint, type HandlerResult } from './remote-source.js';
 import type { Resolver } from './resolver.js';
@@ -51,6 +53,7 @@ interface Transaction extends RoutedRequest {
 export class Coordinator {
   readonly #deps: CoordinatorDeps;
   readonly #queue = new KeyQueue();
+  readonly #groups = new OpenGroups();
   #idPrefix: string | null = null;
   #sequence = 0;
 
@@ -60,32 +63,42 @@ export class Coordinator {
 
   /** Takes over a request from its single-shard tries, which `parent` describes. Never rejects. */
   async execute(request: RoutedRequest, parent: ParentRequest): Promise<RoutedResponse> {
-    const { command } = request;
-    const txn: Transaction = {
-      ...request,
-      requestId: parent.requestId,
-      isReadOnly: !isWrite(getSpec(command)),
-      footprint: new Footprint(),
-      seed: requestSeed(this.#deps.routing.clusterNow(), this.#sequence++),
-      leaseMs: requestBytes(command) < LARGE_REQUEST_BYTES ? LEASE_MS : LONG_LEASE_MS,
-      latestLogTime: 0,
-      isContended: false,
-    };
+    const isReadOnly = !isWrite(getSpec(request.command));
     try {
-      for (const ref of declaredKeys(command)) {
-        // The attempt rejects a footprint of this size.
-        if (txn.footprint.keys.set(toKeyId(ref), ref.bucket).size > MAX_KEYS) break;
-      }
-      return await (txn.isReadOnly ? this.#read(txn) : this.#write(txn));
+      const txn = this.#begin(
+        { ...request, requestId: isReadOnly ? null : parent.requestId },
+        isReadOnly,
+      );
+      if (isReadOnly) return await this.#read(txn);
+      const reply = await this.#enqueue(txn);
+      this.#deps.routing.metrics.commits.crossShard++;
+      return reply;
     } catch (thrown) {
       const error = toRkvError(thrown);
-      if (txn.isReadOnly) return error.kind === 'unknown' ? timedOut() : error;
+      if (isReadOnly) return error.kind === 'unknown' ? timedOut() : error;
       return parent.mayBeApplied
         ? new RkvError('OUTCOME_UNKNOWN', ERRORS.OUTCOME_UNKNOWN.help, { cause: error })
         : error;
     } finally {
       parent.end();
     }
+  }
+
+  #begin(request: RoutedRequest, isReadOnly: boolean): Transaction {
+    const footprint = new Footprint();
+    for (const ref of declaredKeys(request.command)) {
+      // The attempt rejects a footprint of this size.
+      if (footprint.keys.set(toKeyId(ref), ref.bucket).size > MAX_KEYS) break;
+    }
+    return {
+      ...request,
+      isReadOnly,
+      footprint,
+      seed: requestSeed(this.#deps.routing.clusterNow(), this.#sequence++),
+      leaseMs: requestBytes(request.command) < LARGE_REQUEST_BYTES ? LEASE_MS : LONG_LEASE_MS,
+      latestLogTime: 0,
+      isContended: false,
+    };
   }
 
   /** Tries without locks first, which writes nothing to any log. */
@@ -101,24 +114,47 @@ export class Coordinator {
       if (thrown === OVER_BUDGET) return OVER_BUDGET.reply;
       if (thrown !== CONFLICT) throw thrown;
       this.#deps.routing.metrics.conflicts++;
-      return this.#retryWithLocks({ ...txn, requestId: null, isContended: true });
+      txn.isContended = true;
+      // Readers share their locks, so queueing only pays off if it lets them join a group.
+      return groupableCommands(txn) === null ? this.#retryWithLocks(txn) : this.#enqueue(txn);
     }
   }
 
-  async #write(txn: Transaction): Promise<Reply> {
-    const { routing } = this.#deps;
-    const { ready, leave } = this.#queue.enter([...txn.footprint.keys.keys()]);
+  async #enqueue(txn: Transaction): Promise<Reply> {
+    const keys = [...txn.footprint.keys.keys()];
+    const joined = this.#groups.join(txn, keys);
+    const groupReply = joined === null ? undefined : await joined;
+    if (groupReply !== undefined) return groupReply;
+    const { ready, leave } = this.#queue.enter(keys);
     try {
-      if (ready !== null) {
-        txn.isContended = await new Promise<boolean>((resolve) => {
-          const timer = routing.after(txn.deadline - routing.monotonic(), () => resolve(true));
-          void ready.then(resolve).then(() => timer.cancel());
-        });
-      }
-      return await this.#retryWithLocks(txn);
+      const reply = ready === null ? undefined : await this.#waitAndRunGroup(txn, keys, ready);
+      return reply === undefined ? await this.#retryWithLocks(txn) : reply;
     } finally {
       leave(txn.isContended);
     }
+  }
+
+  /** Other requests may join while this one waits. Returns undefined if it has yet to run. */
+  async #waitAndRunGroup(
+    txn: Transaction,
+    keys: readonly KeyId[],
+    ready: Promise<boolean>,
+  ): Promise<Reply | undefined> {
+    const { routing } = this.#deps;
+    const group = this.#groups.open(txn, keys);
+    txn.isContended = await new Promise<boolean>((resolve) => {
+      const timer = routing.after(txn.deadline - routing.monotonic(), () => resolve(true));
+      void ready.then(resolve).then(() => timer.cancel());
+    });
+    if (group === null) return undefined;
+    this.#groups.close(group);
+    return group.run(async (commands, command) => {
+      const combined = this.#begin({ ...txn, command }, !commands.map(getSpec).some(isWrite));
+      combined.isContended = txn.isContended;
+      const replies = await this.#retryWithLocks(combined);
+      txn.isContended = combined.isContended;
+      return replies;
+    });
   }
 
   async #retryWithLocks(txn: Transaction): Promise<Reply> {
@@ -189,7 +225,7 @@ export class Coordinator {
     { source, lockedBuckets }: Attempt,
     { reply, mutations }: HandlerResult,
   ): Promise<Reply> {
-    const { routing, shards, resolver } = this.#deps;
+    const { shards, resolver } = this.#deps;
     const { revision } = source;
     const items = resolveItems(lockedBuckets, mutations);
     const result = await shards.commit(
@@ -199,7 +235,6 @@ export class Coordinator {
     );
     if (result[0] === 'committed') {
       const [, unresolved] = result;
-      if (!txn.isReadOnly) routing.metrics.commits.crossShard++;
       void resolver.complete([
         ref,
         revision,
@@ -214,7 +249,7 @@ export class Coordinator {
 }
 
 const timedOut = (): RkvError =>
-  new RkvError('TIMEOUT', 'the transaction did not finish before its deadline and changed nothing');
+  new RkvError('TIMEOUT', 'the transaction did not finish before its deadline');
 
 function resolveItems(buckets: ReadonlySet<number>, mutations: readonly Mutation[]): ResolveItem[] {
   const byBucket = new Map(Array.from(buckets, (bucket) => [bucket, [] as Mutation[]]));

@@ -273,6 +273,12 @@ describe('several shards', () => {
     expect(errorCode(responses[0])).toBe('OUTCOME_UNKNOWN');
   });
 
+  it("a transaction's scan does not queue behind scans that may be waiting for its locks", () => {
+    const { state, run } = setup();
+    for (const name of ['rkv.scan', 'rkv.scan', 'txn.scan']) run(name, ['', '']);
+    expect(state.local).toHaveLength(3);
+  });
+
   it('concurrent scans are limited, and queued ones time out', () => {
     const { clock, state, run, responses } = setup();
     for (let i = 0; i < 2; i++) run('rkv.scan', ['', '']);

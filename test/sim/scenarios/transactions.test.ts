@@ -113,7 +113,10 @@ it('does not combine an old value with one that was written after it changed', a
 it('serves other commands on hot keys before a backlog of transactions has drained', async () => {
   const scenario = await open();
   const backlog = Array.from({ length: 90 }, (_, i) =>
-    scenario.send(INCR_ALL, scenario.node(1 + (i % 3))),
+    scenario.send(INCR_ALL, scenario.node(1 + (i % 3)), {
+      ...scenario.nextRequestId(),
+      ackWatermark: 1,
+    }),
   );
   await scenario.awaitReply(backlog[3]!);
   expect(await scenario.execute(READ_ALL)).toMatch(ALL_EQUAL);
@@ -126,6 +129,29 @@ it('serves other commands on hot keys before a backlog of transactions has drain
     await scenario.awaitReply(scenario.send(other));
   expect(backlog.some(({ reply }) => reply === undefined)).toBe(true);
   for (const attempt of backlog) await scenario.awaitReply(attempt);
+});
+
+it('commits queued requests together, each with its own reply', async () => {
+  const scenario = await open();
+  const before = Number(await scenario.execute(command('rkv.revision', 'b')));
+  const attempts = Array.from({ length: 40 }, () => scenario.send(INCR_ALL));
+  const failing = scenario.send(command('smove', 'a', 'b', 'member'));
+  const replies = new Set();
+  for (const attempt of attempts) replies.add(await scenario.awaitReply(attempt));
+  expect(replies).toEqual(new Set(attempts.map((_, i) => KEYS.map(() => i + 2).join())));
+  await expect(scenario.awaitReply(failing)).rejects.toThrow('WRONGTYPE');
+  expect(Number(await scenario.execute(command('rkv.revision', 'b')))).toBe(before + 2);
+});
+
+it('does not fail a group because one member is too large', async () => {
+  const scenario = await open();
+  const attempts = [1, 2, 3].map(() => scenario.send(INCR_ALL));
+  const large = scenario.send(
+    buildExec(KEYS.map((key) => command('setrange', key, '5000000', 'x'))),
+  );
+  for (const attempt of attempts) await scenario.awaitReply(attempt);
+  await expect(scenario.awaitReply(large)).rejects.toThrow('too much data');
+  expect(await scenario.execute(READ_ALL)).toBe('4,4,4,4');
 });
 
 it('gives the same replies across shards as in one keyspace', async () => {
