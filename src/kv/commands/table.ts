@@ -5,6 +5,7 @@ import type { Command } from '../../common/request.js';
 import { optionToken } from './args.js';
 import { BITFIELD_COMMANDS } from './bitfield.js';
 import { BIT_COMMANDS } from './bits.js';
+import { BLOCKING_COMMANDS } from './blocking.js';
 import { CONDITIONAL_TXN_COMMANDS } from './conditional-txn.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
@@ -17,6 +18,7 @@ import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMAND } from './lcs.js';
 import { LIST_COMMANDS } from './lists.js';
 import { ONCE_COMMAND } from './once.js';
+import { PUBLISH_COMMANDS } from './publish.js';
 import { PURGE_COMMAND } from './purge.js';
 import { RKV_COMMANDS } from './rkv.js';
 import { scriptingCommands } from './scripting.js';
@@ -44,6 +46,8 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...SORTED_SET_COMMANDS,
   ...SORT_COMMANDS,
   ...KEY_COMMANDS,
+  ...BLOCKING_COMMANDS,
+  ...PUBLISH_COMMANDS,
   ...EXPIRY_COMMANDS,
   ...DUMP_COMMANDS,
   ...RKV_COMMANDS,

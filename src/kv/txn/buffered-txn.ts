@@ -20,7 +20,7 @@ import {
   wrongArity,
 } from './errors.js';
 import type { Mutation, TxnSource } from './source.js';
-import type { Key, KeyRevision, Txn } from './txn.js';
+import type { ChannelMessage, Key, KeyRevision, Txn } from './txn.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
 
@@ -36,6 +36,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly #seed: number;
   #random: Prng | null = null;
   #retainedBytes = 0;
+  #messages: ChannelMessage[] | null = null;
   /** Most commands open one key, and need no map. */
   #firstKey: BufferedKey | null = null;
   #otherKeys: Map<string, BufferedKey> | null = null;
@@ -67,7 +68,8 @@ export class BufferedTxn implements Txn, KeyOwner {
    */
   run(command: Command): Reply {
     try {
-      const reply = this.#dispatch(command);
+      let reply = this.#dispatch(command);
+      if (this.#messages !== null) reply = { kind: 'published', items: [reply, this.#messages] };
       if (replyBytes(reply) > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
       this.mutations = this.#collectMutations();
       return reply;
@@ -111,6 +113,14 @@ export class BufferedTxn implements Txn, KeyOwner {
       this.#otherKeys.set(id, opened);
     }
     return opened;
+  }
+
+  publish(message: ChannelMessage): void {
+    this.charge(KEY_STEPS);
+    this.retain(replyBytes(message));
+    this.#messages ??= [];
+    this.#messages.push(message);
+    this.undoLog?.push(() => this.#messages?.pop());
   }
 
   scanKeys(range: NameRange): readonly KeyRevision[] {

@@ -4,6 +4,8 @@
  * registry.
  */
 
+import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
+import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { RoutedRequest, RoutedResponse, Router } from '../../cluster/router/types.js';
 import { assert, must } from '../../common/assert.js';
 import type { Clock } from '../../common/clock.js';
@@ -22,6 +24,16 @@ import type { Slowlog } from './slowlog.js';
 import type { RespStats } from './stats.js';
 import type { RespLimits, RespLogger, RespNodeView } from './types.js';
 
+/**
+ * How a pipeline orders a data command. Commands of different kinds never overlap.
+ *
+ * - `by-key`: after earlier commands on the same keys.
+ * - `script`: after the previous script, whose keys are unknown, or in one batch with it.
+ * - `publish`: immediately, since pub/sub itself keeps the order.
+ * - `barrier`: alone.
+ */
+export type Ordering = 'by-key' | 'script' | 'publish' | 'barrier';
+
 export interface RegisteredCommand {
   readonly spec: RespSpec;
   /** For example, `get` or `client|kill`. */
@@ -30,8 +42,7 @@ export interface RegisteredCommand {
   readonly nameTokens: 1 | 2;
   readonly writes: boolean;
   readonly isKeyspaceWide: boolean;
-  /** Whether the keys of a data command are unknown, so that it must run alone in a pipeline. */
-  readonly isBarrier: boolean;
+  readonly ordering: Ordering;
   /** Argument index of the key of a single-key command; otherwise -1. */
   readonly singleKeyIndex: number;
   readonly subcommands: NameTable<RegisteredCommand> | null;
@@ -40,6 +51,15 @@ export interface RegisteredCommand {
   /** Runs when a container command is called without a subcommand. */
   readonly bare: RegisteredCommand | null;
   readonly stats: CommandStats;
+}
+
+function orderingOf(spec: RespSpec): Ordering {
+  if (spec.kind !== 'data' || spec.flags.includes('blocking')) return 'barrier';
+  if (spec.group === 'pubsub') return 'publish';
+  if (spec.name === 'eval' || spec.name === 'evalsha') return 'script';
+  return spec.hasUndeclaredKeys || (spec.keys ?? spec.movableKeys) === undefined
+    ? 'barrier'
+    : 'by-key';
 }
 
 function register(spec: RespSpec, container: string | null): RegisteredCommand {
@@ -60,8 +80,7 @@ function register(spec: RespSpec, container: string | null): RegisteredCommand {
       spec.kind === 'data'
         ? spec.handler === undefined
         : spec.kind === 'local' && spec.isKeyspaceWide === true,
-    isBarrier:
-      spec.kind === 'data' && (spec.hasUndeclaredKeys ?? (keys ?? spec.movableKeys) === undefined),
+    ordering: orderingOf(spec),
     singleKeyIndex: single ? keys.first - nameTokens : -1,
     subcommands: isContainer
       ? new NameTable(subentries.map((sub) => [sub.spec.name, sub] as const))
@@ -139,6 +158,8 @@ export function keyIndexes(
 /** State shared by all connections of the RESP server. */
 export interface RespContext {
   readonly router: Router;
+  readonly blocking: BlockingService;
+  readonly pubsub: PubSub;
   readonly validator: CommandValidator;
   readonly clock: Clock;
   readonly logger: RespLogger;
@@ -191,10 +212,12 @@ export interface LocalCall {
  */
 export interface LocalSpec extends BaseSpec {
   readonly kind: 'local';
-  /** Writes exactly one RESP value to `call.out`, unless it turns replies off. */
+  /** Writes exactly one RESP value to `call.out`, except for CLIENT REPLY and subscriptions. */
   readonly handle: (call: LocalCall) => void | Promise<void>;
   /** Waits for all earlier commands on the connection to complete. */
   readonly isBarrier?: true;
+  /** Exists only to return a helpful error. The reference lists it as unsupported. */
+  readonly alwaysFails?: true;
   /** Reads many shards, so it is not allowed inside MULTI. */
   readonly isKeyspaceWide?: true;
 }

@@ -3,6 +3,7 @@
  * expected replies in newer.ts, or an entry in `TESTED_ELSEWHERE`.
  */
 import { COMMAND_TABLE } from '../../../../src/kv/commands/table.js';
+import { CONVERSATIONS } from './conversations.js';
 import { BITS, HYPERLOGLOGS } from './families/bits.js';
 import { CLUSTER, CONNECTION, SERVER } from './families/connection.js';
 import { HASHES } from './families/hashes.js';
@@ -42,6 +43,15 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
   'rkv.scripts': ['test/cluster/router/script-cache.test.ts', 'fetches a script'],
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],
+  'rkv.get': ['test/kv/commands/rkv.test.ts', 'rkv.get'],
+  'rkv.mget': ['test/kv/commands/rkv.test.ts', 'rkv.mget'],
+  'rkv.set': ['test/kv/commands/rkv.test.ts', 'rkv.set'],
+  'rkv.del': ['test/kv/commands/rkv.test.ts', 'rkv.del'],
+  'rkv.scan': ['test/kv/commands/rkv.test.ts', 'rkv.scan'],
+  'rkv.walk': ['test/kv/bucket-scan.test.ts', 'rkv.walk'],
+  'rkv.purge': ['test/kv/expiry.test.ts', 'rkv.purge'],
+  'rkv.exec': ['test/kv/commands/transaction.test.ts', 'rkv.exec'],
+  'rkv.revision': ['test/kv/commands/transaction.test.ts', 'rkv.revision'],
   'rkv.once': ['test/kv/commands/once.test.ts', 'repeats the first reply'],
   'rkv.txn': ['test/kv/commands/conditional-txn.test.ts', 'runs only the failure branch'],
   'rkv.txn_ro': ['test/kv/commands/conditional-txn.test.ts', 'compares 9'],
@@ -51,10 +61,14 @@ export const DIFFERENTIAL = 'test/integration/redis-differential.test.ts';
 
 const expected = new Set(NEWER.map(({ name }) => name));
 
+const appearsInConversation = (name: string): boolean =>
+  new RegExp(`[:;] ${name.replace('|', ' ')}\\b`).test(Object.values(CONVERSATIONS).join());
+
 /** Returns the test file that covers the command, or null. */
 export function findTest({ name, ...spec }: SpecSummary): string | null {
   if (name in TESTED_ELSEWHERE) return TESTED_ELSEWHERE[name]?.[0] ?? null;
   if (TEMPLATE_COMMANDS.includes(name)) return 'test/integration/redis-commands.test.ts';
+  if (appearsInConversation(name)) return 'test/integration/redis-messaging.test.ts';
   if (expected.has(name)) return DIFFERENTIAL;
   return GENERATED.has(name) && !isNewer({ name, ...spec }) ? DIFFERENTIAL : null;
 }
