@@ -28,7 +28,10 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: 'src/kv/evaluation/evaluator.ts', find: 'source.now >= expiresAt', replace: 'false' },
     ],
-    caughtBy: [shardTest('rejects a commit once recovery')],
+    caughtBy: [
+      shardTest('rejects a commit once recovery'),
+      scenario('rejects a commit that arrives'),
+    ],
   },
   {
     name: 'transactions: a duplicated lock lets writes apply twice',
@@ -39,6 +42,6 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         replace: 'false',
       },
     ],
-    caughtBy: [shardTest('does not apply writes again')],
+    caughtBy: [shardTest('does not apply writes again'), scenario('keeps a later write')],
   },
 ];

@@ -236,7 +236,7 @@ describe('expensive commands', () => {
     const keys = await client.call('KEYS', 'many:*');
     expect(Array.isArray(keys) && keys.length).toBe(100_000);
     const all: string[] = ['EXISTS'];
-    for (let i = 0; i < 200_000; i++) all.push(`many:${i}`);
+    for (let i = 0; i < 200_000; i++) all.push(`many:${90_000 + (i % 20_000)}`);
     expect(await callWithRetry(client, all)).toBe(100_000);
     expect(await client.call('SET', 'big', Buffer.alloc(64 * 1024 * 1024))).toMatch(
       /^-ERR .*limit/,

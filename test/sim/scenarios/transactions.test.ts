@@ -1,7 +1,11 @@
 /** Cross-shard transactions under contention, crashes and resharding. */
+
 import { expect, it, vi } from 'vitest';
+import { epochMs, revision } from '../../../src/common/ids.js';
 import { unwrapReply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
+import { encodeStep, toKeyId } from '../../../src/kv/locks/messages.js';
+import { encodeMutations } from '../../../src/kv/locks/mutation-codec.js';
 import { MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 import { requestMerge } from '../jobs.js';
 import { buildExec } from '../workload/operation.js';
@@ -110,25 +114,61 @@ it('does not combine an old value with one that was written after it changed', a
   expect(await scenario.awaitReply(read)).toBe('2,2,');
 });
 
-it('serves other commands on hot keys before a backlog of transactions has drained', async () => {
+it('does not starve other commands while transactions keep their keys locked', async () => {
   const scenario = await open();
-  const backlog = Array.from({ length: 90 }, (_, i) =>
-    scenario.send(INCR_ALL, scenario.node(1 + (i % 3)), {
+  const start = (client: number) =>
+    scenario.send(INCR_ALL, scenario.node(1 + (client % 3)), {
       ...scenario.nextRequestId(),
       ackWatermark: 1,
-    }),
-  );
-  await scenario.awaitReply(backlog[3]!);
-  expect(await scenario.execute(READ_ALL)).toMatch(ALL_EQUAL);
+    });
+  let load = [0, 1, 2, 3, 4, 5].map(start);
   for (const other of [
+    INCR_ALL,
+    READ_ALL,
     command('get', 'b'),
     command('incr', 'b'),
     command('dbsize'),
     command('flushdb'),
-  ])
-    await scenario.awaitReply(scenario.send(other));
-  expect(backlog.some(({ reply }) => reply === undefined)).toBe(true);
-  for (const attempt of backlog) await scenario.awaitReply(attempt);
+  ]) {
+    const attempt = scenario.send(other);
+    await scenario.until(`${other.name} replies`, () => {
+      load = load.map((running, client) => (running.reply === undefined ? running : start(client)));
+      return attempt.reply !== undefined;
+    });
+    expect(attempt.reply).not.toBeInstanceOf(Error);
+  }
+});
+
+/** The messages of a transaction that deletes `b`. Having no keys, they are routed to shard 1. */
+function deletionSteps(scenario: Scenario) {
+  const ref = { bucket: 51, database: 0, key: 'b' };
+  const txn = [
+    'late',
+    ref.bucket,
+    epochMs(scenario.nextRequestId().firstAttemptAt + 2000),
+  ] as const;
+  const items = [[ref.bucket, encodeMutations([{ kind: 'delete', ref }])]] as const;
+  return {
+    lock: encodeStep('txn.lock', [[txn, false, true], [[ref.bucket, [toKeyId(ref)], []]]]),
+    commit: encodeStep('txn.commit', [[txn, revision(100), 1], items]),
+    resolve: encodeStep('txn.resolve', [[txn[0], revision(100)], items]),
+  };
+}
+
+it('rejects a commit that arrives after recovery has released its locks', async () => {
+  const scenario = await open();
+  const { lock, commit } = deletionSteps(scenario);
+  await scenario.execute(lock);
+  await scenario.until('the lock is released', () => !hasLocks(scenario));
+  expect(await scenario.execute(commit)).toBe('expired');
+});
+
+it('keeps a later write when the steps of a transaction are delivered again', async () => {
+  const scenario = await open();
+  const { lock, resolve } = deletionSteps(scenario);
+  for (const step of [lock, resolve, command('setnx', 'b', 'later'), lock, resolve])
+    await scenario.execute(step);
+  expect(await scenario.get('b')).toBe('later');
 });
 
 it('commits queued requests together, each with its own reply', async () => {
