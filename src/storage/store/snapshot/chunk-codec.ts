@@ -6,7 +6,7 @@
  */
 import { crc32 } from '../../../common/checksum.js';
 import { getUint32, putUint32 } from '../../../common/integers.js';
-import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../../common/limits.js';
+import { MAX_BATCH_BYTES, MAX_KEY_BYTES } from '../../../common/limits.js';
 
 export const CHUNK_BYTES = 1024 * 1024;
 export const CHUNK_VERSION = 1;
@@ -20,7 +20,8 @@ const RECORD_HEADER_BYTES = 8;
  * constant terms allow for key prefixes, key metadata and the CRC.
  */
 const MAX_RECORD_KEY = 3 * MAX_KEY_BYTES + 1024;
-const MAX_RECORD_VALUE = MAX_VALUE_BYTES + 64 * 1024;
+/** A stored reply, a lock or a commit record can fill a whole write batch. */
+const MAX_RECORD_VALUE = MAX_BATCH_BYTES + 64 * 1024;
 
 export class ChunkWriter {
   private buffers: Buffer[] = [];
