@@ -22,6 +22,8 @@ import { UnknownEntryError } from './unknown.js';
 import { ByteWriter } from './writer.js';
 
 const REPLY_VERSION = 2;
+/** A transaction's commit message wraps the deepest reply in two more arrays. */
+const MAX_DECODED_DEPTH = MAX_REPLY_DEPTH + 2;
 
 /** Persisted tags. Never reuse a number. */
 const TAG = {
@@ -111,7 +113,7 @@ const readItems = (reader: ByteReader, depth: number): Reply[] =>
   reader.list(() => readReply(reader, depth + 1));
 
 export function readReply(reader: ByteReader, depth = 0): Reply {
-  if (depth > MAX_REPLY_DEPTH) throw malformed('reply nested too deep');
+  if (depth > MAX_DECODED_DEPTH) throw malformed('reply nested too deep');
   const tag = reader.byte();
   switch (tag) {
     case TAG.null:

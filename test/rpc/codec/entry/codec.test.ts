@@ -152,7 +152,7 @@ describe('reply codec', () => {
 
   it('rejects deep nesting, unknown tags and newer versions', () => {
     let deep: Reply = null;
-    for (let i = 0; i <= MAX_REPLY_DEPTH; i++) deep = [deep];
+    for (let i = 0; i <= 2 * MAX_REPLY_DEPTH; i++) deep = [deep];
     const bytes = encodeReply(deep);
     expect(() => decodeReply(bytes)).toThrow(RkvError);
     expect(() => decodeReply(Buffer.of(bytes[0]!, 200))).toThrow(UnknownEntryError);
