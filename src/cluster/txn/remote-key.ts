@@ -41,7 +41,12 @@ export class RemoteKey {
     logTime: EpochMs,
     onMiss: (key: RemoteKey, requestBytes: number) => void,
   ) {
-    const stats = totals && { records: totals[0], bytes: totals[1], nextElementExpiry: totals[2] };
+    const stats = totals && {
+      records: totals[0],
+      bytes: totals[1],
+      nextElementExpiry: totals[2],
+      ...(size > 0 && { origin: { key: { length: size } } }),
+    };
     this.bucket = bucket;
     this.id = id;
     this.meta = type === NONE ? null : { type, revision, expiresAt, size, stats };

@@ -52,6 +52,9 @@ const MAX_LOADED_BYTES = 96 * 1024 * 1024;
 const MIN_READ_AHEAD = 32;
 /** Read-ahead where a cached range ends, which suggests sequential access. */
 const SEQUENTIAL_READ_AHEAD = 512;
+/** Collections up to this size are read ahead whole. */
+const SMALL_COLLECTION = { records: 256, bytes: 16 * 1024 };
+const MAX_KEYS_READ_AHEAD = 256;
 const READS_PER_CLOCK_CHECK = 16;
 /** After this long, blocking element reads yield to the event loop. Their results stay cached. */
 const ELEMENT_READ_SLICE_MS = 50;
@@ -86,7 +89,9 @@ export class ShardSource implements TxnSource {
   #blockingReads = 0;
   #blockingSince = 0;
   #hasLoadedKeys = false;
-  #rangeLoads = 0;
+  #sequentialMisses = 0;
+  #rangeMisses = 0;
+  #declaredKeys: readonly KeyRef[] | null = null;
   #loadedBytes = 0;
   #unpins: Map<string, () => void> | null = null;
   /** Whether keys were pinned in the store's key cache. */
@@ -203,10 +208,12 @@ export class ShardSource implements TxnSource {
       ? this.#state.elements.range(collection, range, (rest, yielded) => {
           // Growing geometrically keeps the total cost of the reruns linear.
           const readAhead =
-            rest === range ? MIN_READ_AHEAD : SEQUENTIAL_READ_AHEAD * (1 + this.#rangeLoads++);
+            rest === range
+              ? MIN_READ_AHEAD
+              : SEQUENTIAL_READ_AHEAD * (1 + this.#sequentialMisses++);
           const wanted =
             range.limit === undefined ? SEQUENTIAL_READ_AHEAD + 7 * yielded : range.limit - yielded;
-          return this.#loadRange(collection, rest, Math.max(wanted, 0) + readAhead);
+          return this.#loadRange(ref, rest, Math.max(wanted, 0) + readAhead);
         })
       : [];
     const proposed = this.#proposed?.elements(collection);
@@ -279,7 +286,7 @@ export class ShardSource implements TxnSource {
   #loadKeys(): never {
     this.#hasLoadedKeys = true;
     const { range } = this.#state.descriptor;
-    const requests = (this.keysToLoad ?? declaredKeys(this.command))
+    const requests = this.#expectedKeys()
       .filter(({ bucket }) => contains(range, bucket))
       .map((ref) => ({ ...ref, need: 'value' }) as const);
     const loaded =
@@ -287,14 +294,58 @@ export class ShardSource implements TxnSource {
     return this.#interrupt({ kind: 'loading', loaded });
   }
 
-  #loadRange(collection: CollectionRef, range: NameRange, count: number): never {
-    this.#pin(collection);
+  #expectedKeys(): readonly KeyRef[] {
+    if (this.keysToLoad !== null) return this.keysToLoad;
+    this.#declaredKeys ??= declaredKeys(this.command);
+    return this.#declaredKeys;
+  }
+
+  #loadRange(ref: KeyRef, range: NameRange, count: number): never {
+    const collection = this.collection(ref);
+    // One rerun per collection would take quadratic time, so each miss reads further ahead.
+    const following = this.#smallCollectionsAfter(ref, (this.#rangeMisses++) ** 2);
+    for (const pinned of [collection, ...following]) this.#pin(pinned);
     const loaded = this.#state.elements
       .load(collection, range, count, this.#deadline)
       .then((bytes) => {
         this.#loadedBytes += bytes;
+        return this.#loadWhole(following);
       });
     return this.#interrupt({ kind: 'loading', loaded });
+  }
+
+  /** Returns the small collections among the next `count` keys that were not loaded yet. */
+  #smallCollectionsAfter({ database, key }: KeyRef, count: number): CollectionRef[] {
+    if (count === 0) return [];
+    const state = this.#state;
+    const keys = this.#expectedKeys();
+    const next = 1 + keys.findIndex((ref) => ref.key === key && ref.database === database);
+    return keys.slice(next, next + Math.min(count, MAX_KEYS_READ_AHEAD)).flatMap((ref) => {
+      if (!contains(state.descriptor.range, ref.bucket)) return [];
+      this.hasPinnedKeys = true;
+      const cached = state.meta(ref);
+      const meta = cached === undefined ? state.readMeta(ref, false) : cached;
+      if (!meta?.stats) return [];
+      const { records, bytes } = meta.stats;
+      if (records > SMALL_COLLECTION.records || bytes > SMALL_COLLECTION.bytes) return [];
+      const collection = collectionRef(ref, meta);
+      return this.#unpins?.has(collection.id) ? [] : [collection];
+    });
+  }
+
+  async #loadWhole(collections: readonly CollectionRef[]): Promise<void> {
+    const state = this.#state;
+    for (const collection of collections) {
+      const isReleased = this.#unpins === null;
+      if (isReleased || state.detached || !contains(state.descriptor.range, collection.bucket))
+        return;
+      this.#loadedBytes += await state.elements.load(
+        collection,
+        { from: '', to: null },
+        SMALL_COLLECTION.records + 1,
+        this.#deadline,
+      );
+    }
   }
 
   #pin(collection: CollectionRef): void {

@@ -5,7 +5,7 @@
 
 /** CPU limit of one transaction, in steps of about 10 ns. */
 export const MAX_STEPS = 24 * 1024 * 1024;
-/** Limit on the strings that one transaction leaves in memory. */
+/** Limit on the strings and element key prefixes that one transaction leaves in memory. */
 export const MAX_WRITTEN_BYTES = 64 * 1024 * 1024;
 
 /** Bytes that can be copied and checksummed in one step. */

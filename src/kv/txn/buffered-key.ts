@@ -44,6 +44,8 @@ interface KeyState {
   /** The changes to the stored string, or null if it was replaced. */
   patches: readonly Patch[] | null;
   base: KeyRef | null;
+  /** Length of the key that the elements of `base` are stored under. */
+  baseKeyBytes: number;
   changes: SortedMap<ElementChange> | null;
   elementCount: number;
   elementBytes: number;
@@ -56,6 +58,7 @@ const newState = (type: number, value: Uint8Array | null, expiresAt: EpochMs | n
   value,
   patches: null,
   base: null,
+  baseKeyBytes: 0,
   changes: null,
   elementCount: 0,
   elementBytes: 0,
@@ -69,6 +72,7 @@ function storedState(ref: KeyRef, { type, expiresAt, stats }: SourceKey): KeySta
   if (stats === null) state.patches = NO_PATCHES;
   else {
     state.base = ref;
+    state.baseKeyBytes = (stats.origin ?? ref).key.length;
     state.elementCount = stats.records;
     state.elementBytes = stats.bytes;
     state.nextElementExpiry = stats.nextElementExpiry;
@@ -248,7 +252,7 @@ export class BufferedKey implements Key {
     }
   }
 
-  /** Returns the net change to this key, or null if it was only read. */
+  /** Returns the net change to this key, or null if it was only read. Call once. */
   mutation(): Mutation | null {
     if (!this.#isDirty) return null;
     const { ref } = this;
@@ -266,6 +270,9 @@ export class BufferedKey implements Key {
       };
     }
     const changes = [...(this.#state.changes?.values() ?? [])];
+    // A batch names the key once, but the store repeats it per element, and escaping can double it.
+    const keyBytes = base === null ? ref.key.length : this.#state.baseKeyBytes;
+    this.#txn.retain(2 * keyBytes * changes.length);
     return {
       kind: 'collection',
       ref,

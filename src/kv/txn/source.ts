@@ -18,6 +18,8 @@ export interface SourceKey {
     readonly records: number;
     readonly bytes: number;
     readonly nextElementExpiry: EpochMs | null;
+    /** After a rename, the key that the elements are still stored under. Only its length matters. */
+    readonly origin?: { readonly key: { readonly length: number } };
   } | null;
 }
 

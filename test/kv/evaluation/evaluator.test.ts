@@ -215,6 +215,27 @@ it.each([
   expect(driver.state.descriptor.revision).toBe(0);
 });
 
+it('counts the key that every stored element repeats, also after a rename', async () => {
+  const driver = await Driver.open();
+  const long = '{t}'.padEnd(32_000, 'k');
+  const push = (key: string): Command => command('rpush', key, ...times(2000, (i) => i));
+  expect(await driver.send(push(long))).toBe('TOO_LARGE');
+  expect(await driver.send(exec(push('{t}'), command('rename', '{t}', long)))).toBe('TOO_LARGE');
+  expect(await driver.write('rpush', long, 'x')).toBe('1');
+  await driver.write('rename', long, '{t}');
+  expect(await driver.send(push('{t}'))).toBe('TOO_LARGE');
+});
+
+it('does not rerun a command once for each uncached collection', async () => {
+  const driver = await Driver.open();
+  await driver.send(exec(...times(1000, (i) => command('sadd', i, i))));
+  const { reply, loads } = await (await driver.restart()).propose(
+    command('sunionstore', 'all', ...times(1000, (i) => i)),
+  );
+  expect(reply).toBe('1000');
+  expect(loads).toBeLessThan(30);
+});
+
 it('reruns a long range read only a few times', async () => {
   const driver = await Driver.open();
   await driver.write('zadd', 'z', ...times(10_000, (i) => [i, i]).flat());
