@@ -32,8 +32,10 @@ export const FAST_STREAM_WRITE = { ...traits('stream', 'write', 'fast'), since: 
 
 const DELETE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'DELETE'] };
 const DEFAULT_TRIM_LIMIT = 100 * NODE_ENTRIES;
+/** A trim that exceeded the transaction limits would make every later XADD fail in the same way. */
+const DEFAULT_TRIM_BYTES = 4 * 1024 * 1024;
 const TRIM_USAGE = 'MAXLEN | MINID [= | ~] threshold [LIMIT count]';
-const TRIM_DIFFERENCE = `With \`~\`, entries are removed in multiples of ${NODE_ENTRIES}, whatever their size.`;
+const TRIM_DIFFERENCE = `With \`~\`, entries are removed in multiples of ${NODE_ENTRIES}, and by default about 4 MiB at most.`;
 const ID_TOO_SMALL = new CommandError(
   'ERR The ID specified in XADD is equal or smaller than the target stream top item',
 );
@@ -108,12 +110,17 @@ function checkLimit({ limit, threshold, isApproximate }: TrimOptions): void {
 function trim(stream: Stream, { threshold, isApproximate, limit }: TrimOptions): number {
   if (threshold === null) return 0;
   const maxCount = isApproximate && limit !== 0 ? (limit ?? DEFAULT_TRIM_LIMIT) : Infinity;
-  let count =
-    'minId' in threshold
-      ? stream.countBefore(threshold.minId, maxCount)
-      : Math.min(Math.max(stream.length - threshold.maxLength, 0), maxCount);
+  const maxBytes = isApproximate && limit === null ? DEFAULT_TRIM_BYTES : Infinity;
   // Trimming in batches spares most XADD calls a range read.
-  if (isApproximate && count < stream.length) count -= count % NODE_ENTRIES;
+  const roundDown = (count: number): number =>
+    isApproximate && count < stream.length ? count - (count % NODE_ENTRIES) : count;
+  const [end, candidates] =
+    'minId' in threshold
+      ? [threshold.minId - 1n, maxCount]
+      : [MAX_ID, roundDown(Math.min(stream.length - threshold.maxLength, maxCount))];
+  if (candidates <= 0) return 0;
+  const oldest = stream.measureOldest(end, candidates, maxBytes);
+  const count = oldest.bytes >= maxBytes ? oldest.count : roundDown(oldest.count);
   if (count > 0) stream.deleteOldest(count);
   return count;
 }
@@ -246,7 +253,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N entries removed',
     summary: 'Removes the oldest entries of a stream.',
     usage: `key ${TRIM_USAGE}`,
-    differs: `${TRIM_DIFFERENCE} One call can remove about 50,000 small entries.`,
+    differs: `${TRIM_DIFFERENCE} One call can remove about 40,000 small entries.`,
     handler: xtrim,
   },
   {

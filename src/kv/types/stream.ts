@@ -115,9 +115,16 @@ export class Stream {
     return this.entries(0n, MAX_ID, 1, true)[0] ?? null;
   }
 
-  /** Counts the entries with an ID below `id`, up to `limit`. */
-  countBefore(id: StreamId, limit: number): number {
-    return this.key.range(this.#liveRange(0n, id - 1n, limit)).length;
+  /** Measures the entries up to `end` inclusive, until `limit` entries or `maxBytes` are reached. */
+  measureOldest(end: StreamId, limit: number, maxBytes: number): { count: number; bytes: number } {
+    let count = 0;
+    let bytes = 0;
+    for (const { value } of this.key.iterate(this.#liveRange(0n, end, limit))) {
+      count++;
+      bytes += value.length;
+      if (bytes >= maxBytes) break;
+    }
+    return { count, bytes };
   }
 
   /** Returns the number of entries that existed. */

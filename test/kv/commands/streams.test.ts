@@ -17,6 +17,13 @@ beforeEach(() => {
 });
 
 describe('streams', () => {
+  it.each(['MAXLEN ~ 5', 'MINID ~ 101'])('trims large entries in portions with %s', (option) => {
+    const value = Buffer.alloc(256 * 1024);
+    for (let id = 1; id <= 105; id++) keyspace.run('xadd', 's', id, 'f', value);
+    expect(run(`xtrim s ${option}`)).toBe(16);
+    expect(run(`xtrim s ${option.replace('~', '=')}`)).toBe(84);
+  });
+
   it('derives IDs from the wall clock, but never goes backwards', () => {
     keyspace.wallOffsetMs = 5000;
     const time = keyspace.now + 5000;
