@@ -17,8 +17,10 @@ const MAX_ELEMENTS = 2 * MAX_KEY_BYTES;
 const MAX_PATTERN_BYTES = 4 * MAX_KEY_BYTES;
 /** About 20 ms. A page has up to 1 MiB of keys, and a typical pattern takes one step per byte. */
 const MAX_STEPS = 4 * 1024 * 1024;
+const ELEMENT_BYTES = 8;
+const CLASS_BYTES = 512;
 
-interface StepBudget {
+export interface StepBudget {
   remaining: number;
 }
 
@@ -77,7 +79,7 @@ function matches(elements: readonly Element[], text: string, steps: StepBudget):
   let star = -1;
   let starText = 0;
   while (t < text.length) {
-    if (steps.remaining-- === 0) {
+    if (steps.remaining-- <= 0) {
       throw new RkvError(
         'LIMIT',
         'the pattern takes too long to match; use fewer characters after each *',
@@ -125,11 +127,17 @@ export function glob(pattern: Uint8Array, ignoreCase = false): (text: string) =>
   return (text) => matches(elements, ignoreCase ? text.toLowerCase() : text, steps);
 }
 
-/** Like `glob`, but with a fresh step budget for each input. The caller limits the pattern's length. */
-export function reusableGlob(pattern: Uint8Array): (text: string) => boolean {
+export const newStepBudget = (): StepBudget => ({ remaining: MAX_STEPS });
+
+/** Like `glob`, but the caller supplies the step budget and limits the pattern's length. */
+export function reusableGlob(pattern: Uint8Array): (text: string, steps: StepBudget) => boolean {
   const elements = compile(toByteKey(pattern));
-  return (text) => matches(elements, text, { remaining: MAX_STEPS });
+  return (text, steps) => matches(elements, text, steps);
 }
+
+/** Estimates the memory of a compiled latin1 pattern. */
+export const compiledGlobBytes = (pattern: string): number =>
+  ELEMENT_BYTES * pattern.length + CLASS_BYTES * (pattern.split('[').length - 1);
 
 /** Returns the prefix shared by all matches, truncated to the maximum key length. */
 export function literalPrefix(pattern: Uint8Array): Uint8Array {

@@ -1,7 +1,7 @@
 /** The subscriptions of this node's clients. */
 import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
-import { reusableGlob } from '../../common/glob.js';
+import { newStepBudget, reusableGlob, type StepBudget } from '../../common/glob.js';
 import type { ChannelMessage } from '../../kv/txn/txn.js';
 
 /** Channels and shard channels are separate namespaces. Patterns match only the former. */
@@ -10,7 +10,7 @@ export type SubscriptionKind = ChannelMessage[0] | 'pattern';
 export interface Subscriber {
   /** @param pattern - The pattern that matched, or null for a subscription by name. */
   onMessage(message: ChannelMessage, pattern: ByteKey | null): void;
-  /** One of the subscriber's patterns exceeded its step budget, and was removed. */
+  /** The subscriber's patterns together exceeded the step budget for one message. */
   onPatternTooSlow(): void;
 }
 
@@ -20,7 +20,7 @@ export class Subscriptions {
     shard: new Map(),
     pattern: new Map(),
   };
-  readonly #matchers = new Map<ByteKey, (channel: ByteKey) => boolean>();
+  readonly #matchers = new Map<ByteKey, (channel: ByteKey, steps: StepBudget) => boolean>();
 
   add(kind: SubscriptionKind, name: ByteKey, subscriber: Subscriber): void {
     const byName = this.#subscribers[kind];
@@ -51,24 +51,31 @@ export class Subscriptions {
       deliveries++;
     }
     if (kind === 'shard') return deliveries;
+    const stepsUsed = new Map<Subscriber, number>();
     for (const [pattern, subscribers] of this.#subscribers.pattern) {
-      if (!this.#matches(pattern, channel)) continue;
-      deliveries += subscribers.size;
-      for (const subscriber of subscribers) subscriber.onMessage(message, pattern);
+      const budget = newStepBudget();
+      const maxSteps = budget.remaining;
+      const isMatch = this.#matches(pattern, channel, budget);
+      for (const subscriber of subscribers) {
+        const steps = (stepsUsed.get(subscriber) ?? 0) + maxSteps - budget.remaining;
+        stepsUsed.set(subscriber, steps);
+        if (steps > maxSteps) subscriber.onPatternTooSlow();
+        else if (isMatch) {
+          subscriber.onMessage(message, pattern);
+          deliveries++;
+        }
+      }
     }
     return deliveries;
   }
 
-  #matches(pattern: ByteKey, channel: ByteKey): boolean {
+  /** Returns false, with a negative budget, if the budget runs out. */
+  #matches(pattern: ByteKey, channel: ByteKey, budget: StepBudget): boolean {
     try {
-      return this.#matchers.get(pattern)?.(channel) === true;
+      return this.#matchers.get(pattern)?.(channel, budget) === true;
     } catch (error) {
-      if (!(error instanceof RkvError)) throw error;
-      for (const subscriber of this.#subscribers.pattern.get(pattern) ?? []) {
-        this.remove('pattern', pattern, subscriber);
-        subscriber.onPatternTooSlow();
-      }
-      return false;
+      if (error instanceof RkvError) return false;
+      throw error;
     }
   }
 }

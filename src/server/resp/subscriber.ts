@@ -5,6 +5,7 @@ import type {
   Subscriptions,
 } from '../../cluster/pubsub/subscriptions.js';
 import type { ByteKey } from '../../common/bytes.js';
+import { compiledGlobBytes } from '../../common/glob.js';
 import { MAX_REQUEST_BYTES } from '../../common/limits.js';
 import { bulk } from '../../common/reply.js';
 import type { ChannelMessage } from '../../kv/txn/txn.js';
@@ -16,6 +17,9 @@ const MESSAGE_TYPES = {
 };
 /** Approximate memory per subscription, excluding its name. */
 const SUBSCRIPTION_OVERHEAD_BYTES = 128;
+
+const subscriptionBytes = (kind: SubscriptionKind, name: ByteKey): number =>
+  SUBSCRIPTION_OVERHEAD_BYTES + name.length + (kind === 'pattern' ? compiledGlobBytes(name) : 0);
 
 export interface PushTarget {
   /** Sends an out-of-band message, or disconnects a client that is too far behind. */
@@ -49,9 +53,9 @@ export class ClientSubscriber implements Subscriber {
     return kind === 'shard' ? shard.size : channel.size + pattern.size;
   }
 
-  hasCapacityFor(names: readonly ByteKey[]): boolean {
+  hasCapacityFor(kind: SubscriptionKind, names: readonly ByteKey[]): boolean {
     return (
-      names.reduce((sum, name) => sum + SUBSCRIPTION_OVERHEAD_BYTES + name.length, this.#bytes) <=
+      names.reduce((sum, name) => sum + subscriptionBytes(kind, name), this.#bytes) <=
       MAX_REQUEST_BYTES
     );
   }
@@ -59,13 +63,13 @@ export class ClientSubscriber implements Subscriber {
   subscribe(kind: SubscriptionKind, name: ByteKey): void {
     if (this.names[kind].has(name)) return;
     this.names[kind].add(name);
-    this.#bytes += SUBSCRIPTION_OVERHEAD_BYTES + name.length;
+    this.#bytes += subscriptionBytes(kind, name);
     this.#subscriptions.add(kind, name, this);
   }
 
   unsubscribe(kind: SubscriptionKind, name: ByteKey): void {
     if (!this.names[kind].delete(name)) return;
-    this.#bytes -= SUBSCRIPTION_OVERHEAD_BYTES + name.length;
+    this.#bytes -= subscriptionBytes(kind, name);
     this.#subscriptions.remove(kind, name, this);
   }
 
@@ -84,6 +88,8 @@ export class ClientSubscriber implements Subscriber {
   }
 
   onPatternTooSlow(): void {
+    // The socket reports its closing only after the rest of the batch has been delivered.
+    this.unsubscribeAll();
     this.#target.destroy();
   }
 }

@@ -37,7 +37,7 @@ function subscribe(call: LocalCall, kind: SubscriptionKind): void {
   if (args.some(({ length }) => length > MAX_KEY_BYTES)) throw CHANNEL_TOO_LONG;
   const names = args.map(toByteKey);
   client.subscriber ??= new ClientSubscriber(context.pubsub.subscriptions, client.control);
-  if (!client.subscriber.hasCapacityFor(names)) throw TOO_MANY_SUBSCRIPTIONS;
+  if (!client.subscriber.hasCapacityFor(kind, names)) throw TOO_MANY_SUBSCRIPTIONS;
   for (const name of names) {
     client.subscriber.subscribe(kind, name);
     confirm(call, kind, 'subscribe', name);
