@@ -22,7 +22,10 @@ interface Member {
   readonly reject: (error: unknown) => void;
 }
 
-/** A group has one revision and one request ID, so its members must depend on neither. */
+/**
+ * A group has one revision and one request ID, so its members must depend on neither. They must not
+ * publish either: a reply with messages is not an array, which `run` takes for a failed group.
+ */
 export function groupableCommands({
   command,
   requestId,
@@ -34,7 +37,10 @@ export function groupableCommands({
     .map(getSpec)
     .every(
       ({ group, keys, movableKeys, hasUndeclaredKeys }) =>
-        group !== 'rkv' && !hasUndeclaredKeys && (keys ?? movableKeys) !== undefined,
+        group !== 'rkv' &&
+        group !== 'pubsub' &&
+        !hasUndeclaredKeys &&
+        (keys ?? movableKeys) !== undefined,
     );
   return watched.length === 0 && isPlain ? commands : null;
 }
