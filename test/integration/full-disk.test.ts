@@ -117,7 +117,8 @@ it('serves reads and deletes below the reserve, and recovers automatically', {
   if (skipReason !== null) return test.skip(skipReason);
   let node = await serve();
   for (let i = 0; i < 20; i++) await node.client.set(`k${i}`, 'x'.repeat(10_000));
-  const many = Array.from({ length: 2_000 }, (_, i) => `many:${i}`);
+  // In one shard, so that deleting them is acknowledged before the flush that stops the node.
+  const many = Array.from({ length: 2_000 }, (_, i) => `{many}:${i}`);
   await node.client.mset(many.map((key) => [key, 'x']));
   await fillUntil(40 * MIB);
   await waitUntilFull(node.client);

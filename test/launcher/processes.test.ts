@@ -153,8 +153,9 @@ describe('detached', () => {
       nodes.map(({ pid }) => ['up', pid]),
     );
     expect(await down(cluster(), false)).toMatchObject({ state: 'stopped', supervisor: null });
-    expect(isAlive(identity)).toBe(false);
     expect(await home.nodePids()).toEqual([]);
+    // `down` returns when the recreated socket closes, just before the process exits.
+    await waitUntil('the supervisor to exit', async () => !isAlive(identity));
   });
 
   it('an `up` that is interrupted leaves no supervisor and no node', async () => {

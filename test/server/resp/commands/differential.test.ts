@@ -213,8 +213,9 @@ describe.skipIf(!hasRedis)('against a real Redis', () => {
       const dump = [bytes('dump'), bytes('k')];
       const theirs = await redis.call(dump);
       const mine = ours.call(dump);
-      // Redis compresses longer repetitive strings.
-      if (item.length <= 20) expect(mine).toBe(theirs);
+      // Redis compresses longer repetitive strings. The trailer (RDB version and checksum) differs,
+      // because rkv writes a version that Redis 7.0 can also read.
+      if (item.length <= 20) expect(mine.slice(0, -12)).toBe(theirs.slice(0, -12));
       const payload = (reply: string) =>
         Buffer.from(reply.slice(reply.indexOf('\r\n') + 2, -2), 'latin1');
       const restore = (reply: string) => [bytes('restore'), bytes('k'), bytes('0'), payload(reply)];
