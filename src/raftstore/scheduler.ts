@@ -23,8 +23,8 @@ export interface SchedulerDeps {
 
 /** A replica that blocks the event loop for this long, as a runaway script does, causes a pause. */
 const STALL_MS = 100;
-/** Long enough to deliver overdue ticks and send heartbeats. */
-const PAUSE_MS = 10;
+/** Long enough for a heartbeat round trip and a WAL sync, even on a busy machine. */
+const PAUSE_MS = 100;
 
 export class Scheduler {
   readonly #deps: SchedulerDeps;

@@ -2,6 +2,7 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
+import { preferredLeader } from '../../src/common/shard/preferred-leader.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { connectToCluster } from './writers.js';
 
@@ -74,10 +75,10 @@ it('pages through a stream in the key viewer', async () => {
 it('stops concurrent runaway scripts without a write or an election', async () => {
   const terms = async () => (await client.admin.status()).shards.map(({ term }) => term);
   // A leadership transfer would also advance a term.
-  await waitFor(
-    'balanced leaders',
-    async () =>
-      new Set((await client.admin.status()).shards.map(({ leader }) => leader)).size === 3,
+  await waitFor('balanced leaders', async () =>
+    (await client.admin.status()).shards.every(
+      ({ id, leader, members }) => leader === preferredLeader(id, members, null),
+    ),
   );
   const before = await terms();
   const calls = KEYS.flatMap((key) => [
