@@ -30,9 +30,8 @@ export const embedded = (options: EmbeddedOptions) => ({ ...options });
 export const running = (node: RunningNode) => ({ ...node });
 export const shard = (status: ShardStatus) => ({ ...status });
 export const partsOf = (reply: Reply) => {
-  if (reply.kind === 'item') return reply.revision;
-  if (reply.kind === 'page') return reply.items;
-  return reply.kind === 'failed' ? reply.code : null;
+  if (reply === null || typeof reply !== 'object' || !('kind' in reply)) return null;
+  return reply.kind === 'error' ? reply.code : reply;
 };
 export const detailsOf = (error: RkvError) => error.details;
 export const start = () => startNode({ bootstrap: new Map([[nodeId(1), '127.0.0.1:7510']]) });
@@ -48,7 +47,7 @@ export const core = (config: RaftConfig) => {
   const members = { voters: [replicaId(1)], outgoing: [], learners: [], learnersNext: [] };
   const state = {
     hardState: { term: term(0), vote: null, commit: logIndex(0) },
-    floor: { index: logIndex(0), term: term(0) },
+    lastCompacted: { index: logIndex(0), term: term(0) },
     entries: [],
     applied: logIndex(0),
     members: { ...members, autoLeave: false },

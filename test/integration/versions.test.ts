@@ -113,7 +113,7 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
   const transferring = transferAllLeaders(client, 3, () => stopped);
   for (const end of await ends) {
     expect(end?.code).toBe(7);
-    expect(end?.stderr).toContain('entry version 4 was written by a newer rkv');
+    expect(end?.stderr).toContain('newer rkv (unknown entry version 4); upgrade this node"');
   }
   stopped = true;
   await client.close();

@@ -36,8 +36,7 @@ export function toNodeError(thrown: unknown): RkvError {
     });
   }
   if (thrown instanceof UnknownEntryError) {
-    const message = `${thrown.message} was written by a newer rkv; upgrade this node`;
-    return new RkvError('CONFLICT', message, { cause: thrown });
+    return new RkvError('CONFLICT', thrown.message, { cause: thrown });
   }
   return toRkvError(thrown);
 }

@@ -48,7 +48,7 @@ export const PLACEHOLDERS: Readonly<Record<string, readonly string[]>> = {
   list: words('{t}list1 {t}list2'),
   set: words('{t}set1 {t}set2'),
   zset: words('{t}zset1 {t}zset2'),
-  item: ['a', 'b', 'c', '1', '2', '10', '', 'a\0', '\xff'],
+  item: ['a', 'b', 'c', '1', '2', '10', '', 'e\0', '\xff'],
   lex: ['-', '+', '[a', '(a', '[b', '(b', '(\xff', '[', '(', 'a', '-a', ''],
   pattern: words('{t}string* {t}hash*->a {t}hash*-> # nosort'),
   // DUMP of the string "10", with RDB version 9.
