@@ -33,7 +33,7 @@ it('runs slow commands one at a time and in turn, while Raft continues', () => {
   expect(new Set(processed)).toEqual(new Set(groups));
   expect(executed).toEqual([1]);
   for (let i = 0; i < 3; i++) {
-    clock.advance(10);
+    clock.advance(100);
     clock.runDeferred();
   }
   expect(executed).toEqual([1, 2, 3, 1]);
