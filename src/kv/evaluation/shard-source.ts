@@ -333,19 +333,19 @@ export class ShardSource implements TxnSource {
     });
   }
 
-  async #loadWhole(collections: readonly CollectionRef[]): Promise<void> {
+  /** Loads small collections one after another, starting at `index`. */
+  #loadWhole(collections: readonly CollectionRef[], index = 0): Promise<void> | undefined {
     const state = this.#state;
-    for (const collection of collections) {
-      const isReleased = this.#unpins === null;
-      if (isReleased || state.detached || !contains(state.descriptor.range, collection.bucket))
-        return;
-      this.#loadedBytes += await state.elements.load(
-        collection,
-        { from: '', to: null },
-        SMALL_COLLECTION.records + 1,
-        this.#deadline,
-      );
-    }
+    const collection = collections[index];
+    const isReleased = this.#unpins === null;
+    if (collection === undefined || isReleased || state.detached) return undefined;
+    if (!contains(state.descriptor.range, collection.bucket)) return undefined;
+    return state.elements
+      .load(collection, { from: '', to: null }, SMALL_COLLECTION.records + 1, this.#deadline)
+      .then((bytes) => {
+        this.#loadedBytes += bytes;
+        return this.#loadWhole(collections, index + 1);
+      });
   }
 
   #pin(collection: CollectionRef): void {

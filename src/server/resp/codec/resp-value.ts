@@ -25,7 +25,6 @@ export type Collection =
   | { readonly kind: 'array' | 'set' | 'push'; readonly items: readonly RespValue[] }
   | { readonly kind: 'map'; readonly entries: readonly (readonly [RespValue, RespValue])[] };
 
-export const simple = (text: string): RespValue => ({ kind: 'simple', text });
 export const integer = (value: number | bigint): RespValue => ({ kind: 'integer', value });
 export const bulk = (bytes: Uint8Array | string): RespValue => ({
   kind: 'bulk',
