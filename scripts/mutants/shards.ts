@@ -12,8 +12,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'src/kv/evaluation/shard-source.ts',
-        find: '!contains(state.descriptor.range, ref.bucket)',
-        replace: 'false',
+        find: '!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey()',
+        replace: 'false) this.#onForeignKey()',
       },
     ],
     caughtBy: [

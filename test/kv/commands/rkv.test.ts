@@ -24,6 +24,16 @@ describe('commands behind the typed APIs', () => {
     expect(await driver.read('rkv.get', 'k')).toBe('[d, 6, null]');
   });
 
+  it('rkv.ready counts the blocked clients that a key can serve', async () => {
+    const driver = await Driver.open();
+    expect(await driver.read('rkv.ready', 'list', 'LIST', '')).toBe('0');
+    await driver.write('rpush', 'list', 'a', 'b');
+    expect(await driver.read('rkv.ready', 'list', 'LIST', '')).toBe('2');
+    await driver.write('xadd', 'stream', '5-0', 'f', 'v');
+    expect(await driver.read('rkv.ready', 'stream', 'STREAM', '4-0')).toBe('1');
+    expect(await driver.read('rkv.ready', 'stream', 'STREAM', '5-0')).toBe('0');
+  });
+
   it('del, exists', async () => {
     const driver = await Driver.open();
     expect(await driver.write('mset', 'a', 1, 'b', 2, 'c', 3, 'a', 4)).toBe('OK');
