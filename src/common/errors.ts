@@ -91,6 +91,20 @@ export const ERRORS = {
     'the write timed out and may or may not have been applied',
   ),
   CONFLICT: spec('refused', false, 7, 'the operation conflicts with the current state'),
+  WATCH_TOKEN_INVALID: spec(
+    'usage',
+    false,
+    2,
+    'the resume token is malformed or belongs to a watch of other keys',
+  ),
+  WATCH_TOKEN_FOREIGN: spec('refused', false, 7, 'the resume token is from another cluster'),
+  WATCH_TOKEN_EXPIRED: spec(
+    'refused',
+    false,
+    7,
+    'the changes since the resume token are no longer retained',
+  ),
+  WATCH_LAGGED: spec('refused', false, 7, 'the watcher fell behind the retained history'),
   PORT_TAKEN: spec('refused', false, 7, 'a port is in use by another process'),
   IN_USE: spec('refused', false, 7, 'the data directory is in use by another process'),
   WRONG_IDENTITY: spec(
