@@ -29,6 +29,10 @@ export type CallResult =
 export interface ConnectOptions {
   /** gRPC addresses as `host:port`. One is enough; the other nodes are discovered. */
   readonly endpoints: readonly string[];
+  /** The user to log in as. Default: `admin`, if there is a password. */
+  readonly user?: string | undefined;
+  /** Sent when connecting, so use TLS on an untrusted network. */
+  readonly password?: string | undefined;
   /** Connect timeout and default call timeout in milliseconds, 1 to 600,000. Default: 5,000. */
   readonly timeoutMs?: number;
   /** Default database, 0 to 15. Default: 0. */

@@ -1,5 +1,6 @@
 /** All options, in the order in which help and configs/reference.yaml show them. */
 import type { OptionSpec } from '../option-spec.js';
+import { AUTH_OPTIONS } from './auth.js';
 import { BALANCER_OPTIONS } from './balancer.js';
 import { CLIENT_OPTIONS } from './clients.js';
 import { CONSENSUS_OPTIONS } from './consensus.js';
@@ -12,6 +13,7 @@ export const OPTION_SPECS = {
   ...CONSENSUS_OPTIONS,
   ...STORAGE_OPTIONS,
   ...CLIENT_OPTIONS,
+  ...AUTH_OPTIONS,
   ...REDIS_OPTIONS,
   ...BALANCER_OPTIONS,
 } as const satisfies Record<string, OptionSpec>;
