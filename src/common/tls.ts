@@ -1,0 +1,60 @@
+/** TLS settings and error reporting shared by nodes, clients and the CLI. Does not load node:tls. */
+import { readFile } from 'node:fs/promises';
+import { RkvError } from './errors.js';
+
+export const MIN_TLS_VERSION = 'TLSv1.2';
+
+/** The first byte that a TLS client sends (RFC 8446, section 5.1). */
+export const TLS_HANDSHAKE_RECORD = 0x16;
+
+/** The name that marks a certificate as a node's, unless `tlsPeerNames` says otherwise. */
+export const DEFAULT_PEER_NAME = 'rkv-node';
+
+/** The extended key usage of server certificates (RFC 5280, section 4.2.1.12). */
+export const SERVER_AUTH_OID = '1.3.6.1.5.5.7.3.1';
+
+/** Marks a TLS failure, because grpc-js passes connection errors on only as text. */
+export const TLS_ERROR_PREFIX = 'TLS error: ';
+
+/** Extracts the TLS failure from the text of a gRPC error. Returns null for other errors. */
+export function findTlsError(text: string): string | null {
+  const start = text.indexOf(TLS_ERROR_PREFIX);
+  return start < 0 ? null : text.slice(start).replace(/\. Resolution note:.*/s, '');
+}
+
+const UNTRUSTED = 'is not signed by a trusted CA';
+
+const VERIFY_ERRORS: ReadonlyMap<string, string> = new Map([
+  ['CERT_HAS_EXPIRED', 'or its CA has expired'],
+  ['CERT_NOT_YET_VALID', 'is not valid yet (check the clocks)'],
+  ['INVALID_PURPOSE', 'has the wrong key usage (nodes need serverAuth and clientAuth)'],
+  ['CERT_SIGNATURE_FAILURE', UNTRUSTED],
+  ['DEPTH_ZERO_SELF_SIGNED_CERT', UNTRUSTED],
+  ['SELF_SIGNED_CERT_IN_CHAIN', UNTRUSTED],
+  ['UNABLE_TO_GET_ISSUER_CERT', UNTRUSTED],
+  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNTRUSTED],
+  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNTRUSTED],
+]);
+
+/** Explains an OpenSSL verification code, in words that follow "the certificate". */
+export const describeVerifyError = (code: string): string =>
+  VERIFY_ERRORS.get(code) ?? `is invalid (${code})`;
+
+/**
+ * Reads a certificate or key.
+ *
+ * @param source - The option that named the file, for the error message.
+ * @throws {RkvError} `USAGE` if the file is unreadable or not in PEM format.
+ */
+export async function readPem(path: string, source: string): Promise<string> {
+  const pem = await readFile(path, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
+    throw new RkvError('USAGE', `${source}: cannot read ${path} (${code})`);
+  });
+  if (
+    pem.includes('-----BEGIN ') &&
+    pem.lastIndexOf('-----END ') > pem.lastIndexOf('-----BEGIN ')
+  ) {
+    return pem;
+  }
+  throw new RkvError('USAGE', `${source}: ${path} is not a complete PEM file`);
+}
