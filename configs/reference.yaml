@@ -64,7 +64,7 @@ advertisePeer: null
 # host:port or null · --advertise-redis-cluster · RKV_ADVERTISE_REDIS_CLUSTER
 advertiseRedisCluster: null
 
-# Allow non-loopback listen addresses. Traffic is neither encrypted nor authenticated.
+# Allow non-loopback listen addresses without TLS or without authentication.
 # true or false · --insecure-listen · RKV_INSECURE_LISTEN
 insecureListen: false
 
@@ -75,6 +75,26 @@ logLevel: info
 # Log format. `auto` is pretty on a terminal and JSON lines otherwise.
 # one of auto, json, pretty · --log-format · RKV_LOG_FORMAT
 logFormat: auto
+
+# PEM certificate chain of this node. Enables TLS on every port. Reloaded on change.
+# a path · --tls-cert-file · RKV_TLS_CERT_FILE
+tlsCertFile: null
+
+# Unencrypted PEM private key of this node.
+# a path · --tls-key-file · RKV_TLS_KEY_FILE
+tlsKeyFile: null
+
+# PEM certificates of the CAs that sign node and client certificates.
+# a path · --tls-ca-file · RKV_TLS_CA_FILE
+tlsCaFile: null
+
+# Comma-separated names. A node's certificate must have one as a DNS name or common name.
+# text · --tls-peer-names · RKV_TLS_PEER_NAMES
+tlsPeerNames: rkv-node
+
+# Require a certificate signed by the CA from Redis, HTTP and gRPC clients too.
+# true or false · --tls-client-auth · RKV_TLS_CLIENT_AUTH
+tlsClientAuth: false
 
 # Initial number of shards. Use `rkv shard split` and `merge` to change it later.
 # an integer from 1 to 256 · immutable · --shards · RKV_SHARDS
@@ -247,6 +267,14 @@ httpBufferBytes: 256 MiB
 # Extra host names that HTTP clients may use, comma-separated, or `*` for any.
 # text or null · --http-allowed-hosts · RKV_HTTP_ALLOWED_HOSTS
 httpAllowedHosts: null
+
+# Require a login. If the cluster has no users, create `admin` with the password in this file.
+# a path · --admin-password-file · RKV_ADMIN_PASSWORD_FILE
+adminPasswordFile: null
+
+# At startup, give `admin` all rights and the password in adminPasswordFile.
+# true or false · --reset-admin-password · RKV_RESET_ADMIN_PASSWORD
+resetAdminPassword: false
 
 # Pause reading from a Redis connection that has this many pending commands.
 # an integer from 1 to 1000000 · --redis-pipeline-requests · RKV_REDIS_PIPELINE_REQUESTS

@@ -24,6 +24,7 @@ export type {
   Page,
   ScanOptions,
   SetOptions,
+  TlsOptions,
   Value,
   WriteResult,
 } from './client/types.js';

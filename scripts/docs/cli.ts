@@ -47,6 +47,7 @@ function documentFlags({ flags }: CliCommand): Promise<FlagDoc[]> {
           typeof source === 'function' ? await source({ options: flag, flags: {} }) : source;
         if (value !== undefined) description += ` (default: ${inlineCode(String(value))})`;
       }
+      if (flag.env) description += ` [env: ${flag.env}]`;
       if (flag.required) description += ' (required)';
       return { name, syntax, description };
     }),

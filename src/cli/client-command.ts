@@ -9,6 +9,7 @@ import { RkvError } from '../common/errors.js';
 import { parseDurationFlag } from '../config/units.js';
 import { type EndpointFlags, explicitEndpoints, resolveEndpoints } from '../launcher/endpoints.js';
 import { BaseCommand } from './base-command.js';
+import { type TlsFlags, tlsFlags, tlsFromFlags } from './tls-flags.js';
 
 /** Parses a duration such as `5s` or `200ms` into milliseconds. A bare number means seconds. */
 function parseDuration(name: string, text: string, allowZero = false): number {
@@ -56,7 +57,7 @@ export const clusterFlags = {
 };
 
 export abstract class ClientCommand<T extends typeof Command> extends BaseCommand<T> {
-  static override baseFlags = { ...BaseCommand.baseFlags, ...clusterFlags };
+  static override baseFlags = { ...BaseCommand.baseFlags, ...clusterFlags, ...tlsFlags };
 
   protected get timeoutMs(): number {
     return (this.flags as { readonly timeout: number }).timeout;
@@ -79,6 +80,7 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
     ]);
     const client = await connect({
       endpoints,
+      tls: await tlsFromFlags(this.flags as TlsFlags, undefined),
       timeoutMs: this.timeoutMs,
       ...this.connectOptions(),
     }).catch((thrown) => this.#rethrowConnectError(thrown));

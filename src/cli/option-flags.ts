@@ -8,6 +8,7 @@ const HELP_GROUP_BY_PREFIX: Readonly<Record<string, string>> = {
   listen: 'ADDRESSES',
   advertise: 'ADDRESSES',
   insecure: 'ADDRESSES',
+  tls: 'TLS',
 };
 const NODE_OPTIONS = [
   'nodeId',

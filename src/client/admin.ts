@@ -2,7 +2,6 @@
 import { randomUUID } from 'node:crypto';
 import {
   type ClientUnaryCall,
-  credentials,
   Client as GrpcClient,
   type ServiceError,
   status,
@@ -13,6 +12,7 @@ import type { JobRequest, JobStatus, StartJobRequest } from '../common/jobs.js';
 import type { ClusterStatus } from '../common/status.js';
 import { ADMIN_METHODS, ERROR_TRAILER, type UnaryMethod } from '../rpc/codec/client/admin.js';
 import { decodeError } from '../rpc/codec/client/error.js';
+import { channelCredentials, type TlsDialOptions } from '../rpc/tls-credentials.js';
 import { CHANNEL_OPTIONS } from './connection.js';
 import type { RoutingTable } from './routing-table.js';
 import { normalizeTimeoutMs, validateId } from './validation.js';
@@ -30,6 +30,7 @@ interface ClusterEndpoints {
   /** Known node addresses, connected ones first. */
   readonly addresses: readonly string[];
   readonly routingTable: RoutingTable;
+  readonly tls?: TlsDialOptions | undefined;
 }
 
 /** Added to the client's deadline so that the server times out first and can report why. */
@@ -291,7 +292,11 @@ export class AdminClient {
   #channel(address: string): GrpcClient {
     let channel = this.#channels.get(address);
     if (channel === undefined) {
-      channel = new GrpcClient(address, credentials.createInsecure(), CHANNEL_OPTIONS);
+      channel = new GrpcClient(
+        address,
+        channelCredentials(address, this.#nodes.tls),
+        CHANNEL_OPTIONS,
+      );
       this.#channels.set(address, channel);
     }
     return channel;

@@ -1,4 +1,5 @@
 import { RkvError } from '../common/errors.js';
+import { findTlsError } from '../common/tls.js';
 import { Client } from './client.js';
 import { Dispatcher } from './dispatcher.js';
 import type { ConnectOptions } from './types.js';
@@ -16,7 +17,8 @@ function validateEndpoint(endpoint: string): void {
  *
  * @example
  * const client = await connect({ endpoints: ['127.0.0.1:7410'] });
- * @throws {RkvError} `USAGE` for invalid options; `UNREACHABLE` if no endpoint responds in time.
+ * @throws {RkvError} `USAGE` for invalid options; `UNREACHABLE` if no endpoint responds in time;
+ *   `TLS_FAILED` if a certificate is rejected or only one side uses TLS.
  */
 export async function connect(options: ConnectOptions): Promise<Client> {
   if (options.endpoints.length === 0)
@@ -27,7 +29,8 @@ export async function connect(options: ConnectOptions): Promise<Client> {
     await dispatcher.connect();
   } catch (error) {
     dispatcher.close();
-    throw error;
+    const isTlsFailure = error instanceof RkvError && findTlsError(error.message) !== null;
+    throw isTlsFailure ? new RkvError('TLS_FAILED', error.message) : error;
   }
   return new Client(dispatcher, options);
 }

@@ -6,7 +6,6 @@
 import {
   type ChannelOptions,
   type ClientDuplexStream,
-  credentials,
   Client as GrpcClient,
   Metadata,
   type ServiceError,
@@ -15,6 +14,7 @@ import { AdaptiveBatcher } from '../common/adaptive-batcher.js';
 import type { Clock, Timer } from '../common/clock.js';
 import type { EpochMs } from '../common/ids.js';
 import type { Topology } from '../common/status.js';
+import { findTlsError } from '../common/tls.js';
 import { KV_SESSION_PATH } from '../rpc/codec/client/admin.js';
 import { encodeClientFrame } from '../rpc/codec/client/request.js';
 import {
@@ -23,6 +23,7 @@ import {
   type ServerFrameHandler,
 } from '../rpc/codec/client/response.js';
 import { WireError } from '../rpc/codec/wire.js';
+import { channelCredentials, type TlsDialOptions } from '../rpc/tls-credentials.js';
 import { setIoTimeout } from './io-timeout.js';
 import type { PendingRequest } from './pending-request.js';
 
@@ -30,6 +31,7 @@ import type { PendingRequest } from './pending-request.js';
 export interface ConnectionOwner {
   readonly session: string;
   readonly clock: Clock;
+  readonly tls?: TlsDialOptions | undefined;
   /** The ack watermark that is safe to send with this timestamp. */
   ackWatermarkAt(time: EpochMs): number;
   /** The estimated current cluster time, used to timestamp first attempts. */
@@ -85,7 +87,7 @@ export function describeConnectionError(details: string): string {
   if (/EHOSTUNREACH|ENETUNREACH/.test(details)) return 'no route';
   // Typically the Redis port or the peer port.
   if (/Protocol error|does not implement/.test(details)) return "not a node's gRPC port";
-  return details;
+  return findTlsError(details) ?? details;
 }
 
 const identity = (bytes: Buffer): Buffer => bytes;
@@ -112,7 +114,11 @@ export class Connection implements ServerFrameHandler {
     this.address = address;
     this.#owner = owner;
     this.#batcher = new AdaptiveBatcher(owner.clock, this.#flush);
-    this.#channel = new GrpcClient(address, credentials.createInsecure(), CHANNEL_OPTIONS);
+    this.#channel = new GrpcClient(
+      address,
+      channelCredentials(address, owner.tls),
+      CHANNEL_OPTIONS,
+    );
     this.#call = this.#channel.makeBidiStreamRequest(
       KV_SESSION_PATH,
       identity,

@@ -13,6 +13,7 @@ import { createPrng, type Prng } from '../common/prng.js';
 import { type Command, LINEARIZABLE, type ReadMode, requestBytes } from '../common/request.js';
 import type { Topology } from '../common/status.js';
 import type { ReplyOrError } from '../rpc/codec/client/response.js';
+import type { TlsDialOptions } from '../rpc/tls-credentials.js';
 import type { Connection, ConnectionOwner } from './connection.js';
 import { DeadlineTimer } from './deadline-timer.js';
 import { setIoTimeout } from './io-timeout.js';
@@ -21,6 +22,7 @@ import { ConnectionPool } from './pool.js';
 import { RetryQueue } from './retry-queue.js';
 import { RoutingTable, routingBucket } from './routing-table.js';
 import { ClientSession } from './session.js';
+import { resolveTls } from './tls.js';
 import type { ConnectOptions } from './types.js';
 import { checkCommand, normalizeReadMode } from './validation.js';
 
@@ -57,6 +59,7 @@ export interface SubmitOptions {
 export class Dispatcher implements ConnectionOwner {
   readonly clock: Clock;
   readonly routingTable = new RoutingTable();
+  readonly tls: TlsDialOptions | undefined;
   readonly #clientSession = new ClientSession();
   readonly #pool: ConnectionPool;
   readonly #random: Prng;
@@ -83,6 +86,7 @@ export class Dispatcher implements ConnectionOwner {
     this.#read = normalizeReadMode(options.read ?? LINEARIZABLE);
     this.#maxPending = options.maxPending ?? DEFAULT_MAX_PENDING;
     this.#maxPendingBytes = options.maxPendingBytes ?? DEFAULT_MAX_PENDING_BYTES;
+    this.tls = resolveTls(options.tls);
     this.#endpoints = [...new Set(options.endpoints)];
     this.#random = createPrng(randomInt(2 ** 32));
     this.#clockOffset = this.clock.wall() - this.clock.monotonic();

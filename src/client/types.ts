@@ -25,6 +25,18 @@ export type CallResult =
   | RkvError
   | CallResult[];
 
+/** TLS settings. Certificates and keys are PEM contents, not file names. */
+export interface TlsOptions {
+  /** The CAs that verify the nodes. Default: Node.js's CAs. */
+  readonly ca?: string | Buffer;
+  /** A client certificate, for nodes that run with `tlsClientAuth`. */
+  readonly cert?: string | Buffer;
+  /** The private key of `cert`. */
+  readonly key?: string | Buffer;
+  /** The name to expect in every node's certificate. Default: the host that is dialed. */
+  readonly serverName?: string;
+}
+
 /** Options for `connect`. */
 export interface ConnectOptions {
   /** gRPC addresses as `host:port`. One is enough; the other nodes are discovered. */
@@ -43,6 +55,8 @@ export interface ConnectOptions {
   readonly maxPending?: number;
   /** Pending request bytes above which calls fail with `OVERLOADED`. Default: 256 MiB. */
   readonly maxPendingBytes?: number;
+  /** Connect with TLS. `true` uses the default settings. Default: plaintext. */
+  readonly tls?: boolean | TlsOptions | undefined;
   /** Replaces the system clock, for tests. */
   readonly clock?: Clock;
 }

@@ -64,6 +64,7 @@ export const ERRORS = {
   NOT_FOUND: spec('refused', false, 1, 'no such key, shard, node or job'),
   CONDITION_FALSE: spec('refused', false, 1, 'the condition was not met'),
   UNREACHABLE: spec('refused', true, 3, 'no endpoint could be reached'),
+  TLS_FAILED: spec('refused', false, 4, 'a certificate was rejected, or only one side uses TLS'),
   NO_CLUSTER: spec('refused', false, 3, 'no such local cluster is running'),
   NOT_ALLOWED: spec('refused', false, 4, 'the operation is not allowed'),
   NO_LEADER: spec('refused', true, 5, 'the shard has no leader'),

@@ -19,6 +19,14 @@ export interface Listener {
   close(): void;
 }
 
+type SocketHandler = (socket: Socket) => void;
+
+/** Wraps a connection handler, so that it receives sockets only after a verified TLS handshake. */
+export type TlsTerminator = (onVerified: SocketHandler) => SocketHandler;
+
+/** The terminator of a port without TLS. */
+export const plaintext: TlsTerminator = (onSocket) => onSocket;
+
 function listenAt(
   host: string,
   port: number,

@@ -53,7 +53,7 @@ export async function loadOptions(sources: OptionSources): Promise<LoadedOptions
 }
 
 /**
- * Validates the options passed to `startNode`, ignoring undefined values. Makes `dataDir` absolute,
+ * Validates the options passed to `startNode`, ignoring undefined values. Makes paths absolute,
  * because the host program may change its working directory. Throws `USAGE`.
  */
 export function resolveEmbeddedOptions(overrides: Readonly<Record<string, unknown>>): Options {
@@ -66,8 +66,15 @@ export function resolveEmbeddedOptions(overrides: Readonly<Record<string, unknow
     }
     builder.setScalar(name, value, 'program', 'startNode');
   }
-  const options = builder.build();
-  return { ...options, dataDir: resolve(options.dataDir) };
+  return withAbsolutePaths(builder.build());
+}
+
+/** Resolves every path option against the working directory. */
+export function withAbsolutePaths(options: Options): Options {
+  const paths = OPTION_NAMES.filter(
+    (name) => optionSpec(name).type === 'path' && options[name] !== null,
+  ).map((name) => [name, resolve(String(options[name]))]);
+  return { ...options, ...Object.fromEntries(paths) };
 }
 
 /** Accumulates option values on top of the defaults. Later values override earlier ones. */

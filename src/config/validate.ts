@@ -245,16 +245,31 @@ export function validateConstraints(options: Options): void {
   );
 }
 
-/** Throws `USAGE` if a listener binds a non-loopback address without `insecureListen`. */
+/**
+ * Throws `USAGE` if TLS is partly configured, or if a listener binds a non-loopback address without
+ * either `insecureListen` or both TLS and authentication.
+ */
 export function validateListenAddresses(options: Options): void {
+  validateTlsOptions(options);
   const exposed = options.insecureListen ? null : findExposedListener(options);
   if (exposed === null) return;
-  throw new RkvError(
-    'USAGE',
-    `${exposed} is not loopback: rkv has no TLS yet, so anyone on the network could read and ` +
-      'write',
-    { hint: '--insecure-listen if the network is trusted' },
-  );
+  const missing = [];
+  if (options.tlsCertFile === null) missing.push('TLS (--tls-cert-file)');
+  if (options.adminPasswordFile === null && !options.tlsClientAuth) {
+    missing.push('authentication (--admin-password-file)');
+  }
+  if (missing.length === 0) return;
+  throw new RkvError('USAGE', `${exposed} is not loopback, so it needs ${missing.join(' and ')}`, {
+    hint: '--insecure-listen if the network is trusted',
+  });
+}
+
+function validateTlsOptions(options: Options): void {
+  const files = ['tlsCertFile', 'tlsKeyFile', 'tlsCaFile'] as const;
+  const missing = files.filter((name) => options[name] === null);
+  if (missing.length === 0 || (missing.length === files.length && !options.tlsClientAuth)) return;
+  const flags = missing.map((name) => `--${flagName(name)}`);
+  throw new RkvError('USAGE', `TLS also needs ${flags.join(' and ')}`);
 }
 
 /**

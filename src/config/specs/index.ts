@@ -7,9 +7,11 @@ import { CONSENSUS_OPTIONS } from './consensus.js';
 import { NODE_OPTIONS } from './node.js';
 import { REDIS_OPTIONS } from './redis.js';
 import { STORAGE_OPTIONS } from './storage.js';
+import { TLS_OPTIONS } from './tls.js';
 
 export const OPTION_SPECS = {
   ...NODE_OPTIONS,
+  ...TLS_OPTIONS,
   ...CONSENSUS_OPTIONS,
   ...STORAGE_OPTIONS,
   ...CLIENT_OPTIONS,

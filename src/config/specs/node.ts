@@ -75,7 +75,7 @@ export const NODE_OPTIONS = {
   insecureListen: {
     type: 'bool',
     default: false,
-    help: 'Allow non-loopback listen addresses. Traffic is neither encrypted nor authenticated.',
+    help: 'Allow non-loopback listen addresses without TLS or without authentication.',
   },
   logLevel: {
     type: 'enum',

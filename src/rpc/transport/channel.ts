@@ -7,7 +7,6 @@ import type { Socket } from 'node:net';
 import {
   type ChannelOptions,
   Client,
-  credentials,
   type handleBidiStreamingCall,
   type handleServerStreamingCall,
   type handleUnaryCall,
@@ -17,8 +16,9 @@ import {
   status,
 } from '@grpc/grpc-js';
 import { listenError } from '../../common/errors.js';
-import { type Listener, listen } from '../../common/listener.js';
+import { type Listener, listen, plaintext } from '../../common/listener.js';
 import { jsonCodec } from '../codec/client/admin.js';
+import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
 import type { TransportLimits } from './limits.js';
 
 /** The long-lived streams of a peer connection. Snapshots use separate connections. */
@@ -69,20 +69,28 @@ export async function bindPeerServer(
   server: Server,
   address: string,
   onSocket: (socket: Socket) => void = () => undefined,
+  terminateTls = plaintext,
 ): Promise<Listener> {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   try {
-    return await listen(address, (socket) => {
-      onSocket(socket);
-      injector.injectConnection(socket);
-    });
+    return await listen(
+      address,
+      terminateTls((socket) => {
+        onSocket(socket);
+        injector.injectConnection(socket);
+      }),
+    );
   } catch (error) {
     throw listenError(address, 'peers', error);
   }
 }
 
-export function createPeerClient(address: string, limits: TransportLimits): Client {
-  return new Client(address, credentials.createInsecure(), {
+export function createPeerClient(
+  address: string,
+  limits: TransportLimits,
+  tls?: TlsDialOptions,
+): Client {
+  return new Client(address, channelCredentials(address, tls), {
     ...commonOptions(limits),
     'grpc.max_send_message_length': MAX_CLIENT_MESSAGE_BYTES,
     'grpc.max_receive_message_length': limits.maxMessageBytes,

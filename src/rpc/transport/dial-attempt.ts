@@ -5,6 +5,7 @@
  */
 import type { Client, ClientReadableStream } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../common/clock.js';
+import { findTlsError } from '../../common/tls.js';
 import { type CallFrame, decodeCalls } from '../codec/call-codec.js';
 import {
   type AppendFrame,
@@ -17,6 +18,7 @@ import {
   type WelcomeFrame,
 } from '../codec/peer-codec.js';
 import { WireError } from '../codec/wire.js';
+import type { TlsDialOptions } from '../tls-credentials.js';
 import { createPeerClient, openStream, STREAM_NAMES, type StreamName } from './channel.js';
 import { type Assembler, createAssembler } from './fragments.js';
 import type { TransportLimits } from './limits.js';
@@ -43,6 +45,7 @@ export interface DialOptions {
   readonly hello: HelloFrame;
   readonly limits: TransportLimits;
   readonly clock: Clock;
+  readonly tls: TlsDialOptions | undefined;
 }
 
 /** Decodes one stream and reassembles fragmented envelopes. */
@@ -90,11 +93,11 @@ export class DialAttempt {
   private started = false;
   private closed = false;
 
-  constructor({ address, hello, limits, clock }: DialOptions, events: DialEvents) {
+  constructor({ address, hello, limits, clock, tls }: DialOptions, events: DialEvents) {
     this.address = address;
     this.limits = limits;
     this.events = events;
-    this.client = createPeerClient(address, limits);
+    this.client = createPeerClient(address, limits, tls);
     this.timer = clock.after(limits.handshakeTimeoutMs, () => this.fail('handshake timed out'));
     const bytes = encodeHello(hello);
     this.open('control', bytes, decodeControl, (frame) => events.control(frame));
@@ -155,7 +158,10 @@ export class DialAttempt {
       if (decoded.kind === 'frame') deliver(decoded.frame);
       else this.handleWelcome(stream, decoded);
     });
-    stream.on('error', (error) => this.fail(error.message));
+    stream.on('error', ({ message }) => {
+      const tlsError = findTlsError(message);
+      this.fail(tlsError ?? message, tlsError !== null);
+    });
     stream.on('end', () => this.fail('the peer ended the stream'));
     // A paused stream never emits 'end'.
     stream.on('status', () => {

@@ -21,7 +21,7 @@ export interface DialerEvents extends Omit<DialEvents, 'onWelcome' | 'onDisconne
   onRefused(reason: string): void;
 }
 
-type Options = Pick<GrpcTransportOptions, 'limits' | 'clock' | 'random'>;
+type Options = Pick<GrpcTransportOptions, 'limits' | 'clock' | 'random' | 'tls'>;
 
 export class Dialer {
   private readonly options: Options;
@@ -136,10 +136,10 @@ export class Dialer {
     this.timer = null;
     const address = this.nextAddress();
     if (this.closed || address === null) return;
-    const { limits, clock } = this.options;
+    const { limits, clock, tls } = this.options;
     this.startedAt = clock.monotonic();
     const attempt: DialAttempt = new DialAttempt(
-      { address, hello: this.events.hello(), limits, clock },
+      { address, hello: this.events.hello(), limits, clock, tls },
       {
         ...this.events,
         onWelcome: (hello) => this.events.onWelcome(hello, attempt),

@@ -82,9 +82,12 @@ class GrpcNode implements PeerContext {
   }
 
   async listen(): Promise<string> {
-    const { listen, advertise } = this.options;
-    this.listener = await bindPeerServer(this.server, listen, (socket) =>
-      this.pendingHandshakes.add(socket),
+    const { listen, advertise, terminateTls } = this.options;
+    this.listener = await bindPeerServer(
+      this.server,
+      listen,
+      (socket) => this.pendingHandshakes.add(socket),
+      terminateTls,
     );
     const address = withPort(listen, this.listener.port);
     this.advertise = advertise ?? address;

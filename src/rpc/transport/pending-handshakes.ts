@@ -1,5 +1,5 @@
 /**
- * Limits connections to the peer port that have not completed a handshake, so that they can neither
+ * Limits connections that have not completed a handshake, so that they can neither
  * exhaust file descriptors nor lock out real peers. New connections are always accepted. At the
  * limit, the oldest one from the host with the most is closed, so a flooding host evicts itself.
  */
@@ -16,10 +16,15 @@ export const MAX_PENDING_HANDSHAKES = 64;
 export class PendingHandshakes {
   /** Keyed by remote `host:port`, oldest first. */
   private readonly sockets = new Map<string, Socket>();
+  private readonly limit: number;
+
+  constructor(limit = MAX_PENDING_HANDSHAKES) {
+    this.limit = limit;
+  }
 
   add(socket: Socket): void {
     const remote = peerAddress(socket);
-    if (this.sockets.size >= MAX_PENDING_HANDSHAKES) this.evict();
+    if (this.sockets.size >= this.limit) this.evict();
     this.sockets.set(remote, socket);
     socket.on('close', () => {
       // A newer connection may have reused the port.
@@ -32,11 +37,17 @@ export class PendingHandshakes {
     this.sockets.delete(remote);
   }
 
+  closeAll(): void {
+    for (const socket of this.sockets.values()) socket.destroy();
+  }
+
   private evict(): void {
     const byHost = new Map<string, string[]>();
     for (const remote of this.sockets.keys()) {
       const host = stripPort(remote);
-      byHost.set(host, [...(byHost.get(host) ?? []), remote]);
+      const remotes = byHost.get(host) ?? [];
+      remotes.push(remote);
+      byHost.set(host, remotes);
     }
     const [busiestHost = []] = [...byHost.values()].sort((a, b) => b.length - a.length);
     const [oldest = ''] = busiestHost;

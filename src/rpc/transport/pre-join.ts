@@ -4,24 +4,27 @@
  */
 import type { LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
-import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
+import { Client, type ServiceError, status } from '@grpc/grpc-js';
 import { splitAddress } from '../../common/address.js';
 import { systemClock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
+import { findTlsError } from '../../common/tls.js';
 import { jsonCodec } from '../codec/client/admin.js';
+import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
 import { JOIN_PATH } from './channel.js';
 
 /**
  * Sends a pre-join request on a new connection and returns the unvalidated response.
  *
- * @throws {RkvError} `UNREACHABLE`, `TIMEOUT`, or `NOT_READY` if the node is still starting.
+ * @throws {RkvError} `UNREACHABLE`, `TLS_FAILED`, `TIMEOUT`, or `NOT_READY` if the node is starting.
  */
 export function sendPreJoin(
   address: string,
   request: unknown,
   timeoutMs: number,
+  tls?: TlsDialOptions,
 ): Promise<unknown> {
-  const client = new Client(address, credentials.createInsecure(), {
+  const client = new Client(address, channelCredentials(address, tls), {
     'grpc.use_local_subchannel_pool': 1,
     'grpc.enable_http_proxy': 0,
     'grpc.service_config_disable_resolution': 1,
@@ -44,6 +47,8 @@ export function sendPreJoin(
 }
 
 function toRkvError(error: ServiceError, address: string): RkvError {
+  const tlsError = findTlsError(error.details);
+  if (tlsError !== null) return new RkvError('TLS_FAILED', `${address}: ${tlsError}`);
   switch (error.code) {
     case status.FAILED_PRECONDITION:
       return new RkvError('NOT_READY', `${address} is starting`);

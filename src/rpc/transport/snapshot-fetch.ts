@@ -32,7 +32,7 @@ export interface FetchRequest {
   readonly done: (fetch: SnapshotFetch) => void;
 }
 
-type FetchOptions = Pick<GrpcTransportOptions, 'limits' | 'clock' | 'handler' | 'logger'>;
+type FetchOptions = Pick<GrpcTransportOptions, 'limits' | 'clock' | 'handler' | 'logger' | 'tls'>;
 type SenderMessage<K extends SnapshotDown['kind']> = Extract<SnapshotDown, { kind: K }>;
 
 export class SnapshotFetch {
@@ -56,7 +56,7 @@ export class SnapshotFetch {
     this.options = options;
     this.request = request;
     this.assembler = createAssembler(options.limits.maxEnvelopeBytes);
-    this.client = createPeerClient(request.address, options.limits);
+    this.client = createPeerClient(request.address, options.limits, options.tls);
     this.stream = openSnapshotStream(this.client);
     this.stream.on('data', (bytes: Buffer) => this.onData(bytes));
     this.stream.on('error', (error) => this.abort(error.message));

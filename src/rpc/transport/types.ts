@@ -1,7 +1,9 @@
 /** Transport options and the node identity exchanged in the handshake. */
 import type { Clock } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
+import type { TlsTerminator } from '../../common/listener.js';
 import type { Prng } from '../../common/prng.js';
+import type { TlsDialOptions } from '../tls-credentials.js';
 import type { TransportLimits } from './limits.js';
 import type { TransportHandler } from './transport.js';
 
@@ -58,6 +60,10 @@ export interface GrpcTransportOptions {
   readonly listen: string;
   /** The address peers should dial, or null to use the bound address. */
   readonly advertise: string | null;
+  /** Absent for a plaintext port. */
+  readonly terminateTls?: TlsTerminator;
+  /** Absent if peers are dialed in plaintext. */
+  readonly tls?: TlsDialOptions;
   readonly identity: Identity;
   /** Checks a peer's membership, disk and boot history. Returns null to accept it. */
   readonly checkPeer: (hello: PeerHello) => RefusalReason | null;

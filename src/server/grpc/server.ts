@@ -10,7 +10,7 @@ import {
 import { withPort } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
-import { type Listener, listenForClients, peerAddress } from '../../common/listener.js';
+import { type Listener, listenForClients, peerAddress, plaintext } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { addAdminMethods } from './admin-service.js';
@@ -65,14 +65,17 @@ interface Connection {
  */
 async function startListener(
   server: Server,
-  listen: string,
+  { listen, terminateTls = plaintext }: GrpcServerOptions,
   sessions: SessionManager,
 ): Promise<Listener> {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   try {
-    return await listenForClients(listen, (socket) => {
-      if (sessions.admit(socket)) injector.injectConnection(socket);
-    });
+    return await listenForClients(
+      listen,
+      terminateTls((socket) => {
+        if (sessions.admit(socket)) injector.injectConnection(socket);
+      }),
+    );
   } catch (error) {
     throw listenError(listen, 'gRPC', error);
   }
@@ -209,7 +212,7 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   addAdminMethods(methods, options.admin);
   const stopHealth = addHealthService(server, options.clock, options.isReady);
   if (options.reflection) addReflectionService(server);
-  const listener = await startListener(server, options.listen, sessions);
+  const listener = await startListener(server, options, sessions);
   return {
     address: withPort(options.listen, listener.port),
     async close(graceMs = 2000) {

@@ -2,6 +2,7 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
+import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiDeps } from '../api.js';
 import type { CommandValidator } from '../validator.js';
 
@@ -56,6 +57,8 @@ export const DEFAULT_GRPC_LIMITS: GrpcServerLimits = {
 export interface GrpcServerOptions extends ApiDeps {
   /** host:port. Port 0 selects a free port. */
   readonly listen: string;
+  /** Absent for a plaintext port. */
+  readonly terminateTls?: TlsTerminator;
   readonly router: Router;
   /** Whether to serve the reflection service. */
   readonly reflection: boolean;

@@ -6,7 +6,7 @@ import Fastify, { type FastifyError } from 'fastify';
 import { splitAddress, withPort } from '../../common/address.js';
 import { listenError, RkvError } from '../../common/errors.js';
 import { MAX_KEY_BYTES } from '../../common/limits.js';
-import { listenOnIpv6Loopback } from '../../common/listener.js';
+import { listenOnIpv6Loopback, type TlsTerminator } from '../../common/listener.js';
 import { recordRequest } from '../api.js';
 import { addAdminRoutes, addHealthRoutes } from './admin-routes.js';
 import { addDashboardRoutes } from './dashboard-routes.js';
@@ -49,6 +49,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   addDashboardRoutes(app, options);
   if (options.metricSources) addMonitoringRoutes(app, options.metricSources);
   await app.ready();
+  if (options.terminateTls) enableTls(app.server, options.terminateTls);
 
   const { port, ipv6 } = await listen(app, options.listen);
   return {
@@ -60,6 +61,15 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
       await Promise.all([app.close(), ipv6Closed]).finally(() => clearTimeout(timer));
     },
   };
+}
+
+/** Moves the connection listeners, including Node's HTTP parser, behind the TLS handshake. */
+function enableTls(server: Server, terminateTls: TlsTerminator): void {
+  const listeners = server.listeners('connection');
+  const accept = terminateTls((socket) => {
+    for (const listener of listeners) listener.call(server, socket);
+  });
+  server.removeAllListeners('connection').on('connection', accept);
 }
 
 /** Connections to `::1` are handed to the main server, so that its limits and timeouts apply. */

@@ -1,4 +1,6 @@
 /** Options and limits of the HTTP server. Importing this file does not load Fastify. */
+
+import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiDeps } from '../api.js';
 import type { MetricSources } from '../metrics/definitions.js';
 
@@ -16,6 +18,8 @@ export interface HttpLimits {
 export interface HttpServerOptions extends ApiDeps {
   /** host:port. Port 0 selects a free port. */
   readonly listen: string;
+  /** Absent for a plaintext port. */
+  readonly terminateTls?: TlsTerminator;
   /** Names accepted in the Host header besides `localhost` and IP addresses. `*` accepts any. */
   readonly allowedHosts: readonly string[];
   /** The version shown in the OpenAPI document. */

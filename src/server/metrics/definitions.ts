@@ -8,6 +8,7 @@ import type { Options } from '../../config/options.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import type { Log } from '../../storage/wal/log.js';
 import { RELEASE } from '../node/release.js';
+import type { CertificateStore } from '../tls/certificate-store.js';
 
 /** The components of a node that metrics are read from. */
 export interface MetricSources extends ReportDeps {
@@ -18,6 +19,8 @@ export interface MetricSources extends ReportDeps {
   readonly wal: Log;
   /** Free disk bytes above the reserve, or null for the memory engine. */
   readonly availableBytes: () => number | null;
+  /** Absent without TLS. */
+  readonly certificates?: CertificateStore;
 }
 
 export interface Scrape extends MetricSources {
@@ -296,6 +299,17 @@ export const METRICS: readonly MetricDefinition[] = [
     'rkv_clock_jump_seconds',
     'Net forward jump of the wall clocks that the cluster has followed. Normally 0.',
     perNode(({ raftStore }) => seconds(raftStore.clusterClock.wallOffsetMs)),
+  ),
+
+  gauge(
+    'rkv_tls_certificate_expiry_time_seconds',
+    "Unix time at which the node's certificate or one of its issuers expires. Absent without TLS.",
+    perNode(({ certificates }) => seconds(certificates?.expiresAt ?? null)),
+  ),
+  gauge(
+    'rkv_tls_reload_failed',
+    '1 while the TLS files are invalid and the previous certificate remains in use.',
+    perNode(({ certificates }) => (certificates?.reloadError ? 1 : 0)),
   ),
 
   histogram(

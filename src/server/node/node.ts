@@ -57,6 +57,7 @@ import { type NodeRespDeps, startNodeRespServer } from './resp-server.js';
 import { startScrubber } from './scrubber.js';
 import type { Storage } from './storage.js';
 import { scheduleRebuild, shouldRebuildStore } from './store-rebuild.js';
+import { openTlsEnvironment } from './tls-environment.js';
 import type { NodeOptions, RunningNode } from './types.js';
 
 /** How long a stopping node waits for its leader transfers. */
@@ -73,7 +74,24 @@ export function startNode(
   logger: Logger = silentLogger,
   baseEnvironment: Environment = systemEnvironment,
 ): Promise<RunningNode> {
-  return boot(nodeOptions, logger, baseEnvironment, null);
+  return nodeOptions.options.tlsCertFile === null
+    ? boot(nodeOptions, logger, baseEnvironment, null)
+    : bootWithTls(nodeOptions, logger, baseEnvironment);
+}
+
+async function bootWithTls(
+  nodeOptions: NodeOptions,
+  logger: Logger,
+  baseEnvironment: Environment,
+): Promise<RunningNode> {
+  const tls = await openTlsEnvironment(baseEnvironment, nodeOptions.options, logger);
+  try {
+    const node = await boot(nodeOptions, logger, tls.environment, null);
+    return { ...node, stop: () => node.stop().finally(tls.close) };
+  } catch (error) {
+    tls.close();
+    throw error;
+  }
 }
 
 /** @param storeDamage - Set on the second attempt, after the first found the store damaged. */

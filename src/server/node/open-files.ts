@@ -29,10 +29,9 @@ export async function capConnectionsToFileLimit(
 ): Promise<Options> {
   const openFiles = await limit;
   if (openFiles === null) return options;
-  const maxConnections = Math.max(
-    1,
-    Math.floor((openFiles * 0.75 - RESERVED_FILES) / CLIENT_SERVERS),
-  );
+  // Connections in a TLS handshake have a limit of their own.
+  const limits = CLIENT_SERVERS + (options.tlsCertFile === null ? 0 : 1);
+  const maxConnections = Math.max(1, Math.floor((openFiles * 0.75 - RESERVED_FILES) / limits));
   if (maxConnections >= options.maxConnections) return options;
   logger.warn(
     { openFiles, maxConnections },

@@ -8,7 +8,11 @@ import { withPort } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import { listenForClients, type Listener as TcpListener } from '../../common/listener.js';
+import {
+  listenForClients,
+  plaintext,
+  type Listener as TcpListener,
+} from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { ApiMetrics } from '../../common/metrics.js';
 import { LINEARIZABLE } from '../../common/request.js';
@@ -66,9 +70,10 @@ class Listener {
   }
 
   /** Resolves with the bound host:port. */
-  async listen(address: string, label: string): Promise<string> {
+  async listen(address: string, label: string, terminateTls = plaintext): Promise<string> {
+    const accept = terminateTls((socket) => this.#accept(socket));
     try {
-      this.#server = await listenForClients(address, (socket) => this.#accept(socket), {
+      this.#server = await listenForClients(address, accept, {
         noDelay: true,
         keepAlive: true,
         keepAliveInitialDelay: KEEPALIVE_MS,
@@ -109,11 +114,13 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
     }
     context.clientLog.flush();
   };
-  const { listen, listenCluster } = options;
+  const { listen, listenCluster, terminateTls } = options;
   try {
-    const address = listen === null ? null : await standalone.listen(listen, 'Redis');
+    const address = listen === null ? null : await standalone.listen(listen, 'Redis', terminateTls);
     const clusterAddress =
-      listenCluster === null ? null : await cluster.listen(listenCluster, 'Redis cluster');
+      listenCluster === null
+        ? null
+        : await cluster.listen(listenCluster, 'Redis cluster', terminateTls);
     return { address, clusterAddress, close: (graceMs = 2000) => close(graceMs) };
   } catch (error) {
     await close(0);

@@ -4,6 +4,7 @@ import type { BlockingService } from '../../cluster/blocking/blocking-service.js
 import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
+import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiMetrics } from '../../common/metrics.js';
 import type { ClusterStatus } from '../../common/status.js';
 import type { CommandValidator } from '../validator.js';
@@ -122,6 +123,8 @@ export interface RespServerOptions {
   readonly listen: string | null;
   /** Like `listen`, for cluster clients. */
   readonly listenCluster: string | null;
+  /** Absent for a plaintext port. */
+  readonly terminateTls?: TlsTerminator;
   readonly router: Router;
   readonly blocking: BlockingService;
   readonly pubsub: PubSub;

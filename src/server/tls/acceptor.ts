@@ -1,0 +1,156 @@
+/**
+ * Terminates TLS in front of a node's servers, which only ever see verified connections. A rejected
+ * client is told why in its own protocol, since it would otherwise see only a reset.
+ */
+import { createServer as createHttp2Server } from 'node:http2';
+import type { Socket } from 'node:net';
+import { createServer, type TLSSocket } from 'node:tls';
+import { status } from '@grpc/grpc-js';
+import type { Clock } from '../../common/clock.js';
+import { peerAddress, type TlsTerminator } from '../../common/listener.js';
+import type { Logger } from '../../common/logging/logger.js';
+import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
+import { TLS_ERROR_PREFIX, TLS_HANDSHAKE_RECORD } from '../../common/tls.js';
+import { PendingHandshakes } from '../../rpc/transport/pending-handshakes.js';
+import type { CertificateStore } from './certificate-store.js';
+import { checkRemoteCertificate } from './verify.js';
+
+/** Applies to the first byte, to the handshake, and to reading a rejection. */
+const TIMEOUT_MS = 5000;
+
+interface Protocol {
+  readonly alpn: string[] | undefined;
+  sendRejection(socket: Socket, message: string): void;
+}
+
+/** The input is drained, because closing with unread input would reset the connection. */
+const PROTOCOLS = {
+  resp: {
+    alpn: undefined,
+    sendRejection: (socket, message) => socket.resume().end(`-ERR ${message}\r\n`),
+  },
+  http: {
+    alpn: ['http/1.1', 'http/1.0'],
+    sendRejection: (socket, message) =>
+      socket
+        .resume()
+        .end(
+          'HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n' +
+            `Content-Length: ${message.length + 1}\r\n\r\n${message}\n`,
+        ),
+  },
+  grpc: {
+    alpn: ['h2'],
+    sendRejection(socket, message) {
+      const headers = {
+        'content-type': 'application/grpc',
+        'grpc-status': status.UNAVAILABLE,
+        'grpc-message': message,
+      };
+      createHttp2Server({ settings: { maxConcurrentStreams: 8 }, maxSessionMemory: 1 })
+        .on('stream', (stream) => {
+          stream.on('error', () => undefined);
+          if (!stream.destroyed && !stream.closed) stream.respond(headers, { endStream: true });
+        })
+        .emit('connection', socket);
+    },
+  },
+} satisfies Record<string, Protocol>;
+
+export interface AcceptorOptions {
+  readonly certificates: CertificateStore;
+  /** The certificate that the other side must present. */
+  readonly requires: 'none' | 'client' | 'node';
+  /** Maximum connections that are in their handshake or being rejected. */
+  readonly maxPending: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class TlsAcceptor {
+  readonly #options: AcceptorOptions;
+  readonly #pending: PendingHandshakes;
+  readonly #log: RateLimitedLog;
+
+  constructor(options: AcceptorOptions) {
+    this.#options = options;
+    this.#pending = new PendingHandshakes(options.maxPending);
+    this.#log = new RateLimitedLog(options.clock, options.logger);
+  }
+
+  terminator(name: keyof typeof PROTOCOLS): TlsTerminator {
+    const protocol: Protocol = PROTOCOLS[name];
+    return (onVerified) => {
+      const handshake = this.#createHandshaker(protocol, onVerified);
+      return (raw) => {
+        raw.on('error', () => undefined);
+        this.#pending.add(raw);
+        const timer = this.#closeAfterTimeout(raw);
+        const onEnd = () => raw.destroy();
+        raw.once('end', onEnd).once('data', (chunk: Buffer) => {
+          timer.cancel();
+          raw.off('end', onEnd).pause().unshift(chunk);
+          if (chunk[0] === TLS_HANDSHAKE_RECORD) handshake(raw);
+          else this.#reject(raw, protocol, 'this port requires TLS, but the client sent plaintext');
+        });
+      };
+    };
+  }
+
+  /** Closes the connections that have not been handed to a server. */
+  closePending(): void {
+    this.#pending.closeAll();
+    this.#log.flush();
+  }
+
+  #createHandshaker(protocol: Protocol, onVerified: (socket: Socket) => void) {
+    const { certificates, requires } = this.#options;
+    let { contextOptions } = certificates;
+    const server = createServer({
+      ...contextOptions,
+      ALPNProtocols: protocol.alpn,
+      handshakeTimeout: TIMEOUT_MS,
+      requestCert: requires !== 'none',
+      // Enforced below, where the client can be told the reason.
+      rejectUnauthorized: false,
+    });
+    server.on('secureConnection', (socket: TLSSocket) => {
+      // Node.js leaves the socket open after a corrupt record.
+      socket.on('error', () => socket.destroy());
+      this.#pending.complete(peerAddress(socket));
+      const peerNames = requires === 'node' ? certificates.peerNames : null;
+      const reason = requires === 'none' ? null : checkRemoteCertificate(socket, peerNames);
+      if (reason === null) return onVerified(socket);
+      this.#pending.add(socket);
+      this.#reject(socket, protocol, reason);
+    });
+    server.on('tlsClientError', ({ code }: NodeJS.ErrnoException, socket) => {
+      if (code !== 'ECONNRESET') this.#warn(socket, `handshake failed (${code})`);
+      socket.destroy();
+    });
+    return (raw: Socket): void => {
+      if (contextOptions !== certificates.contextOptions) {
+        contextOptions = certificates.contextOptions;
+        server.setSecureContext(contextOptions);
+      }
+      server.emit('connection', raw);
+    };
+  }
+
+  #reject(socket: Socket, protocol: Protocol, reason: string): void {
+    this.#warn(socket, reason);
+    this.#closeAfterTimeout(socket);
+    protocol.sendRejection(socket, TLS_ERROR_PREFIX + reason);
+  }
+
+  #warn(socket: Socket, reason: string): void {
+    const from = socket.remoteAddress === undefined ? 'unknown' : peerAddress(socket);
+    this.#log.warn(from, { from, port: socket.localPort }, TLS_ERROR_PREFIX + reason);
+  }
+
+  #closeAfterTimeout(socket: Socket) {
+    const timer = this.#options.clock.after(TIMEOUT_MS, () => socket.destroy());
+    socket.once('close', () => timer.cancel());
+    return timer;
+  }
+}
