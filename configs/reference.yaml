@@ -300,6 +300,10 @@ redisOutputBytes: 256 MiB
 # a duration from 0ms to 3600000ms · --redis-stale-read-ms · RKV_REDIS_STALE_READ_MS
 redisStaleReadMs: 1000ms
 
+# Redis keyspace notifications to send, such as KEA. Unset: none. Use the same value on every node. CONFIG SET overrides it permanently.
+# text or null · --notify-keyspace-events · RKV_NOTIFY_KEYSPACE_EVENTS
+notifyKeyspaceEvents: null
+
 # Enable the Redis DEBUG command. For testing only.
 # true or false · --enable-debug-command · RKV_ENABLE_DEBUG_COMMAND
 enableDebugCommand: false

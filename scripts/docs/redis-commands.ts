@@ -65,7 +65,7 @@ export function redisCommandReference(): string[] {
   });
   return [
     'Every Redis 7.2 command, and the later ones that rkv implements. The [Redis guide](../guide/redis.md) has the ' +
-      'guarantees and limits that apply to all of them. There are no keyspace notifications and no eviction.',
+      'guarantees and limits that apply to all of them. There is no eviction.',
     ...sections,
     '## Unsupported commands',
     markdownTable(['Commands', 'Reason'], unsupported),

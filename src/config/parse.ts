@@ -1,6 +1,7 @@
 /** Parses and validates individual option values. */
 import { parseAddress } from '../common/address.js';
 import { RkvError } from '../common/errors.js';
+import { parseEventFlags } from '../common/keyspace-events.js';
 import { type IntSpec, OFF, type OptionSpec, type OptionValue } from './option-spec.js';
 import { type OptionName, optionSpec } from './specs/index.js';
 import { describeBytes, parseBytes, parseMs } from './units.js';
@@ -29,6 +30,8 @@ export function parseOption(name: OptionName, raw: OptionValue, source: string):
     case 'text':
     case 'path':
       if (raw === null && spec.default === null) return null;
+      if (name === 'notifyKeyspaceEvents' && parseEventFlags(String(raw)) === null)
+        return fail('a combination of the letters KEAg$lshzxetdmn');
       return raw !== null && String(raw) !== '' ? String(raw) : fail('a non-empty string');
     case 'address':
       if (raw === null && spec.default === null) return null;

@@ -52,6 +52,7 @@ export class Reader {
   #attempt(source: ShardSource, time: ReadTime): ReadResult | Interruption {
     source.now = Math.max(time.now, this.#state.descriptor.clusterTime) as EpochMs;
     source.wallOffsetMs = time.wallOffsetMs;
+    source.keyspaceEvents = time.keyspaceEvents ?? 0;
     source.logTimeSynced = time.logTimeSynced;
     source.locks = this.#locks();
     const attempt =

@@ -86,6 +86,8 @@ export interface MetadataApplyContext {
 export interface ReadTime {
   /** Wall-clock time minus cluster time. */
   readonly wallOffsetMs: number;
+  /** The `notify-keyspace-events` mask. Default: none. */
+  readonly keyspaceEvents?: number;
   /** The cluster clock when the read started. */
   readonly now: EpochMs;
   /** Log time has been advanced for this read and alone decides what has expired. */

@@ -7,11 +7,13 @@ import { fromByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
 import type { GroupId, MonoMs } from '../common/ids.js';
 import { PURGE_COMMAND } from '../kv/commands/purge.js';
+import { type ChannelMessage, hasMessages } from '../kv/txn/txn.js';
 import type { ExpiredKey } from '../storage/store/types.js';
 import type { ClusterClock } from './cluster-clock.js';
 import type { Quarantine } from './quarantine.js';
 import { isFrozen } from './replica/read-queue.js';
 import type { Replica } from './replica/replica.js';
+import type { ShardResult } from './replica/types.js';
 
 const EXPIRY_BATCH = 256;
 /** Limits catch-up work so that client requests are not starved. */
@@ -23,14 +25,22 @@ export interface ExpirySchedulerDeps {
   readonly quarantine: Pick<Quarantine, 'onReplicaFatal'>;
 }
 
+type Publish = (message: ChannelMessage) => Promise<unknown>;
+
 export class ExpiryScheduler {
   readonly #deps: ExpirySchedulerDeps;
   /** Groups with a scan or purges in progress. Another scan would find the same keys. */
   readonly #busy = new Set<GroupId>();
   #extraBatchesLeft = 0;
+  #publish: Publish = async () => undefined;
 
   constructor(deps: ExpirySchedulerDeps) {
     this.#deps = deps;
+  }
+
+  /** Sets the receiver of the keyspace notifications of committed purges. It must not reject. */
+  publishTo(publish: Publish): void {
+    this.#publish = publish;
   }
 
   onTick(): void {
@@ -43,13 +53,20 @@ export class ExpiryScheduler {
   #purge(replica: Replica, expired: readonly ExpiredKey[]): void {
     let remaining = expired.length;
     if (remaining === 0) this.#busy.delete(replica.group);
-    const done = (): void => {
+    const onFinished = (): void => {
       if (--remaining > 0) return;
       this.#busy.delete(replica.group);
       // A full batch suggests a backlog, for which one batch per tick would be too slow.
       if (expired.length < EXPIRY_BATCH || this.#extraBatchesLeft === 0) return;
       this.#extraBatchesLeft--;
       this.#expire(replica);
+    };
+    const done = (result: ShardResult): void => {
+      // Waiting for delivery bounds the number of queued messages.
+      if (result.kind === 'reply' && hasMessages(result.reply)) {
+        const [, messages] = result.reply.items;
+        void Promise.all(messages.map(this.#publish)).then(onFinished);
+      } else onFinished();
     };
     for (const { ref } of expired) {
       const command = {

@@ -49,6 +49,9 @@ import type { RaftStoreDeps } from './types.js';
 
 export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   readonly node: NodeId;
+  readonly expiry: ExpiryScheduler;
+  /** The current `notify-keyspace-events` mask. */
+  readonly keyspaceEvents: () => number;
   readonly clusterClock: ClusterClock;
   readonly leaders = new LeaderCache();
   readonly replicas = new Map<GroupId, Replica>();
@@ -65,7 +68,6 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
   readonly #ticker: Ticker;
   readonly #factory: ReplicaFactory;
   readonly #peerMonitor: PeerMonitor;
-  readonly #expiry: ExpiryScheduler;
   readonly #preferredLeaders: PreferredLeaders;
   readonly #campaigns: EagerCampaigns;
   readonly #reconciler: PlacementReconciler;
@@ -77,6 +79,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     const { clock, limits, wal, transport } = deps;
     const { replicas, leaders } = this;
     this.node = deps.node;
+    this.keyspaceEvents = deps.keyspaceEvents;
     this.#deps = deps;
     const times = [...deps.store.descriptors.values()].map(({ clusterTime }) => clusterTime);
     this.clusterClock = new ClusterClock(
@@ -115,7 +118,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.quarantine = new Quarantine(shared);
     const { heartbeats, quarantine } = this;
     this.consistency = new ConsistencyChecker({ ...shared, quarantine });
-    this.#expiry = new ExpiryScheduler({ ...shared, quarantine });
+    this.expiry = new ExpiryScheduler({ ...shared, quarantine });
     this.#peerMonitor = new PeerMonitor({ ...shared, heartbeats });
     this.#preferredLeaders = new PreferredLeaders({ ...shared, heartbeats });
     this.#campaigns = new EagerCampaigns({ ...shared, heartbeats });
@@ -131,6 +134,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       health,
       ticker: this.#ticker,
       clusterVersion: deps.clusterVersion,
+      keyspaceEvents: deps.keyspaceEvents,
       transport: {
         send: (group, to, message, payloads) => transport.send(to, { group, message, payloads }),
         sendSnapshot: (group, to) => this.#snapshots.send(group, to),
@@ -247,7 +251,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     }
     const now = this.#deps.clock.monotonic();
     this.health.onTick();
-    this.#expiry.onTick();
+    this.expiry.onTick();
     this.consistency.onTick(now);
     this.#preferredLeaders.onTick(now);
     this.quarantine.onTick();

@@ -92,6 +92,8 @@ export interface RaftStoreDeps {
   readonly clusterVersion: () => number;
   /** The replicated difference between Unix time and cluster time. */
   readonly wallOffsetMs: () => number;
+  /** The current `notify-keyspace-events` mask. */
+  readonly keyspaceEvents: () => number;
   /** Opens the state machine on a replica's stored data. */
   readonly openMachine: (group: GroupId, store: ShardState) => Promise<StateMachine>;
   /** Lets the node wrap the state machine of a split child, which bypasses `openMachine`. */

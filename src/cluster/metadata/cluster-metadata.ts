@@ -128,6 +128,8 @@ export interface ClusterMetadata {
   readonly nextJob: number;
   /** Unix time minus cluster time, in milliseconds. Absent until the wall clocks first jump. */
   readonly wallOffsetMs?: number;
+  /** The `notify-keyspace-events` mask from CONFIG SET. If absent, each node uses its own option. */
+  readonly keyspaceEvents?: number;
   /** Whether the balancer is enabled. */
   readonly balancing: boolean;
   /**

@@ -49,6 +49,7 @@ export type MetaCommand =
     }
   /** Follows a jump of the wall clocks. Ignored unless the offset is still `fromMs`. */
   | { readonly op: 'set-wall-offset'; readonly fromMs: number; readonly toMs: number }
+  | { readonly op: 'set-keyspace-events'; readonly flags: number }
   /** Pauses or resumes the balancer. */
   | { readonly op: 'set-balancing'; readonly on: boolean }
   /**
@@ -123,6 +124,9 @@ function execute(
     case 'set-balancing':
       if (metadata.balancing === command.on) return unchanged(metadata);
       return changed({ ...metadata, balancing: command.on });
+    case 'set-keyspace-events':
+      if (metadata.keyspaceEvents === command.flags) return unchanged(metadata);
+      return changed({ ...metadata, keyspaceEvents: command.flags });
     case 'set-wall-offset':
       if ((metadata.wallOffsetMs ?? 0) !== command.fromMs) return unchanged(metadata);
       return changed({ ...metadata, wallOffsetMs: command.toMs });

@@ -46,6 +46,7 @@ export const METHOD = {
   countSubscribers: 21,
   registerWaiter: 22,
   wakeWaiter: 23,
+  syncMetadata: 29,
 } as const;
 
 const CONTROL_TIMEOUT_MS = 5_000;

@@ -1,5 +1,5 @@
 /**
- * Connects commands to pub/sub. The messages of a transaction or script travel in its reply, so the
+ * Connects commands to pub/sub. A request's messages and keyspace events travel in its reply, so the
  * node that received the request sends them only after the commit, and never for a discarded attempt.
  */
 import { toByteKey } from '../../common/bytes.js';
@@ -8,12 +8,9 @@ import type { Command } from '../../common/request.js';
 import { isPublish, parseMessage } from '../../kv/commands/publish.js';
 import { decodeExec, EXEC } from '../../kv/commands/transaction.js';
 import { CommandError } from '../../kv/txn/errors.js';
-import type { ChannelMessage, PublishedReply } from '../../kv/txn/txn.js';
-import type { RoutedResponse, Router } from '../router/types.js';
+import { type ChannelMessage, hasMessages, type PublishedReply } from '../../kv/txn/txn.js';
+import type { Router } from '../router/types.js';
 import type { PubSub } from './pubsub.js';
-
-const hasMessages = (response: RoutedResponse): response is PublishedReply =>
-  typeof response === 'object' && (response as PublishedReply | null)?.kind === 'published';
 
 const channelId = ([kind, channel]: ChannelMessage): string => `${kind}:${toByteKey(channel)}`;
 

@@ -110,6 +110,7 @@ export function createRouting(deps: RoutingDeps): RouterDeps {
     monotonic: () => clock.monotonic(),
     clusterNow: () => raftStore.clusterClock.now(),
     wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
+    keyspaceEvents: raftStore.keyspaceEvents,
     after: (ms, run) => clock.after(ms, run),
     defer: (run) => clock.defer(run),
     // Request IDs contain a timestamp, so requests wait until the cluster time is known.

@@ -67,6 +67,8 @@ export interface RouterDeps {
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
   wallOffsetMs(): number;
+  /** The current `notify-keyspace-events` mask. */
+  keyspaceEvents(): number;
   after(ms: number, run: () => void): Timer;
   defer(run: () => void): void;
   /** The route to the bucket's shard, or null if there is no routing table yet. */

@@ -80,7 +80,7 @@ export class Attempt {
   constructor(deps: AttemptDeps, options: AttemptOptions) {
     this.#deps = deps;
     this.#options = options;
-    this.source = new RemoteSource(deps.routing.wallOffsetMs());
+    this.source = new RemoteSource(deps.routing.wallOffsetMs(), deps.routing.keyspaceEvents());
     if (options.locking === null) this.source.now = deps.routing.clusterNow();
   }
 

@@ -8,6 +8,7 @@ import { type Command, requestBytes } from '../../common/request.js';
 import { getSpec } from '../../kv/commands/table.js';
 import { decodeExec, EXEC, encodeExec } from '../../kv/commands/transaction.js';
 import type { KeyId } from '../../kv/locks/messages.js';
+import { type ChannelMessage, hasMessages } from '../../kv/txn/txn.js';
 import type { RoutedRequest } from '../router/types.js';
 
 const MAX_GROUP_BYTES = 64 * 1024;
@@ -24,7 +25,7 @@ interface Member {
 
 /**
  * A group has one revision and one request ID, so its members must depend on neither. They must not
- * publish either: a reply with messages is not an array, which `run` takes for a failed group.
+ * use PUBLISH either: its result comes from the messages, which only the group's leader receives.
  */
 export function groupableCommands({
   command,
@@ -71,7 +72,7 @@ export class Group {
     );
   }
 
-  /** Runs a closed group, and returns its leader's result. */
+  /** Runs a closed group, and returns its leader's result with all keyspace notifications. */
   async run(
     execute: (commands: readonly Command[], exec: Command) => Promise<Reply>,
   ): MemberResult {
@@ -79,8 +80,10 @@ export class Group {
     if (members.length === 0) return undefined;
     const leaderResult = this.add(this.#leader.command, this.#leaderCommands);
     const all = members.flatMap(({ commands }) => commands);
+    let messages: readonly ChannelMessage[] = [];
     try {
-      const replies = await execute(all, encodeExec({ watched: [], commands: all }, 0));
+      let replies = await execute(all, encodeExec({ watched: [], commands: all }, 0));
+      if (hasMessages(replies)) [replies, messages] = replies.items;
       let offset = 0;
       for (const { command, commands, resolve } of members) {
         const own = isArrayReply(replies)
@@ -96,7 +99,10 @@ export class Group {
         else reject(error);
       }
     }
-    return leaderResult;
+    const reply = await leaderResult;
+    return reply === undefined || messages.length === 0
+      ? reply
+      : { kind: 'published', items: [reply, messages] };
   }
 }
 

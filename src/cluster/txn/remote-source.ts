@@ -41,6 +41,7 @@ export class RemoteSource implements TxnSource {
   now = 0 as EpochMs;
   revision = 0 as Revision;
   readonly wallOffsetMs: number;
+  readonly keyspaceEvents: number;
   readonly keys = new Map<KeyId, RemoteKey>();
   /** Has the same keys as `Footprint.ranges`. */
   readonly scans = new Map<string, readonly KeyRevision[]>();
@@ -50,8 +51,9 @@ export class RemoteSource implements TxnSource {
   readonly incomplete = new Set<RemoteKey>();
   #missedBytes = 0;
 
-  constructor(wallOffsetMs: number) {
+  constructor(wallOffsetMs: number, keyspaceEvents: number) {
     this.wallOffsetMs = wallOffsetMs;
+    this.keyspaceEvents = keyspaceEvents;
   }
 
   /** Returns null if the run missed something. */

@@ -54,6 +54,11 @@ export const REDIS_OPTIONS = {
     default: 1000,
     help: 'Maximum staleness of reads on a Redis connection in READONLY mode.',
   },
+  notifyKeyspaceEvents: {
+    type: 'text',
+    default: null,
+    help: 'Redis keyspace notifications to send, such as KEA. Unset: none. Use the same value on every node. CONFIG SET overrides it permanently.',
+  },
   enableDebugCommand: {
     type: 'bool',
     default: false,

@@ -126,7 +126,10 @@ function runOperations(txn: Txn, key: Key, operations: readonly Operation[]): Re
   const value = Buffer.concat([old], length);
   const replies = operations.map((operation) => runOperation(value, operation));
   const patch = Buffer.from(value.subarray(start, end));
-  if (!patch.equals(old.subarray(start, end))) key.patchString(start, patch);
+  if (!patch.equals(old.subarray(start, end))) {
+    key.patchString(start, patch);
+    key.notify('setbit');
+  }
   return replies;
 }
 

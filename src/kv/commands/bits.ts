@@ -4,6 +4,7 @@ import { parseSafeInteger } from '../../common/decimal.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import { notifyStored } from './notify.js';
 import { type Args, type CommandSpec, READ, READ_AND_UPDATE, traits } from './spec.js';
 import { readString } from './strings.js';
 
@@ -141,7 +142,10 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
       const mask = 0x80 >> (offset & 7);
       const oldByte = readString(key)?.[index] ?? 0;
       const newByte = bit === 1 ? oldByte | mask : oldByte & ~mask;
-      if (newByte !== oldByte || index >= key.size) key.patchString(index, Buffer.of(newByte));
+      if (newByte !== oldByte || index >= key.size) {
+        key.patchString(index, Buffer.of(newByte));
+        key.notify('setbit');
+      }
       return Number((oldByte & mask) !== 0);
     },
   },
@@ -236,6 +240,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
       const target = txn.key(arg(args, 1));
       if (length === 0) target.delete();
       else target.setString(Buffer.from(operation(operands).buffer, 0, length), null);
+      notifyStored(target, 'set');
       return length;
     },
   },

@@ -18,6 +18,7 @@ import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
 import { STRING, type Txn } from '../txn/txn.js';
 import { arg, int64Arg, optionToken } from './args.js';
 import { boundArg } from './keyspace.js';
+import { setAndNotify } from './notify.js';
 import { positiveExpiry } from './set-options.js';
 import type { Args, CommandSpec } from './spec.js';
 
@@ -96,7 +97,7 @@ function parseOperation(keyword: string, args: Args): Step<Reply> {
   const ttlMs = int64Arg(args, 2);
   return (txn) => {
     const key = txn.key(arg(args, 0));
-    key.setString(arg(args, 1), ttlMs === 0n ? null : positiveExpiry(txn, ttlMs, 'PX', TXN));
+    setAndNotify(key, arg(args, 1), ttlMs === 0n ? null : positiveExpiry(txn, ttlMs, 'PX', TXN));
     return key.revision;
   };
 }

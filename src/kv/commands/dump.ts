@@ -12,6 +12,7 @@ import { VALUE_TYPES, valueType } from '../types/registry.js';
 import { RdbReader } from '../values/rdb-strings.js';
 import { arg, integerArg, optionToken } from './args.js';
 import { resolveExpiry } from './expiry.js';
+import { notifyStored } from './notify.js';
 import { type Args, type CommandSpec, OVERWRITE, READ, traits } from './spec.js';
 
 /** Redis 7.0. */
@@ -116,6 +117,8 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
       const unit = options.has('ABSTTL') ? 'PXAT' : 'PX';
       if (ttlMs > 0 && key.exists)
         key.setExpiry(resolveExpiry(txn, BigInt(ttlMs), unit, 'restore'));
+      if (key.exists) key.notify('new');
+      notifyStored(key, 'restore');
       return OK;
     },
   },

@@ -5,6 +5,7 @@ import type { EpochMs } from '../../common/ids.js';
 import { CommandError } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { arg, int64Arg, optionToken } from './args.js';
+import { expireAndNotify } from './notify.js';
 import { type Args, type CommandSpec, READ, traits, UPDATE } from './spec.js';
 
 export type TimeUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';
@@ -91,7 +92,7 @@ const expireCommand = (name: string, unit: TimeUnit, since: string): CommandSpec
     if (!key.exists) return 0;
     if (!conditions.every((condition) => allowsExpiry(condition, key.expiresAt, expiresAt)))
       return 0;
-    key.setExpiry(expiresAt);
+    expireAndNotify(key, expiresAt);
     return 1;
   },
 });
@@ -131,7 +132,7 @@ export const EXPIRY_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
       if (key.expiresAt === null) return 0;
-      key.setExpiry(null);
+      expireAndNotify(key, null);
       return 1;
     },
   },

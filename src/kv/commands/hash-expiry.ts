@@ -17,7 +17,7 @@ import {
   toUnixTime,
   UNIT_DESCRIPTIONS,
 } from './expiry.js';
-import { openHash } from './hashes.js';
+import { deleteFields, openHash } from './hashes.js';
 import {
   type Args,
   type CommandSpec,
@@ -91,6 +91,11 @@ const mapFields = (
     return field === null ? NOT_FOUND : visit(field, name);
   });
 
+function notifyExpiry(txn: Txn, { key }: Hash, expiresAt: EpochMs | null): void {
+  if (expiresAt === null) key.notify('hpersist');
+  else key.notify(txn.isExpired(expiresAt) ? 'hdel' : 'hexpire');
+}
+
 const expireCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   name,
   arity: -6,
@@ -105,11 +110,13 @@ const expireCommand = (name: string, unit: TimeUnit): CommandSpec => ({
     const isConditional = EXPIRY_CONDITIONS.includes(condition);
     const fields = parseFields(args, isConditional ? 3 : 2);
     const hash = openHash(txn, args);
-    return mapFields(hash, fields, (field, fieldName) => {
+    const statuses = mapFields(hash, fields, (field, fieldName) => {
       if (isConditional && !allowsExpiry(condition, field.expiresAt, expiresAt)) return 0;
       hash.set(fieldName, field.value, expiresAt);
       return txn.isExpired(expiresAt) ? DELETED : 1;
     });
+    if (statuses.some((status) => status > 0)) notifyExpiry(txn, hash, expiresAt);
+    return statuses;
   },
 });
 
@@ -146,11 +153,13 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     summary: 'Removes the expiry of fields.',
     handler(txn, args) {
       const hash = openHash(txn, args);
-      return mapFields(hash, parseFields(args, 1), ({ value, expiresAt }, name) => {
+      const statuses = mapFields(hash, parseFields(args, 1), ({ value, expiresAt }, name) => {
         if (expiresAt === null) return NO_EXPIRY;
         hash.set(name, value, null);
         return 1;
       });
+      if (statuses.includes(1)) hash.key.notify('hpersist');
+      return statuses;
     },
   },
   {
@@ -163,7 +172,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     summary: 'Deletes fields and returns their values.',
     handler(txn, args) {
       const hash = openHash(txn, args);
-      return parseFields(args, 1).map((name) => hash.delete(name)?.value ?? null);
+      return deleteFields(hash, parseFields(args, 1));
     },
   },
   {
@@ -177,12 +186,18 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const { expiry, fields } = parseOptions(txn, args, 'hgetex');
       const hash = openHash(txn, args);
-      return fields.map((name) => {
+      let hasChanged = false;
+      const values = fields.map((name) => {
         const field = hash.get(name);
         if (field === null) return null;
-        if (expiry !== 'keep' && expiry !== field.expiresAt) hash.set(name, field.value, expiry);
+        if (expiry !== 'keep' && expiry !== field.expiresAt) {
+          hash.set(name, field.value, expiry);
+          hasChanged = true;
+        }
         return field.value;
       });
+      if (hasChanged && expiry !== 'keep') notifyExpiry(txn, hash, expiry);
+      return values;
     },
   },
   {
@@ -203,6 +218,8 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
         const expiresAt = expiry === 'keep' ? (hash.get(name)?.expiresAt ?? null) : expiry;
         hash.set(name, arg(fields, 2 * i + 1), expiresAt);
       }
+      hash.key.notify('hset');
+      if (typeof expiry === 'number' && hash.key.exists) notifyExpiry(txn, hash, expiry);
       return 1;
     },
   },

@@ -38,7 +38,17 @@ function setFields(txn: Txn, args: Args, name: string): number {
   let added = 0;
   for (let i = 1; i < args.length; i += 2)
     if (hash.set(arg(args, i), arg(args, i + 1), null)) added++;
+  hash.key.notify('hset');
   return added;
+}
+
+/** Returns the value of each deleted field, or null if it was missing or had expired. */
+export function deleteFields(hash: Hash, fields: Args): (Uint8Array | null)[] {
+  const { length } = hash;
+  const values = fields.map((field) => hash.delete(field)?.value ?? null);
+  if (hash.length < length)
+    hash.key.notify(values.some((value) => value !== null) ? 'hdel' : 'hexpired');
+  return values;
 }
 
 export const HASH_COMMANDS: readonly CommandSpec[] = [
@@ -75,7 +85,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     summary: 'Sets a field if it does not exist.',
     handler(txn, args) {
       const hash = openHash(txn, args);
-      return Number(hash.get(arg(args, 1)) === null && hash.set(arg(args, 1), arg(args, 2), null));
+      return hash.get(arg(args, 1)) === null ? setFields(txn, args, 'hsetnx') : 0;
     },
   },
   {
@@ -143,8 +153,8 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N fields given',
     summary: 'Deletes fields, and the key if none remain.',
     handler(txn, args) {
-      const hash = openHash(txn, args);
-      return args.slice(1).filter((field) => hash.delete(field) !== null).length;
+      return deleteFields(openHash(txn, args), args.slice(1)).filter((value) => value !== null)
+        .length;
     },
   },
   {
@@ -195,6 +205,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
         throw new CommandError('ERR hash value is not an integer', 'NOT_INTEGER');
       const sum = addIntegers(current, delta);
       hash.set(arg(args, 1), formatInteger(sum), old?.expiresAt ?? null);
+      hash.key.notify('hincrby');
       return sum;
     },
   },
@@ -216,6 +227,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
         old === null ? LONG_DOUBLE_ZERO : longDouble(txn, old.value, FIELD_NOT_A_FLOAT);
       const sum = addFloats(current, delta);
       hash.set(arg(args, 1), sum, old?.expiresAt ?? null);
+      hash.key.notify('hincrbyfloat');
       return sum;
     },
   },

@@ -98,6 +98,7 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
       }
       if (key.exists && sketch === original) return 0;
       writeSketch(key, sketch);
+      key.notify('pfadd');
       return 1;
     },
   },
@@ -137,6 +138,7 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
       for (const [register, count] of maxima.entries())
         if (count > 0) sketch = raise(txn, sketch, register, count);
       writeSketch(key, sketch);
+      key.notify('pfadd');
       return OK;
     },
   },

@@ -6,6 +6,7 @@ import { CommandError, NO_SUCH_KEY, SYNTAX_ERROR } from '../txn/errors.js';
 import { type Key, type Txn, TYPE_NAMES } from '../txn/txn.js';
 import { valueType } from '../types/registry.js';
 import { arg, boundedArg, integerArg, optionToken } from './args.js';
+import { deleteAndNotify } from './notify.js';
 import { type Args, type CommandSpec, READ_AND_UPDATE, READ_METADATA, traits } from './spec.js';
 
 const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
@@ -20,12 +21,20 @@ function databaseArg(args: Args, index: number): number {
   throw new CommandError('ERR DB index is out of range', 'OUT_OF_RANGE');
 }
 
+function moveAndNotify(source: Key, target: Key, command: 'rename' | 'move'): void {
+  target.moveFrom(source);
+  // As in Redis, the target is new even if it replaces a key.
+  target.notify('new');
+  source.notify(`${command}_from`);
+  target.notify(`${command}_to`);
+}
+
 function rename(txn: Txn, args: Args, replace: boolean): boolean {
   const source = txn.key(arg(args, 0));
   if (!source.exists) throw NO_SUCH_KEY;
   const target = txn.key(arg(args, 1));
   if (target === source || (target.exists && !replace)) return false;
-  target.moveFrom(source);
+  moveAndNotify(source, target, 'rename');
   return true;
 }
 
@@ -39,10 +48,7 @@ const deleteCommand = (name: string, speed: 'fast' | 'slow', since: string): Com
   summary: 'Deletes keys. Collections are reclaimed in the background.',
   handler(txn, args) {
     let deleted = 0;
-    for (const keyName of args) {
-      const key = txn.key(keyName);
-      if (key.exists && key.delete()) deleted++;
-    }
+    for (const keyName of args) if (deleteAndNotify(txn.key(keyName))) deleted++;
     return deleted;
   },
 });
@@ -146,6 +152,8 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
       if (source === target) throw SAME_KEY;
       if (!source.exists || (target.exists && !replace)) return 0;
       target.copyFrom(source);
+      target.notify('new');
+      target.notify('copy_to');
       return 1;
     },
   },
@@ -162,7 +170,7 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
       const target = txn.key(arg(args, 0), databaseArg(args, 1));
       if (source === target) throw SAME_KEY;
       if (!source.exists || target.exists) return 0;
-      target.moveFrom(source);
+      moveAndNotify(source, target, 'move');
       return 1;
     },
   },

@@ -39,30 +39,39 @@ const ZERO_RANK = new CommandError(
 
 const openList = (txn: Txn, args: Args, index = 0): List => new List(txn.key(arg(args, index)));
 
+const PUSH_EVENTS = { LEFT: 'lpush', RIGHT: 'rpush' } as const;
+
+function popElements(list: List, end: ListEnd, count: number): Uint8Array[] {
+  const values = list.pop(end, count);
+  if (values.length > 0) list.key.notify(end === 'LEFT' ? 'lpop' : 'rpop');
+  return values;
+}
+
 const push =
   (end: ListEnd, condition?: 'if-exists'): Handler =>
   (txn, args) => {
     const list = openList(txn, args);
     if (condition === 'if-exists' && list.length === 0) return 0;
     for (let i = 1; i < args.length; i++) list.push(end, arg(args, i));
+    list.key.notify(PUSH_EVENTS[end]);
     return list.length;
   };
 
 const pop =
   (end: ListEnd): Handler =>
   (txn, args) => {
-    if (args.length === 1) return openList(txn, args).pop(end, 1)[0] ?? null;
+    if (args.length === 1) return popElements(openList(txn, args), end, 1)[0] ?? null;
     if (args.length > 2) throw wrongArity(end === 'LEFT' ? 'lpop' : 'rpop');
     const count = atLeastArg(args, 1, 0, NEGATIVE_COUNT);
     const list = openList(txn, args);
-    return list.length === 0 ? NULL_ARRAY : list.pop(end, count);
+    return list.length === 0 ? NULL_ARRAY : popElements(list, end, count);
   };
 
 function lmpop(txn: Txn, args: Args): Reply {
   const { names, end, count } = multiPopArgs(args, ENDS);
   for (const name of names) {
     const list = new List(txn.key(name));
-    if (list.length > 0) return [name, list.pop(end, count)];
+    if (list.length > 0) return [name, popElements(list, end, count)];
   }
   return NULL_ARRAY;
 }
@@ -72,8 +81,10 @@ function move(txn: Txn, args: Args, from: ListEnd, to: ListEnd): Reply {
   if (source.length === 0) return null;
   const value = source.get(from === 'LEFT' ? 0 : source.length - 1);
   // Push first, so that rotating a list of one element keeps the key and its expiry.
-  openList(txn, args, 1).push(to, value);
-  source.pop(from, 1);
+  const target = openList(txn, args, 1);
+  target.push(to, value);
+  target.key.notify(PUSH_EVENTS[to]);
+  popElements(source, from, 1);
   return value;
 }
 
@@ -96,6 +107,7 @@ function lset(txn: Txn, args: Args): Reply {
   const index = indexArg(args, list);
   if (index === null) throw INDEX_OUT_OF_RANGE;
   list.set(index, arg(args, 2));
+  list.key.notify('lset');
   return OK;
 }
 
@@ -108,7 +120,9 @@ function lrange(txn: Txn, args: Args): Reply {
 function ltrim(txn: Txn, args: Args): Reply {
   const [first, last] = [integerArg(args, 1), integerArg(args, 2)];
   const list = openList(txn, args);
+  if (list.length === 0) return OK;
   list.trim(...clampIndexes(first, last, list.length));
+  list.key.notify('ltrim');
   return OK;
 }
 
@@ -119,6 +133,7 @@ function linsert(txn: Txn, args: Args): Reply {
   const [pivot] = list.find(arg(args, 2), 'LEFT', 1);
   if (pivot === undefined) return -1;
   list.insert(side === 'BEFORE' ? pivot : pivot + 1, arg(args, 3));
+  list.key.notify('linsert');
   return list.length;
 }
 
@@ -131,6 +146,7 @@ function lrem(txn: Txn, args: Args): Reply {
     Math.abs(count) || Infinity,
   );
   list.remove(indexes);
+  if (indexes.length > 0) list.key.notify('lrem');
   return indexes.length;
 }
 

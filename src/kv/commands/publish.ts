@@ -3,6 +3,7 @@
  * message until the commit. See cluster/pubsub for delivery.
  */
 import { MAX_KEY_BYTES } from '../../common/limits.js';
+import { KEY_STEPS } from '../txn/budget.js';
 import { CommandError } from '../txn/errors.js';
 import type { ChannelMessage } from '../txn/txn.js';
 import { arg } from './args.js';
@@ -33,6 +34,7 @@ const publishCommand = (name: string, since: string, summary: string): CommandSp
   usage: 'channel message',
   differs: 'Returns 0 inside a script, because the message is sent only after the script commits.',
   handler(txn, args) {
+    txn.charge(KEY_STEPS);
     txn.publish(parseMessage(name, args));
     return 0;
   },

@@ -23,11 +23,13 @@ export const PURGE_COMMAND: CommandSpec = {
   handler(txn, args) {
     const key = txn.key(arg(args, 0));
     if (!key.exists) key.delete();
+    const { elementCount } = key;
     const minBytes = key.elementBytes - MAX_PURGED_BYTES;
     for (let round = 0; round < MAX_ROUNDS; round++) {
       if (!txn.isExpired(key.nextElementExpiry) || key.elementBytes < minBytes) break;
       valueType(key.type).expireElements?.(txn, key, ELEMENTS_PER_ROUND);
     }
+    if (key.elementCount < elementCount) key.notify('hexpired');
     return OK;
   },
 };

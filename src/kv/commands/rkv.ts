@@ -4,6 +4,7 @@ import { SYNTAX_ERROR } from '../txn/errors.js';
 import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { arg, optionToken } from './args.js';
 import { toUnixTime } from './expiry.js';
+import { deleteAndNotify } from './notify.js';
 import { meetsCondition, setWithOptions } from './set-options.js';
 import { type CommandSpec, ONE_KEY, READ, READ_AND_UPDATE, traits } from './spec.js';
 
@@ -81,7 +82,7 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
           throw SYNTAX_ERROR;
         if (!meetsCondition(txn, key, condition, arg(args, 2))) return writeReply(false, key);
       }
-      return writeReply(key.exists && key.delete(), key);
+      return writeReply(deleteAndNotify(key), key);
     },
   },
 ];

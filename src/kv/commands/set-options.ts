@@ -7,6 +7,7 @@ import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
 import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { arg, int64Arg, optionToken } from './args.js';
 import { invalidExpiry, isTimeUnit, resolveExpiry, type TimeUnit } from './expiry.js';
+import { setAndNotify } from './notify.js';
 import type { Args } from './spec.js';
 
 export const COMPARISONS: readonly string[] = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'];
@@ -106,11 +107,11 @@ export function setWithOptions(
   name: 'set' | 'rkv.set',
 ): { applied: boolean; previous: Uint8Array | null | undefined } {
   const { condition, operandIndex, get, expiry, timeIndex } = parseSetOptions(args, name);
-  let expiresAt = expiry === 'KEEPTTL' ? key.expiresAt : null;
+  let expiresAt: EpochMs | null | 'keep' = expiry === 'KEEPTTL' ? 'keep' : null;
   if (isTimeUnit(expiry)) expiresAt = positiveExpiry(txn, int64Arg(args, timeIndex), expiry, 'set');
   let previous: Uint8Array | null | undefined;
   if (get) previous = key.holds(STRING) ? key.value() : null;
   const applied = condition === '' || meetsCondition(txn, key, condition, arg(args, operandIndex));
-  if (applied) key.setString(arg(args, 1), expiresAt);
+  if (applied) setAndNotify(key, arg(args, 1), expiresAt);
   return { applied, previous };
 }

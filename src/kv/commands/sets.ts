@@ -1,6 +1,7 @@
 /** Set commands. Arguments and keys are checked in Redis's order, so that errors match. */
 import { type Reply, setReply } from '../../common/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import type { KeyspaceEvent } from '../txn/events.js';
 import { type Key, SET, type Txn } from '../txn/txn.js';
 import { decodeMember, memberName } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
@@ -22,6 +23,7 @@ import {
   signedCountArg,
   TRANSFER,
 } from './collection-args.js';
+import { notifyStored } from './notify.js';
 import { scanMembers } from './scan-options.js';
 import { type Args, type CommandSpec, type Handler, READ, READ_METADATA, traits } from './spec.js';
 
@@ -37,10 +39,12 @@ const openSets = (txn: Txn, names: Args): Key[] => names.map((_, i) => openSet(t
 
 /** Applies `change` to each member and counts those that it changed. */
 const changeMembers =
-  (change: typeof addToSet): Handler =>
+  (change: typeof addToSet, event: KeyspaceEvent): Handler =>
   (txn, args) => {
     const key = openSet(txn, args);
-    return args.slice(1).filter((member) => change(key, memberName(member))).length;
+    const count = args.slice(1).filter((member) => change(key, memberName(member))).length;
+    if (count > 0) key.notify(event);
+    return count;
   };
 
 function smismember(txn: Txn, args: Args): number[] {
@@ -56,7 +60,8 @@ function smove(txn: Txn, args: Args): Reply {
   if (source.element(name) === null) return 0;
   if (source !== destination) {
     removeFromSet(source, name);
-    addToSet(destination, name);
+    source.notify('srem');
+    if (addToSet(destination, name)) destination.notify('sadd');
   }
   return 1;
 }
@@ -68,6 +73,7 @@ function spop(txn: Txn, args: Args): Reply {
   const records = randomMembers(txn, key, key.elementCount, count);
   if (records.length === key.elementCount) key.delete();
   else for (const { name } of records) key.deleteElement(name);
+  if (records.length > 0) key.notify('spop');
   const members = records.map(({ name }) => decodeMember(name));
   return args.length === 1 ? (members[0] ?? null) : setReply(members);
 }
@@ -88,12 +94,13 @@ const combine =
     setReply(decodeMembers(operation(openSets(txn, args))));
 
 const combineAndStore =
-  (operation: SetOperation): Handler =>
+  (operation: SetOperation, event: KeyspaceEvent): Handler =>
   (txn, args) => {
     const records = operation(openSets(txn, args.slice(1)));
     const destination = txn.key(arg(args, 0));
     destination.delete();
     for (const { name } of records) addToSet(destination, name);
+    notifyStored(destination, event);
     return records.length;
   };
 
@@ -118,7 +125,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(1) per member',
     summary: 'Adds members to a set.',
     usage: 'key member [member ...]',
-    handler: changeMembers(addToSet),
+    handler: changeMembers(addToSet, 'sadd'),
   },
   {
     name: 'srem',
@@ -129,7 +136,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(1) per member',
     summary: 'Removes members from a set.',
     usage: 'key member [member ...]',
-    handler: changeMembers(removeFromSet),
+    handler: changeMembers(removeFromSet, 'srem'),
   },
   {
     name: 'scard',
@@ -262,7 +269,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N members in total',
     summary: 'Stores the result of SUNION.',
     usage: 'destination key [key ...]',
-    handler: combineAndStore(union),
+    handler: combineAndStore(union, 'sunionstore'),
   },
   {
     name: 'sinterstore',
@@ -273,7 +280,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N*K) with K sets, the smallest of size N',
     summary: 'Stores the result of SINTER.',
     usage: 'destination key [key ...]',
-    handler: combineAndStore(intersection),
+    handler: combineAndStore(intersection, 'sinterstore'),
   },
   {
     name: 'sdiffstore',
@@ -285,7 +292,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     summary: 'Stores the result of SDIFF.',
     usage: 'destination key [key ...]',
     differs: 'See SDIFF.',
-    handler: combineAndStore(difference),
+    handler: combineAndStore(difference, 'sdiffstore'),
   },
   {
     name: 'sintercard',

@@ -8,6 +8,7 @@ import { decodeMembers, memberRecords } from '../types/set.js';
 import { SortedSet } from '../types/sorted-set.js';
 import { parseLenientDouble } from '../values/strtod.js';
 import { arg, integerArg, optionToken } from './args.js';
+import { notifyStored } from './notify.js';
 import { type Args, type CommandSpec, type Handler, OVERWRITE, READ } from './spec.js';
 
 const BAD_WEIGHT = new CommandError(
@@ -136,6 +137,7 @@ const sort =
     destination.delete();
     const list = new List(destination);
     for (const value of values) list.push('RIGHT', value ?? EMPTY_BYTES);
+    notifyStored(destination, 'sortstore');
     return values.length;
   };
 

@@ -4,6 +4,7 @@ import { formatDouble } from '../../common/double.js';
 import { bulk, doubleReply, NULL_ARRAY, pairsReply, type Reply } from '../../common/reply.js';
 import { sortSteps } from '../txn/budget.js';
 import { CommandError, NOT_A_FLOAT, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
+import type { KeyspaceEvent } from '../txn/events.js';
 import { type Element, type Key, SET, type Txn, ZSET } from '../txn/txn.js';
 import { decodeMember } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
@@ -34,6 +35,7 @@ import {
   REMOVE,
   STORE,
 } from './collection-args.js';
+import { notifyStored } from './notify.js';
 import { scanMembers } from './scan-options.js';
 import {
   type Args,
@@ -122,20 +124,25 @@ const add =
     const { options, entries } = addArgs(args, implied);
     const set = openSortedSet(txn, args);
     let count = 0;
+    let hasChanged = false;
     let score: number | null = null;
     for (const entry of entries) {
       const old = set.score(entry.member);
       score = nextScore(old, entry.score, options);
       if (score === null || score === old) continue;
       set.put(entry.member, score);
+      hasChanged = true;
       if (old === null || options.has('CH')) count++;
     }
+    if (hasChanged) set.key.notify(options.has('INCR') ? 'zincr' : 'zadd');
     return options.has('INCR') ? scoreReply(score) : count;
   };
 
 function zrem(txn: Txn, args: Args): Reply {
   const set = openSortedSet(txn, args);
-  return args.slice(1).filter((member) => set.remove(member)).length;
+  const count = args.slice(1).filter((member) => set.remove(member)).length;
+  if (count > 0) set.key.notify('zrem');
+  return count;
 }
 
 function zmscore(txn: Txn, args: Args): Reply {
@@ -179,6 +186,7 @@ const zscan: Handler = (txn, args) =>
 function popEntries(set: SortedSet, end: 'MIN' | 'MAX', count: number): ScoredMember[] {
   const entries = set.range(WHOLE_INDEX, end === 'MAX', 0, count);
   for (const { member } of entries) set.remove(member);
+  if (entries.length > 0) set.key.notify(end === 'MIN' ? 'zpopmin' : 'zpopmax');
   return entries;
 }
 
@@ -287,10 +295,16 @@ const zrange =
     return entriesReply(readRange(txn, args, options), options.withScores === true);
   };
 
+function storeEntries(key: Key, entries: readonly ScoredMember[], event: KeyspaceEvent): number {
+  const size = SortedSet.store(key, entries);
+  notifyStored(key, event);
+  return size;
+}
+
 function zrangestore(txn: Txn, args: Args): Reply {
   const query = args.slice(1);
   const entries = readRange(txn, query, rangeOptions(query, { withScores: false }));
-  return SortedSet.store(txn.key(arg(args, 0)), entries);
+  return storeEntries(txn.key(arg(args, 0)), entries, 'zrangestore');
 }
 
 const countRange =
@@ -304,12 +318,15 @@ const removeRange =
   (by: BoundKind): Handler =>
   (txn, args) => {
     const [set, range] = openRange(txn, args, by);
-    return set.removeRange(range);
+    const count = set.removeRange(range);
+    if (count > 0) set.key.notify(by === 'BYSCORE' ? 'zremrangebyscore' : 'zremrangebylex');
+    return count;
   };
 
 function zremrangebyrank(txn: Txn, args: Args): Reply {
   const [set, start, end] = openSlice(txn, args);
   set.removeSlice(start, end);
+  if (end > start) set.key.notify('zremrangebyrank');
   return end - start;
 }
 
@@ -423,7 +440,7 @@ const combineAndStore =
   (txn, args) => {
     const { options, evaluate } = OPERATIONS[name];
     const entries = evaluate(combinationArgs(txn, args.slice(1), `${name}store`, options));
-    return SortedSet.store(txn.key(arg(args, 0)), entries);
+    return storeEntries(txn.key(arg(args, 0)), entries, `${name}store`);
   };
 
 function zintercard(txn: Txn, args: Args): Reply {

@@ -5,7 +5,7 @@ import { bulk, NULL_ARRAY, OK, type Reply } from '../../common/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { Stream } from '../types/stream.js';
-import { ConsumerGroup, type PendingEntry } from '../types/stream-group.js';
+import { type Consumer, ConsumerGroup, type PendingEntry } from '../types/stream-group.js';
 import {
   formatId,
   parseBound,
@@ -116,6 +116,7 @@ function createGroup(txn: Txn, args: Args): Reply {
   group.lastDeliveredId = id;
   group.entriesRead = entriesRead;
   group.save();
+  key.notify('xgroup-create');
   return OK;
 }
 
@@ -126,27 +127,37 @@ function setGroupId(txn: Txn, args: Args): Reply {
     optionToken(args[2]) === '$' ? group.stream.lastId : parseInclusiveBound(arg(args, 2));
   group.entriesRead = entriesRead;
   group.save();
+  group.stream.key.notify('xgroup-setid');
   return OK;
 }
 
 function destroyGroup(txn: Txn, args: Args): Reply {
   const group = ConsumerGroup.open(requireStream(txn, args), textArg(args, 1));
   group?.destroy();
+  group?.stream.key.notify('xgroup-destroy');
   return group === null ? 0 : 1;
+}
+
+/** Returns a consumer, creating and reporting it if necessary. */
+export function openConsumer(txn: Txn, group: ConsumerGroup, name: ByteKey): Consumer {
+  if (group.consumer(name) === null) group.stream.key.notify('xgroup-createconsumer');
+  return group.ensureConsumer(name, txn.now);
 }
 
 function createConsumer(txn: Txn, args: Args): Reply {
   const group = subcommandGroup(requireStream(txn, args), args);
   if (group.consumer(textArg(args, 2)) !== null) return 0;
-  group.ensureConsumer(textArg(args, 2), txn.now);
+  openConsumer(txn, group, textArg(args, 2));
   group.save();
   return 1;
 }
 
 function deleteConsumer(txn: Txn, args: Args): Reply {
   const group = subcommandGroup(requireStream(txn, args), args);
+  if (group.consumer(textArg(args, 2)) === null) return 0;
   const pendingCount = group.deleteConsumer(textArg(args, 2));
   group.save();
+  group.stream.key.notify('xgroup-delconsumer');
   return pendingCount;
 }
 
@@ -271,7 +282,7 @@ function xclaim(txn: Txn, args: Args): Reply {
   }
   parseClaimOptions(txn, args.slice(4 + ids.length), claim);
   if (claim.lastId > group.lastDeliveredId) group.lastDeliveredId = claim.lastId;
-  group.ensureConsumer(claim.consumer, txn.now).seenAt = txn.now;
+  openConsumer(txn, group, claim.consumer).seenAt = txn.now;
   const replies = ids.map((id) => claimEntry(txn, group, id, claim));
   group.save();
   return replies.filter((reply) => reply !== null);
@@ -294,7 +305,7 @@ function parseAutoClaim(txn: Txn, args: Args): { claim: Claim; start: StreamId; 
 function xautoclaim(txn: Txn, args: Args): Reply {
   const { claim, start, count } = parseAutoClaim(txn, args);
   const group = requireGroup(txn, args);
-  group.ensureConsumer(claim.consumer, txn.now).seenAt = txn.now;
+  openConsumer(txn, group, claim.consumer).seenAt = txn.now;
   const maxExamined = count * CLAIM_SCAN_FACTOR;
   const candidates = [...group.pendingEntries({ start, limit: maxExamined + 1 })];
   const claimed: Reply[] = [];

@@ -13,6 +13,7 @@ import { ConsumerGroup } from '../types/stream-group.js';
 import { formatId, MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
 import { arg, integerArg, optionToken } from './args.js';
 import type { Args, CommandSpec } from './spec.js';
+import { openConsumer } from './stream-groups.js';
 import { entryReply, SLOW_STREAM_READ, SLOW_STREAM_WRITE } from './streams.js';
 
 export interface StreamRead {
@@ -193,7 +194,7 @@ function readGroup(
   // As in Redis, the highest ID is a synonym for `>`.
   const after = token === '>' ? MAX_ID : parseId(idText);
   const wantsNew = after === MAX_ID;
-  const consumer = group.ensureConsumer(read.consumer, txn.now);
+  const consumer = openConsumer(txn, group, read.consumer);
   const entries = wantsNew ? deliverNew(txn, group, read) : redeliver(txn, group, read, after);
   const hasEntries = entries.length > 0;
   if (hasEntries || txn.now - consumer.seenAt >= SEEN_TIME_RESOLUTION_MS) consumer.seenAt = txn.now;

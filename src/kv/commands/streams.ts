@@ -121,7 +121,10 @@ function trim(stream: Stream, { threshold, isApproximate, limit }: TrimOptions):
   if (candidates <= 0) return 0;
   const oldest = stream.measureOldest(end, candidates, maxBytes);
   const count = oldest.bytes >= maxBytes ? oldest.count : roundDown(oldest.count);
-  if (count > 0) stream.deleteOldest(count);
+  if (count > 0) {
+    stream.deleteOldest(count);
+    stream.key.notify('xtrim');
+  }
   return count;
 }
 
@@ -151,6 +154,7 @@ function xadd(txn: Txn, args: Args): Reply {
   const id = min > stream.lastId ? min : stream.lastId + 1n;
   if (id > max) throw ID_TOO_SMALL;
   stream.append(id, fields);
+  key.notify('xadd');
   trim(stream, options);
   stream.save();
   return formatId(id);
@@ -173,7 +177,10 @@ function xdel(txn: Txn, args: Args): Reply {
   const stream = openStream(txn, args);
   if (stream === null) return 0;
   const count = stream.delete(args.slice(1).map((text) => parseId(text)));
-  if (count > 0) stream.save();
+  if (count > 0) {
+    stream.save();
+    stream.key.notify('xdel');
+  }
   return count;
 }
 
@@ -229,6 +236,7 @@ function xsetid(txn: Txn, args: Args): Reply {
   stream.entriesAdded = entriesAdded ?? stream.entriesAdded;
   if (maxDeletedId > 0n) stream.maxDeletedId = maxDeletedId;
   stream.save();
+  stream.key.notify('xsetid');
   return OK;
 }
 

@@ -8,6 +8,7 @@ import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
 import { arg, int64Arg, integerArg, optionToken } from './args.js';
 import { addFloats, addIntegers, longDouble } from './arithmetic.js';
 import { isTimeUnit, type TimeUnit, UNIT_DESCRIPTIONS } from './expiry.js';
+import { deleteAndNotify, expireAndNotify, setAndNotify } from './notify.js';
 import {
   COMPARISONS,
   digest,
@@ -32,7 +33,8 @@ import {
 export const readString = (key: Key): Uint8Array | null => (key.holds(STRING) ? key.value() : null);
 
 function setPairs(txn: Txn, args: Args): void {
-  for (let i = 0; i < args.length; i += 2) txn.key(arg(args, i)).setString(arg(args, i + 1), null);
+  for (let i = 0; i < args.length; i += 2)
+    setAndNotify(txn.key(arg(args, i)), arg(args, i + 1), null);
 }
 
 const setexCommand = (name: string, unit: TimeUnit, since: string): CommandSpec => ({
@@ -45,7 +47,7 @@ const setexCommand = (name: string, unit: TimeUnit, since: string): CommandSpec 
   summary: `Sets a key's value and its ${UNIT_DESCRIPTIONS[unit]}.`,
   handler(txn, args) {
     const expiresAt = positiveExpiry(txn, int64Arg(args, 1), unit, name);
-    txn.key(arg(args, 0)).setString(arg(args, 2), expiresAt);
+    setAndNotify(txn.key(arg(args, 0)), arg(args, 2), expiresAt);
     return OK;
   },
 });
@@ -70,6 +72,7 @@ const counterCommand = (
     if (current === null) throw NOT_AN_INTEGER;
     const sum = addIntegers(current, delta);
     key.setString(formatInteger(sum), key.expiresAt);
+    key.notify('incrby');
     return sum;
   },
 });
@@ -117,7 +120,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
       if (args.length === 2) {
-        key.setString(arg(args, 1), null);
+        setAndNotify(key, arg(args, 1), null);
         return OK;
       }
       const { applied, previous } = setWithOptions(txn, key, args, 'set');
@@ -136,7 +139,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
       if (key.exists) return 0;
-      key.setString(arg(args, 1), null);
+      setAndNotify(key, arg(args, 1), null);
       return 1;
     },
   },
@@ -153,7 +156,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
       const previous = readString(key);
-      key.setString(arg(args, 1), null);
+      setAndNotify(key, arg(args, 1), null);
       return previous;
     },
   },
@@ -168,7 +171,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
       const value = readString(key);
-      if (value !== null) key.delete();
+      deleteAndNotify(key);
       return value;
     },
   },
@@ -186,8 +189,8 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
       const value = readString(key);
       if (value === null) return null;
       if (isTimeUnit(expiry))
-        key.setExpiry(positiveExpiry(txn, int64Arg(args, timeIndex), expiry, 'getex'));
-      else if (expiry === 'PERSIST' && key.expiresAt !== null) key.setExpiry(null);
+        expireAndNotify(key, positiveExpiry(txn, int64Arg(args, timeIndex), expiry, 'getex'));
+      else if (expiry === 'PERSIST' && key.expiresAt !== null) expireAndNotify(key, null);
       return value;
     },
   },
@@ -255,6 +258,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
       const current = key.holds(STRING) ? longDouble(txn, key.value()) : LONG_DOUBLE_ZERO;
       const sum = addFloats(current, longDouble(txn, arg(args, 1)));
       key.setString(sum, key.expiresAt);
+      key.notify('incrbyfloat');
       return sum;
     },
   },
@@ -269,6 +273,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
       key.patchString(key.size, arg(args, 1));
+      key.notify('append');
       return key.size;
     },
   },
@@ -301,7 +306,10 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
       if (offset < 0) throw new CommandError('ERR offset is out of range', 'OUT_OF_RANGE');
       const key = txn.key(arg(args, 0));
       const bytes = arg(args, 2);
-      if (bytes.length > 0) key.patchString(offset, bytes);
+      if (bytes.length > 0) {
+        key.patchString(offset, bytes);
+        key.notify('setrange');
+      }
       return key.holds(STRING) ? key.size : 0;
     },
   },
@@ -329,7 +337,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     differs: 'An invalid condition is an error even if the key does not exist.',
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
-      if (args.length === 1) return Number(key.exists && key.delete());
+      if (args.length === 1) return Number(deleteAndNotify(key));
       if (args.length !== 3) throw wrongArity('delex');
       const condition = optionToken(args[1]);
       if (!COMPARISONS.includes(condition))
@@ -339,9 +347,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
           'ERR Key should be of string type if conditions are specified',
           'WRONG_TYPE',
         );
-      return Number(
-        meetsCondition(txn, key, condition, arg(args, 2)) && key.exists && key.delete(),
-      );
+      return Number(meetsCondition(txn, key, condition, arg(args, 2)) && deleteAndNotify(key));
     },
   },
   {
@@ -354,7 +360,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     summary: 'Deletes a key if it has the given value (Valkey).',
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
-      return Number(meetsCondition(txn, key, 'IFEQ', arg(args, 1)) && key.delete());
+      return Number(meetsCondition(txn, key, 'IFEQ', arg(args, 1)) && deleteAndNotify(key));
     },
   },
 ];

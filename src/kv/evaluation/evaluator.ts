@@ -45,6 +45,8 @@ export interface EvaluationTime {
   /** The timestamp of the entry that will carry the batch. Not before that of any earlier entry. */
   readonly now: EpochMs;
   readonly wallOffsetMs: number;
+  /** The `notify-keyspace-events` mask. Default: none. */
+  readonly keyspaceEvents?: number;
 }
 
 export type Outcome =
@@ -156,6 +158,7 @@ export class Evaluator {
     this.#revision = Math.max(this.#revision, this.#state.descriptor.revision);
     source.now = time.now;
     source.wallOffsetMs = time.wallOffsetMs;
+    source.keyspaceEvents = time.keyspaceEvents ?? 0;
     source.revision = (this.#revision + 1) as Revision;
     const evaluation = this.#evaluate(source, requestId, waiters);
     if (evaluation.kind !== 'loading') this.release();

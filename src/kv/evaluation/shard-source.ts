@@ -65,6 +65,7 @@ export class ShardSource implements TxnSource {
   // The caller sets these before each attempt.
   now = 0 as EpochMs;
   wallOffsetMs = 0;
+  keyspaceEvents = 0;
   revision = 0 as Revision;
   /** For reads: log time has been advanced, and alone decides what has expired. */
   logTimeSynced = false;

@@ -7,12 +7,16 @@ import { mergeSorted, SortedMap } from '../../common/sorted-map.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import { BYTES_PER_STEP, ELEMENT_LOOKUP_STEPS, ELEMENT_SCAN_STEPS, WRITE_STEPS } from './budget.js';
 import { CommandError, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
+import type { KeyspaceEvent } from './events.js';
+import type { Notifier } from './notifier.js';
 import type { ElementChange, ElementVersion, Mutation, SourceKey, TxnSource } from './source.js';
 import { type Element, type ElementRange, type Key, NONE, STRING } from './txn.js';
 
 /** The part of a transaction that its keys use. */
 export interface KeyOwner {
   readonly source: TxnSource;
+  /** Null while keyspace notifications are off. */
+  readonly notifier: Notifier | null;
   /** Actions that roll back the running nested command. Null outside of one. */
   readonly undoLog: (() => void)[] | null;
   charge(steps: number): void;
@@ -103,6 +107,10 @@ export class BufferedKey implements Key {
 
   get exists(): boolean {
     return this.#state.type !== NONE;
+  }
+
+  get wasStored(): boolean {
+    return this.#stored !== null;
   }
 
   get type(): number {
@@ -196,6 +204,10 @@ export class BufferedKey implements Key {
       this.#replace({ ...source.#state, value: source.value(), patches: null });
     } else this.copyFrom(source);
     source.delete();
+  }
+
+  notify(event: KeyspaceEvent): void {
+    this.#txn.notifier?.notify(this, event);
   }
 
   createCollection(type: number, header = EMPTY_BYTES): void {
@@ -329,6 +341,8 @@ export class BufferedKey implements Key {
     this.#txn.charge(WRITE_STEPS + bytes / BYTES_PER_STEP);
     this.#txn.retain(bytes - this.#retainedBytes);
     this.#retainedBytes = bytes;
+    // Only the write that removes the stored key reports its expiry, so that happens once.
+    if (this.#hasExpired && !this.#isDirty) this.notify('expired');
     this.#markDirty();
     this.#state = state;
   }

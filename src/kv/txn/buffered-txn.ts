@@ -8,7 +8,7 @@ import { type Reply, replyBytes } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import type { NameRange } from '../../common/sorted-map.js';
-import { fitsArity } from '../commands/spec.js';
+import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { KEY_STEPS, MAX_STEPS, MAX_WRITTEN_BYTES } from './budget.js';
 import { BufferedKey, type KeyOwner } from './buffered-key.js';
@@ -19,14 +19,22 @@ import {
   TxnAbortedError,
   wrongArity,
 } from './errors.js';
+import { Notifier } from './notifier.js';
 import type { Mutation, TxnSource } from './source.js';
 import type { ChannelMessage, Key, KeyRevision, Txn } from './txn.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
 
+/** Excludes introspection, internal reads, and scripts, whose nested commands report their own. */
+const reportsMisses = ({ name, group, flags }: CommandSpec): boolean =>
+  group === 'rkv'
+    ? name === 'rkv.get' || name === 'rkv.mget'
+    : flags.includes('readonly') && group !== 'scripting' && !/^(object|memory)\|/.test(name);
+
 /** One attempt at a request. */
 export class BufferedTxn implements Txn, KeyOwner {
   readonly source: TxnSource;
+  readonly notifier: Notifier | null;
   database = 0;
   undoLog: (() => void)[] | null = null;
   /** Execution budget used so far. */
@@ -44,6 +52,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   /** @param seed - Must be the same for every attempt, so that a rerun reads what was loaded. */
   constructor(source: TxnSource, seed: number) {
     this.source = source;
+    this.notifier = source.keyspaceEvents === 0 ? null : new Notifier(this, source.keyspaceEvents);
     this.#seed = seed;
   }
 
@@ -116,7 +125,6 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   publish(message: ChannelMessage): void {
-    this.charge(KEY_STEPS);
     this.retain(replyBytes(message));
     this.#messages ??= [];
     this.#messages.push(message);
@@ -152,7 +160,16 @@ export class BufferedTxn implements Txn, KeyOwner {
     if (spec.handler === undefined)
       throw new CommandError(`ERR '${name}' is not allowed in a transaction`, 'NOT_ALLOWED');
     this.database = database;
-    return spec.handler(this, args);
+    const reply = spec.handler(this, args);
+    if (this.notifier?.isEnabled('keymiss') && reportsMisses(spec)) this.#notifyMisses(spec, args);
+    return reply;
+  }
+
+  #notifyMisses(spec: CommandSpec, args: Args): void {
+    for (const index of keyIndexes(spec, args)) {
+      const key = this.key(args[index] as Uint8Array);
+      if (!key.exists) key.notify('keymiss');
+    }
   }
 
   #collectMutations(): readonly Mutation[] {

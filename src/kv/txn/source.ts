@@ -36,6 +36,8 @@ export interface ElementVersion {
 export interface TxnSource {
   readonly now: EpochMs;
   readonly wallOffsetMs: number;
+  /** The `notify-keyspace-events` mask. */
+  readonly keyspaceEvents: number;
   /** The revision of the transaction's writes. Higher than that of any key it reads. */
   readonly revision: Revision;
   isExpired(expiresAt: EpochMs): boolean;

@@ -14,6 +14,7 @@ import type { Prng } from '../../common/prng.js';
 import type { Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import type { NameRange } from '../../common/sorted-map.js';
+import type { KeyspaceEvent } from './events.js';
 
 // Type codes are stored in key metadata and must never change.
 export const NONE = 0;
@@ -47,6 +48,9 @@ export interface PublishedReply {
   readonly kind: 'published';
   readonly items: readonly [reply: Reply, messages: readonly ChannelMessage[]];
 }
+
+export const hasMessages = (response: unknown): response is PublishedReply =>
+  typeof response === 'object' && (response as PublishedReply | null)?.kind === 'published';
 
 export const MAX_SCANNED_KEYS = 100_000;
 
@@ -158,6 +162,11 @@ export interface Key {
   copyFrom(source: Key): void;
   /** Like `copyFrom`, but deletes the source. O(1) for a collection that stays in its bucket. */
   moveFrom(source: Key): void;
+  /**
+   * Reports a keyspace event. Call it after the change. It is preceded by `new` if it created the key,
+   * and followed by `del` if it emptied a collection. A `del` of a key that did not exist is ignored.
+   */
+  notify(event: KeyspaceEvent): void;
 
   /**
    * Replaces a value of any type with an empty collection without expiry. Empty collections are not

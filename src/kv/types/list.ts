@@ -25,24 +25,24 @@ function encodePosition(position: number): Buffer {
 
 /** A view of a key as a list. A missing key is an empty list. Indexes must be in range. */
 export class List {
-  readonly #key: Key;
+  readonly key: Key;
 
   /** @throws {CommandError} `WRONG_TYPE` if the key holds another type. */
   constructor(key: Key) {
     key.holds(LIST);
-    this.#key = key;
+    this.key = key;
   }
 
   get length(): number {
-    return this.#key.elementCount;
+    return this.key.elementCount;
   }
 
   get(index: number): Uint8Array {
-    return this.#key.element(this.#name(index)) as Uint8Array;
+    return this.key.element(this.#name(index)) as Uint8Array;
   }
 
   set(index: number, value: Uint8Array): void {
-    this.#key.putElement(this.#name(index), value);
+    this.key.putElement(this.#name(index), value);
   }
 
   /** Returns the elements with `start <= index < end`. */
@@ -50,7 +50,7 @@ export class List {
     const limit = end - start;
     if (limit <= MAX_POINT_READS)
       return Array.from({ length: limit }, (_, i) => this.get(start + i));
-    return this.#key
+    return this.key
       .range({ from: this.#name(start), to: this.#name(end), limit })
       .map(({ value }) => value);
   }
@@ -76,7 +76,7 @@ export class List {
   }
 
   push(end: ListEnd, value: Uint8Array): void {
-    if (!this.#key.exists) this.#key.createCollection(LIST, encodePosition(INITIAL_HEAD));
+    if (!this.key.exists) this.key.createCollection(LIST, encodePosition(INITIAL_HEAD));
     if (end === 'LEFT') this.#moveHead(-1);
     this.set(end === 'LEFT' ? 0 : this.length, value);
   }
@@ -99,14 +99,14 @@ export class List {
     if (2 * (end - start) < length) {
       // Rewriting the smaller part leaves the rest to background garbage collection.
       const kept = this.slice(start, end);
-      const { expiresAt } = this.#key;
-      this.#key.delete();
+      const { expiresAt } = this.key;
+      this.key.delete();
       for (const value of kept) this.push('RIGHT', value);
-      if (kept.length > 0) this.#key.setExpiry(expiresAt);
+      if (kept.length > 0) this.key.setExpiry(expiresAt);
       return;
     }
-    for (let index = 0; index < start; index++) this.#key.deleteElement(this.#name(index));
-    for (let index = end; index < length; index++) this.#key.deleteElement(this.#name(index));
+    for (let index = 0; index < start; index++) this.key.deleteElement(this.#name(index));
+    for (let index = end; index < length; index++) this.key.deleteElement(this.#name(index));
     if (start > 0) this.#moveHead(start);
   }
 
@@ -140,7 +140,7 @@ export class List {
   }
 
   #position(index: number): Buffer {
-    return encodePosition(getUint56(this.#key.value(), 0) + index);
+    return encodePosition(getUint56(this.key.value(), 0) + index);
   }
 
   #name(index: number): ByteKey {
@@ -148,7 +148,7 @@ export class List {
   }
 
   #moveHead(offset: number): void {
-    this.#key.setHeader(this.#position(offset));
+    this.key.setHeader(this.#position(offset));
   }
 }
 

@@ -68,6 +68,7 @@ export class PendingRequests {
       monotonic: () => clock.monotonic(),
       clusterNow: () => clusterClock.now(),
       wallOffsetMs: () => clusterClock.wallOffsetMs,
+      keyspaceEvents: deps.keyspaceEvents,
       advanceLogTime: (read) => this.#advanceLogTime(read),
       leaseHolds: () => ticker.upToDate && raft.hasValidLease(),
       wake: deps.wake,
@@ -185,7 +186,11 @@ export class PendingRequests {
     const now = Math.max(clusterClock.now(), writes?.machine.clusterTime ?? 0) as EpochMs;
     if (writes !== null) {
       if (this.#shouldEvaluate(writes) && !this.#deps.postponeCommands())
-        writes.evaluate({ now, wallOffsetMs: clusterClock.wallOffsetMs });
+        writes.evaluate({
+          now,
+          wallOffsetMs: clusterClock.wallOffsetMs,
+          keyspaceEvents: this.#deps.keyspaceEvents(),
+        });
       if (!writes.propose(propose)) return;
     }
     if (this.#internal.hasWork) this.#internal.propose(now, propose);

@@ -45,6 +45,7 @@ export interface ReadQueueDeps {
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
   wallOffsetMs(): number;
+  keyspaceEvents(): number;
   /** The read found an expired key. Advances log time and reruns the read. */
   advanceLogTime(read: PendingRead): void;
   leaseHolds(): boolean;
@@ -226,6 +227,7 @@ export class ReadQueue {
       result = machine.read(read.command, {
         now: this.#deps.clusterNow(),
         wallOffsetMs: this.#deps.wallOffsetMs(),
+        keyspaceEvents: this.#deps.keyspaceEvents(),
         logTimeSynced: timeAdvanced,
         hasWaitedForLocks: (read.lockWaits ?? 0) > 0,
         deadline: read.deadline,

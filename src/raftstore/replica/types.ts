@@ -90,6 +90,8 @@ export interface ReplicaServices {
   readonly observer: ReplicaObserver;
   /** The highest version that every node in the cluster supports. */
   readonly clusterVersion: () => number;
+  /** The current `notify-keyspace-events` mask. */
+  readonly keyspaceEvents: () => number;
 }
 
 export interface ReplicaLimits {

@@ -14,6 +14,7 @@ import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import { Messenger } from '../../cluster/peers/messenger.js';
 import { PeerClient, serveCall } from '../../cluster/peers/peer-rpc.js';
 import { peerServices } from '../../cluster/peers/peer-services.js';
+import { keyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import { withPublishing } from '../../cluster/pubsub/publishing-router.js';
 import { PubSub } from '../../cluster/pubsub/pubsub.js';
 import { Forwarder } from '../../cluster/router/forwarder.js';
@@ -27,6 +28,7 @@ import { isLoopback } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
 import { groupId, META_GROUP, nodeId } from '../../common/ids.js';
+import { parseEventFlags } from '../../common/keyspace-events.js';
 import { type Logger, silentLogger } from '../../common/logging/logger.js';
 import { NodeMetrics } from '../../common/metrics.js';
 import { OFF } from '../../config/option-spec.js';
@@ -175,6 +177,11 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   const messenger = new Messenger(self, transport);
   const pubsub = new PubSub(messenger, () => [...link.connected.keys()].filter(routing.alive));
+  raftStore.expiry.publishTo((message) => pubsub.publish(message));
+  const keyspaceEvents = keyspaceEventSetting(
+    { clock, raftStore, meta, metaClient, peers, messenger },
+    options.requestTimeoutMs,
+  );
   const { resolver, ...shardRouter } = createRouter(routing);
   const router = new ScriptCache(withPublishing(shardRouter, pubsub), routing);
   const { requestTimeoutMs } = options;
@@ -231,7 +238,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   closers.push(() => grpcServer.close());
   const { connected } = link;
   const respDeps = { options, logger, admin, validator, routing, connected, pubsub, blocking };
-  const redis = await startRespIfSupported({ ...deps, ...respDeps }, environment);
+  const redis = await startRespIfSupported({ ...deps, ...respDeps, keyspaceEvents }, environment);
   if (redis !== null) closers.push(() => redis.close());
   const httpOptions = httpServerOptions({ ...api, metrics: context.metrics.api.http }, options);
   const { availableBytes } = local.diskSpace;
@@ -331,6 +338,7 @@ function createRaftStore(
   peers: PeerClient,
 ): RaftStore {
   const { observer } = environment;
+  const configuredEvents = parseEventFlags(nodeOptions.options.notifyKeyspaceEvents ?? '') ?? 0;
   const raftStore = new RaftStore({
     node: self,
     clock,
@@ -344,6 +352,7 @@ function createRaftStore(
     spareBytes: (shrinks) => diskSpace.spareBytes(shrinks),
     clusterVersion: () => meta.metadata.clusterVersion,
     wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
+    keyspaceEvents: () => meta.metadata.keyspaceEvents ?? configuredEvents,
     openMachine: (group, state) => {
       const mergeSource = (partnerGroup: GroupId) =>
         raftStore.replicas.get(partnerGroup)?.machine ?? undefined;

@@ -3,6 +3,7 @@
 import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { MetadataState } from '../../cluster/metadata/metadata-state.js';
 import type { PeerClient } from '../../cluster/peers/peer-rpc.js';
+import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { Router, RouterDeps } from '../../cluster/router/types.js';
 import { splitAddress } from '../../common/address.js';
@@ -40,6 +41,7 @@ export interface NodeRespDeps {
   readonly router: Router;
   readonly blocking: BlockingService;
   readonly pubsub: PubSub;
+  readonly keyspaceEvents: KeyspaceEventSetting;
   readonly routing: RouterDeps;
   readonly admin: Admin;
   readonly validator: CommandValidator;
@@ -68,6 +70,7 @@ function createNodeView(deps: NodeRespDeps): RespNodeView {
     nodeId: node,
     clusterId,
     release: RELEASE,
+    keyspaceEvents: deps.keyspaceEvents,
     shards: () =>
       meta.metadata.shards.map(({ id, range, rangeEpoch, members }) => ({
         id,

@@ -142,7 +142,7 @@ function createContext(options: RespServerOptions): RespContext {
   const limits = { ...DEFAULT_RESP_LIMITS, ...options.limits };
   const clients = new Clients();
   const monitors = new Set<Client>();
-  const settings = new Settings(limits);
+  const settings = new Settings(limits, node.keyspaceEvents);
   const pause = new ClientPause(clock);
   return {
     router,

@@ -3,6 +3,9 @@
  * descriptions of rkv's behavior. Encoding thresholds are stored but have no effect. A parameter
  * whose effect rkv lacks can only be set to its current value.
  */
+
+import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
+import { formatEventFlags, parseEventFlags } from '../../common/keyspace-events.js';
 import { MAX_USER_DATABASE, MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { RespLimits } from './types.js';
 
@@ -10,6 +13,8 @@ interface Setting {
   value: string;
   /** Returns the normalized value or an error. Absent for immutable settings. */
   readonly validate?: (value: string) => { readonly value: string } | { readonly error: string };
+  /** Stores a cluster-wide setting, instead of assigning to `value`. */
+  readonly replicate?: (value: string) => Promise<void>;
 }
 
 export const SLOWLOG_THRESHOLD = 'slowlog-log-slower-than';
@@ -60,16 +65,16 @@ const number = (value: number, min: number): Setting => ({
   },
 });
 
-const EVENT_CLASSES = 'Ag$lshzxetdmnKE';
-
-/** Stored and reported, but keyspace notifications are not implemented. */
-const events: Setting = {
-  value: '',
-  validate: (input) =>
-    [...input].every((letter) => EVENT_CLASSES.includes(letter))
-      ? { value: [...EVENT_CLASSES].filter((letter) => input.includes(letter)).join('') }
-      : { error: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." },
-};
+const events = (setting: KeyspaceEventSetting): Setting => ({
+  get value() {
+    return formatEventFlags(setting.get());
+  },
+  validate: (value) =>
+    parseEventFlags(value) === null
+      ? { error: "Invalid event class character. Use 'Ag$lshzxeKEtmdn'." }
+      : { value },
+  replicate: (value) => setting.set(parseEventFlags(value) ?? 0),
+});
 
 /** A size with an optional unit, where `k` is 1000 and `kb` is 1024. */
 const byteSize = (value: number): Setting => ({
@@ -111,7 +116,7 @@ function encodingThresholds(): [string, Setting][] {
 export class Settings {
   readonly #settings: ReadonlyMap<string, Setting>;
 
-  constructor(limits: RespLimits) {
+  constructor(limits: RespLimits, keyspaceEvents: KeyspaceEventSetting) {
     this.#settings = new Map<string, Setting>([
       ['maxmemory', noMemoryLimit],
       ['maxmemory-policy', constant('noeviction', POLICIES)],
@@ -124,7 +129,7 @@ export class Settings {
       ['client-query-buffer-limit', immutable(limits.maxRequestBytes)],
       ['cluster-enabled', immutable('no')],
       ['requirepass', constant('')],
-      ['notify-keyspace-events', { ...events }],
+      ['notify-keyspace-events', events(keyspaceEvents)],
       [IDLE_TIMEOUT, number(0, 0)],
       ['tcp-keepalive', immutable(60)],
       [SLOWLOG_THRESHOLD, number(10_000, -1)],
@@ -145,8 +150,12 @@ export class Settings {
     return found;
   }
 
-  /** Applies all changes or none. Returns Redis's error text, or null on success. */
-  set(pairs: readonly (readonly [string, string])[]): string | null {
+  /**
+   * Applies all changes or none. Returns Redis's error text, or null on success.
+   *
+   * @throws {RkvError} If a cluster-wide setting could not be replicated in time.
+   */
+  async set(pairs: readonly (readonly [string, string])[]): Promise<string | null> {
     const changes: [Setting, string][] = [];
     const seen = new Set<string>();
     for (const [rawName, rawValue] of pairs) {
@@ -163,7 +172,8 @@ export class Settings {
       if ('error' in result) return `${errorPrefix} - ${result.error}`;
       changes.push([setting, result.value]);
     }
-    for (const [setting, value] of changes) setting.value = value;
+    for (const [{ replicate }, value] of changes) if (replicate) await replicate(value);
+    for (const [setting, value] of changes) if (!setting.replicate) setting.value = value;
     return null;
   }
 }

@@ -1,6 +1,7 @@
 /** Options, limits and dependencies of the RESP server. */
 
 import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
+import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
@@ -58,6 +59,7 @@ export interface RespNodeView {
   readonly nodeId: number;
   readonly clusterId: string;
   readonly release: string;
+  readonly keyspaceEvents: KeyspaceEventSetting;
   shards(): readonly RespShardInfo[];
   nodes(): readonly RespPeerInfo[];
   /** The last known leader of the bucket's shard. */

@@ -69,6 +69,7 @@ export function setup() {
     clusterNow: () => 5 as EpochMs,
     metrics: new TxnMetrics(),
     wallOffsetMs: () => 0,
+    keyspaceEvents: () => 0,
     after: (ms, run) => clock.after(ms, run),
     defer: (run) => clock.defer(run),
     route,

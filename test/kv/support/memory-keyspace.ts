@@ -43,6 +43,7 @@ const keyId = ({ database, key }: KeyRef): string => `${database}:${key}`;
 export class MemoryKeyspace implements TxnSource {
   now = 1_800_000_000_000 as EpochMs;
   wallOffsetMs = 0;
+  keyspaceEvents = 0;
   revision = 1 as Revision;
   /** Number of elements that the last command read. */
   elementsRead = 0;

@@ -35,6 +35,7 @@ async function openLeader(maxEntriesInFlight = 100) {
     clusterClock,
     health,
     clock: { monotonic: () => 0 },
+    keyspaceEvents: () => 0,
     clusterVersion: () => 0,
     wal: { busy: false },
     limits: {

@@ -45,6 +45,7 @@ function setup() {
     postponeCommands: () => false,
     machine: () => machine,
     wallOffsetMs: () => 0,
+    keyspaceEvents: () => 0,
     applied: () => state.applied,
     monotonic: () => state.now as MonoMs,
     clusterNow: () => 0 as EpochMs,

@@ -37,7 +37,7 @@ function configGet({ args, context, out }: LocalCall): void {
   }
 }
 
-function configSet({ args, context, out }: LocalCall): void {
+async function configSet({ args, context, out }: LocalCall): Promise<void> {
   if (args.length % 2 !== 0) {
     out.error(SYNTAX_ERROR);
     return;
@@ -46,7 +46,7 @@ function configSet({ args, context, out }: LocalCall): void {
   for (let i = 0; i < args.length; i += 2) {
     pairs.push([toByteKey(args[i] as Uint8Array), toByteKey(args[i + 1] as Uint8Array)]);
   }
-  const errorMessage = context.settings.set(pairs);
+  const errorMessage = await context.settings.set(pairs);
   if (errorMessage !== null) {
     out.error(errorMessage);
     return;
@@ -97,12 +97,14 @@ const CONFIG: ContainerSpec = {
       arity: -4,
       since: '2.0.0',
       complexity: 'O(N) with N settings',
-      summary: 'Changes settings until the node restarts.',
+      summary: 'Changes settings.',
       differs:
-        'Applies to this node until it restarts. Cannot change rkv options. Encoding thresholds such as ' +
+        '`notify-keyspace-events` is cluster-wide and durable. Other settings apply to this node until it restarts. ' +
+        'Cannot change rkv options. Encoding thresholds such as ' +
         '`hash-max-listpack-entries` are stored but have no effect.',
       secrets: (args) =>
         args.flatMap((arg, i) => (PASSWORDS.includes(optionToken(arg)) ? [i + 1] : [])),
+      isBarrier: true,
       handle: configSet,
     }),
     sub({

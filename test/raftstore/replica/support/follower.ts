@@ -172,6 +172,7 @@ export class Follower {
     return {
       clock: { monotonic: () => 0 as MonoMs },
       clusterClock: { now, wallOffsetMs: 0, advanceTo: noop, trusted: true },
+      keyspaceEvents: () => 0,
       clusterVersion: () => 1,
       ticker: { upToDate: true, resumeFullRate: noop },
       scheduler: {

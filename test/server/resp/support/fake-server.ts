@@ -93,6 +93,7 @@ export const SHARDS: readonly RespShardInfo[] = [
 ];
 
 function fakeNode(nodeId: number): RespNodeView {
+  let eventFlags = 0;
   const findShard = (bucket: number): RespShardInfo | undefined =>
     SHARDS.find((shard) => shard.firstSlot <= bucket * 64 && bucket * 64 <= shard.lastSlot);
   return {
@@ -112,6 +113,12 @@ function fakeNode(nodeId: number): RespNodeView {
     leaderOf: (bucket) => findShard(bucket)?.leader ?? null,
     hasVoter: (bucket) => findShard(bucket)?.nodes.includes(nodeId) ?? false,
     status: () => Promise.reject(new RkvError('NOT_READY', 'no status in this test')),
+    keyspaceEvents: {
+      get: () => eventFlags,
+      async set(flags) {
+        eventFlags = flags;
+      },
+    },
     localStats: () => ({
       wal: { bytes: 0, writable: true },
       shards: [
