@@ -106,6 +106,8 @@ export const ERRORS = {
     'the changes since the resume token are no longer retained',
   ),
   WATCH_LAGGED: spec('refused', false, 7, 'the watcher fell behind the retained history'),
+  LOCK_HELD: spec('refused', false, 7, 'the lock has another holder'),
+  LOCK_LOST: spec('refused', false, 5, 'the lock expired, was deleted or could not be renewed'),
   PORT_TAKEN: spec('refused', false, 7, 'a port is in use by another process'),
   IN_USE: spec('refused', false, 7, 'the data directory is in use by another process'),
   WRONG_IDENTITY: spec(
@@ -131,6 +133,8 @@ export interface ErrorDetails {
   readonly leader?: { readonly node: number; readonly address: string } | null;
   /** A suggested next step for the user. */
   readonly hint?: string;
+  /** For a failed watch, the token of the last event that it delivered. */
+  readonly resumeToken?: string;
   /** The underlying error, also available as `Error.cause`. */
   readonly cause?: unknown;
 }
@@ -177,6 +181,13 @@ export function toRkvError(thrown: unknown): RkvError {
   if (thrown instanceof RkvError) return thrown;
   const message = thrown instanceof Error ? thrown.message : String(thrown);
   return new RkvError('INTERNAL', message, { cause: thrown });
+}
+
+/** Attaches the last token of a watch, if it has one, to the error that ended it. */
+export function withResumeToken(thrown: unknown, resumeToken: string | undefined): RkvError {
+  const error = toRkvError(thrown);
+  if (resumeToken === undefined) return error;
+  return new RkvError(error.code, error.message, { ...error.details, resumeToken });
 }
 
 /** Converts a system error from binding `address` to a user-facing error. */

@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from './bytes.js';
 import { RkvError } from './errors.js';
+import type { WatchMessage } from './watch.js';
 
 export interface StoredValue {
   readonly value: Uint8Array;
@@ -98,4 +99,20 @@ export function decodeBytesField(name: string, text: string | undefined, base64?
   // Buffer.from skips invalid base64 and replaces lone surrogates, which would store other bytes.
   if (bytes.toString(encoding) === input) return bytes;
   throw new RkvError('USAGE', `a ${name} is not valid ${encoding}`);
+}
+
+/** Only the `put` of a string has a value. `valueOmitted` and `initial` appear only if true. */
+export function watchMessageJson(message: WatchMessage): object {
+  if (!('key' in message)) return message;
+  const { type, key, value, valueType, revision, token } = message;
+  return {
+    type,
+    ...bytesField('key', key),
+    ...(value !== null && bytesField('value', value)),
+    ...(valueType !== null && valueType !== 'string' && { valueType }),
+    ...(message.isValueOmitted && { valueOmitted: true }),
+    ...(message.isInitial && { initial: true }),
+    revision,
+    token,
+  };
 }

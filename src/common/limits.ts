@@ -18,6 +18,8 @@ export const MAX_TXN_ITEMS = 10_000;
 export const MAX_REQUEST_BYTES = 16 * 1024 * 1024;
 /** Largest write batch of one command or transaction, including its reply. */
 export const MAX_BATCH_BYTES = MAX_REQUEST_BYTES + MAX_KEY_BYTES;
+/** Concurrent gRPC calls on one client connection. */
+export const STREAMS_PER_CONNECTION = 100;
 /** Higher database numbers are reserved for internal use. */
 export const MAX_USER_DATABASE = 15;
 

@@ -4,9 +4,11 @@ import type { Logger } from '../common/logging/logger.js';
 import type { ApiMetrics } from '../common/metrics.js';
 import type { Admin } from './admin.js';
 import type { KvService } from './kv-service.js';
+import type { WatchApi } from './watch-api.js';
 
 export interface ApiDeps {
   readonly kv: KvService;
+  readonly watches: WatchApi;
   readonly admin: Admin;
   readonly logger: Logger;
   readonly metrics: ApiMetrics;
@@ -28,6 +30,7 @@ const STATUSES = {
   forbidden: { http: 403, grpc: 'PERMISSION_DENIED' },
   notFound: { http: 404, grpc: 'NOT_FOUND' },
   conflict: { http: 409, grpc: 'FAILED_PRECONDITION' },
+  gone: { http: 410, grpc: 'OUT_OF_RANGE' },
   conditionFalse: { http: 412, grpc: 'FAILED_PRECONDITION' },
   tooLarge: { http: 413, grpc: 'INVALID_ARGUMENT' },
   internal: { http: 500, grpc: 'INTERNAL' },
@@ -48,6 +51,8 @@ const STATUS_BY_CODE: Partial<Record<ErrorCode, ApiStatus>> = {
   LIMIT: STATUSES.tooLarge,
   TOO_LARGE: STATUSES.tooLarge,
   REPLY_TOO_LARGE: STATUSES.tooLarge,
+  WATCH_TOKEN_EXPIRED: STATUSES.gone,
+  WATCH_LAGGED: STATUSES.gone,
   CORRUPT: STATUSES.corrupt,
   EXPIRED: STATUSES.unavailable,
   OVERLOADED: STATUSES.exhausted,

@@ -6,6 +6,7 @@ import { ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/gr
 import type { Clock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
+import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
 import { recordRequest } from '../api.js';
 import { CODE_TRAILER, toGrpcStatus } from './methods.js';
 import type { GrpcServerLimits, GrpcServerOptions } from './types.js';
@@ -19,7 +20,9 @@ export function observeCalls({ clock, logger, metrics }: GrpcServerOptions): Ser
     // gRPC calls `onCancel` once at the end of every call, including a successful one.
     const onCancel = (): void => {
       const durationMs = clock.monotonic() - startedAt;
-      if (path.startsWith('/rkv.v1.Kv/')) recordRequest(metrics, code, durationMs);
+      // The lifetime of a watch is not a latency.
+      if (path.startsWith('/rkv.v1.Kv/') && path !== WATCH_METHOD.path)
+        recordRequest(metrics, code, durationMs);
       logger.debug({ method: path, code, durationMs }, 'gRPC call');
     };
     return new ServerInterceptingCall(call, {

@@ -19,6 +19,7 @@ import type { GrpcServerLimits } from './types.js';
 
 /** The error code as text, for clients that do not decode the binary trailer. */
 export const CODE_TRAILER = 'rkv-error-code';
+const RESUME_TOKEN_TRAILER = 'rkv-resume-token';
 /** The node gives up this much before the client, so that the client learns the reason. */
 const DEADLINE_MARGIN_MS = 100;
 
@@ -47,6 +48,8 @@ export function toGrpcStatus(thrown: unknown): StatusObject {
   const metadata = new Metadata();
   metadata.set(CODE_TRAILER, error.code);
   metadata.set(ERROR_TRAILER, encodeError(error));
+  const { resumeToken } = error.details;
+  if (resumeToken !== undefined) metadata.set(RESUME_TOKEN_TRAILER, resumeToken);
   const details = `${error.code}: ${error.message}`;
   return { code: status[apiStatus(error).grpc], details, metadata };
 }

@@ -10,9 +10,11 @@ import {
 import { withPort } from '../../common/address.js';
 import type { Clock } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
+import { STREAMS_PER_CONNECTION } from '../../common/limits.js';
 import { type Listener, listenForClients, peerAddress, plaintext } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
+import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
 import { addAdminMethods } from './admin-service.js';
 import { enforceDeadlines, observeCalls } from './interceptors.js';
 import { addKvMethods } from './kv-methods.js';
@@ -45,7 +47,6 @@ const SESSION_METHOD: MethodDefinition<Buffer, Buffer> = {
 
 /** Interval between keepalive pings to an idle client. */
 const KEEPALIVE_MS = 10_000;
-const STREAMS_PER_CONNECTION = 100;
 const CLOSE_POLL_MS = 10;
 /**
  * A connection is closed after this many, so that it cannot monopolize the event loop. Node.js's
@@ -209,6 +210,9 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   );
   const methods = new MethodRegistry(server, limits);
   addKvMethods(methods, options.kv);
+  methods.serverStream(WATCH_METHOD, (request, _timeout, ended) =>
+    options.watches.open(request, ended),
+  );
   addAdminMethods(methods, options.admin);
   const stopHealth = addHealthService(server, options.clock, options.isReady);
   if (options.reflection) addReflectionService(server);

@@ -14,11 +14,11 @@ declare module 'fastify' {
 
 export const PROBLEM_TYPE = 'application/problem+json';
 
-function problemJson(error: RkvError, status: number): string {
+export function problemJson(error: RkvError, status: number): string {
   const { code, kind, retryable, message: detail } = error;
-  const { shard, hint } = error.details;
+  const { shard, hint, resumeToken } = error.details;
   const title = STATUS_CODES[status];
-  return JSON.stringify({ title, status, detail, code, kind, retryable, shard, hint });
+  return JSON.stringify({ title, status, detail, code, kind, retryable, shard, hint, resumeToken });
 }
 
 /** Converts anything a route throws. Fastify marks its own client errors with a status code. */

@@ -18,6 +18,7 @@ import { checkSameOrigin } from './same-origin.js';
 import { type App, compileValidator, MAX_TIMEOUT_MS } from './schema.js';
 import type { HttpLimits, HttpServer, HttpServerOptions } from './types.js';
 import { maskKey, parseQuery } from './url.js';
+import { addWatchRoute } from './watch-route.js';
 
 /** Fits the longest key with every byte percent-encoded, plus ordinary headers. */
 const MAX_HEADER_BYTES = 3 * MAX_KEY_BYTES + 16 * 1024;
@@ -44,6 +45,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   });
   app.get('/openapi.json', { schema: { hide: true } }, async () => app.swagger());
   addKvRoutes(app, options);
+  addWatchRoute(app, options);
   addAdminRoutes(app, options);
   addHealthRoutes(app, options);
   addDashboardRoutes(app, options);

@@ -41,6 +41,7 @@ import type { Transport } from '../../rpc/transport/transport.js';
 import { KvService } from '../kv-service.js';
 import type { RespServer } from '../resp/types.js';
 import { createValidator } from '../validator.js';
+import { WatchApi } from '../watch-api.js';
 import { createAdmin } from './admin.js';
 import { bootstrapCluster } from './bootstrap.js';
 import { clockStatus } from './clock-monitor.js';
@@ -213,8 +214,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const validator = createValidator();
   const balancer = new Balancer({ ...deps, localReport: report, options, logger });
   const admin = createAdmin({ ...deps, localReport: report, options, balancer });
+  const watch = {
+    watch(): never {
+      throw new Error('this build has no watch engine');
+    },
+  };
   const api = {
     kv: new KvService(router, validator, clock),
+    watches: new WatchApi(watch, clock),
     admin,
     logger,
     isReady: () =>
@@ -268,7 +275,9 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         raftStore,
         storage,
         transport,
-        servers: [grpcServer, redis, http, blocking].filter((server) => server !== null),
+        servers: [api.watches, grpcServer, redis, http, blocking].filter(
+          (server) => server !== null,
+        ),
       }),
   };
 }

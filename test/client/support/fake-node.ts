@@ -1,5 +1,6 @@
 /** A real gRPC server backed by an in-memory keyspace, with hooks for injecting failures. */
 
+import { Readable } from 'node:stream';
 import type { RoutedRequest, RoutedResponse, Router } from '../../../src/cluster/router/types.js';
 import { toByteKey } from '../../../src/common/bytes.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -10,6 +11,7 @@ import { ApiMetrics } from '../../../src/common/metrics.js';
 import type { Reply, ScanItem } from '../../../src/common/reply.js';
 import { keyBucket } from '../../../src/common/shard/slot.js';
 import type { ClusterStatus, Topology } from '../../../src/common/status.js';
+import type { WatchSource } from '../../../src/common/watch.js';
 import { STRING, TYPE_NAMES } from '../../../src/kv/txn/txn.js';
 import type { Admin } from '../../../src/server/admin.js';
 import { startGrpcServer } from '../../../src/server/grpc/server.js';
@@ -20,6 +22,7 @@ import type {
 } from '../../../src/server/grpc/types.js';
 import { KvService } from '../../../src/server/kv-service.js';
 import { createValidator } from '../../../src/server/validator.js';
+import { WatchApi } from '../../../src/server/watch-api.js';
 import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { FakeJobs } from './fake-jobs.js';
 
@@ -131,6 +134,7 @@ export async function startFakeNode(
   options: {
     store?: FakeStore;
     listen?: string;
+    watch?: WatchSource['watch'];
     limits?: Partial<GrpcServerLimits>;
     warn?: GrpcServerOptions['logger']['warn'];
   } = {},
@@ -188,6 +192,7 @@ export async function startFakeNode(
     validator: createValidator(),
     clock: systemClock,
     kv: new KvService(router, createValidator(), systemClock),
+    watches: new WatchApi({ watch: options.watch ?? (() => Readable.from([])) }, systemClock),
     isReady: () => true,
     reflection: false,
     metrics: new ApiMetrics(),

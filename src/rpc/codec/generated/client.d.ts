@@ -2073,6 +2073,307 @@ export namespace rkv {
         }
 
         /**
+         * Properties of a WatchRequest.
+         * @deprecated Use rkv.v1.WatchRequest.$Properties instead.
+         */
+        interface IWatchRequest extends rkv.v1.WatchRequest.$Properties {
+        }
+
+        /** Represents a WatchRequest. */
+        class WatchRequest {
+
+            /**
+             * Constructs a new WatchRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.WatchRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** WatchRequest key. */
+            key: Uint8Array;
+
+            /** WatchRequest isPrefix. */
+            isPrefix: boolean;
+
+            /** WatchRequest initial. */
+            initial: boolean;
+
+            /** WatchRequest resumeToken. */
+            resumeToken: string;
+
+            /** WatchRequest database. */
+            database: number;
+
+            /**
+             * Creates a new WatchRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns WatchRequest instance
+             */
+            static create(properties: rkv.v1.WatchRequest.$Shape): rkv.v1.WatchRequest & rkv.v1.WatchRequest.$Shape;
+            static create(properties?: rkv.v1.WatchRequest.$Properties): rkv.v1.WatchRequest;
+
+            /**
+             * Encodes the specified WatchRequest message. Does not implicitly {@link rkv.v1.WatchRequest.verify|verify} messages.
+             * @param message WatchRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.WatchRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a WatchRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.WatchRequest & rkv.v1.WatchRequest.$Shape} WatchRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.WatchRequest & rkv.v1.WatchRequest.$Shape;
+        }
+
+        namespace WatchRequest {
+
+            /** Properties of a WatchRequest. */
+            interface $Properties {
+
+                /** WatchRequest key */
+                key?: (Uint8Array|null);
+
+                /** WatchRequest isPrefix */
+                isPrefix?: (boolean|null);
+
+                /** WatchRequest initial */
+                initial?: (boolean|null);
+
+                /** WatchRequest resumeToken */
+                resumeToken?: (string|null);
+
+                /** WatchRequest database */
+                database?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a WatchRequest. */
+            type $Shape = rkv.v1.WatchRequest.$Properties;
+        }
+
+        /**
+         * Properties of a WatchReply.
+         * @deprecated Use rkv.v1.WatchReply.$Properties instead.
+         */
+        interface IWatchReply extends rkv.v1.WatchReply.$Properties {
+        }
+
+        /** Represents a WatchReply. */
+        class WatchReply {
+
+            /**
+             * Constructs a new WatchReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.WatchReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** WatchReply events. */
+            events: rkv.v1.WatchEvent.$Properties[];
+
+            /**
+             * Creates a new WatchReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns WatchReply instance
+             */
+            static create(properties: rkv.v1.WatchReply.$Shape): rkv.v1.WatchReply & rkv.v1.WatchReply.$Shape;
+            static create(properties?: rkv.v1.WatchReply.$Properties): rkv.v1.WatchReply;
+
+            /**
+             * Encodes the specified WatchReply message. Does not implicitly {@link rkv.v1.WatchReply.verify|verify} messages.
+             * @param message WatchReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.WatchReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a WatchReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.WatchReply & rkv.v1.WatchReply.$Shape} WatchReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.WatchReply & rkv.v1.WatchReply.$Shape;
+        }
+
+        namespace WatchReply {
+
+            /** Properties of a WatchReply. */
+            interface $Properties {
+
+                /** WatchReply events */
+                events?: (rkv.v1.WatchEvent.$Properties[]|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a WatchReply. */
+            type $Shape = rkv.v1.WatchReply.$Properties;
+        }
+
+        /**
+         * Properties of a WatchEvent.
+         * @deprecated Use rkv.v1.WatchEvent.$Properties instead.
+         */
+        interface IWatchEvent extends rkv.v1.WatchEvent.$Properties {
+        }
+
+        /** Represents a WatchEvent. */
+        class WatchEvent {
+
+            /**
+             * Constructs a new WatchEvent.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.WatchEvent.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** WatchEvent type. */
+            type: rkv.v1.WatchEvent.Type;
+
+            /** WatchEvent key. */
+            key: Uint8Array;
+
+            /** WatchEvent value. */
+            value?: (Uint8Array|null);
+
+            /** WatchEvent revision. */
+            revision: number;
+
+            /** WatchEvent token. */
+            token: string;
+
+            /** WatchEvent valueType. */
+            valueType: string;
+
+            /** WatchEvent isValueOmitted. */
+            isValueOmitted: boolean;
+
+            /** WatchEvent isInitial. */
+            isInitial: boolean;
+
+            /** WatchEvent firstSlot. */
+            firstSlot: number;
+
+            /** WatchEvent lastSlot. */
+            lastSlot: number;
+
+            /**
+             * Creates a new WatchEvent instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns WatchEvent instance
+             */
+            static create(properties: rkv.v1.WatchEvent.$Shape): rkv.v1.WatchEvent & rkv.v1.WatchEvent.$Shape;
+            static create(properties?: rkv.v1.WatchEvent.$Properties): rkv.v1.WatchEvent;
+
+            /**
+             * Encodes the specified WatchEvent message. Does not implicitly {@link rkv.v1.WatchEvent.verify|verify} messages.
+             * @param message WatchEvent message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.WatchEvent.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a WatchEvent message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.WatchEvent & rkv.v1.WatchEvent.$Shape} WatchEvent
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.WatchEvent & rkv.v1.WatchEvent.$Shape;
+        }
+
+        namespace WatchEvent {
+
+            /** Properties of a WatchEvent. */
+            interface $Properties {
+
+                /** WatchEvent type */
+                type?: (rkv.v1.WatchEvent.Type|null);
+
+                /** WatchEvent key */
+                key?: (Uint8Array|null);
+
+                /** WatchEvent value */
+                value?: (Uint8Array|null);
+
+                /** WatchEvent revision */
+                revision?: (number|null);
+
+                /** WatchEvent token */
+                token?: (string|null);
+
+                /** WatchEvent valueType */
+                valueType?: (string|null);
+
+                /** WatchEvent isValueOmitted */
+                isValueOmitted?: (boolean|null);
+
+                /** WatchEvent isInitial */
+                isInitial?: (boolean|null);
+
+                /** WatchEvent firstSlot */
+                firstSlot?: (number|null);
+
+                /** WatchEvent lastSlot */
+                lastSlot?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a WatchEvent. */
+            type $Shape = rkv.v1.WatchEvent.$Properties;
+
+            /** Type enum. */
+            enum Type {
+
+                /** UNSPECIFIED value */
+                UNSPECIFIED = 0,
+
+                /** PUT value */
+                PUT = 1,
+
+                /** DELETE value */
+                DELETE = 2,
+
+                /** EXPIRE value */
+                EXPIRE = 3,
+
+                /** FLUSH value */
+                FLUSH = 4,
+
+                /** CREATED value */
+                CREATED = 5,
+
+                /** SYNCED value */
+                SYNCED = 6,
+
+                /** PROGRESS value */
+                PROGRESS = 7
+            }
+        }
+
+        /**
          * Properties of a ClientFrame.
          * @deprecated Use rkv.v1.ClientFrame.$Properties instead.
          */

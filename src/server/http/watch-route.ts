@@ -1,0 +1,82 @@
+/** `GET /v1/watch`, as server-sent events (HTML Living Standard, section 9.2). */
+import { once } from 'node:events';
+import { Type } from '@sinclair/typebox';
+import { RkvError, toRkvError } from '../../common/errors.js';
+import { watchMessageJson } from '../../common/kv-json.js';
+import type { WatchMessage } from '../../common/watch.js';
+import { apiStatus } from '../api.js';
+import { problemJson } from './problem.js';
+import { type App, optionalFlag, optionalText, responses, strict } from './schema.js';
+import type { HttpServerOptions } from './types.js';
+
+const EVENT_STREAM = 'text/event-stream';
+const HEADERS = {
+  'content-type': EVENT_STREAM,
+  'cache-control': 'no-store, no-transform',
+  // Stops nginx from holding events back.
+  'x-accel-buffering': 'no',
+  // A connection that became idle during shutdown would delay it.
+  connection: 'close',
+};
+
+const Events = Type.String({
+  description:
+    'Events named put, delete, expire, flush, created, synced or progress, with a resume token as ' +
+    'the ID and JSON as the data. A final event named error holds problem details and resumeToken.',
+});
+
+const formatEvent = (message: WatchMessage): string =>
+  `event: ${message.type}\nid: ${message.token}\ndata: ${JSON.stringify(watchMessageJson(message))}\n\n`;
+
+export function addWatchRoute(app: App, { watches, logger }: HttpServerOptions): void {
+  app.route({
+    method: 'GET',
+    url: '/v1/watch',
+    exposeHeadRoute: false,
+    schema: {
+      tags: ['Watch'],
+      operationId: 'watch',
+      summary: 'Stream the changes to a key or prefix as server-sent events',
+      querystring: strict({
+        key: optionalText('The key to watch.'),
+        prefix: optionalText('Replaces `key`. An empty prefix matches every key.'),
+        initial: optionalFlag('Start with the existing keys. Ignored when resuming.'),
+        resume: optionalText('Continue after the event with this token.'),
+        database: Type.Optional(Type.Integer({ description: 'Database, 0 to 15.', default: 0 })),
+      }),
+      headers: Type.Object({ 'last-event-id': optionalText('Overrides `resume`.') }),
+      response: responses({ content: { [EVENT_STREAM]: { schema: Events } } }),
+    },
+    async handler({ query, headers }, reply) {
+      const { key, prefix, initial, database = 0 } = query;
+      if ((key === undefined) === (prefix === undefined))
+        throw new RkvError('USAGE', 'pass exactly one of ?key= and ?prefix=');
+      const request = {
+        database,
+        key: Buffer.from(key ?? prefix!, 'latin1'),
+        isPrefix: key === undefined,
+        initial,
+        resumeToken: headers['last-event-id'] || query.resume,
+      };
+      const response = reply.raw;
+      const ended = new AbortController();
+      const { signal } = ended;
+      response.once('close', () => ended.abort());
+      if (response.destroyed) ended.abort();
+      try {
+        for await (const batch of watches.open(request, signal)) {
+          if (!response.headersSent) reply.hijack().raw.writeHead(200, HEADERS);
+          if (!response.write(batch.map(formatEvent).join('')))
+            await once(response, 'drain', { signal });
+        }
+      } catch (thrown) {
+        if (!response.headersSent) throw thrown;
+        if (signal.aborted) return;
+        const error = toRkvError(thrown);
+        if (error.code === 'INTERNAL') logger.error({ error: error.message }, 'watch failed');
+        response.write(`event: error\ndata: ${problemJson(error, apiStatus(error).http)}\n\n`);
+      }
+      reply.hijack().raw.end();
+    },
+  });
+}
