@@ -7,6 +7,7 @@ export type { AdminClient, AdminOptions } from './client/admin.js';
 export type { Client } from './client/client.js';
 export { connect } from './client/connect.js';
 export type { SubmitOptions } from './client/dispatcher.js';
+export type { Lock, LockOptions } from './client/lock.js';
 export type {
   Isolation,
   Transaction,
@@ -20,12 +21,15 @@ export type {
   CallResult,
   ConnectOptions,
   ExecuteOptions,
+  KeyEvent,
   KeyValue,
   Page,
   ScanOptions,
   SetOptions,
   TlsOptions,
   Value,
+  WatchEvent,
+  WatchOptions,
   WriteResult,
 } from './client/types.js';
 export type { BalanceStatus, BalanceStep, BalanceVerb } from './common/balance.js';
@@ -44,11 +48,13 @@ export {
   type NodeId,
   nodeId,
   type Revision,
+  type Slot,
 } from './common/ids.js';
 export type { JobRequest, JobStatus } from './common/jobs.js';
 export type { AggregateReply, ErrorReply, Reply, TaggedReply } from './common/reply.js';
 export type { Command, ReadMode } from './common/request.js';
 export type { BucketRange } from './common/shard/descriptor.js';
+export { keySlot } from './common/shard/slot.js';
 export type {
   Addresses,
   ClusterStatus,
@@ -67,6 +73,7 @@ export type {
   TxnRequest,
   TxnResult,
 } from './common/txn.js';
+export type { WatchFlushEvent, WatchKeyEvent, WatchMarker } from './common/watch.js';
 export type { Options } from './config/options.js';
 export { type EmbeddedOptions, startNode } from './embedded.js';
 export type { RunningNode } from './server/node/types.js';

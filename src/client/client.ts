@@ -1,5 +1,6 @@
 /** Typed key-value operations on top of the command table. */
 
+import { setMaxListeners } from 'node:events';
 import { RkvError } from '../common/errors.js';
 import { withIdempotencyKey } from '../common/idempotency.js';
 import { type ItemReply, type Reply, unwrapReply } from '../common/reply.js';
@@ -8,6 +9,7 @@ import type { BucketRange } from '../common/shard/descriptor.js';
 import { keyBucket } from '../common/shard/slot.js';
 import type { Topology } from '../common/status.js';
 import { encodeTxn, type TxnRequest, type TxnResult } from '../common/txn.js';
+import type { WatchFlushEvent } from '../common/watch.js';
 import { AbortListeners } from './abort-listeners.js';
 import { AdminClient } from './admin.js';
 import { toCallResult, toPage, toValue, toWriteResult } from './decode.js';
@@ -21,6 +23,15 @@ import {
   toArgument,
   toBytes,
 } from './encode.js';
+import {
+  describeThisProcess,
+  holderOf,
+  type Lock,
+  type LockOptions,
+  LockRequest,
+  lockKey,
+  observeHolder,
+} from './lock.js';
 import { runTransaction, type Transaction, type TransactionOptions } from './transaction.js';
 import type {
   Bytes,
@@ -29,13 +40,17 @@ import type {
   CallResult,
   ConnectOptions,
   ExecuteOptions,
+  KeyEvent,
   Page,
   ScanOptions,
   SetOptions,
   Value,
+  WatchEvent,
+  WatchOptions,
   WriteResult,
 } from './types.js';
 import { unorderedPage } from './unordered-scan.js';
+import { WatchClient } from './watch.js';
 
 const DEFAULT_TIMEOUT_MS = 5000;
 const DEFAULT_PAGE_SIZE = 1000;
@@ -62,10 +77,18 @@ export class Client {
   readonly #dispatcher: Dispatcher;
   readonly #database: number;
   readonly #abortListeners = new AbortListeners();
+  readonly #closed = new AbortController();
+  readonly #watches: WatchClient;
 
   constructor(dispatcher: Dispatcher, options: ConnectOptions) {
     this.#dispatcher = dispatcher;
     this.#database = options.database ?? 0;
+    setMaxListeners(0, this.#closed.signal);
+    this.#watches = new WatchClient(
+      dispatcher,
+      options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
+      this.#closed.signal,
+    );
     this.admin = new AdminClient(dispatcher, options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
   }
 
@@ -347,10 +370,68 @@ export class Client {
   }
 
   /**
+   * Iterates over the changes to a key or prefix. Each key's events arrive in order, without gaps or
+   * duplicates. The watch is established some time after iteration begins: use `initial`, or wait for
+   * the `created` marker, so as not to miss a write. From then on it reconnects indefinitely.
+   *
+   * @example
+   * for await (const event of client.watch({ prefix: 'config/', initial: true })) console.log(event);
+   * @throws {RkvError} `WATCH_TOKEN_INVALID`, `WATCH_TOKEN_FOREIGN`, `WATCH_TOKEN_EXPIRED`,
+   *   `WATCH_LAGGED`, or a retryable error if the watch cannot be established within the client's
+   *   timeout. `details.resumeToken` is the last token.
+   */
+  watch(
+    options: WatchOptions & { progress?: false },
+  ): AsyncGenerator<KeyEvent | WatchFlushEvent, void, void>;
+  /** With `progress`, also yields markers. */
+  watch(options: WatchOptions): AsyncGenerator<WatchEvent, void, void>;
+  watch(options: WatchOptions): AsyncGenerator<WatchEvent, void, void> {
+    return this.#watches.watch(options, this.#database);
+  }
+
+  /**
+   * Acquires the lock stored at `lock:NAME`. Locks are not reentrant, and waiters have no order.
+   *
+   * @example
+   * const lock = await client.lock('report');
+   * await writeReport(lock.signal).finally(() => lock.release());
+   * @throws {RkvError} `LOCK_HELD` after `waitMs`, or the last error if the cluster was unavailable;
+   *   `CANCELLED` if `signal` aborts.
+   */
+  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    return this.campaign(name, describeThisProcess(), options);
+  }
+
+  /**
+   * Waits to be elected leader. This is {@link lock} with a published value; release it to resign.
+   *
+   * @param candidate - What {@link leader} returns to others, such as an address. Up to 4 KiB.
+   */
+  async campaign(name: string, candidate: string, options: LockOptions = {}): Promise<Lock> {
+    const deps = { client: this, clock: this.#dispatcher.clock, closed: this.#closed.signal };
+    return new LockRequest(deps, name, candidate, options).acquire();
+  }
+
+  /** Returns the elected candidate, the `host:pid` that holds a lock, or null if there is none. */
+  async leader(name: string, options: CallOptions = {}): Promise<string | null> {
+    const stored = await this.get(lockKey(name), options);
+    return stored && holderOf(stored.value);
+  }
+
+  /** Yields the {@link leader} now and after each change. Ends and fails like {@link watch}. */
+  observeLeader(
+    name: string,
+    options: Pick<WatchOptions, 'signal'> = {},
+  ): AsyncGenerator<string | null, void, void> {
+    return observeHolder(this, name, options.signal);
+  }
+
+  /**
    * Closes all connections. Pending calls reject with `CANCELLED`, or with `OUTCOME_UNKNOWN` for
-   * writes that were already sent.
+   * writes that were already sent. Watches end, and locks that were not released are left to expire.
    */
   async close(): Promise<void> {
+    this.#closed.abort();
     this.admin.close();
     this.#dispatcher.close();
   }

@@ -18,6 +18,7 @@ import {
   type TxnResult,
 } from '../common/txn.js';
 import { toBytes } from './encode.js';
+import { type Lock, lockLost } from './lock.js';
 import type { Bytes, CallOptions, KeyValue, Page, ScanOptions, Value } from './types.js';
 
 const ISOLATION_LEVELS = ['serializable', 'repeatable-read', 'read-committed'] as const;
@@ -41,6 +42,8 @@ export interface TransactionOptions extends Omit<CallOptions, 'read' | 'idempote
   readonly isolation?: Isolation;
   /** How many times the callback may run. Default: 32. */
   readonly maxAttempts?: number;
+  /** Commit only while this lock is held, and fail with `LOCK_LOST` otherwise. */
+  readonly lock?: Lock;
 }
 
 /** The range of `Transaction.scan`. `{}` selects all keys. */
@@ -191,7 +194,7 @@ class Attempt implements Transaction {
   }
 
   /** Applies the writes if the reads are still valid, and returns whether they were. */
-  async commit(): Promise<boolean> {
+  async commit(lock?: Lock): Promise<boolean> {
     this.#hasEnded = true;
     const compare = [
       ...Array.from(this.#reads, ([name, item]) => ({
@@ -207,8 +210,24 @@ class Attempt implements Transaction {
           ? { op: 'delete', key: keyBytes(name) }
           : { op: 'put', key: item.key, value: item.value, ttlMs: item.ttlMs },
     );
+    if (lock !== undefined) return this.#commitIfHeld(lock, compare, success);
     if (compare.length + success.length === 0) return true;
     return (await this.#client.txn({ compare, success }, this.#options)).succeeded;
+  }
+
+  async #commitIfHeld(
+    { name, condition }: Lock,
+    compare: TxnCompare[],
+    success: TxnOperation[],
+  ): Promise<boolean> {
+    const { succeeded, results } = await this.#client.txn(
+      { compare: [condition, ...compare], success, failure: [{ op: 'get', key: condition.key }] },
+      this.#options,
+    );
+    const [current] = results;
+    if (current?.op === 'get' && current.item?.value.toString() !== condition.value)
+      throw lockLost(name);
+    return succeeded;
   }
 
   /** Discards the writes. Returns false if the reads are known to be outdated. */
@@ -250,6 +269,7 @@ export async function runTransaction<T>(
   {
     isolation = 'serializable',
     maxAttempts = DEFAULT_MAX_ATTEMPTS,
+    lock,
     ...options
   }: TransactionOptions,
 ): Promise<T> {
@@ -271,7 +291,7 @@ export async function runTransaction<T>(
       cause = thrown;
       continue;
     }
-    if (await attempt.commit()) return result;
+    if (await attempt.commit(lock)) return result;
   }
   throw new RkvError(
     'TXN_CONFLICT',

@@ -3,6 +3,7 @@
 import type { Clock } from '../common/clock.js';
 import type { RkvError } from '../common/errors.js';
 import type { ReadMode } from '../common/request.js';
+import type { WatchFlushEvent, WatchKeyEvent, WatchMarker } from '../common/watch.js';
 
 /** A key or value. Strings are encoded as UTF-8; results are always Buffers. */
 export type Bytes = string | Uint8Array;
@@ -153,3 +154,32 @@ export interface Page {
   /** The cursor for the next page, or null on the last page. */
   readonly cursor: Buffer | null;
 }
+
+/** Options for `Client.watch`. Exactly one of `key` and `prefix` is required. */
+export interface WatchOptions {
+  readonly key?: Bytes;
+  /** An empty prefix matches every key. */
+  readonly prefix?: Bytes;
+  /** Start with a `put` for every existing key. Ignored with `resumeToken`. */
+  readonly initial?: boolean | undefined;
+  /** Continue after the event with this token, from a watch of the same key or prefix. */
+  readonly resumeToken?: string | undefined;
+  /** Also yield the markers `created`, `synced` and `progress`, which carry only a token. */
+  readonly progress?: boolean | undefined;
+  /** Database number, 0 to 15. */
+  readonly database?: number;
+  /** Ends the iteration, without an error. */
+  readonly signal?: AbortSignal | undefined;
+  /** Called before each attempt to reconnect. Throw from it to give up. */
+  readonly onRetry?: (error: RkvError) => void;
+}
+
+/** A change to one key. */
+export interface KeyEvent extends WatchKeyEvent {
+  readonly key: Buffer;
+  /** Set for the `put` of a string, unless `isValueOmitted`. */
+  readonly value: Buffer | null;
+}
+
+/** What a watch yields. Each event's `token` resumes the watch right after it. */
+export type WatchEvent = KeyEvent | WatchFlushEvent | WatchMarker;
