@@ -2,6 +2,7 @@ import { Args } from '@oclif/core';
 import { BaseCommand } from '../../src/cli/base-command.js';
 import { startFlags } from '../../src/cli/cluster-command.js';
 import { clusterRun } from '../../src/cli/cluster-run.js';
+import { takeCommandLine } from '../../src/cli/subprocess.js';
 import { currentProgram } from '../../src/launcher/child.js';
 
 export default class ClusterRun extends BaseCommand<typeof ClusterRun> {
@@ -26,10 +27,8 @@ export default class ClusterRun extends BaseCommand<typeof ClusterRun> {
 
   #commandLine: string[] = [];
 
-  /** Hides the command line from oclif, so that its flags are never taken for ours. */
   override async init(): Promise<void> {
-    const separator = this.argv.indexOf('--');
-    if (separator >= 0) this.#commandLine = this.argv.splice(separator).slice(1);
+    this.#commandLine = takeCommandLine(this.argv);
     await super.init();
   }
 

@@ -1,16 +1,11 @@
 /** Implements `cluster run`. Stdin and stdout belong to the user's command. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { constants } from 'node:os';
 import { TERMINATION_SIGNALS } from '../common/signals.js';
 import {
   startTemporaryCluster,
   type TemporaryClusterOptions,
 } from '../launcher/temporary-cluster.js';
-
-/** The exit codes that POSIX shells use. */
-const EXIT_NOT_EXECUTABLE = 126;
-const EXIT_NOT_FOUND = 127;
-const signalExitCode = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+import { reportSpawnError, signalExitCode, waitForExit } from './subprocess.js';
 
 /**
  * Runs a command against a temporary cluster and returns its exit code. A termination signal
@@ -35,11 +30,8 @@ export async function clusterRun(
       child = spawn(command, args, { stdio: 'inherit', env: { ...process.env, ...cluster.env } });
       code = await waitForExit(child);
     } catch (error) {
-      const { code: reason } = error as NodeJS.ErrnoException;
-      const isMissing = reason === 'ENOENT';
       await cluster.stop();
-      process.stderr.write(`rkv: cannot run '${command}': ${isMissing ? 'not found' : reason}\n`);
-      return isMissing ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE;
+      return reportSpawnError(command, error);
     }
     await cluster.stop({ keepLogs: code !== 0 });
     if (code !== 0) {
@@ -54,11 +46,4 @@ export async function clusterRun(
   } finally {
     for (const signal of Object.keys(TERMINATION_SIGNALS)) process.off(signal, onSignal);
   }
-}
-
-function waitForExit(child: ChildProcess): Promise<number> {
-  return new Promise((resolve, reject) => {
-    child.on('error', reject);
-    child.on('exit', (code, signal) => resolve(code ?? signalExitCode(signal as NodeJS.Signals)));
-  });
 }

@@ -34,6 +34,14 @@ interface DataFlags {
   readonly 'allow-empty-key'?: boolean;
 }
 
+/** Decodes a key. An empty key is rejected by default: it is usually an unset shell variable. */
+export function parseKeyArg(arg: string, flags: DataFlags): Buffer {
+  if (arg !== '' || flags['allow-empty-key']) return parseBytesArg(arg, flags.hex === true, 'key');
+  throw new RkvError('USAGE', 'the key is empty: is a variable unset?', {
+    hint: '--allow-empty-key if this is intended',
+  });
+}
+
 export abstract class DataCommand<T extends typeof Command> extends ClientCommand<T> {
   static override baseFlags = { ...ClientCommand.baseFlags, ...dataFlags };
 
@@ -60,15 +68,8 @@ export abstract class DataCommand<T extends typeof Command> extends ClientComman
     return read === undefined ? null : { kind: read };
   }
 
-  /** Decodes a key. An empty key is rejected by default: it is usually an unset shell variable. */
   protected key(arg: string): Buffer {
-    if (arg === '' && this.#dataFlags['allow-empty-key'] !== true) {
-      this.usageError(
-        'the key is empty: is a variable unset?',
-        '--allow-empty-key if this is intended',
-      );
-    }
-    return parseBytesArg(arg, this.hex, 'key');
+    return parseKeyArg(arg, this.#dataFlags);
   }
 
   protected value(arg: string): Buffer {

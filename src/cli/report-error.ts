@@ -32,6 +32,8 @@ export interface ErrorObject {
     readonly shard: number | null;
     readonly leader: { readonly node: number; readonly address: string } | null;
     readonly hint: string | null;
+    /** Only for a watch that has delivered an event. */
+    readonly resumeToken?: string;
   };
 }
 
@@ -46,13 +48,15 @@ export function errorObject(error: RkvError): ErrorObject {
       shard: error.details.shard ?? null,
       leader: error.details.leader ?? null,
       hint: error.details.hint ?? HINTS[error.code] ?? null,
+      ...(error.details.resumeToken && { resumeToken: error.details.resumeToken }),
     },
   };
 }
 
 export function errorLine(error: RkvError): string {
-  const { message, hint } = errorObject(error).error;
-  return `rkv: ${message}${hint === null ? '' : ` (try: ${hint})`}`;
+  const { message, hint, resumeToken } = errorObject(error).error;
+  const token = resumeToken === undefined ? '' : `; last token: ${resumeToken}`;
+  return `rkv: ${message}${token}${hint === null ? '' : ` (try: ${hint})`}`;
 }
 
 function suggestFlag(oclifError: OclifError): string | undefined {
