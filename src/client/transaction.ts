@@ -127,10 +127,7 @@ class Attempt implements Transaction {
     this.#checkActive();
     const name = toByteKey(toBytes(key));
     let item = (this.#writes.has(name) ? this.#writes : this.#reads).get(name);
-    if (item === undefined) {
-      const stored = await this.#client.get(key, this.#options);
-      item = this.#recordRead(name, stored && { ...stored, key: keyBytes(name), type: 'string' });
-    }
+    if (item === undefined) item = this.#recordRead(name, await this.#fetch(name));
     if (item === null) return null;
     if (item.type !== 'string') throw new RkvError('WRONG_TYPE', `the key holds a ${item.type}`);
     return { value: copyBytes(item.value), revision: item.revision, expiresAt: item.expiresAt };
@@ -235,6 +232,19 @@ class Attempt implements Transaction {
     this.#writes.clear();
     // The callback's own error is more useful than a failure to validate.
     return this.commit().catch(() => true);
+  }
+
+  /** Reads a key of any type, so that it is validated even if the callback catches `WRONG_TYPE`. */
+  async #fetch(name: ByteKey): Promise<KeyValue | null> {
+    const key = keyBytes(name);
+    try {
+      const stored = await this.#client.get(key, this.#options);
+      return stored && { ...stored, key, type: 'string' };
+    } catch (error) {
+      if (!(error instanceof RkvError && error.code === 'WRONG_TYPE')) throw error;
+      const onlyKey = { from: key, to: keyBytes(`${name}\0`) };
+      return (await this.#client.scanPage({ ...this.#options, ...onlyKey })).items[0] ?? null;
+    }
   }
 
   /** Returns the version to use. Of concurrent reads of one key, the first to complete wins. */

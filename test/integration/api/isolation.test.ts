@@ -184,3 +184,20 @@ it('rejects unsupported options, and use after the end', async () => {
   const ended = await client.transaction((tx) => tx);
   expect(() => ended.set('a', '2')).toThrow('has ended');
 });
+
+it('validates a read whose WRONG_TYPE error the callback caught', async () => {
+  await client.call('RPUSH', ['list', 'x']);
+  const seen = await interleave(
+    {},
+    async (tx, pause) => {
+      const outcome = await tx.get('list').catch(({ code }) => code);
+      await pause();
+      return { outcome, a: await read(tx, 'a') };
+    },
+    async (tx) => {
+      tx.del('list');
+      tx.set('a', '2');
+    },
+  );
+  expect(seen).toEqual({ outcome: null, a: 2 });
+});
