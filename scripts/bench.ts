@@ -4,12 +4,15 @@
  *
  * Absolute results on a shared machine vary several-fold, so compare ratios from a single run.
  * `--against REF` builds a git commit and alternates between it and the working tree. Otherwise,
- * scenarios that have reference systems (Redis, etcd) alternate with those.
+ * scenarios that have reference systems (Redis, etcd) alternate with those. `--chart FILE` always
+ * runs the reference systems, and draws the throughput of one scenario as SVG.
  */
 
+import { writeFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { execa } from 'execa';
 import { BULLMQ_SCENARIO } from './bench/bullmq.js';
+import { barChart } from './bench/chart.js';
 import { COLLECTION_SCENARIOS } from './bench/collections.js';
 import { interleave, Results } from './bench/compare.js';
 import { FOOTPRINT_SCENARIOS } from './bench/footprint.js';
@@ -31,17 +34,20 @@ const SCENARIOS = [
   ...RESHARDING_SCENARIOS,
 ];
 const USAGE =
-  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--rounds N] [--quick] [--list]';
+  'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--chart FILE] [--rounds N] [--quick] [--list]';
 const flags = parseOptions(USAGE, {
   only: { type: 'string', default: 'redis,grpc' },
   all: { type: 'boolean' },
   against: { type: 'string' },
+  chart: { type: 'string' },
   rounds: { type: 'string' },
   quick: { type: 'boolean', default: false },
   list: { type: 'boolean' },
 });
 const selected = flags.all ? SCENARIOS : selectByName(USAGE, SCENARIOS, flags.only);
 const rounds = parseInteger(USAGE, 'rounds', flags.rounds ?? (flags.quick ? '1' : '3'), 1);
+if (flags.chart !== undefined && selected.length !== 1)
+  exitWithUsage(USAGE, '--chart needs exactly one scenario. Select it with --only.');
 
 interface Baseline {
   readonly commit: string;
@@ -67,9 +73,13 @@ async function runScenario(
   scenario: Scenario,
   baseline?: Baseline,
 ): Promise<string> {
-  const systems = [{ name: baseline ? 'current' : 'rkv', root: ROOT, run: scenario.run }];
+  const references = baseline && flags.chart === undefined ? [] : (scenario.references ?? []);
+  const systems = [{ name: 'rkv', run: scenario.run }, ...references].map((system) => ({
+    ...system,
+    root: ROOT,
+  }));
+  const charted = systems.map(({ name }) => name);
   if (baseline) systems.push({ name: baseline.commit, root: baseline.root, run: scenario.run });
-  else systems.push(...(scenario.references ?? []).map((system) => ({ ...system, root: ROOT })));
 
   const results = new Results(systems.map(({ name }) => name));
   for (let round = 1; round <= rounds; round++) {
@@ -84,6 +94,10 @@ async function runScenario(
     });
     // Cancel out any advantage of running first.
     systems.reverse();
+  }
+  if (flags.chart !== undefined) {
+    const caption = 'Operations per second (higher is better; each workload has its own scale)';
+    writeFileSync(flags.chart, barChart(caption, results.toBarGroups('ops/s', charted)));
   }
   return results.toMarkdown();
 }

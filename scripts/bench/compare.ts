@@ -1,5 +1,6 @@
 /** Interleaves the systems under comparison and summarizes their samples. */
 import { markdownTable } from '../lib/markdown.js';
+import type { BarGroup } from './chart.js';
 import type { Sample } from './scenario.js';
 
 /** Advances the iterators round-robin, one at a time, until all are exhausted. */
@@ -49,6 +50,19 @@ export class Results {
       row.bySystem[this.#systems.indexOf(system)]!.push(value);
       this.#rows.set(key, row);
     }
+  }
+
+  /** Returns the medians of one metric for the given systems, grouped by workload. */
+  toBarGroups(metric: string, systems: readonly string[]): BarGroup[] {
+    return [...this.#rows.values()]
+      .filter((row) => row.metric === metric)
+      .map(({ workload, bySystem }) => ({
+        title: workload,
+        bars: systems.map((label) => ({
+          label,
+          value: median(bySystem[this.#systems.indexOf(label)]!),
+        })),
+      }));
   }
 
   toMarkdown(): string {

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { TempCluster } from '../lib/cluster.js';
-import { cpuTimeMs, freePort, residentMb, waitFor } from '../lib/process.js';
+import { cpuTimeMs, freePort, waitFor } from '../lib/process.js';
 import { startBareCluster } from './bare/start.js';
 import {
   type BenchContext,
@@ -38,8 +38,42 @@ const RATE_LIMITER = `
   redis.call('SET', KEYS[1], 0, 'EX', ARGV[2], 'NX')
   return {redis.call('INCRBY', KEYS[1], ARGV[1]), redis.call('PTTL', KEYS[1])}`;
 
-/** The fixed workload of `etcdctl check perf --load xl`. It runs for one minute. */
-const ETCD_WORKLOAD = 'SET new keys, 1000 clients, 1 KiB values';
+const ETCD_PUT = 'put --key-size 16 --key-space-size 100000 --val-size 256';
+/** The same loads for redis-benchmark (`flags`) and etcd's benchmark tool (`etcdFlags`). */
+const COMPARED_WORKLOADS = [
+  {
+    workload: 'SET, 64 clients, cold start',
+    flags: '-t set -c 64',
+    etcdFlags: `${ETCD_PUT} --conns 64 --clients 64`,
+    requests: 40_000,
+  },
+  {
+    workload: 'SET, 64 clients, pipeline 16',
+    flags: '-t set -c 64 -P 16',
+    etcdFlags: `${ETCD_PUT} --conns 64 --clients 1024`,
+    requests: 100_000,
+  },
+  {
+    workload: 'SET, 1000 clients',
+    flags: '-t set -c 1000',
+    etcdFlags: `${ETCD_PUT} --conns 1000 --clients 1000`,
+    requests: 40_000,
+  },
+  {
+    workload: 'SET, 64 clients',
+    flags: '-t set -c 64',
+    etcdFlags: `${ETCD_PUT} --conns 64 --clients 64`,
+    requests: 30_000,
+  },
+  { workload: 'SET, 1 client', flags: '-t set -c 1', etcdFlags: ETCD_PUT, requests: 2_000 },
+  {
+    workload: 'GET, 64 clients',
+    flags: '-t get -c 64',
+    // The tool can only read one key repeatedly.
+    etcdFlags: 'range key --consistency l --conns 64 --clients 64',
+    requests: 60_000,
+  },
+];
 
 async function* rkvOverGrpc({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
   const cluster = await TempCluster.start(scope, { root });
@@ -83,7 +117,10 @@ async function* redisBenchmark(
   }
 }
 
-async function* rkvOverResp({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
+async function* rkvOverResp(
+  { scope, root, quick }: BenchContext,
+  workloads = RESP_WORKLOADS,
+): AsyncGenerator<Sample> {
   const cluster = await TempCluster.start(scope, { root });
   await cluster.waitForBalancedLeaders();
   const { shards } = await cluster.status();
@@ -93,7 +130,8 @@ async function* rkvOverResp({ scope, root, quick }: BenchContext): AsyncGenerato
   );
   const nodes = await cluster.runningNodes();
   const port = Number(nodes[0]?.addresses.redis?.split(':')[1]);
-  for await (const sample of redisBenchmark({ port, pids: nodes.map(({ pid }) => pid) }, quick)) {
+  const pids = nodes.map(({ pid }) => pid);
+  for await (const sample of redisBenchmark({ port, pids }, quick, workloads)) {
     await cluster.waitUntilIdle();
     yield sample;
     await cluster.waitForBalancedLeaders();
@@ -178,32 +216,15 @@ export async function startDurableRedis({
   return { port, pids: [server.pid!] };
 }
 
-async function* redis(context: BenchContext): AsyncGenerator<Sample> {
-  yield* redisBenchmark(await startDurableRedis(context), context.quick);
+async function* redis(context: BenchContext, workloads = RESP_WORKLOADS): AsyncGenerator<Sample> {
+  yield* redisBenchmark(await startDurableRedis(context), context.quick, workloads);
 }
 
 async function* bare({ scope, quick }: BenchContext): AsyncGenerator<Sample> {
   yield* redisBenchmark(await startBareCluster(scope), quick);
 }
 
-function etcdSample(perSecond: number, maxMs: number, pids: number[]): Sample {
-  const rss = Math.max(...pids.map((pid) => residentMb(pid)));
-  return {
-    workload: ETCD_WORKLOAD,
-    metrics: { 'ops/s': perSecond, 'max ms': maxMs, 'largest RSS MB': rss },
-  };
-}
-
-async function* rkvWithEtcdWorkload({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
-  const cluster = await TempCluster.start(scope, { root });
-  const { result } = await cluster.bench(
-    `--clients 1000 --value-bytes 1024 --keys 100000000 --keep --duration ${quick ? 2 : 60}s`,
-  );
-  await cluster.waitUntilIdle();
-  yield etcdSample(result.perSecond, result.all.maxUs / 1000, await cluster.pids());
-}
-
-async function* etcd({ scope }: BenchContext): AsyncGenerator<Sample> {
+async function* etcd({ scope, quick }: BenchContext): AsyncGenerator<Sample> {
   const freeUrl = async () => `http://127.0.0.1:${await freePort()}`;
   const members = await Promise.all(
     ['m1', 'm2', 'm3'].map(async (name) => ({
@@ -222,8 +243,6 @@ async function* etcd({ scope }: BenchContext): AsyncGenerator<Sample> {
       `--listen-peer-urls=${peer}`,
       `--initial-advertise-peer-urls=${peer}`,
       `--initial-cluster=${initialCluster}`,
-      // The default quota rejects writes beyond 2 GiB.
-      `--quota-backend-bytes=${8 * 2 ** 30}`,
     ];
     return scope.adopt(spawn('etcd', args, { stdio: 'ignore' })).pid!;
   });
@@ -232,16 +251,28 @@ async function* etcd({ scope }: BenchContext): AsyncGenerator<Sample> {
     ETCDCTL_ENDPOINTS: members.map(({ client }) => client).join(','),
   };
   await waitFor('etcd to start', () => execa({ env })`etcdctl endpoint health`);
-  // `check perf` exits with 1 when etcd misses the tool's own throughput target.
-  const { all: output } = await execa({
-    env,
-    all: true,
-    reject: false,
-  })`etcdctl check perf --load xl --auto-compact`;
-  const perSecond = Number(/Throughput\D*(\d+) writes/.exec(output)?.[1]);
-  const slowestSeconds = Number(/Slowest request took\D*([\d.]+)s/.exec(output)?.[1]);
-  assert(perSecond > 0 && !output.includes('too many errors'), `etcdctl: ${output.slice(-500)}`);
-  yield etcdSample(perSecond, slowestSeconds * 1000, pids);
+  await execa({ env })`etcdctl put key ${'x'.repeat(256)}`;
+  // Connecting to the leader avoids forwarding, which is etcd's best case for writes.
+  const target = ['--endpoints', env.ETCDCTL_ENDPOINTS, '--target-leader', '--precise'];
+  for (const { workload, etcdFlags, requests } of COMPARED_WORKLOADS) {
+    const count = quick ? requests / 50 : requests;
+    const cpuBefore = cpuTimeMs(pids);
+    const { stdout } =
+      await execa`etcd-benchmark ${etcdFlags.split(' ')} --total ${count} ${target}`;
+    assert(!stdout.includes('Error distribution'), `Some requests failed: ${stdout.slice(-500)}`);
+    const numberAfter = (label: string) => {
+      const value = Number.parseFloat(stdout.split(label)[1] ?? '');
+      assert(quick || value > 0, `etcd-benchmark did not report ${label}: ${stdout.slice(-500)}`);
+      return value;
+    };
+    const metrics = {
+      'ops/s': numberAfter('Requests/sec:'),
+      'p50 ms': numberAfter(' 50% in') * 1000,
+      'p99 ms': numberAfter(' 99% in') * 1000,
+      'server CPU µs/op': ((cpuTimeMs(pids) - cpuBefore) * 1000) / count,
+    };
+    yield { workload, metrics };
+  }
 }
 
 /** The microbenchmark uses internal APIs, so each commit runs its own copy of it. */
@@ -280,11 +311,14 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
   },
   { name: 'grpc', description: '`rkv bench` through the TypeScript client', run: rkvOverGrpc },
   {
-    name: 'etcd',
-    description: 'writes compared with three etcd members (etcdctl sends at most 15,000 ops/s)',
-    requires: ['etcd', 'etcdctl'],
-    run: rkvWithEtcdWorkload,
-    references: [{ name: 'etcd', run: etcd }],
+    name: 'compare',
+    description: 'three rkv nodes, three etcd members and one durable Redis process',
+    requires: ['etcd', 'etcdctl', 'etcd-benchmark', 'redis-benchmark', 'redis-server', 'redis-cli'],
+    run: (context) => rkvOverResp(context, COMPARED_WORKLOADS),
+    references: [
+      { name: 'etcd', run: etcd },
+      { name: 'Redis', run: (context) => redis(context, COMPARED_WORKLOADS) },
+    ],
   },
   { name: 'codec', description: 'the RESP codec alone, on one core', run: respCodec },
 ];
