@@ -256,6 +256,14 @@ requestTimeoutMs: 5000ms
 # a duration from 100ms to 3600000ms · --receive-timeout-ms · RKV_RECEIVE_TIMEOUT_MS
 receiveTimeoutMs: 30000ms
 
+# How long after disconnecting a watcher can resume. Use the same value on all nodes.
+# a duration from 30000ms to 604800000ms · --watch-retention-ms · RKV_WATCH_RETENTION_MS
+watchRetentionMs: 300000ms
+
+# Changes to watched keys that each shard replica retains, in memory and on disk.
+# a size from 1 KiB to 1 GiB · --watch-history-bytes · RKV_WATCH_HISTORY_BYTES
+watchHistoryBytes: 8 MiB
+
 # When to serve gRPC reflection. `loopback` requires a loopback listen address.
 # one of loopback, always, never · --grpc-reflection · RKV_GRPC_REFLECTION
 grpcReflection: loopback

@@ -61,10 +61,18 @@ export class TxnMetrics {
   conflicts = 0;
 }
 
+/** Counts the watchers that are connected to one node. */
+export class WatchMetrics {
+  watchers = 0;
+  events = 0;
+  lagged = 0;
+}
+
 /** The counters of one node. Not global, since a process can run several nodes. */
 export class NodeMetrics {
   readonly api = { resp: new ApiMetrics(), grpc: new ApiMetrics(), http: new ApiMetrics() };
   readonly transactions = new TxnMetrics();
+  readonly watch = new WatchMetrics();
   readonly walSync = new LatencyHistogram();
 
   requestTotals(): RequestTotals {

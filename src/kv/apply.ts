@@ -10,6 +10,7 @@ import type { LockTable } from './locks/lock-table.js';
 import { hasExpired } from './scan.js';
 import type { Sessions } from './sessions/sessions.js';
 import { NONE } from './txn/txn.js';
+import type { WatchHistory } from './watch/history.js';
 
 /** Lists the keys to load first. The store needs their old metadata to update its counters. */
 export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[] {
@@ -25,6 +26,7 @@ export function applyBatches(
   state: ShardState,
   sessions: Sessions,
   locks: LockTable,
+  watches: WatchHistory,
   batches: readonly WriteBatch[],
 ): void {
   let { revision } = state.descriptor;
@@ -33,9 +35,17 @@ export function applyBatches(
     if (writes.length + clears.length > 0)
       revision = Math.max(revision + 1, step?.keyRevision ?? 0) as Revision;
     assert(batch.revision === revision, 'a batch must be applied to the state it was evaluated on');
-    for (const write of writes) applyWrite(state, write, revision, step?.keyRevision ?? revision);
+    for (const write of writes) {
+      const value = newValue(state, write);
+      watches.recordWrite(batch, write, value);
+      applyWrite(state, write, value, revision, step?.keyRevision ?? revision);
+    }
     if (step !== undefined) applyLockWrites(state, locks, step);
-    for (const clear of clears) state.clearDatabase(clear.database, revision, clear);
+    for (const clear of clears) {
+      state.clearDatabase(clear.database, revision, clear);
+      watches.recordClear(clear, revision);
+    }
+    if (batch.watch !== undefined) watches.register(batch.watch, revision);
     if (requestId !== null) sessions.record(requestId, batch.replies);
   }
   sessions.enforceLimits();
@@ -50,23 +60,27 @@ function applyLockWrites(state: ShardState, locks: LockTable, { lockWrites }: Tx
   }
 }
 
+function newValue(state: ShardState, write: KeyWrite): Uint8Array {
+  const { value, patches } = write;
+  return patches === null
+    ? value
+    : applyPatches(must(state.readValue(write), 'the string to patch').value, patches);
+}
+
 function applyWrite(
   state: ShardState,
   write: KeyWrite,
+  value: Uint8Array,
   shardRevision: Revision,
   revision: Revision,
 ): void {
-  const { type, expiresAt, patches, collection, elementsMoved } = write;
+  const { type, expiresAt, collection, elementsMoved } = write;
   if (type === NONE) {
     state.deleteKey(write, shardRevision, elementsMoved);
     return;
   }
   const old = state.meta(write);
   const created = old && !hasExpired(state, old) ? old.created : revision;
-  const value =
-    patches === null
-      ? write.value
-      : applyPatches(must(state.readValue(write), 'the string to patch').value, patches);
   const generation = collection?.generation ?? 0;
   const stats = collection?.stats ?? null;
   state.putKey(

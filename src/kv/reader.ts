@@ -19,10 +19,25 @@ import type { LockTable } from './locks/lock-table.js';
 import { decodeStep, toKeyRef } from './locks/messages.js';
 import { parseScanRange, type ScanLimits, scan } from './scan.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
+import type { WatchHistory } from './watch/history.js';
+import {
+  decodeMessage,
+  encodeMessage,
+  type ReadReply,
+  WATCH_READ,
+  WATCH_SCAN,
+} from './watch/messages.js';
+import { readHistory, readInitialState } from './watch/read.js';
+
+const watchResult = (reply: ReadReply): ReadResult => ({
+  kind: 'reply',
+  reply: encodeMessage(reply),
+});
 
 export class Reader {
   readonly #state: ShardState;
   readonly #locks: () => LockTable;
+  readonly #watches: () => WatchHistory;
   readonly #limits: ScanLimits;
   readonly #unpinKeys: () => void;
   #requestCount = 0;
@@ -30,11 +45,13 @@ export class Reader {
   constructor(
     state: ShardState,
     locks: () => LockTable,
+    watches: () => WatchHistory,
     limits: ScanLimits,
     unpinKeys: () => void,
   ) {
     this.#state = state;
     this.#locks = locks;
+    this.#watches = watches;
     this.#limits = limits;
     this.#unpinKeys = unpinKeys;
   }
@@ -102,7 +119,7 @@ export class Reader {
     const buckets = requestedBuckets(command, state.descriptor.range);
     if (buckets === null) return { kind: 'moved' };
     // Newer locks belong to transactions that had not committed when the read began.
-    if (name !== LOCKED_SCAN && !time.hasWaitedForLocks) {
+    if (name !== LOCKED_SCAN && name !== WATCH_READ && !time.hasWaitedForLocks) {
       const locks = this.#locks()
         .all()
         .filter(
@@ -120,6 +137,23 @@ export class Reader {
       case 'rkv.scan':
       case LOCKED_SCAN:
         return scan(state, parseScanRange(command, buckets, limits, time.deadline), time);
+      case WATCH_READ:
+        return watchResult(
+          readHistory(
+            this.#watches(),
+            decodeMessage(command.args[0]),
+            buckets,
+            state.descriptor.revision,
+          ),
+        );
+      case WATCH_SCAN:
+        return readInitialState(
+          state,
+          this.#watches(),
+          decodeMessage(command.args[0]),
+          buckets,
+          limits,
+        ).then(watchResult);
       default:
         throw new RkvError('NOT_ALLOWED', `${name} is not a read-only command`);
     }

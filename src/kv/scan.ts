@@ -51,7 +51,8 @@ export function parseScanRange(
   };
 }
 
-function nextCursor(page: ScanPage): Uint8Array | null {
+/** The last key examined, or null at the end of the range. */
+export function nextCursor(page: ScanPage): Uint8Array | null {
   if (page.done) return null;
   return page.resume ?? must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 }

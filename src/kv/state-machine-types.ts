@@ -13,6 +13,7 @@ import type { EntryPayload } from '../rpc/codec/entry/types.js';
 import type { ShardState } from '../storage/store/types.js';
 import type { Lock, LockTable } from './locks/lock-table.js';
 import type { Sessions } from './sessions/sessions.js';
+import type { WatchHistory } from './watch/history.js';
 
 export interface CommittedEntry {
   readonly index: LogIndex;
@@ -48,6 +49,8 @@ export interface StateMachine {
   readonly sessions: Sessions;
   /** Replaced by a split or merge. */
   readonly locks: LockTable;
+  /** Replaced by a split or merge. */
+  readonly watches: WatchHistory;
   readonly clusterTime: EpochMs;
   /** Loads the records that the entry needs. Returns undefined if it can be applied immediately. */
   prefetch(entry: CommittedEntry): Promise<void> | undefined;

@@ -15,6 +15,7 @@ import {
   planMergeStep,
 } from '../common/shard/merge.js';
 import { planSplit, type SplitRequest } from '../common/shard/split.js';
+import { defaultOptions } from '../config/options.js';
 import { decodeConfig, decodeEntry } from '../rpc/codec/entry/codec.js';
 import type { EntryPayload } from '../rpc/codec/entry/types.js';
 import type { ShardState } from '../storage/store/types.js';
@@ -31,12 +32,14 @@ import type {
   ReadTime,
   StateMachine,
 } from './state-machine-types.js';
+import { type HistoryLimits, WatchHistory } from './watch/history.js';
 
 export interface StateMachineOptions {
   readonly state: ShardState;
   /** Set only for the metadata group. */
   readonly meta?: MetadataApplier;
   readonly scan?: ScanLimits;
+  readonly history?: HistoryLimits;
   /** Overrides the limits in tests. Must be identical on every replica. */
   readonly sessions?: SessionLimits;
   /** Looks up another local shard's state machine when committing a merge. */
@@ -46,16 +49,19 @@ export interface StateMachineOptions {
 /** Keeps a scan page within one peer message and one event-loop time slice. */
 export const SCAN_LIMITS: ScanLimits = { maxKeys: 1000, maxBytes: 1024 * 1024, budgetMs: 5 };
 
-/** Loads sessions and locks, and returns a state machine at `state.descriptor.applied`. */
+/** Loads sessions, locks and watches, and returns a state machine at `state.descriptor.applied`. */
 export async function createStateMachine(options: StateMachineOptions): Promise<ShardStateMachine> {
   const sessions = await Sessions.open(options.state, options.sessions ?? SESSION_LIMITS);
-  return new ShardStateMachine(options, sessions, await LockTable.load(options.state));
+  const locks = await LockTable.load(options.state);
+  const watches = await WatchHistory.load(options.state, options.history ?? defaultOptions());
+  return new ShardStateMachine(options, sessions, locks, watches);
 }
 
 export class ShardStateMachine implements StateMachine {
   readonly state: ShardState;
   readonly sessions: Sessions;
   locks: LockTable;
+  watches: WatchHistory;
   readonly #options: StateMachineOptions;
   readonly #meta: MetadataApplier | null;
   readonly #mergeSource: (group: GroupId) => StateMachine | undefined;
@@ -63,7 +69,13 @@ export class ShardStateMachine implements StateMachine {
   /** Prefetched and not yet applied. */
   readonly #prepared = new Map<LogIndex, EntryPayload | null>();
 
-  constructor(options: StateMachineOptions, sessions: Sessions, locks: LockTable) {
+  constructor(
+    options: StateMachineOptions,
+    sessions: Sessions,
+    locks: LockTable,
+    watches: WatchHistory,
+  ) {
+    this.watches = watches;
     this.locks = locks;
     this.#options = options;
     this.state = options.state;
@@ -73,6 +85,7 @@ export class ShardStateMachine implements StateMachine {
     this.#reader = new Reader(
       options.state,
       () => this.locks,
+      () => this.watches,
       options.scan ?? SCAN_LIMITS,
       () => this.#maybeUnpin('read'),
     );
@@ -102,6 +115,7 @@ export class ShardStateMachine implements StateMachine {
       if (payload.timestamp > this.clusterTime)
         this.state.update({ clusterTime: payload.timestamp });
       this.sessions.advance(this.clusterTime);
+      this.watches.compact(this.clusterTime);
     }
     const result = this.#applyPayload(entry, payload);
     this.state.update({
@@ -128,7 +142,7 @@ export class ShardStateMachine implements StateMachine {
     switch (payload.kind) {
       case 'writes':
         assert(payload.timestamp === this.clusterTime, 'writes must not be evaluated in the past');
-        applyBatches(this.state, this.sessions, this.locks, payload.batches);
+        applyBatches(this.state, this.sessions, this.locks, this.watches, payload.batches);
         return { payload };
       case 'split':
         return { payload, ...this.#split(payload.request) };
@@ -168,6 +182,7 @@ export class ShardStateMachine implements StateMachine {
       sessionHorizon: sessions.horizon,
     };
     sessions.beforeSplit(request.at);
+    this.watches.beforeSplit(request.at);
     const childState = state.split(plan.parent, child);
     // Copy the sessions from memory; reloading them would delay the child's first requests.
     const stateMachine =
@@ -176,9 +191,11 @@ export class ShardStateMachine implements StateMachine {
         { ...this.#options, state: childState },
         sessions.forSplitChild(childState, request.at),
         LockTable.copyOf([this.locks], child.range),
+        WatchHistory.inherit(childState, [this.watches]),
       );
     sessions.afterSplit(request.at);
     this.locks = LockTable.copyOf([this.locks], state.descriptor.range);
+    this.watches = WatchHistory.inherit(state, [this.watches]);
     return { split: { child, stateMachine } };
   }
 
@@ -196,6 +213,7 @@ export class ShardStateMachine implements StateMachine {
     state.merge(request.source, merged);
     sessions.afterMerge(mergeSource.sessions, this.clusterTime);
     this.locks = LockTable.copyOf([this.locks, mergeSource.locks], state.descriptor.range);
+    this.watches = WatchHistory.inherit(state, [this.watches, mergeSource.watches]);
     return { merge: { request, source } };
   }
 

@@ -50,6 +50,8 @@ export interface Plan {
 }
 
 const KIB = 1024;
+/** Makes watchers lose their history and registrations during a run. */
+const SHORT_WATCH_HISTORY = { watchHistoryBytes: 8 * KIB, watchRetentionMs: 8_000 };
 
 export function randomPlan(rng: Rng): Plan {
   const baseNodes = 3 + rng.below(3);
@@ -113,6 +115,7 @@ export function randomPlan(rng: Rng): Plan {
  */
 export function planForSeed(seed: number, rng: Rng): Plan {
   const plan = randomPlan(rng);
+  if (seed % 4 === 3) return { ...plan, options: { ...plan.options, ...SHORT_WATCH_HISTORY } };
   if (seed % 8 !== 5) return plan;
   const balancerRng = new Rng(seed);
   return {

@@ -121,6 +121,7 @@ const INVARIANTS = [
   'expiry',
   'atomic reads',
   'strict serializability',
+  'watch histories',
   'stores are clean',
   'clients are served',
 ];
@@ -215,4 +216,9 @@ export const REQUIRED_COVERAGE: readonly string[] = [
   'gc: crash with flushed records',
   'exec: aborted by watch',
   'exec: committed with watch',
+  ...['put', 'delete', 'expire', 'flush', 'synced', 'progress'].map((type) => `watch: ${type}`),
+  'watch: disconnect',
+  'watch: disconnect during the initial state',
+  'watch: WATCH_LAGGED',
+  'watch: WATCH_TOKEN_EXPIRED',
 ];

@@ -31,9 +31,12 @@ import {
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
 import { StateMachineSafety } from './invariants/state-machine-safety.js';
 import { Transactions } from './invariants/transactions.js';
+import { Watches } from './invariants/watches.js';
 import { LogMirror } from './node/log-mirror.js';
 import { planForSeed } from './plan.js';
 import type { Outcome } from './workload/client.js';
+import { WatchWorkload } from './workload/watchers.js';
+import { Rng } from './world/rng.js';
 
 export interface Result {
   readonly seed: number;
@@ -59,6 +62,7 @@ const LAST_EVENTS = 60;
 const POLL_MS = 250;
 /** Minimum time the balancer runs without load. */
 const QUIET_MS = 15_000;
+const WATCH_CATCH_UP_MS = 15_000;
 
 export class Run {
   readonly mirror = new LogMirror();
@@ -67,6 +71,7 @@ export class Run {
   readonly cleanStores = new CleanStores();
   readonly atomicReads = new AtomicReads();
   readonly transactions = new Transactions();
+  readonly watches = new Watches();
   readonly slots = new SlotsOwnedOnce();
   readonly sessions = new AtMostOnce();
   readonly expectedErrors = new ExpectedErrors();
@@ -80,6 +85,7 @@ export class Run {
   };
   readonly cluster: Cluster;
   readonly nemesis: Nemesis;
+  readonly watchers: WatchWorkload;
   readonly seed: number;
   operations = 0;
 
@@ -103,6 +109,7 @@ export class Run {
       this.expiry,
       this.atomicReads,
       this.transactions,
+      this.watches,
       this.cleanStores,
       this.expectedErrors,
     ];
@@ -120,6 +127,7 @@ export class Run {
     });
     this.cluster.trace.echo = echo;
     this.nemesis = new Nemesis(this.cluster, this.cluster.rng.fork(), this.triggerWatchers);
+    this.watchers = new WatchWorkload(this.cluster, this.watches, new Rng(seed + 1).fork());
   }
 
   #onDisk(node: number, bytes: Uint8Array): boolean {
@@ -139,6 +147,7 @@ export class Run {
   async runFaultPhase(): Promise<void> {
     const { cluster, nemesis } = this;
     cluster.start();
+    this.watchers.start();
     trackClockLag(cluster);
     await cluster.run(FIRST_FAULT_MS);
     nemesis.start();
@@ -165,6 +174,7 @@ export class Run {
     const { timeline } = cluster;
     timeline.log('healing');
     nemesis.heal();
+    this.watchers.isHealing = true;
     for (const client of cluster.clients) client.stop();
     const started = timeline.now;
     const { electionMs } = cluster.electionOptions;
@@ -194,6 +204,19 @@ export class Run {
       ),
     );
     timeline.log(`healed in ${timeline.now - started} ms`);
+  }
+
+  /** Waits for the watchers to receive every change so far, and checks what they received. */
+  async awaitWatchers(): Promise<void> {
+    const { cluster, watches } = this;
+    const { sequence } = watches;
+    const deadline = cluster.timeline.now + WATCH_CATCH_UP_MS;
+    while (cluster.violation === null) {
+      const problem = watches.problem(sequence);
+      if (problem === null) return;
+      if (cluster.timeline.now >= deadline) cluster.fail(watches.name, problem);
+      else await cluster.run(cluster.timeline.now + POLL_MS);
+    }
   }
 
   /** Waits for GC to remove all deleted data. */
@@ -307,6 +330,7 @@ export async function runSeed(
   if (run.cluster.violation === null) await run.healAndConverge();
   if (run.cluster.violation === null) await run.awaitBalance();
   if (run.cluster.violation === null) await run.awaitGc();
+  if (run.cluster.violation === null) await run.awaitWatchers();
   if (run.cluster.violation === null) run.checkHistories();
   return run.result();
 }

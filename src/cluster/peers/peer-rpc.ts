@@ -47,6 +47,7 @@ export const METHOD = {
   registerWaiter: 22,
   wakeWaiter: 23,
   syncMetadata: 29,
+  awaitChanges: 28,
 } as const;
 
 const CONTROL_TIMEOUT_MS = 5_000;

@@ -34,6 +34,22 @@ export const CLIENT_OPTIONS = {
     default: 30_000,
     help: 'Time allowed for a client to finish sending an HTTP or gRPC request.',
   },
+  watchRetentionMs: {
+    type: 'int',
+    unit: 'ms',
+    min: 30_000,
+    max: 7 * 24 * 3_600_000,
+    default: 300_000,
+    help: 'How long after disconnecting a watcher can resume. Use the same value on all nodes.',
+  },
+  watchHistoryBytes: {
+    type: 'int',
+    unit: 'bytes',
+    min: 1024,
+    max: 1024 ** 3,
+    default: 8 * 1024 ** 2,
+    help: 'Changes to watched keys that each shard replica retains, in memory and on disk.',
+  },
   grpcReflection: {
     type: 'enum',
     values: ['loopback', 'always', 'never'],

@@ -1,4 +1,5 @@
-/** Specs of the commands that only transaction coordinators send. See `locks/messages.ts`. */
+/** Specs of the commands that only nodes send. See `locks/messages.ts` and `watch/messages.ts`. */
+import { WATCH_READ, WATCH_REGISTER, WATCH_SCAN } from '../watch/messages.js';
 import { planScan } from './keyspace.js';
 import { type CommandSpec, traits } from './spec.js';
 
@@ -16,6 +17,12 @@ const internal = (name: string, access: 'read' | 'write' | 'grow'): CommandSpec 
   summary: 'A step of a cross-shard transaction.',
 });
 
+const watchCommand = (name: string, access: 'read' | 'write'): CommandSpec => ({
+  ...internal(name, access),
+  summary: 'A request on behalf of a watcher.',
+  plan: () => ({ kind: 'all-shards', isScan: false, merge: (replies) => replies }),
+});
+
 export const INTERNAL_COMMANDS: readonly CommandSpec[] = [
   ...['txn.lock', 'txn.commit', 'txn.resolve', 'txn.check', 'txn.forget'].map((name) =>
     internal(name, 'write'),
@@ -23,4 +30,7 @@ export const INTERNAL_COMMANDS: readonly CommandSpec[] = [
   internal(LOCK_TO_GROW, 'grow'),
   internal('txn.read', 'read'),
   { ...internal(LOCKED_SCAN, 'read'), plan: planScan },
+  watchCommand(WATCH_REGISTER, 'write'),
+  watchCommand(WATCH_READ, 'read'),
+  watchCommand(WATCH_SCAN, 'read'),
 ];

@@ -30,6 +30,14 @@ import { recordBytes } from '../sessions/retained-reply.js';
 import type { Sessions } from '../sessions/sessions.js';
 import type { StateMachine } from '../state-machine-types.js';
 import { OVER_BUDGET } from '../txn/errors.js';
+import {
+  decodeMessage,
+  encodeMessage,
+  type RegisterReply,
+  type RegisterRequest,
+  WATCH_REGISTER,
+} from '../watch/messages.js';
+import { overlaps, selectorBuckets } from '../watch/selector.js';
 import { toKeyWrites } from './key-writes.js';
 import { type Blocked, Participant, type StepEffects } from './participant.js';
 import { ProposedState } from './proposed-state.js';
@@ -71,6 +79,8 @@ const NOTHING: readonly never[] = [];
 const MOVED = { kind: 'moved' } as const;
 /** A reply up to this size is accepted even if the session table is full. */
 const SMALL_RECORD_BYTES = 1024;
+/** Distinct keys and prefixes that a shard records changes for. */
+const MAX_WATCH_SELECTORS = 50_000;
 
 const withoutBatch = (outcome: Outcome): Evaluated => ({
   kind: 'evaluated',
@@ -185,6 +195,7 @@ export class Evaluator {
     const { range, mergeState } = this.#state.descriptor;
     if (mergeState.kind === 'frozen') return MOVED;
     const spec = getSpec(command);
+    if (spec.name === WATCH_REGISTER) return this.#registerWatch(source);
     if (spec.plan !== undefined) return this.#flush(source, requestId);
     if (spec.handler === undefined)
       return source.attemptStep(() =>
@@ -278,6 +289,31 @@ export class Evaluator {
       batch,
       bytes: batchBytes(batch),
     };
+  }
+
+  /** Idempotent, and so not deduplicated. */
+  #registerWatch({ command, now }: ShardSource): Evaluation {
+    const buckets = requestedBuckets(command, this.#state.descriptor.range);
+    if (buckets === null) return MOVED;
+    const request = decodeMessage<RegisterRequest>(command.args[0]);
+    const { watches } = this.#machine;
+    const wanted = request.selectors.filter((id) => overlaps(selectorBuckets(id), buckets));
+    const isFull = watches.selectorCount >= MAX_WATCH_SELECTORS;
+    const selectors = wanted.filter((id) => !isFull || watches.registrations(id).length > 0);
+    if (selectors.length === 0 && wanted.length > 0) return refused('OVERLOADED');
+    // Rounding lets replicas remove expired registrations in one pass every few seconds.
+    const expiresAt = (Math.ceil((now + request.ttlMs) / 5000) * 5000) as EpochMs;
+    const revision = this.#revision as Revision;
+    const batch = {
+      requestId: null,
+      replies: NOTHING,
+      revision,
+      writes: NOTHING,
+      clears: NOTHING,
+      watch: { selectors, expiresAt },
+    };
+    const reply = encodeMessage({ ...buckets, revision, logTime: now } satisfies RegisterReply);
+    return { ...replyOnly(reply), batch, bytes: batchBytes(batch) };
   }
 
   /** FLUSHDB and FLUSHALL. Clears the buckets that have no record of this request. */

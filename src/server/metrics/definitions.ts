@@ -244,6 +244,32 @@ export const METRICS: readonly MetricDefinition[] = [
     perReplica((replica) => Number(replica.quarantined && !replica.awaitingInitialSnapshot)),
   ),
 
+  gauge(
+    'rkv_watchers',
+    'Watchers connected to this node.',
+    perNode(({ metrics }) => metrics.watch.watchers),
+  ),
+  counter(
+    'rkv_watch_events_total',
+    'Events delivered to the watchers of this node.',
+    perNode(({ metrics }) => metrics.watch.events),
+  ),
+  counter(
+    'rkv_watch_lagged_total',
+    'Watchers canceled for falling behind the retained history.',
+    perNode(({ metrics }) => metrics.watch.lagged),
+  ),
+  gauge(
+    'rkv_watch_registrations',
+    'Keys and prefixes whose changes the replica records.',
+    perReplica(({ machine }) => machine?.watches.selectorCount ?? null),
+  ),
+  gauge(
+    'rkv_watch_history_bytes',
+    'Size of the changes that the replica retains for watchers.',
+    perReplica(({ machine }) => machine?.watches.bytes ?? null),
+  ),
+
   histogram(
     'rkv_wal_fsync_duration_seconds',
     'Time to write and sync one WAL frame.',

@@ -12,6 +12,7 @@ import {
 import type { PreJoinTransport } from '../../cluster/membership/join-client.js';
 import { type Clock, systemClock } from '../../common/clock.js';
 import type { GroupId } from '../../common/ids.js';
+import type { WatchSource } from '../../common/watch.js';
 import type { Options } from '../../config/options.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { TraceEvent } from '../../raft/types.js';
@@ -40,6 +41,7 @@ export interface NodeObserver {
   trace(group: GroupId, event: TraceEvent): void;
   /** Called before the replicas are opened. */
   raftStore(raftStore: RaftStore): void;
+  watch?(source: WatchSource): void;
   log(log: Log): Log;
   machine(group: GroupId, machine: StateMachine): StateMachine;
 }

@@ -24,6 +24,7 @@ import { ScriptCache } from '../../cluster/router/script-cache.js';
 import { GroupReporter, type NodeReport } from '../../cluster/status/reports.js';
 import { startTxnRecovery } from '../../cluster/txn/recovery.js';
 import type { Resolver } from '../../cluster/txn/resolver.js';
+import { WatchService } from '../../cluster/watch/watch-service.js';
 import { isLoopback } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import type { GroupId, ReplicaId } from '../../common/ids.js';
@@ -189,6 +190,19 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const blocking = new BlockingService({ clock, messenger, router, routing, requestTimeoutMs });
   raftStore.onWritesApplied((batches) => blocking.queues.onApplied(batches));
   closers.push(() => blocking.close());
+  const { clusterId } = context.dataDir.identity;
+  const watch = new WatchService({
+    clusterId,
+    clock,
+    messenger,
+    raftStore,
+    router: shardRouter,
+    routing,
+    options,
+    metrics: context.metrics.watch,
+  });
+  closers.push(() => watch.close());
+  environment.observer?.watch?.(watch);
   const registration = new Registration({ context, raftStore, meta, metaClient, transport });
   const report = localReport(context, raftStore, local, registration);
   servePeers(context, link, { raftStore, meta, metaClient, peers, forwarder, messenger, report });
@@ -198,7 +212,6 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   await raftStore.open(bootstrapPlans !== null);
   for (const [group, reason] of storage.state.corrupt) raftStore.quarantine.add(group, reason);
-  const { clusterId } = context.dataDir.identity;
   const deps = {
     node: self,
     clusterId,
@@ -214,11 +227,6 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const validator = createValidator();
   const balancer = new Balancer({ ...deps, localReport: report, options, logger });
   const admin = createAdmin({ ...deps, localReport: report, options, balancer });
-  const watch = {
-    watch(): never {
-      throw new Error('this build has no watch engine');
-    },
-  };
   const api = {
     kv: new KvService(router, validator, clock),
     watches: new WatchApi(watch, clock),
@@ -275,7 +283,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         raftStore,
         storage,
         transport,
-        servers: [api.watches, grpcServer, redis, http, blocking].filter(
+        servers: [api.watches, watch, grpcServer, redis, http, blocking].filter(
           (server) => server !== null,
         ),
       }),
@@ -365,7 +373,14 @@ function createRaftStore(
     openMachine: (group, state) => {
       const mergeSource = (partnerGroup: GroupId) =>
         raftStore.replicas.get(partnerGroup)?.machine ?? undefined;
-      return openMachine({ group, state, meta, observer, mergeSource });
+      return openMachine({
+        group,
+        state,
+        meta,
+        observer,
+        mergeSource,
+        history: nodeOptions.options,
+      });
     },
     wrapChildMachine: (group, machine) => observer?.machine(group, machine) ?? machine,
     logEvent: (line, fields) => logger.info(fields ?? {}, line),
@@ -468,14 +483,15 @@ async function stop({ clock, dataDir }: NodeContext, deps: ShutdownDeps): Promis
   await dataDir.release();
 }
 
-interface MachineDeps extends Required<Pick<StateMachineOptions, 'state' | 'mergeSource'>> {
+interface MachineDeps
+  extends Required<Pick<StateMachineOptions, 'state' | 'mergeSource' | 'history'>> {
   readonly group: GroupId;
   readonly meta: MetadataState;
   readonly observer: NodeObserver | null;
 }
 
 async function openMachine(deps: MachineDeps): Promise<StateMachine> {
-  const { group, state, meta, observer, mergeSource } = deps;
+  const { group, state, meta, observer, mergeSource, history } = deps;
   if (group === META_GROUP) await meta.restore(state);
   const runner = {
     meta: {
@@ -485,6 +501,7 @@ async function openMachine(deps: MachineDeps): Promise<StateMachine> {
   const machine = await createStateMachine({
     state,
     mergeSource,
+    history,
     ...(group === META_GROUP ? runner : {}),
   });
   return observer?.machine(group, machine) ?? machine;

@@ -13,7 +13,7 @@ import type {
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
 import type { NameRange } from '../../common/sorted-map.js';
 
-/** The tables within a bucket. `history` is reserved. */
+/** The tables within a bucket. */
 export type Table =
   | 'gcMarkers'
   | 'elements'
@@ -254,6 +254,8 @@ export interface ScanRange {
   readonly buckets?: BucketRange;
   /** The scan fails with `TIMEOUT` if it is still queued at this time. */
   readonly deadline?: MonoMs;
+  /** Called at the instant whose state the page shows. */
+  readonly onSnapshot?: () => void;
 }
 
 export interface ScanPage {

@@ -4,6 +4,7 @@
  */
 
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
+import type { WatchSource } from '../../../src/common/watch.js';
 import type {
   AppliedEntry,
   CommittedEntry,
@@ -108,6 +109,9 @@ export class Observer {
         running.raftStore = raftStore;
         this.#deps.onRaftStore(raftStore);
       },
+      watch: (source) => {
+        running.watch = source;
+      },
       log: (log) => this.#wrapWal(node, running, log),
       machine: (group, machine) => this.#wrapStateMachine(node, group, machine, running),
     };
@@ -161,6 +165,9 @@ export class Observer {
       sessions: machine.sessions,
       get locks() {
         return machine.locks;
+      },
+      get watches() {
+        return machine.watches;
       },
       get clusterTime() {
         return machine.clusterTime;
@@ -270,5 +277,6 @@ export interface Running {
   /** WAL contents at startup. */
   restored: RestoredLog | null;
   grpc: GrpcServerOptions | null;
+  watch?: WatchSource;
   node: RunningNode | null;
 }

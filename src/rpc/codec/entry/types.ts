@@ -68,6 +68,12 @@ export interface TxnStep {
   readonly keyRevision: Revision;
 }
 
+/** Makes the shard record the changes to some keys and prefixes until a log time. */
+export interface WatchRegistration {
+  readonly selectors: readonly string[];
+  readonly expiresAt: EpochMs;
+}
+
 /** The result of evaluating one request on the leader. Replicas apply it unconditionally. */
 export interface WriteBatch {
   /** Null for the leader's own writes, such as expiry. */
@@ -78,6 +84,7 @@ export interface WriteBatch {
   readonly writes: readonly KeyWrite[];
   readonly clears: readonly DatabaseClear[];
   readonly step?: TxnStep;
+  readonly watch?: WatchRegistration;
 }
 
 export type EntryPayload =

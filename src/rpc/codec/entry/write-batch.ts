@@ -11,6 +11,7 @@ import type {
   DatabaseClear,
   KeyWrite,
   TxnStep,
+  WatchRegistration,
   WriteBatch,
 } from './types.js';
 import type { ByteWriter } from './writer.js';
@@ -18,6 +19,7 @@ import type { ByteWriter } from './writer.js';
 // Flags of a batch.
 const HAS_REQUEST_ID = 1;
 const HAS_STEP = 2;
+const HAS_WATCH = 4;
 
 // Flags of a key write.
 const PATCHED = 1;
@@ -30,10 +32,12 @@ const UPDATE = 1;
 const INSERT = 2;
 
 /** Returns an upper bound on the encoded size of a batch. */
-export function batchBytes({ replies, writes, clears, step }: WriteBatch): number {
+export function batchBytes({ replies, writes, clears, step, watch }: WriteBatch): number {
   let bytes = 64 + 4 * clears.length;
   if (step !== undefined)
     for (const { key, value } of step.lockWrites) bytes += 16 + key.length + (value?.length ?? 0);
+  if (watch !== undefined)
+    bytes += watch.selectors.reduce((sum, { length }) => sum + 4 + length, 0);
   for (const { reply } of replies) bytes += 32 + replyBytes(reply);
   for (const { key, value, patches, collection } of writes) {
     bytes += 20 + key.length;
@@ -51,7 +55,11 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
   const requestIds = new RequestIdWriter(out);
   out.varint(batches.length);
   for (const batch of batches) {
-    out.byte((batch.requestId ? HAS_REQUEST_ID : 0) | (batch.step ? HAS_STEP : 0));
+    out.byte(
+      (batch.requestId ? HAS_REQUEST_ID : 0) |
+        (batch.step ? HAS_STEP : 0) |
+        (batch.watch ? HAS_WATCH : 0),
+    );
     if (batch.requestId !== null) requestIds.write(batch.requestId);
     out.varint(batch.replies.length);
     for (const { bucket, reply } of batch.replies) {
@@ -68,6 +76,7 @@ export function writeBatches(out: ByteWriter, batches: readonly WriteBatch[]): v
       writeOptional(out, database);
     }
     if (batch.step !== undefined) writeStep(out, batch.step);
+    if (batch.watch !== undefined) writeWatch(out, batch.watch);
   }
 }
 
@@ -75,7 +84,7 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
   const requestIds = new RequestIdReader(reader);
   return reader.list(() => {
     const flags = reader.byte();
-    if (flags > (HAS_REQUEST_ID | HAS_STEP)) throw malformed(`batch flags ${flags}`);
+    if (flags > (HAS_REQUEST_ID | HAS_STEP | HAS_WATCH)) throw malformed(`batch flags ${flags}`);
     const batch = {
       requestId: flags & HAS_REQUEST_ID ? requestIds.read() : null,
       replies: reader.list(readBucketReply),
@@ -83,7 +92,8 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
       writes: reader.list(readKey),
       clears: reader.list(readClear),
     };
-    return flags & HAS_STEP ? { ...batch, step: readStep(reader) } : batch;
+    const withStep = flags & HAS_STEP ? { ...batch, step: readStep(reader) } : batch;
+    return flags & HAS_WATCH ? { ...withStep, watch: readWatch(reader) } : withStep;
   });
 }
 
@@ -105,6 +115,17 @@ const readStep = (reader: ByteReader): TxnStep => ({
     key: reader.text(),
     value: readFlag(reader) ? reader.bytes() : null,
   })),
+});
+
+function writeWatch(out: ByteWriter, { expiresAt, selectors }: WatchRegistration): void {
+  out.varint(expiresAt);
+  out.varint(selectors.length);
+  for (const selector of selectors) out.text(selector);
+}
+
+const readWatch = (reader: ByteReader): WatchRegistration => ({
+  expiresAt: epochMs(reader.varint()),
+  selectors: reader.list(() => reader.text()),
 });
 
 function writeOptional(out: ByteWriter, value: number | null): void {

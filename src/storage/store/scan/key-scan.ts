@@ -40,6 +40,7 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   const isOwned = (bucket: number): boolean => shard.prefixForBucket(bucket) !== 0;
   if (shard.detached) throw replicaReplacedError();
   if (buckets && !(isOwned(buckets.first) && isOwned(buckets.last))) throw replicaReplacedError();
+  range.onSnapshot?.();
   const overlay = overlayKeys(shard, range);
   const snapshot = shard.context.store.snapshot();
   const iterator = iterateShard(shard.descriptor, snapshot, { reverse: range.reverse });

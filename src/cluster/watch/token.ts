@@ -1,0 +1,114 @@
+/** Resume tokens. A token is the complete state of a watcher, and names no node or shard. */
+import { fromByteKey } from '../../common/bytes.js';
+import { crc32 } from '../../common/checksum.js';
+import { RkvError } from '../../common/errors.js';
+import type { BucketRange } from '../../common/shard/descriptor.js';
+import type { Progress } from '../../kv/watch/messages.js';
+import {
+  encodeWith,
+  readOptionalText,
+  readPosition,
+  writeOptionalText,
+  writePosition,
+} from '../../kv/watch/records.js';
+import { type SelectorId, selectorBuckets } from '../../kv/watch/selector.js';
+import { ByteReader } from '../../rpc/codec/entry/reader.js';
+import { readFlag } from '../../rpc/codec/entry/reply.js';
+import type { ByteWriter } from '../../rpc/codec/entry/writer.js';
+
+export interface Cursor extends BucketRange, Progress {}
+
+export interface WatchState {
+  /** The log time at which the watch began. A newer registration is not the one it relies on. */
+  readonly registeredAt: number;
+  /** Whether `synced` is still to be sent. */
+  isSyncing: boolean;
+  /** Cover the selector's buckets in ascending order. */
+  cursors: Cursor[];
+}
+
+/** The first byte. It also keeps a token from starting with a dash, like a command-line flag. */
+const VERSION = 1;
+const CHECKSUM_BYTES = 4;
+
+const malformedToken = (): RkvError =>
+  new RkvError('WATCH_TOKEN_INVALID', 'the resume token is malformed');
+
+/** Encodes and decodes the tokens of one selector in one cluster. */
+export class TokenCodec {
+  readonly #clusterHash: number;
+  readonly #selectorHash: number;
+  readonly #buckets: BucketRange;
+
+  constructor(clusterId: string, selector: SelectorId) {
+    this.#clusterHash = crc32(Buffer.from(clusterId));
+    this.#selectorHash = crc32(fromByteKey(selector));
+    this.#buckets = selectorBuckets(selector);
+  }
+
+  encode(state: WatchState): string {
+    const bytes = encodeWith(this.#write, state);
+    const end = bytes.length - CHECKSUM_BYTES;
+    bytes.writeUInt32BE(crc32(bytes.subarray(0, end)), end);
+    return bytes.toString('base64url');
+  }
+
+  /** @throws {RkvError} `WATCH_TOKEN_INVALID` or `WATCH_TOKEN_FOREIGN`. */
+  decode(token: string): WatchState {
+    const bytes = Buffer.from(token, 'base64url');
+    const end = bytes.length - CHECKSUM_BYTES;
+    if (
+      end < 1 ||
+      bytes[0] !== VERSION ||
+      bytes.toString('base64url') !== token ||
+      bytes.readUInt32BE(end) !== crc32(bytes.subarray(0, end))
+    )
+      throw malformedToken();
+    try {
+      return this.#read(new ByteReader(bytes.subarray(1, end)));
+    } catch (error) {
+      throw error instanceof RkvError && error.code === 'CORRUPT' ? malformedToken() : error;
+    }
+  }
+
+  readonly #write = (out: ByteWriter, { registeredAt, isSyncing, cursors }: WatchState): void => {
+    out.byte(VERSION);
+    out.varint(this.#clusterHash);
+    out.varint(this.#selectorHash);
+    out.varint(registeredAt);
+    out.byte(Number(isSyncing));
+    for (const { last, position, scanFrom } of cursors) {
+      out.byte(last);
+      writePosition(out, position);
+      if (isSyncing) writeOptionalText(out, scanFrom);
+    }
+    for (let i = 0; i < CHECKSUM_BYTES; i++) out.byte(0);
+  };
+
+  #read(reader: ByteReader): WatchState {
+    if (reader.varint() !== this.#clusterHash)
+      throw new RkvError('WATCH_TOKEN_FOREIGN', 'the resume token is from another cluster');
+    if (reader.varint() !== this.#selectorHash)
+      throw new RkvError(
+        'WATCH_TOKEN_INVALID',
+        'the resume token belongs to a watch of another key, prefix or database',
+      );
+    const registeredAt = reader.varint();
+    const isSyncing = readFlag(reader);
+    const cursors: Cursor[] = [];
+    for (let { first } = this.#buckets; first <= this.#buckets.last; ) {
+      const last = reader.byte();
+      if (last < first || last > this.#buckets.last) throw malformedToken();
+      const position = readPosition(reader);
+      cursors.push({
+        first,
+        last,
+        position,
+        scanFrom: isSyncing ? readOptionalText(reader) : null,
+      });
+      first = last + 1;
+    }
+    reader.end();
+    return { registeredAt, isSyncing, cursors };
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * A node's watchers: admits them, wakes them when their keys change, and renews their registrations.
+ *
+ * @see docs/internals/watch.md
+ */
+import type { Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import type { WatchMetrics } from '../../common/metrics.js';
+import { checkLength } from '../../common/request.js';
+import type { BucketRange } from '../../common/shard/descriptor.js';
+import { BUCKETS } from '../../common/shard/slot.js';
+import {
+  MAX_WATCH_KEY_BYTES,
+  WATCH_PROGRESS_INTERVAL_MS,
+  type WatchMessage,
+  type WatchRequest,
+  type WatchSource,
+} from '../../common/watch.js';
+import type { Options } from '../../config/options.js';
+import type { SelectorId } from '../../kv/watch/selector.js';
+import type { Router, RouterDeps } from '../router/types.js';
+import { ChangeNotifier, type ChangeNotifierDeps } from './change-notifier.js';
+import { HistoryClient } from './history-client.js';
+import { Watcher } from './watcher.js';
+
+const MAX_WATCHERS = 10_000;
+const TICK_MS = 1000;
+const PROGRESS_TICKS = WATCH_PROGRESS_INTERVAL_MS / TICK_MS;
+/** Enough to renew `MAX_WATCHERS` selectors within the shortest retention. */
+const MAX_RENEWALS_PER_TICK = 512;
+/** A registration outlasts several failed renewals. */
+const RENEWALS_PER_RETENTION = 4;
+
+export interface WatchServiceDeps extends Omit<ChangeNotifierDeps, 'onChanges'> {
+  readonly clusterId: string;
+  readonly router: Router;
+  readonly routing: RouterDeps;
+  readonly metrics: WatchMetrics;
+  readonly options: Pick<Options, 'requestTimeoutMs' | 'watchRetentionMs'>;
+}
+
+interface WatcherGroup {
+  readonly watchers: Set<Watcher>;
+  /** On the monotonic clock. */
+  readonly renewAt: number;
+}
+
+const shuttingDown = (): RkvError => new RkvError('NOT_READY', 'the node is shutting down');
+
+export class WatchService implements WatchSource {
+  readonly #deps: WatchServiceDeps;
+  readonly #history: HistoryClient;
+  readonly #notifier: ChangeNotifier;
+  readonly #renewalIntervalMs: number;
+  /** In order of `renewAt`. */
+  readonly #groups = new Map<SelectorId, WatcherGroup>();
+  #timer: Timer | null = null;
+  #ticks = 0;
+  #isClosed = false;
+
+  constructor(deps: WatchServiceDeps) {
+    const { requestTimeoutMs, watchRetentionMs } = deps.options;
+    this.#deps = deps;
+    this.#renewalIntervalMs = watchRetentionMs / RENEWALS_PER_RETENTION;
+    const registrationTtlMs = watchRetentionMs + this.#renewalIntervalMs + TICK_MS;
+    this.#history = new HistoryClient({ ...deps, requestTimeoutMs, registrationTtlMs });
+    this.#notifier = new ChangeNotifier({
+      ...deps,
+      onChanges: (range, selectors) => this.#notify(selectors, range),
+    });
+  }
+
+  async *watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchMessage> {
+    if (signal.aborted) return;
+    const { metrics } = this.#deps;
+    const watcher = this.#add(request);
+    const remove = (): void => this.#remove(watcher);
+    signal.addEventListener('abort', remove);
+    try {
+      for await (const message of watcher.messages()) {
+        if (signal.aborted) return;
+        if ('revision' in message) metrics.events++;
+        yield message;
+      }
+      if (!signal.aborted) throw shuttingDown();
+    } catch (error) {
+      if (error instanceof RkvError && error.code === 'WATCH_LAGGED') metrics.lagged++;
+      throw error;
+    } finally {
+      signal.removeEventListener('abort', remove);
+      remove();
+    }
+  }
+
+  /** Ends every watch with a retryable error. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#notifier.close();
+    for (const { watchers } of this.#groups.values())
+      for (const watcher of watchers) this.#remove(watcher);
+  }
+
+  #add(request: WatchRequest): Watcher {
+    const { clock, clusterId, routing, metrics } = this.#deps;
+    const tooLong = checkLength(
+      'the watched key or prefix',
+      request.key.length,
+      MAX_WATCH_KEY_BYTES,
+    );
+    if (tooLong !== null) throw tooLong;
+    if (this.#isClosed) throw shuttingDown();
+    if (metrics.watchers >= MAX_WATCHERS)
+      throw new RkvError(
+        'OVERLOADED',
+        `this node has reached its limit of ${MAX_WATCHERS} watchers`,
+      );
+    const watcher = new Watcher({ clusterId, routing, history: this.#history }, request);
+    const group = this.#groups.get(watcher.selector) ?? {
+      watchers: new Set(),
+      renewAt: clock.monotonic() + this.#renewalIntervalMs,
+    };
+    this.#groups.set(watcher.selector, group);
+    group.watchers.add(watcher);
+    metrics.watchers++;
+    if (this.#timer === null) this.#tick();
+    return watcher;
+  }
+
+  #remove(watcher: Watcher): void {
+    const watchers = this.#groups.get(watcher.selector)?.watchers;
+    if (!watchers?.delete(watcher)) return;
+    if (watchers.size === 0) this.#groups.delete(watcher.selector);
+    this.#deps.metrics.watchers--;
+    watcher.stop();
+  }
+
+  /** Wakes the watchers of some selectors (null: all), and returns whether there were any. */
+  #notify(selectors: readonly SelectorId[] | null, range?: BucketRange): boolean {
+    let hasWoken = false;
+    for (const selector of selectors ?? this.#groups.keys()) {
+      for (const watcher of this.#groups.get(selector)?.watchers ?? []) {
+        watcher.notify(range);
+        hasWoken = true;
+      }
+    }
+    return hasWoken;
+  }
+
+  #tick(): void {
+    const { clock, routing } = this.#deps;
+    const isActive = this.#groups.size > 0;
+    this.#notifier.setActive(isActive);
+    this.#timer = isActive ? clock.after(TICK_MS, () => this.#tick()) : null;
+    this.#ticks = isActive ? this.#ticks + 1 : 0;
+    this.#renew();
+    // Silence must not pass for "no changes". A read either gets through or fails the watch.
+    routing.firstBuckets().forEach((first, i, all) => {
+      if (this.#notifier.isSilent(first))
+        this.#notify(null, { first, last: (all[i + 1] ?? BUCKETS) - 1 });
+    });
+    if (this.#ticks % PROGRESS_TICKS !== 0) return;
+    for (const { watchers } of this.#groups.values())
+      for (const watcher of watchers) watcher.requestProgress();
+  }
+
+  #renew(): void {
+    const now = this.#deps.clock.monotonic();
+    const selectors: SelectorId[] = [];
+    for (const [selector, { watchers, renewAt }] of this.#groups) {
+      if (renewAt > now || selectors.length === MAX_RENEWALS_PER_TICK) break;
+      selectors.push(selector);
+      this.#groups.delete(selector);
+      this.#groups.set(selector, { watchers, renewAt: now + this.#renewalIntervalMs });
+    }
+    if (selectors.length === 0) return;
+    // A lapsed registration sends no notifications, so the watchers have to check for themselves.
+    const check = (): void => void this.#notify(selectors);
+    this.#history.register(selectors).then(check, check);
+  }
+}

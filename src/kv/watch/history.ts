@@ -1,0 +1,351 @@
+/**
+ * A replica's watch registrations and the recent changes that match them. Both are held in memory
+ * and stored under buckets, so they follow snapshots, splits and merges.
+ *
+ * Replicas record the same events, but may compact at different times. That is safe because a
+ * registration is updated in the same flush that deletes one of its events.
+ *
+ * @see docs/internals/watch.md
+ */
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import { MAX_USER_DATABASE } from '../../common/limits.js';
+import { type BucketRange, contains } from '../../common/shard/descriptor.js';
+import { BUCKETS } from '../../common/shard/slot.js';
+import { MAX_WATCH_VALUE_BYTES } from '../../common/watch.js';
+import { ByteReader } from '../../rpc/codec/entry/reader.js';
+import type {
+  DatabaseClear,
+  KeyWrite,
+  WatchRegistration,
+  WriteBatch,
+} from '../../rpc/codec/entry/types.js';
+import type { ShardState } from '../../storage/store/types.js';
+import { hasExpired } from '../scan.js';
+import { NONE, STRING } from '../txn/txn.js';
+import {
+  type Change,
+  comparePositions,
+  encodeWith,
+  endOfRevision,
+  eventBucket,
+  type HistoryEvent,
+  type Position,
+  type Registration,
+  readEvent,
+  readRegistration,
+  writeEvent,
+  writeRegistration,
+} from './records.js';
+import {
+  parseSelector,
+  partitionPoint,
+  type SelectorId,
+  SelectorIndex,
+  selectorBuckets,
+} from './selector.js';
+
+export interface HistoryLimits {
+  readonly watchHistoryBytes: number;
+  readonly watchRetentionMs: number;
+}
+
+// The first character of a record's key.
+const EVENT = 'e';
+const REGISTRATION = 'r';
+
+const EVENT_OVERHEAD_BYTES = 160;
+/** Beyond this, waking every watcher is cheaper than listing the selectors. */
+const MAX_CHANGED_SELECTORS = 4096;
+
+const eventKey = ({ revision, offset }: Position): ByteKey => `${EVENT}${revision}.${offset}`;
+
+export const changeBytes = ({ key, value }: Change): number =>
+  EVENT_OVERHEAD_BYTES + key.length + (value?.length ?? 0);
+
+/** The value to report: that of a string within the size limit. */
+export const reportedValue = (type: number, value: Uint8Array): ByteKey | null =>
+  type === STRING && value.length <= MAX_WATCH_VALUE_BYTES ? toByteKey(value) : null;
+
+export class WatchHistory {
+  /** Approximate memory of the retained events. */
+  bytes = 0;
+  /** Called once, during apply, on the next event, split or merge. Must not read the shard. */
+  readonly listeners = new Set<() => void>();
+  readonly #state: ShardState;
+  readonly #limits: HistoryLimits;
+  /** The registrations of one selector are disjoint. A merge leaves several. */
+  readonly #registrations = new Map<SelectorId, Registration[]>();
+  readonly #index = new SelectorIndex();
+  /** A lower bound on the registrations' expiry times. */
+  #nextExpiry = Infinity;
+  /** The two orders differ after a merge. Compacted events are removed from both in bulk. */
+  #byPosition: HistoryEvent[] = [];
+  #byAge: HistoryEvent[] = [];
+  #compactedCount = 0;
+  #compactedBytes = 0;
+  /** No event above this revision has been compacted. */
+  #compactedRevision: number;
+
+  private constructor(state: ShardState, limits: HistoryLimits) {
+    this.#state = state;
+    this.#limits = limits;
+    this.#compactedRevision = state.descriptor.revision;
+  }
+
+  static async load(state: ShardState, limits: HistoryLimits): Promise<WatchHistory> {
+    const history = new WatchHistory(state, limits);
+    const events: HistoryEvent[] = [];
+    for await (const { key, value } of state.records('history')) {
+      const reader = new ByteReader(value);
+      if (key.startsWith(EVENT)) events.push(readEvent(reader));
+      else history.#addRegistration(key.slice(1), readRegistration(reader));
+    }
+    history.#setEvents(events);
+    return history;
+  }
+
+  /** Returns the history of a shard after a split or merge, given those of its predecessors. */
+  static inherit(
+    state: ShardState,
+    sources: readonly [WatchHistory, ...WatchHistory[]],
+  ): WatchHistory {
+    const { range } = state.descriptor;
+    const history = new WatchHistory(state, sources[0].#limits);
+    for (const source of sources) {
+      for (const [id, registrations] of source.#registrations) {
+        for (const registration of registrations)
+          if (contains(range, registration.first))
+            history.#addRegistration(id, { ...registration });
+      }
+      source.#notify();
+    }
+    const events = sources.flatMap((source) => source.#byAge.slice(source.#compactedCount));
+    history.#setEvents(events.filter((event) => contains(range, eventBucket(event))));
+    return history;
+  }
+
+  /** Cuts the registrations that span the split point, while this shard still owns both sides. */
+  beforeSplit(at: number): void {
+    for (const [id, registrations] of this.#registrations) {
+      const i = registrations.findIndex(({ first, last }) => first < at && at <= last);
+      const whole = registrations[i];
+      if (whole === undefined) continue;
+      const halves = [
+        { ...whole, last: at - 1 },
+        { ...whole, first: at },
+      ];
+      registrations.splice(i, 1, ...halves);
+      for (const half of halves) this.#storeRegistration(id, half);
+    }
+  }
+
+  get selectorCount(): number {
+    return this.#registrations.size;
+  }
+
+  registrations(id: SelectorId): readonly Registration[] {
+    return this.#registrations.get(id) ?? [];
+  }
+
+  /** Calls `visit` with each later event, in order, until it returns false. */
+  visitAfter(position: Position, visit: (event: HistoryEvent) => boolean): void {
+    const events = this.#byPosition;
+    let i = partitionPoint(events, (event) => comparePositions(event, position) <= 0);
+    while (i < events.length && visit(events[i]!)) i++;
+  }
+
+  /** Returns the selectors that have events after a revision, or null if any of them may have. */
+  changedSince(revision: number): SelectorId[] | null {
+    if (revision < this.#compactedRevision) return null;
+    const changed = new Set<SelectorId>();
+    let isComplete = true;
+    this.visitAfter(endOfRevision(revision), ({ type, database, key }) => {
+      for (const id of this.#index.match(database, key)) changed.add(id);
+      isComplete = type !== 'flush' && changed.size <= MAX_CHANGED_SELECTORS;
+      return isComplete;
+    });
+    return isComplete ? [...changed] : null;
+  }
+
+  /** Extends existing registrations, and creates new ones for the buckets that have none. */
+  register({ selectors, expiresAt }: WatchRegistration, revision: number): void {
+    const { range, clusterTime: createdAt } = this.#state.descriptor;
+    const compactedThrough = endOfRevision(revision);
+    for (const id of selectors) {
+      const wanted = selectorBuckets(id);
+      let first = Math.max(wanted.first, range.first);
+      const fillThrough = (last: number): void => {
+        if (first <= last)
+          this.#addRegistration(id, { first, last, createdAt, expiresAt, compactedThrough });
+      };
+      for (const existing of [...this.registrations(id)].sort((a, b) => a.first - b.first)) {
+        existing.expiresAt = Math.max(existing.expiresAt, expiresAt);
+        fillThrough(existing.first - 1);
+        first = existing.last + 1;
+      }
+      fillThrough(Math.min(wanted.last, range.last));
+      for (const registration of this.registrations(id)) this.#storeRegistration(id, registration);
+    }
+  }
+
+  /** Call before the write is applied. `value` is the key's new value, after any patches. */
+  recordWrite({ revision, requestId, step }: WriteBatch, write: KeyWrite, value: Uint8Array): void {
+    if (this.#registrations.size === 0) return;
+    const { bucket, database, key, type: valueType } = write;
+    if (this.#index.match(database, key).length === 0) return;
+    const keyRevision = step?.keyRevision ?? revision;
+    const old = this.#state.meta(write);
+    const isExpired = old != null && hasExpired(this.#state, old);
+    if (isExpired || (old != null && valueType === NONE)) {
+      // The leader's own writes also remove a hash whose last field has expired.
+      const type = isExpired || (requestId === null && step === undefined) ? 'expire' : 'delete';
+      this.#append(revision, bucket, database, {
+        type,
+        key,
+        keyRevision,
+        valueType: NONE,
+        value: null,
+      });
+    }
+    if (valueType !== NONE)
+      this.#append(revision, bucket, database, {
+        type: 'put',
+        key,
+        keyRevision,
+        valueType,
+        value: reportedValue(valueType, value),
+      });
+  }
+
+  recordClear(clear: DatabaseClear, revision: number): void {
+    const flush: Change = {
+      type: 'flush',
+      key: '',
+      keyRevision: revision,
+      valueType: NONE,
+      value: null,
+    };
+    for (const database of [...this.#index.databases].sort((a, b) => a - b)) {
+      if (clear.database === null ? database > MAX_USER_DATABASE : database !== clear.database)
+        continue;
+      for (let bucket = clear.first; bucket <= clear.last; bucket++)
+        this.#append(revision, bucket, database, flush);
+    }
+  }
+
+  /** Enforces the limits. Runs before each entry, so that even an oversized entry can be read. */
+  compact(now: number): void {
+    if (now >= this.#nextExpiry) this.#expireRegistrations(now);
+    const { watchHistoryBytes, watchRetentionMs } = this.#limits;
+    const start = this.#compactedCount;
+    while (this.bytes > 0) {
+      const event = this.#byAge[this.#compactedCount]!;
+      if (this.bytes <= watchHistoryBytes && now - event.time <= watchRetentionMs) break;
+      this.#state.deleteRecord('history', eventBucket(event), eventKey(event));
+      this.#compactedCount++;
+      this.#compactedRevision = Math.max(this.#compactedRevision, event.revision);
+      this.#compactedBytes += changeBytes(event);
+      this.bytes -= changeBytes(event);
+    }
+    if (this.#compactedCount === start) return;
+    this.#markCompacted(this.#byAge.slice(start, this.#compactedCount));
+    if (4 * this.#compactedBytes > this.bytes)
+      this.#setEvents(this.#byAge.slice(this.#compactedCount));
+  }
+
+  /** Only the selectors that match lose history, so a busy prefix cannot expire others' tokens. */
+  #markCompacted(events: readonly HistoryEvent[]): void {
+    const changed = new Map<Registration, SelectorId>();
+    const mark = (id: SelectorId, find: (buckets: BucketRange) => Position | undefined): void => {
+      for (const registration of this.registrations(id)) {
+        const event = find(registration);
+        if (event === undefined || comparePositions(event, registration.compactedThrough) <= 0)
+          continue;
+        registration.compactedThrough = { revision: event.revision, offset: event.offset };
+        changed.set(registration, id);
+      }
+    };
+    /** The last flush, by database and bucket. */
+    const flushes: HistoryEvent[][] = [];
+    for (const event of events) {
+      const { database, key } = event;
+      if (event.type === 'flush') {
+        flushes[database] ??= [];
+        flushes[database][eventBucket(event)] = event;
+      } else {
+        for (const id of this.#index.match(database, key))
+          mark(id, (buckets) => (contains(buckets, eventBucket(event)) ? event : undefined));
+      }
+    }
+    if (flushes.length > 0) {
+      for (const id of this.#registrations.keys()) {
+        const byBucket = flushes[parseSelector(id).database];
+        mark(
+          id,
+          ({ first, last }) =>
+            byBucket?.slice(first, last + 1).sort((a, b) => comparePositions(b, a))[0],
+        );
+      }
+    }
+    for (const [registration, id] of changed) this.#storeRegistration(id, registration);
+  }
+
+  #expireRegistrations(now: number): void {
+    this.#nextExpiry = Infinity;
+    for (const [id, registrations] of this.#registrations) {
+      for (const { first, expiresAt } of registrations) {
+        if (expiresAt <= now) this.#state.deleteRecord('history', first, REGISTRATION + id);
+        else this.#nextExpiry = Math.min(this.#nextExpiry, expiresAt);
+      }
+      const live = registrations.filter(({ expiresAt }) => expiresAt > now);
+      if (live.length === 0) {
+        this.#registrations.delete(id);
+        this.#index.delete(id);
+      } else if (live.length < registrations.length) this.#registrations.set(id, live);
+    }
+  }
+
+  #append(
+    revision: number,
+    bucket: number,
+    database: number,
+    { type, key, keyRevision, valueType, value }: Change,
+  ): void {
+    const previous = this.#byPosition.at(-1);
+    const sequence =
+      previous?.revision === revision ? Math.floor(previous.offset / BUCKETS) + 1 : 1;
+    const offset = sequence * BUCKETS + bucket;
+    const time = this.#state.descriptor.clusterTime;
+    const event = { revision, offset, database, time, type, key, keyRevision, valueType, value };
+    this.#byPosition.push(event);
+    this.#byAge.push(event);
+    this.bytes += changeBytes(event);
+    this.#state.putRecord('history', bucket, eventKey(event), encodeWith(writeEvent, event), true);
+    this.#notify();
+  }
+
+  #notify(): void {
+    if (this.listeners.size === 0) return;
+    for (const listener of this.listeners) listener();
+    this.listeners.clear();
+  }
+
+  #setEvents(events: HistoryEvent[]): void {
+    this.#byPosition = events.sort(comparePositions);
+    this.#byAge = [...events].sort((a, b) => a.time - b.time);
+    this.#compactedCount = 0;
+    this.#compactedBytes = 0;
+    this.bytes = events.reduce((sum, event) => sum + changeBytes(event), 0);
+  }
+
+  #addRegistration(id: SelectorId, registration: Registration): void {
+    if (!this.#registrations.has(id)) this.#index.add(id);
+    this.#registrations.set(id, [...this.registrations(id), registration]);
+    this.#nextExpiry = Math.min(this.#nextExpiry, registration.expiresAt);
+  }
+
+  #storeRegistration(id: SelectorId, registration: Registration): void {
+    const value = encodeWith(writeRegistration, registration);
+    this.#state.putRecord('history', registration.first, REGISTRATION + id, value, false);
+  }
+}
