@@ -6,6 +6,7 @@ import { SHARD_MUTANTS } from './shards.js';
 import { STORE_MUTANTS } from './store.js';
 import { TRANSACTION_MUTANTS } from './transactions.js';
 import { WAL_MUTANTS } from './wal.js';
+import { WATCH_MUTANTS } from './watch.js';
 
 export const MUTANTS = [
   ...RAFT_MUTANTS,
@@ -14,6 +15,7 @@ export const MUTANTS = [
   ...KV_MUTANTS,
   ...EVALUATION_MUTANTS,
   ...TRANSACTION_MUTANTS,
+  ...WATCH_MUTANTS,
   ...SHARD_MUTANTS,
   ...REGRESSION_MUTANTS,
 ];

@@ -20,7 +20,6 @@ import type {
   WriteBatch,
 } from '../../rpc/codec/entry/types.js';
 import type { ShardState } from '../../storage/store/types.js';
-import { hasExpired } from '../scan.js';
 import { NONE, STRING } from '../txn/txn.js';
 import {
   type Change,
@@ -195,7 +194,7 @@ export class WatchHistory {
     if (this.#index.match(database, key).length === 0) return;
     const keyRevision = step?.keyRevision ?? revision;
     const old = this.#state.meta(write);
-    const isExpired = old != null && hasExpired(this.#state, old);
+    const isExpired = (old?.expiresAt ?? Infinity) <= this.#state.descriptor.clusterTime;
     if (isExpired || (old != null && valueType === NONE)) {
       // The leader's own writes also remove a hash whose last field has expired.
       const type = isExpired || (requestId === null && step === undefined) ? 'expire' : 'delete';

@@ -26,7 +26,7 @@ function reshardLines({ reshards }: ChaosReport): string[] {
   return [`shards      ${counts.join(', ')}`];
 }
 
-function verificationLines({ history, transactions, replicas }: Verification): string[] {
+function verificationLines({ history, transactions, watches, replicas }: Verification): string[] {
   const lines: string[] = [];
   if (history.kind === 'linearizable') {
     lines.push(`history     ${history.operations} operations on ${history.keys} keys checked`);
@@ -35,6 +35,8 @@ function verificationLines({ history, transactions, replicas }: Verification): s
   lines.push(
     `multi-key   ${transfers} transfers, ${audits} audits and ${appends} list-append transactions checked`,
     ...anomalies,
+    `watches     ${watches.events} events checked`,
+    ...watches.anomalies,
   );
   if (replicas.kind === 'equal') lines.push(`replicas    ${replicas.replicas} with equal digests`);
   if (history.kind !== 'violation') return lines;

@@ -38,6 +38,7 @@ import type {
   Verification,
 } from './types.js';
 import { computeVerdict, RECOVERY_MS } from './verdict.js';
+import { WatchWorkload } from './watchers.js';
 import { Workload } from './workload.js';
 import type { ChaosClient } from './workload-client.js';
 
@@ -130,6 +131,7 @@ class Run {
   readonly #client: Client;
   readonly #workload: Workload;
   readonly #transactions: TransactionWorkload;
+  readonly #watchers: WatchWorkload;
   readonly #injector: Injector;
   readonly #resharder: Resharder | null;
   readonly #leaders: LeaderMonitor;
@@ -165,6 +167,7 @@ class Run {
       seed: options.seed,
       nowUs,
     });
+    this.#watchers = new WatchWorkload(connections, this.#transactions.listPrefix);
     this.#workload = new Workload({
       ...options,
       workloadClients: workloadClients.slice(0, options.clients),
@@ -202,6 +205,7 @@ class Run {
     const { seed, durationMs, rates, keep, via } = this.#options;
     try {
       const work = Promise.all([this.#workload.run(), this.#transactions.run()]);
+      if (this.#options.verify) this.#watchers.start(durationMs);
       this.#resharder?.start();
       await this.#injectFaults(planFaults(seed, durationMs, rates));
       await this.#resharder?.stop();
@@ -225,11 +229,12 @@ class Run {
       if (shouldVerify && notServing === null)
         findings.notServing =
           (await this.#workload.readBack()) ?? (await this.#transactions.readBack());
-      const verification = shouldVerify ? await this.#verify() : null;
+      const verification = shouldVerify ? await this.#verify(findings.notServing) : null;
       if (!keep) await this.#cleanUp();
       const verdict = verification === null ? null : computeVerdict(findings, verification);
       return { ...findings, cluster: cluster.name, via, seed, interrupted, verification, verdict };
     } finally {
+      this.#watchers.stop();
       this.#leaders.stop();
       this.#quarantines.stop();
       this.#workload.stop();
@@ -265,8 +270,13 @@ class Run {
     await faults;
   }
 
-  async #verify(): Promise<Verification> {
+  async #verify(notServing: string | null): Promise<Verification> {
     const { log, cluster } = this.#request;
+    // Watchers cannot catch up with an unavailable shard, which would look like lost events.
+    const watches =
+      notServing === null
+        ? await this.#watchers.check(this.#transactions.listHistory)
+        : { events: 0, anomalies: [], errors: [notServing] };
     log('waiting for the digests of all replicas');
     const replicas = await compareReplicas(this.#client);
     this.#quarantines.stop();
@@ -274,13 +284,13 @@ class Run {
     log('checking the history');
     const history = checkAll(this.#checker);
     const transactions = this.#transactions.check();
-    if (problems.length === 0) return { history, transactions, replicas };
+    if (problems.length === 0) return { history, transactions, watches, replicas };
     const mismatches = replicas.kind === 'differ' ? replicas.what : [];
     const differ: ReplicaFinding = {
       kind: 'differ',
       what: [...new Set([...problems, ...mismatches])],
     };
-    return { history, transactions, replicas: differ };
+    return { history, transactions, watches, replicas: differ };
   }
 
   async #cleanUp(): Promise<void> {

@@ -51,6 +51,14 @@ export class TransactionWorkload {
     this.#accounts = Array.from({ length: ACCOUNTS }, (_, i) => `${options.prefix}account:${i}`);
   }
 
+  get listPrefix(): string {
+    return `${this.#options.prefix}log:`;
+  }
+
+  get listHistory(): readonly ListTransaction[] {
+    return this.#history;
+  }
+
   get keys(): string[] {
     return [...this.#accounts, ...this.#listKeys];
   }
@@ -135,7 +143,7 @@ export class TransactionWorkload {
   #nextListStep(): TransactionStep {
     const list = this.#random.below(ACTIVE_LISTS);
     const count = this.#appendCounts[list]!;
-    const key = `${this.#options.prefix}log:${Math.floor(count / MAX_LIST_LENGTH)}:${list}`;
+    const key = `${this.listPrefix}${Math.floor(count / MAX_LIST_LENGTH)}:${list}`;
     if (this.#random.below(2) === 0) return ['get', key];
     this.#listKeys.add(key);
     this.#appendCounts[list] = count + 1;

@@ -78,7 +78,15 @@ export interface Findings {
 export interface Verification {
   readonly history: HistoryFinding;
   readonly transactions: TransactionFinding;
+  readonly watches: WatchFinding;
   readonly replicas: ReplicaFinding;
+}
+
+export interface WatchFinding {
+  readonly events: number;
+  readonly anomalies: readonly string[];
+  /** Why watchers ended early or could not be checked. */
+  readonly errors: readonly string[];
 }
 
 /** The numbers of successful transactions of each kind, and descriptions of any anomalies. */

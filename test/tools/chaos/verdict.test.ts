@@ -34,6 +34,7 @@ const ALL_FAILED = { done: 0, failed: 2 };
 const VERIFIED: Verification = {
   history: { kind: 'linearizable', operations: 6_015, keys: 64 },
   transactions: { transfers: 9, audits: 9, appends: 9, anomalies: [] },
+  watches: { events: 20, anomalies: [], errors: [] },
   replicas: { kind: 'equal', replicas: 15 },
 };
 const operations = (change: Partial<Findings['operations']>): Findings => ({
@@ -106,6 +107,7 @@ describe('computeVerdict', () => {
 
   it('inconclusive: a key that was not decided, replicas that were not compared', () => {
     const verification: Verification = {
+      watches: VERIFIED.watches,
       history: { kind: 'undecided', keys: ['k'] },
       transactions: VERIFIED.transactions,
       replicas: { kind: 'not-compared', why: 'no digest' },
@@ -156,6 +158,7 @@ describe('the report', () => {
         'afterwards  all shards available',
         'history     6015 operations on 64 keys checked',
         'multi-key   9 transfers, 9 audits and 9 list-append transactions checked',
+        'watches     20 events checked',
         'replicas    15 with equal digests',
         'linearizable',
       ].join('\n'),
@@ -183,6 +186,14 @@ describe('the report', () => {
       verdict: null,
     });
   });
+});
+
+it.each([
+  [{ anomalies: ['a gap'] }, 'violation'],
+  [{ errors: ['fell behind'] }, 'inconclusive'],
+])('judges watches with %j as %s', (finding, kind) => {
+  const watches = { ...VERIFIED.watches, ...finding };
+  expect(computeVerdict(GOOD, { ...VERIFIED, watches }).kind).toBe(kind);
 });
 
 it.each([
