@@ -24,7 +24,7 @@ export default class Watch extends ClientCommand<typeof Watch> {
 
   static override args = {
     key: Args.string({ description: 'The key to watch' }),
-    command: Args.string({ description: 'A command to run per event, after --', multiple: true }),
+    command: Args.string({ description: 'A command to run per event, after --' }),
   };
 
   static override flags = {
@@ -68,7 +68,7 @@ export default class Watch extends ClientCommand<typeof Watch> {
   #target(): WatchOptions {
     const { key, command } = this.args;
     const { prefix, hex } = this.flags;
-    if (command?.length || (key === undefined) === (prefix === undefined))
+    if (command !== undefined || (key === undefined) === (prefix === undefined))
       this.usageError(
         'pass either one key or --prefix, and any command after --',
         'rkv watch --prefix config/',
