@@ -30,3 +30,15 @@ export async function request<T>(path: string, init: RequestInit = {}): Promise<
 
 export const post = <T>(path: string, body: object = {}): Promise<T> =>
   request(path, { method: 'POST', body: JSON.stringify(body) });
+
+/** Yields the names of server-sent events. Unlike `EventSource`, `fetch` can send headers. */
+export async function* eventNames(path: string, signal: AbortSignal): AsyncGenerator<string> {
+  const response = await fetch(`v1/${path}`, { signal, cache: 'no-store' });
+  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+  let partialLine = '';
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const lines = (partialLine + chunk.value).split('\n');
+    partialLine = lines.pop()!;
+    yield* lines.flatMap((line) => /^event: (.*)/.exec(line)?.[1] ?? []);
+  }
+}

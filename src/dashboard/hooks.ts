@@ -1,4 +1,4 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { JobStatus } from '../common/jobs.js';
 import type { NodeRequestTotals } from '../common/metrics.js';
 import type { ClusterStatus } from '../common/status.js';
@@ -12,6 +12,7 @@ const HISTORY_MS = 5 * 60_000;
 /**
  * Loads a value, and reloads it `intervalMs` after each response while the tab is visible. After an
  * error, `data` keeps the last value. A change of `inputs` reloads at once and drops late responses.
+ * `refresh` reloads as soon as any load in progress has finished.
  */
 export function usePolling<T>(
   load: (previous: T | null) => Promise<T>,
@@ -22,11 +23,16 @@ export function usePolling<T>(
     data: null,
     error: null,
   });
+  const pollNow = useRef<() => void>(null);
   useEffect(() => {
     let active = true;
+    let timer: ReturnType<typeof setTimeout> | null = null;
+    let isOutdated = false;
     let data: T | null = null;
     const poll = async (): Promise<void> => {
       if (!active) return;
+      timer = null;
+      isOutdated = false;
       if (data === null || !document.hidden) {
         let error: ApiError | null = null;
         try {
@@ -36,14 +42,20 @@ export function usePolling<T>(
         }
         if (active) setState({ data, error });
       }
-      setTimeout(poll, intervalMs);
+      timer = setTimeout(poll, isOutdated ? 0 : intervalMs);
+    };
+    pollNow.current = () => {
+      isOutdated = true;
+      if (timer === null) return;
+      clearTimeout(timer);
+      void poll();
     };
     void poll();
     return () => {
       active = false;
     };
   }, [intervalMs, ...inputs]);
-  return state;
+  return { ...state, refresh: useCallback(() => pollNow.current?.(), []) };
 }
 
 export interface TrafficPoint {

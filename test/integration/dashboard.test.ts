@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { Redis } from 'ioredis';
 import { type Browser, chromium, type Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { canRun } from '../support/dependencies.js';
 import { type LocalCluster, useSandbox } from './support.js';
 
@@ -170,6 +170,22 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await openKey(name);
     await page.getByText(length).waitFor();
     expect((await page.locator('tbody tr').allTextContents()).sort()).toEqual(rows);
+  });
+
+  it('updates the key list and the selected key without polling', async () => {
+    await redis.set('live/1', 'before');
+    const tab = await browser.newPage();
+    onTestFinished(() => tab.close());
+    await tab.addInitScript(
+      'const schedule = setTimeout; setTimeout = (run, ms) => (ms >= 2000 ? 0 : schedule(run, ms));',
+    );
+    await tab.goto(`${url}#/keys`);
+    await tab.getByText('live/1').click();
+    for (const step of [2, 3, 4]) {
+      await redis.mset('live/1', `value ${step}`, `live/${step}`, '');
+      await tab.getByText(`value ${step}`).waitFor();
+      await tab.getByText(`live/${step}`).waitFor();
+    }
   });
 
   it('transfers leadership', async () => {

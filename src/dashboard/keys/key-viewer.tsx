@@ -7,6 +7,7 @@ import { formatDuration } from '../format.js';
 import { usePolling } from '../hooks.js';
 import { fromBase64, percentEncode, toDisplay } from './bytes.js';
 import { DeleteDialog, EditDialog, type KeyRef, type KeyVersion, keyPath } from './dialogs.js';
+import { useWatch } from './use-watch.js';
 import { VALUE_VIEWS } from './value-views.js';
 
 const REFRESH_MS = 2000;
@@ -27,11 +28,12 @@ async function loadKey({ database, name }: KeyRef, cursor = '0'): Promise<KeyDet
 export function KeyViewer({ database, name, onChanged }: KeyRef & { onChanged(): void }) {
   const [cursors, setCursors] = useState<string[]>([]);
   const [dialog, setDialog] = useState<ComponentChildren>(null);
-  const { data, error } = usePolling(
+  const { data, error, refresh } = usePolling(
     () => loadKey({ database, name }, cursors.at(-1)),
     REFRESH_MS,
     [cursors, dialog],
   );
+  useWatch(`key=${percentEncode(name)}&database=${database}`, refresh);
 
   function onClose(): void {
     setDialog(null);

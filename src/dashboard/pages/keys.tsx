@@ -6,6 +6,7 @@ import { usePolling, useShortcuts } from '../hooks.js';
 import { type Bytes, fromBase64, fromText, percentEncode, toDisplay } from '../keys/bytes.js';
 import { CreateDialog } from '../keys/dialogs.js';
 import { KeyViewer } from '../keys/key-viewer.js';
+import { useWatch } from '../keys/use-watch.js';
 
 const PAGE_SIZE = 100;
 /** An ordered scan touches every shard, so the list refreshes slowly and waits for typing to end. */
@@ -33,7 +34,8 @@ async function loadPage({ database, prefix, cursors }: Search) {
     const name = key === undefined ? fromBase64(keyBase64!) : fromText(key);
     return { id: percentEncode(name), name, type };
   });
-  return { keys, cursor: page.cursor };
+  const watchQuery = `prefix=${percentEncode(fromText(prefix))}&database=${database}`;
+  return { keys, cursor: page.cursor, watchQuery };
 }
 
 /** The arrow keys select the adjacent key, or the first one from the search field. */
@@ -53,10 +55,17 @@ export function KeysPage() {
   const [selected, setSelected] = useState<Bytes | null>(null);
   const [creating, setCreating] = useState(false);
   const searchField = useRef<HTMLInputElement>(null);
-  const { data: page, error } = usePolling(() => loadPage(search), REFRESH_MS, [search, creating]);
+  const {
+    data: page,
+    error,
+    refresh,
+  } = usePolling(() => loadPage(search), REFRESH_MS, [search, creating]);
   useShortcuts({ '/': () => searchField.current?.focus(), n: () => setCreating(true) });
 
   const { database, prefix, cursors } = search;
+  // A watch makes the cluster record every matching write, so large ranges are only polled.
+  const isShort = page?.cursor === null && cursors.length === 0;
+  useWatch(isShort ? page.watchQuery : null, refresh);
   const selectedId = selected && percentEncode(selected);
   const tabStop = page?.keys.find(({ id }) => id === selectedId) ?? page?.keys[0];
 
