@@ -1,7 +1,8 @@
 /** Runs the examples as their headers describe. */
-import { execFile } from 'node:child_process';
-import { join } from 'node:path';
-import { beforeAll, expect, it } from 'vitest';
+import { execFile, spawn } from 'node:child_process';
+import { createInterface } from 'node:readline';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { connectToEmptyNode } from './api/support.js';
 import { PROJECT, useSandbox } from './support.js';
 import { grpcEndpoints } from './writers.js';
 
@@ -12,14 +13,17 @@ beforeAll(async () => {
 });
 
 const TSX = [process.execPath, '--import', 'tsx'];
-const RKV = `${process.execPath} ${join(PROJECT, 'bin', 'run.js')}`;
+const environment = () => ({
+  ...process.env,
+  RKV_ENDPOINTS: endpoints,
+  TMPDIR: sandbox.temp,
+  TSX_DISABLE_CACHE: '1',
+});
 
 function run(...words: readonly string[]): Promise<{ code: unknown; output: string }> {
   const [program = '', ...args] = words;
-  const own = { RKV, RKV_ENDPOINTS: endpoints, TMPDIR: sandbox.temp, TSX_DISABLE_CACHE: '1' };
-  const env = { ...process.env, ...own };
   return new Promise((resolve) => {
-    execFile(program, args, { cwd: PROJECT, env }, (error, stdout, stderr) =>
+    execFile(program, args, { cwd: PROJECT, env: environment() }, (error, stdout, stderr) =>
       resolve({ code: error === null ? 0 : error.code, output: stdout + stderr }),
     );
   });
@@ -47,10 +51,43 @@ it('raft.ts converges, with one replica restored from a snapshot', async () => {
   expect(output.split('\n').slice(-4)).toEqual([`1: ${args}`, `2: ${args}`, `3: ${args}`, '']);
 });
 
-it('once.sh runs a command under a lock and releases it', async () => {
-  const once = ['sh', 'examples/once.sh', 'job', '1m'];
-  const inner = await run(...once, ...once, 'echo', 'twice');
-  expect(inner).toEqual({ code: 0, output: 'another machine runs it\n' });
-  expect(await run(...once, 'echo', 'ran')).toEqual({ code: 0, output: 'ran\n' });
-  expect(await run(...once, 'false')).toMatchObject({ code: 1 });
+/** Runs an example until the end of the test. */
+function start(...args: string[]) {
+  const child = spawn(process.execPath, [...TSX.slice(1), ...args], {
+    cwd: PROJECT,
+    env: environment(),
+  });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  return child;
+}
+
+it('config-reload.ts follows the settings', async () => {
+  const client = await connectToEmptyNode(endpoints.split(',')[0]!);
+  await client.mset(Object.entries({ 'config/a': '1', 'config/b': '2' }));
+  const printed: object[] = [];
+  createInterface(start('examples/config-reload.ts').stdout).on('line', (line) =>
+    printed.push(JSON.parse(line)),
+  );
+  const expectLatest = () => expect.poll(() => printed.at(-1), { timeout: 30_000 });
+  await expectLatest().toEqual({ 'config/a': '1', 'config/b': '2' });
+  expect(printed).toHaveLength(1);
+  await client.set('config/a', '3');
+  await client.del('config/b');
+  await expectLatest().toEqual({ 'config/a': '3' });
+  await client.call('FLUSHDB');
+  await expectLatest().toEqual({});
+});
+
+it.each([
+  ['SIGTERM', 'delete'],
+  ['SIGKILL', 'expire'],
+] as const)('service-registration.ts renews its key, and %s causes %s', async (signal, type) => {
+  const client = await connectToEmptyNode(endpoints.split(',')[0]!);
+  const service = start('examples/service-registration.ts', 'api', 'host:1', '2');
+  const types: string[] = [];
+  for await (const event of client.watch({ prefix: 'services/api/', initial: true })) {
+    if (types.push(event.type) === 2) service.kill(signal);
+    if (event.type !== 'put') break;
+  }
+  expect(types.slice(-3)).toEqual(['put', 'put', type]);
 });
