@@ -20,6 +20,7 @@ import { RESHARDING_SCENARIOS } from './bench/resharding.js';
 import type { Scenario } from './bench/scenario.js';
 import { THROUGHPUT_SCENARIOS } from './bench/throughput.js';
 import { TRANSACTION_SCENARIO } from './bench/transactions.js';
+import { WATCH_SCENARIO } from './bench/watch.js';
 import { exitWithUsage, parseInteger, parseOptions, selectByName } from './lib/options.js';
 import { ROOT } from './lib/paths.js';
 import { isInstalled } from './lib/process.js';
@@ -29,6 +30,7 @@ const SCENARIOS = [
   ...THROUGHPUT_SCENARIOS,
   BULLMQ_SCENARIO,
   TRANSACTION_SCENARIO,
+  WATCH_SCENARIO,
   ...COLLECTION_SCENARIOS,
   ...FOOTPRINT_SCENARIOS,
   ...RESHARDING_SCENARIOS,
