@@ -16,7 +16,7 @@ export default class SetCommand extends DataCommand<typeof SetCommand> {
   static override examples = [
     '<%= config.bin %> set k v --ttl 10s',
     '<%= config.bin %> set k - < file',
-    '<%= config.bin %> set lock me --if-absent --ttl 30s',
+    '<%= config.bin %> set owner me --if-absent',
   ];
 
   static override args = {
