@@ -76,7 +76,12 @@ it('moves replicas, then drains and removes a node', async () => {
 describe.runIf(canRun('curl', ['--version']) && canRun('grpcurl', ['-version']))(
   'documented examples',
   () => {
-    const page = ['docs/api.md', 'docs/guide/transactions.md']
+    const page = [
+      'docs/api.md',
+      'docs/guide/transactions.md',
+      'docs/guide/watch.md',
+      'docs/guide/locks.md',
+    ]
       .map((path) => readFileSync(join(PROJECT, path), 'utf8'))
       .join('');
     const blocks = (language: string) =>
