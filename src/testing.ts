@@ -1,6 +1,7 @@
 /** `rkv/testing`: real, disposable clusters for your own tests. */
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import type { TlsOptions } from './client/types.js';
 import { RkvError } from './common/errors.js';
 import { killNode, restart } from './launcher/operations.js';
 import { startTemporaryCluster } from './launcher/temporary-cluster.js';
@@ -15,6 +16,8 @@ export interface TestClusterOptions {
   readonly replicas?: number;
   /** Storage engine. Nodes that use `memory` cannot be restarted. Default: `level`. */
   readonly engine?: 'level' | 'memory';
+  /** Use TLS and require the password of the user `admin`. Default: false. */
+  readonly secure?: boolean;
   /** Path of a cluster file with further settings; see configs/cluster.yaml. */
   readonly file?: string;
   /** Maximum time for the start and for each restart, in milliseconds. Default: 30,000. */
@@ -25,9 +28,13 @@ export interface TestClusterOptions {
 export interface TestCluster {
   /** The gRPC address (`host:port`) of every node, for `connect`. */
   readonly endpoints: readonly string[];
-  /** `http://host:port` of the first node. */
+  /** The TLS settings of a secure cluster, for `connect`. */
+  readonly tls?: TlsOptions;
+  /** The admin password of a secure cluster, for `connect`. */
+  readonly password?: string;
+  /** `http://host:port` of the first node, or `https://` if secure. */
   readonly httpUrl: string;
-  /** `redis://host:port` of the first node. */
+  /** `redis://host:port` of the first node, or `rediss://` with credentials if secure. */
   readonly redisUrl: string;
   /** The variables that `rkv cluster run` sets, to pass to child processes. */
   readonly env: Readonly<Record<string, string>>;

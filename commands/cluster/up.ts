@@ -15,6 +15,7 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
   static override examples = [
     '<%= config.bin %> cluster up -n 3',
     '<%= config.bin %> cluster up -n 5 -d --name five',
+    '<%= config.bin %> cluster up -d --secure',
     '<%= config.bin %> cluster up -f configs/cluster.yaml -d --env-file rkv.env',
   ];
 
@@ -51,7 +52,7 @@ export default class ClusterUp extends ClusterCommand<typeof ClusterUp> {
     await this.warnIfDiskLow(result.view);
     await this.printView(result.view);
     const http = result.view.nodes.find(({ state }) => state === 'up')?.addresses.http;
-    if (http) this.note(`dashboard: http://${http}/`);
+    if (http) this.note(`dashboard: ${result.view.caFile ? 'https' : 'http'}://${http}/`);
     if (result.hint !== null && process.stdout.isTTY) this.note(result.hint);
     if (result.exited !== null) await flushAndExit(await result.exited);
   }

@@ -7,7 +7,12 @@ import type { Client } from '../client/client.js';
 import type { ConnectOptions } from '../client/types.js';
 import { RkvError } from '../common/errors.js';
 import { parseDurationFlag } from '../config/units.js';
-import { type EndpointFlags, explicitEndpoints, resolveEndpoints } from '../launcher/endpoints.js';
+import {
+  type EndpointFlags,
+  explicitEndpoints,
+  localSecurity,
+  resolveEndpoints,
+} from '../launcher/endpoints.js';
 import { BaseCommand } from './base-command.js';
 import { type TlsFlags, tlsFlags, tlsFromFlags } from './tls-flags.js';
 
@@ -78,9 +83,11 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
       import('../client/connect.js'),
       this.endpoints(),
     ]);
+    const local = await localSecurity(endpoints, this.flags as EndpointFlags);
     const client = await connect({
       endpoints,
-      tls: await tlsFromFlags(this.flags as TlsFlags, undefined),
+      ...local,
+      tls: await tlsFromFlags(this.flags as TlsFlags, local.tls),
       timeoutMs: this.timeoutMs,
       ...this.connectOptions(),
     }).catch((thrown) => this.#rethrowConnectError(thrown));

@@ -4,6 +4,7 @@ import { Args, type Command, Flags } from '@oclif/core';
 import { RkvError } from '../common/errors.js';
 import { DEFAULT_CLUSTER, rkvHome, validateClusterName } from '../launcher/home.js';
 import type { ClusterRef } from '../launcher/operations.js';
+import { readClientFiles } from '../launcher/security.js';
 import type { ClusterView } from '../launcher/view.js';
 import { BaseCommand } from './base-command.js';
 import { durationFlag } from './client-command.js';
@@ -22,6 +23,9 @@ export const startFlags = {
   shards: Flags.integer({ description: 'Initial number of shards [default: 4]' }),
   replicas: Flags.integer({ description: 'Replicas per shard; must be odd [default: 3]' }),
   engine: Flags.string({ description: 'Storage engine: level or memory [default: level]' }),
+  secure: Flags.boolean({
+    description: 'Use TLS and authentication, with generated certificates and admin password',
+  }),
   file: Flags.string({
     char: 'f',
     description: 'Cluster configuration file (see configs/cluster.yaml)',
@@ -59,14 +63,15 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
   }
 
   /** A cluster with nearly full disks still starts, so that data can be deleted. Warn the user. */
-  protected async warnIfDiskLow({ nodes }: ClusterView): Promise<void> {
+  protected async warnIfDiskLow({ nodes, ...files }: ClusterView): Promise<void> {
     if (this.structured) return;
     const endpoints = nodes.flatMap(({ state, addresses: { grpc } }) =>
       state === 'up' && grpc !== null ? [grpc] : [],
     );
     const { connect } = await import('../client/connect.js');
     try {
-      const client = await connect({ endpoints, timeoutMs: STATUS_TIMEOUT_MS });
+      const security = await readClientFiles(files);
+      const client = await connect({ endpoints, ...security, timeoutMs: STATUS_TIMEOUT_MS });
       const status = await client.admin.status().finally(() => client.close());
       const warning = lowDiskWarning(status.nodes);
       if (warning !== null)
@@ -96,6 +101,10 @@ export abstract class ClusterCommand<T extends typeof Command> extends BaseComma
           `folder  ${view.dir}`,
           // A glob, usable in a shell or a logrotate configuration.
           `logs    ${join(view.dir, 'node-*.log')}`,
+          ...(view.caFile ? [`CA      ${view.caFile}`] : []),
+          ...(view.passwordFile
+            ? [`login   admin, with the password in ${view.passwordFile}`]
+            : []),
         ].join('\n');
       },
     };

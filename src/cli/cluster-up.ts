@@ -18,6 +18,7 @@ export interface UpFlags {
   readonly file?: string | undefined;
   readonly detach: boolean;
   readonly proxied: boolean;
+  readonly secure?: boolean;
   readonly ports?: string | undefined;
   readonly 'base-port'?: number | undefined;
   readonly 'data-dir'?: string | undefined;
@@ -53,6 +54,7 @@ export async function clusterUp(flags: UpFlags, showProgress: boolean): Promise<
       readyFile: flags['ready-file'],
       envFile: flags['env-file'],
       proxied: flags.proxied,
+      secure: flags.secure,
     });
   const result = showProgress ? await withProgress(spec.name, start) : await start(() => undefined);
   const example = exampleCommand(spec.name);

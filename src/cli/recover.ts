@@ -1,7 +1,7 @@
 /** Helpers shared by `recover plan` and `recover apply`. */
 
 import { connect } from '../client/connect.js';
-import { RkvError } from '../common/errors.js';
+import { ERRORS, RkvError } from '../common/errors.js';
 import type { InDoubtTransaction } from '../tools/recover/in-doubt.js';
 import type { PlannedShard, RecoveryPlan } from '../tools/recover/plan.js';
 import { formatSize } from './status-view.js';
@@ -12,24 +12,24 @@ const PROBE_TIMEOUT_MS = 2_000;
 /** Throws `CONFLICT` if a node that the plan considers lost is still responding. */
 export async function checkLostNodesUnreachable({ cluster, lost }: RecoveryPlan): Promise<void> {
   for (const { node, grpc } of lost) {
-    if (grpc === null || (await fetchClusterId(grpc)) !== cluster.id) continue;
+    if (grpc === null || !(await mayBeMember(grpc, cluster.id))) continue;
     throw new RkvError('CONFLICT', `node ${node} is not lost: it is responding at ${grpc}`, {
       hint: 'start the other nodes, then run rkv status',
     });
   }
 }
 
-/** Returns the cluster ID of the node at `address`, or null if it is unreachable. */
-async function fetchClusterId(address: string): Promise<string | null> {
+/** A node that demands TLS or a password hides its cluster ID, so it is assumed to be a member. */
+async function mayBeMember(address: string, clusterId: string): Promise<boolean> {
   try {
     const client = await connect({ endpoints: [address], timeoutMs: PROBE_TIMEOUT_MS });
     try {
-      return (await client.admin.status({ timeoutMs: PROBE_TIMEOUT_MS })).cluster.id;
+      return (await client.admin.status({ timeoutMs: PROBE_TIMEOUT_MS })).cluster.id === clusterId;
     } finally {
       await client.close();
     }
-  } catch {
-    return null;
+  } catch (error) {
+    return error instanceof RkvError && error.exitCode === ERRORS.NOT_ALLOWED.exitCode;
   }
 }
 

@@ -1,10 +1,17 @@
 /**
- * Determines which cluster a command connects to. This runs on every invocation, so it reads at
- * most one small file and avoids heavy imports.
+ * Determines which cluster a command connects to. This runs on every invocation, so it reads only
+ * a few small files and avoids heavy imports.
  */
 import { RkvError } from '../common/errors.js';
 import { DEFAULT_CLUSTER, type Environment, rkvHome, validateClusterName } from './home.js';
-import { noClusterError, readRunningRecord } from './record.js';
+import {
+  type ClusterRecord,
+  isSupervised,
+  noClusterError,
+  readRunningRecord,
+  tryReadRecord,
+} from './record.js';
+import { type ClientSecurity, clientFiles, readClientFiles } from './security.js';
 
 export interface EndpointFlags {
   /** host:port,… */
@@ -48,10 +55,30 @@ export async function resolveEndpoints(
   return liveEndpoints(home, DEFAULT_CLUSTER) ?? [DEFAULT_ENDPOINT];
 }
 
+/**
+ * Returns the CA and admin password of the selected local cluster, but only if all `endpoints` are
+ * its nodes: the password must not be sent anywhere else.
+ */
+export async function localSecurity(
+  endpoints: readonly string[],
+  flags: EndpointFlags,
+  env: Environment = process.env,
+): Promise<ClientSecurity> {
+  const home = rkvHome(env);
+  const record = tryReadRecord(home, flags.cluster ?? (env.RKV_CLUSTER || DEFAULT_CLUSTER));
+  if (record === null || !isSupervised(record)) return {};
+  const own = recordedEndpoints(record) ?? [];
+  const isOwn = (endpoint: string) => own.includes(endpoint.replace(/^localhost:/, '127.0.0.1:'));
+  return endpoints.every(isOwn) ? readClientFiles(clientFiles(home, record)) : {};
+}
+
 /** Returns the nodes' gRPC addresses, or null if the cluster is not running. */
 function liveEndpoints(home: string, name: string): string[] | null {
   const record = readRunningRecord(home, name);
-  if (record === null) return null;
+  return record === null ? null : recordedEndpoints(record);
+}
+
+function recordedEndpoints(record: ClusterRecord): string[] | null {
   const endpoints: string[] = [];
   for (const { addresses, ports } of record.nodes) {
     if (addresses?.grpc) endpoints.push(addresses.grpc);

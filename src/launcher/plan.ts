@@ -66,6 +66,8 @@ export interface ClusterPlan {
   readonly envFile: string | null;
   /** Routes peer traffic through the supervisor's proxies and enables fault injection. */
   readonly proxied: boolean;
+  /** See `ClusterRecord`. */
+  readonly secure: boolean;
 }
 
 export interface PlanSettings {
@@ -74,6 +76,7 @@ export interface PlanSettings {
   readonly readyFile?: string | undefined;
   readonly envFile?: string | undefined;
   readonly proxied?: boolean | undefined;
+  readonly secure?: boolean | undefined;
 }
 
 export function resolvePlanOptions(plan: Pick<ClusterPlan, 'options'>): Options {
@@ -93,6 +96,7 @@ export function planCluster(
     readyFile: settings.readyFile === undefined ? null : resolve(settings.readyFile),
     envFile: settings.envFile === undefined ? null : resolve(settings.envFile),
     proxied: settings.proxied ?? false,
+    secure: settings.secure === true || (record?.secure === true && record.bootstrapped),
   };
   // A cluster that never finished bootstrapping has no acknowledged data, so it is recreated.
   if (record?.bootstrapped) {
@@ -309,5 +313,6 @@ export function initialRecord(plan: ClusterPlan): ClusterRecord {
     control: null,
     readyFile: plan.readyFile,
     ...(plan.proxied ? { proxied: true } : {}),
+    ...(plan.secure ? { secure: true } : {}),
   };
 }

@@ -3,6 +3,7 @@
  * because a client may connect to any of them.
  */
 import { RkvError, toRkvError } from '../common/errors.js';
+import { type ClientFiles, readClientFiles } from './security.js';
 
 /** Probes all shards through one node and resolves with the IDs of those that responded. */
 export type Probe = (endpoint: string, timeoutMs: number) => Promise<readonly number[]>;
@@ -10,23 +11,30 @@ export type Probe = (endpoint: string, timeoutMs: number) => Promise<readonly nu
 /** Short, because a probe fails immediately until the first elections finish. */
 const RETRY_MS = 25;
 
-export const clientProbe: Probe = async (endpoint, timeoutMs) => {
-  const { connect } = await import('../client/connect.js');
-  const client = await connect({ endpoints: [endpoint], timeoutMs });
-  try {
-    return await client.admin.probe({ timeoutMs });
-  } finally {
-    await client.close();
-  }
-};
+export const clientProbe =
+  (files: ClientFiles): Probe =>
+  async (endpoint, timeoutMs) => {
+    const { connect } = await import('../client/connect.js');
+    const client = await connect({
+      endpoints: [endpoint],
+      timeoutMs,
+      ...(await readClientFiles(files)),
+    });
+    try {
+      return await client.admin.probe({ timeoutMs });
+    } finally {
+      await client.close();
+    }
+  };
 
 /** Returns the ID that the cluster will assign to its next node. */
 export async function fetchNextNodeId(
   endpoints: readonly string[],
   timeoutMs: number,
+  files: ClientFiles,
 ): Promise<number> {
   const { connect } = await import('../client/connect.js');
-  const client = await connect({ endpoints, timeoutMs });
+  const client = await connect({ endpoints, timeoutMs, ...(await readClientFiles(files)) });
   try {
     return (await client.admin.status({ timeoutMs })).cluster.nextNode;
   } finally {

@@ -53,6 +53,8 @@ export interface ClusterRecord {
   readonly control: string | null;
   /** The current or most recent run used `--proxied`. */
   readonly proxied?: boolean;
+  /** The nodes use generated certificates and an admin password. Stays set once it is set. */
+  readonly secure?: boolean;
   /** Path of the `--ready-file`, which is removed when the cluster stops. */
   readonly readyFile: string | null;
   /**

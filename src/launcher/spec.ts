@@ -4,7 +4,7 @@
  */
 
 import { RkvError } from '../common/errors.js';
-import { OptionsBuilder } from '../config/load.js';
+import { OptionsBuilder, withAbsolutePaths } from '../config/load.js';
 import { envVarName, type OptionValue } from '../config/option-spec.js';
 import type { Options } from '../config/options.js';
 import { OPTION_NAMES, type OptionName, optionSpec } from '../config/specs/index.js';
@@ -71,7 +71,8 @@ export async function loadClusterSpec(sources: {
   const spec: ClusterSpec = {
     name: validateClusterName(name ?? DEFAULT_CLUSTER),
     nodes,
-    options: builder.build(),
+    // The nodes run in the cluster directory.
+    options: withAbsolutePaths(builder.build()),
     explicitOptions: OPTION_NAMES.filter((name) => builder.origins[name] !== 'default'),
     explicitNodes,
     basePort,

@@ -37,6 +37,7 @@ import { liveEndpoints, waitForNodes, waitUntilServing, withDeadline } from './r
 import { removeFiles, removeStaleReadyFiles, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, type NodeRecord, writeRecord } from './record.js';
 import { PORT_WAIT_MS } from './restart-policy.js';
+import { nodeOptions, prepareSecureCluster } from './security.js';
 import { SupervisedNode } from './supervised-node.js';
 import { buildClusterView, type ClusterView } from './view.js';
 
@@ -59,7 +60,7 @@ export class Supervisor {
   readonly #plan: ClusterPlan;
   readonly #nextNode: typeof fetchNextNodeId;
   readonly #program: Program;
-  readonly #probe: Probe;
+  readonly #probe: Probe | undefined;
   readonly #onProgress: (progress: Progress) => void;
   #nodes: SupervisedNode[] = [];
   #proxies: Proxies | null = null;
@@ -83,7 +84,7 @@ export class Supervisor {
   constructor(settings: SupervisorSettings) {
     this.#plan = settings.plan;
     this.#program = settings.program;
-    this.#probe = settings.probe ?? clientProbe;
+    this.#probe = settings.probe;
     this.#nextNode = settings.nextNode ?? fetchNextNodeId;
     this.#onProgress = settings.onProgress ?? (() => undefined);
     this.#record = initialRecord(settings.plan);
@@ -117,6 +118,7 @@ export class Supervisor {
     try {
       await removeStaleReadyFiles(this.#plan);
       await cleanUpPreviousRun(this.#plan);
+      if (this.#plan.secure) await prepareSecureCluster(this.#plan.home, this.#plan.name);
       this.#spawn = await loadSpawn();
       this.#controlServer = await startControlServer(
         (request) => this.#handleRequest(request),
@@ -230,7 +232,7 @@ export class Supervisor {
     this.#nodes = nodes.map((node) => this.#supervise(node));
     this.#onProgress({ kind: 'starting', nodes: nodes.length });
     for (const node of this.#nodes) node.start();
-    if (this.#probe === clientProbe) void preloadClient();
+    if (this.#probe === undefined) void preloadClient();
     let up = 0;
     const reportUp = (node: number): void => {
       up += 1;
@@ -266,7 +268,7 @@ export class Supervisor {
           program: this.#program,
           clusterName: this.#plan.name,
           clusterId,
-          options: this.#plan.options,
+          options: nodeOptions(this.#plan.home, this.#record),
           node,
           ports: nodes.find(({ id }) => id === node.id)?.ports as NodePorts,
           membershipFlag: membershipFlag(this.#record, node, dialPeers),
@@ -297,7 +299,7 @@ export class Supervisor {
       nodes: this.#nodes,
       required,
       deadline,
-      probe: this.#probe,
+      probe: this.#probe ?? clientProbe(this.view()),
     });
     await Promise.race([serving, this.ended.then(() => Promise.reject(stoppingError(name)))]);
   }
@@ -367,7 +369,7 @@ export class Supervisor {
    */
   async #add(labels: Readonly<Record<string, string>>, timeoutMs: number): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    const id = await this.#nextNode(liveEndpoints(this.#nodes), timeoutMs);
+    const id = await this.#nextNode(liveEndpoints(this.#nodes), timeoutMs, this.view());
     const existing = this.#record.nodes.find((candidate) => candidate.id === id);
     const plan = (): Promise<NodeRecord> => planNewNode(this.#plan.home, this.#record, id, labels);
     const entry = existing === undefined ? await plan() : { ...existing, labels };

@@ -13,12 +13,14 @@ import { clusterDir, type Environment, makeTempDir } from './home.js';
 import { type ClusterRef, clusterEnvironment } from './operations.js';
 import { planCluster } from './plan.js';
 import { tryReadRecord } from './record.js';
+import { type ClientSecurity, readClientFiles } from './security.js';
 import { loadClusterSpec, type SpecFlags } from './spec.js';
 import { Supervisor } from './supervisor.js';
 
 export interface TemporaryClusterOptions
   extends Pick<SpecFlags, 'nodes' | 'shards' | 'replicas' | 'engine'> {
   readonly file?: string | undefined;
+  readonly secure?: boolean | undefined;
   /** Source of `RKV_*` server options. */
   readonly env: Environment;
   readonly program: Program;
@@ -27,7 +29,7 @@ export interface TemporaryClusterOptions
   readonly signal?: AbortSignal;
 }
 
-export interface TemporaryCluster extends ClusterRef {
+export interface TemporaryCluster extends ClusterRef, ClientSecurity {
   readonly endpoints: string[];
   readonly httpUrl: string;
   readonly redisUrl: string;
@@ -51,7 +53,7 @@ export async function startTemporaryCluster(
   let supervisor: Supervisor;
   try {
     signal?.throwIfAborted();
-    const plan = planCluster(spec, null, { home, waitMs });
+    const plan = planCluster(spec, null, { home, waitMs, secure: options.secure });
     requireUnusedDataDirs(plan.nodes);
     supervisor = new Supervisor({ plan, program });
   } catch (error) {
@@ -69,8 +71,10 @@ export async function startTemporaryCluster(
 
   const cancel = (): void => void supervisor.stop();
   signal?.addEventListener('abort', cancel);
+  let security: ClientSecurity;
   try {
     await supervisor.start();
+    security = await readClientFiles(supervisor.view());
     signal?.throwIfAborted();
   } catch (cause) {
     await cleanUp(!signal?.aborted);
@@ -83,8 +87,10 @@ export async function startTemporaryCluster(
 
   const view = supervisor.view();
   const { http, redis } = must(view.nodes[0], 'first node').addresses;
-  const httpUrl = `http://${http}`;
-  const redisUrl = `redis://${redis}`;
+  const { tls, password } = security;
+  const userInfo = password ? `admin:${encodeURIComponent(password)}@` : '';
+  const httpUrl = `${tls ? 'https' : 'http'}://${http}`;
+  const redisUrl = `${tls ? 'rediss' : 'redis'}://${userInfo}${redis}`;
   let stopped: Promise<void> | undefined;
   return {
     home,
@@ -93,11 +99,14 @@ export async function startTemporaryCluster(
     endpoints: view.nodes.flatMap(({ addresses }) => addresses.grpc ?? []),
     httpUrl,
     redisUrl,
+    ...security,
     env: {
       ...clusterEnvironment(view),
       RKV_HOME: home,
       RKV_HTTP_URL: httpUrl,
       REDIS_URL: redisUrl,
+      ...(view.caFile && { RKV_CACERT: view.caFile }),
+      ...(password && { RKV_PASSWORD: password }),
     },
     stop({ keepLogs = false } = {}) {
       stopped ??= cleanUp(keepLogs);

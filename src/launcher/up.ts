@@ -102,6 +102,11 @@ async function alreadyUp(record: ClusterRecord, request: UpRequest): Promise<UpR
       hint: `rkv cluster down --name ${record.name}, then up --proxied --name ${record.name}`,
     });
   }
+  if (request.secure === true && record.secure !== true) {
+    throw new RkvError('CONFLICT', `cluster '${record.name}' is already running without --secure`, {
+      hint: `rkv cluster down --name ${record.name}, then up --secure --name ${record.name}`,
+    });
+  }
   const { readyFile, waitMs } = request;
   const cleanup = readyFile ? { readyFile: resolve(readyFile) } : {};
   const waitRequest = { op: 'wait', timeoutMs: waitMs, ...cleanup } as const;

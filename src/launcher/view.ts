@@ -3,6 +3,7 @@ import { isAlive, type ProcessIdentity } from '../common/lockfile.js';
 import type { Addresses } from '../common/status.js';
 import { clusterDir } from './home.js';
 import { type ClusterRecord, isSupervised, type NodeRecord } from './record.js';
+import { type ClientFiles, clientFiles } from './security.js';
 import type { LastExit, SupervisedNode } from './supervised-node.js';
 
 export interface NodeView {
@@ -17,7 +18,7 @@ export interface NodeView {
   readonly reason?: string;
 }
 
-export interface ClusterView {
+export interface ClusterView extends ClientFiles {
   readonly name: string;
   readonly dir: string;
   readonly state: 'running' | 'starting' | 'stopped' | 'failed';
@@ -39,6 +40,7 @@ export function buildClusterView(
     state: record.state === 'running' && allFailed ? 'failed' : record.state,
     supervisor: record.supervisor === null ? null : { pid: record.supervisor.pid },
     ...(record.proxied === true ? { proxied: true } : {}),
+    ...clientFiles(home, record),
     nodes: record.nodes.map((entry) => {
       const node = nodes.find(({ id }) => id === entry.id);
       return node === undefined ? stoppedNode(entry) : liveNode(entry, node);

@@ -16,6 +16,7 @@ import {
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { ApiMetrics } from '../../common/metrics.js';
 import { LINEARIZABLE } from '../../common/request.js';
+import { TLS_HANDSHAKE_RECORD } from '../../common/tls.js';
 import type { Client, Mode } from './client.js';
 import { Clients } from './client.js';
 import { RESP_SPECS } from './commands/table.js';
@@ -33,6 +34,7 @@ import { DEFAULT_RESP_LIMITS } from './types.js';
 
 const CLOSE_POLL_MS = 10;
 const MAX_CLIENTS_ERROR = '-ERR max number of clients reached\r\n';
+const NO_TLS_ERROR = '-ERR this port does not use TLS\r\n';
 const KEEPALIVE_MS = 60_000;
 
 class Listener {
@@ -59,6 +61,12 @@ class Listener {
     const connection = new Connection(this.#context, socket, this.#mode);
     this.connections.add(connection);
     clients.add(connection.client);
+    socket.once('data', (chunk: Buffer) => {
+      // The parser would wait for the end of an inline command, and the client for a handshake.
+      if (chunk[0] !== TLS_HANDSHAKE_RECORD) return;
+      socket.write(NO_TLS_ERROR);
+      connection.endWhenSent();
+    });
     socket.on('data', (chunk: Buffer) => connection.onData(chunk));
     socket.on('drain', () => connection.onDrain());
     socket.on('timeout', () => connection.onTimeout());

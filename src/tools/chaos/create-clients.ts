@@ -1,6 +1,7 @@
 /** Creates the workload clients for the selected API. */
 import type { Client } from '../../client/client.js';
 import { RkvError } from '../../common/errors.js';
+import type { ClientSecurity } from '../../launcher/security.js';
 import type { ClusterView } from '../../launcher/view.js';
 import { GrpcWorkloadClient } from './grpc-client.js';
 import { RedisWorkloadClient } from './redis-client.js';
@@ -8,6 +9,7 @@ import type { ChaosClient, Via } from './workload-client.js';
 
 export interface WorkloadClientOptions {
   readonly view: ClusterView;
+  readonly security?: ClientSecurity;
   /** One per node, shared by the gRPC workload clients. */
   readonly connections: readonly Client[];
   readonly clients: number;
@@ -31,9 +33,9 @@ const FACTORIES: Readonly<Record<Via, ClientFactory>> = {
     ({ connections, timeoutMs }) =>
     (index) =>
       new GrpcWorkloadClient(connections[index % connections.length] as Client, timeoutMs),
-  redis: ({ view, timeoutMs }) => {
+  redis: ({ view, timeoutMs, security }) => {
     const addresses = redisAddresses(view);
-    return (index) => new RedisWorkloadClient(addresses, index, timeoutMs);
+    return (index) => new RedisWorkloadClient(addresses, index, timeoutMs, security);
   },
 };
 

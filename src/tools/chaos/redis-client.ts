@@ -6,6 +6,7 @@
  */
 
 import { type ErrorCode, RkvError } from '../../common/errors.js';
+import type { ClientSecurity } from '../../launcher/security.js';
 import type { RespValue } from '../../server/resp/codec/resp-value.js';
 import type { HistoryOut } from '../verify/history.js';
 import { executeOnCollection } from './collections.js';
@@ -65,6 +66,7 @@ export class RedisWorkloadClient implements ChaosClient {
   readonly #nodes: readonly string[];
   readonly #timeoutMs: number;
   readonly #handshake: readonly CommandArgs[];
+  readonly #tls: ClientSecurity['tls'];
   #node: number;
   #casCount = 0;
   #connection: RedisConnection | null = null;
@@ -73,11 +75,18 @@ export class RedisWorkloadClient implements ChaosClient {
    * @param nodes - host:port of each node's standalone (non-cluster) Redis listener.
    * @param index - Client number, used to spread clients over nodes and RESP versions.
    */
-  constructor(nodes: readonly string[], index: number, timeoutMs: number) {
+  constructor(
+    nodes: readonly string[],
+    index: number,
+    timeoutMs: number,
+    { tls, password }: ClientSecurity = {},
+  ) {
     this.#nodes = nodes;
     this.#timeoutMs = timeoutMs;
     this.#node = index % nodes.length;
-    this.#handshake = [['HELLO', 2 + (Math.floor(index / nodes.length) % 2)]];
+    this.#tls = tls;
+    const auth = password === undefined ? [] : ['AUTH', 'admin', password];
+    this.#handshake = [['HELLO', 2 + (Math.floor(index / nodes.length) % 2), ...auth]];
   }
 
   async execute(next: WorkloadOperation): Promise<HistoryOut> {
@@ -159,9 +168,13 @@ export class RedisWorkloadClient implements ChaosClient {
     if (existing !== null) this.#switchNode();
     const address = this.#nodes[this.#node] as string;
     try {
-      const connection = await RedisConnection.open(address, this.#timeoutMs);
+      const connection = await RedisConnection.open(address, this.#timeoutMs, this.#tls);
       this.#connection = connection;
-      await withDefiniteErrors(() => connection.send(this.#handshake, this.#timeoutMs));
+      const [hello] = await withDefiniteErrors(() =>
+        connection.send(this.#handshake, this.#timeoutMs),
+      );
+      // A restarted node cannot check passwords until it has loaded the users.
+      if (hello?.kind === 'error') throw new RkvError('UNREACHABLE', `${address} rejected HELLO`);
       return connection;
     } catch (error) {
       this.#switchNode();

@@ -3,6 +3,7 @@
  * would be attributed to the next command.
  */
 import { connect, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { splitAddress } from '../../common/address.js';
 import { RkvError } from '../../common/errors.js';
 import { type Argument, encodeCommand } from '../../server/resp/codec/encode-command.js';
@@ -34,8 +35,13 @@ export class RedisConnection {
   }
 
   /** `address` is host:port. Rejects with UNREACHABLE. */
-  static open(address: string, timeoutMs: number): Promise<RedisConnection> {
-    const socket = connect(splitAddress(address));
+  static open(
+    address: string,
+    timeoutMs: number,
+    tls?: ConnectionOptions,
+  ): Promise<RedisConnection> {
+    const target = splitAddress(address);
+    const socket: Socket = tls ? connectTls({ ...target, ...tls }) : connect(target);
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => socket.destroy(new Error('connection timed out')), timeoutMs);
       const fail = (error?: Error): void => {
@@ -44,9 +50,8 @@ export class RedisConnection {
       };
       socket.once('error', fail);
       socket.once('close', () => fail());
-      socket.once('connect', () => {
+      socket.once(tls ? 'secureConnect' : 'connect', () => {
         clearTimeout(timer);
-        socket.removeAllListeners();
         resolve(new RedisConnection(socket));
       });
     });

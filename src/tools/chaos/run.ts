@@ -15,6 +15,7 @@ import {
   waitUntilReady,
 } from '../../launcher/operations.js';
 import { noClusterError, readRecord } from '../../launcher/record.js';
+import { type ClientSecurity, readClientFiles } from '../../launcher/security.js';
 import type { ClusterView } from '../../launcher/view.js';
 import type { HistoryOp } from '../verify/history.js';
 import { HistoryChecker } from '../verify/linearizability.js';
@@ -85,12 +86,14 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
   let workloadClients: readonly ChaosClient[] = [];
   try {
     const view = await waitUntilReady(cluster, READY_TIMEOUT_MS);
-    connections.push(...(await connectAll(view, options.timeoutMs)));
+    const security = await readClientFiles(view);
+    connections.push(...(await connectAll(view, security, options.timeoutMs)));
     const clients = options.clients + TRANSACTION_CLIENTS;
     workloadClients = createWorkloadClients(options.via, {
       ...options,
       clients,
       view,
+      security,
       connections,
     });
     const report = await new Run(request, options, view, {
@@ -107,12 +110,16 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
 }
 
 /** Opens one client per node, each preferring a different endpoint. */
-function connectAll({ nodes }: ClusterView, timeoutMs: number): Promise<Client[]> {
+function connectAll(
+  { nodes }: ClusterView,
+  security: ClientSecurity,
+  timeoutMs: number,
+): Promise<Client[]> {
   const endpoints = nodes.flatMap(({ addresses }) => addresses.grpc ?? []);
   return Promise.all(
     endpoints.map((_, index) => {
       const rotated = [...endpoints.slice(index), ...endpoints.slice(0, index)];
-      return connect({ endpoints: rotated, timeoutMs });
+      return connect({ endpoints: rotated, ...security, timeoutMs });
     }),
   );
 }

@@ -1,0 +1,78 @@
+/** The certificates and admin password of a local cluster, for its nodes and its clients. */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { TlsOptions } from '../client/types.js';
+import { replaceFile } from '../common/atomic-file.js';
+import { RkvError } from '../common/errors.js';
+import type { Options } from '../config/options.js';
+import { clusterDir } from './home.js';
+import type { ClusterRecord } from './record.js';
+
+const CERTS_DIR = 'certs';
+const CA_DAYS = 3650;
+const NODE_DAYS = 365;
+
+/** The files that a client of a local cluster needs. */
+export interface ClientFiles {
+  readonly caFile?: string;
+  readonly certFile?: string;
+  readonly keyFile?: string;
+  /** Holds the password of the user `admin`. */
+  readonly passwordFile?: string;
+}
+
+/** Options for `connect`. Empty for a cluster without TLS and authentication. */
+export interface ClientSecurity {
+  readonly tls?: TlsOptions;
+  readonly password?: string;
+}
+
+const generatedFiles = (dir: string) => ({
+  tlsCaFile: join(dir, CERTS_DIR, 'ca.crt'),
+  tlsCertFile: join(dir, CERTS_DIR, 'node.crt'),
+  tlsKeyFile: join(dir, CERTS_DIR, 'node.key'),
+  adminPasswordFile: join(dir, 'admin-password'),
+});
+
+/** The options of every node. Generated paths are not recorded, since the directory may move. */
+export const nodeOptions = (home: string, record: ClusterRecord): Partial<Options> => ({
+  ...(record.secure && generatedFiles(clusterDir(home, record.name))),
+  ...(record.options as Partial<Options>),
+});
+
+/** Creates the CA and the password if they are missing, and renews the nodes' certificate. */
+export async function prepareSecureCluster(home: string, name: string): Promise<void> {
+  const { createCa, issueCertificate } = await import('./certificates.js');
+  const { tlsCaFile, adminPasswordFile } = generatedFiles(clusterDir(home, name));
+  const dir = join(clusterDir(home, name), CERTS_DIR);
+  if (!existsSync(tlsCaFile)) await createCa({ dir, days: CA_DAYS, force: true });
+  await issueCertificate({ dir, kind: 'node', name: 'node', days: NODE_DAYS, force: true });
+  if (existsSync(adminPasswordFile)) return;
+  const password = Buffer.from(crypto.getRandomValues(new Uint8Array(16))).toString('hex');
+  await replaceFile(adminPasswordFile, `${password}\n`);
+}
+
+export function clientFiles(home: string, record: ClusterRecord): ClientFiles {
+  const options = nodeOptions(home, record);
+  const { tlsCaFile: caFile, tlsCertFile: certFile, tlsKeyFile: keyFile } = options;
+  return {
+    ...(caFile && { caFile }),
+    ...(options.tlsClientAuth && certFile && keyFile && { certFile, keyFile }),
+    ...(options.adminPasswordFile && { passwordFile: options.adminPasswordFile }),
+  };
+}
+
+/** Rejects with `CONFLICT` if a file cannot be read. */
+export async function readClientFiles(files: ClientFiles): Promise<ClientSecurity> {
+  const { caFile, certFile, keyFile, passwordFile } = files;
+  const read = (path: string) =>
+    readFile(path, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
+      throw new RkvError('CONFLICT', `cannot read the local cluster's ${path} (${code})`);
+    });
+  const identity = certFile && keyFile && { cert: await read(certFile), key: await read(keyFile) };
+  return {
+    ...(caFile && { tls: { ca: await read(caFile), ...identity } }),
+    ...(passwordFile && { password: (await read(passwordFile)).replace(/\r?\n$/, '') }),
+  };
+}
