@@ -1,9 +1,10 @@
 /** Throughput and latency of a default three-node cluster and of the reference systems. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
+import type { ClusterView } from '../../src/launcher/view.js';
 import { TempCluster } from '../lib/cluster.js';
 import { cpuTimeMs, freePort, waitFor } from '../lib/process.js';
 import { startBareCluster } from './bare/start.js';
@@ -88,7 +89,7 @@ async function* rkvOverGrpc({ scope, root, quick }: BenchContext): AsyncGenerato
 }
 
 async function* redisBenchmark(
-  { port, pids }: { port: number; pids: number[] },
+  { port, pids, args = [] }: { port: number; pids: number[]; args?: string[] },
   quick: boolean,
   workloads = RESP_WORKLOADS,
 ): AsyncGenerator<Sample> {
@@ -96,7 +97,7 @@ async function* redisBenchmark(
     const count = quick ? requests / 50 : requests;
     const cpuBefore = cpuTimeMs(pids);
     const { stdout } =
-      await execa`redis-benchmark -p ${port} -d 256 -r 100000 -n ${count} --csv ${flags.split(' ')}`;
+      await execa`redis-benchmark -p ${port} ${args} -d 256 -r 100000 -n ${count} --csv ${flags.split(' ')}`;
     const [header = [], values = []] = stdout
       .replaceAll('"', '')
       .split('\n')
@@ -165,6 +166,35 @@ async function* rkvRateLimiter({ scope, root, quick }: BenchContext): AsyncGener
     await cluster.waitUntilIdle();
     yield sample;
   }
+}
+
+/** SET over RESP and gRPC, on a cluster that is started with `upArgs`. */
+async function* rkvSets(
+  { scope, root, quick }: BenchContext,
+  upArgs: string[],
+): AsyncGenerator<Sample> {
+  const cluster = await TempCluster.start(scope, { root, args: upArgs });
+  const { caFile, passwordFile, nodes }: ClusterView = JSON.parse(
+    await cluster.manage('status', '--json'),
+  );
+  const target = {
+    port: Number(nodes[0]?.addresses.redis?.split(':')[1]),
+    pids: await cluster.pids(),
+    args: [
+      ...(caFile ? ['--tls', '--cacert', caFile] : []),
+      ...(passwordFile ? ['--user', 'admin', '-a', readFileSync(passwordFile, 'utf8').trim()] : []),
+    ],
+  };
+  await cluster.waitForBalancedLeaders();
+  const workloads = RESP_WORKLOADS.filter(({ workload }) => workload.startsWith('SET, 64'));
+  for await (const { workload, metrics } of redisBenchmark(target, quick, workloads)) {
+    await cluster.waitUntilIdle();
+    yield { workload: `RESP ${workload}`, metrics };
+  }
+  const size = quick ? '--duration 1s --warmup 0s --keys 2000' : '--duration 10s --warmup 5s';
+  const { result } = await cluster.bench(`--clients 64 ${size}`);
+  await cluster.waitUntilIdle();
+  yield { workload: 'gRPC SET, 64 clients', metrics: loadMetrics(result) };
 }
 
 async function httpPutLoad(address: string, pids: number[], quick: boolean) {
@@ -302,6 +332,13 @@ export const THROUGHPUT_SCENARIOS: readonly Scenario[] = [
     description: 'HTTP PUT (wrk) and RESP SET against node 1, with 256-byte values',
     requires: ['wrk', 'redis-benchmark'],
     run: rkvOverHttp,
+  },
+  {
+    name: 'tls',
+    description: 'SET with TLS and authentication, compared with a plaintext cluster',
+    requires: ['redis-benchmark'],
+    run: (context) => rkvSets(context, ['--secure']),
+    references: [{ name: 'plaintext', run: (context) => rkvSets(context, []) }],
   },
   {
     name: 'rate-limiter',
