@@ -83,6 +83,8 @@ function prettify(line: string): string {
     return `${name}=${plain ? value : JSON.stringify(value)}`;
   });
   const clock = String(time).slice(11, 23);
-  const prefix = `${clock} ${(LEVELS[level as number] ?? String(level)).padEnd(5)} ${String(msg)}`;
+  // A message can quote client input, which must not forge a line or control the terminal.
+  const message = String(msg).replace(/\p{Cc}/gu, ' ');
+  const prefix = `${clock} ${(LEVELS[level as number] ?? String(level)).padEnd(5)} ${message}`;
   return `${pairs.length === 0 ? prefix : `${prefix}  ${pairs.join(' ')}`}\n`;
 }

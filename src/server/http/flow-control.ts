@@ -17,6 +17,9 @@ declare module 'fastify' {
  */
 const SMALL_BODY_BYTES = 256 * 1024;
 const MAX_PIPELINED_REQUESTS = 128;
+/** Far below the count at which Node silently drops headers, such as a write's precondition. */
+const MAX_HEADERS = 200;
+const MAX_JSON_DEPTH = 32;
 
 const tooLarge = (limit: number): RkvError =>
   new RkvError('LIMIT', `the request body exceeds the limit of ${describeBytes(limit)}`);
@@ -68,7 +71,10 @@ export function limitBodies(app: FastifyInstance, bufferedBytes: number): void {
   app.server.on('connection', (socket) => socket.on('close', () => budget.release(socket)));
 
   app.addHook('onRequest', (request, _reply, done) => {
-    const { headers } = request.raw;
+    const { headers, rawHeaders } = request.raw;
+    if (rawHeaders.length > 2 * MAX_HEADERS) {
+      return done(new RkvError('LIMIT', `the request has more than ${MAX_HEADERS} headers`));
+    }
     // The route decides how to read the body, because `curl -d` labels everything as a form.
     headers['content-type'] = undefined;
     const length = Number(headers['content-length']);
@@ -118,9 +124,26 @@ function readBody({ raw, socket }: FastifyRequest, limit: number, budget: Buffer
 
 const STRICT_UTF8 = new TextDecoder('utf-8', { fatal: true });
 
+/** Checks before parsing, because megabytes of brackets would occupy `JSON.parse` for seconds. */
+function checkDepth(json: string): string {
+  let depth = 0;
+  let inString = false;
+  for (let i = 0; i < json.length; i++) {
+    const char = json[i];
+    if (char === '\\') i++;
+    else if (char === '"') inString = !inString;
+    else if (inString) continue;
+    else if (char === ']' || char === '}') depth--;
+    else if ((char === '[' || char === '{') && ++depth > MAX_JSON_DEPTH) {
+      throw new Error(`it is nested more than ${MAX_JSON_DEPTH} levels deep`);
+    }
+  }
+  return json;
+}
+
 function parseJson(body: Buffer): unknown {
   try {
-    return body.length === 0 ? undefined : JSON.parse(STRICT_UTF8.decode(body));
+    return body.length === 0 ? undefined : JSON.parse(checkDepth(STRICT_UTF8.decode(body)));
   } catch (error) {
     throw new RkvError('USAGE', `the request body is not valid JSON: ${(error as Error).message}`);
   }

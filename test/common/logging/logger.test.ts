@@ -50,7 +50,11 @@ describe('log sink', () => {
 });
 
 describe('logger', () => {
-  const captureLines = (format: 'json' | 'pretty', level: 'info' | 'silent' = 'info') => {
+  const captureLines = (
+    format: 'json' | 'pretty',
+    level: 'info' | 'silent' = 'info',
+    message = 'peer lost',
+  ) => {
     const written: string[] = [];
     const sink = createLogSink(
       () => '',
@@ -61,7 +65,7 @@ describe('logger', () => {
     );
     const { logger } = createLog({ level, format, fields: { node: 2 } }, sink);
     logger.debug({}, 'not shown');
-    logger.child({ shard: 4 }).warn({ peer: 3, reason: 'timed out' }, 'peer lost');
+    logger.child({ shard: 4 }).warn({ peer: 3, reason: 'timed out' }, message);
     return written;
   };
 
@@ -84,6 +88,10 @@ describe('logger', () => {
     expect(captureLines('pretty').join('')).toMatch(
       /^\d\d:\d\d:\d\d\.\d{3} WARN {2}peer lost {2}node=2 shard=4 peer=3 reason="timed out"\n$/,
     );
+  });
+
+  it.each(['json', 'pretty'] as const)('lets no message forge a %s line', (format) => {
+    expect(captureLines(format, 'info', 'a\r\n\x1b[2Jb').join('')).toMatch(/^\P{Cc}+\n$/u);
   });
 
   it('can be silent', () => expect(captureLines('json', 'silent')).toEqual([]));

@@ -11,6 +11,7 @@ import {
 } from '../../../src/storage/wal/records.js';
 import { type FrameRef, type MetaRecord, pendingRef } from '../../../src/storage/wal/refs.js';
 import { newHeader, segmentKey } from '../../../src/storage/wal/segment.js';
+import { mutationsOf } from '../../support/mutations.js';
 
 const key = segmentKey(
   newHeader({ clusterId: 'c', nodeId: 1 }, { number: 1, firstSequence: 1, repeats: false }),
@@ -169,4 +170,18 @@ test('unknown flags, unknown kinds and overlong varints are malformed', () => {
   expect(() => decodePayload(Buffer.from([0, 9, 1, 1]), () => {})).toThrow(MalformedRecord);
   expect(() => decodePayload(Buffer.from([0, 0, 1, 0]), () => {})).toThrow(MalformedRecord);
   expect(() => new ByteReader(Buffer.alloc(20, 0xff), 0).varint()).toThrow(MalformedRecord);
+});
+
+test('a damaged payload decodes or is malformed', () => {
+  const damaged = record.chain((it) => mutationsOf(frames([[asRecord(it)]], 1e6)));
+  fc.assert(
+    fc.property(damaged, (payload) => {
+      try {
+        decodePayload(payload, () => {});
+      } catch (error) {
+        expect(error).toBeInstanceOf(MalformedRecord);
+      }
+    }),
+    { numRuns: 2000 },
+  );
 });
