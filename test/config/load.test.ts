@@ -104,6 +104,22 @@ describe('validation', () => {
     );
   });
 
+  it('allows a non-loopback listener with both TLS and authentication', async () => {
+    const tls = { tlsCertFile: 'node.crt', tlsKeyFile: 'node.key', tlsCaFile: 'ca.crt' };
+    const load = (flags: object) => loadOptions({ flags: { listenRedis: '0.0.0.0:1', ...flags } });
+    expect(await usageMessage(load(tls))).toContain('needs authentication');
+    expect(await usageMessage(load({ adminPasswordFile: 'file' }))).toContain('needs TLS');
+    await load({ ...tls, adminPasswordFile: 'file' });
+    await load({ ...tls, tlsClientAuth: true });
+  });
+
+  it.each([{ tlsCertFile: 'a' }, { tlsCaFile: 'a' }, { tlsClientAuth: true }])(
+    'rejects the incomplete TLS configuration %j',
+    async (flags) => {
+      expect(await usageMessage(loadOptions({ flags }))).toMatch(/TLS also needs .*--tls-key-file/);
+    },
+  );
+
   it('rejects a non-loopback listener without insecureListen', async () => {
     const flags = { listenGrpc: '0.0.0.0:7410' };
     expect(await usageMessage(loadOptions({ flags }))).toContain('listenGrpc 0.0.0.0:7410');

@@ -1,9 +1,9 @@
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { identifyProcess } from '../../src/common/lockfile.js';
-import { resolveEndpoints } from '../../src/launcher/endpoints.js';
+import { localSecurity, resolveEndpoints } from '../../src/launcher/endpoints.js';
 import { rkvHome } from '../../src/launcher/home.js';
 import { portsForNode } from '../../src/launcher/ports.js';
 import { type ClusterRecord, RECORD_FORMAT, writeRecord } from '../../src/launcher/record.js';
@@ -98,4 +98,15 @@ describe('home', () => {
     expect(rkvHome({ HOME: '/dev/null' })).toBe(join(tmpdir(), `rkv-user-${process.getuid?.()}`));
     expect(rkvHome({})).toBe(join(homedir(), '.local/state/rkv'));
   });
+});
+
+it("gives a local cluster's password only to its own running nodes", async () => {
+  const options = { adminPasswordFile: join(home, 'password') };
+  await writeFile(options.adminPasswordFile, 'secret\n');
+  const securityFor = (...endpoints: string[]) => localSecurity(endpoints, {}, { RKV_HOME: home });
+  await record('default', 7400, { options });
+  expect(await securityFor('localhost:7420')).toEqual({ password: 'secret' });
+  expect(await securityFor('127.0.0.1:7410', 'db1:7410')).toEqual({});
+  await record('default', 7400, { options, supervisor: null });
+  expect(await securityFor('127.0.0.1:7410')).toEqual({});
 });
