@@ -10,7 +10,12 @@ dataDir: ./data
 listenGrpc: '127.0.0.1:7410'
 listenPeer: '127.0.0.1:7413'
 
-# Required for non-loopback listen addresses. There is no TLS yet, so use a trusted network.
+# Non-loopback listen addresses need TLS and authentication (see docs/guide/tls.md).
+# tlsCertFile: certs/db1.crt
+# tlsKeyFile: certs/db1.key
+# tlsCaFile: certs/ca.crt
+# adminPasswordFile: admin-password
+# Or, on a trusted network:
 # insecureListen: true
 # Addresses that clients and peers connect to. Required when listening on 0.0.0.0.
 # advertiseGrpc: 'db1.example.net:7410'

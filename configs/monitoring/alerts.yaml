@@ -126,6 +126,21 @@ groups:
           summary: "The event loop of {{ $labels.instance }} is blocked"
           runbook: docs/guide/runbook.md#rkveventloopblocked
 
+      - alert: RkvCertificateExpiring
+        expr: rkv_tls_certificate_expiry_time_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "The TLS certificate of {{ $labels.instance }} expires within two weeks"
+          runbook: docs/guide/runbook.md#rkvcertificateexpiring
+
+      - alert: RkvTlsReloadFailed
+        expr: rkv_tls_reload_failed == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its TLS files"
+          runbook: docs/guide/runbook.md#rkvtlsreloadfailed
+
       - alert: RkvClockSkew
         expr: abs(rkv_clock_offset_seconds) > 1
         for: 5m

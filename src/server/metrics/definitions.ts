@@ -329,8 +329,8 @@ export const METRICS: readonly MetricDefinition[] = [
 
   gauge(
     'rkv_tls_certificate_expiry_time_seconds',
-    "Unix time at which the node's certificate or one of its issuers expires. Absent without TLS.",
-    perNode(({ certificates }) => seconds(certificates?.expiresAt ?? null)),
+    "Unix time at which the node's certificate or one of its issuers expires. +Inf without TLS.",
+    perNode(({ certificates }) => seconds(certificates?.expiresAt ?? Infinity)),
   ),
   gauge(
     'rkv_tls_reload_failed',
