@@ -32,6 +32,7 @@ export type {
   WatchOptions,
   WriteResult,
 } from './client/types.js';
+export type { UserAdmin } from './client/users.js';
 export type { BalanceStatus, BalanceStep, BalanceVerb } from './common/balance.js';
 export type { Clock, Timer } from './common/clock.js';
 export {
@@ -73,6 +74,7 @@ export type {
   TxnRequest,
   TxnResult,
 } from './common/txn.js';
+export type { Grants, Right, User, UserChange, UserRecord } from './common/users.js';
 export type { WatchFlushEvent, WatchKeyEvent, WatchMarker } from './common/watch.js';
 export type { Options } from './config/options.js';
 export { type EmbeddedOptions, startNode } from './embedded.js';

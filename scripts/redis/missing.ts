@@ -14,7 +14,10 @@ export const MISSING: readonly { commands: readonly string[]; reason: string }[]
     commands: ['fcall', 'fcall_ro', 'function'],
     reason: 'Function libraries are not implemented. Use SCRIPT LOAD, which is durable in rkv.',
   },
-  { commands: ['acl'], reason: 'There is only the default user.' },
+  {
+    commands: ['acl|load', 'acl|log'],
+    reason: 'Users are stored in the cluster, and failed logins go to the node log.',
+  },
   {
     commands: ['swapdb'],
     reason: 'Each stored key includes its database, so a swap would rewrite all of them.',

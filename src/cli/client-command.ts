@@ -14,6 +14,7 @@ import {
   resolveEndpoints,
 } from '../launcher/endpoints.js';
 import { BaseCommand } from './base-command.js';
+import { credentialsFromFlags, type LoginFlags, loginFlags } from './credentials.js';
 import { type TlsFlags, tlsFlags, tlsFromFlags } from './tls-flags.js';
 
 /** Parses a duration such as `5s` or `200ms` into milliseconds. A bare number means seconds. */
@@ -62,7 +63,12 @@ export const clusterFlags = {
 };
 
 export abstract class ClientCommand<T extends typeof Command> extends BaseCommand<T> {
-  static override baseFlags = { ...BaseCommand.baseFlags, ...clusterFlags, ...tlsFlags };
+  static override baseFlags = {
+    ...BaseCommand.baseFlags,
+    ...clusterFlags,
+    ...loginFlags,
+    ...tlsFlags,
+  };
 
   protected get timeoutMs(): number {
     return (this.flags as { readonly timeout: number }).timeout;
@@ -88,6 +94,7 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
       endpoints,
       ...local,
       tls: await tlsFromFlags(this.flags as TlsFlags, local.tls),
+      ...(await credentialsFromFlags(this.flags as LoginFlags)),
       timeoutMs: this.timeoutMs,
       ...this.connectOptions(),
     }).catch((thrown) => this.#rethrowConnectError(thrown));

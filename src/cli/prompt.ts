@@ -8,9 +8,14 @@ export const canPrompt = (): boolean =>
   process.stdin.isTTY === true && process.stderr.isTTY === true;
 
 /** Reads one line from the terminal. Ctrl-D returns an empty string; Ctrl-C exits with code 130. */
-export function prompt(question: string): Promise<string> {
+export function prompt(question: string, { secret = false } = {}): Promise<string> {
   return new Promise((resolve) => {
-    const terminal = createInterface({ input: process.stdin, output: process.stderr });
+    // Without an output, readline edits the line but does not echo it.
+    const terminal = createInterface({
+      input: process.stdin,
+      ...(secret ? { terminal: true } : { output: process.stderr }),
+    });
+    if (secret) process.stderr.write(question);
     const onClose = (): void => {
       process.stderr.write('\n');
       resolve('');
@@ -23,7 +28,8 @@ export function prompt(question: string): Promise<string> {
     terminal.question(question, (input) => {
       terminal.off('close', onClose);
       terminal.close();
-      resolve(input.trim());
+      if (secret) process.stderr.write('\n');
+      resolve(secret ? input : input.trim());
     });
   });
 }

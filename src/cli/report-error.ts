@@ -16,6 +16,7 @@ interface OclifError {
 const HINTS: Partial<Record<ErrorCode, string>> = {
   UNREACHABLE: 'rkv cluster up',
   TLS_FAILED: 'check --cacert and the other TLS flags in --help',
+  UNAUTHENTICATED: 'set RKV_USER and RKV_PASSWORD, or pass --user and --password-file',
   NO_CLUSTER: 'rkv cluster list',
   NO_LEADER: 'rkv status',
   NOT_READY: 'rkv status',

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import {
   type ClientUnaryCall,
-  Client as GrpcClient,
+  type Client as GrpcClient,
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
@@ -10,11 +10,12 @@ import type { BalanceStatus, BalanceVerb } from '../common/balance.js';
 import { RkvError } from '../common/errors.js';
 import type { JobRequest, JobStatus, StartJobRequest } from '../common/jobs.js';
 import type { ClusterStatus } from '../common/status.js';
+import type { User, UserRecord } from '../common/users.js';
 import { ADMIN_METHODS, ERROR_TRAILER, type UnaryMethod } from '../rpc/codec/client/admin.js';
 import { decodeError } from '../rpc/codec/client/error.js';
-import { channelCredentials, type TlsDialOptions } from '../rpc/tls-credentials.js';
-import { CHANNEL_OPTIONS } from './connection.js';
+import { type ChannelSecurity, openChannel } from './connection.js';
 import type { RoutingTable } from './routing-table.js';
+import type { UserAdmin } from './users.js';
 import { normalizeTimeoutMs, validateId } from './validation.js';
 
 /** Options accepted by every admin call. */
@@ -26,11 +27,10 @@ export interface AdminOptions {
 }
 
 /** The endpoints and topology discovered by the data client. */
-interface ClusterEndpoints {
+interface ClusterEndpoints extends ChannelSecurity {
   /** Known node addresses, connected ones first. */
   readonly addresses: readonly string[];
   readonly routingTable: RoutingTable;
-  readonly tls?: TlsDialOptions | undefined;
 }
 
 /** Added to the client's deadline so that the server times out first and can report why. */
@@ -70,6 +70,17 @@ function toRkvError(error: ServiceError, address: string): RkvError {
  * change was sent but its response was lost.
  */
 export class AdminClient {
+  /** Users and their permissions. */
+  readonly users: UserAdmin = {
+    list: () => this.#query(ADMIN_METHODS.listUsers, {}, {}) as Promise<User[]>,
+    add: (name, settings) =>
+      this.#mutate(ADMIN_METHODS.addUser, { ...settings, name }, {}) as Promise<User>,
+    update: (name, change) =>
+      this.#mutate(ADMIN_METHODS.updateUser, { ...change, name }, {}) as Promise<User>,
+    remove: (name) => this.#mutate(ADMIN_METHODS.removeUser, { name }, {}) as Promise<boolean>,
+    export: () => this.#query(ADMIN_METHODS.exportUsers, {}, {}) as Promise<UserRecord[]>,
+    import: async (records) => void (await this.#mutate(ADMIN_METHODS.importUsers, records, {})),
+  };
   readonly #nodes: ClusterEndpoints;
   readonly #timeoutMs: number;
   readonly #channels = new Map<string, GrpcClient>();
@@ -292,11 +303,7 @@ export class AdminClient {
   #channel(address: string): GrpcClient {
     let channel = this.#channels.get(address);
     if (channel === undefined) {
-      channel = new GrpcClient(
-        address,
-        channelCredentials(address, this.#nodes.tls),
-        CHANNEL_OPTIONS,
-      );
+      channel = openChannel(address, this.#nodes);
       this.#channels.set(address, channel);
     }
     return channel;

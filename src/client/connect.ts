@@ -18,6 +18,7 @@ function validateEndpoint(endpoint: string): void {
  * @example
  * const client = await connect({ endpoints: ['127.0.0.1:7410'] });
  * @throws {RkvError} `USAGE` for invalid options; `UNREACHABLE` if no endpoint responds in time;
+ *   `UNAUTHENTICATED` if the user name or password is missing or wrong;
  *   `TLS_FAILED` if a certificate is rejected or only one side uses TLS.
  */
 export async function connect(options: ConnectOptions): Promise<Client> {

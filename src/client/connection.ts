@@ -7,15 +7,19 @@ import {
   type ChannelOptions,
   type ClientDuplexStream,
   Client as GrpcClient,
+  type Interceptor,
   Metadata,
   type ServiceError,
+  status,
 } from '@grpc/grpc-js';
 import { AdaptiveBatcher } from '../common/adaptive-batcher.js';
 import type { Clock, Timer } from '../common/clock.js';
+import type { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import type { Topology } from '../common/status.js';
 import { findTlsError } from '../common/tls.js';
-import { KV_SESSION_PATH } from '../rpc/codec/client/admin.js';
+import { ERROR_TRAILER, KV_SESSION_PATH } from '../rpc/codec/client/admin.js';
+import { decodeError } from '../rpc/codec/client/error.js';
 import { encodeClientFrame } from '../rpc/codec/client/request.js';
 import {
   type ReplyOrError,
@@ -27,11 +31,16 @@ import { channelCredentials, type TlsDialOptions } from '../rpc/tls-credentials.
 import { setIoTimeout } from './io-timeout.js';
 import type { PendingRequest } from './pending-request.js';
 
+export interface ChannelSecurity {
+  readonly tls?: TlsDialOptions | undefined;
+  /** Add the user name and password to each call. */
+  readonly interceptors?: Interceptor[];
+}
+
 /** Session state and event callbacks provided by the dispatcher. */
-export interface ConnectionOwner {
+export interface ConnectionOwner extends ChannelSecurity {
   readonly session: string;
   readonly clock: Clock;
-  readonly tls?: TlsDialOptions | undefined;
   /** The ack watermark that is safe to send with this timestamp. */
   ackWatermarkAt(time: EpochMs): number;
   /** The estimated current cluster time, used to timestamp first attempts. */
@@ -80,6 +89,12 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.service_config_disable_resolution': 1,
 };
 
+export const openChannel = (
+  address: string,
+  { tls, interceptors = [] }: ChannelSecurity,
+): GrpcClient =>
+  new GrpcClient(address, channelCredentials(address, tls), { ...CHANNEL_OPTIONS, interceptors });
+
 /** Shortens a gRPC connection error for display. */
 export function describeConnectionError(details: string): string {
   if (details.includes('ECONNREFUSED')) return 'connection refused';
@@ -98,6 +113,8 @@ export class Connection implements ServerFrameHandler {
   broken = false;
   /** True if the connection failed because the node did not respond in time. */
   connectTimedOut = false;
+  /** Set if the node rejected the client's credentials. */
+  loginError: RkvError | null = null;
   readonly #owner: ConnectionOwner;
   readonly #channel: GrpcClient;
   readonly #call: ClientDuplexStream<Buffer, Buffer>;
@@ -114,11 +131,7 @@ export class Connection implements ServerFrameHandler {
     this.address = address;
     this.#owner = owner;
     this.#batcher = new AdaptiveBatcher(owner.clock, this.#flush);
-    this.#channel = new GrpcClient(
-      address,
-      channelCredentials(address, owner.tls),
-      CHANNEL_OPTIONS,
-    );
+    this.#channel = openChannel(address, owner);
     this.#call = this.#channel.makeBidiStreamRequest(
       KV_SESSION_PATH,
       identity,
@@ -128,9 +141,12 @@ export class Connection implements ServerFrameHandler {
     );
     this.#call.on('data', (frame: Buffer) => this.#onFrame(frame));
     this.#call.on('drain', () => this.#onDrain());
-    this.#call.on('error', (error: ServiceError) =>
-      this.#fail(describeConnectionError(error.details)),
-    );
+    this.#call.on('error', (error: ServiceError) => {
+      const [trailer] = error.metadata?.get(ERROR_TRAILER) ?? [];
+      if (error.code === status.UNAUTHENTICATED && Buffer.isBuffer(trailer))
+        this.loginError = decodeError(trailer);
+      this.#fail(describeConnectionError(error.details));
+    });
     this.#call.on('end', () => this.#fail('the node ended the stream'));
     this.#connectTimer = setIoTimeout(owner.clock, connectMs, () => {
       this.connectTimedOut = true;

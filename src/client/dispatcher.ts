@@ -5,6 +5,7 @@
  * resent with the same sequence number, so the shard deduplicates it.
  */
 import { randomInt } from 'node:crypto';
+import type { Interceptor } from '@grpc/grpc-js';
 import { type Clock, systemClock, type Timer } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
@@ -15,6 +16,7 @@ import type { Topology } from '../common/status.js';
 import type { ReplyOrError } from '../rpc/codec/client/response.js';
 import type { TlsDialOptions } from '../rpc/tls-credentials.js';
 import type { Connection, ConnectionOwner } from './connection.js';
+import { loginInterceptors } from './credentials.js';
 import { DeadlineTimer } from './deadline-timer.js';
 import { setIoTimeout } from './io-timeout.js';
 import { PendingRequest } from './pending-request.js';
@@ -60,6 +62,7 @@ export class Dispatcher implements ConnectionOwner {
   readonly clock: Clock;
   readonly routingTable = new RoutingTable();
   readonly tls: TlsDialOptions | undefined;
+  readonly interceptors: Interceptor[];
   readonly #clientSession = new ClientSession();
   readonly #pool: ConnectionPool;
   readonly #random: Prng;
@@ -86,6 +89,7 @@ export class Dispatcher implements ConnectionOwner {
     this.#read = normalizeReadMode(options.read ?? LINEARIZABLE);
     this.#maxPending = options.maxPending ?? DEFAULT_MAX_PENDING;
     this.#maxPendingBytes = options.maxPendingBytes ?? DEFAULT_MAX_PENDING_BYTES;
+    this.interceptors = loginInterceptors(options);
     this.tls = resolveTls(options.tls);
     this.#endpoints = [...new Set(options.endpoints)];
     this.#random = createPrng(randomInt(2 ** 32));
@@ -366,6 +370,12 @@ export class Dispatcher implements ConnectionOwner {
     this.#pool.onBroken(connection, reason);
     this.routingTable.removeSource(connection.address);
     if (this.#closed) return;
+    const { loginError } = connection;
+    if (loginError !== null) {
+      this.#onInitialConnect?.(loginError);
+      for (const pending of this.#unrouted.splice(0))
+        this.#complete(pending, pending.finalError(loginError));
+    }
     // Requests may have been waiting for this connection, so dial the next address now.
     if (this.#unrouted.length > 0) this.#continueDialing();
     for (const pending of sent) {

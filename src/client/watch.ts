@@ -1,5 +1,5 @@
 /** Runs watches, and resumes them on another node when theirs fails or goes silent. */
-import { Client as GrpcClient, type ServiceError, status } from '@grpc/grpc-js';
+import { type Client as GrpcClient, type ServiceError, status } from '@grpc/grpc-js';
 import { linkSignals } from '../common/abort.js';
 import { sleep } from '../common/clock.js';
 import { RkvError, toRkvError, withResumeToken } from '../common/errors.js';
@@ -8,8 +8,7 @@ import { WATCH_PROGRESS_INTERVAL_MS, type WatchRequest } from '../common/watch.j
 import { ERROR_TRAILER } from '../rpc/codec/client/admin.js';
 import { decodeError } from '../rpc/codec/client/error.js';
 import { WATCH_METHOD } from '../rpc/codec/client/watch.js';
-import { channelCredentials } from '../rpc/tls-credentials.js';
-import { CHANNEL_OPTIONS, describeConnectionError } from './connection.js';
+import { describeConnectionError, openChannel } from './connection.js';
 import type { Dispatcher } from './dispatcher.js';
 import { toBytes } from './encode.js';
 import { setIoTimeout } from './io-timeout.js';
@@ -178,11 +177,7 @@ export class WatchClient {
       (other) => other.address === address && other.streams < STREAMS_PER_CONNECTION,
     ) ?? {
       address,
-      grpc: new GrpcClient(
-        address,
-        channelCredentials(address, this.#dispatcher.tls),
-        CHANNEL_OPTIONS,
-      ),
+      grpc: openChannel(address, this.#dispatcher),
       streams: 0,
     };
     this.#channels.add(channel);

@@ -66,6 +66,7 @@ export const ERRORS = {
   UNREACHABLE: spec('refused', true, 3, 'no endpoint could be reached'),
   TLS_FAILED: spec('refused', false, 4, 'a certificate was rejected, or only one side uses TLS'),
   NO_CLUSTER: spec('refused', false, 3, 'no such local cluster is running'),
+  UNAUTHENTICATED: spec('refused', false, 4, 'the user name or password is missing or wrong'),
   NOT_ALLOWED: spec('refused', false, 4, 'the operation is not allowed'),
   NO_LEADER: spec('refused', true, 5, 'the shard has no leader'),
   NOT_READY: spec('refused', true, 5, 'the node or shard did not become ready in time'),

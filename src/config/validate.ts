@@ -300,8 +300,8 @@ export function rejectRequirepass({ requirepass }: Options): void {
   if (requirepass === null) return;
   throw new RkvError(
     'USAGE',
-    'requirepass is not supported yet: it would leave the gRPC and peer listeners unprotected',
-    { hint: 'remove requirepass, and listen only on loopback or a trusted network' },
+    'requirepass is not supported: it would put a password in the configuration or the process arguments',
+    { hint: 'use --admin-password-file' },
   );
 }
 

@@ -1,4 +1,5 @@
 /** Calls the HTTP API of the node that served the page. URLs are relative, to work behind a proxy. */
+import { loginHeaders } from './login.js';
 
 const TIMEOUT_MS = 15_000;
 
@@ -20,7 +21,8 @@ export async function request<T>(path: string, init: RequestInit = {}): Promise<
     throw new ApiError('UNREACHABLE', `the node did not respond${outcome}`);
   };
   const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const response = await fetch(`v1/${path}`, { signal, cache: 'no-store', ...init }).catch(
+  const headers = { ...loginHeaders(), ...init.headers };
+  const response = await fetch(`v1/${path}`, { signal, cache: 'no-store', ...init, headers }).catch(
     unreachable,
   );
   const body = await response.json().catch(unreachable);
@@ -33,7 +35,7 @@ export const post = <T>(path: string, body: object = {}): Promise<T> =>
 
 /** Yields the names of server-sent events. Unlike `EventSource`, `fetch` can send headers. */
 export async function* eventNames(path: string, signal: AbortSignal): AsyncGenerator<string> {
-  const response = await fetch(`v1/${path}`, { signal, cache: 'no-store' });
+  const response = await fetch(`v1/${path}`, { signal, cache: 'no-store', headers: loginHeaders() });
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let partialLine = '';
   for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {

@@ -41,6 +41,7 @@ export function usePolling<T>(
           error = thrown as ApiError;
         }
         if (active) setState({ data, error });
+        if (error?.code === 'UNAUTHENTICATED') return;
       }
       timer = setTimeout(poll, isOutdated ? 0 : intervalMs);
     };

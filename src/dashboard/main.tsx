@@ -4,8 +4,10 @@ import { useEffect } from 'preact/hooks';
 import { Icon } from './components/icon.js';
 import { Badge, EmptyState, Loading } from './components/ui.js';
 import { type Cluster, useCluster, useRoute, useShortcuts } from './hooks.js';
+import { currentLogin, switchLogin } from './login.js';
 import { JobsPage } from './pages/jobs.js';
 import { KeysPage } from './pages/keys.js';
+import { LoginPage } from './pages/login.js';
 import { OverviewPage } from './pages/overview.js';
 import { ShardsPage } from './pages/shards.js';
 
@@ -36,6 +38,7 @@ function toggleTheme(): void {
 }
 
 function Sidebar({ current }: { current: string }) {
+  const login = currentLogin();
   return (
     <aside class="sidebar">
       <div class="brand">
@@ -64,6 +67,12 @@ function Sidebar({ current }: { current: string }) {
           <Icon name="theme" />
           Theme<kbd>T</kbd>
         </button>
+        {login && (
+          <button type="button" onClick={() => switchLogin(null)}>
+            <Icon name="signOut" />
+            Sign out {login.user}
+          </button>
+        )}
       </nav>
     </aside>
   );
@@ -98,6 +107,7 @@ function App() {
   useEffect(() => {
     document.title = `${title} · ${name}`;
   }, [title, name]);
+  if (error?.code === 'UNAUTHENTICATED') return <LoginPage />;
   return (
     <>
       <Sidebar current={id} />

@@ -3,6 +3,7 @@ import type { ErrorCode, RkvError } from '../common/errors.js';
 import type { Logger } from '../common/logging/logger.js';
 import type { ApiMetrics } from '../common/metrics.js';
 import type { Admin } from './admin.js';
+import type { AccessControl } from './auth/access-control.js';
 import type { KvService } from './kv-service.js';
 import type { WatchApi } from './watch-api.js';
 
@@ -10,6 +11,7 @@ export interface ApiDeps {
   readonly kv: KvService;
   readonly watches: WatchApi;
   readonly admin: Admin;
+  readonly auth: AccessControl;
   readonly logger: Logger;
   readonly metrics: ApiMetrics;
   /** Whether this node reaches a majority of the nodes and knows a leader for every shard. */
@@ -27,6 +29,7 @@ export function recordRequest(metrics: ApiMetrics, outcome: string, elapsedMs: n
 /** An HTTP status code and the name of the matching gRPC status. */
 const STATUSES = {
   invalid: { http: 400, grpc: 'INVALID_ARGUMENT' },
+  unauthenticated: { http: 401, grpc: 'UNAUTHENTICATED' },
   forbidden: { http: 403, grpc: 'PERMISSION_DENIED' },
   notFound: { http: 404, grpc: 'NOT_FOUND' },
   conflict: { http: 409, grpc: 'FAILED_PRECONDITION' },
@@ -45,6 +48,7 @@ type ApiStatus = (typeof STATUSES)[keyof typeof STATUSES];
 
 /** Codes whose status does not follow from their kind. */
 const STATUS_BY_CODE: Partial<Record<ErrorCode, ApiStatus>> = {
+  UNAUTHENTICATED: STATUSES.unauthenticated,
   NOT_ALLOWED: STATUSES.forbidden,
   NOT_FOUND: STATUSES.notFound,
   CONDITION_FALSE: STATUSES.conditionFalse,

@@ -25,6 +25,7 @@ import {
 } from '../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../common/request.js';
 import { encodeTxn, type TxnResult } from '../common/txn.js';
+import type { Caller } from './auth/caller.js';
 import type { CommandValidator } from './validator.js';
 
 /** Maximum keys in one batch or scan page. */
@@ -32,6 +33,7 @@ export const MAX_BATCH_KEYS = 10_000;
 
 /** Settings common to all operations. */
 export interface CallContext {
+  readonly caller: Caller;
   readonly database: number;
   readonly timeoutMs: number;
   /** Ignored by writes. Default: linearizable. */
@@ -297,13 +299,17 @@ export class KvService {
     return unwrapReply(await this.#execute(context, command));
   }
 
-  #execute({ timeoutMs, read = LINEARIZABLE }: CallContext, command: Command): Promise<Reply> {
-    const rejection = this.#validator.check(command);
+  #execute(
+    { caller, timeoutMs, read = LINEARIZABLE }: CallContext,
+    command: Command,
+  ): Promise<Reply> {
+    const rejection = this.#validator.check(command) ?? caller.checkCommand(command);
     if (rejection !== null) return Promise.reject(rejection);
     const deadline = (this.#clock.monotonic() + timeoutMs) as MonoMs;
     return new Promise((resolve, reject) => {
-      this.#router.execute({ command, requestId: null, read, deadline }, (response) =>
-        response instanceof RkvError ? reject(response) : resolve(response),
+      this.#router.execute(
+        caller.scope({ command, requestId: null, read, deadline }),
+        (response) => (response instanceof RkvError ? reject(response) : resolve(response)),
       );
     });
   }

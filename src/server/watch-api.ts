@@ -5,6 +5,7 @@ import { type Clock, yieldToEventLoop } from '../common/clock.js';
 import { RkvError, withResumeToken } from '../common/errors.js';
 import { MAX_USER_DATABASE } from '../common/limits.js';
 import type { WatchMessage, WatchRequest, WatchSource } from '../common/watch.js';
+import type { Caller } from './auth/caller.js';
 
 const BATCH_BYTES = 128 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 128;
@@ -57,25 +58,36 @@ export class WatchApi {
    * Yields batches of messages on demand, so a slow watcher buffers at most one batch here.
    *
    * @param ended - Aborts when the client has gone.
-   * @throws {RkvError} `USAGE`, `NOT_READY` when the node stops, or the errors of `WatchSource`.
+   * @throws {RkvError} `USAGE`, `NOT_ALLOWED`, `NOT_READY` when the node stops or the user changes,
+   *   or the errors of `WatchSource`.
    *   `details.resumeToken` is the token of the last message, if there was one.
    */
-  async *open(request: WatchRequest, ended: AbortSignal): AsyncGenerator<WatchMessage[], void> {
+  async *open(
+    caller: Caller,
+    request: WatchRequest,
+    ended: AbortSignal,
+  ): AsyncGenerator<WatchMessage[], void> {
     if (request.database < 0 || request.database > MAX_USER_DATABASE)
       throw new RkvError('USAGE', `databases are numbered 0 to ${MAX_USER_DATABASE}`);
+    const target = request.isPrefix ? { prefix: request.key } : { key: request.key };
+    caller.requireRead(target);
     const stop = linkSignals(ended);
+    const unsubscribe = caller.onRevoked(() => stop.abort());
     this.#active.add(stop);
     let token: string | undefined;
     try {
       this.#checkRunning();
       for await (const batch of inBatches(this.#source.watch(request, stop.signal), this.#clock)) {
+        if (!caller.isAuthenticated) break;
         token = batch.at(-1)?.token;
         yield batch;
       }
       this.#checkRunning();
+      caller.requireRead(target);
     } catch (thrown) {
       throw withResumeToken(thrown, token);
     } finally {
+      unsubscribe();
       this.#active.delete(stop);
       stop.abort();
     }

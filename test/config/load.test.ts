@@ -165,7 +165,7 @@ describe('options of an embedded node', () => {
     [{ dataDir: new URL('file:///d') }, 'startNode: dataDir takes one value, not a list or map'],
     [{ maxAppendBytes: 4096 }, 'invalid configuration: expected maxBatchBytes <= maxAppendBytes'],
     [{ listenGrpc: '0.0.0.0:7410' }, 'listenGrpc 0.0.0.0:7410 is not loopback'],
-    [{ requirepass: 'secret' }, 'requirepass is not supported yet'],
+    [{ requirepass: 'secret' }, 'requirepass is not supported'],
   ])('are validated like flags: %j', async (overrides, message) => {
     const checked = Promise.resolve().then(() => resolveEmbeddedOptions(overrides));
     expect(await usageMessage(checked)).toContain(message);

@@ -86,7 +86,9 @@ export interface DataDir {
   /** Records that the cluster has removed this node, so later starts fail. */
   markRemoved(): Promise<void>;
   /** Records what a later start needs to rebuild the store. */
-  recordForRebuild(changes: Pick<Identity, 'peerAddresses' | 'storeDamage'>): Promise<void>;
+  recordForRebuild(
+    changes: Pick<Identity, 'peerAddresses' | 'storeDamage' | 'hasUsers'>,
+  ): Promise<void>;
   /** Releases the lock. Call after closing the WAL and the store. */
   release(): Promise<void>;
 }
@@ -371,7 +373,9 @@ class OpenedDataDir implements DataDir {
     return this.#updateIdentity({ removed: true });
   }
 
-  recordForRebuild(changes: Pick<Identity, 'peerAddresses' | 'storeDamage'>): Promise<void> {
+  recordForRebuild(
+    changes: Pick<Identity, 'peerAddresses' | 'storeDamage' | 'hasUsers'>,
+  ): Promise<void> {
     return this.#updateIdentity(changes);
   }
 

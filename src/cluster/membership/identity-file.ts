@@ -41,6 +41,8 @@ export interface Identity {
   readonly peerAddresses?: readonly string[];
   /** Store corruption that ended the last run. The next start tries to rebuild the store. */
   readonly storeDamage?: string | undefined;
+  /** Keeps a restarted node from serving anonymous clients before it has replayed the users. */
+  readonly hasUsers?: true;
   /** Set once the cluster has permanently removed this node. */
   readonly removed?: true;
   /**
@@ -134,6 +136,7 @@ export function decodeIdentity(text: string, path: string): Identity {
     ...(Array.isArray(former) ? { former: former as FormerReplicas } : {}),
     ...(Array.isArray(peerAddresses) ? { peerAddresses: peerAddresses.map(String) } : {}),
     ...(typeof storeDamage === 'string' ? { storeDamage } : {}),
+    ...(fields.hasUsers === true ? { hasUsers: true } : {}),
     ...(removed === true ? { removed } : {}),
     ...(bootRejected === true ? { bootRejected } : {}),
   };

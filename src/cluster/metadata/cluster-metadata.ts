@@ -5,6 +5,7 @@
 
 import type { BucketRange, MemberRole, MergeState } from '../../common/shard/descriptor.js';
 import type { Addresses } from '../../common/status.js';
+import type { UserRecord } from '../../common/users.js';
 
 export const METADATA_VERSION = 7;
 
@@ -109,6 +110,16 @@ export interface MergedShard {
   readonly replicas: readonly number[];
 }
 
+export interface UserTable {
+  /** Increases with every change. */
+  readonly version: number;
+  readonly lastRequestId: string | null;
+  /** Sorted by name. They contain password hashes, so they must never appear in a status. */
+  readonly records: readonly UserRecord[];
+}
+
+export const NO_USERS: UserTable = { version: 0, lastRequestId: null, records: [] };
+
 export interface ClusterMetadata {
   readonly formatVersion: number;
   readonly clusterName: string;
@@ -130,6 +141,8 @@ export interface ClusterMetadata {
   readonly wallOffsetMs?: number;
   /** The `notify-keyspace-events` mask from CONFIG SET. If absent, each node uses its own option. */
   readonly keyspaceEvents?: number;
+  /** Absent until the first user is created. */
+  readonly users?: UserTable;
   /** Whether the balancer is enabled. */
   readonly balancing: boolean;
   /**

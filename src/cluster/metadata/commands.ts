@@ -19,6 +19,7 @@ import { joinNode, registerNode, removeNode, reportUnreachable } from './nodes.j
 import { type Recovery, recover } from './recovery.js';
 import { changed, type MetaResult, reject, unchanged } from './result.js';
 import { reportShard, setPreferredLeader } from './shards.js';
+import { type UserUpdate, updateUsers } from './users.js';
 
 export type MetaCommand =
   /**
@@ -50,6 +51,7 @@ export type MetaCommand =
   /** Follows a jump of the wall clocks. Ignored unless the offset is still `fromMs`. */
   | { readonly op: 'set-wall-offset'; readonly fromMs: number; readonly toMs: number }
   | { readonly op: 'set-keyspace-events'; readonly flags: number }
+  | { readonly op: 'update-users'; readonly update: UserUpdate }
   /** Pauses or resumes the balancer. */
   | { readonly op: 'set-balancing'; readonly on: boolean }
   /**
@@ -130,6 +132,8 @@ function execute(
     case 'set-wall-offset':
       if ((metadata.wallOffsetMs ?? 0) !== command.fromMs) return unchanged(metadata);
       return changed({ ...metadata, wallOffsetMs: command.toMs });
+    case 'update-users':
+      return updateUsers(metadata, command.update);
     case 'recover':
       return recover(metadata, command.recovery);
     case 'raise-version':

@@ -23,6 +23,7 @@ import { arg } from '../../kv/commands/args.js';
 import {
   FETCH_SCRIPTS,
   type FetchedScripts,
+  restrictScript,
   scriptKeyIndexes,
 } from '../../kv/commands/scripting.js';
 import { getSpec } from '../../kv/commands/table.js';
@@ -73,7 +74,9 @@ export class ScriptCache implements Router {
     }
     const commands = transaction?.commands ?? [command];
     this.#refresh(commands, request.deadline, done, () => {
-      const expanded = this.#expand(commands);
+      const expanded = this.#expand(commands).map((each) =>
+        restrictScript(each, request.scriptPermissions),
+      );
       const rewritten =
         transaction === null
           ? (expanded[0] as Command)

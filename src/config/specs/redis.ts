@@ -68,6 +68,6 @@ export const REDIS_OPTIONS = {
     type: 'text',
     default: null,
     hidden: true,
-    help: 'Not supported yet. The node refuses to start if this is set.',
+    help: 'Replaced by adminPasswordFile. The node refuses to start if this is set.',
   },
 } as const satisfies Record<string, OptionSpec>;

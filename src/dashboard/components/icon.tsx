@@ -9,6 +9,7 @@ const PATHS = {
   code: 'm8 7-5 5 5 5M16 7l5 5-5 5',
   theme: `${CIRCLE}M12 3v18M12 9l5-4M12 14l8-6M12 19l9-7`,
   alert: `${CIRCLE}M12 7.5v5M12 16v.5`,
+  signOut: 'M10 4H5v16h5M10 12h10M16 8l4 4-4 4',
   search: 'M4 10a6 6 0 1 0 12 0 6 6 0 1 0-12 0M15 15l5 5',
 };
 

@@ -13,6 +13,7 @@ import {
   TXN,
   type TxnReply,
 } from '../../common/txn.js';
+import type { Access } from '../access/access.js';
 import { BYTES_PER_STEP } from '../txn/budget.js';
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
 import { STRING, type Txn } from '../txn/txn.js';
@@ -102,7 +103,21 @@ function parseOperation(keyword: string, args: Args): Step<Reply> {
   };
 }
 
-function parseProgram(args: Args, isReadOnly: boolean): Program {
+function itemAccesses(keyword: string, args: Args): Access[] {
+  const name = arg(args, 0);
+  if (keyword === 'COUNT')
+    return [{ kind: 'scan', from: name, to: arg(args, 1).length === 0 ? null : arg(args, 1) }];
+  const read: Access = { kind: 'read', name };
+  const write: Access = { kind: 'write', name };
+  if (keyword === 'INCREMENT') return [write, read];
+  return keyword === 'PUT' || keyword === 'DELETE' ? [write] : [read];
+}
+
+function parseProgram(
+  args: Args,
+  isReadOnly: boolean,
+  onItem?: (keyword: string, args: Args) => void,
+): Program {
   const keyIndexes: number[] = [];
   let index = 0;
   let itemCount = 0;
@@ -118,6 +133,7 @@ function parseProgram(args: Args, isReadOnly: boolean): Program {
       index = start + arity;
       if (index > args.length) throw SYNTAX_ERROR;
       if (keyword !== 'COUNT') keyIndexes.push(start);
+      onItem?.(keyword, args.slice(start, index));
       steps.push(parse(keyword, args.slice(start, index)));
     }
   };
@@ -156,6 +172,13 @@ const txnCommand = (name: string, isReadOnly: boolean, summary: string): Command
       if (error instanceof CommandError) return null;
       throw error;
     }
+  },
+  accesses(args) {
+    const accesses: Access[] = [];
+    parseProgram(args, isReadOnly, (keyword, item) =>
+      accesses.push(...itemAccesses(keyword, item)),
+    );
+    return accesses;
   },
   handler(txn, args): TxnReply {
     const { compare, success, failure } = parseProgram(args, isReadOnly);

@@ -3,6 +3,7 @@
  * buckets instead of keys, so the reader and the evaluator execute them without a `Txn`.
  */
 import { EMPTY_BYTES } from '../../common/bytes.js';
+import { keyRange } from '../../common/key-range.js';
 import { MAX_KEY_BYTES, MAX_REPLY_BYTES } from '../../common/limits.js';
 import {
   ITEM_OVERHEAD_BYTES,
@@ -15,6 +16,7 @@ import {
 import type { Command } from '../../common/request.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { prefixSlot, slotToBucket } from '../../common/shard/slot.js';
+import { SCAN_ALL, scanPrefix } from '../access/access.js';
 import { decodePosition, type ScanPosition } from '../scan-cursor.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import { TYPE_NAMES } from '../txn/txn.js';
@@ -175,6 +177,7 @@ const flushCommand = (name: string, summary: string): CommandSpec => ({
   complexity: 'O(N) with N cached keys; disk space is reclaimed in the background',
   summary,
   differs: 'Atomic per shard, not across shards.',
+  accesses: () => [{ kind: 'admin', action: name }, { kind: 'write-all' }],
   plan(args) {
     const mode = args.length === 0 ? 'SYNC' : optionToken(args[0]);
     if (args.length > 1 || (mode !== 'SYNC' && mode !== 'ASYNC')) throw SYNTAX_ERROR;
@@ -201,6 +204,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(1)',
     summary: 'Counts the keys of a database.',
     differs: 'Shards are counted independently, not at a single point in time.',
+    accesses: () => [SCAN_ALL],
     plan: () => ({
       kind: 'all-shards',
       isScan: false,
@@ -216,6 +220,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     summary: 'Returns a key at random.',
     differs:
       'Picks among the first 4096 keys of a bucket, so it is biased above about a million keys.',
+    accesses: () => [SCAN_ALL],
     plan: () => ({ kind: 'all-shards', isScan: true, merge: pickRandomKey }),
   },
   {
@@ -226,6 +231,10 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N keys on the page, for each shard',
     summary: 'Returns a cursor and a page of the keys in a range, in byte order.',
     usage: 'from to [REVERSE] [LIMIT count] [KEYSONLY | COUNTONLY] [PREFIX prefix] [CURSOR key]',
+    accesses(args) {
+      const { prefix, from, to } = parseScan(args);
+      return [{ kind: 'scan', ...keyRange(prefix, from, to) }];
+    },
     plan: planScan,
   },
   {
@@ -236,6 +245,11 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N keys examined',
     summary: 'Returns the next position and a page of keys in bucket order. SCAN is built on it.',
     usage: 'position [LIMIT count] [TYPE type] [PREFIX prefix] [SLOT slot] [HASH hash]',
+    accesses(args) {
+      const { prefix, hash } = parseWalk(args);
+      // Resuming by hash can return the name of a key outside the prefix as the position.
+      return [hash === 0 ? scanPrefix(prefix) : SCAN_ALL];
+    },
     plan: (args) => ({ kind: 'bucket', bucket: parseWalk(args).position.bucket }),
   },
 ];

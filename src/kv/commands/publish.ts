@@ -33,6 +33,7 @@ const publishCommand = (name: string, since: string, summary: string): CommandSp
   summary,
   usage: 'channel message',
   differs: 'Returns 0 inside a script, because the message is sent only after the script commits.',
+  accesses: (args) => [{ kind: 'publish', name: arg(args, 0) }],
   handler(txn, args) {
     txn.charge(KEY_STEPS);
     txn.publish(parseMessage(name, args));

@@ -2,8 +2,13 @@
  * EVAL, EVALSHA and SCRIPT. The node that receives an EVALSHA rewrites it to EVAL (see
  * cluster/router/script-cache.ts), so a shard needs no state to run a script.
  */
+import { LRUCache } from 'lru-cache';
+import { asBuffer } from '../../common/bytes.js';
 import { parseSafeInteger } from '../../common/decimal.js';
 import { bulk, OK, type Reply } from '../../common/reply.js';
+import type { Command } from '../../common/request.js';
+import type { Access } from '../access/access.js';
+import { Permissions } from '../access/permissions.js';
 import { withInterpreter } from '../scripting/interpreter.js';
 import { type FindSpec, Invocation } from '../scripting/invocation.js';
 import { ScriptStore } from '../scripting/script-store.js';
@@ -17,7 +22,19 @@ export const FETCH_SCRIPTS = 'rkv.scripts';
 export type FetchedScripts = readonly [flushedAt: number, bodies: readonly (Uint8Array | null)[]];
 
 const NO_SCRIPT = new CommandError('NOSCRIPT No matching script. Please use EVAL.', 'NO_SCRIPT');
-const SCRIPTING = { group: 'scripting', since: '2.6.0', acl: ['@slow', '@scripting'] } as const;
+const SCRIPTING = {
+  group: 'scripting',
+  since: '2.6.0',
+  acl: ['@slow', '@scripting'],
+  accesses: (): Access[] => [{ kind: 'script' }],
+} as const;
+const EVAL_NAMES = ['eval', 'evalsha', 'eval_ro', 'evalsha_ro'];
+const RESTRICTED_PREFIX = 'restricted.';
+
+const decodedPermissions = new LRUCache<string, Permissions>({
+  max: 256,
+  memoMethod: (json) => new Permissions(JSON.parse(json)),
+});
 
 /** The scripts that each transaction has run. Only the first use in an EXEC carries the source. */
 const scriptsByTxn = new WeakMap<Txn, Map<string, Uint8Array>>();
@@ -38,7 +55,7 @@ function keyCountArg(args: Args): number {
   return count;
 }
 
-function evalCommand(name: string, summary: string, findSpec: FindSpec): CommandSpec {
+function evalCommand(name: string, summary: string, findSpec: FindSpec) {
   const isReadOnly = name.endsWith('_ro');
   const takesSha = name.startsWith('evalsha');
   return {
@@ -62,12 +79,12 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec): Command
     usage: `${takesSha ? 'sha1' : 'script'} numkeys [key ...] [arg ...]`,
     differs:
       'A script that exceeds its time or memory limit fails and writes nothing. Scripts cannot call keyspace-wide commands.',
-    handler(txn, args) {
+    handler(txn: Txn, args: Args, permissions: Permissions | null = null): Reply {
       const keysEnd = 2 + keyCountArg(args);
       const scripts = scriptsByTxn.get(txn) ?? new Map<string, Uint8Array>();
       const body = takesSha ? scripts.get(parseSha(arg(args, 0))) : arg(args, 0);
       if (body === undefined) throw NO_SCRIPT;
-      const invocation = new Invocation(txn, findSpec);
+      const invocation = new Invocation(txn, findSpec, permissions);
       return withInterpreter(invocation, (interpreter) => {
         const script = interpreter.compile(body);
         scriptsByTxn.set(txn, scripts.set(script.sha, body));
@@ -79,8 +96,35 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec): Command
         return interpreter.run(script, args.slice(2, keysEnd), args.slice(keysEnd));
       });
     },
-  };
+  } satisfies CommandSpec;
 }
+
+/**
+ * Rewrites a script to an internal command whose first argument holds its user's permissions. The
+ * node that runs it thus needs no user state. Other commands are returned unchanged.
+ */
+export function restrictScript(command: Command, permissions: Uint8Array | undefined): Command {
+  const { name, database, args } = command;
+  if (permissions === undefined || !EVAL_NAMES.includes(name)) return command;
+  return { name: RESTRICTED_PREFIX + name, database, args: [permissions, ...args] };
+}
+
+export const restrictedScriptCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
+  EVAL_NAMES.map((name) => {
+    const spec = evalCommand(name, 'Runs a Lua script with limited permissions.', findSpec);
+    return {
+      ...spec,
+      name: RESTRICTED_PREFIX + name,
+      arity: spec.arity - 1,
+      movableKeys: (args) => scriptKeyIndexes(args.slice(1))?.map((index) => index + 1) ?? null,
+      handler: (txn, args) =>
+        spec.handler(
+          txn,
+          args.slice(1),
+          decodedPermissions.memo(asBuffer(arg(args, 0)).toString()),
+        ),
+    };
+  });
 
 function storedBodies(txn: Txn, shas: Args): (Uint8Array | null)[] {
   const store = new ScriptStore(txn);
@@ -139,6 +183,7 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
     summary: 'Removes all cached scripts.',
     usage: '[ASYNC | SYNC]',
     differs: 'Other nodes may accept EVALSHA for about another second.',
+    accesses: () => [{ kind: 'admin', action: 'script|flush' }],
     handler: flushScripts,
   },
   {
@@ -171,6 +216,7 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
   {
     ...SCRIPTING,
     name: FETCH_SCRIPTS,
+    accesses: () => [{ kind: 'admin', action: FETCH_SCRIPTS }],
     arity: -2,
     flags: ['readonly', 'noscript'],
     group: 'rkv',

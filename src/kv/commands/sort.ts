@@ -1,5 +1,6 @@
 /** SORT and SORT_RO. */
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { type Access, scanPrefix } from '../access/access.js';
 import { BYTES_PER_STEP, ELEMENT_SCAN_STEPS, sortSteps } from '../txn/budget.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import { HASH, type Key, SET, STRING, type Txn, ZSET } from '../txn/txn.js';
@@ -151,10 +152,22 @@ function sortKeys(args: Args): number[] {
   }
 }
 
+/** A pattern can reach any key that starts with the text before its star. */
+function sortAccesses(args: Args): Access[] {
+  const { by, gets, storeIndex } = sortOptions(args, true);
+  const accesses = [by ?? '', ...gets]
+    .filter((pattern) => pattern.includes('*'))
+    .map((pattern) => scanPrefix(fromByteKey(pattern.slice(0, pattern.indexOf('*')))));
+  accesses.push({ kind: 'read', name: arg(args, 0) });
+  if (storeIndex !== null) accesses.push({ kind: 'write', name: arg(args, storeIndex) });
+  return accesses;
+}
+
 const USAGE = 'key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC|DESC] [ALPHA]';
 const CATEGORIES = ['@set', '@sortedset', '@list', '@slow', '@dangerous'];
 const COMMON = {
   arity: -2,
+  accesses: sortAccesses,
   group: 'generic',
   complexity: 'O(N log N) with N elements',
   differs: 'ALPHA compares bytes and ignores the locale. LIMIT does not reduce the sorting work.',

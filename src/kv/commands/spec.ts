@@ -1,6 +1,7 @@
 /** Command specs, which drive validation, routing, execution, COMMAND and the reference. */
 import type { Reply } from '../../common/reply.js';
 import type { BucketRange } from '../../common/shard/descriptor.js';
+import type { Access } from '../access/access.js';
 import type { Txn } from '../txn/txn.js';
 
 /** Flags reported by COMMAND INFO in Redis 7. */
@@ -128,6 +129,8 @@ export interface CommandSpec extends BaseSpec {
   readonly plan?: (args: Args) => KeyspacePlan;
   /** May access keys that its arguments do not name, so a pipeline runs nothing alongside it. */
   readonly hasUndeclaredKeys?: true;
+  /** The permissions needed, if they do not follow from `keys`. May throw `CommandError`. */
+  readonly accesses?: (args: Args) => readonly Access[];
 }
 
 export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;

@@ -21,7 +21,7 @@ import { ONCE_COMMAND } from './once.js';
 import { PUBLISH_COMMANDS } from './publish.js';
 import { PURGE_COMMAND } from './purge.js';
 import { RKV_COMMANDS } from './rkv.js';
-import { scriptingCommands } from './scripting.js';
+import { restrictedScriptCommands, scriptingCommands } from './scripting.js';
 import { SET_COMMANDS } from './sets.js';
 import { SORT_COMMANDS } from './sort.js';
 import { SORTED_SET_COMMANDS } from './sorted-sets.js';
@@ -70,8 +70,14 @@ assert(byName.size === COMMAND_TABLE.length, 'command names must be unique');
 export const findSpec = (name: string): CommandSpec | undefined => byName.get(name);
 
 const withInternal = new Map(
-  [...COMMAND_TABLE, ...INTERNAL_COMMANDS].map((spec) => [spec.name, spec]),
+  [...COMMAND_TABLE, ...INTERNAL_COMMANDS, ...restrictedScriptCommands(findSpec)].map((spec) => [
+    spec.name,
+    spec,
+  ]),
 );
+
+/** Like `findSpec`, but includes the commands that clients and scripts cannot call. */
+export const findInternalSpec = (name: string): CommandSpec | undefined => withInternal.get(name);
 
 /** Whether another node may send this command. Unlike `findSpec`, includes the internal ones. */
 export const isPeerCommand = (name: string): boolean => withInternal.has(name);

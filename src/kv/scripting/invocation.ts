@@ -1,8 +1,11 @@
 /** The state of one running script, and the commands that it calls. */
 import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { newStepBudget } from '../../common/glob.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import type { Prng } from '../../common/prng.js';
-import { OK, type Reply } from '../../common/reply.js';
+import { errorReply, OK, type Reply } from '../../common/reply.js';
+import { commandAccesses } from '../access/command-accesses.js';
+import type { Permissions } from '../access/permissions.js';
 import { arg, optionToken } from '../commands/args.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
 import { NOT_AN_INTEGER } from '../txn/errors.js';
@@ -37,11 +40,14 @@ export class Invocation {
   abandonedBy: unknown = null;
   readonly #txn: Txn;
   readonly #findSpec: FindSpec;
+  readonly #permissions: Permissions | null;
   #database: number;
   #seeded: Prng | null = null;
   #unwindSteps = 0;
 
-  constructor(txn: Txn, findSpec: FindSpec) {
+  /** @param permissions - Null allows every command. */
+  constructor(txn: Txn, findSpec: FindSpec, permissions: Permissions | null = null) {
+    this.#permissions = permissions;
     this.#txn = txn;
     this.#findSpec = findSpec;
     this.#database = txn.database;
@@ -69,6 +75,15 @@ export class Invocation {
     );
   }
 
+  /** Whether the script's user may run a known command. */
+  isPermitted(tokens: Args): boolean {
+    if (this.#permissions === null) return true;
+    const spec = this.#resolve(tokens);
+    if (spec === undefined) return !SERVER_COMMANDS.test(lowercase(tokens[0]));
+    const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
+    return fitsArity(spec, args) && this.#findDenied(spec, args) === null;
+  }
+
   /** Runs a command. Never throws; check `abandonedBy` afterwards. */
   call(tokens: Args): Reply {
     if (this.abandonedBy !== null) return ABANDONED;
@@ -79,11 +94,23 @@ export class Invocation {
     if (spec.handler === undefined || spec.flags.includes('noscript')) return NOT_ALLOWED;
     if (this.isReadOnly && isWrite(spec)) return READ_ONLY;
     try {
+      const denied = this.#findDenied(spec, args);
+      if (denied !== null)
+        return errorReply('NOT_ALLOWED', `NOPERM the script's user has no permission to ${denied}`);
       return this.#txn.call({ name: spec.name, database: this.#database, args });
     } catch (thrown) {
       this.abandonedBy = thrown;
       return ABANDONED;
     }
+  }
+
+  #findDenied(spec: CommandSpec, args: Args): string | null {
+    if (this.#permissions === null) return null;
+    const budget = newStepBudget();
+    const available = budget.remaining;
+    const denied = this.#permissions.findDenied(commandAccesses(spec, args), budget);
+    this.charge(available - budget.remaining);
+    return denied;
   }
 
   #resolve(tokens: Args): CommandSpec | undefined {

@@ -9,7 +9,7 @@ import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import type { NameRange } from '../../common/sorted-map.js';
 import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
-import { findSpec } from '../commands/table.js';
+import { findInternalSpec } from '../commands/table.js';
 import { KEY_STEPS, MAX_STEPS, MAX_WRITTEN_BYTES } from './budget.js';
 import { BufferedKey, type KeyOwner } from './buffered-key.js';
 import {
@@ -153,7 +153,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   }
 
   #dispatch({ name, database, args }: Command): Reply {
-    const spec = findSpec(name);
+    const spec = findInternalSpec(name);
     if (spec === undefined)
       throw new CommandError(`ERR unknown command '${name}'`, 'UNKNOWN_COMMAND');
     if (!fitsArity(spec, args)) throw wrongArity(name);

@@ -4,16 +4,19 @@ import { EventEmitter, once } from 'node:events';
 import { parseBalanceRequest } from '../../common/balance.js';
 import { RkvError } from '../../common/errors.js';
 import { type JobRequest, parseStartJobRequest, splitRequest } from '../../common/jobs.js';
-import { MAX_KEY_BYTES } from '../../common/limits.js';
+import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../common/limits.js';
 import { ADMIN_METHODS } from '../../rpc/codec/client/admin.js';
 import { rkv } from '../../rpc/codec/generated/client.js';
 import type { Admin, JobsAdmin } from '../admin.js';
+import { visibleStatus } from '../auth/visible-status.js';
 import { type MethodRegistry, method, type Timeout } from './methods.js';
 
 const { v1 } = rkv;
 
 export function addAdminMethods(methods: MethodRegistry, admin: Admin): void {
-  methods.unary(ADMIN_METHODS.status, ({ timeoutMs }, timeout) => admin.status(timeout(timeoutMs)));
+  methods.unary(ADMIN_METHODS.status, async ({ timeoutMs }, timeout, caller) =>
+    visibleStatus(caller, await admin.status(timeout(timeoutMs))),
+  );
   methods.unary(
     method('Admin/ListNodes', v1.StatusRequest, v1.ListNodesReply),
     async ({ timeoutMs }, timeout) => ({
@@ -59,7 +62,9 @@ export function addAdminMethods(methods: MethodRegistry, admin: Admin): void {
     await admin.removeNode(node, timeout(timeoutMs));
     return {};
   });
-  methods.unary(ADMIN_METHODS.localRead, async ({ database, key }) => {
+  methods.unary(ADMIN_METHODS.localRead, async ({ database, key }, _timeout, caller) => {
+    // The hidden databases hold the stored replies of all users.
+    caller.requireRead(database > MAX_USER_DATABASE ? { prefix: Buffer.alloc(0) } : { key });
     if (database <= 255 && key.length <= MAX_KEY_BYTES) {
       return { value: await admin.localRead(database, key) };
     }

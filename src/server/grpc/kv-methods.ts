@@ -5,6 +5,7 @@ import type { KeyedValue, StoredValue } from '../../common/kv-json.js';
 import { ITEM_OVERHEAD_BYTES } from '../../common/reply.js';
 import { COMPARE_OPERATORS, type TxnOperationResult } from '../../common/txn.js';
 import { rkv } from '../../rpc/codec/generated/client.js';
+import type { Caller } from '../auth/caller.js';
 import {
   type CallContext,
   type Condition,
@@ -22,12 +23,12 @@ const SCAN_PAGE_KEYS = 1000;
 const SCAN_MESSAGE_BYTES = 1024 * 1024;
 
 export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
-  methods.unary(method('Kv/Get', v1.GetRequest, v1.GetReply), async (request, timeout) =>
-    toItem(await kv.get(context(request, timeout), request.key)),
+  methods.unary(method('Kv/Get', v1.GetRequest, v1.GetReply), async (request, timeout, caller) =>
+    toItem(await kv.get(context(request, timeout, caller), request.key)),
   );
 
-  methods.unary(method('Kv/Put', v1.PutRequest, v1.PutReply), async (request, timeout) => ({
-    revision: await kv.put(context(request, timeout), request.key, request.value, {
+  methods.unary(method('Kv/Put', v1.PutRequest, v1.PutReply), async (request, timeout, caller) => ({
+    revision: await kv.put(context(request, timeout, caller), request.key, request.value, {
       ttlMs: request.ttlMs ?? undefined,
       condition: toCondition(request),
     }),
@@ -35,9 +36,9 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 
   methods.unary(
     method('Kv/Delete', v1.DeleteRequest, v1.DeleteReply),
-    async (request, timeout) => ({
+    async (request, timeout, caller) => ({
       deleted: await kv.delete(
-        context(request, timeout),
+        context(request, timeout, caller),
         request.key,
         request.ifRevision ?? undefined,
       ),
@@ -46,8 +47,8 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 
   methods.unary(
     method('Kv/BatchGet', v1.BatchGetRequest, v1.BatchGetReply),
-    async (request, timeout) => {
-      const values = await kv.batchGet(context(request, timeout), request.keys);
+    async (request, timeout, caller) => {
+      const values = await kv.batchGet(context(request, timeout, caller), request.keys);
       return {
         results: values.map((value, i) => ({
           key: request.keys[i]!,
@@ -59,24 +60,24 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 
   methods.unary(
     method('Kv/BatchPut', v1.BatchPutRequest, v1.BatchPutReply),
-    async (request, timeout) => {
-      await kv.batchPut(context(request, timeout), request.items as rkv.v1.KeyValue[]);
+    async (request, timeout, caller) => {
+      await kv.batchPut(context(request, timeout, caller), request.items as rkv.v1.KeyValue[]);
       return {};
     },
   );
 
   methods.unary(
     method('Kv/Increment', v1.IncrementRequest, v1.IncrementReply),
-    async (request, timeout) => {
+    async (request, timeout, caller) => {
       // An int64 is declared as a number, but is decoded as a Long and can be encoded from text.
       const by = BigInt(String(request.by ?? 1));
-      const value = await kv.increment(context(request, timeout), request.key, by);
+      const value = await kv.increment(context(request, timeout, caller), request.key, by);
       return { value: String(value) as unknown as number };
     },
   );
 
-  methods.unary(method('Kv/Txn', v1.TxnRequest, v1.TxnReply), async (request, timeout) => {
-    const { succeeded, results } = await kv.txn(context(request, timeout), {
+  methods.unary(method('Kv/Txn', v1.TxnRequest, v1.TxnReply), async (request, timeout, caller) => {
+    const { succeeded, results } = await kv.txn(context(request, timeout, caller), {
       compare: request.compare.map(toCompare),
       success: request.success.map(toOperation),
       failure: request.failure.map(toOperation),
@@ -86,14 +87,17 @@ export function addKvMethods(methods: MethodRegistry, kv: KvService): void {
 
   methods.serverStream(
     method('Kv/Scan', v1.ScanRequest, v1.ScanReply),
-    async function* (request, timeout) {
+    async function* (request, timeout, _ended, caller) {
       const { prefix, start: from, end: to, reverse, keysOnly } = request;
       let remaining = request.limit || Number.POSITIVE_INFINITY;
       let cursor: Uint8Array | null = request.after ?? null;
       do {
         const limit = Math.min(remaining, SCAN_PAGE_KEYS);
         const query = { prefix, from, to, reverse, keysOnly, limit };
-        const page: ScanPage = await kv.scan(context(request, timeout), { ...query, cursor });
+        const page: ScanPage = await kv.scan(context(request, timeout, caller), {
+          ...query,
+          cursor,
+        });
         yield* toScanReplies(page.items);
         remaining -= page.items.length;
         cursor = page.cursor;
@@ -110,12 +114,13 @@ function context(
     idempotencyKey?: string;
   },
   timeout: Timeout,
+  caller: Caller,
 ): CallContext {
   const kind = READ_MODES[request.read ?? 0];
   if (kind === undefined) throw new RkvError('USAGE', `unknown read mode ${request.read}`);
   const read = toReadMode(kind, request.maxStalenessMs ?? undefined);
   const idempotencyKey = request.idempotencyKey || undefined;
-  return { database: request.database, timeoutMs: timeout(), read, idempotencyKey };
+  return { caller, database: request.database, timeoutMs: timeout(), read, idempotencyKey };
 }
 
 function toCondition({ ifAbsent, ifPresent, ifRevision }: rkv.v1.PutRequest) {

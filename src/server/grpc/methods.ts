@@ -14,6 +14,8 @@ import { encodeError } from '../../rpc/codec/client/error.js';
 import { Reader } from '../../rpc/codec/generated/runtime.js';
 import { finish } from '../../rpc/codec/wire.js';
 import { apiStatus } from '../api.js';
+import { NOT_LOGGED_IN } from '../auth/access-control.js';
+import type { Caller } from '../auth/caller.js';
 import { MAX_BATCH_KEYS } from '../kv-service.js';
 import type { GrpcServerLimits } from './types.js';
 
@@ -42,6 +44,15 @@ export const method = <Request, Response>(
   request,
   response: { encode: (value) => finish(response.encode(value)) },
 });
+
+/** A call's metadata is the only object that interceptors share with its handler. */
+const callers = new WeakMap<Metadata, Caller>();
+
+export const setCaller = (metadata: Metadata, caller: Caller): void =>
+  void callers.set(metadata, caller);
+
+export const callerOf = ({ metadata }: { readonly metadata: Metadata }): Caller =>
+  callers.get(metadata) ?? NOT_LOGGED_IN;
 
 export function toGrpcStatus(thrown: unknown): StatusObject {
   const error = toRkvError(thrown);
@@ -85,14 +96,17 @@ export class MethodRegistry {
 
   unary<Request, Response>(
     spec: Method<Request, Response>,
-    run: (request: Request, timeout: Timeout) => Promise<NoInfer<Response>>,
+    run: (request: Request, timeout: Timeout, caller: Caller) => Promise<NoInfer<Response>>,
   ): void {
     const handle = async (
       call: ServerUnaryCall<Buffer, Response>,
       done: sendUnaryData<Response>,
     ) => {
       try {
-        done(null, await run(decode(spec, call.request), this.#timeout(call.getDeadline())));
+        done(
+          null,
+          await run(decode(spec, call.request), this.#timeout(call.getDeadline()), callerOf(call)),
+        );
       } catch (thrown) {
         done(toGrpcStatus(thrown));
       }
@@ -107,6 +121,7 @@ export class MethodRegistry {
       request: Request,
       timeout: Timeout,
       ended: AbortSignal,
+      caller: Caller,
     ) => AsyncIterable<NoInfer<Response>>,
   ): void {
     const handle = async (call: ServerWritableStream<Buffer, Response>) => {
@@ -118,7 +133,12 @@ export class MethodRegistry {
       });
       try {
         const timeout = this.#timeout(call.getDeadline());
-        for await (const message of run(decode(spec, call.request), timeout, ended.signal)) {
+        for await (const message of run(
+          decode(spec, call.request),
+          timeout,
+          ended.signal,
+          callerOf(call),
+        )) {
           if (call.destroyed) return;
           await new Promise<void>((resolve) => {
             resume = resolve;

@@ -15,10 +15,12 @@ import { type Listener, listenForClients, peerAddress, plaintext } from '../../c
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { KV_SESSION_PATH } from '../../rpc/codec/client/admin.js';
 import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
+import { parseBasicAuth } from '../auth/credentials.js';
 import { addAdminMethods } from './admin-service.js';
+import { authorizeCalls } from './authorize.js';
 import { enforceDeadlines, observeCalls } from './interceptors.js';
 import { addKvMethods } from './kv-methods.js';
-import { MethodRegistry } from './methods.js';
+import { callerOf, MethodRegistry } from './methods.js';
 import { SessionStream } from './session-stream.js';
 import { addHealthService, addReflectionService } from './standard-services.js';
 import {
@@ -27,6 +29,7 @@ import {
   type GrpcServerLimits,
   type GrpcServerOptions,
 } from './types.js';
+import { addUserMethods } from './user-methods.js';
 
 type SessionCall = ServerDuplexStream<Buffer, Buffer>;
 
@@ -162,7 +165,17 @@ class SessionManager {
       cleanup();
       this.disconnectStalled(call.getPeer());
     };
-    const stream = new SessionStream(call, this.#options, this.#limits, onMalformed, onStalled);
+    const caller = callerOf(call);
+    const sessionOwner = parseBasicAuth(call.metadata.get('authorization')[0])?.user ?? caller.user;
+    const client = { caller, sessionOwner, address: call.getPeer() };
+    const stream = new SessionStream(
+      call,
+      client,
+      this.#options,
+      this.#limits,
+      onMalformed,
+      onStalled,
+    );
     this.#streams.add(stream);
     const unwatch = this.#options.admin.watchTopology((topology) => stream.onTopology(topology));
     const cleanup = (): void => {
@@ -197,6 +210,7 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
     interceptors: [
       observeCalls(options),
       enforceDeadlines(options.clock, limits, (peer) => sessions.disconnectStalled(peer)),
+      authorizeCalls(options.auth),
     ],
     'grpc.max_receive_message_length': limits.messageBytes,
     'grpc.max_send_message_length': limits.replyBytes + limits.messageBytes,
@@ -210,10 +224,11 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
   );
   const methods = new MethodRegistry(server, limits);
   addKvMethods(methods, options.kv);
-  methods.serverStream(WATCH_METHOD, (request, _timeout, ended) =>
-    options.watches.open(request, ended),
+  methods.serverStream(WATCH_METHOD, (request, _timeout, ended, caller) =>
+    options.watches.open(caller, request, ended),
   );
   addAdminMethods(methods, options.admin);
+  addUserMethods(methods, options.auth.users);
   const stopHealth = addHealthService(server, options.clock, options.isReady);
   if (options.reflection) addReflectionService(server);
   const listener = await startListener(server, options, sessions);

@@ -25,6 +25,8 @@ import {
   type WireResponse,
 } from '../../rpc/codec/client/response.js';
 import { WireError } from '../../rpc/codec/wire.js';
+import { type Caller, scopeSession } from '../auth/caller.js';
+import { ADMIN_COMMANDS } from '../auth/rules.js';
 import type { GrpcServerLimits, GrpcServerOptions } from './types.js';
 
 /** A slice is decoded in full before it runs, so a malformed slice has no effect. */
@@ -41,7 +43,19 @@ export interface FrameCall {
   end(): unknown;
 }
 
+interface SessionClient {
+  readonly caller: Caller;
+  readonly address: string;
+  /**
+   * The user name that the client sent. Unlike `caller.user`, it stays the same when access control
+   * is turned on, so a write that is retried at that moment is still deduplicated.
+   */
+  readonly sessionOwner: string;
+}
+
 export class SessionStream {
+  readonly #client: SessionClient;
+  #session = { received: '', scoped: '' };
   readonly #call: FrameCall;
   readonly #options: GrpcServerOptions;
   readonly #limits: GrpcServerLimits;
@@ -71,12 +85,14 @@ export class SessionStream {
    */
   constructor(
     call: FrameCall,
+    client: SessionClient,
     options: GrpcServerOptions,
     limits: GrpcServerLimits,
     onMalformed: (error: WireError) => void,
     onStalled: () => void,
   ) {
     this.#call = call;
+    this.#client = client;
     this.#options = options;
     this.#limits = limits;
     this.#onMalformed = onMalformed;
@@ -121,7 +137,20 @@ export class SessionStream {
         );
       }
     }
-    for (const request of requests) this.#onRequest(session, request);
+    if (session !== this.#session.received)
+      this.#session = {
+        received: session,
+        scoped: scopeSession(this.#client.sessionOwner, session),
+      };
+    for (const request of requests) this.#onRequest(this.#session.scoped, request);
+  }
+
+  #authorize(command: Command): RkvError | null {
+    const { caller, address } = this.#client;
+    const denial = caller.checkCommand(command);
+    if (ADMIN_COMMANDS.has(command.name))
+      this.#options.auth.audit(caller, address, command.name, denial);
+    return denial;
   }
 
   #onRequest(session: string, request: WireRequest): void {
@@ -131,7 +160,7 @@ export class SessionStream {
     const arrivedAt = this.#arrivedAt;
     const rejection = this.#draining
       ? new RkvError('NOT_READY', 'this node is stopping')
-      : this.#options.validator.check(command);
+      : (this.#options.validator.check(command) ?? this.#authorize(command));
     if (rejection !== null) {
       this.#observeLatency(arrivedAt);
       this.#reply(id, rejection);
@@ -149,7 +178,7 @@ export class SessionStream {
       deadline: (arrivedAt + timeoutMs) as MonoMs,
     };
     this.#options.router.execute(
-      buckets === undefined ? routed : { ...routed, buckets },
+      this.#client.caller.scope(buckets === undefined ? routed : { ...routed, buckets }),
       (result) => {
         this.#inFlight--;
         this.#inFlightBytes -= bytes;

@@ -4,6 +4,7 @@ import { type Static, type TSchema, Type } from '@sinclair/typebox';
 import type { FastifyReply } from 'fastify';
 import { RkvError } from '../../common/errors.js';
 import { type JobRequest, parseStartJobRequest, splitRequest } from '../../common/jobs.js';
+import { visibleStatus } from '../auth/visible-status.js';
 import {
   type App,
   MAX_TIMEOUT_MS,
@@ -114,14 +115,16 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     method: 'GET',
     url: '/v1/status',
     schema: operation('status', 'Get the status of the cluster', Status),
-    handler: ({ query }) => admin.status(timeout(query)),
+    handler: async ({ caller, query }) => visibleStatus(caller, await admin.status(timeout(query))),
   });
 
   app.route({
     method: 'GET',
     url: '/v1/shards',
     schema: operation('listShards', 'List the shards', Type.Pick(Status, ['shards'])),
-    handler: async ({ query }) => ({ shards: (await admin.status(timeout(query))).shards }),
+    handler: async ({ caller, query }) => ({
+      shards: visibleStatus(caller, await admin.status(timeout(query))).shards,
+    }),
   });
 
   app.route({

@@ -56,8 +56,8 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
       hide: true,
       querystring: strict({ key: Type.String(), database: Type.Integer(), cursor: Type.String() }),
     },
-    async handler({ query: { key, database, cursor } }): Promise<KeyDetails> {
-      const context = { database, timeoutMs: limits.defaultTimeoutMs };
+    async handler({ caller, query: { key, database, cursor } }): Promise<KeyDetails> {
+      const context = { caller, database, timeoutMs: limits.defaultTimeoutMs };
       const { type, revision, ttlMs, contents } = await kv.inspect(
         context,
         Buffer.from(key, 'latin1'),

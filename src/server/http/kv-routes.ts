@@ -16,6 +16,7 @@ import {
 } from '../../common/kv-json.js';
 import { MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
 import { COMPARE_OPERATORS, txnResultJson } from '../../common/txn.js';
+import type { Caller } from '../auth/caller.js';
 import {
   type CallContext,
   type Condition,
@@ -111,7 +112,8 @@ const OperationResult = Type.Object({
 });
 
 export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
-  const context = (query: Static<typeof ReadQuery>): CallContext => ({
+  const context = (caller: Caller, query: Static<typeof ReadQuery>): CallContext => ({
+    caller,
     database: query.database ?? 0,
     timeoutMs: requestTimeout(query, limits),
     read: toReadMode(
@@ -120,9 +122,10 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     ),
   });
   const writeContext = (
+    caller: Caller,
     query: Static<typeof WriteQuery>,
     headers: { 'idempotency-key'?: string },
-  ): CallContext => ({ ...context(query), idempotencyKey: headers['idempotency-key'] });
+  ): CallContext => ({ ...context(caller, query), idempotencyKey: headers['idempotency-key'] });
 
   app.route({
     method: 'GET',
@@ -140,7 +143,10 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       response: responses({ content: { [OCTET_STREAM]: { schema: RawValue } } }),
     },
     async handler(request, reply) {
-      const { value, revision, expiresAt } = await kv.get(context(request.query), pathKey(request));
+      const { value, revision, expiresAt } = await kv.get(
+        context(request.caller, request.query),
+        pathKey(request),
+      );
       const { 'if-match': ifMatch = '*', 'if-none-match': ifNoneMatch = '' } = request.headers;
       if (!matchesRevision(ifMatch, revision)) {
         throw new RkvError('CONDITION_FALSE', `the key has revision ${revision}`);
@@ -179,9 +185,9 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       response: responses(Type.Object({ ...KEY, revision: Type.Integer() })),
     },
     async handler(request, reply) {
-      const { query, body = EMPTY_BYTES } = request;
+      const { caller, query, body = EMPTY_BYTES } = request;
       const key = pathKey(request);
-      const revision = await kv.put(writeContext(query, request.headers), key, body, {
+      const revision = await kv.put(writeContext(caller, query, request.headers), key, body, {
         ttlMs: parseDuration('ttl', query.ttl),
         condition: parseCondition(request.headers),
       });
@@ -206,7 +212,11 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       const key = pathKey(request);
       const condition = parseCondition(request.headers);
       if (condition === 'absent') throw new RkvError('USAGE', 'DELETE supports only If-Match');
-      const deleted = await kv.delete(writeContext(request.query, request.headers), key, condition);
+      const deleted = await kv.delete(
+        writeContext(request.caller, request.query, request.headers),
+        key,
+        condition,
+      );
       return { ...bytesField('key', key), deleted };
     },
   });
@@ -234,7 +244,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
         Type.Object({ items: Type.Array(Item), cursor: nullable(Type.String()) }),
       ),
     },
-    async handler({ query }) {
+    async handler({ caller, query }) {
       const { limit = DEFAULT_SCAN_LIMIT, reverse = false, keysOnly = false } = query;
       const cursor = query.cursor ? decodeCursor(query.cursor) : null;
       if (query.cursor && cursor === null) {
@@ -242,7 +252,13 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       }
       const bytes = (text = '') => Buffer.from(text, 'latin1');
       const range = { prefix: bytes(query.prefix), from: bytes(query.from), to: bytes(query.to) };
-      const page = await kv.scan(context(query), { ...range, limit, reverse, keysOnly, cursor });
+      const page = await kv.scan(context(caller, query), {
+        ...range,
+        limit,
+        reverse,
+        keysOnly,
+        cursor,
+      });
       return {
         items: page.items.map((item) => scanItemJson(item, keysOnly)),
         cursor: page.cursor === null ? null : encodeCursor(page.cursor),
@@ -266,11 +282,15 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       response: responses(Type.Object({ ...KEY, value: Type.String() })),
     },
     async handler(request) {
-      const { query, body, headers } = request;
+      const { caller, query, body, headers } = request;
       if (body !== undefined) throw new RkvError('USAGE', 'pass the amount as ?by=N, with no body');
       rejectCondition(headers);
       const key = pathKey(request);
-      const value = await kv.increment(writeContext(query, headers), key, BigInt(query.by ?? 1));
+      const value = await kv.increment(
+        writeContext(caller, query, headers),
+        key,
+        BigInt(query.by ?? 1),
+      );
       return { ...bytesField('key', key), value: String(value) };
     },
   });
@@ -287,10 +307,10 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       body: Keys,
       response: responses(Type.Object({ items: Type.Array(Item) })),
     },
-    async handler({ query, body }) {
+    async handler({ caller, query, body }) {
       checkBatchSize(body.keys);
       const keys = body.keys.map(decodeKey);
-      const values = await kv.batchGet(context(query), keys);
+      const values = await kv.batchGet(context(caller, query), keys);
       const items = values.map((value, i) =>
         value === null ? notFoundJson(keys[i]!) : valueJson(keys[i]!, value),
       );
@@ -311,14 +331,14 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       body: strict({ items: Type.Array(strict({ ...KEY, ...VALUE })) }),
       response: responses(Type.Object({ written: Type.Integer() })),
     },
-    async handler({ query, body, headers }) {
+    async handler({ caller, query, body, headers }) {
       rejectCondition(headers);
       checkBatchSize(body.items);
       const items = body.items.map((item) => ({
         key: decodeKey(item),
         value: decodeBytesField('value', item.value, item.valueBase64),
       }));
-      await kv.batchPut(writeContext(query, headers), items);
+      await kv.batchPut(writeContext(caller, query, headers), items);
       return { written: items.length };
     },
   });
@@ -336,11 +356,14 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
       body: Keys,
       response: responses(Type.Object({ deleted: Type.Integer() })),
     },
-    async handler({ query, body, headers }) {
+    async handler({ caller, query, body, headers }) {
       rejectCondition(headers);
       checkBatchSize(body.keys);
       return {
-        deleted: await kv.batchDelete(writeContext(query, headers), body.keys.map(decodeKey)),
+        deleted: await kv.batchDelete(
+          writeContext(caller, query, headers),
+          body.keys.map(decodeKey),
+        ),
       };
     },
   });
@@ -364,9 +387,9 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
         Type.Object({ succeeded: Type.Boolean(), results: Type.Array(OperationResult) }),
       ),
     },
-    async handler({ query, body, headers }) {
+    async handler({ caller, query, body, headers }) {
       rejectCondition(headers);
-      return txnResultJson(await kv.txn(writeContext(query, headers), body));
+      return txnResultJson(await kv.txn(writeContext(caller, query, headers), body));
     },
   });
 }

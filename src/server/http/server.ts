@@ -9,6 +9,7 @@ import { MAX_KEY_BYTES } from '../../common/limits.js';
 import { listenOnIpv6Loopback, type TlsTerminator } from '../../common/listener.js';
 import { recordRequest } from '../api.js';
 import { addAdminRoutes, addHealthRoutes } from './admin-routes.js';
+import { authorizeRequests } from './authorize.js';
 import { addDashboardRoutes } from './dashboard-routes.js';
 import { limitBodies, serializePipelinedRequests } from './flow-control.js';
 import { addKvRoutes, KV_TAG } from './kv-routes.js';
@@ -37,11 +38,17 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     checkSameOrigin(request.headers, anyHost ? ['*'] : options.allowedHosts);
     done(stopping ? new RkvError('NOT_READY', 'this node is stopping') : undefined);
   });
+  authorizeRequests(app, options.auth);
   limitBodies(app, options.limits.bufferedBytes);
   reportOutcomes(app, options);
 
   await app.register(swagger, {
-    openapi: { openapi: '3.1.0', info: { title: 'rkv', version: options.release } },
+    openapi: {
+      openapi: '3.1.0',
+      info: { title: 'rkv', version: options.release },
+      components: { securitySchemes: { basic: { type: 'http', scheme: 'basic' } } },
+      security: [{}, { basic: [] }],
+    },
   });
   app.get('/openapi.json', { schema: { hide: true } }, async () => app.swagger());
   addKvRoutes(app, options);

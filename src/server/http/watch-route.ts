@@ -47,7 +47,7 @@ export function addWatchRoute(app: App, { watches, logger }: HttpServerOptions):
       headers: Type.Object({ 'last-event-id': optionalText('Overrides `resume`.') }),
       response: responses({ content: { [EVENT_STREAM]: { schema: Events } } }),
     },
-    async handler({ query, headers }, reply) {
+    async handler({ caller, query, headers }, reply) {
       const { key, prefix, initial, database = 0 } = query;
       if ((key === undefined) === (prefix === undefined))
         throw new RkvError('USAGE', 'pass exactly one of ?key= and ?prefix=');
@@ -64,7 +64,7 @@ export function addWatchRoute(app: App, { watches, logger }: HttpServerOptions):
       response.once('close', () => ended.abort());
       if (response.destroyed) ended.abort();
       try {
-        for await (const batch of watches.open(request, signal)) {
+        for await (const batch of watches.open(caller, request, signal)) {
           if (!response.headersSent) reply.hijack().raw.writeHead(200, HEADERS);
           if (!response.write(batch.map(formatEvent).join('')))
             await once(response, 'drain', { signal });

@@ -21,6 +21,8 @@ export interface NodeContext {
   readonly environment: Environment;
   readonly failure: FailureSignal;
   readonly joiner: Joiner;
+  /** The contents of `adminPasswordFile`, if it is set. */
+  readonly adminPassword: string | null;
   readonly metrics: NodeMetrics;
   /** Why this start must rebuild the store, or null for a normal start. */
   readonly storeDamage: string | null;

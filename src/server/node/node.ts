@@ -43,6 +43,7 @@ import { KvService } from '../kv-service.js';
 import type { RespServer } from '../resp/types.js';
 import { createValidator } from '../validator.js';
 import { WatchApi } from '../watch-api.js';
+import { readAdminPassword, startAccessControl } from './access-control.js';
 import { createAdmin } from './admin.js';
 import { bootstrapCluster } from './bootstrap.js';
 import { clockStatus } from './clock-monitor.js';
@@ -110,6 +111,7 @@ async function boot(
     faults === undefined ? baseEnvironment : faultyEnvironment(baseEnvironment, faults);
   validateListenAddresses(options);
   validateAdvertisedAddresses(options);
+  const adminPassword = await readAdminPassword(options);
   const joiner = new Joiner(nodeOptions, environment, logger);
   const dataDir = await environment.openDataDir({
     dir: options.dataDir,
@@ -134,6 +136,7 @@ async function boot(
     environment,
     failure: new FailureSignal(),
     joiner,
+    adminPassword,
     storeDamage: storeDamage ?? identity.storeDamage ?? null,
     metrics: new NodeMetrics(),
     closers: [() => dataDir.release()],
@@ -227,12 +230,17 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const validator = createValidator();
   const balancer = new Balancer({ ...deps, localReport: report, options, logger });
   const admin = createAdmin({ ...deps, localReport: report, options, balancer });
+  const accessControl = startAccessControl(context, deps);
+  closers.push(accessControl.close);
+  const { auth } = accessControl;
   const api = {
+    auth,
     kv: new KvService(router, validator, clock),
     watches: new WatchApi(watch, clock),
     admin,
     logger,
     isReady: () =>
+      auth.isReady &&
       raftStore.heartbeats.majorityAlive &&
       admin.topology().shards.every(({ leader }) => leader !== null),
   };
@@ -253,7 +261,10 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   closers.push(() => grpcServer.close());
   const { connected } = link;
   const respDeps = { options, logger, admin, validator, routing, connected, pubsub, blocking };
-  const redis = await startRespIfSupported({ ...deps, ...respDeps, keyspaceEvents }, environment);
+  const redis = await startRespIfSupported(
+    { ...deps, ...respDeps, keyspaceEvents, auth },
+    environment,
+  );
   if (redis !== null) closers.push(() => redis.close());
   const httpOptions = httpServerOptions({ ...api, metrics: context.metrics.api.http }, options);
   const { availableBytes } = local.diskSpace;
@@ -283,7 +294,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         raftStore,
         storage,
         transport,
-        servers: [api.watches, watch, grpcServer, redis, http, blocking].filter(
+        servers: [api.watches, watch, grpcServer, redis, http, blocking, accessControl].filter(
           (server) => server !== null,
         ),
       }),

@@ -17,6 +17,7 @@ import type { Options } from '../../config/options.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Log } from '../../storage/wal/log.js';
 import type { Admin } from '../admin.js';
+import type { AccessControl } from '../auth/access-control.js';
 import type {
   RespLimits,
   RespLogger,
@@ -44,6 +45,7 @@ export interface NodeRespDeps {
   readonly keyspaceEvents: KeyspaceEventSetting;
   readonly routing: RouterDeps;
   readonly admin: Admin;
+  readonly auth: AccessControl;
   readonly validator: CommandValidator;
   /** Connected peers, with the time of connection. */
   readonly connected: ReadonlyMap<NodeId, EpochMs>;
@@ -136,6 +138,7 @@ export async function startNodeRespServer(
     router,
     blocking: deps.blocking,
     pubsub: deps.pubsub,
+    auth: deps.auth,
     validator,
     clock,
     logger,

@@ -4,6 +4,8 @@ import type { Waiter } from '../../cluster/blocking/waiter.js';
 import type { Command } from '../../common/request.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import type { Args } from '../../kv/commands/spec.js';
+import { NOT_LOGGED_IN } from '../auth/access-control.js';
+import type { Caller } from '../auth/caller.js';
 import type { Protocol } from './codec/reply-writer.js';
 import type { ClientSubscriber, PushTarget } from './subscriber.js';
 import type { RespLimits } from './types.js';
@@ -17,6 +19,8 @@ export interface ClientControl extends PushTarget {
   /** Closes the connection after sending pending replies. */
   endWhenSent(): void;
   setProtocol(protocol: Protocol): void;
+  /** Changes the user, and ends any wait or subscription that the new one may not have. */
+  setCaller(caller: Caller): void;
   /** Whether all replies have been written to the socket. */
   readonly idle: boolean;
   /** Bytes received but not yet parsed. */
@@ -34,6 +38,8 @@ export class Client {
   readonly connectedAt: number;
   readonly control: ClientControl;
   lastActiveAt: number;
+  /** Set through `control.setCaller`. */
+  caller = NOT_LOGGED_IN;
   name = '';
   libName = '';
   libVersion = '';

@@ -7,14 +7,28 @@
  * and the requests are buffered, which is usually far cheaper than buffering their replies.
  */
 import type { Socket } from 'node:net';
+import type { Timer } from '../../common/clock.js';
+import type { Caller } from '../auth/caller.js';
+import { mayKeepListening } from './authorize.js';
 import { Client, type ClientControl, type Mode } from './client.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
 import { Pipeline } from './pipeline.js';
 import type { RespContext } from './registry.js';
+import type { RespLimits } from './types.js';
 
 /** While commands wait for the cluster, the socket is paused once this much input is buffered. */
 const MAX_UNREAD_BYTES = 64 * 1024;
+
+const LOGIN_TIMEOUT_MS = 10_000;
+/** The request limits are those of Redis. The output limit prevents CVE-2025-21605. */
+const LIMITS_BEFORE_LOGIN = {
+  maxArguments: 10,
+  maxBulkBytes: 16 * 1024,
+  maxInlineBytes: 16 * 1024,
+  inputBytes: MAX_UNREAD_BYTES,
+  unsentBytes: 64 * 1024,
+};
 
 export class Connection implements ClientControl {
   readonly client: Client;
@@ -23,6 +37,9 @@ export class Connection implements ClientControl {
   readonly #parser: RequestParser;
   readonly #out = new ReplyWriter(2);
   readonly #pipeline: Pipeline;
+  #limits: RespLimits;
+  #loginTimer: Timer | null = null;
+  #unwatchCaller: (() => void) | null = null;
   #arrivedAt = 0;
   #pumping = false;
   #flushScheduled = false;
@@ -51,6 +68,8 @@ export class Connection implements ClientControl {
     this.#pipeline = new Pipeline(context, this.client, this.#out, {
       onProgress: () => this.#onProgress(),
     });
+    this.#limits = context.limits;
+    this.setCaller(context.auth.anonymous());
   }
 
   get unreadBytes(): number {
@@ -68,6 +87,29 @@ export class Connection implements ClientControl {
   setProtocol(protocol: Protocol): void {
     this.#out.protocol = protocol;
     this.client.protocol = protocol;
+  }
+
+  setCaller(next: Caller): void {
+    if (this.#closed) return;
+    const { auth, clock, limits, monitors } = this.#context;
+    const { client } = this;
+    const caller = auth.renew(next);
+    client.caller = caller;
+    this.#unwatchCaller?.();
+    this.#unwatchCaller = caller.onRevoked(() => {
+      this.setCaller(caller);
+      if (!client.caller.isAuthenticated) this.endWhenSent();
+    });
+    if (caller.isAuthenticated) {
+      this.#loginTimer?.cancel();
+      this.#loginTimer = null;
+    } else this.#loginTimer ??= clock.after(LOGIN_TIMEOUT_MS, () => this.destroy());
+    this.#limits = caller.isAuthenticated ? limits : { ...limits, ...LIMITS_BEFORE_LOGIN };
+    this.#parser.limits = this.#limits;
+    this.#pipeline.reauthorizeWait();
+    if (mayKeepListening(client)) return;
+    monitors.delete(client);
+    this.endWhenSent();
   }
 
   sendMonitorLine(line: string): void {
@@ -120,6 +162,8 @@ export class Connection implements ClientControl {
 
   onClose(): void {
     this.#closed = true;
+    this.#loginTimer?.cancel();
+    this.#unwatchCaller?.();
     this.#pipeline.close();
     this.#context.onDisconnect(this.client);
   }
@@ -146,7 +190,7 @@ export class Connection implements ClientControl {
   /** Starts buffered commands until the input runs out or a limit is reached. */
   #pump(): void {
     if (this.#pumping || this.#closed) return;
-    const { unsentBytes } = this.#context.limits;
+    const { unsentBytes } = this.#limits;
     this.#pumping = true;
     let more = true;
     while (more && !this.#draining && this.#pipeline.canAccept && this.unsentBytes < unsentBytes) {
@@ -170,7 +214,7 @@ export class Connection implements ClientControl {
   }
 
   #applyBackPressure(hasBacklog: boolean): void {
-    const { inputBytes, stallTimeoutMs } = this.#context.limits;
+    const { inputBytes, stallTimeoutMs } = this.#limits;
     // A paused socket would not report the disconnect of a blocked client.
     const isWaiting = this.client.waiter !== null;
     if (isWaiting && this.unreadBytes >= inputBytes) this.#pipeline.stopBlocking();

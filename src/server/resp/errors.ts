@@ -23,6 +23,7 @@ const PREFIX: Partial<Record<ErrorCode, string>> = {
 
 /** Formats an error reply, without the leading `-`. */
 export function errorText(error: RkvError): string {
+  if (error.code === 'UNAUTHENTICATED') return 'NOAUTH Authentication required.';
   const prefix = PREFIX[error.code] ?? 'ERR';
   const shard = error.details.shard === undefined ? '' : ` (shard ${error.details.shard})`;
   switch (error.kind) {

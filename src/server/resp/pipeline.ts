@@ -16,6 +16,7 @@ import type { MonoMs } from '../../common/ids.js';
 import { errorReply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import { planWait, type WaitPlan } from '../../kv/commands/blocking.js';
+import { authorize, needsAdmin } from './authorize.js';
 import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
 import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
@@ -26,7 +27,7 @@ import { KeyOrder } from './key-order.js';
 import { feedMonitors } from './monitor.js';
 import { enqueue, flagTransactionError } from './multi.js';
 import { PendingCommand } from './pending-command.js';
-import type { LocalSpec, Ordering, RespContext } from './registry.js';
+import type { LocalSpec, Ordering, RegisteredCommand, RespContext } from './registry.js';
 import { keyIndexes } from './registry.js';
 import { resolveCommand, restrictToSubscriberMode } from './resolve.js';
 import { reportHandlerError, resultBytes, writeResult } from './results.js';
@@ -143,6 +144,7 @@ export class Pipeline {
       return;
     }
     client.lastCommand = entry.fullName;
+    if (!this.#admit(entry, parsed, silent)) return;
     if (this.#context.monitors.size > 0) feedMonitors(this.#context, client, entry, parsed);
     if (client.transaction !== null && !RUNS_IN_MULTI.has(entry.fullName)) {
       const errorMessage = enqueue(this.#context, client, entry, parsed);
@@ -160,6 +162,35 @@ export class Pipeline {
     const { spec } = entry;
     if (spec.kind === 'data') this.#startData(pending);
     else if (spec.kind === 'local') this.#startLocal(pending, spec);
+  }
+
+  /** Replies with an error and returns false unless the client may run the command. */
+  #admit(entry: RegisteredCommand, parsed: Parsed, silent: boolean): boolean {
+    const { auth } = this.#context;
+    if (!auth.isEnabled) return true;
+    const client = this.#client;
+    const denial = client.caller.isUnrestricted
+      ? null
+      : authorize(this.#context, client, entry, parsed.args(entry.nameTokens));
+    if (needsAdmin(entry)) auth.audit(client.caller, client.address, entry.fullName, denial);
+    if (denial === null) return true;
+    entry.stats.rejected++;
+    this.replyError(flagTransactionError(client, errorText(denial)), silent);
+    return false;
+  }
+
+  /** Fails a command whose permission was revoked while it was queued. */
+  #rejectIfRevoked(pending: PendingCommand): boolean {
+    const denial = authorize(this.#context, this.#client, pending.entry, pending.args);
+    if (denial !== null) this.#onResult(pending, denial);
+    return denial !== null;
+  }
+
+  /** Unblocks the client with an error if it may no longer run its blocking command. */
+  reauthorizeWait(): void {
+    const { waiter, caller } = this.#client;
+    const denial = waiter && this.#barrier && caller.checkCommand(this.#barrier.command);
+    if (denial) waiter?.cancel(errorReply(denial.code, errorText(denial)));
   }
 
   #waitForUnpause(): void {
@@ -292,7 +323,7 @@ export class Pipeline {
     const { router, clock, limits } = this.#context;
     // The timeout starts now, so waiting for earlier commands does not count against it.
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
-    router.execute({ command, requestId: null, read, deadline }, done);
+    router.execute(this.#client.caller.scope({ command, requestId: null, read, deadline }), done);
   }
 
   #onResult(pending: PendingCommand, result: RoutedResponse): void {
@@ -357,7 +388,7 @@ export class Pipeline {
         client: this.#client,
         context: this.#context,
         out,
-        execute: (command) => this.#context.execute(command),
+        execute: (command) => this.#context.execute(this.#client.caller, command),
       });
     } catch (thrown) {
       out.error(reportHandlerError(this.#context, pending.entry, thrown));
@@ -388,9 +419,12 @@ export class Pipeline {
     const { spec } = barrier.entry;
     if (spec.kind === 'local') {
       this.#context.scheduler.run(() => {
-        if (!this.#closed) this.#runLocal(barrier, spec, true);
+        if (!this.#closed && !this.#rejectIfRevoked(barrier)) this.#runLocal(barrier, spec, true);
       });
-    } else if (spec.flags.includes('blocking')) this.#executeBlocking(barrier);
+      return;
+    }
+    if (this.#rejectIfRevoked(barrier)) return;
+    if (spec.flags.includes('blocking')) this.#executeBlocking(barrier);
     else this.#execute(barrier);
   }
 

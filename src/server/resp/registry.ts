@@ -12,6 +12,8 @@ import type { Clock } from '../../common/clock.js';
 import type { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import type { Command } from '../../common/request.js';
 import type { Args, BaseSpec } from '../../kv/commands/spec.js';
+import type { AccessControl } from '../auth/access-control.js';
+import type { Caller } from '../auth/caller.js';
 import type { CommandValidator } from '../validator.js';
 import type { Client, Clients } from './client.js';
 import { NameTable } from './codec/name-table.js';
@@ -160,6 +162,7 @@ export interface RespContext {
   readonly router: Router;
   readonly blocking: BlockingService;
   readonly pubsub: PubSub;
+  readonly auth: AccessControl;
   readonly validator: CommandValidator;
   readonly clock: Clock;
   readonly logger: RespLogger;
@@ -182,8 +185,12 @@ export interface RespContext {
   readonly startedAt: number;
   /** Set during shutdown, to reject new connections. */
   draining: boolean;
-  /** Routes a command directly, bypassing the connection's pipeline. */
-  execute(command: Command, scope?: Pick<RoutedRequest, 'buckets'>): Promise<RoutedResponse>;
+  /** Routes an authorized command directly, bypassing the connection's pipeline. */
+  execute(
+    caller: Caller,
+    command: Command,
+    scope?: Pick<RoutedRequest, 'buckets'>,
+  ): Promise<RoutedResponse>;
   /** Returns the redirection error for a cluster client, or null to serve the command here. */
   checkRedirect(
     client: Client,

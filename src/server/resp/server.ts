@@ -156,6 +156,7 @@ function createContext(options: RespServerOptions): RespContext {
     router,
     blocking: options.blocking,
     pubsub: options.pubsub,
+    auth: options.auth,
     validator,
     clock,
     logger,
@@ -174,11 +175,11 @@ function createContext(options: RespServerOptions): RespContext {
     debugCommand: options.debugCommand,
     startedAt: clock.monotonic(),
     draining: false,
-    execute: (command, scope) =>
+    execute: (caller, command, scope) =>
       new Promise((resolve) => {
         const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
         const request = { command, requestId: null, read: LINEARIZABLE, deadline, ...scope };
-        router.execute(request, resolve);
+        router.execute(caller.scope(request), resolve);
       }),
     checkRedirect: (client, entry, args) => checkRedirect(node, client, entry, args),
     onDisconnect(client) {

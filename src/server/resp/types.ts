@@ -8,6 +8,7 @@ import type { Clock } from '../../common/clock.js';
 import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiMetrics } from '../../common/metrics.js';
 import type { ClusterStatus } from '../../common/status.js';
+import type { AccessControl } from '../auth/access-control.js';
 import type { CommandValidator } from '../validator.js';
 import type { RequestLimits } from './codec/request-parser.js';
 
@@ -130,6 +131,7 @@ export interface RespServerOptions {
   readonly router: Router;
   readonly blocking: BlockingService;
   readonly pubsub: PubSub;
+  readonly auth: AccessControl;
   readonly validator: CommandValidator;
   readonly clock: Clock;
   readonly metrics?: ApiMetrics;

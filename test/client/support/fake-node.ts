@@ -24,6 +24,7 @@ import { KvService } from '../../../src/server/kv-service.js';
 import { createValidator } from '../../../src/server/validator.js';
 import { WatchApi } from '../../../src/server/watch-api.js';
 import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
+import { memoryAccessControl } from '../../server/auth/support.js';
 import { FakeJobs } from './fake-jobs.js';
 
 /** State shared by the nodes of a fake cluster: the data and the deduplication table. */
@@ -193,6 +194,7 @@ export async function startFakeNode(
     clock: systemClock,
     kv: new KvService(router, createValidator(), systemClock),
     watches: new WatchApi({ watch: options.watch ?? (() => Readable.from([])) }, systemClock),
+    auth: memoryAccessControl().auth,
     isReady: () => true,
     reflection: false,
     metrics: new ApiMetrics(),

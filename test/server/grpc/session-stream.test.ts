@@ -11,6 +11,7 @@ import {
 } from '../../../src/server/grpc/types.js';
 import { createValidator } from '../../../src/server/validator.js';
 import { manualClock } from '../../support/manual-clock.js';
+import { memoryAccessControl } from '../auth/support.js';
 
 const get = (id: number): WireRequest => ({
   id,
@@ -76,6 +77,7 @@ function open(limits: Partial<GrpcServerLimits> = {}, costMs = 0) {
   } as Partial<GrpcServerOptions> as GrpcServerOptions;
   const stream = new SessionStream(
     call,
+    { caller: memoryAccessControl().auth.anonymous(), sessionOwner: 'default', address: '' },
     options,
     { ...DEFAULT_GRPC_LIMITS, ...limits },
     (error) => {

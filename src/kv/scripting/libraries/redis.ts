@@ -76,9 +76,12 @@ export function redisLibrary(script: () => Invocation): Library {
       return 0;
     },
     acl_check_cmd(lua) {
-      if (withTokens(lua, (tokens) => script().isKnownCommand(tokens)) !== true)
+      const isPermitted = withTokens(lua, (tokens) =>
+        script().isKnownCommand(tokens) ? script().isPermitted(tokens) : null,
+      );
+      if (typeof isPermitted !== 'boolean')
         raise(lua, 'Invalid command passed to redis.acl_check_cmd()');
-      return lua.push(true);
+      return lua.push(isPermitted);
     },
     // The message is discarded: an attempt may be repeated, so it must have no outside effects.
     log(lua) {

@@ -126,5 +126,11 @@ export const ADMIN_METHODS = {
   balance: method('Balance', jsonCodec, jsonCodec),
   serveNode: method('ServeNode', node, empty),
   removeNode: method('RemoveNode', node, empty),
+  listUsers: method('ListUsers', empty, jsonCodec),
+  addUser: method('AddUser', jsonCodec, jsonCodec),
+  updateUser: method('UpdateUser', jsonCodec, jsonCodec),
+  removeUser: method('RemoveUser', jsonCodec, jsonCodec),
+  exportUsers: method('ExportUsers', empty, jsonCodec),
+  importUsers: method('ImportUsers', jsonCodec, jsonCodec),
   localRead: method('LocalRead', localRead, localReadReply),
 } as const;

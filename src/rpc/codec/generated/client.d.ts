@@ -4526,6 +4526,130 @@ export namespace rkv {
         }
 
         /**
+         * Properties of a ListUsersRequest.
+         * @deprecated Use rkv.v1.ListUsersRequest.$Properties instead.
+         */
+        interface IListUsersRequest extends rkv.v1.ListUsersRequest.$Properties {
+        }
+
+        /** Represents a ListUsersRequest. */
+        class ListUsersRequest {
+
+            /**
+             * Constructs a new ListUsersRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ListUsersRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new ListUsersRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ListUsersRequest instance
+             */
+            static create(properties: rkv.v1.ListUsersRequest.$Shape): rkv.v1.ListUsersRequest & rkv.v1.ListUsersRequest.$Shape;
+            static create(properties?: rkv.v1.ListUsersRequest.$Properties): rkv.v1.ListUsersRequest;
+
+            /**
+             * Encodes the specified ListUsersRequest message. Does not implicitly {@link rkv.v1.ListUsersRequest.verify|verify} messages.
+             * @param message ListUsersRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ListUsersRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ListUsersRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ListUsersRequest & rkv.v1.ListUsersRequest.$Shape} ListUsersRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ListUsersRequest & rkv.v1.ListUsersRequest.$Shape;
+        }
+
+        namespace ListUsersRequest {
+
+            /** Properties of a ListUsersRequest. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ListUsersRequest. */
+            type $Shape = rkv.v1.ListUsersRequest.$Properties;
+        }
+
+        /**
+         * Properties of a UserJson.
+         * @deprecated Use rkv.v1.UserJson.$Properties instead.
+         */
+        interface IUserJson extends rkv.v1.UserJson.$Properties {
+        }
+
+        /** Represents a UserJson. */
+        class UserJson {
+
+            /**
+             * Constructs a new UserJson.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.UserJson.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** UserJson json. */
+            json: string;
+
+            /**
+             * Creates a new UserJson instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns UserJson instance
+             */
+            static create(properties: rkv.v1.UserJson.$Shape): rkv.v1.UserJson & rkv.v1.UserJson.$Shape;
+            static create(properties?: rkv.v1.UserJson.$Properties): rkv.v1.UserJson;
+
+            /**
+             * Encodes the specified UserJson message. Does not implicitly {@link rkv.v1.UserJson.verify|verify} messages.
+             * @param message UserJson message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.UserJson.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a UserJson message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.UserJson & rkv.v1.UserJson.$Shape} UserJson
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.UserJson & rkv.v1.UserJson.$Shape;
+        }
+
+        namespace UserJson {
+
+            /** Properties of a UserJson. */
+            interface $Properties {
+
+                /** UserJson json */
+                json?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a UserJson. */
+            type $Shape = rkv.v1.UserJson.$Properties;
+        }
+
+        /**
          * Properties of an OptionsRequest.
          * @deprecated Use rkv.v1.OptionsRequest.$Properties instead.
          */

@@ -62,7 +62,7 @@ const NO_BYTES = Buffer.alloc(0);
 export class RequestParser {
   /** The current request, valid until the next call to `next`. */
   readonly command = new Command();
-  readonly #limits: RequestLimits;
+  limits: RequestLimits;
   #error: string | null = null;
   #phase = START;
   #chunk: Buffer = NO_BYTES;
@@ -81,7 +81,7 @@ export class RequestParser {
 
   constructor(limits: RequestLimits = DEFAULT_REQUEST_LIMITS) {
     assert(limits.maxRequestBytes < 2 ** 30, 'maxRequestBytes must be below 1 GiB');
-    this.#limits = limits;
+    this.limits = limits;
   }
 
   /** The protocol error that stopped the parser, or null. */
@@ -181,7 +181,7 @@ export class RequestParser {
     const errorMessage = 'Protocol error: invalid multibulk length';
     if (!this.#readNumber(errorMessage)) return false;
     const count = this.#lengthParser.value;
-    if (count > this.#limits.maxArguments) return this.#fail(errorMessage);
+    if (count > this.limits.maxArguments) return this.#fail(errorMessage);
     if (count <= 0) {
       this.#resetRequest();
       return false;
@@ -195,7 +195,7 @@ export class RequestParser {
    * Fast path for arguments that are entirely in this chunk. Others go through the state machine.
    */
   #onArguments(): boolean {
-    const { maxBulkBytes, maxRequestBytes } = this.#limits;
+    const { maxBulkBytes, maxRequestBytes } = this.limits;
     const chunk = this.#chunk;
     const bias = this.#bias;
     const last = chunk.length - SHORT_LENGTH_LINE;
@@ -239,9 +239,9 @@ export class RequestParser {
     const errorMessage = 'Protocol error: invalid bulk length';
     if (!this.#readNumber(errorMessage)) return false;
     const length = this.#lengthParser.value;
-    if (length < 0 || length > this.#limits.maxBulkBytes) return this.#fail(errorMessage);
+    if (length < 0 || length > this.limits.maxBulkBytes) return this.#fail(errorMessage);
     this.#argumentStart = this.#offset + this.#bias;
-    if (this.#argumentStart + length + 2 > this.#limits.maxRequestBytes) {
+    if (this.#argumentStart + length + 2 > this.limits.maxRequestBytes) {
       return this.#fail('Protocol error: too big request');
     }
     this.#missing = length;
@@ -276,7 +276,7 @@ export class RequestParser {
   #onInline(): boolean {
     const newline = this.#chunk.indexOf(LF, this.#offset);
     const end = newline < 0 ? this.#chunk.length : newline;
-    if (end + this.#bias > this.#limits.maxInlineBytes) {
+    if (end + this.#bias > this.limits.maxInlineBytes) {
       return this.#fail('Protocol error: too big inline request');
     }
     if (newline < 0) {

@@ -95,7 +95,8 @@ function killFilters({
         break;
       }
       case 'USER':
-        if (value !== 'default') return `ERR No such user '${value}'`;
+        if (!context.auth.hasUser(value)) return `ERR No such user '${value}'`;
+        filters.set(token, (candidate) => candidate.caller.user === value);
         break;
       case 'MAXAGE': {
         const seconds = parsePositiveInteger(args[i + 1]);
@@ -190,7 +191,7 @@ function formatClientLine(client: Client, now: number): string {
     ['tot-mem', control.unreadBytes + control.unsentBytes],
     ['events', 'r'],
     ['cmd', client.lastCommand],
-    ['user', 'default'],
+    ['user', client.caller.user],
     ['redir', -1],
     ['resp', client.protocol],
     ['lib-name', client.libName],

@@ -2,7 +2,10 @@
 
 import { EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/decimal.js';
-import { optionToken } from '../../../kv/commands/args.js';
+import { DEFAULT_USER } from '../../../common/users.js';
+import { arg, optionToken } from '../../../kv/commands/args.js';
+import { CommandError } from '../../../kv/txn/errors.js';
+import type { Credentials } from '../../auth/credentials.js';
 import { parseDatabase } from '../database.js';
 import type { LocalCall, LocalSpec } from '../registry.js';
 import { REDIS_VERSION } from '../types.js';
@@ -14,6 +17,8 @@ const NO_AUTH_FLAGS = ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow
 const NO_PASSWORD =
   'ERR AUTH <password> called without any password configured for the default user. ' +
   'Are you sure your configuration is correct?';
+const HELLO_NEEDS_LOGIN =
+  'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time';
 const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.';
 
 /** Limit on each of a client's name, library name and library version. */
@@ -42,18 +47,28 @@ function ping({ args, client, out }: LocalCall): void {
   else out.bulk(message);
 }
 
-/** The only user is `default`. It has no password, so any password is accepted, as in Redis. */
-function auth({ args, out }: LocalCall): void {
-  const [first] = args;
-  if (args.length > 2) out.error('ERR syntax error');
-  else if (args.length === 1) out.error(NO_PASSWORD);
-  else if (toByteKey(first as Uint8Array) === 'default') out.ok();
-  else out.error(WRONG_PASSWORD);
+/** After a failure, the connection keeps its previous user. */
+async function logIn({ client, context }: LocalCall, credentials: Credentials): Promise<void> {
+  const caller = context.auth.renew(await context.auth.login(credentials, client.address));
+  const error = caller.check([]);
+  if (error !== null)
+    throw error.code === 'UNAUTHENTICATED' ? new CommandError(WRONG_PASSWORD, error.code) : error;
+  client.control.setCaller(caller);
+}
+
+async function auth(call: LocalCall): Promise<void> {
+  const { args, context, out } = call;
+  if (args.length > 2) return out.error('ERR syntax error');
+  if (args.length === 1 && context.auth.anonymous().isAuthenticated) return out.error(NO_PASSWORD);
+  const user = args.length === 1 ? DEFAULT_USER : toByteKey(arg(args, 0));
+  await logIn(call, { user, password: arg(args, args.length - 1) });
+  out.ok();
 }
 
 interface HelloOptions {
   protocol: 2 | 3 | null;
   name: string | null;
+  credentials?: Credentials;
 }
 
 /** Parses HELLO [version [AUTH user password] [SETNAME name]], or returns an error. */
@@ -69,7 +84,10 @@ function parseHello({ args }: LocalCall): HelloOptions | string {
     const token = optionToken(options[i]);
     const remaining = options.length - i - 1;
     if (token === 'AUTH' && remaining >= 2) {
-      if (toByteKey(options[i + 1] as Uint8Array) !== 'default') return WRONG_PASSWORD;
+      requested.credentials = {
+        user: toByteKey(arg(options, i + 1)),
+        password: arg(options, i + 2),
+      };
       i += 2;
     } else if (token === 'SETNAME' && remaining >= 1) {
       const name = options[++i] as Uint8Array;
@@ -83,13 +101,15 @@ function parseHello({ args }: LocalCall): HelloOptions | string {
   return requested;
 }
 
-function hello(call: LocalCall): void {
+async function hello(call: LocalCall): Promise<void> {
   const { client, out } = call;
   const requested = parseHello(call);
   if (typeof requested === 'string') {
     out.error(requested);
     return;
   }
+  if (requested.credentials !== undefined) await logIn(call, requested.credentials);
+  if (!client.caller.isAuthenticated) return out.error(HELLO_NEEDS_LOGIN);
   if (requested.name !== null) client.name = requested.name;
   if (requested.protocol !== null) {
     client.control.setProtocol(requested.protocol);
@@ -126,6 +146,7 @@ function select({ args, client, out }: LocalCall): void {
 function reset({ client, context, out }: LocalCall): void {
   context.monitors.delete(client);
   client.reset();
+  client.control.setCaller(context.auth.anonymous());
   client.control.setProtocol(2);
   out.simple('RESET');
 }
@@ -172,8 +193,9 @@ export const CONNECTION_SPECS: readonly LocalSpec[] = [
     flags: NO_AUTH_FLAGS,
     acl: ACL,
     since: '1.0.0',
-    summary: 'Authenticates; the default user has no password.',
-    differs: 'There is only the default user, and it has no password.',
+    summary: 'Logs in as a user.',
+    differs: 'The connection closes when the password is removed or the user is disabled.',
+    isBarrier: true,
     secrets: (args) => args.map((_, i) => i),
     handle: auth,
   },

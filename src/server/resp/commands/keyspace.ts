@@ -196,7 +196,9 @@ async function keys(call: LocalCall): Promise<void> {
 async function dbsize({ client, context, out }: LocalCall): Promise<void> {
   const command: Command = { name: 'dbsize', database: client.database, args: [] };
   const ranges = visibleBuckets(context.node, client);
-  const results = await Promise.all(ranges.map((buckets) => context.execute(command, { buckets })));
+  const results = await Promise.all(
+    ranges.map((buckets) => context.execute(client.caller, command, { buckets })),
+  );
   out.integer(results.reduce((sum: number, result) => sum + Number(unwrapReply(result)), 0));
 }
 

@@ -1,6 +1,7 @@
 /** The specs of all implemented RESP commands. */
 
 import type { RespSpec } from '../registry.js';
+import { ACL_SPECS } from './acl.js';
 import { CLIENT_SPECS } from './client.js';
 import { CLUSTER_SPECS } from './cluster.js';
 import { COMMAND_SPECS } from './command.js';
@@ -17,6 +18,7 @@ import { TRANSACTION_SPECS } from './transactions.js';
 
 export const RESP_SPECS: readonly RespSpec[] = withDataCommands([
   ...CONNECTION_SPECS,
+  ...ACL_SPECS,
   ...COMMAND_SPECS,
   ...CLIENT_SPECS,
   ...CLUSTER_SPECS,

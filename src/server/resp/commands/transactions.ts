@@ -9,6 +9,7 @@ import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../../common/limits.js';
 import { isArrayReply, isErrorReply, type Reply, unwrapReply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
 import { encodeExec } from '../../../kv/commands/transaction.js';
+import { authorize } from '../authorize.js';
 import type { Watched } from '../client.js';
 import { type QueuedCommand, Transaction } from '../client.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
@@ -116,6 +117,9 @@ async function executeAtomically(
   const command = encodeExec({ watched, commands }, client.database);
   const rejection = context.validator.check(command);
   if (rejection !== null) return `EXECABORT ${errorText(rejection)}`;
+  // The user may have lost a permission since the commands were queued.
+  const denial = client.caller.checkCommand(command);
+  if (denial !== null) return errorText(denial);
   const result = await execute(command);
   if (result instanceof RkvError) return errorText(result);
   if (isErrorReply(result)) return result.text;
@@ -179,6 +183,8 @@ async function runLocal(call: LocalCall, entry: RegisteredCommand): Promise<numb
   // Buffer the reply: a handler that throws midway must still produce exactly one value.
   const writer = new ReplyWriter(client.protocol);
   try {
+    const denial = authorize(context, client, entry, call.args);
+    if (denial !== null) throw denial;
     await spec.handle({ ...call, out: writer });
     const bytes = writer.pendingBytes;
     for (const chunk of writer.take()) out.raw(chunk);

@@ -22,6 +22,7 @@ import type {
 } from '../../../../src/server/resp/types.js';
 import { createValidator } from '../../../../src/server/validator.js';
 import { MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
+import { memoryAccessControl } from '../../auth/support.js';
 
 export interface HeldRequest {
   readonly command: Command;
@@ -164,6 +165,7 @@ export const serverOptions = (router: Router, nodeId = 1): RespServerOptions => 
   validator: createValidator(),
   clock: systemClock,
   logger: quiet,
+  auth: memoryAccessControl().auth,
   node: fakeNode(nodeId),
   debugCommand: false,
 });

@@ -1,0 +1,75 @@
+/** Flags and output shared by the `rkv user` commands. */
+import { text } from 'node:stream/consumers';
+import { Args, Flags, type Interfaces } from '@oclif/core';
+import { RkvError } from '../common/errors.js';
+import { type Grants, RIGHTS, type User } from '../common/users.js';
+import { parsePassword, readPasswordFile } from '../config/password-file.js';
+import { canPrompt, prompt } from './prompt.js';
+import type { TableRenderer } from './table.js';
+
+export const userArgs = { name: Args.string({ description: 'User name', required: true }) };
+
+const patterns = (description: string) =>
+  Flags.string({
+    description: `${description}; repeatable`,
+    helpValue: '<glob>',
+    multiple: true,
+    multipleNonGreedy: true,
+  });
+
+export const grantFlags = {
+  rights: Flags.option({
+    description: 'Comma-separated rights',
+    options: RIGHTS,
+    multiple: true,
+    multipleNonGreedy: true,
+    delimiter: ',',
+  })(),
+  keys: patterns('Keys to which the read and write rights apply'),
+  'read-keys': patterns('Further keys that may only be read'),
+  channels: patterns('Pub/sub channels'),
+};
+
+export const newPasswordFlag = {
+  'new-password-file': Flags.string({
+    description: "File with the user's new password, or - for stdin. Default: ask.",
+    helpValue: '<file>',
+  }),
+};
+
+/** Returns the grants that the flags set. An empty pattern stands for none. */
+export function grantsFromFlags(
+  flags: Partial<Pick<Interfaces.InferredFlags<typeof grantFlags>, keyof typeof grantFlags>>,
+): Partial<Grants> {
+  const { rights, keys, 'read-keys': readOnly, channels } = flags;
+  const union = (...lists: (string[] | undefined)[]) =>
+    [...new Set(lists.flatMap((list) => list ?? []))].filter((pattern) => pattern !== '');
+  return {
+    ...(rights && { rights: RIGHTS.filter((right) => rights.includes(right)) }),
+    ...((keys ?? readOnly) && { readKeys: union(keys, readOnly), writeKeys: union(keys) }),
+    ...(channels && { channels: union(channels) }),
+  };
+}
+
+export async function readNewPassword(file: string | undefined): Promise<string> {
+  if (file === '-') return parsePassword(await text(process.stdin), 'stdin');
+  if (file !== undefined) return readPasswordFile(file);
+  if (!canPrompt())
+    throw new RkvError('USAGE', 'pass the password with --new-password-file FILE, or - for stdin');
+  const password = parsePassword(await prompt('New password: ', { secret: true }), 'the input');
+  if (password === (await prompt('Repeat it: ', { secret: true }))) return password;
+  throw new RkvError('USAGE', 'the passwords do not match');
+}
+
+export const usersTable = (table: TableRenderer, users: readonly User[]): string =>
+  table(
+    ['USER', 'STATE', 'RIGHTS', 'READS', 'WRITES', 'CHANNELS'],
+    users.map(({ name, enabled, noPassword, rights, readKeys, writeKeys, channels }) => [
+      name,
+      `${enabled ? 'enabled' : 'disabled'}${noPassword ? ', no password' : ''}`,
+      rights.join(',') || null,
+      (rights.includes('read') && readKeys.join(' ')) || null,
+      (rights.includes('write') && writeKeys.join(' ')) || null,
+      channels.join(' ') || null,
+    ]),
+  );

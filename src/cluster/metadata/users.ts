@@ -1,0 +1,43 @@
+/** The metadata command that changes users. */
+import type { UserRecord } from '../../common/users.js';
+import { type ClusterMetadata, NO_USERS } from './cluster-metadata.js';
+import { changed, type MetaResult, reject, unchanged } from './result.js';
+
+/** A compare-and-swap, so that a delayed duplicate cannot bring back revoked permissions. */
+export interface UserUpdate {
+  readonly requestId: string;
+  readonly ifVersion: number;
+  readonly put: readonly UserRecord[];
+  readonly remove: readonly string[];
+}
+
+/** Every metadata change rewrites the users too. This fits about 2,000 typical ones. */
+const MAX_TABLE_BYTES = 512 * 1024;
+
+const canAdminister = ({ enabled, rights, noPassword, passwordHashes }: UserRecord): boolean =>
+  enabled && rights.includes('admin') && (noPassword || passwordHashes.length > 0);
+
+/** Rejects with `CONDITION_FALSE` if the users have changed since `ifVersion`. */
+export function updateUsers(metadata: ClusterMetadata, update: UserUpdate): MetaResult {
+  const { users = NO_USERS } = metadata;
+  const { requestId, ifVersion, put, remove } = update;
+  if (users.lastRequestId === requestId) return unchanged(metadata);
+  if (users.version !== ifVersion)
+    return reject(metadata, 'CONDITION_FALSE', 'the users have changed');
+  const byName = new Map([...users.records, ...put].map((user) => [user.name, user]));
+  for (const name of remove) byName.delete(name);
+  const records = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  if (!records.some(canAdminister)) {
+    const message =
+      users.version === 0
+        ? 'the first user turns on access control, so it must be enabled and have a password and the admin right'
+        : 'at least one enabled user must keep a password and the admin right';
+    return reject(metadata, 'CONFLICT', message);
+  }
+  if (Buffer.byteLength(JSON.stringify(records)) > MAX_TABLE_BYTES)
+    return reject(metadata, 'LIMIT', `the users would exceed ${MAX_TABLE_BYTES} bytes`);
+  return changed({
+    ...metadata,
+    users: { version: ifVersion + 1, lastRequestId: requestId, records },
+  });
+}

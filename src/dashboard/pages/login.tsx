@@ -1,0 +1,45 @@
+import { useState } from 'preact/hooks';
+import { request } from '../api.js';
+import { ErrorBanner } from '../components/ui.js';
+import { createLogin, loginHeaders, switchLogin } from '../login.js';
+
+export function LoginPage() {
+  const [busy, setBusy] = useState(false);
+  const [error, setError] = useState<Error | null>(null);
+
+  async function submit(event: Event): Promise<void> {
+    event.preventDefault();
+    const fields = new FormData(event.target as HTMLFormElement);
+    const login = createLogin(String(fields.get('user')), String(fields.get('password')));
+    setBusy(true);
+    try {
+      await request('nodes?timeout=1s', { headers: loginHeaders(login) });
+      switchLogin(login);
+    } catch (thrown) {
+      setError(thrown as Error);
+      setBusy(false);
+    }
+  }
+
+  return (
+    <form class="card login" aria-label="Sign in" onSubmit={submit}>
+      <img src="assets/logo.svg" alt="" width={40} height={40} />
+      <div>
+        <h1>Sign in to rkv</h1>
+        <p class="muted">{location.host}</p>
+      </div>
+      <label>
+        User
+        <input name="user" autocomplete="username" autocapitalize="off" required />
+      </label>
+      <label>
+        Password
+        <input name="password" type="password" autocomplete="current-password" />
+      </label>
+      <ErrorBanner error={error} />
+      <button type="submit" class="button primary" disabled={busy}>
+        Sign in
+      </button>
+    </form>
+  );
+}

@@ -1,0 +1,58 @@
+/** Derives the permissions that a data command needs from its spec and arguments. */
+import { optionToken } from '../commands/args.js';
+import { type Args, type CommandSpec, type KeyFlag, keyIndexes } from '../commands/spec.js';
+import { CommandError } from '../txn/errors.js';
+import type { Access } from './access.js';
+
+const VALUE_OPTIONS = /^(GET|IFD?EQ|IFD?NE|INCR)$/;
+
+const usesValue = (options: Args): boolean =>
+  options.some((option) => VALUE_OPTIONS.test(optionToken(option)));
+
+/** Overrides Redis's key flags where they hide that a command reveals or changes a value. */
+function correctedFlags(name: string, args: Args): readonly KeyFlag[] | undefined {
+  switch (name) {
+    case 'set':
+    case 'rkv.set':
+      return usesValue(args.slice(2)) ? ['RW', 'ACCESS'] : ['OW'];
+    case 'delex':
+    case 'rkv.del':
+    case 'zadd':
+      return usesValue(args.slice(1)) ? ['RW', 'ACCESS'] : ['RW'];
+    case 'delifeq':
+    case 'xclaim':
+    case 'xautoclaim':
+    case 'xreadgroup':
+      return ['RW', 'ACCESS'];
+    default:
+      return undefined;
+  }
+}
+
+/** Returns null if the spec does not determine the keys. */
+function declaredAccesses(spec: CommandSpec, args: Args): Access[] | null {
+  const { name, keys, hasUndeclaredKeys } = spec;
+  if (keys === undefined || hasUndeclaredKeys || spec.movableKeys?.(args) === null) return null;
+  const firstFlags = correctedFlags(name, args) ?? spec.keyFlags?.(args) ?? keys.flags;
+  const accesses: Access[] = [];
+  let flags = firstFlags;
+  for (const index of keyIndexes(spec, args)) {
+    const key = args[index] as Uint8Array;
+    const isReadOnly = flags.includes('RO');
+    if (!isReadOnly) accesses.push({ kind: 'write', name: key });
+    if (isReadOnly || flags.includes('ACCESS')) accesses.push({ kind: 'read', name: key });
+    flags = keys.otherKeyFlags ?? firstFlags;
+  }
+  return accesses;
+}
+
+/** The arity must have been checked. A command that declares nothing needs every permission. */
+export function commandAccesses(spec: CommandSpec, args: Args): readonly Access[] {
+  try {
+    const accesses = spec.accesses?.(args) ?? declaredAccesses(spec, args);
+    if (accesses !== null) return accesses;
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+  }
+  return [{ kind: 'unknown', action: spec.name }];
+}

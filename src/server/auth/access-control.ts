@@ -1,0 +1,212 @@
+/** A node's view of the users: logins, revocation and the audit log. See ADR 25. */
+import { createHmac, randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { LRUCache } from 'lru-cache';
+import type { UserTable } from '../../cluster/metadata/cluster-metadata.js';
+import { type Clock, sleep } from '../../common/clock.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
+import type { Logger } from '../../common/logging/logger.js';
+import { RateLimitedLog, stripPort } from '../../common/logging/rate-limited-log.js';
+import { DEFAULT_USER, NO_GRANTS, type UserRecord } from '../../common/users.js';
+import { Caller } from './caller.js';
+import { type Credentials, parseBasicAuth } from './credentials.js';
+import { DUMMY_HASH, PasswordHasher, tooManyLogins } from './passwords.js';
+import { IMPLICIT_USER, UserService, type UserStore } from './user-service.js';
+
+interface AccessControlDeps {
+  readonly clock: Clock;
+  readonly logger: Pick<Logger, 'info' | 'warn'>;
+  readonly store: UserStore;
+  /** Whether the cluster has or will have users, even if the local metadata shows none yet. */
+  readonly expectsUsers: boolean;
+}
+
+/** The password with which a user logged in. The hash is empty for a user that needs none. */
+interface Login {
+  readonly user: string;
+  readonly hash: string;
+}
+
+export const FAILED_LOGIN_DELAY_MS = 250;
+export const MAX_PENDING_LOGINS_PER_HOST = 16;
+const MAX_CACHED_PASSWORDS = 10_000;
+/** Without a quorum, a login continues with the local copy of the users after this time. */
+const REFRESH_TIMEOUT_MS = 500;
+
+const rejected = (error: RkvError): Caller => new Caller(DEFAULT_USER, NO_GRANTS, error);
+
+export const NOT_LOGGED_IN = rejected(
+  new RkvError('UNAUTHENTICATED', 'this cluster requires a user name and password'),
+);
+const WRONG_PASSWORD = rejected(
+  new RkvError('UNAUTHENTICATED', 'wrong user name or password, or the user is disabled'),
+);
+const NOT_LOADED = rejected(new RkvError('NOT_READY', 'this node has not loaded the users yet'));
+
+export class AccessControl {
+  readonly users: UserService;
+  readonly #deps: AccessControlDeps;
+  readonly #hasher = new PasswordHasher();
+  readonly #warnings: RateLimitedLog;
+  #version = 0;
+  #records = new Map<string, UserRecord>();
+  /** False from a restart until a quorum confirms the users, since some may have been revoked. */
+  #isConfirmed: boolean;
+  /** By user name, then by password hash. */
+  readonly #callers = new Map<string, Map<string, Caller>>();
+  readonly #logins = new WeakMap<Caller, Login>();
+  /** Maps a keyed digest of correct credentials to the hash that they matched. */
+  readonly #verified = new LRUCache<string, string>({ max: MAX_CACHED_PASSWORDS });
+  readonly #digestKey = randomBytes(32);
+  /** Running password checks, by client host and then by digest. */
+  readonly #pending = new Map<string, Map<string, Promise<Caller>>>();
+
+  constructor(deps: AccessControlDeps) {
+    this.#deps = deps;
+    this.#warnings = new RateLimitedLog(deps.clock, deps.logger);
+    this.#isConfirmed = !deps.expectsUsers;
+    if (!deps.expectsUsers) this.#records.set(DEFAULT_USER, IMPLICIT_USER);
+    this.users = new UserService({
+      hasher: this.#hasher,
+      read: (timeoutMs) => this.#refresh(timeoutMs),
+      update: deps.store.update,
+      audit: (fields) => deps.logger.info({ audit: true, ...fields }, 'changed users'),
+    });
+  }
+
+  /** False while the cluster has no users, which gives every client all permissions. */
+  get isEnabled(): boolean {
+    return this.#deps.expectsUsers || this.#version > 0;
+  }
+
+  get isReady(): boolean {
+    return this.#isConfirmed && this.#records.size > 0;
+  }
+
+  hasUser(name: string): boolean {
+    return this.#records.has(name);
+  }
+
+  /** Adopts a newer version of the users, and revokes the callers of those that changed. */
+  load({ version, records }: UserTable): void {
+    if (version <= this.#version) return;
+    const previous = this.#records;
+    this.#version = version;
+    this.#records = new Map(records.map((user) => [user.name, user]));
+    for (const [name, callers] of [...this.#callers]) {
+      if (isDeepStrictEqual(previous.get(name), this.#records.get(name))) continue;
+      this.#callers.delete(name);
+      for (const caller of callers.values()) caller.revoke();
+    }
+  }
+
+  /** The caller of a client without credentials. */
+  anonymous(): Caller {
+    return this.#callerFor({ user: DEFAULT_USER, hash: '' }) ?? NOT_LOGGED_IN;
+  }
+
+  /** Returns the successor of a revoked caller, which allows nothing if its login is invalid now. */
+  renew(caller: Caller): Caller {
+    const login = this.#logins.get(caller);
+    return login === undefined ? caller : (this.#callerFor(login) ?? NOT_LOGGED_IN);
+  }
+
+  /**
+   * Like `login`, for an `Authorization` header. The header is ignored while there are no users, so
+   * that clients can be given credentials before access control is turned on.
+   */
+  authenticate(header: unknown, address: string, done: (caller: Caller) => void): void {
+    const credentials = this.isEnabled ? parseBasicAuth(header) : null;
+    if (credentials === null) done(this.anonymous());
+    else void this.login(credentials, address).then(done);
+  }
+
+  /**
+   * Never rejects: a failed login gives a caller whose checks all return the reason.
+   *
+   * @param address - The client's `host:port`.
+   */
+  async login(credentials: Credentials, address: string): Promise<Caller> {
+    const { user, password } = credentials;
+    if (!this.isEnabled) return user === DEFAULT_USER ? this.anonymous() : WRONG_PASSWORD;
+    const host = stripPort(address);
+    const pending = this.#pending.get(host) ?? new Map<string, Promise<Caller>>();
+    // This precedes the cache lookup, which would otherwise confirm guesses at full speed.
+    if (pending.size >= MAX_PENDING_LOGINS_PER_HOST) return rejected(tooManyLogins());
+    const digest = createHmac('sha256', this.#digestKey)
+      .update(`${user.length}:${user}`)
+      .update(password)
+      .digest('base64');
+    const known = this.#callerFor({ user, hash: this.#verified.get(digest) ?? '' });
+    if (known !== null) return known;
+    const result =
+      pending.get(digest) ??
+      this.#verify(credentials, digest, address).finally(() => {
+        pending.delete(digest);
+        if (pending.size === 0) this.#pending.delete(host);
+      });
+    this.#pending.set(host, pending.set(digest, result));
+    return result;
+  }
+
+  /** Logs an attempt to use the admin right. `action` must contain no secrets. */
+  audit(caller: Caller, address: string, action: string, denial: RkvError | null): void {
+    if (!this.isEnabled || !caller.isAuthenticated) return;
+    const fields = { audit: true, user: caller.user, client: address, action };
+    if (denial === null) this.#deps.logger.info(fields, 'admin action');
+    else this.#warnings.warn(address, fields, 'admin action denied');
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#pending.values()].flatMap((logins) => [...logins.values()]));
+    this.#warnings.flush();
+  }
+
+  async #refresh(timeoutMs: number): Promise<UserTable> {
+    const table = await this.#deps.store.read(timeoutMs);
+    this.load(table);
+    this.#isConfirmed = true;
+    return table;
+  }
+
+  async #verify({ user, password }: Credentials, digest: string, address: string): Promise<Caller> {
+    // The user may have been created through another node a moment ago.
+    await this.#refresh(REFRESH_TIMEOUT_MS).catch(() => undefined);
+    if (this.#records.size === 0) return NOT_LOADED;
+    let failure = this.#isConfirmed ? WRONG_PASSWORD : NOT_LOADED;
+    try {
+      const hashes = this.#records.get(user)?.passwordHashes ?? [];
+      const hash = await this.#hasher.findMatch(
+        password,
+        hashes.length > 0 ? hashes : [DUMMY_HASH],
+      );
+      if (hash !== null) this.#verified.set(digest, hash);
+      const caller = this.#callerFor({ user, hash: hash ?? '' });
+      if (caller !== null) return caller;
+    } catch (error) {
+      failure = rejected(toRkvError(error));
+    }
+    // An unknown name is not logged, because it may be a password typed into the wrong field.
+    const fields = { audit: true, user: this.hasUser(user) ? user : null, client: address };
+    this.#warnings.warn(address, fields, 'login failed');
+    await sleep(this.#deps.clock, FAILED_LOGIN_DELAY_MS);
+    return failure;
+  }
+
+  #callerFor(login: Login): Caller | null {
+    const record = this.#records.get(login.user);
+    if (!record?.enabled || !(record.noPassword || record.passwordHashes.includes(login.hash)))
+      return null;
+    // Administrators must be able to inspect a cluster that has lost its quorum.
+    if (!this.#isConfirmed && (record.noPassword || !record.rights.includes('admin')))
+      return NOT_LOADED;
+    const callers = this.#callers.get(login.user) ?? new Map<string, Caller>();
+    let caller = callers.get(login.hash);
+    if (caller === undefined) {
+      caller = new Caller(login.user, record);
+      this.#callers.set(login.user, callers.set(login.hash, caller));
+      this.#logins.set(caller, login);
+    }
+    return caller;
+  }
+}

@@ -1,0 +1,118 @@
+/** The identity behind a request, and the authorization check that all APIs call. */
+import { createHash } from 'node:crypto';
+import type { RoutedRequest } from '../../cluster/router/types.js';
+import { RkvError } from '../../common/errors.js';
+import { ONCE, wrappedCommand } from '../../common/idempotency.js';
+import type { Command } from '../../common/request.js';
+import { DEFAULT_USER, type Grants } from '../../common/users.js';
+import { type Access, scanPrefix } from '../../kv/access/access.js';
+import { commandAccesses } from '../../kv/access/command-accesses.js';
+import { Permissions } from '../../kv/access/permissions.js';
+import { getSpec } from '../../kv/commands/table.js';
+import { decodeExec, EXEC, encodeExec } from '../../kv/commands/transaction.js';
+
+const CHANGED = new RkvError('NOT_READY', "the user's permissions have changed; retry the request");
+
+function requestAccesses(command: Command): readonly Access[] {
+  if (command.name === ONCE) return requestAccesses(wrappedCommand(command));
+  if (command.name !== EXEC) return commandAccesses(getSpec(command), command.args);
+  const { watched, commands } = decodeExec(command.args);
+  const reads = watched.map(({ key }): Access => ({ kind: 'read', name: key }));
+  return reads.concat(commands.flatMap(requestAccesses));
+}
+
+/** Clients cannot forge the result, because their idempotency keys contain no NUL. */
+function scopeIdempotencyKeys(user: string, command: Command): Command {
+  const { name, database, args } = command;
+  if (name === ONCE) {
+    const key = Buffer.concat([Buffer.from(`${user}\0`), args[0] as Uint8Array]);
+    return { name, database, args: args.with(0, key) };
+  }
+  if (name !== EXEC) return command;
+  const { watched, commands } = decodeExec(args);
+  if (!commands.some((nested) => nested.name === ONCE)) return command;
+  return encodeExec(
+    { watched, commands: commands.map((nested) => scopeIdempotencyKeys(user, nested)) },
+    database,
+  );
+}
+
+/** Maps a client's session ID into its user's namespace, so that stored replies stay private. */
+export const scopeSession = (user: string, session: string): string =>
+  user === DEFAULT_USER
+    ? session
+    : createHash('sha256')
+        .update(`${user}\0${session}`)
+        .digest()
+        .toString('latin1', 0, session.length);
+
+/**
+ * One version of a user, shared by all clients that logged in with the same password. Any change to
+ * the user revokes it, after which it allows nothing.
+ */
+export class Caller {
+  readonly user: string;
+  readonly #permissions: Permissions;
+  readonly #listeners = new Set<() => void>();
+  #rejection: RkvError | null;
+
+  /** @param rejection - Set for a client that has not logged in. Every check then returns it. */
+  constructor(user: string, grants: Grants, rejection: RkvError | null = null) {
+    this.user = user;
+    this.#permissions = new Permissions(grants);
+    this.#rejection = rejection;
+  }
+
+  get isAuthenticated(): boolean {
+    return this.#rejection === null;
+  }
+
+  get isUnrestricted(): boolean {
+    return this.#rejection === null && this.#permissions.isUnrestricted;
+  }
+
+  /** Returns `UNAUTHENTICATED`, `NOT_ALLOWED` or `NOT_READY`, or null if all accesses are allowed. */
+  check(accesses: readonly Access[]): RkvError | null {
+    if (this.#rejection !== null) return this.#rejection;
+    const denied = this.#permissions.findDenied(accesses);
+    return denied === null
+      ? null
+      : new RkvError('NOT_ALLOWED', `user '${this.user}' has no permission to ${denied}`);
+  }
+
+  /** Like `check`, for a validated command. Route the command through `scope` afterwards. */
+  checkCommand(command: Command): RkvError | null {
+    return this.isUnrestricted ? null : this.check(requestAccesses(command));
+  }
+
+  /** Throws the error of `check`. */
+  requireRead(target: { readonly key: Uint8Array } | { readonly prefix: Uint8Array }): void {
+    const error = this.check([
+      'key' in target ? { kind: 'read', name: target.key } : scanPrefix(target.prefix),
+    ]);
+    if (error !== null) throw error;
+  }
+
+  /** Confines a request's scripts to the user's permissions, and its idempotency keys to the user. */
+  scope(request: RoutedRequest): RoutedRequest {
+    const { isUnrestricted, encoded } = this.#permissions;
+    const command =
+      this.user === DEFAULT_USER
+        ? request.command
+        : scopeIdempotencyKeys(this.user, request.command);
+    if (!isUnrestricted) return { ...request, command, scriptPermissions: encoded };
+    return command === request.command ? request : { ...request, command };
+  }
+
+  /** Returns a function that removes the listener. */
+  onRevoked(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  revoke(): void {
+    this.#rejection = CHANGED;
+    for (const listener of [...this.#listeners]) listener();
+    this.#listeners.clear();
+  }
+}

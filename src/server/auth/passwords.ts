@@ -1,0 +1,61 @@
+/** Password hashing with scrypt (RFC 7914). */
+import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { RkvError } from '../../common/errors.js';
+import { MAX_PASSWORD_BYTES } from '../../common/users.js';
+
+/** 32 MiB and roughly 100 ms per hash. The prefix records this, so that it can be raised. */
+const COST = { N: 2 ** 15, r: 8, p: 1, maxmem: 64 * 1024 * 1024 };
+const PREFIX = 'scrypt:15:8:1:';
+const SALT_BYTES = 16;
+const KEY_BYTES = 32;
+const MAX_QUEUED = 64;
+
+const format = (salt: Buffer, key: Buffer): string =>
+  PREFIX + Buffer.concat([salt, key]).toString('base64url');
+
+/** Checked in place of a missing user's hash, so that the timing does not reveal who exists. */
+export const DUMMY_HASH = format(Buffer.alloc(SALT_BYTES), Buffer.alloc(KEY_BYTES));
+
+export const isPasswordHash = (text: string): boolean =>
+  text.startsWith(PREFIX) && /^[\w-]{64}$/.test(text.slice(PREFIX.length));
+
+export const tooManyLogins = (): RkvError =>
+  new RkvError('OVERLOADED', 'too many logins are in progress; retry later');
+
+/** Computes one hash at a time, because the WAL and LevelDB use the same thread pool. */
+export class PasswordHasher {
+  #last: Promise<unknown> = Promise.resolve();
+  #queued = 0;
+
+  /** @throws {RkvError} `USAGE` for an empty or very long password, or `OVERLOADED`. */
+  async hash(password: Uint8Array): Promise<string> {
+    if (password.length === 0 || password.length > MAX_PASSWORD_BYTES)
+      throw new RkvError('USAGE', `a password must have 1 to ${MAX_PASSWORD_BYTES} bytes`);
+    const salt = randomBytes(SALT_BYTES);
+    return format(salt, await this.#derive(password, salt));
+  }
+
+  /** Returns the hash that the password matches, or null. Rejects with `OVERLOADED`. */
+  async findMatch(password: Uint8Array, hashes: readonly string[]): Promise<string | null> {
+    for (const hash of hashes) {
+      const stored = Buffer.from(hash.slice(PREFIX.length), 'base64url');
+      const key = await this.#derive(password, stored.subarray(0, SALT_BYTES));
+      if (timingSafeEqual(key, stored.subarray(SALT_BYTES))) return hash;
+    }
+    return null;
+  }
+
+  #derive(password: Uint8Array, salt: Buffer): Promise<Buffer> {
+    if (this.#queued >= MAX_QUEUED) throw tooManyLogins();
+    this.#queued++;
+    const run = () =>
+      new Promise<Buffer>((resolve, reject) => {
+        scrypt(password, salt, KEY_BYTES, COST, (error, key) =>
+          error ? reject(error) : resolve(key),
+        );
+      });
+    const result = this.#last.then(run, run).finally(() => this.#queued--);
+    this.#last = result;
+    return result;
+  }
+}

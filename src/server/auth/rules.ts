@@ -1,0 +1,102 @@
+/** Who may call each HTTP route and RPC. One that is not listed needs the admin right. */
+import type { RkvError } from '../../common/errors.js';
+import type { Caller } from './caller.js';
+
+/** With `user`, any login is enough to reach the handler, which then checks the keys. */
+export type Rule = 'public' | 'user' | 'admin';
+
+const rules = (rule: Rule, prefix: string, names: readonly string[]) =>
+  names.map((name): [string, Rule] => [prefix + name, rule]);
+
+export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
+  ...rules('public', '/grpc.health.v1.Health/', ['Check', 'List', 'Watch']),
+  ...rules('user', '/grpc.reflection.', [
+    'v1.ServerReflection/ServerReflectionInfo',
+    'v1alpha.ServerReflection/ServerReflectionInfo',
+  ]),
+  ...rules('user', '/rkv.v1.Kv/', [
+    'Session',
+    'Get',
+    'Put',
+    'Delete',
+    'BatchGet',
+    'BatchPut',
+    'Increment',
+    'Txn',
+    'Scan',
+    'Watch',
+  ]),
+  ...rules('user', '/rkv.v1.Admin/', [
+    'Status',
+    'ListNodes',
+    'ListShards',
+    'WatchTopology',
+    'Probe',
+    'WatchJob',
+    'ListJobs',
+  ]),
+  ...rules('admin', '/rkv.v1.Admin/', [
+    'TransferLeader',
+    'Options',
+    'CreateShard',
+    'SplitShard',
+    'MergeShards',
+    'MoveReplica',
+    'DrainNode',
+    'StartJob',
+    'CancelJob',
+    'Balance',
+    'ServeNode',
+    'RemoveNode',
+    'LocalRead',
+    'ListUsers',
+    'AddUser',
+    'UpdateUser',
+    'RemoveUser',
+    'ExportUsers',
+    'ImportUsers',
+  ]),
+]);
+
+/** HEAD follows GET. */
+export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
+  ...rules('public', 'GET /', ['', 'assets/:name', 'livez', 'readyz', 'openapi.json']),
+  ...rules('user', 'GET /v1/', [
+    'kv',
+    'kv/:key',
+    'inspect',
+    'watch',
+    'status',
+    'shards',
+    'nodes',
+    'jobs',
+    'jobs/:id',
+    'metrics',
+  ]),
+  ...rules('user', 'POST /v1/', [
+    'increment/:key',
+    'batch/get',
+    'batch/put',
+    'batch/delete',
+    'txn',
+  ]),
+  ...rules('user', '', ['PUT /v1/kv/:key', 'DELETE /v1/kv/:key', 'GET /metrics']),
+  ...rules('admin', 'POST /v1/shards', [
+    '',
+    '/:id/split',
+    '/:id/merge',
+    '/:id/move',
+    '/:id/transfer',
+  ]),
+  ...rules('admin', 'POST /v1/', ['nodes/:id/drain', 'jobs/:id/cancel']),
+  ...rules('admin', 'DELETE /v1/', ['nodes/:id', 'nodes/:id/drain']),
+]);
+
+/** The data commands that need the admin right, and so appear in the audit log. */
+export const ADMIN_COMMANDS: ReadonlySet<string> = new Set(['flushdb', 'flushall', 'script|flush']);
+
+export const checkRule = (
+  caller: Caller,
+  rule: Exclude<Rule, 'public'>,
+  action: string,
+): RkvError | null => caller.check(rule === 'admin' ? [{ kind: 'admin', action }] : []);

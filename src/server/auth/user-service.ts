@@ -1,0 +1,229 @@
+/** Validates and commits changes to users. */
+import { randomUUID } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { UserTable } from '../../cluster/metadata/cluster-metadata.js';
+import type { MetaReply } from '../../cluster/metadata/result.js';
+import type { UserUpdate } from '../../cluster/metadata/users.js';
+import { RkvError } from '../../common/errors.js';
+import {
+  ADMIN_USER,
+  ALL_GRANTS,
+  DEFAULT_USER,
+  NO_GRANTS,
+  RIGHTS,
+  type User,
+  type UserChange,
+  type UserRecord,
+} from '../../common/users.js';
+import { isPasswordHash, type PasswordHasher } from './passwords.js';
+
+/** The metadata group. Both methods reject if it has no leader. */
+export interface UserStore {
+  /** A linearizable read. */
+  read(timeoutMs: number): Promise<UserTable>;
+  update(update: UserUpdate, timeoutMs: number): Promise<MetaReply>;
+}
+
+interface UserServiceDeps extends UserStore {
+  readonly hasher: PasswordHasher;
+  readonly audit: (fields: Readonly<Record<string, unknown>>) => void;
+}
+
+type Edit = Partial<Pick<UserUpdate, 'put' | 'remove'>>;
+
+const TIMEOUT_MS = 4000;
+const MAX_ATTEMPTS = 32;
+const MAX_PATTERNS = 64;
+const MAX_PATTERN_BYTES = 256;
+/** A wrong password is checked against each of them. */
+const MAX_PASSWORDS = 4;
+
+export const blankUser = (name: string): UserRecord => ({
+  name,
+  enabled: false,
+  noPassword: false,
+  ...NO_GRANTS,
+  passwordHashes: [],
+});
+
+/** Stands in for every client while the cluster has no users. */
+export const IMPLICIT_USER: UserRecord = {
+  ...blankUser(DEFAULT_USER),
+  ...ALL_GRANTS,
+  enabled: true,
+  noPassword: true,
+};
+
+export const withoutSecrets = ({ passwordHashes: _hashes, ...user }: UserRecord): User => user;
+
+const noSuchUser = (name: string): RkvError =>
+  new RkvError('NOT_FOUND', `there is no user '${name}'`);
+
+function ensure(isValid: boolean, message: string): void {
+  if (!isValid) throw new RkvError('USAGE', message);
+}
+
+const isList = (list: unknown, maxLength: number, isValid: (item: string) => boolean): boolean =>
+  Array.isArray(list) &&
+  list.length <= maxLength &&
+  list.every((item) => typeof item === 'string' && isValid(item));
+
+const isPattern = (text: string): boolean =>
+  /^[^\s\p{Cc}\p{Cs}\uFFFD]+$/u.test(text) && Buffer.byteLength(text) <= MAX_PATTERN_BYTES;
+
+/** Records come from clients as JSON, so their types are checked too. */
+function validateUser(user: UserRecord): void {
+  const {
+    name,
+    enabled,
+    noPassword,
+    rights,
+    readKeys,
+    writeKeys,
+    channels,
+    passwordHashes,
+    ...unknown
+  } = user;
+  ensure(Object.keys(unknown).length === 0, `a user has no field '${Object.keys(unknown)[0]}'`);
+  ensure(
+    typeof name === 'string' && /^[\w.@-]{1,64}$/.test(name),
+    'a user name must have 1 to 64 letters, digits or any of _.@-',
+  );
+  ensure(
+    typeof enabled === 'boolean' && typeof noPassword === 'boolean',
+    'enabled and noPassword must be booleans',
+  );
+  ensure(
+    isList(rights, RIGHTS.length, (right) => RIGHTS.some((known) => known === right)),
+    `rights must be a list of ${RIGHTS.join(', ')}`,
+  );
+  ensure(
+    [readKeys, writeKeys, channels].every((list) => isList(list, MAX_PATTERNS, isPattern)),
+    `a user may have ${MAX_PATTERNS} patterns of each kind, each 1 to ${MAX_PATTERN_BYTES} bytes of UTF-8 without spaces or control characters`,
+  );
+  ensure(
+    isList(passwordHashes, MAX_PASSWORDS, isPasswordHash),
+    `a user may have at most ${MAX_PASSWORDS} passwords, hashed with scrypt`,
+  );
+}
+
+/**
+ * `actor` names the user that makes a change, for the audit log. Changes reject with `USAGE`, with
+ * `CONFLICT` if no administrator would remain, or with `NO_LEADER` or `OUTCOME_UNKNOWN`.
+ */
+export class UserService {
+  readonly #deps: UserServiceDeps;
+
+  constructor(deps: UserServiceDeps) {
+    this.#deps = deps;
+  }
+
+  async records(): Promise<readonly UserRecord[]> {
+    return (await this.#deps.read(TIMEOUT_MS)).records;
+  }
+
+  /** Creates or changes a user. `edit` runs again if another change commits first. */
+  async edit(
+    actor: string,
+    name: string,
+    edit: (user: UserRecord, hasher: PasswordHasher) => Promise<UserRecord>,
+  ): Promise<void> {
+    await this.#commit(actor, async (users) => {
+      const current = users.size === 0 && name === DEFAULT_USER ? IMPLICIT_USER : users.get(name);
+      return { put: [await edit(current ?? blankUser(name), this.#deps.hasher)] };
+    });
+  }
+
+  /** Succeeds if an identical user exists, so that it is safe to retry. */
+  async add(actor: string, name: string, change: UserChange): Promise<User> {
+    ensure(change.password !== undefined, 'a new user needs a password');
+    const { put } = await this.#commit(actor, async (users) => {
+      const existing = users.get(name);
+      const passwordHashes = existing?.passwordHashes ?? [];
+      const user = await this.#apply({ ...blankUser(name), enabled: true, passwordHashes }, change);
+      if (existing === undefined || isDeepStrictEqual(existing, user)) return { put: [user] };
+      throw new RkvError('CONFLICT', `user '${name}' already exists`, {
+        hint: `rkv user update ${name}`,
+      });
+    });
+    return withoutSecrets(put[0] as UserRecord);
+  }
+
+  async update(actor: string, name: string, change: UserChange): Promise<User> {
+    const { put } = await this.#commit(actor, async (users) => {
+      const user = users.get(name);
+      if (user === undefined) throw noSuchUser(name);
+      return { put: [await this.#apply(user, change)] };
+    });
+    return withoutSecrets(put[0] as UserRecord);
+  }
+
+  /** Returns how many of the users existed. */
+  async remove(actor: string, names: readonly string[]): Promise<number> {
+    const { remove } = await this.#commit(actor, async (users) => ({
+      remove: [...new Set(names)].filter((name) => users.has(name)),
+    }));
+    return remove.length;
+  }
+
+  /** Adds the users of a backup, except those that already exist. */
+  async import(actor: string, records: readonly UserRecord[]): Promise<void> {
+    ensure(Array.isArray(records) && records.every(Boolean), 'expected a list of users');
+    await this.#commit(actor, async (users) => ({
+      put: records.filter(({ name }) => !users.has(name)),
+    }));
+  }
+
+  /** Creates `admin` if there are no users, or in any case if `reset` is set. */
+  async bootstrapAdmin(password: string, reset: boolean): Promise<void> {
+    await this.#commit('(node configuration)', async (users) => {
+      if (users.size > 0 && !reset) return {};
+      const admin = users.get(ADMIN_USER) ?? blankUser(ADMIN_USER);
+      return { put: [await this.#apply(admin, { ...ALL_GRANTS, enabled: true, password })] };
+    });
+  }
+
+  async #apply(user: UserRecord, { password, ...fields }: UserChange): Promise<UserRecord> {
+    const changed = { ...user, ...fields, name: user.name };
+    if (password === undefined) return changed;
+    ensure(typeof password === 'string', 'the password must be a string');
+    const { hasher } = this.#deps;
+    const bytes = Buffer.from(password);
+    // A new hash for the same password would log out the clients that use it.
+    const hash = (await hasher.findMatch(bytes, user.passwordHashes)) ?? (await hasher.hash(bytes));
+    return { ...changed, noPassword: false, passwordHashes: [hash] };
+  }
+
+  async #commit(
+    actor: string,
+    plan: (users: ReadonlyMap<string, UserRecord>) => Promise<Edit>,
+  ): Promise<Required<Edit>> {
+    const { read, update, audit } = this.#deps;
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      const { version, records } = await read(TIMEOUT_MS);
+      const { put = [], remove = [] } = await plan(
+        new Map(records.map((user) => [user.name, user])),
+      );
+      if (put.length + remove.length === 0) return { put, remove };
+      put.forEach(validateUser);
+      const entry = { user: actor, put: put.map(withoutSecrets), remove };
+      const reply = await update(
+        { requestId: randomUUID(), ifVersion: version, put, remove },
+        TIMEOUT_MS,
+      ).catch((cause) => {
+        audit({ ...entry, outcome: 'unknown' });
+        throw new RkvError('OUTCOME_UNKNOWN', 'the metadata group did not confirm the change', {
+          cause,
+        });
+      });
+      if (reply.ok) {
+        audit(entry);
+        // The read makes this node enforce the change before the client sees the reply.
+        await read(TIMEOUT_MS).catch(() => undefined);
+        return { put, remove };
+      }
+      if (reply.code !== 'CONDITION_FALSE') throw new RkvError(reply.code, reply.message);
+    }
+    throw new RkvError('OVERLOADED', 'too many users are being changed at once; retry later');
+  }
+}

@@ -1,0 +1,98 @@
+/** Maps Redis commands and connection state to the accesses that a caller must be allowed. */
+import { EMPTY_BYTES } from '../../common/bytes.js';
+import type { RkvError } from '../../common/errors.js';
+import { literalPrefix } from '../../common/glob.js';
+import { bulk } from '../../common/reply.js';
+import { type Access, SCAN_ALL, scanPrefix } from '../../kv/access/access.js';
+import { parseScanOptions } from '../../kv/commands/scan-options.js';
+import type { Args } from '../../kv/commands/spec.js';
+import { CommandError } from '../../kv/txn/errors.js';
+import { ADMIN_COMMANDS } from '../auth/rules.js';
+import type { Client } from './client.js';
+import type { RegisteredCommand, RespContext } from './registry.js';
+
+/** Local commands that reveal no keys and affect no other client. */
+const FOR_ANY_USER: ReadonlySet<string> = new Set(
+  Object.entries({
+    '': 'ping echo select info time wait waitaof command readonly readwrite asking multi exec discard unwatch unsubscribe punsubscribe sunsubscribe',
+    'acl|': 'whoami cat genpass',
+    'client|':
+      'id info setname getname setinfo reply no-evict no-touch tracking trackinginfo getredir caching',
+    'cluster|': 'slots shards nodes info myid myshardid links keyslot',
+    'command|': 'count info docs list getkeys getkeysandflags',
+    'pubsub|': 'numpat',
+  }).flatMap(([container, names]) => names.split(' ').map((name) => container + name)),
+);
+
+type Accesses = (args: Args) => readonly Access[];
+
+const each =
+  (kind: 'read' | 'subscribe' | 'subscribe-pattern'): Accesses =>
+  (names) =>
+    names.map((name) => ({ kind, name }));
+const listChannels: Accesses = ([name = bulk('*')]) => [{ kind: 'subscribe-pattern', name }];
+const matchKeys: Accesses = ([pattern = EMPTY_BYTES]) => [scanPrefix(literalPrefix(pattern))];
+const allKeys: Accesses = () => [SCAN_ALL];
+
+const scanKeys: Accesses = (args) => {
+  try {
+    return matchKeys([parseScanOptions(args.slice(1), 'TYPE').pattern ?? EMPTY_BYTES]);
+  } catch (error) {
+    if (error instanceof CommandError) return [SCAN_ALL];
+    throw error;
+  }
+};
+
+const LOCAL_ACCESSES: ReadonlyMap<string, Accesses> = new Map(
+  Object.entries({
+    watch: each('read'),
+    scan: scanKeys,
+    keys: matchKeys,
+    dbsize: allKeys,
+    'cluster|countkeysinslot': allKeys,
+    'cluster|getkeysinslot': allKeys,
+    subscribe: each('subscribe'),
+    ssubscribe: each('subscribe'),
+    psubscribe: each('subscribe-pattern'),
+    'pubsub|numsub': each('subscribe'),
+    'pubsub|shardnumsub': each('subscribe'),
+    'pubsub|channels': listChannels,
+    'pubsub|shardchannels': listChannels,
+  }),
+);
+
+/** A local command needs the admin right unless this file says otherwise. */
+export function needsAdmin({ spec, fullName }: RegisteredCommand): boolean {
+  if (spec.kind === 'data') return ADMIN_COMMANDS.has(fullName);
+  const isListed = FOR_ANY_USER.has(fullName) || LOCAL_ACCESSES.has(fullName);
+  return !isListed && spec.name !== 'help' && !spec.flags.includes('no_auth');
+}
+
+/** Returns null if the client may run the command. */
+export function authorize(
+  { validator }: RespContext,
+  { caller, database }: Pick<Client, 'caller' | 'database'>,
+  entry: RegisteredCommand,
+  args: Args,
+): RkvError | null {
+  const { spec, fullName } = entry;
+  if (caller.isUnrestricted || spec.flags.includes('no_auth')) return null;
+  if (!caller.isAuthenticated) return caller.check([]);
+  if (spec.kind === 'data') {
+    const command = { name: fullName, database, args };
+    return validator.check(command) ?? caller.checkCommand(command);
+  }
+  if (needsAdmin(entry)) return caller.check([{ kind: 'admin', action: fullName }]);
+  return caller.check(LOCAL_ACCESSES.get(fullName)?.(args) ?? []);
+}
+
+/** Whether the client may still receive what it has subscribed to or is monitoring. */
+export function mayKeepListening({ caller, isMonitor, subscriber }: Client): boolean {
+  const { channel = [], shard = [], pattern = [] } = subscriber?.names ?? {};
+  const accesses = [
+    ...each('subscribe')([...channel, ...shard].map(bulk)),
+    ...each('subscribe-pattern')([...pattern].map(bulk)),
+  ];
+  if (isMonitor) accesses.push({ kind: 'admin', action: 'monitor' });
+  return accesses.length === 0 || caller.check(accesses) === null;
+}

@@ -1,0 +1,273 @@
+/** Access control across real nodes. The tests share one cluster and run in order. */
+import { once } from 'node:events';
+import { readFile, writeFile } from 'node:fs/promises';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Client } from '../../src/client/client.js';
+import { connect } from '../../src/client/connect.js';
+import { openChannel } from '../../src/client/connection.js';
+import { loginInterceptors } from '../../src/client/credentials.js';
+import { Dispatcher } from '../../src/client/dispatcher.js';
+import type { Grants } from '../../src/common/users.js';
+import { startNode } from '../../src/embedded.js';
+import { GRPC_RULES, HTTP_RULES } from '../../src/server/auth/rules.js';
+import { command } from '../kv/support/memory-keyspace.js';
+import { RespClient } from '../server/resp/support/resp-client.js';
+import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
+
+const PASSWORD = 'pä:ss s3cret';
+const APP: Grants = {
+  rights: ['read', 'write'],
+  readKeys: ['app:*'],
+  writeKeys: ['app:*'],
+  channels: [],
+};
+const DENIED = { code: 'NOT_ALLOWED' };
+const sandbox = useSandbox('all');
+const opened: { close(): unknown }[] = [];
+let cluster: LocalCluster;
+let admin: Client;
+let app: Client;
+
+function track<T extends { close(): unknown }>(resource: T): T {
+  opened.push(resource);
+  return resource;
+}
+const address = (api: string, node = 0) => cluster.nodes[node]!.addresses[api]!;
+const login = (user?: string, node = 0) => ({
+  endpoints: [address('grpc', node)],
+  user,
+  password: user && PASSWORD,
+});
+const rkv = (line: string, user = 'admin') =>
+  sandbox.rkv([...line.split(' '), '--cluster', cluster.name], {
+    input: `${PASSWORD}\n`,
+    env: { RKV_USER: user, RKV_PASSWORD: PASSWORD },
+  });
+
+const http = (user: string | undefined, method: string, path: string, node = 0) =>
+  fetch(`http://${address('http', node)}${path}`, {
+    method,
+    headers: user
+      ? { authorization: `Basic ${Buffer.from(`${user}:${PASSWORD}`).toString('base64')}` }
+      : {},
+  });
+
+async function redis(user: string, node: number): Promise<RespClient> {
+  const client = track(await RespClient.connect(address('redis', node)));
+  expect(await client.call('AUTH', user, Buffer.from(PASSWORD))).toBe('+OK');
+  return client;
+}
+
+/** Calls any RPC with an empty request. */
+function rpc(user: string | undefined, path: string) {
+  const channel = track(
+    openChannel(address('grpc'), { interceptors: loginInterceptors(login(user)) }),
+  );
+  const identity = (bytes: Buffer) => bytes;
+  return channel.makeServerStreamRequest(path, identity, identity, Buffer.alloc(0));
+}
+const rpcError = async (user: string | undefined, path: string) =>
+  (await once(rpc(user, path), 'error'))[0].details;
+
+beforeAll(async () => {
+  cluster = await sandbox.up();
+});
+afterAll(async () => {
+  for (const resource of opened) await resource.close();
+});
+
+it('ends anonymous access when the first user is added', async () => {
+  const anonymous = track(await connect(login()));
+  admin = track(await connect(login('admin')));
+  await anonymous.set('secret', 'hidden');
+  expect(await rkv('user add admin --rights read,write,admin --new-password-file -')).toMatchObject(
+    { code: 0 },
+  );
+  await expect(anonymous.get('secret')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
+  expect(String((await admin.get('secret'))?.value)).toBe('hidden');
+  const added = await rkv('user add app --rights read,write --keys app:* --new-password-file -');
+  expect(JSON.parse(added.stdout)).toEqual({
+    user: { name: 'app', enabled: true, noPassword: false, ...APP },
+  });
+  app = track(await connect(login('app', 2)));
+});
+
+it('exits with 4 and names the cause', async () => {
+  const results = await Promise.all([
+    cluster.rkv('get', 'k'),
+    rkv('get k', 'nobody'),
+    rkv('get k', 'app'),
+  ]);
+  expect(results.map(({ code }) => code)).toEqual([4, 4, 4]);
+  expect(results.map(({ stderr }) => stderr).join()).toMatch(
+    /requires a user name.*wrong user name.*read the key 'k'/s,
+  );
+});
+
+it('enforces the rule of every route and RPC', async () => {
+  for (const [route, rule] of HTTP_RULES) {
+    const [method = '', path = ''] = route.replace(/:\w+/, '1').split(' ');
+    expect((await http(undefined, method, path)).status === 401, route).toBe(rule !== 'public');
+    if (rule === 'admin') expect((await http('app', method, path)).status, route).toBe(403);
+  }
+  expect((await http(undefined, 'HEAD', '/v1/kv/secret')).headers.get('www-authenticate')).toMatch(
+    /^Basic/,
+  );
+  expect((await http(undefined, 'GET', '/readyz')).status).toBe(200);
+  for (const [path, rule] of GRPC_RULES) {
+    if (rule !== 'public')
+      expect(await rpcError(undefined, path), path).toMatch(/^UNAUTHENTICATED/);
+    if (rule === 'admin') expect(await rpcError('app', path), path).toMatch(/^NOT_ALLOWED/);
+  }
+});
+
+it('checks keys in every API', async () => {
+  expect((await http('app', 'PUT', '/v1/kv/app:1')).status).toBe(200);
+  for (const path of ['/v1/kv/secret', '/v1/kv', '/v1/inspect?key=secret&database=0&cursor=0'])
+    expect((await http('app', 'GET', path)).status).toBe(403);
+  for (const name of ['Get', 'Put', 'Scan'])
+    expect(await rpcError('app', `/rkv.v1.Kv/${name}`)).toMatch(/^NOT_ALLOWED/);
+  await expect(app.transaction((txn) => txn.get('secret'))).rejects.toMatchObject(DENIED);
+  await app.transaction(async (txn) =>
+    txn.set('app:1', `${(await txn.scan({ prefix: 'app:' })).length}`),
+  );
+  expect(
+    (await app.scanPage({ prefix: 'app:', reverse: true, cursor: Buffer.from('z') })).items,
+  ).toHaveLength(1);
+  expect(await (await redis('app', 1)).call('KEYS', 'app:*')).toEqual(['app:1']);
+  for (const database of [254, 255])
+    await expect(
+      admin.execute(command('rkv.exec', 0, database, 'get', 1, 'k')),
+    ).rejects.toMatchObject(DENIED);
+});
+
+it('restricts scripts whichever node runs them', async () => {
+  const script =
+    "for i = 1, 8 do redis.call('set', 'app:s' .. i, 'v') end return redis.call('get', ARGV[1])";
+  for (const node of [0, 1, 2]) {
+    const client = await redis('app', node);
+    const sha = String(await client.call('SCRIPT', 'LOAD', script));
+    const calls = ['secret', 'app:s1', 'secret'].map((key) => ['EVALSHA', sha, '0', key]);
+    const expected = [expect.stringMatching(/^-NOPERM/), 'v', expect.stringMatching(/^-NOPERM/)];
+    expect(await client.pipeline(calls)).toEqual(expected);
+    expect((await client.pipeline([['MULTI'], ...calls, ['EXEC']])).at(-1)).toEqual(expected);
+    expect(
+      await client.call('EVAL_RO', "return redis.call('get', KEYS[1])", '1', 'secret'),
+    ).toMatch(/^-NOPERM/);
+  }
+  expect(await app.execute(command('eval', script, 0, 'secret'))).toMatchObject({
+    text: expect.stringMatching(/^NOPERM/),
+  });
+});
+
+it("does not replay the replies of another user's session", async () => {
+  class FixedSession extends Dispatcher {
+    override get session() {
+      return 'sixteen byte id!';
+    }
+  }
+  const increment = (user: string) =>
+    new Promise((done) =>
+      track(new FixedSession(login(user))).submit(command('incr', 'app:n'), done),
+    );
+  expect([await increment('admin'), await increment('admin'), await increment('app')]).toEqual([
+    1, 1, 2,
+  ]);
+});
+
+it('revokes blocked clients and open streams on every node', async () => {
+  const [blocked, observer] = [await redis('app', 1), await redis('admin', 1)];
+  const popped = blocked.call('BLPOP', 'app:queue', '0');
+  await waitFor('the client to block', async () =>
+    String(await observer.call('INFO', 'clients')).includes('blocked_clients:1'),
+  );
+  const stream = rpc('app', '/rkv.v1.Admin/WatchTopology');
+  await once(stream, 'data');
+  const ended = once(stream, 'error');
+  expect(await rkv('user update app --rights read')).toMatchObject({ code: 0 });
+  expect(await popped).toMatch(/^-NOPERM/);
+  expect((await ended)[0].details).toContain('permissions have changed');
+  await waitFor('the write to be denied', () =>
+    app.set('app:1', 'v').then(
+      () => false,
+      ({ code }) => code === 'NOT_ALLOWED',
+    ),
+  );
+  expect(await app.get('app:1')).not.toBeNull();
+});
+
+it('authorizes watches, and ends only those that lose their permission', async () => {
+  expect((await http('app', 'GET', '/v1/watch?prefix=ap')).status).toBe(403);
+  const events = await http('app', 'GET', '/v1/watch?prefix=app:');
+  const watch = (key: string) => app.watch({ key, initial: true })[Symbol.asyncIterator]();
+  await expect(watch('secret').next()).rejects.toMatchObject(DENIED);
+  const [kept, lost] = [watch('app:1'), watch('app:n')];
+  await Promise.all([kept.next(), lost.next()]);
+  await admin.admin.users.update('app', { readKeys: ['app:1'] });
+  expect(await events.text()).toContain('permissions have changed');
+  await expect(lost.next()).rejects.toMatchObject(DENIED);
+  await admin.set('app:1', 'later');
+  expect((await kept.next()).value).toMatchObject({ value: Buffer.from('later') });
+  await kept.return?.();
+});
+
+it('keeps secrets out of the status and the logs', async () => {
+  const logs = (await Promise.all(cluster.nodes.map(({ log }) => readFile(log, 'utf8')))).join();
+  for (const message of ['login failed', 'admin action', 'changed users'])
+    expect(logs).toContain(message);
+  const shown = [
+    await admin.admin.status(),
+    await admin.admin.options(),
+    await admin.admin.users.list(),
+  ];
+  expect(logs + JSON.stringify(shown)).not.toMatch(/s3cret|scrypt|hidden/);
+});
+
+it('never serves anonymous clients or removed users while recovering from a crash', async () => {
+  await admin.admin.users.remove('app');
+  for (const { pid } of cluster.nodes) kill(pid!);
+  const statuses = new Set<number>();
+  await waitFor('the cluster to recover', async () => {
+    for (const user of [undefined, 'app'])
+      statuses.add((await http(user, 'GET', '/metrics')).status);
+    return (await http('admin', 'GET', '/v1/kv/secret')).ok;
+  });
+  expect(statuses).not.toContain(200);
+});
+
+it('creates the first admin from a file, and resets a lost password on request', async () => {
+  const adminPasswordFile = sandbox.path('password');
+  const [any, off] = ['127.0.0.1:0', 'off'];
+  const listeners = {
+    listenGrpc: any,
+    listenPeer: any,
+    listenHttp: off,
+    listenRedis: off,
+    listenRedisCluster: off,
+  };
+  const options = {
+    ...listeners,
+    dataDir: sandbox.path('single'),
+    replicas: 1,
+    shards: 1,
+    adminPasswordFile,
+  };
+  await expect(startNode({ options })).rejects.toThrow('cannot read the password file');
+  for (const { file, resetAdminPassword, valid, invalid } of [
+    { file: 'one', resetAdminPassword: false, valid: 'one', invalid: undefined },
+    { file: 'two', resetAdminPassword: false, valid: 'one', invalid: 'two' },
+    { file: 'two', resetAdminPassword: true, valid: 'two', invalid: 'one' },
+  ]) {
+    await writeFile(adminPasswordFile, `${file}\n`);
+    const node = await startNode({ options: { ...options, resetAdminPassword } });
+    try {
+      const endpoints = [node.addresses.grpc!];
+      await (await waitFor('the login', () => connect({ endpoints, password: valid }))).close();
+      await expect(connect({ endpoints, password: invalid })).rejects.toMatchObject({
+        code: 'UNAUTHENTICATED',
+      });
+    } finally {
+      await node.stop();
+    }
+  }
+});

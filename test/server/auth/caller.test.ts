@@ -1,0 +1,185 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { RoutedRequest } from '../../../src/cluster/router/types.js';
+import type { ClusterStatus } from '../../../src/common/status.js';
+import { ALL_GRANTS, type Grants } from '../../../src/common/users.js';
+import { restrictScript } from '../../../src/kv/commands/scripting.js';
+import { COMMAND_TABLE } from '../../../src/kv/commands/table.js';
+import { Caller } from '../../../src/server/auth/caller.js';
+import { visibleStatus } from '../../../src/server/auth/visible-status.js';
+import { createValidator } from '../../../src/server/validator.js';
+import { command, MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
+
+const GRANTS: Grants = {
+  rights: ['read', 'write'],
+  readKeys: ['rw:*', 'r:*', 'é:?'],
+  writeKeys: ['rw:*', 'w:*'],
+  channels: ['news.*'],
+};
+const app = new Caller('app', GRANTS);
+const parse = (line: string) => command(...(line.split(' ') as [string]));
+
+describe('commands', () => {
+  it.each([
+    'get r:1',
+    'get \xc3\xa9:1',
+    'set w:1 GET',
+    'rkv.set w:1 v',
+    'incr rw:1',
+    'mset rw:1 x w:1 x',
+    'copy r:1 w:1',
+    'zunionstore w:1 2 r:1 rw:1',
+    'sort r:1 BY rw:* GET # GET r:*->f STORE w:1',
+    'sort_ro r:1 BY nosort',
+    'rkv.scan   PREFIX r:',
+    'rkv.scan r:a r;',
+    'rkv.txn VALUE r:1 = v COUNT r: r; = 0 PUT w:1 v 0',
+    'rkv.once id incr rw:1',
+    'rkv.exec 1 0 r:1 1 0 del 1 w:1',
+    'publish news.a hi',
+  ])('allows %s', (line) => expect(app.checkCommand(parse(line))).toBeNull());
+
+  it.each([
+    'get x',
+    'get w:1',
+    'exists w:1',
+    'set r:1 v',
+    'set w:1 v get',
+    'set w:1 v IFEQ guess',
+    'rkv.del w:1 IFEQ guess',
+    'incr w:1',
+    'lpop r:1',
+    'zadd w:1 INCR 0 m',
+    'xautoclaim w:1 g c 0 0',
+    'xreadgroup GROUP g c STREAMS r:1 >',
+    'mget r:1 x',
+    'rename w:1 rw:1',
+    'copy x rw:1',
+    'zunionstore rw:1 2 r:1 x',
+    'blpop rw:1 x 0',
+    'sort r:1 BY x*',
+    'sort_ro r:1 GET *',
+    'sort r:1 GET r*',
+    'sort r:1 STORE r:2',
+    'rkv.scan  ',
+    'rkv.scan r: ',
+    'rkv.scan r: rw;',
+    'rkv.scan   PREFIX r: PREFIX x',
+    'rkv.scan   PREFIX \xc3\xa9:',
+    'randomkey',
+    'dbsize',
+    'rkv.revision x',
+    'rkv.purge x',
+    'rkv.txn VALUE w:1 = v',
+    'rkv.txn GET r:1 ELSE DELETE r:1',
+    'rkv.txn_ro COUNT a z = 0',
+    'rkv.once id get x',
+    'rkv.exec 1 0 x 1',
+    'rkv.exec 0 0 rkv.once 3 id get x',
+    'publish x hi',
+    'spublish rw:1 hi',
+    'flushall',
+    'flushdb',
+    'script|flush',
+    'rkv.scripts sha',
+  ])('denies %s', (line) => expect(app.checkCommand(parse(line))?.code).toBe('NOT_ALLOWED'));
+
+  it('needs the right as well as a pattern', () => {
+    const reader = new Caller('reader', { ...ALL_GRANTS, rights: ['read', 'admin'] });
+    for (const line of ['set k v', 'publish c m', 'flushall'])
+      expect(reader.checkCommand(parse(line))?.code).toBe('NOT_ALLOWED');
+  });
+
+  it('can determine the accesses of every command', () => {
+    const undetermined = COMMAND_TABLE.filter(
+      (spec) => !spec.accesses && (!spec.keys || spec.hasUndeclaredKeys),
+    );
+    // The caller checks the commands that these two contain.
+    expect(undetermined.map(({ name }) => name)).toEqual(['rkv.once', 'rkv.exec']);
+  });
+
+  it('never lets an allowed command touch other keys', () => {
+    const tokens = fc.constantFrom(
+      ...'rw:1 rw:1 rw:2 r:1 x x 0 1 2 * LEFT MIN OR STORE GET STREAMS PUT'.split(' '),
+    );
+    const samples = fc.sample(fc.array(tokens, { minLength: 1, maxLength: 5 }), {
+      seed: 1,
+      numRuns: 300,
+    });
+    const validator = createValidator();
+    const violations: string[] = [];
+    let allowed = 0;
+    for (const { name } of COMMAND_TABLE.filter(
+      ({ handler, keys, group }) => handler && keys && group !== 'scripting',
+    )) {
+      for (const args of samples) {
+        const request = command(name, ...args);
+        if (validator.check(request) ?? app.checkCommand(request)) continue;
+        allowed++;
+        const keyspace = new MemoryKeyspace();
+        keyspace.meta = ({ key }) => {
+          if (!/^rw?:/.test(key)) violations.push(`${name} ${args} reads ${key}`);
+          return null;
+        };
+        keyspace.execute(request);
+        if (keyspace.mutations.some(({ ref }) => !ref.key.startsWith('rw:')))
+          violations.push(`${name} ${args} writes`);
+      }
+    }
+    expect(violations).toEqual([]);
+    expect(allowed).toBeGreaterThan(1000);
+  });
+
+  it('allows nothing once revoked', () => {
+    const caller = new Caller('root', ALL_GRANTS);
+    caller.revoke();
+    expect(caller.checkCommand(parse('get k'))?.code).toBe('NOT_READY');
+  });
+});
+
+describe('scope', () => {
+  const keyspace = new MemoryKeyspace();
+  function run(caller: Caller, ...tokens: [string, ...string[]]) {
+    const scoped = caller.scope({ command: command(...tokens) } as RoutedRequest);
+    return plain(keyspace.execute(restrictScript(scoped.command, scoped.scriptPermissions)));
+  }
+
+  it.each([
+    "'get','x'",
+    "'set','r:1','v'",
+    "'publish','x','m'",
+    "'sort','r:1','get','*'",
+    "'rkv.txn_ro','GET','x'",
+  ])('denies redis.call(%s)', (args) => {
+    expect(run(app, 'eval', `return redis.call(${args})`, '0')).toMatch(/^-NOPERM/);
+    expect(run(app, 'eval', `return redis.acl_check_cmd(${args})`, '0')).toBeNull();
+  });
+
+  it('runs permitted calls', () => {
+    const script = "return {redis.call('set',KEYS[1],ARGV[1]), redis.acl_check_cmd('get','r:1')}";
+    expect(run(app, 'eval', script, '1', 'rw:1', 'v')).toEqual(['OK', 1]);
+  });
+
+  it('lets neither clients nor scripts choose their permissions', () => {
+    const grants = JSON.stringify(ALL_GRANTS);
+    expect(createValidator().check(command('restricted.eval', grants, '', 0))?.code).toBe(
+      'UNKNOWN_COMMAND',
+    );
+    expect(run(app, 'eval', "redis.call('restricted.eval',ARGV[1],'',0)", '0', grants)).toMatch(
+      /Unknown Redis command/,
+    );
+  });
+
+  it('keeps the idempotency keys of users apart, also inside a transaction', () => {
+    const once = ['id', 'rpush', 'rw:n', 'x'];
+    expect(run(app, 'rkv.once', ...once)).toBe(1);
+    expect(run(new Caller('other', GRANTS), 'rkv.once', ...once)).toBe(2);
+    expect(run(app, 'rkv.exec', '0', '0', 'rkv.once', '4', ...once)).toEqual([1]);
+  });
+});
+
+it('shows hot keys only to users that may read every key', () => {
+  const status = { shards: [{ id: 1, hottest: [{ key: 'x' }] }] } as unknown as ClusterStatus;
+  expect(visibleStatus(app, status).shards).toEqual([{ id: 1 }]);
+  expect(visibleStatus(new Caller('root', ALL_GRANTS), status)).toBe(status);
+});

@@ -1,0 +1,25 @@
+import { readFileSync } from 'node:fs';
+import Fastify from 'fastify';
+import { expect, it } from 'vitest';
+import { GRPC_RULES } from '../../../src/server/auth/rules.js';
+import { authorizeRequests } from '../../../src/server/http/authorize.js';
+import { memoryAccessControl } from './support.js';
+
+it('has a rule for every RPC', () => {
+  const paths = ['Kv', 'Admin'].flatMap((service) => {
+    const proto = readFileSync(
+      new URL(`../../../proto/${service.toLowerCase()}.proto`, import.meta.url),
+      'utf8',
+    );
+    return [...proto.matchAll(/^\s*rpc (\w+)/gm)].map(([, name]) => `/rkv.v1.${service}/${name}`);
+  });
+  expect([...GRPC_RULES.keys()].filter((path) => path.startsWith('/rkv.')).sort()).toEqual(
+    paths.sort(),
+  );
+});
+
+it('refuses to add an HTTP route that has no rule', () => {
+  const app = Fastify();
+  authorizeRequests(app, memoryAccessControl().auth);
+  expect(() => app.get('/v1/new', () => '')).toThrow('GET /v1/new');
+});

@@ -1,0 +1,255 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { ALL_GRANTS } from '../../../src/common/users.js';
+import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
+import { needsAdmin } from '../../../src/server/resp/authorize.js';
+import { RESP_SPECS } from '../../../src/server/resp/commands/table.js';
+import { CommandRegistry } from '../../../src/server/resp/registry.js';
+import { startRespServer } from '../../../src/server/resp/server.js';
+import type { RespServer } from '../../../src/server/resp/types.js';
+import { type ManualClock, manualClock } from '../../support/manual-clock.js';
+import { memoryAccessControl } from '../auth/support.js';
+import { FakeRouter, serverOptions } from './support/fake-server.js';
+import { RespClient } from './support/resp-client.js';
+
+const ENTRIES = new CommandRegistry(RESP_SPECS).entries.flatMap((entry) =>
+  entry.subcommands ? entry.subentries : [entry],
+);
+const NOPERM = expect.stringMatching(/^-NOPERM/);
+let server: RespServer;
+let clock: ManualClock;
+let node: ReturnType<typeof memoryAccessControl>;
+let admin: RespClient;
+let app: RespClient;
+
+const run = (client: RespClient, line: string) => client.call(...line.split(' '));
+
+async function open(user?: string): Promise<RespClient> {
+  const client = await RespClient.connect(server.address!);
+  if (user !== undefined) expect(await client.call('AUTH', user, 'any')).toBe('+OK');
+  return client;
+}
+
+beforeEach(async () => {
+  clock = manualClock(1, setImmediate);
+  node = memoryAccessControl();
+  await node.auth.users.import('test', [{ ...IMPLICIT_USER, name: 'admin' }]);
+  server = await startRespServer({
+    ...serverOptions(new FakeRouter(() => 0)),
+    auth: node.auth,
+    clock,
+  });
+  admin = await open('admin');
+  await run(admin, 'ACL SETUSER app on nopass ~app:* %R~shared:* &news.* +@all -@admin');
+  app = await open('app');
+});
+
+afterEach(async () => {
+  await server.close(0);
+  await node.auth.close();
+});
+
+describe('before login', () => {
+  it('rejects every command except AUTH, HELLO, QUIT and RESET', async () => {
+    const client = await open();
+    for (const { fullName, spec, nameTokens } of ENTRIES) {
+      if (['auth', 'quit', 'reset'].includes(fullName)) continue;
+      const args = new Array(Math.abs(spec.arity) - nameTokens).fill('1');
+      expect(await client.call(...fullName.split('|'), ...args), fullName).toMatch(/^-NOAUTH/);
+    }
+  });
+
+  it.each(['*11\r\n', '*1\r\n$16385\r\n', 'x'.repeat(16_385)])(
+    'closes the connection for large request %#',
+    async (bytes) => {
+      const client = await open();
+      client.send(bytes);
+      expect(await client.next()).toMatchObject({
+        text: expect.stringContaining('Protocol error'),
+      });
+      await client.whenClosed();
+    },
+  );
+
+  it('accepts a large request that is pipelined behind the login', async () => {
+    const replies = await (await open()).pipeline([
+      ['HELLO', '3', 'AUTH', 'app', 'x'],
+      ['SET', 'app:1', 'x'.repeat(100_000)],
+    ]);
+    expect(replies[1]).toBe('+OK');
+  });
+
+  it('buffers little for a client that never reads', async () => {
+    const client = await open();
+    client.socket.pause();
+    client.send(`${'x'.repeat(128)} ${'y'.repeat(128)}\r\n`.repeat(80_000));
+    const buffers = async () =>
+      /qbuf=(\d+).*omem=(\d+).*user=default/
+        .exec(String(await run(admin, 'CLIENT LIST')))!
+        .slice(1)
+        .map(Number);
+    await vi.waitFor(async () => {
+      const before = await buffers();
+      expect(Math.min(...before)).toBeGreaterThan(0);
+      expect(await buffers()).toEqual(before);
+    }, 15_000);
+    expect(Math.max(...(await buffers()))).toBeLessThan(1024 * 1024);
+    client.close();
+  });
+
+  it('closes the connection after ten seconds, also after RESET', async () => {
+    const client = await open();
+    await run(client, 'PING');
+    await run(app, 'RESET');
+    clock.advance(10_000);
+    await Promise.all([client.whenClosed(), app.whenClosed()]);
+    expect(await run(admin, 'PING')).toBe('+PONG');
+  });
+});
+
+describe('permissions', () => {
+  it('needs the admin right for all that Redis marks as administrative', () => {
+    expect(
+      ENTRIES.filter((entry) => entry.spec.acl.includes('@admin') && !needsAdmin(entry)),
+    ).toEqual([]);
+  });
+
+  it.each([
+    'FLUSHALL',
+    'DEBUG SLEEP 0',
+    'CONFIG GET *',
+    'MONITOR',
+    'SLOWLOG GET',
+    'CLIENT UNBLOCK 1',
+    'ACL LIST',
+    'ACL SETUSER app +@all',
+    'KEYS *',
+    'KEYS app*',
+    'SCAN 0',
+    'SCAN 0 MATCH app:* MATCH *',
+    'DBSIZE',
+    'CLUSTER GETKEYSINSLOT 1 1',
+    'WATCH x',
+    'MEMORY USAGE x',
+    'SUBSCRIBE news.a x',
+    'SSUBSCRIBE x',
+    'PSUBSCRIBE n*',
+    'PUBSUB CHANNELS',
+    'BLPOP x 0',
+  ])('denies %s', async (line) => {
+    expect(await run(app, line)).toEqual(NOPERM);
+  });
+
+  it('logs admin actions, allowed or not', async () => {
+    await run(app, 'FLUSHALL');
+    expect(node.log).toContainEqual(
+      expect.objectContaining({ message: 'admin action', user: 'admin', action: 'acl|setuser' }),
+    );
+    expect(node.log.at(-1)).toMatchObject({
+      message: 'admin action denied',
+      user: 'app',
+      action: 'flushall',
+    });
+  });
+
+  it('aborts a transaction that has a denied command', async () => {
+    const replies = await app.pipeline([
+      ['MULTI'],
+      ['SET', 'app:1', 'v'],
+      ['GET', 'x'],
+      ['EXEC'],
+      ['GET', 'app:1'],
+    ]);
+    expect(replies.slice(2)).toEqual([NOPERM, expect.stringMatching(/^-EXECABORT/), null]);
+  });
+});
+
+describe('revocation', () => {
+  it.each([
+    ['SET app:1 v', NOPERM],
+    ['SUBSCRIBE news.a', [NOPERM]],
+  ])('applies to a queued %s', async (line, reply) => {
+    await run(app, 'MULTI');
+    expect(await run(app, line)).toBe('+QUEUED');
+    await run(admin, 'ACL SETUSER app resetkeys resetchannels');
+    expect(await run(app, 'EXEC')).toEqual(reply);
+  });
+
+  it('disconnects a subscriber only when it loses its channel', async () => {
+    await run(app, 'PSUBSCRIBE news.eu.*');
+    await run(admin, 'ACL SETUSER app resetkeys');
+    expect(await run(app, 'PING')).toEqual(['pong', '']);
+    await run(admin, 'ACL SETUSER app resetchannels');
+    await app.whenClosed();
+  });
+
+  it('disconnects a monitor', async () => {
+    await node.auth.users.update('test', 'app', ALL_GRANTS);
+    expect(await run(app, 'MONITOR')).toBe('+OK');
+    await run(admin, 'ACL SETUSER app -@admin');
+    await app.whenClosed();
+  });
+
+  it.each([
+    'ACL DELUSER app',
+    'ACL SETUSER app off',
+    'ACL SETUSER app resetpass',
+    'CLIENT KILL USER app',
+  ])('disconnects after %s', async (line) => {
+    await run(admin, line);
+    await app.whenClosed();
+  });
+});
+
+describe('ACL', () => {
+  const APP = 'user app on nopass ~app:* %R~shared:* &news.* -@all +@read +@write';
+
+  it.each([
+    '-get',
+    '+get',
+    '-@dangerous',
+    '+@string',
+    '-@scripting',
+    '(~x)',
+    '#abc',
+    '%X~a',
+    'nonsense',
+  ])('rejects the rule %s and changes nothing', async (rule) => {
+    expect(await run(admin, `ACL SETUSER app allkeys ${rule}`)).toMatch(
+      /^-ERR Error in ACL SETUSER/,
+    );
+    expect(await run(admin, 'ACL LIST')).toContain(APP);
+  });
+
+  it('rotates passwords without showing them', async () => {
+    await run(admin, 'CONFIG SET slowlog-log-slower-than 0');
+    await run(admin, 'ACL SETUSER default on >secret1 >secret2');
+    const [first, second] = [await open(), await open()];
+    expect([await run(first, 'AUTH secret1'), await run(second, 'AUTH secret2')]).toEqual([
+      '+OK',
+      '+OK',
+    ]);
+    await run(admin, 'ACL SETUSER default <secret1');
+    await first.whenClosed();
+    expect(await run(second, 'AUTH secret1')).toMatch(/^-WRONGPASS/);
+    expect(await run(second, 'ACL WHOAMI')).toBe('default');
+    const shown = String(
+      await admin.pipeline([
+        ['SLOWLOG', 'GET'],
+        ['ACL', 'LIST'],
+        ['ACL', 'GETUSER', 'default'],
+      ]),
+    );
+    expect(shown).toContain('(redacted)');
+    expect(shown).not.toMatch(/secret|scrypt/);
+  });
+
+  it('describes users and categories', async () => {
+    expect(await run(admin, 'ACL USERS')).toEqual(['admin', 'app']);
+    expect(await run(admin, 'ACL GETUSER app')).toContain('~app:* %R~shared:*');
+    expect(await run(admin, 'ACL DRYRUN app GET shared:1')).toBe('+OK');
+    expect(await run(admin, 'ACL DRYRUN app DEL shared:1')).toContain("write the key 'shared:1'");
+    expect(await run(admin, 'ACL SAVE')).toBe('+OK');
+    expect(await run(app, 'ACL CAT admin')).toContain('flushall');
+    expect(await run(app, 'ACL GENPASS 20')).toMatch(/^[\da-f]{5}$/);
+  });
+});
