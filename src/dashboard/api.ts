@@ -35,7 +35,11 @@ export const post = <T>(path: string, body: object = {}): Promise<T> =>
 
 /** Yields the names of server-sent events. Unlike `EventSource`, `fetch` can send headers. */
 export async function* eventNames(path: string, signal: AbortSignal): AsyncGenerator<string> {
-  const response = await fetch(`v1/${path}`, { signal, cache: 'no-store', headers: loginHeaders() });
+  const response = await fetch(`v1/${path}`, {
+    signal,
+    cache: 'no-store',
+    headers: loginHeaders(),
+  });
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let partialLine = '';
   for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
