@@ -107,7 +107,7 @@ function App() {
   useEffect(() => {
     document.title = `${title} · ${name}`;
   }, [title, name]);
-  if (error?.code === 'UNAUTHENTICATED') return <LoginPage />;
+  if (error?.code === 'UNAUTHENTICATED' || pageId === 'login') return <LoginPage />;
   return (
     <>
       <Sidebar current={id} />

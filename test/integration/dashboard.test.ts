@@ -222,4 +222,18 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await sandbox.rkv(['cluster', 'restart', '1', '--name', cluster.name]);
     await health('degraded');
   });
+
+  it('asks for a login once the cluster has a user', async () => {
+    const addUser = 'user add admin --rights read,admin --new-password-file - --cluster';
+    await sandbox.json([...addUser.split(' '), cluster.name], { input: 'sésame' });
+    await page.getByLabel('User', { exact: true }).fill('admin');
+    await page.getByLabel('Password').fill('wrong');
+    await button('Sign in').click();
+    await page.getByText('wrong user name or password').waitFor();
+    await page.getByLabel('Password').fill('sésame');
+    await button('Sign in').click();
+    await row('Node 1').waitFor();
+    await button('Sign out admin').click();
+    await button('Sign in').waitFor();
+  });
 });

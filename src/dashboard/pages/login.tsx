@@ -14,6 +14,7 @@ export function LoginPage() {
     setBusy(true);
     try {
       await request('nodes?timeout=1s', { headers: loginHeaders(login) });
+      if (location.hash === '#/login') location.hash = '';
       switchLogin(login);
     } catch (thrown) {
       setError(thrown as Error);
