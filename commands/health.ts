@@ -17,7 +17,7 @@ export default class Health extends ClientCommand<typeof Health> {
     const { health, reason, serving } = await this.withClient(async (client) => {
       const status = await client.admin.status();
       const problem = describeHealthProblem(status);
-      if (leaderlessShards(status).length > 0) {
+      if (leaderlessShards(status).length > 0 || status.cluster.restoring !== undefined) {
         return { health: 'unavailable', reason: problem, serving: false };
       }
       const probeFailure = await client.admin.probe().then(() => null, describeProbeFailure);

@@ -50,7 +50,12 @@ export function appendLowDiskWarning(
 
 /** Describes the most severe problem in one line. Returns null if the cluster is healthy. */
 export const describeHealthProblem = (status: ClusterStatus): string | null =>
-  appendLowDiskWarning(describeReplicationProblem(status), status);
+  appendLowDiskWarning(describeRestore(status) ?? describeReplicationProblem(status), status);
+
+const describeRestore = ({ cluster: { restoring } }: ClusterStatus): string | null =>
+  restoring === undefined
+    ? null
+    : `the restore of backup ${restoring} is unfinished (if it has stopped, rerun 'rkv backup restore')`;
 
 function describeReplicationProblem(status: ClusterStatus): string | null {
   const leaderless = leaderlessShards(status);

@@ -13,6 +13,7 @@ import type { ClusterStatus } from '../common/status.js';
 import type { User, UserRecord } from '../common/users.js';
 import { ADMIN_METHODS, ERROR_TRAILER, type UnaryMethod } from '../rpc/codec/client/admin.js';
 import { decodeError } from '../rpc/codec/client/error.js';
+import { type BackupClient, createBackupClient } from './backup.js';
 import { type ChannelSecurity, openChannel } from './connection.js';
 import type { RoutingTable } from './routing-table.js';
 import type { UserAdmin } from './users.js';
@@ -81,6 +82,10 @@ export class AdminClient {
     export: () => this.#query(ADMIN_METHODS.exportUsers, {}, {}) as Promise<UserRecord[]>,
     import: async (records) => void (await this.#mutate(ADMIN_METHODS.importUsers, records, {})),
   };
+  /** The low-level calls behind `rkv backup`. */
+  readonly backup: BackupClient = createBackupClient((method, request) =>
+    this.#query(method, request, {}),
+  );
   readonly #nodes: ClusterEndpoints;
   readonly #timeoutMs: number;
   readonly #channels = new Map<string, GrpcClient>();

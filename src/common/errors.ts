@@ -70,6 +70,7 @@ export const ERRORS = {
   NOT_ALLOWED: spec('refused', false, 4, 'the operation is not allowed'),
   NO_LEADER: spec('refused', true, 5, 'the shard has no leader'),
   NOT_READY: spec('refused', true, 5, 'the node or shard did not become ready in time'),
+  RESTORING: spec('refused', false, 5, 'the cluster is closed until a backup is fully restored'),
   OVERLOADED: spec('refused', true, 5, 'too many requests are queued; retry later'),
   FULL: spec('refused', true, 5, 'free disk space is below the reserve'),
   OUTPUT_LOST: spec(

@@ -119,6 +119,8 @@ export interface ClusterStatus {
     readonly health: 'ok' | 'degraded' | 'unavailable';
     /** ID for the next node that joins. IDs of removed nodes are never reused. */
     readonly nextNode: number;
+    /** The ID of a backup whose restore is unfinished. Until it ends, keys cannot be accessed. */
+    readonly restoring?: string;
   };
   /** Status of the metadata group. */
   readonly meta: ShardStatus;

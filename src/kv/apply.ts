@@ -34,6 +34,9 @@ export function applyBatches(
     const { requestId, writes, clears, step } = batch;
     if (writes.length + clears.length > 0)
       revision = Math.max(revision + 1, step?.keyRevision ?? 0) as Revision;
+    // The start of a restore raises the revision without writing a key.
+    else if (step?.keyRevision === batch.revision && batch.revision > revision)
+      revision = batch.revision;
     assert(batch.revision === revision, 'a batch must be applied to the state it was evaluated on');
     for (const write of writes) {
       const value = newValue(state, write);

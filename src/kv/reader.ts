@@ -6,6 +6,7 @@
 import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import { createPrng } from '../common/prng.js';
+import { replyError } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import { contains } from '../common/shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
@@ -19,6 +20,7 @@ import type { LockTable } from './locks/lock-table.js';
 import { decodeStep, toKeyRef } from './locks/messages.js';
 import { parseScanRange, type ScanLimits, scan } from './scan.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
+import { RESTORING } from './txn/errors.js';
 import type { WatchHistory } from './watch/history.js';
 import {
   decodeMessage,
@@ -118,6 +120,8 @@ export class Reader {
     const { name, database } = command;
     const buckets = requestedBuckets(command, state.descriptor.range);
     if (buckets === null) return { kind: 'moved' };
+    if (name !== 'dbsize' && this.#locks().isRestoringAny(buckets))
+      return Promise.reject(replyError(RESTORING.reply));
     // Newer locks belong to transactions that had not committed when the read began.
     if (name !== LOCKED_SCAN && name !== WATCH_READ && !time.hasWaitedForLocks) {
       const locks = this.#locks()

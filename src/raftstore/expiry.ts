@@ -85,6 +85,7 @@ export class ExpiryScheduler {
     const now = this.#deps.clusterClock.now();
     const next = machine.state.nextExpiry();
     if (next === null || next > now) return;
+    if (machine.locks.isRestoringAny(machine.state.descriptor.range)) return;
     this.#busy.add(group);
     machine.state.findExpired(now, EXPIRY_BATCH).then(
       (expired) => this.#purge(replica, expired),

@@ -1,4 +1,7 @@
 /** The administration and topology operations that a node provides to its API servers. */
+
+import type { BackupService } from '../cluster/backup/backup-service.js';
+import type { RestoreService } from '../cluster/backup/restore-service.js';
 import type { BalanceStatus, BalanceVerb } from '../common/balance.js';
 import type { JobRequest, JobStatus } from '../common/jobs.js';
 import type { ClusterStatus, Topology } from '../common/status.js';
@@ -27,6 +30,8 @@ export interface Admin {
   /** A linearizable write and read through every shard, in the reserved database. */
   probe(timeoutMs: number): Promise<{ readonly shards: readonly number[] }>;
   readonly jobs: JobsAdmin;
+  readonly backup: Pick<BackupService, 'open' | 'read' | 'release'>;
+  readonly restore: Pick<RestoreService, 'start' | 'load' | 'finish' | 'abort'>;
   balance(verb: BalanceVerb, timeoutMs: number): Promise<BalanceStatus>;
   /** Returns a drained node to service. */
   serveNode(node: number, timeoutMs: number): Promise<void>;

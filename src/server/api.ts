@@ -59,6 +59,7 @@ const STATUS_BY_CODE: Partial<Record<ErrorCode, ApiStatus>> = {
   WATCH_LAGGED: STATUSES.gone,
   CORRUPT: STATUSES.corrupt,
   EXPIRED: STATUSES.unavailable,
+  RESTORING: STATUSES.unavailable,
   OVERLOADED: STATUSES.exhausted,
   FULL: STATUSES.exhausted,
   TIMEOUT: STATUSES.readTimeout,

@@ -3,6 +3,7 @@
  * replicated by the metadata group. Every node has a replica, so routing lookups are local.
  */
 
+import type { RestoreState } from '../../common/backup.js';
 import type { BucketRange, MemberRole, MergeState } from '../../common/shard/descriptor.js';
 import type { Addresses } from '../../common/status.js';
 import type { UserRecord } from '../../common/users.js';
@@ -143,6 +144,8 @@ export interface ClusterMetadata {
   readonly keyspaceEvents?: number;
   /** Absent until the first user is created. */
   readonly users?: UserTable;
+  /** Absent until a backup is first restored. */
+  readonly restore?: RestoreState;
   /** Whether the balancer is enabled. */
   readonly balancing: boolean;
   /**

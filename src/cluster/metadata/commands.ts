@@ -3,6 +3,7 @@
  * idempotent, so it is safe to retry.
  */
 import { unreachable } from '../../common/assert.js';
+import type { RestoreState } from '../../common/backup.js';
 import { advanceJobs } from '../jobs/advance-jobs.js';
 import { cancelInvalidMoves } from '../jobs/cancel-moves.js';
 import { cancelJob, startJob, undrainNode } from '../jobs/job-commands.js';
@@ -52,6 +53,8 @@ export type MetaCommand =
   | { readonly op: 'set-wall-offset'; readonly fromMs: number; readonly toMs: number }
   | { readonly op: 'set-keyspace-events'; readonly flags: number }
   | { readonly op: 'update-users'; readonly update: UserUpdate }
+  /** Starts a restore or changes its phase. Rejected unless the latest restore is still `from`. */
+  | { readonly op: 'set-restore'; readonly from: RestoreState | null; readonly to: RestoreState }
   /** Pauses or resumes the balancer. */
   | { readonly op: 'set-balancing'; readonly on: boolean }
   /**
@@ -134,6 +137,8 @@ function execute(
       return changed({ ...metadata, wallOffsetMs: command.toMs });
     case 'update-users':
       return updateUsers(metadata, command.update);
+    case 'set-restore':
+      return setRestore(metadata, command.from, command.to);
     case 'recover':
       return recover(metadata, command.recovery);
     case 'raise-version':
@@ -141,6 +146,17 @@ function execute(
     default:
       return unreachable(command);
   }
+}
+
+function setRestore(
+  metadata: ClusterMetadata,
+  from: RestoreState | null,
+  to: RestoreState,
+): MetaResult {
+  const current = JSON.stringify(metadata.restore ?? null);
+  if (current === JSON.stringify(to)) return unchanged(metadata);
+  if (current === JSON.stringify(from)) return changed({ ...metadata, restore: to });
+  return reject(metadata, 'NOT_READY', 'another command has just changed the restore');
 }
 
 function raiseVersion(metadata: ClusterMetadata, version: number): MetaResult {

@@ -25,7 +25,7 @@ const RETRY_MS = 50;
 const LEADER_TIMEOUT_MS = 1_000;
 
 /** The result is ignored: a linearizable read only succeeds once earlier writes are applied. */
-const BARRIER_READ = {
+export const BARRIER_READ = {
   command: { name: 'dbsize', database: 0, args: [] },
   mode: LINEARIZABLE,
 } as const;

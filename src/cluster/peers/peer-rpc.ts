@@ -48,6 +48,7 @@ export const METHOD = {
   wakeWaiter: 23,
   syncMetadata: 29,
   awaitChanges: 28,
+  backup: 40,
 } as const;
 
 const CONTROL_TIMEOUT_MS = 5_000;

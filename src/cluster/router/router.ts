@@ -34,7 +34,9 @@ const SCAN_LIMITS: SemaphoreLimits = { permits: 2, maxWaiters: 1024 };
 /** Retry delay when the routing has not changed. */
 const RETRY_MS = 25;
 
-export function createRouter(deps: RouterDeps): Router & { readonly resolver: Resolver } {
+export function createRouter(
+  deps: RouterDeps,
+): Router & { readonly resolver: Resolver; readonly shards: ShardClient } {
   const sessions = new NodeSessions(() => deps.newSession());
   // Clients' scans wait for locks, so the holders of those locks must not queue behind them.
   const lockedScans = new Semaphore(() => deps.monotonic(), SCAN_LIMITS);
@@ -98,7 +100,7 @@ export function createRouter(deps: RouterDeps): Router & { readonly resolver: Re
     resolver,
     pacer: new Pacer(deps),
   });
-  return { ...router, resolver };
+  return { ...router, resolver, shards };
 }
 
 function partSender(

@@ -3,6 +3,7 @@
  * shown as down.
  */
 
+import { isUnfinished } from '../../common/backup.js';
 import type { Clock } from '../../common/clock.js';
 import { META_GROUP, type MonoMs, type NodeId } from '../../common/ids.js';
 import type { RequestTotals } from '../../common/metrics.js';
@@ -279,12 +280,15 @@ export function clusterStatus(
   const nodes = metadata.nodes.map((node) =>
     nodeStatus(node.id, metadata, reports.get(node.id as NodeId)),
   );
+  const { restore } = metadata;
+  const isRestoring = restore !== undefined && isUnfinished(restore);
   return {
     cluster: {
       name: metadata.clusterName,
       id: clusterId,
       version: metadata.clusterVersion,
-      health: clusterHealth([meta, ...shards], nodes),
+      health: isRestoring ? 'unavailable' : clusterHealth([meta, ...shards], nodes),
+      ...(isRestoring ? { restoring: restore.backupId } : {}),
       nextNode: nextFreeNodeId(metadata) ?? metadata.nextNode,
     },
     meta,

@@ -45,6 +45,9 @@ function HealthBanner({ cluster, meta, nodes, shards }: ClusterStatus) {
   if (cluster.health === 'ok') return null;
   const leaderless = shards.filter(({ leader }) => leader === null).length;
   const causes = [
+    ...(cluster.restoring
+      ? [`Keys are unavailable until backup ${cluster.restoring} is fully restored.`]
+      : []),
     ...nodes.filter(({ state }) => state === 'down').map(({ id }) => `Node ${id} is down.`),
     ...nodes
       .filter(({ nearlyFull }) => nearlyFull)

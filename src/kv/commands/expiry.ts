@@ -27,7 +27,7 @@ export const isTimeUnit = (token: string): token is TimeUnit =>
   token === 'EX' || token === 'PX' || token === 'EXAT' || token === 'PXAT';
 const isRelative = (unit: TimeUnit): boolean => unit === 'EX' || unit === 'PX';
 const unitMs = (unit: TimeUnit): number => (unit === 'EX' || unit === 'EXAT' ? 1000 : 1);
-const clampTime = (timeMs: number): EpochMs =>
+export const clampTime = (timeMs: number): EpochMs =>
   Math.max(0, Math.min(timeMs, Number.MAX_SAFE_INTEGER)) as EpochMs;
 
 export const toClusterTime = (txn: Txn, unixMs: number): EpochMs =>

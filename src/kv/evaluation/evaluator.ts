@@ -41,6 +41,7 @@ import { overlaps, selectorBuckets } from '../watch/selector.js';
 import { toKeyWrites } from './key-writes.js';
 import { type Blocked, Participant, type StepEffects } from './participant.js';
 import { ProposedState } from './proposed-state.js';
+import { RestoreSteps } from './restore-steps.js';
 import { type Interruption, requestSeed, ShardSource } from './shard-source.js';
 
 export interface WriteRequest {
@@ -77,6 +78,7 @@ export type Evaluation =
 
 const NOTHING: readonly never[] = [];
 const MOVED = { kind: 'moved' } as const;
+const PAUSED: Blocked = { kind: 'blocked', lock: null, isDelayedBy: () => false };
 /** A reply up to this size is accepted even if the session table is full. */
 const SMALL_RECORD_BYTES = 1024;
 /** Distinct keys and prefixes that a shard records changes for. */
@@ -101,6 +103,8 @@ function blockedOnKey(lock: Lock, refs: readonly KeyRef[]): Blocked {
 }
 
 export class Evaluator {
+  /** While set, writes are blocked, except those of transactions that already hold their locks. */
+  isPaused = false;
   readonly #machine: StateMachine;
   readonly #state: ShardState;
   readonly #sessions: Sessions;
@@ -134,6 +138,12 @@ export class Evaluator {
   /** Whether the last evaluation returned `loading`. */
   get isSuspended(): boolean {
     return this.#suspended !== null;
+  }
+
+  /** Whether every evaluated change has been applied, and no transaction has more to send. */
+  get isDrained(): boolean {
+    const hasLocks = this.#locks.hasExclusiveLock || this.#machine.locks.hasExclusiveLock;
+    return !hasLocks && this.#revision <= this.#state.descriptor.revision;
   }
 
   /** Whether evaluating a blocked write again would be pointless. */
@@ -194,6 +204,7 @@ export class Evaluator {
     const { command } = source;
     const { range, mergeState } = this.#state.descriptor;
     if (mergeState.kind === 'frozen') return MOVED;
+    if (this.isPaused && !command.name.startsWith('txn.')) return PAUSED;
     const spec = getSpec(command);
     if (spec.name === WATCH_REGISTER) return this.#registerWatch(source);
     if (spec.plan !== undefined) return this.#flush(source, requestId);
@@ -230,6 +241,8 @@ export class Evaluator {
     const message = decodeStep(source.command);
     if (!message[1].every(([bucket]) => contains(this.#state.descriptor.range, bucket)))
       return MOVED;
+    if (source.command.name.startsWith('restore.'))
+      return this.#acceptStep(new RestoreSteps(source, this.#locks, this.#state).evaluate());
     const participant = new Participant(source, this.#locks);
     switch (source.command.name) {
       case 'txn.resolve':
@@ -239,7 +252,12 @@ export class Evaluator {
       case 'txn.forget':
         return this.#acceptStep(participant.forget(message as StepMessage<'txn.forget'>));
       default: {
-        const result = participant.lock(message as StepMessage<'txn.lock'>, waiters);
+        const request = message as StepMessage<'txn.lock'>;
+        const [[, isShared], items] = request;
+        if (items.some(([bucket]) => this.#locks.isRestoring(bucket))) return refused('RESTORING');
+        // Waiting would keep the transaction's other shards from draining, so report a conflict.
+        if (this.isPaused && !isShared) return replyOnly([source.now]);
+        const result = participant.lock(request, waiters);
         return result.kind === 'blocked' ? result : this.#acceptStep(result);
       }
     }
@@ -266,19 +284,20 @@ export class Evaluator {
 
   /** The coordinator has checked the size. */
   #acceptStep(
-    { reply, writes, lockWrites, keyRevision }: StepEffects,
+    { reply, writes, lockWrites, keyRevision, raisesRevision, clears = NOTHING }: StepEffects,
     requestId: RequestId | null = null,
     replies: readonly BucketReply[] = NOTHING,
   ): Evaluated {
     if (lockWrites.length === 0 && requestId === null) return replyOnly(reply);
-    if (writes.length > 0) this.#revision = Math.max(this.#revision + 1, keyRevision);
+    if (writes.length + clears.length > 0 || raisesRevision)
+      this.#revision = Math.max(this.#revision + 1, keyRevision);
     const revision = this.#revision as Revision;
     const batch = {
       requestId,
       replies,
       revision,
       writes,
-      clears: NOTHING,
+      clears,
       step: { lockWrites, keyRevision },
     };
     for (const write of lockWrites) this.#locks.apply(write);
@@ -322,6 +341,7 @@ export class Evaluator {
     if (buckets === null) return MOVED;
     const rejection = this.#checkSession(requestId, now);
     if (rejection !== null) return rejection;
+    if (this.#locks.isRestoringAny(buckets)) return refused('RESTORING');
     const isDelayedBy = ({ bucket }: LockScope): boolean => contains(buckets, bucket);
     const lock = this.#locks.all().find(isDelayedBy);
     if (lock !== undefined) return { kind: 'blocked', lock, isDelayedBy };

@@ -7,7 +7,7 @@
 import type { Revision } from '../../common/ids.js';
 import type { Reply } from '../../common/reply.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
-import type { KeyWrite, LockTableWrite } from '../../rpc/codec/entry/types.js';
+import type { DatabaseClear, KeyWrite, LockTableWrite } from '../../rpc/codec/entry/types.js';
 import {
   conflicts,
   deleteCommitRecord,
@@ -40,9 +40,12 @@ export interface StepEffects {
   readonly writes: readonly KeyWrite[];
   /** The revision of the written keys. */
   readonly keyRevision: Revision;
+  /** Raises the shard's revision to `keyRevision` even if no key is written. */
+  readonly raisesRevision?: boolean;
+  readonly clears?: readonly DatabaseClear[];
 }
 
-const effects = (reply: Reply, lockWrites: readonly LockTableWrite[] = []): StepEffects => ({
+export const effects = (reply: Reply, lockWrites: readonly LockTableWrite[] = []): StepEffects => ({
   kind: 'effects',
   reply,
   lockWrites,

@@ -9,7 +9,8 @@ import type { ByteKey } from '../../common/bytes.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { RkvError, toRkvError } from '../../common/errors.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
-import { errorReply, type Reply } from '../../common/reply.js';
+import { PROBE_DATABASE } from '../../common/limits.js';
+import { errorReply, type Reply, replyError } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { keyBucket } from '../../common/shard/slot.js';
@@ -19,7 +20,7 @@ import type { CollectionRef, KeyRef, ShardState } from '../../storage/store/type
 import { commandKeys, declaredKeys } from '../commands/inspect.js';
 import type { Lock, LockTable } from '../locks/lock-table.js';
 import { BufferedTxn } from '../txn/buffered-txn.js';
-import { OVER_BUDGET } from '../txn/errors.js';
+import { OVER_BUDGET, RESTORING } from '../txn/errors.js';
 import type { ElementVersion, TxnSource } from '../txn/source.js';
 import { type ElementRange, NONE } from '../txn/txn.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
@@ -140,6 +141,8 @@ export class ShardSource implements TxnSource {
       return step();
     } catch (thrown) {
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
+      if (thrown === RESTORING)
+        return { kind: 'loading', loaded: Promise.reject(replyError(RESTORING.reply)) };
       if (thrown !== OVER_BUDGET) throw thrown;
       const error = new RkvError('OVERLOADED', 'the data of the transaction could not be loaded');
       return { kind: 'loading', loaded: Promise.reject(error) };
@@ -243,6 +246,8 @@ export class ShardSource implements TxnSource {
   #lookup(ref: KeyRef): KeyVersion | null {
     const state = this.#state;
     if (!contains(state.descriptor.range, ref.bucket)) this.#onForeignKey();
+    // Probes still pass, so that a cluster can restart during a restore.
+    if (this.locks?.isRestoring(ref.bucket) && ref.database !== PROBE_DATABASE) throw RESTORING;
     const lock = this.locks?.findBlocker(ref, this.#proposed === null ? 'read' : 'write');
     if (lock !== undefined) this.#interrupt({ kind: 'locked', locks: [lock], ref });
     if (this.#proposed !== null) {

@@ -1,6 +1,6 @@
 /**
- * A shard's locks and commit records, indexed in memory. Each one is stored under a single bucket,
- * so it follows splits, merges and snapshots.
+ * A shard's locks, commit records and restore markers, indexed in memory. Each one is stored under a
+ * single bucket, so it follows splits, merges and snapshots.
  */
 import type { Revision } from '../../common/ids.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
@@ -36,6 +36,23 @@ type StoredLock = readonly [TxnRef, Revision, boolean, readonly KeyId[], readonl
 // A record's key is one of these, followed by the transaction ID.
 const LOCK = 'l';
 const COMMIT = 'c';
+/** The whole key of a bucket's restore marker. */
+const RESTORE = 'r';
+
+/** The latest restore that has reached a bucket. Until it ends, it locks the whole bucket. */
+export interface RestoreMarker {
+  readonly id: number;
+  readonly hasEnded: boolean;
+  readonly loadedChunks: number;
+  /** Converts the backup's cluster time to this cluster's. */
+  readonly timeShiftMs: number;
+}
+
+export const putRestoreMarker = (bucket: number, marker: RestoreMarker): LockTableWrite => ({
+  bucket,
+  key: RESTORE,
+  value: Buffer.from(JSON.stringify(marker)),
+});
 
 export const putLock = ({
   bucket,
@@ -83,6 +100,8 @@ export class LockTable {
   /** By bucket, then by transaction ID. Has no empty buckets. */
   readonly #locks = new Map<number, Map<string, Lock>>();
   readonly commitRecords = new Map<string, CommitRecord>();
+  /** By bucket. */
+  readonly restores = new Map<number, RestoreMarker>();
 
   static async load(state: ShardState): Promise<LockTable> {
     const table = new LockTable();
@@ -98,6 +117,8 @@ export class LockTable {
         if (contains(buckets, bucket)) copy.#locks.set(bucket, new Map(locks));
       for (const [id, record] of table.commitRecords)
         if (contains(buckets, record[0][1])) copy.commitRecords.set(id, record);
+      for (const [bucket, marker] of table.restores)
+        if (contains(buckets, bucket)) copy.restores.set(bucket, marker);
     }
     return copy;
   }
@@ -112,6 +133,21 @@ export class LockTable {
 
   all(): Lock[] {
     return [...this.#locks.values()].flatMap((locks) => [...locks.values()]);
+  }
+
+  /** Whether a transaction may still have writes to apply here. */
+  get hasExclusiveLock(): boolean {
+    return this.all().some(({ isShared }) => !isShared);
+  }
+
+  isRestoring(bucket: number): boolean {
+    return this.restores.size > 0 && this.restores.get(bucket)?.hasEnded === false;
+  }
+
+  isRestoringAny(buckets: BucketRange): boolean {
+    for (const [bucket, { hasEnded }] of this.restores)
+      if (!hasEnded && contains(buckets, bucket)) return true;
+    return false;
   }
 
   /** Returns a lock that a single-shard command must wait for before it opens the key. */
@@ -135,6 +171,11 @@ export class LockTable {
 
   /** @returns Whether the record existed before. */
   apply({ bucket, key, value }: LockTableWrite): boolean {
+    if (key === RESTORE) {
+      const existed = this.restores.delete(bucket);
+      if (value !== null) this.restores.set(bucket, JSON.parse(Buffer.from(value).toString()));
+      return existed;
+    }
     const id = key.slice(1);
     if (key.startsWith(COMMIT)) {
       const existed = this.commitRecords.delete(id);

@@ -78,8 +78,32 @@ export type ResolveItem = readonly [bucket: number, mutations: Uint8Array | null
 /** What a read does about a key that is locked for writing. */
 export type LockPolicy = 'wait' | 'fail' | 'ignore';
 
+/** `busy`: writes are in progress, so it is not known yet whether the buckets are empty. */
+export type RestoreOutcome = 'ok' | 'ended' | 'not-empty' | 'busy' | 'out-of-order';
+
+/** A restore locks whole buckets, and its steps travel in the same way. Headers start with its ID. */
+interface RestoreSteps {
+  /** Closes empty buckets to clients, and raises the shard's revision. */
+  'restore.start': {
+    header: readonly [id: number, revision: Revision, timeShiftMs: number];
+    item: readonly [bucket: number];
+    result: RestoreOutcome;
+  };
+  /** Has exactly one item. */
+  'restore.load': {
+    header: number;
+    item: readonly [bucket: number, chunk: Uint8Array];
+    result: RestoreOutcome;
+  };
+  'restore.finish': { header: number; item: readonly [bucket: number]; result: RestoreOutcome };
+  /** Like `restore.finish`, but deletes the loaded keys. */
+  'restore.abort': RestoreSteps['restore.finish'];
+}
+
+export type RestoreStepName = keyof RestoreSteps;
+
 /** Every step is idempotent. */
-export interface Steps {
+export interface Steps extends RestoreSteps {
   /** Locks all items and returns their keys. On a conflict, waits or returns only the log time. */
   'txn.lock': {
     header: readonly [txn: TxnRef, isShared: boolean, waits: boolean];

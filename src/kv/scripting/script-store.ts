@@ -8,7 +8,7 @@
 import { must } from '../../common/assert.js';
 import { asBuffer, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
-import { HASH, type Key, type Txn } from '../txn/txn.js';
+import { type Element, HASH, type Key, type Txn } from '../txn/txn.js';
 
 export const MAX_STORED_SCRIPTS = 10_000;
 /** All stored scripts fit in one reply. */
@@ -28,6 +28,15 @@ function encodeNumber(value: number): Buffer {
 
 const encodeHeader = (flushedAt: number, loadCount: number): Buffer =>
   Buffer.concat([encodeNumber(flushedAt), encodeNumber(loadCount)]);
+
+export const isScriptStore = (ref: { readonly database: number; readonly key: string }): boolean =>
+  ref.database === PROBE_DATABASE && ref.key === toByteKey(STORE_KEY);
+
+/** Extracts the scripts from some of the store's elements. */
+export const storedSources = (elements: readonly Element[]): Uint8Array[] =>
+  elements
+    .filter(({ name }) => name.startsWith('s'))
+    .map(({ value }) => value.subarray(NUMBER_BYTES));
 
 export class ScriptStore {
   readonly #key: Key;

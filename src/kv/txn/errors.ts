@@ -1,5 +1,5 @@
 /** The exceptions that end a command or a transaction, with Redis's error texts. */
-import type { ErrorCode } from '../../common/errors.js';
+import { ERRORS, type ErrorCode } from '../../common/errors.js';
 import { type ErrorReply, errorReply } from '../../common/reply.js';
 
 /**
@@ -57,3 +57,4 @@ export const OVER_BUDGET = new TxnAbortedError(
 
 export const wrongArity = (name: string): CommandError =>
   new CommandError(`ERR wrong number of arguments for '${name}' command`);
+export const RESTORING = new TxnAbortedError(`ERR ${ERRORS.RESTORING.help}`, 'RESTORING');

@@ -177,6 +177,19 @@ export const HASH_TYPE: ValueType = {
     if (seen.size === 0) throw BAD_FORMAT;
   },
 
+  mapElementTimes({ name, value }, convert) {
+    if (name >= EXPIRY_INDEX_FROM)
+      return {
+        name: expiryIndexName(convert(expiryIndexTime(name)), expiryIndexMember(name)),
+        value,
+      };
+    const field = decodeField(value);
+    return {
+      name,
+      value: field.expiresAt === null ? value : encodeField(field.value, convert(field.expiresAt)),
+    };
+  },
+
   expireElements(txn, key, limit) {
     const hash = new Hash(txn, key);
     const { nextElementExpiry } = key;

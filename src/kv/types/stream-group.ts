@@ -9,7 +9,7 @@
 import { must } from '../../common/assert.js';
 import { asBuffer, type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
 import { CommandError } from '../txn/errors.js';
-import type { ElementRange, Key } from '../txn/txn.js';
+import type { Element, ElementRange, Key } from '../txn/txn.js';
 import { idRange, type Stream } from './stream.js';
 import { idInName, MAX_ID, nameWithId, readId, type StreamId, writeId } from './stream-id.js';
 
@@ -45,6 +45,8 @@ const NAME_TOO_LONG = new CommandError(
   'LIMIT',
 );
 const GROUP_BYTES = 40;
+const CONSUMER_BYTES = 24;
+const PENDING_HEADER_BYTES = 16;
 
 /** Ends with a colon, for `prefixRange`. */
 const scope = (name: ByteKey): ByteKey => `${name.length}:${name}:`;
@@ -55,7 +57,7 @@ const prefixRange = (prefix: ByteKey, limit: number): ElementRange => ({
 });
 
 function encodeConsumer({ seenAt, activeAt, pendingCount }: Consumer): Buffer {
-  const bytes = Buffer.allocUnsafe(24);
+  const bytes = Buffer.allocUnsafe(CONSUMER_BYTES);
   bytes.writeDoubleBE(seenAt, 0);
   bytes.writeDoubleBE(activeAt ?? -1, 8);
   bytes.writeDoubleBE(pendingCount, 16);
@@ -74,7 +76,7 @@ function decodeConsumer(name: ByteKey, value: Uint8Array): Consumer {
 }
 
 function encodePending({ consumer, deliveredAt, deliveryCount }: PendingEntry): Buffer {
-  const bytes = Buffer.allocUnsafe(16 + consumer.length);
+  const bytes = Buffer.allocUnsafe(PENDING_HEADER_BYTES + consumer.length);
   bytes.writeDoubleBE(deliveredAt, 0);
   bytes.writeBigInt64BE(BigInt.asIntN(64, deliveryCount), 8);
   bytes.write(consumer, 16, 'latin1');
@@ -89,6 +91,22 @@ function decodePending(id: StreamId, value: Uint8Array): PendingEntry {
     deliveryCount: bytes.readBigInt64BE(8),
     consumer: bytes.toString('latin1', 16),
   };
+}
+
+/** Converts the times of a consumer or a pending entry. Other elements have none. */
+export function mapGroupTimes(
+  { name, value }: Element,
+  convert: (time: number) => number,
+): Element {
+  if (name.startsWith('p') && value.length >= PENDING_HEADER_BYTES) {
+    const entry = decodePending(0n, value);
+    return { name, value: encodePending({ ...entry, deliveredAt: convert(entry.deliveredAt) }) };
+  }
+  if (!name.startsWith('c') || value.length !== CONSUMER_BYTES) return { name, value };
+  const consumer = decodeConsumer(name, value);
+  consumer.seenAt = convert(consumer.seenAt);
+  if (consumer.activeAt !== null) consumer.activeAt = convert(consumer.activeAt);
+  return { name, value: encodeConsumer(consumer) };
 }
 
 /** A consumer group within one command. Call `save` after changing it or its consumers. */

@@ -10,7 +10,7 @@ import { STREAM, type Txn } from '../txn/txn.js';
 import { decodeListpack, encodeListpack } from '../values/listpack.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { NODE_ENTRIES, Stream, type StreamEntry } from './stream.js';
-import { ConsumerGroup } from './stream-group.js';
+import { ConsumerGroup, mapGroupTimes } from './stream-group.js';
 import {
   encodeId,
   ID_BYTES,
@@ -187,6 +187,7 @@ export const STREAM_TYPE: ValueType = {
   code: STREAM,
   rdbTypes: [LISTPACKS, LISTPACKS_2, LISTPACKS_3],
   encoding: () => 'stream',
+  mapElementTimes: mapGroupTimes,
   dump: (txn, key) => ({
     chunks: [...dumpStream(txn, must(Stream.open(txn, key), 'stream'))],
     rdbVersion: RDB_VERSION,

@@ -1,5 +1,6 @@
 /** The hooks through which generic commands handle each data type. */
-import type { Key, Txn } from '../txn/txn.js';
+import type { EpochMs } from '../../common/ids.js';
+import type { Element, Key, Txn } from '../txn/txn.js';
 import type { RdbReader } from '../values/rdb-strings.js';
 
 export interface ValueType {
@@ -29,4 +30,6 @@ export interface ValueType {
    * the key. The leader calls this once `key.nextElementExpiry` has passed.
    */
   expireElements?(txn: Txn, key: Key, limit: number): void;
+  /** Converts the cluster times stored in an element, for a restore into another cluster. */
+  readonly mapElementTimes?: (element: Element, convert: (time: number) => EpochMs) => Element;
 }

@@ -19,7 +19,7 @@ import type {
   ReplicaLimits,
   ReplicaServices,
 } from './types.js';
-import { type CacheEntry, type Propose, WriteQueue } from './write-queue.js';
+import { type CacheEntry, type Propose, type WritePause, WriteQueue } from './write-queue.js';
 
 /** The replica state that decides whether requests are accepted. */
 export interface ReplicaStatus {
@@ -107,6 +107,13 @@ export class PendingRequests {
     this.#writes ??= this.#createWriteQueue(machine);
     if (this.#writes.add(pending)) this.#deps.wake();
     else pending.done({ kind: 'refused', code: 'OVERLOADED' });
+  }
+
+  pauseWrites(): WritePause | null {
+    const { isLeader, unavailable, machine } = this.#deps.replica;
+    if (!isLeader || unavailable || machine === null) return null;
+    this.#writes ??= this.#createWriteQueue(machine);
+    return this.#writes.pause();
   }
 
   #createWriteQueue(machine: StateMachine): WriteQueue {

@@ -33,7 +33,7 @@ import { type PendingReady, ReadyQueue, toWalRecords } from './ready-queue.js';
 import { ReplicaLocations } from './replica-locations.js';
 import { type ReceivedSnapshot, SnapshotInstaller } from './snapshot-installer.js';
 import type { PendingMeta, PendingRead, PendingWrite, ReplicaDeps } from './types.js';
-import type { CacheEntry } from './write-queue.js';
+import type { CacheEntry, WritePause } from './write-queue.js';
 
 export class Replica implements ReplicaStatus {
   readonly group: GroupId;
@@ -176,6 +176,11 @@ export class Replica implements ReplicaStatus {
 
   write(pending: PendingWrite): void {
     this.#requests.write(pending);
+  }
+
+  /** Returns null unless this replica is the leader. */
+  pauseWrites(): WritePause | null {
+    return this.#requests.pauseWrites();
   }
 
   read(pending: PendingRead): void {

@@ -35,6 +35,14 @@ export type CacheEntry = (
 /** Offers an entry to Raft. */
 export type Propose = (payload: EntryPayload, bytes: Uint8Array) => ProposalResult;
 
+/** Holds back new writes on one leader. It has no effect on a later leader. */
+export interface WritePause {
+  /** Whether the writes and transactions that had already started have been applied. */
+  isDrained(): boolean;
+  /** Call exactly once. */
+  resume(): void;
+}
+
 export interface WriteQueueDeps {
   readonly machine: StateMachine;
   /** The end of the log when the queue is created. For a new leader, its term's first entry. */
@@ -105,6 +113,7 @@ export class WriteQueue {
   #proposedBytes = 0;
   /** Nothing is evaluated until this index is applied. */
   #barrier: LogIndex;
+  #pauseCount = 0;
   #isLoading = false;
   #isClosed = false;
 
@@ -150,6 +159,21 @@ export class WriteQueue {
   /** Suspends evaluation until an entry that changes the shard in another way has been applied. */
   setBarrier(index: LogIndex): void {
     this.#barrier = index;
+  }
+
+  /** Parks new writes until all pauses have ended. */
+  pause(): WritePause {
+    this.#pauseCount++;
+    this.#evaluator.isPaused = true;
+    return {
+      isDrained: () => this.#isClosed || (this.#canEvaluate && this.#evaluator.isDrained),
+      resume: () => {
+        if (--this.#pauseCount > 0 || this.#isClosed) return;
+        this.#evaluator.isPaused = false;
+        this.#unpark();
+        this.#deps.wake();
+      },
+    };
   }
 
   /** Evaluates queued writes in order, all at the same time. Call `propose` next. */
@@ -276,7 +300,7 @@ export class WriteQueue {
       pending.done({ kind: 'refused', code: 'OVERLOADED' });
       return;
     }
-    if (pending.blocked === undefined) this.#deps.onLockWait();
+    if (pending.blocked === undefined && this.#pauseCount === 0) this.#deps.onLockWait();
     this.#parked.push({ ...blocked, pending });
     this.#parkedBytes += requestBytes(pending);
   }

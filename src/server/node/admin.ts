@@ -36,6 +36,8 @@ export interface AdminDeps {
   readonly router: Router;
   readonly localReport: () => NodeReport;
   readonly balancer: Balancer;
+  readonly backup: Admin['backup'];
+  readonly restore: Admin['restore'];
   readonly options: Options;
 }
 
@@ -79,6 +81,8 @@ export function createAdmin(deps: AdminDeps): Admin {
       }),
     options: () => deps.options,
     jobs: new JobService(deps),
+    backup: deps.backup,
+    restore: deps.restore,
     balance: (verb, timeoutMs) => deps.balancer.handleRequest(verb, timeoutMs),
     async serveNode(node, timeoutMs) {
       const reply = await deps.metaClient.propose({ op: 'undrain-node', node }, timeoutMs);

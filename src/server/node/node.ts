@@ -3,6 +3,8 @@
  * Components are opened in dependency order and closed in reverse.
  */
 
+import { BackupService } from '../../cluster/backup/backup-service.js';
+import { RestoreService } from '../../cluster/backup/restore-service.js';
 import { Balancer } from '../../cluster/balancer/balancer.js';
 import { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { Identity } from '../../cluster/membership/identity-file.js';
@@ -187,7 +189,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     { clock, raftStore, meta, metaClient, peers, messenger },
     options.requestTimeoutMs,
   );
-  const { resolver, ...shardRouter } = createRouter(routing);
+  const { resolver, shards, ...shardRouter } = createRouter(routing);
   const router = new ScriptCache(withPublishing(shardRouter, pubsub), routing);
   const { requestTimeoutMs } = options;
   const blocking = new BlockingService({ clock, messenger, router, routing, requestTimeoutMs });
@@ -229,10 +231,13 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   };
   const validator = createValidator();
   const balancer = new Balancer({ ...deps, localReport: report, options, logger });
-  const admin = createAdmin({ ...deps, localReport: report, options, balancer });
   const accessControl = startAccessControl(context, deps);
   closers.push(accessControl.close);
   const { auth } = accessControl;
+  const backup = new BackupService({ ...deps, messenger, randomBytes, store: storage.state });
+  closers.push(() => backup.close());
+  const restore = new RestoreService({ ...deps, shards });
+  const admin = createAdmin({ ...deps, backup, restore, localReport: report, options, balancer });
   const api = {
     auth,
     kv: new KvService(router, validator, clock),
@@ -294,9 +299,16 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         raftStore,
         storage,
         transport,
-        servers: [api.watches, watch, grpcServer, redis, http, blocking, accessControl].filter(
-          (server) => server !== null,
-        ),
+        servers: [
+          api.watches,
+          watch,
+          grpcServer,
+          redis,
+          http,
+          blocking,
+          accessControl,
+          backup,
+        ].filter((server) => server !== null),
       }),
   };
 }

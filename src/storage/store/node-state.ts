@@ -41,10 +41,12 @@ import { ScanLimiter } from './scan/scan-limiter.js';
 import { type ScrubOptions, type ScrubResult, scrubReplica } from './scrub.js';
 import { ShardStore, type ShardStoreContext } from './shard-store.js';
 import { openIncoming, readIncomingCounts } from './snapshot/incoming.js';
+import { StoreKeyView } from './snapshot/key-view.js';
 import { openOutgoing } from './snapshot/outgoing.js';
 import { fullSpan, spansOverlap } from './spans.js';
 import type {
   IncomingSnapshot,
+  KeyView,
   NodeState,
   NodeStateHooks,
   OutgoingSnapshot,
@@ -270,6 +272,11 @@ class StoreBackedState implements OpenedNodeState {
 
   flushed(group: GroupId): { readonly index: LogIndex; readonly term: Term } {
     return this.replicas.positions.get(group) ?? { index: ZERO_INDEX, term: ZERO_TERM };
+  }
+
+  async openKeyView(): Promise<KeyView> {
+    await this.flush();
+    return new StoreKeyView(this.context);
   }
 
   async snapshot(group: GroupId): Promise<OutgoingSnapshot> {

@@ -287,6 +287,8 @@ export interface NodeState {
   flushed(group: GroupId): { readonly index: LogIndex; readonly term: Term };
   /** Reads the replica under one store snapshot, after a flush. */
   snapshot(group: GroupId): Promise<OutgoingSnapshot>;
+  /** Flushes, and opens a view of all replicas. */
+  openKeyView(): Promise<KeyView>;
   /**
    * Receives and verifies a snapshot under a new storage prefix. It is invisible until `install`.
    */
@@ -361,4 +363,23 @@ export interface IncomingSnapshot {
   /** Verifies the totals, makes the data durable, and returns the descriptor to install. */
   finish(summary: SnapshotSummary): Promise<Descriptor>;
   abort(): Promise<void>;
+}
+
+export interface StoredKey extends KeyRef {
+  readonly meta: KeyMeta;
+  /** The string or the collection's header. */
+  readonly value: Uint8Array;
+}
+
+/**
+ * The keys of a node's replicas at one moment, in pages and in order. An iteration throws `CORRUPT`
+ * if a record is damaged or, at its end, if one was missing.
+ */
+export interface KeyView {
+  keys(group: GroupId, bucket: number): AsyncIterable<readonly StoredKey[]>;
+  elements(
+    group: GroupId,
+    key: StoredKey,
+  ): AsyncIterable<readonly { readonly name: ByteKey; readonly value: Uint8Array }[]>;
+  close(): Promise<void>;
 }

@@ -183,6 +183,8 @@ export async function startFakeNode(
     balance: async (verb) => ({ paused: verb === 'pause', steps: [], jobs: [], leaving: [] }),
     serveNode: async () => undefined,
     removeNode: async () => undefined,
+    backup: {} as Admin['backup'],
+    restore: {} as Admin['restore'],
     localRead: async (database, key) =>
       store.keyspace.execute({ name: 'get', database, args: [key] }) as Uint8Array | null,
   };

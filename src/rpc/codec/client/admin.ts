@@ -1,4 +1,6 @@
 /** gRPC method definitions for proto/admin.proto, shared by the client and the server. */
+
+import type { ReadBackupRequest, StartRestoreRequest } from '../../../common/backup.js';
 import type { JobStatus } from '../../../common/jobs.js';
 import { rkv } from '../generated/client.js';
 import { finish, parse, WireError } from '../wire.js';
@@ -108,6 +110,11 @@ const jobList: Codec<readonly JobStatus[]> = {
   decode: (bytes) => parse(v1.ListJobsReply.decode, bytes).jobs.map(toJobStatus),
 };
 
+const startRestore: Codec<StartRestoreRequest> = {
+  encode: (request) => finish(v1.StartRestoreRequest.encode(request)),
+  decode: (bytes) => parse(v1.StartRestoreRequest.decode, bytes),
+};
+
 const method = <Request, Response>(
   name: string,
   request: Codec<Request>,
@@ -123,6 +130,33 @@ export const ADMIN_METHODS = {
   cancelJob: method('CancelJob', job, jobStatus),
   watchJob: method('WatchJob', job, jobStatus),
   listJobs: method('ListJobs', empty, jobList),
+  openBackup: method('OpenBackup', empty, jsonCodec),
+  readBackup: method(
+    'ReadBackup',
+    message<ReadBackupRequest>(v1.ReadBackupRequest, 'id', 'node', 'index'),
+    message<{ chunk: Uint8Array }>(v1.ReadBackupReply, 'chunk'),
+  ),
+  releaseBackup: method(
+    'ReleaseBackup',
+    message<{ id: string }>(v1.ReleaseBackupRequest, 'id'),
+    empty,
+  ),
+  startRestore: method(
+    'StartRestore',
+    startRestore,
+    message<{ id: number; isLoaded: boolean }>(v1.StartRestoreReply, 'id', 'isLoaded'),
+  ),
+  restoreChunk: method(
+    'RestoreChunk',
+    message<{ id: number; chunk: Uint8Array }>(v1.RestoreChunkRequest, 'id', 'chunk'),
+    empty,
+  ),
+  finishRestore: method(
+    'FinishRestore',
+    message<{ id: number }>(v1.FinishRestoreRequest, 'id'),
+    empty,
+  ),
+  abortRestore: method('AbortRestore', empty, empty),
   balance: method('Balance', jsonCodec, jsonCodec),
   serveNode: method('ServeNode', node, empty),
   removeNode: method('RemoveNode', node, empty),

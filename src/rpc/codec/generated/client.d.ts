@@ -5503,6 +5503,916 @@ export namespace rkv {
         }
 
         /**
+         * Properties of an OpenBackupRequest.
+         * @deprecated Use rkv.v1.OpenBackupRequest.$Properties instead.
+         */
+        interface IOpenBackupRequest extends rkv.v1.OpenBackupRequest.$Properties {
+        }
+
+        /** Represents an OpenBackupRequest. */
+        class OpenBackupRequest {
+
+            /**
+             * Constructs a new OpenBackupRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.OpenBackupRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new OpenBackupRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns OpenBackupRequest instance
+             */
+            static create(properties: rkv.v1.OpenBackupRequest.$Shape): rkv.v1.OpenBackupRequest & rkv.v1.OpenBackupRequest.$Shape;
+            static create(properties?: rkv.v1.OpenBackupRequest.$Properties): rkv.v1.OpenBackupRequest;
+
+            /**
+             * Encodes the specified OpenBackupRequest message. Does not implicitly {@link rkv.v1.OpenBackupRequest.verify|verify} messages.
+             * @param message OpenBackupRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.OpenBackupRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an OpenBackupRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.OpenBackupRequest & rkv.v1.OpenBackupRequest.$Shape} OpenBackupRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.OpenBackupRequest & rkv.v1.OpenBackupRequest.$Shape;
+        }
+
+        namespace OpenBackupRequest {
+
+            /** Properties of an OpenBackupRequest. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an OpenBackupRequest. */
+            type $Shape = rkv.v1.OpenBackupRequest.$Properties;
+        }
+
+        /**
+         * Properties of an OpenBackupReply.
+         * @deprecated Use rkv.v1.OpenBackupReply.$Properties instead.
+         */
+        interface IOpenBackupReply extends rkv.v1.OpenBackupReply.$Properties {
+        }
+
+        /** Represents an OpenBackupReply. */
+        class OpenBackupReply {
+
+            /**
+             * Constructs a new OpenBackupReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.OpenBackupReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** OpenBackupReply json. */
+            json: string;
+
+            /**
+             * Creates a new OpenBackupReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns OpenBackupReply instance
+             */
+            static create(properties: rkv.v1.OpenBackupReply.$Shape): rkv.v1.OpenBackupReply & rkv.v1.OpenBackupReply.$Shape;
+            static create(properties?: rkv.v1.OpenBackupReply.$Properties): rkv.v1.OpenBackupReply;
+
+            /**
+             * Encodes the specified OpenBackupReply message. Does not implicitly {@link rkv.v1.OpenBackupReply.verify|verify} messages.
+             * @param message OpenBackupReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.OpenBackupReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an OpenBackupReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.OpenBackupReply & rkv.v1.OpenBackupReply.$Shape} OpenBackupReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.OpenBackupReply & rkv.v1.OpenBackupReply.$Shape;
+        }
+
+        namespace OpenBackupReply {
+
+            /** Properties of an OpenBackupReply. */
+            interface $Properties {
+
+                /** OpenBackupReply json */
+                json?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an OpenBackupReply. */
+            type $Shape = rkv.v1.OpenBackupReply.$Properties;
+        }
+
+        /**
+         * Properties of a ReadBackupRequest.
+         * @deprecated Use rkv.v1.ReadBackupRequest.$Properties instead.
+         */
+        interface IReadBackupRequest extends rkv.v1.ReadBackupRequest.$Properties {
+        }
+
+        /** Represents a ReadBackupRequest. */
+        class ReadBackupRequest {
+
+            /**
+             * Constructs a new ReadBackupRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ReadBackupRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ReadBackupRequest id. */
+            id: string;
+
+            /** ReadBackupRequest node. */
+            node: number;
+
+            /** ReadBackupRequest index. */
+            index: number;
+
+            /**
+             * Creates a new ReadBackupRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ReadBackupRequest instance
+             */
+            static create(properties: rkv.v1.ReadBackupRequest.$Shape): rkv.v1.ReadBackupRequest & rkv.v1.ReadBackupRequest.$Shape;
+            static create(properties?: rkv.v1.ReadBackupRequest.$Properties): rkv.v1.ReadBackupRequest;
+
+            /**
+             * Encodes the specified ReadBackupRequest message. Does not implicitly {@link rkv.v1.ReadBackupRequest.verify|verify} messages.
+             * @param message ReadBackupRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ReadBackupRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ReadBackupRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ReadBackupRequest & rkv.v1.ReadBackupRequest.$Shape} ReadBackupRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ReadBackupRequest & rkv.v1.ReadBackupRequest.$Shape;
+        }
+
+        namespace ReadBackupRequest {
+
+            /** Properties of a ReadBackupRequest. */
+            interface $Properties {
+
+                /** ReadBackupRequest id */
+                id?: (string|null);
+
+                /** ReadBackupRequest node */
+                node?: (number|null);
+
+                /** ReadBackupRequest index */
+                index?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ReadBackupRequest. */
+            type $Shape = rkv.v1.ReadBackupRequest.$Properties;
+        }
+
+        /**
+         * Properties of a ReadBackupReply.
+         * @deprecated Use rkv.v1.ReadBackupReply.$Properties instead.
+         */
+        interface IReadBackupReply extends rkv.v1.ReadBackupReply.$Properties {
+        }
+
+        /** Represents a ReadBackupReply. */
+        class ReadBackupReply {
+
+            /**
+             * Constructs a new ReadBackupReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ReadBackupReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ReadBackupReply chunk. */
+            chunk: Uint8Array;
+
+            /**
+             * Creates a new ReadBackupReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ReadBackupReply instance
+             */
+            static create(properties: rkv.v1.ReadBackupReply.$Shape): rkv.v1.ReadBackupReply & rkv.v1.ReadBackupReply.$Shape;
+            static create(properties?: rkv.v1.ReadBackupReply.$Properties): rkv.v1.ReadBackupReply;
+
+            /**
+             * Encodes the specified ReadBackupReply message. Does not implicitly {@link rkv.v1.ReadBackupReply.verify|verify} messages.
+             * @param message ReadBackupReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ReadBackupReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ReadBackupReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ReadBackupReply & rkv.v1.ReadBackupReply.$Shape} ReadBackupReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ReadBackupReply & rkv.v1.ReadBackupReply.$Shape;
+        }
+
+        namespace ReadBackupReply {
+
+            /** Properties of a ReadBackupReply. */
+            interface $Properties {
+
+                /** ReadBackupReply chunk */
+                chunk?: (Uint8Array|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ReadBackupReply. */
+            type $Shape = rkv.v1.ReadBackupReply.$Properties;
+        }
+
+        /**
+         * Properties of a ReleaseBackupRequest.
+         * @deprecated Use rkv.v1.ReleaseBackupRequest.$Properties instead.
+         */
+        interface IReleaseBackupRequest extends rkv.v1.ReleaseBackupRequest.$Properties {
+        }
+
+        /** Represents a ReleaseBackupRequest. */
+        class ReleaseBackupRequest {
+
+            /**
+             * Constructs a new ReleaseBackupRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ReleaseBackupRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** ReleaseBackupRequest id. */
+            id: string;
+
+            /**
+             * Creates a new ReleaseBackupRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ReleaseBackupRequest instance
+             */
+            static create(properties: rkv.v1.ReleaseBackupRequest.$Shape): rkv.v1.ReleaseBackupRequest & rkv.v1.ReleaseBackupRequest.$Shape;
+            static create(properties?: rkv.v1.ReleaseBackupRequest.$Properties): rkv.v1.ReleaseBackupRequest;
+
+            /**
+             * Encodes the specified ReleaseBackupRequest message. Does not implicitly {@link rkv.v1.ReleaseBackupRequest.verify|verify} messages.
+             * @param message ReleaseBackupRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ReleaseBackupRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ReleaseBackupRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ReleaseBackupRequest & rkv.v1.ReleaseBackupRequest.$Shape} ReleaseBackupRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ReleaseBackupRequest & rkv.v1.ReleaseBackupRequest.$Shape;
+        }
+
+        namespace ReleaseBackupRequest {
+
+            /** Properties of a ReleaseBackupRequest. */
+            interface $Properties {
+
+                /** ReleaseBackupRequest id */
+                id?: (string|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ReleaseBackupRequest. */
+            type $Shape = rkv.v1.ReleaseBackupRequest.$Properties;
+        }
+
+        /**
+         * Properties of a ReleaseBackupReply.
+         * @deprecated Use rkv.v1.ReleaseBackupReply.$Properties instead.
+         */
+        interface IReleaseBackupReply extends rkv.v1.ReleaseBackupReply.$Properties {
+        }
+
+        /** Represents a ReleaseBackupReply. */
+        class ReleaseBackupReply {
+
+            /**
+             * Constructs a new ReleaseBackupReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.ReleaseBackupReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new ReleaseBackupReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns ReleaseBackupReply instance
+             */
+            static create(properties: rkv.v1.ReleaseBackupReply.$Shape): rkv.v1.ReleaseBackupReply & rkv.v1.ReleaseBackupReply.$Shape;
+            static create(properties?: rkv.v1.ReleaseBackupReply.$Properties): rkv.v1.ReleaseBackupReply;
+
+            /**
+             * Encodes the specified ReleaseBackupReply message. Does not implicitly {@link rkv.v1.ReleaseBackupReply.verify|verify} messages.
+             * @param message ReleaseBackupReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.ReleaseBackupReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a ReleaseBackupReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.ReleaseBackupReply & rkv.v1.ReleaseBackupReply.$Shape} ReleaseBackupReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ReleaseBackupReply & rkv.v1.ReleaseBackupReply.$Shape;
+        }
+
+        namespace ReleaseBackupReply {
+
+            /** Properties of a ReleaseBackupReply. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a ReleaseBackupReply. */
+            type $Shape = rkv.v1.ReleaseBackupReply.$Properties;
+        }
+
+        /**
+         * Properties of a StartRestoreRequest.
+         * @deprecated Use rkv.v1.StartRestoreRequest.$Properties instead.
+         */
+        interface IStartRestoreRequest extends rkv.v1.StartRestoreRequest.$Properties {
+        }
+
+        /** Represents a StartRestoreRequest. */
+        class StartRestoreRequest {
+
+            /**
+             * Constructs a new StartRestoreRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.StartRestoreRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** StartRestoreRequest backupId. */
+            backupId: string;
+
+            /** StartRestoreRequest revision. */
+            revision: number;
+
+            /** StartRestoreRequest wallOffsetMs. */
+            wallOffsetMs: number;
+
+            /**
+             * Creates a new StartRestoreRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns StartRestoreRequest instance
+             */
+            static create(properties: rkv.v1.StartRestoreRequest.$Shape): rkv.v1.StartRestoreRequest & rkv.v1.StartRestoreRequest.$Shape;
+            static create(properties?: rkv.v1.StartRestoreRequest.$Properties): rkv.v1.StartRestoreRequest;
+
+            /**
+             * Encodes the specified StartRestoreRequest message. Does not implicitly {@link rkv.v1.StartRestoreRequest.verify|verify} messages.
+             * @param message StartRestoreRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.StartRestoreRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a StartRestoreRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.StartRestoreRequest & rkv.v1.StartRestoreRequest.$Shape} StartRestoreRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.StartRestoreRequest & rkv.v1.StartRestoreRequest.$Shape;
+        }
+
+        namespace StartRestoreRequest {
+
+            /** Properties of a StartRestoreRequest. */
+            interface $Properties {
+
+                /** StartRestoreRequest backupId */
+                backupId?: (string|null);
+
+                /** StartRestoreRequest revision */
+                revision?: (number|null);
+
+                /** StartRestoreRequest wallOffsetMs */
+                wallOffsetMs?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a StartRestoreRequest. */
+            type $Shape = rkv.v1.StartRestoreRequest.$Properties;
+        }
+
+        /**
+         * Properties of a StartRestoreReply.
+         * @deprecated Use rkv.v1.StartRestoreReply.$Properties instead.
+         */
+        interface IStartRestoreReply extends rkv.v1.StartRestoreReply.$Properties {
+        }
+
+        /** Represents a StartRestoreReply. */
+        class StartRestoreReply {
+
+            /**
+             * Constructs a new StartRestoreReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.StartRestoreReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** StartRestoreReply id. */
+            id: number;
+
+            /** StartRestoreReply isLoaded. */
+            isLoaded: boolean;
+
+            /**
+             * Creates a new StartRestoreReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns StartRestoreReply instance
+             */
+            static create(properties: rkv.v1.StartRestoreReply.$Shape): rkv.v1.StartRestoreReply & rkv.v1.StartRestoreReply.$Shape;
+            static create(properties?: rkv.v1.StartRestoreReply.$Properties): rkv.v1.StartRestoreReply;
+
+            /**
+             * Encodes the specified StartRestoreReply message. Does not implicitly {@link rkv.v1.StartRestoreReply.verify|verify} messages.
+             * @param message StartRestoreReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.StartRestoreReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a StartRestoreReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.StartRestoreReply & rkv.v1.StartRestoreReply.$Shape} StartRestoreReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.StartRestoreReply & rkv.v1.StartRestoreReply.$Shape;
+        }
+
+        namespace StartRestoreReply {
+
+            /** Properties of a StartRestoreReply. */
+            interface $Properties {
+
+                /** StartRestoreReply id */
+                id?: (number|null);
+
+                /** StartRestoreReply isLoaded */
+                isLoaded?: (boolean|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a StartRestoreReply. */
+            type $Shape = rkv.v1.StartRestoreReply.$Properties;
+        }
+
+        /**
+         * Properties of a RestoreChunkRequest.
+         * @deprecated Use rkv.v1.RestoreChunkRequest.$Properties instead.
+         */
+        interface IRestoreChunkRequest extends rkv.v1.RestoreChunkRequest.$Properties {
+        }
+
+        /** Represents a RestoreChunkRequest. */
+        class RestoreChunkRequest {
+
+            /**
+             * Constructs a new RestoreChunkRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.RestoreChunkRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** RestoreChunkRequest id. */
+            id: number;
+
+            /** RestoreChunkRequest chunk. */
+            chunk: Uint8Array;
+
+            /**
+             * Creates a new RestoreChunkRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RestoreChunkRequest instance
+             */
+            static create(properties: rkv.v1.RestoreChunkRequest.$Shape): rkv.v1.RestoreChunkRequest & rkv.v1.RestoreChunkRequest.$Shape;
+            static create(properties?: rkv.v1.RestoreChunkRequest.$Properties): rkv.v1.RestoreChunkRequest;
+
+            /**
+             * Encodes the specified RestoreChunkRequest message. Does not implicitly {@link rkv.v1.RestoreChunkRequest.verify|verify} messages.
+             * @param message RestoreChunkRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.RestoreChunkRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RestoreChunkRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.RestoreChunkRequest & rkv.v1.RestoreChunkRequest.$Shape} RestoreChunkRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.RestoreChunkRequest & rkv.v1.RestoreChunkRequest.$Shape;
+        }
+
+        namespace RestoreChunkRequest {
+
+            /** Properties of a RestoreChunkRequest. */
+            interface $Properties {
+
+                /** RestoreChunkRequest id */
+                id?: (number|null);
+
+                /** RestoreChunkRequest chunk */
+                chunk?: (Uint8Array|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RestoreChunkRequest. */
+            type $Shape = rkv.v1.RestoreChunkRequest.$Properties;
+        }
+
+        /**
+         * Properties of a RestoreChunkReply.
+         * @deprecated Use rkv.v1.RestoreChunkReply.$Properties instead.
+         */
+        interface IRestoreChunkReply extends rkv.v1.RestoreChunkReply.$Properties {
+        }
+
+        /** Represents a RestoreChunkReply. */
+        class RestoreChunkReply {
+
+            /**
+             * Constructs a new RestoreChunkReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.RestoreChunkReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new RestoreChunkReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns RestoreChunkReply instance
+             */
+            static create(properties: rkv.v1.RestoreChunkReply.$Shape): rkv.v1.RestoreChunkReply & rkv.v1.RestoreChunkReply.$Shape;
+            static create(properties?: rkv.v1.RestoreChunkReply.$Properties): rkv.v1.RestoreChunkReply;
+
+            /**
+             * Encodes the specified RestoreChunkReply message. Does not implicitly {@link rkv.v1.RestoreChunkReply.verify|verify} messages.
+             * @param message RestoreChunkReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.RestoreChunkReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a RestoreChunkReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.RestoreChunkReply & rkv.v1.RestoreChunkReply.$Shape} RestoreChunkReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.RestoreChunkReply & rkv.v1.RestoreChunkReply.$Shape;
+        }
+
+        namespace RestoreChunkReply {
+
+            /** Properties of a RestoreChunkReply. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a RestoreChunkReply. */
+            type $Shape = rkv.v1.RestoreChunkReply.$Properties;
+        }
+
+        /**
+         * Properties of a FinishRestoreRequest.
+         * @deprecated Use rkv.v1.FinishRestoreRequest.$Properties instead.
+         */
+        interface IFinishRestoreRequest extends rkv.v1.FinishRestoreRequest.$Properties {
+        }
+
+        /** Represents a FinishRestoreRequest. */
+        class FinishRestoreRequest {
+
+            /**
+             * Constructs a new FinishRestoreRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.FinishRestoreRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /** FinishRestoreRequest id. */
+            id: number;
+
+            /**
+             * Creates a new FinishRestoreRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FinishRestoreRequest instance
+             */
+            static create(properties: rkv.v1.FinishRestoreRequest.$Shape): rkv.v1.FinishRestoreRequest & rkv.v1.FinishRestoreRequest.$Shape;
+            static create(properties?: rkv.v1.FinishRestoreRequest.$Properties): rkv.v1.FinishRestoreRequest;
+
+            /**
+             * Encodes the specified FinishRestoreRequest message. Does not implicitly {@link rkv.v1.FinishRestoreRequest.verify|verify} messages.
+             * @param message FinishRestoreRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.FinishRestoreRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FinishRestoreRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.FinishRestoreRequest & rkv.v1.FinishRestoreRequest.$Shape} FinishRestoreRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.FinishRestoreRequest & rkv.v1.FinishRestoreRequest.$Shape;
+        }
+
+        namespace FinishRestoreRequest {
+
+            /** Properties of a FinishRestoreRequest. */
+            interface $Properties {
+
+                /** FinishRestoreRequest id */
+                id?: (number|null);
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a FinishRestoreRequest. */
+            type $Shape = rkv.v1.FinishRestoreRequest.$Properties;
+        }
+
+        /**
+         * Properties of a FinishRestoreReply.
+         * @deprecated Use rkv.v1.FinishRestoreReply.$Properties instead.
+         */
+        interface IFinishRestoreReply extends rkv.v1.FinishRestoreReply.$Properties {
+        }
+
+        /** Represents a FinishRestoreReply. */
+        class FinishRestoreReply {
+
+            /**
+             * Constructs a new FinishRestoreReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.FinishRestoreReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new FinishRestoreReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns FinishRestoreReply instance
+             */
+            static create(properties: rkv.v1.FinishRestoreReply.$Shape): rkv.v1.FinishRestoreReply & rkv.v1.FinishRestoreReply.$Shape;
+            static create(properties?: rkv.v1.FinishRestoreReply.$Properties): rkv.v1.FinishRestoreReply;
+
+            /**
+             * Encodes the specified FinishRestoreReply message. Does not implicitly {@link rkv.v1.FinishRestoreReply.verify|verify} messages.
+             * @param message FinishRestoreReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.FinishRestoreReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes a FinishRestoreReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.FinishRestoreReply & rkv.v1.FinishRestoreReply.$Shape} FinishRestoreReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.FinishRestoreReply & rkv.v1.FinishRestoreReply.$Shape;
+        }
+
+        namespace FinishRestoreReply {
+
+            /** Properties of a FinishRestoreReply. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of a FinishRestoreReply. */
+            type $Shape = rkv.v1.FinishRestoreReply.$Properties;
+        }
+
+        /**
+         * Properties of an AbortRestoreRequest.
+         * @deprecated Use rkv.v1.AbortRestoreRequest.$Properties instead.
+         */
+        interface IAbortRestoreRequest extends rkv.v1.AbortRestoreRequest.$Properties {
+        }
+
+        /** Represents an AbortRestoreRequest. */
+        class AbortRestoreRequest {
+
+            /**
+             * Constructs a new AbortRestoreRequest.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.AbortRestoreRequest.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new AbortRestoreRequest instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns AbortRestoreRequest instance
+             */
+            static create(properties: rkv.v1.AbortRestoreRequest.$Shape): rkv.v1.AbortRestoreRequest & rkv.v1.AbortRestoreRequest.$Shape;
+            static create(properties?: rkv.v1.AbortRestoreRequest.$Properties): rkv.v1.AbortRestoreRequest;
+
+            /**
+             * Encodes the specified AbortRestoreRequest message. Does not implicitly {@link rkv.v1.AbortRestoreRequest.verify|verify} messages.
+             * @param message AbortRestoreRequest message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.AbortRestoreRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an AbortRestoreRequest message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.AbortRestoreRequest & rkv.v1.AbortRestoreRequest.$Shape} AbortRestoreRequest
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.AbortRestoreRequest & rkv.v1.AbortRestoreRequest.$Shape;
+        }
+
+        namespace AbortRestoreRequest {
+
+            /** Properties of an AbortRestoreRequest. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an AbortRestoreRequest. */
+            type $Shape = rkv.v1.AbortRestoreRequest.$Properties;
+        }
+
+        /**
+         * Properties of an AbortRestoreReply.
+         * @deprecated Use rkv.v1.AbortRestoreReply.$Properties instead.
+         */
+        interface IAbortRestoreReply extends rkv.v1.AbortRestoreReply.$Properties {
+        }
+
+        /** Represents an AbortRestoreReply. */
+        class AbortRestoreReply {
+
+            /**
+             * Constructs a new AbortRestoreReply.
+             * @param [properties] Properties to set
+             */
+            constructor(properties?: rkv.v1.AbortRestoreReply.$Properties);
+
+            /** Unknown fields preserved while decoding when enabled */
+            $unknowns?: Uint8Array[];
+
+            /**
+             * Creates a new AbortRestoreReply instance using the specified properties.
+             * @param [properties] Properties to set
+             * @returns AbortRestoreReply instance
+             */
+            static create(properties: rkv.v1.AbortRestoreReply.$Shape): rkv.v1.AbortRestoreReply & rkv.v1.AbortRestoreReply.$Shape;
+            static create(properties?: rkv.v1.AbortRestoreReply.$Properties): rkv.v1.AbortRestoreReply;
+
+            /**
+             * Encodes the specified AbortRestoreReply message. Does not implicitly {@link rkv.v1.AbortRestoreReply.verify|verify} messages.
+             * @param message AbortRestoreReply message or plain object to encode
+             * @param [writer] Writer to encode to
+             * @returns Writer
+             */
+            static encode(message: rkv.v1.AbortRestoreReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+
+            /**
+             * Decodes an AbortRestoreReply message from the specified reader or buffer.
+             * @param reader Reader or buffer to decode from
+             * @param [length] Message length if known beforehand
+             * @returns {rkv.v1.AbortRestoreReply & rkv.v1.AbortRestoreReply.$Shape} AbortRestoreReply
+             * @throws {Error} If the payload is not a reader or valid buffer
+             * @throws {$protobuf.util.ProtocolError} If required fields are missing
+             */
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.AbortRestoreReply & rkv.v1.AbortRestoreReply.$Shape;
+        }
+
+        namespace AbortRestoreReply {
+
+            /** Properties of an AbortRestoreReply. */
+            interface $Properties {
+
+                /** Unknown fields preserved while decoding when enabled */
+                $unknowns?: Uint8Array[];
+            }
+
+            /** Shape of an AbortRestoreReply. */
+            type $Shape = rkv.v1.AbortRestoreReply.$Properties;
+        }
+
+        /**
          * Properties of a ListJobsRequest.
          * @deprecated Use rkv.v1.ListJobsRequest.$Properties instead.
          */

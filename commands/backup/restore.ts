@@ -1,0 +1,57 @@
+import { Args, Flags } from '@oclif/core';
+import {
+  backupSummary,
+  describeBackup,
+  exitOnSignal,
+  transferTimeoutFlag,
+} from '../../src/cli/backup.js';
+import { ClientCommand } from '../../src/cli/client-command.js';
+import { withTransferProgress } from '../../src/cli/progress.js';
+
+export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
+  static override summary = 'Load a backup into an empty cluster';
+  static override description =
+    'The cluster may have any number of nodes and shards. It rejects reads and writes until the ' +
+    'restore finishes; if it is interrupted, run the same command again. Exits with 7 if the ' +
+    'cluster has keys and with 8 if the file is damaged, in both cases without writing anything.';
+  static override examples = [
+    '<%= config.bin %> backup restore monday.rkvb',
+    '<%= config.bin %> backup restore --abort',
+  ];
+  static override args = { file: Args.string({ description: 'Backup file' }) };
+  static override baseFlags = { ...ClientCommand.baseFlags, timeout: transferTimeoutFlag };
+  static override flags = {
+    abort: Flags.boolean({ description: 'Discard an unfinished restore and the keys it loaded' }),
+    'bump-revision': Flags.integer({
+      min: 0,
+      default: 1e12,
+      helpValue: 'N',
+      description: 'Skip this many revisions, so that those issued after the backup are not reused',
+    }),
+  };
+
+  async run(): Promise<void> {
+    const { file } = this.args;
+    if (Boolean(this.flags.abort) === (file !== undefined))
+      this.usageError('pass either a backup file or --abort');
+    await (file === undefined ? this.#abort() : this.#restore(file));
+  }
+
+  async #restore(file: string): Promise<void> {
+    const { restoreBackup, verifyBackup } = await import('../../src/tools/backup/backup.js');
+    const backup = await withTransferProgress('verifying', (report) => verifyBackup(file, report));
+    const options = { timeoutMs: this.timeoutMs, bumpRevision: this.flags['bump-revision'] };
+    exitOnSignal('the restore is unfinished; run the same command again to resume it');
+    await this.withClient(({ admin }) =>
+      withTransferProgress('restoring', (onProgress) =>
+        restoreBackup(admin.backup, backup, { ...options, onProgress }),
+      ),
+    );
+    await this.print(backupSummary(backup), { text: () => `restored ${describeBackup(backup)}` });
+  }
+
+  async #abort(): Promise<void> {
+    await this.withClient(({ admin }) => admin.backup.abortRestore());
+    await this.print({ aborted: true }, { text: () => 'the restore was aborted' });
+  }
+}

@@ -1,0 +1,20 @@
+import { Args } from '@oclif/core';
+import { backupSummary, describeBackup } from '../../src/cli/backup.js';
+import { BaseCommand } from '../../src/cli/base-command.js';
+import { withTransferProgress } from '../../src/cli/progress.js';
+
+export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
+  static override summary = 'Check that a backup file is complete and undamaged';
+  static override description =
+    'Reads the whole file and needs no cluster. Exits with 8 if it is truncated or altered.';
+  static override examples = ['<%= config.bin %> backup verify monday.rkvb'];
+  static override args = { file: Args.string({ description: 'Backup file', required: true }) };
+
+  async run(): Promise<void> {
+    const { verifyBackup } = await import('../../src/tools/backup/backup.js');
+    const backup = await withTransferProgress('verifying', (onProgress) =>
+      verifyBackup(this.args.file, onProgress),
+    );
+    await this.print(backupSummary(backup), { text: () => `ok: ${describeBackup(backup)}` });
+  }
+}

@@ -1,0 +1,47 @@
+/** The admin calls behind `rkv backup`. */
+import type { OpenedBackup, ReadBackupRequest, StartRestoreRequest } from '../common/backup.js';
+import { ADMIN_METHODS, type UnaryMethod } from '../rpc/codec/client/admin.js';
+
+/** Low-level backup and restore calls. All of them may be repeated, and reject with `RkvError`. */
+export interface BackupClient {
+  /** Captures the state of all shards at one moment. Pauses writes briefly. */
+  open(): Promise<OpenedBackup>;
+  /** Returns a chunk of one node's part, or null after its last. */
+  read(request: ReadBackupRequest): Promise<Uint8Array | null>;
+  /** Frees the disk space that an open backup retains. */
+  release(id: string): Promise<void>;
+  /** Closes an empty cluster to clients. If `isLoaded`, an earlier run has loaded every chunk. */
+  startRestore(request: StartRestoreRequest): Promise<{ id: number; isLoaded: boolean }>;
+  /** Loads a chunk. The chunks of a bucket must be loaded in the order in which they were read. */
+  restoreChunk(id: number, chunk: Uint8Array): Promise<void>;
+  /** Opens the cluster to clients. Call only after loading every chunk. */
+  finishRestore(id: number): Promise<void>;
+  /** Deletes the keys of an unfinished restore, and opens the cluster to clients. */
+  abortRestore(): Promise<void>;
+}
+
+type Call = <Request, Response>(
+  method: UnaryMethod<Request, Response>,
+  request: Request,
+) => Promise<Response>;
+
+export const createBackupClient = (call: Call): BackupClient => ({
+  open: async () => (await call(ADMIN_METHODS.openBackup, {})) as OpenedBackup,
+  async read(request) {
+    const { chunk } = await call(ADMIN_METHODS.readBackup, request);
+    return chunk.length === 0 ? null : chunk;
+  },
+  async release(id) {
+    await call(ADMIN_METHODS.releaseBackup, { id });
+  },
+  startRestore: (request) => call(ADMIN_METHODS.startRestore, request),
+  async restoreChunk(id, chunk) {
+    await call(ADMIN_METHODS.restoreChunk, { id, chunk });
+  },
+  async finishRestore(id) {
+    await call(ADMIN_METHODS.finishRestore, { id });
+  },
+  async abortRestore() {
+    await call(ADMIN_METHODS.abortRestore, {});
+  },
+});

@@ -1,0 +1,202 @@
+/**
+ * Opens a consistent view on the leaders of all shards, and relays its chunks. Only those nodes
+ * hold state, so a client may continue a backup through any node.
+ *
+ * @see docs/internals/backup.md
+ */
+import type { OpenedBackup, ReadBackupRequest } from '../../common/backup.js';
+import { asBuffer } from '../../common/bytes.js';
+import { sleep, type Timer } from '../../common/clock.js';
+import { RkvError, toRkvError } from '../../common/errors.js';
+import { type NodeId, shardId } from '../../common/ids.js';
+import { errorReply, type Reply, unwrapReply } from '../../common/reply.js';
+import { BUCKETS } from '../../common/shard/slot.js';
+import type { RaftStore } from '../../raftstore/raft-store.js';
+import type { MetadataState } from '../metadata/metadata-state.js';
+import type { Messenger, RemoteCall } from '../peers/messenger.js';
+import { METHOD } from '../peers/peer-rpc.js';
+import { BackupPart, type BackupPartDeps, type CapturedShard } from './backup-part.js';
+
+export interface BackupServiceDeps extends BackupPartDeps {
+  readonly raftStore: RaftStore;
+  readonly meta: MetadataState;
+  readonly messenger: Messenger;
+  readonly randomBytes: (length: number) => Uint8Array;
+}
+
+type PartRequest = { readonly id: string } & (
+  | { readonly step: 'capture'; readonly pauseMs: number }
+  | { readonly step: 'read'; readonly index: number }
+  | { readonly step: 'confirm' | 'close' }
+);
+
+const PAUSE_MS = 800;
+/** Failovers and abandoned transactions end sooner. After this, the disks or links must be slow. */
+const LONG_PAUSE_AFTER_MS = 10_000;
+const LONG_PAUSE_MS = 2500;
+const MIN_RETRY_MS = 100;
+/** A view keeps deleted data on disk, so one that is no longer read is closed. */
+const IDLE_TIMEOUT_MS = 60_000;
+const MAX_OPEN_PARTS = 16;
+
+function coversEveryBucketOnce(shards: readonly CapturedShard[]): boolean {
+  let next = 0;
+  for (const { range } of shards.toSorted((a, b) => a.range.first - b.range.first)) {
+    if (range.first !== next) return false;
+    next = range.last + 1;
+  }
+  return next === BUCKETS;
+}
+
+export class BackupService {
+  readonly #deps: BackupServiceDeps;
+  readonly #remoteCall: RemoteCall<Uint8Array, Reply>;
+  readonly #parts = new Map<string, { readonly part: BackupPart; idleTimer?: Timer }>();
+  #isClosed = false;
+
+  constructor(deps: BackupServiceDeps) {
+    this.#deps = deps;
+    this.#remoteCall = deps.messenger.define(METHOD.backup, (json: Uint8Array) =>
+      this.#serve(JSON.parse(asBuffer(json).toString())).catch((thrown: unknown) => {
+        const { code, message } = toRkvError(thrown);
+        return errorReply(code, message);
+      }),
+    );
+  }
+
+  /**
+   * Captures the cluster's state at one moment during the call.
+   *
+   * @throws {RkvError} `NOT_READY` if no attempt succeeds in time; `CONFLICT` during a restore.
+   */
+  async open(timeoutMs: number): Promise<OpenedBackup> {
+    const { clock } = this.#deps;
+    const startedAt = clock.monotonic();
+    for (;;) {
+      const attemptAt = clock.monotonic();
+      const pauseMs = attemptAt - startedAt < LONG_PAUSE_AFTER_MS ? PAUSE_MS : LONG_PAUSE_MS;
+      try {
+        return await this.#attempt(pauseMs);
+      } catch (thrown) {
+        if (!(thrown instanceof RkvError && thrown.retryable)) throw thrown;
+        // Writes run for longer than they were paused.
+        const waitMs = MIN_RETRY_MS + clock.monotonic() - attemptAt;
+        if (this.#isClosed || clock.monotonic() + 2 * waitMs >= startedAt + timeoutMs)
+          throw new RkvError('NOT_READY', `cannot start the backup: ${thrown.message}`, {
+            hint: 'rkv status',
+          });
+        await sleep(clock, waitMs);
+      }
+    }
+  }
+
+  /**
+   * Returns an encoded chunk, or null after the node's last.
+   *
+   * @throws {RkvError} `EXPIRED` if the node no longer has the view.
+   */
+  read({ id, node, index }: ReadBackupRequest): Promise<Uint8Array | null> {
+    return this.#call(node as NodeId, { step: 'read', id, index });
+  }
+
+  /** Closes a backup's views in the background. A node that misses this closes its view later. */
+  release(id: string): void {
+    for (const node of this.#deps.meta.metadata.nodes)
+      this.#call(node.id as NodeId, { step: 'close', id }).catch(() => undefined);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#parts.keys()].map((id) => this.#closePart(id)));
+  }
+
+  async #attempt(pauseMs: number): Promise<OpenedBackup> {
+    const { clock, meta, raftStore, randomBytes } = this.#deps;
+    const nodes = this.#leaders();
+    const id = asBuffer(randomBytes(8)).toString('hex');
+    const callAll = (request: PartRequest) =>
+      Promise.all(nodes.map((node) => this.#call<string>(node, request)));
+    const startedAt = clock.monotonic();
+    try {
+      const captured = await callAll({ step: 'capture', id, pauseMs });
+      const shards = captured.flatMap((json) => JSON.parse(json) as CapturedShard[]);
+      if (!coversEveryBucketOnce(shards))
+        throw new RkvError('NOT_READY', 'shards or their leaders are changing');
+      const { wallOffsetMs } = raftStore.clusterClock;
+      const manifest = {
+        id,
+        clusterName: meta.metadata.clusterName,
+        createdAt: raftStore.clusterClock.now() + wallOffsetMs,
+        wallOffsetMs,
+        revision: Math.max(...shards.map(({ revision }) => revision)),
+        keys: shards.reduce((sum, { keys }) => sum + keys, 0),
+      };
+      await callAll({ step: 'confirm', id });
+      return { manifest, nodes, pausedMs: Math.ceil(clock.monotonic() - startedAt) };
+    } catch (thrown) {
+      this.release(id);
+      throw thrown;
+    }
+  }
+
+  /** Fails early if a shard has no leader, so that the others are not paused in vain. */
+  #leaders(): NodeId[] {
+    const { meta, raftStore } = this.#deps;
+    const leaders = meta.metadata.shards.map(({ id }) => {
+      const leader = raftStore.leaders.get(shardId(id));
+      if (leader !== null && (leader === raftStore.node || raftStore.heartbeats.isAlive(leader)))
+        return leader;
+      throw new RkvError('NO_LEADER', `shard ${id} has no leader`);
+    });
+    return [...new Set(leaders)];
+  }
+
+  async #call<Result extends Reply>(node: NodeId, request: PartRequest): Promise<Result> {
+    const reply = await this.#remoteCall(node, Buffer.from(JSON.stringify(request)));
+    if (reply === undefined) throw new RkvError('NOT_READY', `node ${node} does not respond`);
+    return unwrapReply<Result>(reply);
+  }
+
+  async #serve(request: PartRequest): Promise<Reply> {
+    const { id } = request;
+    switch (request.step) {
+      case 'capture':
+        if (this.#isClosed) throw new RkvError('NOT_READY', 'a node is stopping');
+        if (this.#parts.has(id)) throw new RkvError('NOT_READY', 'a request arrived twice');
+        if (this.#parts.size >= MAX_OPEN_PARTS)
+          throw new RkvError('OVERLOADED', 'too many backups are running');
+        this.#parts.set(id, { part: new BackupPart(this.#deps) });
+        return JSON.stringify(await this.#use(id).capture(request.pauseMs));
+      case 'confirm':
+        if (!this.#parts.has(id)) throw new RkvError('NOT_READY', 'a node has restarted');
+        await this.#use(id).confirm();
+        return null;
+      case 'read':
+        return this.#use(id).read(request.index);
+      case 'close':
+        await this.#closePart(id);
+        return null;
+    }
+  }
+
+  /** Returns an open part and restarts its idle timer. */
+  #use(id: string): BackupPart {
+    const { clock, raftStore } = this.#deps;
+    const open = this.#parts.get(id);
+    if (open === undefined) {
+      const reason = `node ${raftStore.node} restarted, or was not read from for a minute`;
+      throw new RkvError('EXPIRED', `the backup must be started again: ${reason}`);
+    }
+    open.idleTimer?.cancel();
+    open.idleTimer = clock.after(IDLE_TIMEOUT_MS, () => void this.#closePart(id));
+    return open.part;
+  }
+
+  async #closePart(id: string): Promise<void> {
+    const open = this.#parts.get(id);
+    this.#parts.delete(id);
+    open?.idleTimer?.cancel();
+    // Closing only fails if the store has, which stops the node anyway.
+    await open?.part.close().catch(() => undefined);
+  }
+}

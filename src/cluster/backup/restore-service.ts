@@ -1,0 +1,213 @@
+/**
+ * Drives a restore. The metadata group holds its phase and the shards hold its progress, so every
+ * call is idempotent and may go to any node.
+ *
+ * @see docs/internals/backup.md
+ */
+import { isUnfinished, type RestoreState, type StartRestoreRequest } from '../../common/backup.js';
+import { RkvError } from '../../common/errors.js';
+import type { MonoMs, Revision } from '../../common/ids.js';
+import { IDEMPOTENCY_DATABASE, MAX_USER_DATABASE } from '../../common/limits.js';
+import { type Reply, unwrapReply } from '../../common/reply.js';
+import { type Command, LINEARIZABLE } from '../../common/request.js';
+import { BUCKETS } from '../../common/shard/slot.js';
+import type { RestoreOutcome, RestoreStepName, Steps } from '../../kv/locks/messages.js';
+import { isScriptStore, storedSources } from '../../kv/scripting/script-store.js';
+import { VALUE_TYPES } from '../../kv/types/registry.js';
+import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
+import { type MetadataReadDeps, readLatestMetadata } from '../metadata/linearizable-read.js';
+import type { MetaClient } from '../metadata/meta-client.js';
+import type { RoutedResponse, Router } from '../router/types.js';
+import type { ShardClient } from '../txn/shard-client.js';
+
+export interface RestoreServiceDeps extends MetadataReadDeps {
+  readonly metaClient: MetaClient;
+  readonly router: Router;
+  readonly shards: ShardClient;
+}
+
+const ALL_BUCKETS = Array.from({ length: BUCKETS }, (_, bucket) => [bucket] as const);
+/** Leaves half of the safe integers for future revisions. */
+const MAX_REVISION = 2 ** 52;
+
+const notEmpty = (reason: string): RkvError =>
+  new RkvError('CONFLICT', `cannot restore into a cluster that is not empty: ${reason}`, {
+    hint: 'restore into a new cluster, or stop its clients and delete all keys with FLUSHALL',
+  });
+
+const notRunning = (): RkvError =>
+  new RkvError('CONFLICT', 'another command has aborted or finished this restore');
+
+const isSupported = (key: BackupKey): boolean =>
+  VALUE_TYPES.some(({ code }) => code === key.type) &&
+  (key.database <= MAX_USER_DATABASE ||
+    key.database === IDEMPOTENCY_DATABASE ||
+    isScriptStore(key));
+
+function validate({ backupId, revision, wallOffsetMs }: StartRestoreRequest): void {
+  if (!/^[0-9a-f]{1,64}$/.test(backupId) || !Number.isSafeInteger(wallOffsetMs))
+    throw new RkvError('USAGE', 'the backup ID or clock offset is invalid');
+  if (!Number.isInteger(revision) || revision < 0 || revision > MAX_REVISION)
+    throw new RkvError('USAGE', 'the revision after a restore must be at most 2^52');
+}
+
+export class RestoreService {
+  readonly #deps: RestoreServiceDeps;
+
+  constructor(deps: RestoreServiceDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Closes every bucket to clients, or resumes an unfinished restore of the same backup.
+   *
+   * @returns The restore, whose phase is `loading` or `finishing`.
+   * @throws {RkvError} `CONFLICT` if the cluster has keys or is restoring another backup.
+   */
+  async start(request: StartRestoreRequest, timeoutMs: number): Promise<RestoreState> {
+    validate(request);
+    const deadline = this.#deadline(timeoutMs);
+    let restore = await this.#latest(deadline);
+    if (restore?.phase === 'aborting') restore = await this.#rollBack(restore, deadline);
+    if (restore === null || !isUnfinished(restore))
+      restore = await this.#create(restore, request, deadline);
+    if (restore.backupId !== request.backupId) {
+      throw new RkvError('CONFLICT', `the restore of backup ${restore.backupId} is unfinished`, {
+        hint: 'rerun that restore, or discard it with: rkv backup restore --abort',
+      });
+    }
+    if (restore.phase === 'loading') await this.#closeBuckets(restore, deadline);
+    return restore;
+  }
+
+  /**
+   * Loads a chunk, unless it was loaded before. Each bucket's chunks must be loaded in order.
+   *
+   * @throws {RkvError} `CORRUPT` if the chunk is malformed; `CONFLICT` if the restore has ended.
+   */
+  async load(id: number, chunk: Uint8Array, timeoutMs: number): Promise<void> {
+    const deadline = this.#deadline(timeoutMs);
+    const { bucket, keys } = parseChunk(chunk);
+    if (!keys.every(isSupported))
+      throw new RkvError('CORRUPT', 'the backup contains an unknown data type or database');
+    const outcomes = await this.#send('restore.load', id, [[bucket, chunk]], deadline);
+    if (outcomes.has('ended')) throw notRunning();
+    if (outcomes.has('out-of-order'))
+      throw new RkvError('CONFLICT', `a chunk of bucket ${bucket} is out of order`);
+    // SCRIPT LOAD keeps the scripts that clients have already loaded into this cluster.
+    await Promise.all(
+      storedSources(keys.find(isScriptStore)?.elements ?? []).map((source) =>
+        this.#run({ name: 'script|load', database: 0, args: [source] }, deadline),
+      ),
+    );
+  }
+
+  /** Opens the cluster to clients. All chunks must have been loaded. */
+  async finish(id: number, timeoutMs: number): Promise<void> {
+    const deadline = this.#deadline(timeoutMs);
+    const latest = await this.#latest(deadline);
+    if (latest?.id !== id || latest.phase === 'aborting' || latest.phase === 'aborted')
+      throw notRunning();
+    if (latest.phase === 'finished') return;
+    const restore = await this.#update(latest, { ...latest, phase: 'finishing' }, deadline);
+    await this.#send('restore.finish', id, ALL_BUCKETS, deadline);
+    await this.#update(restore, { ...restore, phase: 'finished' }, deadline);
+  }
+
+  /**
+   * Deletes the keys of an unfinished restore, and opens the cluster to clients.
+   *
+   * @throws {RkvError} `NOT_FOUND` if there is none; `CONFLICT` if clients may have seen its keys.
+   */
+  async abort(timeoutMs: number): Promise<void> {
+    const deadline = this.#deadline(timeoutMs);
+    const restore = await this.#latest(deadline);
+    if (restore === null || restore.phase === 'finished')
+      throw new RkvError('NOT_FOUND', 'there is no unfinished restore');
+    if (restore.phase === 'finishing') {
+      throw new RkvError('CONFLICT', 'all keys are restored, and clients may be using them', {
+        hint: 'rerun the restore to finish it',
+      });
+    }
+    if (restore.phase !== 'aborted') await this.#rollBack(restore, deadline);
+  }
+
+  async #create(
+    previous: RestoreState | null,
+    { backupId, revision, wallOffsetMs }: StartRestoreRequest,
+    deadline: MonoMs,
+  ): Promise<RestoreState> {
+    // The shards check again atomically. Checking first leaves a cluster in use undisturbed.
+    const counts = await Promise.all(
+      Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) =>
+        this.#run({ name: 'dbsize', database, args: [] }, deadline),
+      ),
+    );
+    const used = counts.findIndex((keys) => keys !== 0);
+    if (used !== -1) throw notEmpty(`database ${used} has keys`);
+    const id = (previous?.id ?? 0) + 1;
+    const timeShiftMs = wallOffsetMs - this.#deps.raftStore.clusterClock.wallOffsetMs;
+    return this.#update(
+      previous,
+      { id, backupId, phase: 'loading', revision, timeShiftMs },
+      deadline,
+    );
+  }
+
+  async #closeBuckets(restore: RestoreState, deadline: MonoMs): Promise<void> {
+    const header = [restore.id, restore.revision as Revision, restore.timeShiftMs] as const;
+    const outcomes = await this.#send('restore.start', header, ALL_BUCKETS, deadline);
+    if (outcomes.has('ended')) throw notRunning();
+    if (outcomes.has('not-empty')) {
+      await this.#rollBack(restore, deadline);
+      throw notEmpty('a client has just written to it');
+    }
+    if (outcomes.has('busy')) throw new RkvError('NOT_READY', 'clients are writing to the cluster');
+  }
+
+  async #rollBack(latest: RestoreState, deadline: MonoMs): Promise<RestoreState> {
+    const restore = await this.#update(latest, { ...latest, phase: 'aborting' }, deadline);
+    await this.#send('restore.abort', restore.id, ALL_BUCKETS, deadline);
+    return this.#update(restore, { ...restore, phase: 'aborted' }, deadline);
+  }
+
+  async #latest(deadline: MonoMs): Promise<RestoreState | null> {
+    const timeoutMs = deadline - this.#deps.clock.monotonic();
+    return (await readLatestMetadata(this.#deps, timeoutMs)).restore ?? null;
+  }
+
+  async #update(
+    from: RestoreState | null,
+    to: RestoreState,
+    deadline: MonoMs,
+  ): Promise<RestoreState> {
+    const { metaClient, clock } = this.#deps;
+    const timeoutMs = deadline - clock.monotonic();
+    const reply = await metaClient.propose({ op: 'set-restore', from, to }, timeoutMs);
+    if (!reply.ok) throw new RkvError(reply.code, reply.message);
+    return to;
+  }
+
+  async #send<Name extends RestoreStepName>(
+    name: Name,
+    header: Steps[Name]['header'],
+    items: readonly Steps[Name]['item'][],
+    deadline: MonoMs,
+  ): Promise<ReadonlySet<RestoreOutcome>> {
+    const outcomes = new Set<RestoreOutcome>();
+    const onResult = (outcome: RestoreOutcome) => outcomes.add(outcome);
+    await this.#deps.shards.send({ name, header, deadline, onResult }, items);
+    return outcomes;
+  }
+
+  async #run(command: Command, deadline: MonoMs): Promise<Reply> {
+    const request = { command, requestId: null, read: LINEARIZABLE, deadline };
+    return unwrapReply(
+      await new Promise<RoutedResponse>((done) => this.#deps.router.execute(request, done)),
+    );
+  }
+
+  #deadline(timeoutMs: number): MonoMs {
+    return (this.#deps.clock.monotonic() + timeoutMs) as MonoMs;
+  }
+}

@@ -1,0 +1,54 @@
+/** Types of the backup and restore API. See docs/internals/backup.md. */
+
+/** Describes the state that a backup captured. */
+export interface BackupManifest {
+  /** Unique to this backup. */
+  readonly id: string;
+  readonly clusterName: string;
+  /** Unix time in milliseconds. */
+  readonly createdAt: number;
+  /** Unix time minus cluster time, in milliseconds. The times in chunks are in cluster time. */
+  readonly wallOffsetMs: number;
+  /** The highest revision of any shard. */
+  readonly revision: number;
+  /** Keys in all user databases, including expired keys that were not yet deleted. */
+  readonly keys: number;
+}
+
+/** A backup whose chunks are ready to be read. */
+export interface OpenedBackup {
+  readonly manifest: BackupManifest;
+  /** Each of these nodes holds a part. */
+  readonly nodes: readonly number[];
+  /** Upper bound on how long writes were paused, in milliseconds. */
+  readonly pausedMs: number;
+}
+
+export interface ReadBackupRequest {
+  readonly id: string;
+  readonly node: number;
+  /** Counts from 0 for each node. Only the latest request may be repeated. */
+  readonly index: number;
+}
+
+export interface StartRestoreRequest {
+  readonly backupId: string;
+  /** All revisions in the restored cluster will be higher. */
+  readonly revision: number;
+  /** From the manifest. */
+  readonly wallOffsetMs: number;
+}
+
+/** The cluster's latest restore. */
+export interface RestoreState {
+  /** Counts the cluster's restores, so that shards can ignore delayed messages of earlier ones. */
+  readonly id: number;
+  readonly backupId: string;
+  readonly phase: 'loading' | 'finishing' | 'finished' | 'aborting' | 'aborted';
+  readonly revision: number;
+  /** Converts the backup's cluster time to this cluster's. */
+  readonly timeShiftMs: number;
+}
+
+export const isUnfinished = ({ phase }: RestoreState): boolean =>
+  phase !== 'finished' && phase !== 'aborted';

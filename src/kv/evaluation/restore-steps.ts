@@ -1,0 +1,127 @@
+/**
+ * A shard's side of a restore. From `restore.start` until the end, a bucket rejects clients, so all
+ * of its keys are the restore's own. Steps may arrive late or twice.
+ *
+ * @see docs/internals/backup.md
+ */
+import type { Revision } from '../../common/ids.js';
+import { IDEMPOTENCY_DATABASE, PROBE_DATABASE } from '../../common/limits.js';
+import { type BackupKey, decodeChunk } from '../../rpc/codec/backup-chunk.js';
+import type { KeyRef, ShardState } from '../../storage/store/types.js';
+import { clampTime } from '../commands/expiry.js';
+import { type LockTable, putRestoreMarker } from '../locks/lock-table.js';
+import { decodeStep, type StepMessage } from '../locks/messages.js';
+import type { Mutation } from '../txn/source.js';
+import { type Element, STRING } from '../txn/txn.js';
+import { valueType } from '../types/registry.js';
+import { toKeyWrites } from './key-writes.js';
+import { effects, type StepEffects } from './participant.js';
+import type { ShardSource } from './shard-source.js';
+
+/** Evaluates one step. Changes nothing itself, so an interrupted step can run again. */
+export class RestoreSteps {
+  readonly #source: ShardSource;
+  readonly #locks: LockTable;
+  readonly #state: ShardState;
+
+  /** @param locks - Must include the proposed batches. */
+  constructor(source: ShardSource, locks: LockTable, state: ShardState) {
+    this.#source = source;
+    this.#locks = locks;
+    this.#state = state;
+  }
+
+  evaluate(): StepEffects {
+    const { command } = this.#source;
+    if (command.name === 'restore.start') return this.#start(decodeStep<'restore.start'>(command));
+    if (command.name === 'restore.load') return this.#load(decodeStep<'restore.load'>(command));
+    return this.#end(decodeStep<'restore.finish'>(command), command.name === 'restore.abort');
+  }
+
+  #start([[id, revision, timeShiftMs], items]: StepMessage<'restore.start'>): StepEffects {
+    const all = items.map(([bucket]) => bucket);
+    if (all.some((bucket) => this.#hasEnded(bucket, id))) return effects('ended');
+    const buckets = all.filter((bucket) => this.#locks.restores.get(bucket)?.id !== id);
+    if (buckets.length === 0) return effects('ok');
+    if (buckets.some((first) => this.#state.counts(undefined, { first, last: first }).keys > 0))
+      return effects('not-empty');
+    // The counters include neither proposed writes nor those that a transaction has yet to send.
+    const hasProposedWrites = this.#source.revision > this.#state.descriptor.revision + 1;
+    if (hasProposedWrites || this.#locks.hasExclusiveLock) return effects('busy');
+    const marker = { id, hasEnded: false, loadedChunks: 0, timeShiftMs };
+    const markers = buckets.map((bucket) => putRestoreMarker(bucket, marker));
+    const keyRevision = Math.max(this.#source.revision, revision) as Revision;
+    return { ...effects('ok', markers), keyRevision, raisesRevision: true };
+  }
+
+  #load([id, [item]]: StepMessage<'restore.load'>): StepEffects {
+    const source = this.#source;
+    const marker = item && this.#locks.restores.get(item[0]);
+    if (item === undefined || marker?.id !== id || marker.hasEnded) return effects('ended');
+    const { bucket, sequence, keys } = decodeChunk(item[1]);
+    if (sequence !== marker.loadedChunks)
+      return effects(sequence < marker.loadedChunks ? 'ok' : 'out-of-order');
+    const refs = keys.map(({ database, key }) => ({ bucket, database, key }));
+    source.keysToLoad = refs;
+    const mutations = keys
+      .map((key, i) => this.#toMutation(refs[i] as KeyRef, key, marker.timeShiftMs))
+      .filter((mutation) => mutation !== null);
+    return {
+      ...effects('ok', [putRestoreMarker(bucket, { ...marker, loadedChunks: sequence + 1 })]),
+      writes: toKeyWrites(mutations, source),
+      keyRevision: source.revision,
+    };
+  }
+
+  /** The marker stays, so that a delayed `restore.start` cannot close the bucket again. */
+  #end([id, items]: StepMessage<'restore.finish'>, deletesKeys: boolean): StepEffects {
+    const buckets = items.map(([bucket]) => bucket).filter((bucket) => !this.#hasEnded(bucket, id));
+    const marker = { id, hasEnded: true, loadedChunks: 0, timeShiftMs: 0 };
+    const markers = buckets.map((bucket) => putRestoreMarker(bucket, marker));
+    // A bucket that the restore never closed may hold clients' keys.
+    const clears = buckets
+      .filter((bucket) => deletesKeys && this.#locks.restores.get(bucket)?.loadedChunks)
+      .flatMap((first) =>
+        [null, IDEMPOTENCY_DATABASE].map((database) => ({ first, last: first, database })),
+      );
+    return { ...effects('ok', markers), clears };
+  }
+
+  #hasEnded(bucket: number, id: number): boolean {
+    const marker = this.#locks.restores.get(bucket);
+    return marker !== undefined && (marker.id > id || (marker.id === id && marker.hasEnded));
+  }
+
+  #toMutation(ref: KeyRef, key: BackupKey, shiftMs: number): Mutation | null {
+    const { type, value } = key;
+    const shift = (time: number) => clampTime(time + shiftMs);
+    const expiresAt = key.expiresAt === null ? null : shift(key.expiresAt);
+    if (!this.#shouldLoad(ref, key, expiresAt)) return null;
+    if (type === STRING) return { kind: 'string', ref, expiresAt, value, patches: null };
+    const mapTimes = shiftMs === 0 ? undefined : valueType(type).mapElementTimes;
+    const toChange = (element: Element) => {
+      const { name, value } = mapTimes?.(element, shift) ?? element;
+      return { name, value, previous: null };
+    };
+    return {
+      kind: 'collection',
+      ref,
+      expiresAt,
+      type,
+      header: value,
+      nextElementExpiry: key.nextElementExpiry === null ? null : shift(key.nextElementExpiry),
+      base: key.isContinuation ? ref : null,
+      changes: key.elements.map(toChange),
+    };
+  }
+
+  #shouldLoad(ref: KeyRef, key: BackupKey, expiresAt: number | null): boolean {
+    // Scripts are restored with SCRIPT LOAD.
+    if (ref.database === PROBE_DATABASE) return false;
+    // A collection is loaded or skipped as a whole, even if it expires in between.
+    if (key.isContinuation) return this.#source.meta(ref)?.type === key.type;
+    if (expiresAt !== null && expiresAt <= this.#source.now) return false;
+    // Even an empty cluster can have idempotency records.
+    return ref.database !== IDEMPOTENCY_DATABASE || this.#source.meta(ref) === null;
+  }
+}
