@@ -1,3 +1,4 @@
+import { BACKUP_MUTANTS } from './backup.js';
 import { EVALUATION_MUTANTS } from './evaluation.js';
 import { KV_MUTANTS } from './kv.js';
 import { RAFT_MUTANTS } from './raft.js';
@@ -17,5 +18,6 @@ export const MUTANTS = [
   ...TRANSACTION_MUTANTS,
   ...WATCH_MUTANTS,
   ...SHARD_MUTANTS,
+  ...BACKUP_MUTANTS,
   ...REGRESSION_MUTANTS,
 ];

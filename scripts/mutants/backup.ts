@@ -1,0 +1,37 @@
+import type { Mutant, TestDetector } from './mutant.js';
+
+const PART = 'src/cluster/backup/backup-part.ts';
+const scenario = (test: string): TestDetector => ({
+  file: 'test/sim/scenarios/backup.test.ts',
+  test,
+});
+
+const NO_PAUSE = {
+  file: 'src/raftstore/replica/write-queue.ts',
+  find: 'this.#evaluator.isPaused = true;',
+  replace: '',
+};
+const NO_CONFIRMATION = { file: PART, find: 'current.revision !== revision', replace: 'false' };
+const NO_DRAINING = [
+  { file: PART, find: '!pause.isDrained()', replace: 'false' },
+  { file: PART, find: 'locks.hasExclusiveLock', replace: 'false' },
+];
+
+/** Violations of the protocol in docs/internals/backup.md. */
+export const BACKUP_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'backup: there is no barrier',
+    edits: [NO_PAUSE, NO_CONFIRMATION, ...NO_DRAINING],
+    caughtBy: [scenario('includes all of a transaction')],
+  },
+  {
+    name: 'backup: writes are not paused',
+    edits: [NO_PAUSE],
+    caughtBy: [scenario('captures whole transactions')],
+  },
+  {
+    name: 'backup: views are not confirmed',
+    edits: [NO_CONFIRMATION],
+    caughtBy: [scenario('does not capture a write without')],
+  },
+];

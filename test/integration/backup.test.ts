@@ -1,0 +1,165 @@
+/** Backs up a busy cluster, and restores it into a different topology. The tests build on each other. */
+import { once } from 'node:events';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { Redis } from 'ioredis';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { connect } from '../../src/client/connect.js';
+import { createBackup, restoreBackup, verifyBackup } from '../../src/tools/backup/backup.js';
+import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
+
+const ACCOUNTS = Array.from({ length: 48 }, (_, i) => `account:${i}`);
+const DUMPED_KEYS = ['string', 'hash', 'set', 'zset', 'stream'];
+const OPTIONS = { timeoutMs: 30_000, bumpRevision: 0 };
+
+const sandbox = useSandbox('all');
+let source: LocalCluster;
+let target: LocalCluster;
+beforeAll(async () => {
+  source = await sandbox.up();
+  target = await sandbox.up(['-n', '1', '--shards', '3']);
+}, 90_000);
+
+function redisOf(cluster: LocalCluster, db = 0, node = 0): Redis {
+  const redis = new Redis(`redis://${cluster.nodes[node]?.addresses.redis}`, { db });
+  onTestFinished(() => redis.disconnect());
+  return redis;
+}
+
+async function adminOf({ nodes }: LocalCluster) {
+  const client = await connect({
+    endpoints: nodes.map(({ addresses }) => addresses.grpc!),
+    timeoutMs: OPTIONS.timeoutMs,
+  });
+  onTestFinished(() => client.close());
+  return client.admin;
+}
+
+/** Loads the first chunks of a backup into the target, as a CLI that is killed would. */
+async function interruptRestore(file: string): Promise<void> {
+  const { backup } = await adminOf(target);
+  let chunks = 0;
+  const restoreChunk: typeof backup.restoreChunk = (id, chunk) =>
+    chunks++ < 30 ? backup.restoreChunk(id, chunk) : Promise.reject(new Error('killed'));
+  const verified = await verifyBackup(sandbox.path(file));
+  await expect(restoreBackup({ ...backup, restoreChunk }, verified, OPTIONS)).rejects.toThrow(
+    'killed',
+  );
+}
+
+it('restores the exact total from backups taken during transfers and splits', async () => {
+  await redisOf(source).mset(ACCOUNTS.flatMap((key) => [key, 1000]));
+  let isRunning = true;
+  let transfers = 0;
+  const clients = Array.from({ length: 9 }, async (_, client) => {
+    const redis = redisOf(source, 0, client % 3);
+    const account = () => ACCOUNTS[Math.floor(Math.random() * ACCOUNTS.length)]!;
+    while (isRunning) {
+      const amount = ++transfers;
+      await redis.multi().decrby(account(), amount).incrby(account(), amount).exec();
+    }
+  });
+  const admin = await adminOf(source);
+  const backups = [];
+  try {
+    for (const shard of [1, 2, 3]) {
+      const before = transfers;
+      await waitFor('more transfers', () => transfers > before + 30);
+      const job = await admin.startJob({ kind: 'split', shard, at: null, into: 2 });
+      backups.push(await createBackup(admin.backup, sandbox.path(`split-${shard}`), OPTIONS));
+      expect((await admin.watchJob(job.id, 20_000)).state).toBe('done');
+    }
+  } finally {
+    isRunning = false;
+    await Promise.all(clients);
+  }
+  const redis = redisOf(target);
+  for (const backup of backups) {
+    await restoreBackup((await adminOf(target)).backup, backup, OPTIONS);
+    const balances = (await redis.mget(ACCOUNTS)).map(Number);
+    expect(new Set(balances).size).toBeGreaterThan(1);
+    expect(balances.reduce((sum, balance) => sum + balance)).toBe(1000 * ACCOUNTS.length);
+    await redis.flushall();
+  }
+});
+
+it('rejects a damaged file and a cluster with keys, and writes nothing', async () => {
+  await writeFile(sandbox.path('cut'), (await readFile(sandbox.path('split-1'))).subarray(0, -1));
+  const truncated = { code: 8, stderr: expect.stringContaining('truncated') };
+  expect(await sandbox.rkv(['backup', 'verify', 'cut'])).toMatchObject(truncated);
+  expect(await target.rkv('backup', 'restore', 'cut')).toMatchObject(truncated);
+  const redis = redisOf(target, 9);
+  await redis.set('mine', 1);
+  expect(await target.rkv('backup', 'restore', 'split-1')).toMatchObject({
+    code: 7,
+    stderr: expect.stringContaining('database 9 has keys'),
+  });
+  expect(await redis.getdel('mine')).toBe('1');
+  expect(await redisOf(target).dbsize()).toBe(0);
+});
+
+it('reports an unfinished restore, and discards it on request', async () => {
+  await interruptRestore('split-1');
+  const redis = redisOf(target);
+  await expect(redis.set('early', 1)).rejects.toThrow('until a backup is fully restored');
+  expect(await target.rkv('health')).toMatchObject({
+    code: 5,
+    stdout: expect.stringContaining('is unfinished'),
+  });
+  expect(await target.rkv('backup', 'restore', 'split-2')).toMatchObject({ code: 7 });
+  expect(await redis.dbsize()).toBeGreaterThan(0);
+  expect(await target.rkv('backup', 'restore', '--abort')).toMatchObject({ code: 0 });
+  expect(await redis.keys('*')).toEqual([]);
+});
+
+it('restores all types, TTLs and scripts when it is rerun after a crash', async () => {
+  const from = redisOf(source, 15);
+  await from.set('string', Buffer.from([0, 255]), 'EX', 3600);
+  await from.hset('hash', 'a', 1, 'b', 2);
+  await from.call('hexpire', 'hash', 3600, 'FIELDS', 1, 'a');
+  await from.sadd('set', 1, 2);
+  await from.zadd('zset', 1.5, 'a');
+  await from.xadd('stream', '*', 'f', 'v');
+  await from.xgroup('CREATE', 'stream', 'g', 0);
+  await from.xreadgroup('GROUP', 'g', 'c', 'STREAMS', 'stream', '>');
+  // Larger than any request or reply.
+  for (const letter of 'abc') await from.rpush('list', Buffer.alloc(6 << 20, letter));
+  const sha = await from.script('LOAD', 'return 42');
+  const create = ['backup', 'create', 'all', '--cluster', source.name];
+  const { keys, revision } = await sandbox.json<{ keys: number; revision: number }>(create);
+  expect(keys).toBe(ACCOUNTS.length + DUMPED_KEYS.length + 1);
+
+  await interruptRestore('all');
+  kill(target.nodes[0]!.pid!);
+  await sandbox.rkv(['cluster', 'down', '--name', target.name]);
+  target = await sandbox.up([], target.name);
+  expect(await target.rkv('backup', 'restore', 'all')).toMatchObject({ code: 0 });
+
+  const to = redisOf(target, 15);
+  for (const key of DUMPED_KEYS) {
+    expect(await to.dumpBuffer(key), key).toEqual(await from.dumpBuffer(key));
+    expect(await to.pexpiretime(key), key).toBe(await from.pexpiretime(key));
+  }
+  for (const letter of 'abc')
+    expect((await to.lpopBuffer('list'))?.equals(Buffer.alloc(6 << 20, letter))).toBe(true);
+  expect(await to.evalsha(String(sha), 0)).toBe(42);
+  expect(((await to.call('rkv.get', 'string')) as number[])[1]).toBeGreaterThan(revision);
+  await from.del('list');
+});
+
+it('leaves no file when it is interrupted', async () => {
+  // Without a quorum, the backup keeps waiting.
+  for (const { pid } of source.nodes.slice(1)) {
+    kill(pid!, 'SIGSTOP');
+    onTestFinished(() => kill(pid!, 'SIGCONT'));
+  }
+  const endpoint = source.nodes[0]!.addresses.grpc!;
+  const cli = sandbox.start(['backup', 'create', 'stopped', '--endpoints', endpoint]);
+  const files = async () =>
+    (await readdir(sandbox.path())).filter((name) => name.startsWith('stopped'));
+  expect(await waitFor('the backup to start', async () => (await files())[0])).toMatch(
+    /\.partial$/,
+  );
+  cli.kill('SIGINT');
+  expect(await once(cli, 'exit')).toEqual([130, null]);
+  expect(await files()).toEqual([]);
+});

@@ -1,0 +1,167 @@
+/** Copies one shard's chunks into another, with steps that arrive late and twice. */
+import { beforeEach, expect, it } from 'vitest';
+import { readChunks } from '../../../src/cluster/backup/chunk-reader.js';
+import { revision } from '../../../src/common/ids.js';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
+import { encodeStep } from '../../../src/kv/locks/messages.js';
+import { encodeChunk, parseChunk } from '../../../src/rpc/codec/backup-chunk.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import { ALL_PREFIXES, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
+import { at, bytes, command, Driver } from '../driver.js';
+
+const BUCKETS = Array.from({ length: 256 }, (_, bucket) => [bucket] as const);
+const start = (id = 1, shiftMs = 0) =>
+  encodeStep('restore.start', [[id, revision(500), shiftMs], BUCKETS]);
+const load = (chunk: Buffer, id = 1) =>
+  encodeStep('restore.load', [id, [[parseChunk(chunk).bucket, chunk]]]);
+const FINISH = encodeStep('restore.finish', [1, BUCKETS]);
+const ABORT = encodeStep('restore.abort', [1, BUCKETS]);
+const NUMBERS = Array.from({ length: 5000 }, (_, i) => i);
+
+let source: Driver;
+let target: Driver;
+beforeEach(async () => {
+  source = await Driver.open();
+  target = await Driver.open();
+});
+
+async function backUp(): Promise<Buffer[]> {
+  const view = await source.node.openKeyView();
+  const { shard: group, range } = source.state.descriptor;
+  const chunks: Buffer[] = [];
+  for await (const chunk of readChunks(view, [{ group, range }])) chunks.push(chunk);
+  await view.close();
+  return chunks;
+}
+
+async function copy(shiftMs = 0): Promise<void> {
+  for (const step of [start(1, shiftMs), ...(await backUp()).map((chunk) => load(chunk)), FINISH]) {
+    expect(await target.send(step)).toBe('ok');
+    target = await target.restart();
+    expect(await target.send(step)).toBe('ok');
+  }
+  expect(await target.scrub()).toBeNull();
+}
+
+it('copies large, renamed and empty collections, but not flushed keys', async () => {
+  for (const key of NUMBERS.slice(0, 50)) await source.write('set', key, 'flushed');
+  source = await source.restart();
+  await source.write('flushall');
+  await source.write('rpush', '{a}old', ...NUMBERS);
+  await source.write('rename', '{a}old', '{a}list');
+  await source.write('zadd', '{a}old', ...NUMBERS);
+  await source.write('xgroup|create', 'empty', 'group', 0, 'MKSTREAM');
+  await copy();
+  expect(await target.read('dbsize')).toBe('3');
+  for (const key of ['{a}list', '{a}old', 'empty'])
+    expect(await target.read('dump', key)).toBe(await source.read('dump', key));
+});
+
+it('copies the largest key, field and value', async () => {
+  const name = Buffer.alloc(MAX_KEY_BYTES);
+  await source.write('hset', name, name, Buffer.alloc(MAX_VALUE_BYTES));
+  await copy();
+  expect(await target.read('hstrlen', name, name)).toBe(`${MAX_VALUE_BYTES}`);
+});
+
+it("converts all times to the target's clock, and skips expired keys", async () => {
+  await source.write('set', 'string', 'x', 'PX', 5000);
+  await source.write('rpush', 'expired', ...NUMBERS);
+  await source.write('pexpire', 'expired', 500);
+  await source.write('hset', 'hash', 'brief', 1, 'lasting', 2);
+  await source.write('hpexpire', 'hash', 3000, 'FIELDS', 1, 'brief');
+  await source.write('xadd', 'stream', '1-1', 'f', 'v');
+  await source.write('xgroup|create', 'stream', 'g', 0);
+  await source.write('xreadgroup', 'GROUP', 'g', 'c', 'STREAMS', 'stream', '>');
+  source.time += 1000;
+  target.time = source.time + 70_000;
+  await copy(70_000);
+  expect(await target.read('dbsize')).toBe('3');
+  expect(await target.read('pttl', 'string')).toBe('4000');
+  expect(await target.read('hpttl', 'hash', 'FIELDS', 2, 'brief', 'lasting')).toBe('[2000, -1]');
+  expect(await target.read('xpending', 'stream', 'g', '-', '+', 1)).toBe('[[1-1, c, 1000, 1]]');
+  expect(await target.read('xinfo|consumers', 'stream', 'g')).toContain(
+    'idle, 1000, inactive, 1000',
+  );
+  target.time += 2000;
+  await target.write('rkv.purge', 'hash');
+  expect(await target.read('hlen', 'hash')).toBe('1');
+});
+
+it('raises the revision of a shard that receives no keys', async () => {
+  await copy();
+  await target.write('set', 'a', 'new');
+  expect(await target.read('rkv.get', 'a')).toBe('[new, 501, null]');
+});
+
+it('keeps idempotency records, so that a retry is not applied again', async () => {
+  await source.write('rkv.once', 'request', 'incr', 'a');
+  await copy();
+  expect(await target.write('rkv.once', 'request', 'incr', 'a')).toBe('1');
+});
+
+it('rejects clients until the end, and then ignores delayed steps', async () => {
+  await source.write('rpush', 'a', ...NUMBERS);
+  const [first, second] = await backUp();
+  await target.send(start());
+  expect(await target.send(load(second!))).toBe('out-of-order');
+  await target.send(load(first!));
+  expect(await target.read('llen', 'a')).toBe('RESTORING');
+  expect(await target.write('set', 'b', 1)).toBe('RESTORING');
+  expect(await target.write('flushall')).toBe('RESTORING');
+  await expect(target.read('randomkey')).rejects.toMatchObject({ code: 'RESTORING' });
+  await target.send(ABORT);
+  expect(await target.send(start())).toBe('ended');
+  expect(await target.write('setnx', 'a', 'mine')).toBe('1');
+  expect(await target.send(load(first!))).toBe('ended');
+  await target.send(ABORT);
+  expect(await target.read('get', 'a')).toBe('mine');
+});
+
+it('is not affected by the steps of an earlier restore', async () => {
+  await source.write('set', 'a', 1);
+  const [chunk] = await backUp();
+  await target.send(start(2));
+  expect(await target.send(load(chunk!, 1))).toBe('ended');
+  await target.send(load(chunk!, 2));
+  for (const step of [ABORT, FINISH, start(1)]) await target.send(step);
+  expect(await target.read('dbsize')).toBe('1');
+  expect(await target.read('get', 'a')).toBe('RESTORING');
+});
+
+it('does not start over a locked, proposed or applied write', async () => {
+  const bucket = keyBucket(bytes('a'));
+  const txn = ['txn', bucket, at(2e6)] as const;
+  await target.send(encodeStep('txn.lock', [[txn, false, false], [[bucket, ['\0a'], []]]]));
+  expect(await target.send(start())).toBe('busy');
+  await target.send(encodeStep('txn.resolve', [['txn', revision(0)], [[bucket, null]]]));
+  const write = await target.propose(command('set', 'a', 'mine'));
+  expect((await target.propose(start())).reply).toBe('busy');
+  await write.commit();
+  expect(await target.send(start())).toBe('not-empty');
+  await target.send(ABORT);
+  expect(await target.read('get', 'a')).toBe('mine');
+});
+
+it.each(['keys', 'elements'] as const)('fails a backup if the store has lost %s', async (table) => {
+  const store = await openMemoryStore();
+  source = await Driver.open({ store });
+  await source.write('sadd', 'a', 1, 2);
+  await source.node.flush();
+  const records = await store.iterate(ALL_PREFIXES).next(100);
+  const batch = store.batch();
+  batch.del(records.find(([key]) => tableOfKey(key) === TABLE_CODES[table])![0]);
+  await batch.write();
+  await expect(backUp()).rejects.toMatchObject({ code: 'CORRUPT' });
+});
+
+it('rejects chunks that would damage a shard', async () => {
+  await source.write('sadd', 'a', 1, 2);
+  const chunk = parseChunk((await backUp())[0]!);
+  const key = chunk.keys[0]!;
+  const repeated = { ...key, elements: [...key.elements, ...key.elements] };
+  for (const keys of [[key, key], [{ ...key, key: 'b' }], [repeated]])
+    expect(() => parseChunk(encodeChunk({ ...chunk, keys }))).toThrow('malformed chunk');
+  expect(() => parseChunk(encodeChunk(chunk).subarray(0, -1))).toThrow('malformed chunk');
+});

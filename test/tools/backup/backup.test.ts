@@ -1,0 +1,94 @@
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeEach, expect, it, vi } from 'vitest';
+import type { BackupClient } from '../../../src/client/backup.js';
+import { RkvError } from '../../../src/common/errors.js';
+import { decodeChunkHeader, encodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
+import { createBackup, restoreBackup, verifyBackup } from '../../../src/tools/backup/backup.js';
+
+const OPTIONS = { timeoutMs: 10_000, bumpRevision: 5 };
+const manifest = {
+  id: 'ab',
+  clusterName: 'c',
+  createdAt: 0,
+  wallOffsetMs: 0,
+  revision: 7,
+  keys: 0,
+};
+
+let dir: string;
+let path: string;
+beforeEach(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'rkv-backup-'));
+  path = join(dir, 'file');
+  return () => rm(dir, { recursive: true });
+});
+
+const fakeCluster = (chunks = 2) => ({
+  open: async () => ({ manifest, nodes: [1], pausedMs: 0 }),
+  read: vi.fn<BackupClient['read']>(async ({ index }) =>
+    index < chunks ? encodeChunk({ bucket: 0, sequence: index, keys: [] }) : null,
+  ),
+  release: vi.fn(async () => undefined),
+  startRestore: vi.fn(async () => ({ id: 1, isLoaded: false })),
+  restoreChunk: vi.fn<BackupClient['restoreChunk']>(),
+  finishRestore: vi.fn(),
+  abortRestore: vi.fn(),
+});
+
+it('detects every truncation, every changed byte and an appended one', async () => {
+  await createBackup(fakeCluster(), path, OPTIONS);
+  const good = await readFile(path);
+  expect(await verifyBackup(path)).toEqual({ path, manifest, bytes: good.length });
+  const damaged = [...good].flatMap((byte, i) => [good.subarray(0, i), good.with(i, byte ^ 1)]);
+  for (const contents of [...damaged, Buffer.from([...good, 0])]) {
+    await writeFile(path, contents);
+    await expect(verifyBackup(path)).rejects.toMatchObject({ exitCode: 8 });
+  }
+});
+
+it('replaces a file only on request, with a complete and private one', async () => {
+  const cluster = fakeCluster();
+  const force = { ...OPTIONS, overwrite: true };
+  await writeFile(path, 'old');
+  await expect(createBackup(cluster, path, OPTIONS)).rejects.toMatchObject({ exitCode: 7 });
+  cluster.read.mockRejectedValueOnce(new RkvError('EXPIRED', 'restarted'));
+  await expect(createBackup(cluster, path, force)).rejects.toThrow('restarted');
+  expect(cluster.release).toHaveBeenCalledOnce();
+  expect(await readdir(dir)).toEqual(['file']);
+  expect(await readFile(path, 'utf8')).toBe('old');
+  await createBackup(cluster, path, force);
+  expect((await stat(path)).mode & 0o777).toBe(0o600);
+});
+
+it('reports unusable paths as usage errors', async () => {
+  for (const bad of [dir, join(dir, 'missing', 'file')]) {
+    await expect(createBackup(fakeCluster(), bad, OPTIONS)).rejects.toMatchObject({ exitCode: 2 });
+    await expect(verifyBackup(bad)).rejects.toMatchObject({ exitCode: 2 });
+  }
+});
+
+it('retries a chunk before loading the next, and reads only a little ahead', async () => {
+  const cluster = fakeCluster(100);
+  const backup = await createBackup(cluster, path, OPTIONS);
+  const onProgress = vi.fn();
+  let loaded = 0;
+  cluster.restoreChunk
+    .mockImplementation(async (_id, chunk) => {
+      expect(decodeChunkHeader(chunk).sequence).toBe(loaded++);
+      expect(onProgress.mock.calls.length - loaded).toBeLessThan(16);
+    })
+    .mockRejectedValueOnce(new RkvError('NO_LEADER', 'failover'));
+  await restoreBackup(cluster, backup, { ...OPTIONS, onProgress });
+  expect(loaded).toBe(100);
+  expect(cluster.startRestore).toHaveBeenCalledWith(expect.objectContaining({ revision: 12 }));
+});
+
+it('does not finish if the file is damaged after it was verified', async () => {
+  const cluster = fakeCluster();
+  const backup = await createBackup(cluster, path, OPTIONS);
+  await writeFile(path, (await readFile(path)).subarray(0, -1));
+  await expect(restoreBackup(cluster, backup, OPTIONS)).rejects.toThrow('unfinished');
+  expect(cluster.finishRestore).not.toHaveBeenCalled();
+});
