@@ -11,6 +11,7 @@
 import { writeFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { execa } from 'execa';
+import { BACKUP_SCENARIO } from './bench/backup.js';
 import { BULLMQ_SCENARIO } from './bench/bullmq.js';
 import { barChart } from './bench/chart.js';
 import { COLLECTION_SCENARIOS } from './bench/collections.js';
@@ -34,6 +35,7 @@ const SCENARIOS = [
   ...COLLECTION_SCENARIOS,
   ...FOOTPRINT_SCENARIOS,
   ...RESHARDING_SCENARIOS,
+  BACKUP_SCENARIO,
 ];
 const USAGE =
   'npm run bench -- [--only NAME,... | --all] [--against GIT_REF] [--chart FILE] [--rounds N] [--quick] [--list]';
