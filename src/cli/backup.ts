@@ -20,6 +20,7 @@ export const backupSummary = ({ path, manifest, bytes }: BackupFile) => ({
   createdAt: new Date(manifest.createdAt).toISOString(),
   revision: manifest.revision,
   keys: manifest.keys,
+  users: manifest.users.length,
   bytes,
 });
 
@@ -27,8 +28,8 @@ const count = (value: number, noun: string): string =>
   `${value.toLocaleString('en-US')} ${noun}${value === 1 ? '' : 's'}`;
 
 export function describeBackup(file: BackupFile): string {
-  const { id, cluster, createdAt, keys, bytes } = backupSummary(file);
-  const contents = [count(keys, 'key'), formatSize(bytes)].join(', ');
+  const { id, cluster, createdAt, keys, users, bytes } = backupSummary(file);
+  const contents = [count(keys, 'key'), count(users, 'user'), formatSize(bytes)].join(', ');
   return `backup ${id} of cluster '${cluster}' at ${createdAt} (${contents})`;
 }
 

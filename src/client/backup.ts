@@ -1,5 +1,6 @@
 /** The admin calls behind `rkv backup`. */
 import type { OpenedBackup, ReadBackupRequest, StartRestoreRequest } from '../common/backup.js';
+import type { UserRecord } from '../common/users.js';
 import { ADMIN_METHODS, type UnaryMethod } from '../rpc/codec/client/admin.js';
 
 /** Low-level backup and restore calls. All of them may be repeated, and reject with `RkvError`. */
@@ -14,8 +15,8 @@ export interface BackupClient {
   startRestore(request: StartRestoreRequest): Promise<{ id: number; isLoaded: boolean }>;
   /** Loads a chunk. The chunks of a bucket must be loaded in the order in which they were read. */
   restoreChunk(id: number, chunk: Uint8Array): Promise<void>;
-  /** Opens the cluster to clients. Call only after loading every chunk. */
-  finishRestore(id: number): Promise<void>;
+  /** Adds the missing users and opens the cluster. Call only after loading every chunk. */
+  finishRestore(id: number, users: readonly UserRecord[]): Promise<void>;
   /** Deletes the keys of an unfinished restore, and opens the cluster to clients. */
   abortRestore(): Promise<void>;
 }
@@ -38,8 +39,8 @@ export const createBackupClient = (call: Call): BackupClient => ({
   async restoreChunk(id, chunk) {
     await call(ADMIN_METHODS.restoreChunk, { id, chunk });
   },
-  async finishRestore(id) {
-    await call(ADMIN_METHODS.finishRestore, { id });
+  async finishRestore(id, users) {
+    await call(ADMIN_METHODS.finishRestore, { id, users });
   },
   async abortRestore() {
     await call(ADMIN_METHODS.abortRestore, {});

@@ -1,4 +1,5 @@
 /** Types of the backup and restore API. See docs/internals/backup.md. */
+import type { UserRecord } from './users.js';
 
 /** Describes the state that a backup captured. */
 export interface BackupManifest {
@@ -13,6 +14,8 @@ export interface BackupManifest {
   readonly revision: number;
   /** Keys in all user databases, including expired keys that were not yet deleted. */
   readonly keys: number;
+  /** Includes password hashes. */
+  readonly users: readonly UserRecord[];
 }
 
 /** A backup whose chunks are ready to be read. */

@@ -4,6 +4,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/connect.js';
+import { ALL_GRANTS } from '../../src/common/users.js';
 import { createBackup, restoreBackup, verifyBackup } from '../../src/tools/backup/backup.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 
@@ -25,8 +26,9 @@ function redisOf(cluster: LocalCluster, db = 0, node = 0): Redis {
   return redis;
 }
 
-async function adminOf({ nodes }: LocalCluster) {
+async function adminOf({ nodes }: LocalCluster, credentials = {}) {
   const client = await connect({
+    ...credentials,
     endpoints: nodes.map(({ addresses }) => addresses.grpc!),
     timeoutMs: OPTIONS.timeoutMs,
   });
@@ -162,4 +164,27 @@ it('leaves no file when it is interrupted', async () => {
   cli.kill('SIGINT');
   expect(await once(cli, 'exit')).toEqual([130, null]);
   expect(await files()).toEqual([]);
+});
+
+it('needs the admin right, and restores only the users that are missing', async () => {
+  const admin = { user: 'admin', password: 'from the backup' };
+  const app = { user: 'app', password: 'app password' };
+  await (await adminOf(source)).users.add('admin', { ...ALL_GRANTS, password: admin.password });
+  const { users, backup } = await adminOf(source, admin);
+  await users.add('app', { ...ALL_GRANTS, rights: ['read', 'write'], password: app.password });
+  const file = await createBackup(backup, sandbox.path('users'), OPTIONS);
+
+  const redis = redisOf(target);
+  await redis.flushall();
+  redis.disconnect();
+  await restoreBackup((await adminOf(target)).backup, file, OPTIONS);
+  expect(await target.rkv('get', 'account:0')).toMatchObject({ code: 4 });
+  const denied = (await adminOf(target, app)).backup;
+  await expect(denied.open()).rejects.toMatchObject({ exitCode: 4 });
+  await expect(restoreBackup(denied, file, OPTIONS)).rejects.toMatchObject({ exitCode: 4 });
+
+  await (await adminOf(target, admin)).users.update('admin', { password: 'changed' });
+  const env = { RKV_CLUSTER: target.name, RKV_PASSWORD: 'changed' };
+  for (const command of ['exec flushall', 'backup restore users', 'get account:0'])
+    expect(await sandbox.rkv(command.split(' '), { env }), command).toMatchObject({ code: 0 });
 });

@@ -11,6 +11,7 @@ import { RkvError, toRkvError } from '../../common/errors.js';
 import { type NodeId, shardId } from '../../common/ids.js';
 import { errorReply, type Reply, unwrapReply } from '../../common/reply.js';
 import { BUCKETS } from '../../common/shard/slot.js';
+import type { UserRecord } from '../../common/users.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { MetadataState } from '../metadata/metadata-state.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
@@ -21,6 +22,7 @@ export interface BackupServiceDeps extends BackupPartDeps {
   readonly raftStore: RaftStore;
   readonly meta: MetadataState;
   readonly messenger: Messenger;
+  readonly users: { records(): Promise<readonly UserRecord[]> };
   readonly randomBytes: (length: number) => Uint8Array;
 }
 
@@ -112,6 +114,7 @@ export class BackupService {
 
   async #attempt(pauseMs: number): Promise<OpenedBackup> {
     const { clock, meta, raftStore, randomBytes } = this.#deps;
+    const users = await this.#deps.users.records();
     const nodes = this.#leaders();
     const id = asBuffer(randomBytes(8)).toString('hex');
     const callAll = (request: PartRequest) =>
@@ -130,6 +133,7 @@ export class BackupService {
         wallOffsetMs,
         revision: Math.max(...shards.map(({ revision }) => revision)),
         keys: shards.reduce((sum, { keys }) => sum + keys, 0),
+        users,
       };
       await callAll({ step: 'confirm', id });
       return { manifest, nodes, pausedMs: Math.ceil(clock.monotonic() - startedAt) };

@@ -102,13 +102,18 @@ export class RestoreService {
     );
   }
 
-  /** Opens the cluster to clients. All chunks must have been loaded. */
-  async finish(id: number, timeoutMs: number): Promise<void> {
+  /**
+   * Opens the cluster to clients. All chunks must have been loaded.
+   *
+   * @param importUsers - Runs first, so that the keys are never open without their access control.
+   */
+  async finish(id: number, importUsers: () => Promise<void>, timeoutMs: number): Promise<void> {
     const deadline = this.#deadline(timeoutMs);
     const latest = await this.#latest(deadline);
     if (latest?.id !== id || latest.phase === 'aborting' || latest.phase === 'aborted')
       throw notRunning();
     if (latest.phase === 'finished') return;
+    if (latest.phase === 'loading') await importUsers();
     const restore = await this.#update(latest, { ...latest, phase: 'finishing' }, deadline);
     await this.#send('restore.finish', id, ALL_BUCKETS, deadline);
     await this.#update(restore, { ...restore, phase: 'finished' }, deadline);

@@ -55,6 +55,13 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'RemoveUser',
     'ExportUsers',
     'ImportUsers',
+    'OpenBackup',
+    'ReadBackup',
+    'ReleaseBackup',
+    'StartRestore',
+    'RestoreChunk',
+    'FinishRestore',
+    'AbortRestore',
   ]),
 ]);
 

@@ -2,7 +2,6 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { parseBalanceRequest } from '../../common/balance.js';
-import { EMPTY_BYTES } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { type JobRequest, parseStartJobRequest, splitRequest } from '../../common/jobs.js';
 import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../common/limits.js';
@@ -75,34 +74,6 @@ export function addAdminMethods(methods: MethodRegistry, admin: Admin): void {
     );
   });
   addJobMethods(methods, admin.jobs);
-  addBackupMethods(methods, admin);
-}
-
-function addBackupMethods(methods: MethodRegistry, { backup, restore }: Admin): void {
-  methods.unary(ADMIN_METHODS.openBackup, (_request, timeout) => backup.open(timeout()));
-  methods.unary(ADMIN_METHODS.readBackup, async (request) => ({
-    chunk: (await backup.read(request)) ?? EMPTY_BYTES,
-  }));
-  methods.unary(ADMIN_METHODS.releaseBackup, async ({ id }) => {
-    backup.release(id);
-    return {};
-  });
-  methods.unary(ADMIN_METHODS.startRestore, async (request, timeout) => {
-    const { id, phase } = await restore.start(request, timeout());
-    return { id, isLoaded: phase !== 'loading' };
-  });
-  methods.unary(ADMIN_METHODS.restoreChunk, async ({ id, chunk }, timeout) => {
-    await restore.load(id, chunk, timeout());
-    return {};
-  });
-  methods.unary(ADMIN_METHODS.finishRestore, async ({ id }, timeout) => {
-    await restore.finish(id, timeout());
-    return {};
-  });
-  methods.unary(ADMIN_METHODS.abortRestore, async (_request, timeout) => {
-    await restore.abort(timeout());
-    return {};
-  });
 }
 
 function addJobMethods(methods: MethodRegistry, jobs: JobsAdmin): void {

@@ -1,8 +1,12 @@
 /** Authenticates every gRPC call before its request is read. */
 import { type Metadata, ServerInterceptingCall, type ServerInterceptor } from '@grpc/grpc-js';
+import { ADMIN_METHODS } from '../../rpc/codec/client/admin.js';
 import type { AccessControl } from '../auth/access-control.js';
 import { checkRule, GRPC_RULES } from '../auth/rules.js';
 import { callerOf, setCaller, toGrpcStatus } from './methods.js';
+
+/** These run once per chunk, so only denials are audited. The calls that start a transfer always are. */
+const CHUNK_METHODS = new Set([ADMIN_METHODS.readBackup.path, ADMIN_METHODS.restoreChunk.path]);
 
 /** A stream ends with a retryable error when its user changes, and is checked again on resuming. */
 export function authorizeCalls(auth: AccessControl): ServerInterceptor {
@@ -30,7 +34,8 @@ export function authorizeCalls(auth: AccessControl): ServerInterceptor {
               if (hasEnded) return;
               setCaller(metadata, caller);
               const denial = enforce();
-              if (rule === 'admin') auth.audit(caller, address, path, denial);
+              if (rule === 'admin' && (denial !== null || !CHUNK_METHODS.has(path)))
+                auth.audit(caller, address, path, denial);
               if (denial !== null) return;
               if (responseStream) unsubscribe = caller.onRevoked(enforce);
               proceed(metadata);

@@ -18,6 +18,7 @@ import { WATCH_METHOD } from '../../rpc/codec/client/watch.js';
 import { parseBasicAuth } from '../auth/credentials.js';
 import { addAdminMethods } from './admin-service.js';
 import { authorizeCalls } from './authorize.js';
+import { addBackupMethods } from './backup-methods.js';
 import { enforceDeadlines, observeCalls } from './interceptors.js';
 import { addKvMethods } from './kv-methods.js';
 import { callerOf, MethodRegistry } from './methods.js';
@@ -228,6 +229,7 @@ export async function startGrpcServer(options: GrpcServerOptions): Promise<GrpcS
     options.watches.open(caller, request, ended),
   );
   addAdminMethods(methods, options.admin);
+  addBackupMethods(methods, options.admin, options.auth.users);
   addUserMethods(methods, options.auth.users);
   const stopHealth = addHealthService(server, options.clock, options.isReady);
   if (options.reflection) addReflectionService(server);

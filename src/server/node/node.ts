@@ -234,7 +234,13 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   const accessControl = startAccessControl(context, deps);
   closers.push(accessControl.close);
   const { auth } = accessControl;
-  const backup = new BackupService({ ...deps, messenger, randomBytes, store: storage.state });
+  const backup = new BackupService({
+    ...deps,
+    messenger,
+    randomBytes,
+    store: storage.state,
+    users: auth.users,
+  });
   closers.push(() => backup.close());
   const restore = new RestoreService({ ...deps, shards });
   const admin = createAdmin({ ...deps, backup, restore, localReport: report, options, balancer });

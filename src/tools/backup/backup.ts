@@ -150,7 +150,7 @@ export function restoreBackup(
     const load = (chunk: Buffer) => retry(timeoutMs, () => cluster.restoreChunk(id, chunk));
     try {
       if (!isLoaded) await loadChunks(readChunks(reader, manifest, onProgress), load);
-      await retry(timeoutMs, () => cluster.finishRestore(id));
+      await retry(timeoutMs, () => cluster.finishRestore(id, manifest.users));
     } catch (thrown) {
       if (!(thrown instanceof RkvError) || thrown.code === 'CONFLICT') throw thrown;
       throw new RkvError(thrown.code, `the restore is unfinished: ${thrown.message}`, {

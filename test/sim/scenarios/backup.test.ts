@@ -176,7 +176,7 @@ it('keeps an unfinished restore closed across a merge and a power cut, and resum
     await expect(scenario.execute(request)).rejects.toThrow('until a backup is fully restored');
   await expect(call(scenario, openBackup)).rejects.toMatchObject({ code: 'CONFLICT' });
   const id = await load(chunks.length);
-  await call(scenario, ({ restore }) => restore.finish(id, TIMEOUT_MS));
+  await call(scenario, ({ restore }) => restore.finish(id, async () => undefined, TIMEOUT_MS));
   expect(await scenario.execute(INCR_ALL)).toBe('2,2,2,2');
   await scenario.converge();
 });

@@ -15,6 +15,7 @@ const manifest = {
   wallOffsetMs: 0,
   revision: 7,
   keys: 0,
+  users: [],
 };
 
 let dir: string;

@@ -2,6 +2,7 @@
 
 import type { ReadBackupRequest, StartRestoreRequest } from '../../../common/backup.js';
 import type { JobStatus } from '../../../common/jobs.js';
+import type { UserRecord } from '../../../common/users.js';
 import { rkv } from '../generated/client.js';
 import { finish, parse, WireError } from '../wire.js';
 
@@ -115,6 +116,15 @@ const startRestore: Codec<StartRestoreRequest> = {
   decode: (bytes) => parse(v1.StartRestoreRequest.decode, bytes),
 };
 
+const finishRestore: Codec<{ id: number; users: readonly UserRecord[] }> = {
+  encode: ({ id, users }) =>
+    finish(v1.FinishRestoreRequest.encode({ id, usersJson: JSON.stringify(users) })),
+  decode(bytes) {
+    const { id, usersJson } = parse(v1.FinishRestoreRequest.decode, bytes);
+    return { id, users: JSON.parse(usersJson || '[]') };
+  },
+};
+
 const method = <Request, Response>(
   name: string,
   request: Codec<Request>,
@@ -151,11 +161,7 @@ export const ADMIN_METHODS = {
     message<{ id: number; chunk: Uint8Array }>(v1.RestoreChunkRequest, 'id', 'chunk'),
     empty,
   ),
-  finishRestore: method(
-    'FinishRestore',
-    message<{ id: number }>(v1.FinishRestoreRequest, 'id'),
-    empty,
-  ),
+  finishRestore: method('FinishRestore', finishRestore, empty),
   abortRestore: method('AbortRestore', empty, empty),
   balance: method('Balance', jsonCodec, jsonCodec),
   serveNode: method('ServeNode', node, empty),

@@ -6192,6 +6192,9 @@ export namespace rkv {
             /** FinishRestoreRequest id. */
             id: number;
 
+            /** FinishRestoreRequest usersJson. */
+            usersJson: string;
+
             /**
              * Creates a new FinishRestoreRequest instance using the specified properties.
              * @param [properties] Properties to set
@@ -6226,6 +6229,9 @@ export namespace rkv {
 
                 /** FinishRestoreRequest id */
                 id?: (number|null);
+
+                /** FinishRestoreRequest usersJson */
+                usersJson?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];

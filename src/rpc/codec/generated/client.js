@@ -8783,6 +8783,7 @@ export const rkv = $root.rkv = (() => {
             };
 
             FinishRestoreRequest.prototype.id = 0;
+            FinishRestoreRequest.prototype.usersJson = "";
 
             FinishRestoreRequest.create = function(properties) {
                 return new FinishRestoreRequest(properties);
@@ -8797,6 +8798,8 @@ export const rkv = $root.rkv = (() => {
                     throw $Error("max depth exceeded");
                 if (message.id != null && $Object.hasOwnProperty.call(message, "id") && message.id !== 0)
                     writer.uint32(8).uint32(message.id);
+                if (message.usersJson != null && $Object.hasOwnProperty.call(message, "usersJson") && message.usersJson !== "")
+                    writer.uint32(18).string(message.usersJson);
                 if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                     for (let i = 0; i < message.$unknowns.length; ++i)
                         writer.raw(message.$unknowns[i]);
@@ -8837,6 +8840,15 @@ export const rkv = $root.rkv = (() => {
                                 message.id = value;
                             else
                                 delete message.id;
+                            continue;
+                        }
+                    case 2: {
+                            if (wireType !== 2)
+                                break;
+                            if ((value = reader.stringVerify()).length)
+                                message.usersJson = value;
+                            else
+                                delete message.usersJson;
                             continue;
                         }
                     }
