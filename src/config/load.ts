@@ -66,13 +66,14 @@ export function resolveEmbeddedOptions(overrides: Readonly<Record<string, unknow
     }
     builder.setScalar(name, value, 'program', 'startNode');
   }
-  return withAbsolutePaths(builder.build());
+  const options = withAbsolutePaths(builder.build());
+  return { ...options, dataDir: resolve(options.dataDir) };
 }
 
-/** Resolves every path option against the working directory. */
+/** Resolves the path options that were set against the working directory. */
 export function withAbsolutePaths(options: Options): Options {
   const paths = OPTION_NAMES.filter(
-    (name) => optionSpec(name).type === 'path' && options[name] !== null,
+    (name) => optionSpec(name).type === 'path' && options[name] !== optionSpec(name).default,
   ).map((name) => [name, resolve(String(options[name]))]);
   return { ...options, ...Object.fromEntries(paths) };
 }

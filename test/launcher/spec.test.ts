@@ -46,6 +46,11 @@ describe('cluster spec', () => {
     expect((await load('name: x\n', {}, { RKV_CLUSTER: '' })).name).toBe('x');
   });
 
+  it('resolves file options against the working directory', async () => {
+    const { options } = await load(null, {}, { RKV_ADMIN_PASSWORD_FILE: 'password' });
+    expect(options.adminPasswordFile).toBe(`${process.cwd()}/password`);
+  });
+
   it('ignores variables that belong to one node', async () => {
     const env = { RKV_NODE_ID: '7', RKV_DATA_DIR: '/x', RKV_LISTEN_GRPC: 'nonsense' };
     const spec = await load(null, {}, env);
