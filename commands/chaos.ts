@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto';
 import { Flags } from '@oclif/core';
 import { durationFlag } from '../src/cli/client-command.js';
 import { ClusterCommand } from '../src/cli/cluster-command.js';
+import { credentialsFromFlags, loginFlags } from '../src/cli/credentials.js';
 import { flushAndExit } from '../src/cli/exit.js';
 import { runUntilSignal } from '../src/cli/run-until-signal.js';
 import { chaosReportToJson, formatChaosReport } from '../src/tools/chaos/report.js';
@@ -32,6 +33,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
   ];
 
   static override flags = {
+    ...loginFlags,
     kill: faultFlag('Kill and restart nodes'),
     pause: faultFlag('Pause nodes temporarily (SIGSTOP)'),
     partition: faultFlag('Cut or stall network links in one or both directions'),
@@ -96,6 +98,7 @@ export default class Chaos extends ClusterCommand<typeof Chaos> {
     ]);
     const request = {
       cluster: this.cluster,
+      login: await credentialsFromFlags(flags),
       requestedKinds: FAULT_KINDS.filter((name) => flags[name] === true),
       rates: new Map((flags.rate ?? []).map(parseRate)),
       reshard: flags.reshard,

@@ -1,6 +1,7 @@
 import { Flags } from '@oclif/core';
 import { durationFlag } from '../../src/cli/client-command.js';
 import { ClusterCommand } from '../../src/cli/cluster-command.js';
+import { credentialsFromFlags, loginFlags } from '../../src/cli/credentials.js';
 
 export default class NodeAdd extends ClusterCommand<typeof NodeAdd> {
   static override summary = 'Add a node to a running local cluster';
@@ -14,6 +15,7 @@ export default class NodeAdd extends ClusterCommand<typeof NodeAdd> {
   ];
 
   static override flags = {
+    ...loginFlags,
     label: Flags.string({
       description: 'Placement label, such as zone=b',
       helpValue: 'k=v',
@@ -32,6 +34,7 @@ export default class NodeAdd extends ClusterCommand<typeof NodeAdd> {
       import('../../src/config/membership.js'),
     ]);
     const labels = parseLabels(this.flags.label ?? []);
-    await this.printView(await addNode(this.cluster, labels, this.flags['wait-timeout']));
+    const login = await credentialsFromFlags(this.flags);
+    await this.printView(await addNode(this.cluster, labels, this.flags['wait-timeout'], login));
   }
 }

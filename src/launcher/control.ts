@@ -12,6 +12,7 @@ import { type ErrorCode, isErrorCode, RkvError, toRkvError } from '../common/err
 import type { Fault } from './fault-types.js';
 import { DEFAULT_CLUSTER, ensurePrivateDir, makeTempDir } from './home.js';
 import type { ClusterRecord } from './record.js';
+import type { Login } from './security.js';
 
 export type ControlRequest =
   | { readonly op: 'status' }
@@ -31,6 +32,7 @@ export type ControlRequest =
   /** Adds a node and responds when it is ready. */
   | {
       readonly op: 'add';
+      readonly login?: Login;
       readonly labels: Readonly<Record<string, string>>;
       readonly timeoutMs: number;
     }

@@ -23,6 +23,7 @@ import {
   tryReadRecord,
   writeRecord,
 } from './record.js';
+import type { Login } from './security.js';
 import { type ClusterView, recordedView } from './view.js';
 
 /** Identifies a local cluster by its state directory (RKV_HOME) and name. */
@@ -113,8 +114,9 @@ export function addNode(
   cluster: ClusterRef,
   labels: Readonly<Record<string, string>>,
   timeoutMs: number,
+  login: Login = {},
 ): Promise<ClusterView> {
-  return callSupervisor(cluster, { op: 'add', labels, timeoutMs });
+  return callSupervisor(cluster, { op: 'add', labels, timeoutMs, login });
 }
 
 /** Stops a node that was removed from the cluster and deletes its data directory. */

@@ -3,7 +3,7 @@
  * because a client may connect to any of them.
  */
 import { RkvError, toRkvError } from '../common/errors.js';
-import { type ClientFiles, readClientFiles } from './security.js';
+import { type ClientFiles, type ClientSecurity, readClientFiles } from './security.js';
 
 /** Probes all shards through one node and resolves with the IDs of those that responded. */
 export type Probe = (endpoint: string, timeoutMs: number) => Promise<readonly number[]>;
@@ -11,19 +11,23 @@ export type Probe = (endpoint: string, timeoutMs: number) => Promise<readonly nu
 /** Short, because a probe fails immediately until the first elections finish. */
 const RETRY_MS = 25;
 
+/**
+ * Falls back to the health check if the login fails: a cluster must still start after its admin
+ * password was changed, or its first user was added.
+ */
 export const clientProbe =
   (files: ClientFiles): Probe =>
   async (endpoint, timeoutMs) => {
     const { connect } = await import('../client/connect.js');
-    const client = await connect({
-      endpoints: [endpoint],
-      timeoutMs,
-      ...(await readClientFiles(files)),
-    });
+    const security = await readClientFiles(files);
     try {
-      return await client.admin.probe({ timeoutMs });
-    } finally {
-      await client.close();
+      const client = await connect({ endpoints: [endpoint], timeoutMs, ...security });
+      return await client.admin.probe({ timeoutMs }).finally(() => client.close());
+    } catch (error) {
+      if (toRkvError(error).code !== 'UNAUTHENTICATED') throw error;
+      const { waitUntilHealthy } = await import('../client/health.js');
+      await waitUntilHealthy(endpoint, security.tls, timeoutMs);
+      return [];
     }
   };
 
@@ -31,10 +35,10 @@ export const clientProbe =
 export async function fetchNextNodeId(
   endpoints: readonly string[],
   timeoutMs: number,
-  files: ClientFiles,
+  security: ClientSecurity,
 ): Promise<number> {
   const { connect } = await import('../client/connect.js');
-  const client = await connect({ endpoints, timeoutMs, ...(await readClientFiles(files)) });
+  const client = await connect({ endpoints, timeoutMs, ...security });
   try {
     return (await client.admin.status({ timeoutMs })).cluster.nextNode;
   } finally {

@@ -2,10 +2,11 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { TlsOptions } from '../client/types.js';
+import type { ConnectOptions, TlsOptions } from '../client/types.js';
 import { replaceFile } from '../common/atomic-file.js';
 import { RkvError } from '../common/errors.js';
 import type { Options } from '../config/options.js';
+import { parsePassword } from '../config/password-file.js';
 import { clusterDir } from './home.js';
 import type { ClusterRecord } from './record.js';
 
@@ -22,9 +23,13 @@ export interface ClientFiles {
   readonly passwordFile?: string;
 }
 
+/** Credentials from the user, which override the cluster's password file. */
+export type Login = Pick<ConnectOptions, 'user' | 'password'>;
+
 /** Options for `connect`. Empty for a cluster without TLS and authentication. */
 export interface ClientSecurity {
   readonly tls?: TlsOptions;
+  readonly user?: string;
   readonly password?: string;
 }
 
@@ -64,7 +69,10 @@ export function clientFiles(home: string, record: ClusterRecord): ClientFiles {
 }
 
 /** Rejects with `CONFLICT` if a file cannot be read. */
-export async function readClientFiles(files: ClientFiles): Promise<ClientSecurity> {
+export async function readClientFiles(
+  files: ClientFiles,
+  { user, password }: Login = {},
+): Promise<ClientSecurity> {
   const { caFile, certFile, keyFile, passwordFile } = files;
   const read = (path: string) =>
     readFile(path, 'utf8').catch(({ code }: NodeJS.ErrnoException) => {
@@ -73,6 +81,8 @@ export async function readClientFiles(files: ClientFiles): Promise<ClientSecurit
   const identity = certFile && keyFile && { cert: await read(certFile), key: await read(keyFile) };
   return {
     ...(caFile && { tls: { ca: await read(caFile), ...identity } }),
-    ...(passwordFile && { password: (await read(passwordFile)).replace(/\r?\n$/, '') }),
+    ...(passwordFile && { password: parsePassword(await read(passwordFile), passwordFile) }),
+    ...(user && { user }),
+    ...(password && { password }),
   };
 }

@@ -37,7 +37,7 @@ import { liveEndpoints, waitForNodes, waitUntilServing, withDeadline } from './r
 import { removeFiles, removeStaleReadyFiles, writeReadyFiles } from './ready-files.js';
 import { type ClusterRecord, type NodeRecord, writeRecord } from './record.js';
 import { PORT_WAIT_MS } from './restart-policy.js';
-import { nodeOptions, prepareSecureCluster } from './security.js';
+import { nodeOptions, prepareSecureCluster, readClientFiles } from './security.js';
 import { SupervisedNode } from './supervised-node.js';
 import { buildClusterView, type ClusterView } from './view.js';
 
@@ -326,7 +326,7 @@ export class Supervisor {
       case 'restart':
         return this.#enqueueNodeOperation(() => this.#restart(request.node, request.timeoutMs));
       case 'add':
-        return this.#enqueueNodeOperation(() => this.#add(request.labels, request.timeoutMs));
+        return this.#enqueueNodeOperation(() => this.#add(request));
       case 'forget':
         return this.#enqueueNodeOperation(() => this.#forget(request.node));
       case 'replace':
@@ -367,9 +367,10 @@ export class Supervisor {
    * Adds a node. After a timeout it is kept, so that a retry reuses it; after a failure it is
    * removed.
    */
-  async #add(labels: Readonly<Record<string, string>>, timeoutMs: number): Promise<void> {
+  async #add({ labels, timeoutMs, login }: Extract<ControlRequest, { op: 'add' }>): Promise<void> {
     const deadline = performance.now() + timeoutMs;
-    const id = await this.#nextNode(liveEndpoints(this.#nodes), timeoutMs, this.view());
+    const security = await readClientFiles(this.view(), login);
+    const id = await this.#nextNode(liveEndpoints(this.#nodes), timeoutMs, security);
     const existing = this.#record.nodes.find((candidate) => candidate.id === id);
     const plan = (): Promise<NodeRecord> => planNewNode(this.#plan.home, this.#record, id, labels);
     const entry = existing === undefined ? await plan() : { ...existing, labels };

@@ -15,15 +15,17 @@ import type { ConnectOptions } from '../../src/client/types.js';
 import { splitAddress } from '../../src/common/address.js';
 import { nodeId } from '../../src/common/ids.js';
 import { silentLogger } from '../../src/common/logging/logger.js';
-import type { Options } from '../../src/config/options.js';
+import { defaultOptions, type Options } from '../../src/config/options.js';
 import { MAX_PENDING_HANDSHAKES } from '../../src/rpc/transport/pending-handshakes.js';
 import { sendPreJoin } from '../../src/rpc/transport/pre-join.js';
 import { startNode } from '../../src/server/node/node.js';
 import type { RunningNode } from '../../src/server/node/types.js';
+import { CertificateStore } from '../../src/server/tls/certificate-store.js';
 import type { RecoveryPlan } from '../../src/tools/recover/plan.js';
 import { openNode } from '../rpc/transport/harness.js';
 import { useCertificates } from '../support/certificates.js';
 import { canRun } from '../support/dependencies.js';
+import { manualClock } from '../support/manual-clock.js';
 import { soloNodeOptions } from '../support/node-options.js';
 
 const PORTS = ['grpc', 'redis', 'redisCluster', 'http', 'peer'] as const;
@@ -194,6 +196,14 @@ describe('the peer port', () => {
     expect(await preJoin(mutual.peer, pem('node'))).toMatchObject({ kind: 'cluster' });
     await expect(preJoin(mutual.peer, pem('renewed'))).rejects.toMatchObject(
       tlsFailure('tlsPeerNames'),
+    );
+  });
+
+  it('is dialed only if its own certificate has a peer name', async () => {
+    const options = defaultOptions({ ...nodeOptions('renewed'), tlsPeerNames: 'renewed' });
+    const store = await CertificateStore.open(options, manualClock(), silentLogger);
+    await expect(sendPreJoin(secure.peer, {}, 10_000, store)).rejects.toMatchObject(
+      tlsFailure("the node's certificate has none of the names"),
     );
   });
 

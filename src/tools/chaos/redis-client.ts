@@ -79,13 +79,13 @@ export class RedisWorkloadClient implements ChaosClient {
     nodes: readonly string[],
     index: number,
     timeoutMs: number,
-    { tls, password }: ClientSecurity = {},
+    { tls, user = 'admin', password }: ClientSecurity = {},
   ) {
     this.#nodes = nodes;
     this.#timeoutMs = timeoutMs;
     this.#node = index % nodes.length;
     this.#tls = tls;
-    const auth = password === undefined ? [] : ['AUTH', 'admin', password];
+    const auth = password === undefined ? [] : ['AUTH', user, password];
     this.#handshake = [['HELLO', 2 + (Math.floor(index / nodes.length) % 2), ...auth]];
   }
 

@@ -15,7 +15,7 @@ import {
   waitUntilReady,
 } from '../../launcher/operations.js';
 import { noClusterError, readRecord } from '../../launcher/record.js';
-import { type ClientSecurity, readClientFiles } from '../../launcher/security.js';
+import { type ClientSecurity, type Login, readClientFiles } from '../../launcher/security.js';
 import type { ClusterView } from '../../launcher/view.js';
 import type { HistoryOp } from '../verify/history.js';
 import { HistoryChecker } from '../verify/linearizability.js';
@@ -66,6 +66,7 @@ export async function inspectCluster(
 
 export interface ChaosRequest extends Omit<ChaosOptions, 'rates'> {
   readonly cluster: ClusterRef;
+  readonly login?: Login;
   readonly requestedKinds: readonly FaultKind[];
   readonly rates: ReadonlyMap<FaultKind, number>;
   /** Ends the run early, with partial results. */
@@ -86,7 +87,7 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
   let workloadClients: readonly ChaosClient[] = [];
   try {
     const view = await waitUntilReady(cluster, READY_TIMEOUT_MS);
-    const security = await readClientFiles(view);
+    const security = await readClientFiles(view, request.login);
     connections.push(...(await connectAll(view, security, options.timeoutMs)));
     const clients = options.clients + TRANSACTION_CLIENTS;
     workloadClients = createWorkloadClients(options.via, {

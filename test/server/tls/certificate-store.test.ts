@@ -36,6 +36,7 @@ it.each([
 it('requires a peer name as a DNS name or common name, without expanding wildcards', async () => {
   await open('node', { tlsPeerNames: 'other, node' });
   await open('node', { tlsPeerNames: '*.db.test' });
+  await open('node', { tlsPeerNames: '.db.test' });
   await expect(open('node', { tlsPeerNames: 'a.db.test' })).rejects.toThrow('tlsPeerNames');
 });
 
