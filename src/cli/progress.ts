@@ -20,6 +20,11 @@ function describe({ keys, bytes, fraction }: TransferProgress, elapsedMs: number
   return parts.join(', ');
 }
 
+/** Prints a line to stderr without mixing it with the status line. */
+export function printAboveProgress(line: string): void {
+  process.stderr.write(`${process.stderr.isTTY ? CLEAR_LINE : ''}${line}\n`);
+}
+
 /**
  * Runs `work` while showing the totals that it reports, and erases the line afterwards. Reporting
  * is cheap enough to do for every key.

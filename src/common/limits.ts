@@ -8,6 +8,8 @@ export const MAX_VALUE_BYTES = 8 * 1024 * 1024;
 export const MAX_DUMP_BYTES = MAX_VALUE_BYTES + 16;
 /** Maximum length of a collection element's name, such as a hash field. */
 export const MAX_ELEMENT_BYTES = MAX_KEY_BYTES;
+/** Latest expiry of a hash field, in Unix milliseconds. This is Redis's limit, in the year 4199. */
+export const MAX_FIELD_EXPIRY_MS = 2 ** 46 - 1;
 /** Largest reply forwarded between nodes, as measured by `replyBytes`. Must fit in one envelope. */
 export const MAX_FORWARDED_REPLY_BYTES = 20 * 1024 * 1024;
 /** Largest reply to a collection read, a transaction or a multi-shard scan page. */

@@ -1,5 +1,6 @@
 /** Hash field expiry (Redis 7.4), plus HGETEX, HSETEX and HGETDEL (Redis 8.0). */
 import type { EpochMs } from '../../common/ids.js';
+import { MAX_FIELD_EXPIRY_MS } from '../../common/limits.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import type { Field, Hash } from '../types/hash.js';
@@ -32,8 +33,6 @@ const MISSING_FIELDS = new CommandError(
   'ERR Mandatory argument FIELDS is missing or not at the right position',
 );
 const INVALID_COUNT = new CommandError('ERR Number of fields must be a positive integer');
-/** Redis's limit, in the year 4199. */
-const MAX_FIELD_EXPIRY_MS = 2 ** 46 - 1;
 /** HEXPIRE's reply for a time in the past. */
 const DELETED = 2;
 

@@ -15,6 +15,7 @@ import {
   tryParseId,
 } from '../types/stream-id.js';
 import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import { toClusterTime } from './expiry.js';
 import {
   type Args,
   type CommandSpec,
@@ -322,6 +323,21 @@ function xautoclaim(txn: Txn, args: Args): Reply {
   return [formatId(candidates[examined]?.id ?? 0n), claimed, deleted];
 }
 
+/** Unlike XCLAIM with FORCE, this also works for an entry that has been trimmed or deleted. */
+function setPending(txn: Txn, args: Args): Reply {
+  const group = requireGroup(txn, args);
+  const deliveryCount = int64Arg(args, 5);
+  if (deliveryCount < 0n) throw SYNTAX_ERROR;
+  group.putPending({
+    consumer: openConsumer(txn, group, textArg(args, 2)).name,
+    id: parseId(arg(args, 3)),
+    deliveredAt: Math.min(toClusterTime(txn, integerArg(args, 4)), txn.now),
+    deliveryCount,
+  });
+  group.save();
+  return OK;
+}
+
 export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
   {
     ...SLOW_STREAM_WRITE,
@@ -419,5 +435,18 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     summary: 'Finds idle pending entries and assigns them to another consumer.',
     usage: 'key group consumer min-idle-time start [COUNT count] [JUSTID]',
     handler: xautoclaim,
+  },
+  {
+    ...FAST_STREAM_WRITE,
+    name: 'rkv.xsetpending',
+    arity: 7,
+    flags: ['write', 'denyoom', 'fast'],
+    keys: UPDATE,
+    group: 'rkv',
+    since: '1.0.0',
+    complexity: 'O(1)',
+    summary: 'Sets a pending entry of a consumer group. Used by `rkv import`.',
+    usage: 'key group consumer id delivered-unix-ms delivery-count',
+    handler: setPending,
   },
 ];

@@ -41,6 +41,7 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   ...testedIn('test/integration/handlers/scripting.test.ts', commandsOf('scripting')),
   ...testedIn('test/integration/scripting.test.ts', ['script|help', 'xgroup|help', 'xinfo|help']),
   'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
+  'rkv.xsetpending': ['test/tools/migrate/import.test.ts', 'pending entry whose'],
   'rkv.ready': ['test/kv/commands/rkv.test.ts', 'rkv.ready'],
   'rkv.scripts': ['test/cluster/router/script-cache.test.ts', 'fetches a script'],
   monitor: ['test/integration/redis-differential.test.ts', 'MONITOR shows commands'],

@@ -1,0 +1,64 @@
+/** Reads a cluster's keys as NDJSON. */
+import type { Client } from '../../client/client.js';
+import { MAX_USER_DATABASE } from '../../common/limits.js';
+import { type Call, type KeyInfo, readKeys } from './key-reader.js';
+import type { KeyRecord, Totals } from './records.js';
+
+const OUTPUT_CHUNK_LENGTH = 64 * 1024;
+
+export interface ExportOptions {
+  /** Default: all databases. */
+  readonly database?: number | undefined;
+  readonly prefix?: string | undefined;
+  readonly write: (text: string) => Promise<void>;
+  readonly report: (totals: Totals) => void;
+}
+
+async function* readDatabase(
+  client: Client,
+  database: number,
+  prefix: string,
+): AsyncGenerator<KeyRecord> {
+  const call = ((name, ...args) => client.call(name, args, { database })) as Call;
+  for await (const { items } of client.scan({ database, prefix, unordered: true })) {
+    const keys = items.map(
+      async (item): Promise<KeyInfo> => ({
+        ...item,
+        bytes: item.type === 'string' ? 0 : Number(await call('MEMORY', 'USAGE', item.key)),
+      }),
+    );
+    yield* readKeys({ database, call, hasFieldExpiry: true }, await Promise.all(keys));
+  }
+}
+
+/** The result is not a snapshot: each key, and each part of a large one, is read separately. */
+export async function exportKeys(
+  client: Client,
+  { database: selected, prefix = '', write, report }: ExportOptions,
+): Promise<Totals> {
+  const databases = selected === undefined ? [...Array(MAX_USER_DATABASE + 1).keys()] : [selected];
+  // A user who may read only a prefix is not allowed to count all keys.
+  const sizes =
+    prefix === ''
+      ? await Promise.all(databases.map((database) => client.call('DBSIZE', [], { database })))
+      : [];
+  const keyCount = sizes.reduce((sum: number, size) => sum + Number(size), 0);
+  const totals: Totals = { keys: 0, bytes: 0 };
+  let text = '';
+  for (const [i, database] of databases.entries()) {
+    if (sizes[i] === 0) continue;
+    for await (const record of readDatabase(client, database, prefix)) {
+      const line = `${JSON.stringify(record)}\n`;
+      text += line;
+      totals.bytes += Buffer.byteLength(line);
+      if (!record.more) totals.keys++;
+      if (prefix === '') totals.fraction = totals.keys / keyCount;
+      report(totals);
+      if (text.length < OUTPUT_CHUNK_LENGTH) continue;
+      await write(text);
+      text = '';
+    }
+  }
+  await write(text);
+  return totals;
+}

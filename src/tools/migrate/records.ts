@@ -1,0 +1,163 @@
+/**
+ * The records that export and import exchange. Each holds a key, or one part of a large collection.
+ *
+ * @see docs/guide/migration.md
+ */
+import { isUtf8 } from 'node:buffer';
+import { type Static, type TProperties, Type } from '@sinclair/typebox';
+import { RkvError } from '../../common/errors.js';
+import { decodeBytesField } from '../../common/kv-json.js';
+import { MAX_USER_DATABASE } from '../../common/limits.js';
+
+const strict = <Properties extends TProperties>(properties: Properties) =>
+  Type.Object(properties, { additionalProperties: false });
+
+// A description replaces TypeBox's own wording in error messages.
+const JsonBytes = Type.Union([Type.String(), strict({ base64: Type.String() })], {
+  description: 'a string or {"base64": "..."}',
+});
+const Time = Type.Union([Type.String(), Type.Null()], { description: 'an RFC 3339 time or null' });
+const Count = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
+const StreamId = Type.String({ pattern: '^\\d{1,20}-\\d{1,20}$' });
+
+const HashField = strict({ field: JsonBytes, value: JsonBytes, expiresAt: Type.Optional(Time) });
+const ScoredMember = strict({
+  member: JsonBytes,
+  score: Type.Union([Type.Number(), Type.Literal('inf'), Type.Literal('-inf')], {
+    description: 'a number, "inf" or "-inf"',
+  }),
+});
+const StreamItem = Type.Union(
+  [
+    strict({ kind: Type.Literal('entry'), id: StreamId, fields: Type.Array(JsonBytes) }),
+    strict({
+      kind: Type.Literal('counters'),
+      lastId: StreamId,
+      entriesAdded: Count,
+      maxDeletedId: StreamId,
+    }),
+    strict({
+      kind: Type.Literal('group'),
+      group: JsonBytes,
+      lastDeliveredId: StreamId,
+      entriesRead: Type.Union([Count, Type.Null()]),
+    }),
+    strict({ kind: Type.Literal('consumer'), group: JsonBytes, consumer: JsonBytes }),
+    strict({
+      kind: Type.Literal('pending'),
+      group: JsonBytes,
+      consumer: JsonBytes,
+      id: StreamId,
+      deliveredAt: Type.String(),
+      deliveryCount: Count,
+    }),
+  ],
+  { description: 'a valid item of kind entry, counters, group, consumer or pending' },
+);
+
+const KEY_PROPERTIES = {
+  database: Type.Optional(Type.Integer({ minimum: 0, maximum: MAX_USER_DATABASE })),
+  key: Type.Optional(Type.String()),
+  keyBase64: Type.Optional(Type.String()),
+  expiresAt: Type.Optional(Time),
+};
+const COLLECTION_PROPERTIES = {
+  ...KEY_PROPERTIES,
+  part: Type.Optional(Count),
+  more: Type.Optional(Type.Boolean()),
+};
+
+export const RECORD_SCHEMAS = {
+  string: strict({
+    ...KEY_PROPERTIES,
+    type: Type.Literal('string'),
+    value: Type.Optional(Type.String()),
+    valueBase64: Type.Optional(Type.String()),
+  }),
+  list: strict({
+    ...COLLECTION_PROPERTIES,
+    type: Type.Literal('list'),
+    value: Type.Array(JsonBytes),
+  }),
+  set: strict({
+    ...COLLECTION_PROPERTIES,
+    type: Type.Literal('set'),
+    value: Type.Array(JsonBytes),
+  }),
+  hash: strict({
+    ...COLLECTION_PROPERTIES,
+    type: Type.Literal('hash'),
+    value: Type.Array(HashField),
+  }),
+  zset: strict({
+    ...COLLECTION_PROPERTIES,
+    type: Type.Literal('zset'),
+    value: Type.Array(ScoredMember),
+  }),
+  stream: strict({
+    ...COLLECTION_PROPERTIES,
+    type: Type.Literal('stream'),
+    value: Type.Array(StreamItem),
+  }),
+};
+
+export type JsonBytes = Static<typeof JsonBytes>;
+export type HashField = Static<typeof HashField>;
+export type StreamItem = Static<typeof StreamItem>;
+export type KeyRecord = Static<(typeof RECORD_SCHEMAS)[keyof typeof RECORD_SCHEMAS]> & {
+  /** Counts from 0. */
+  part?: number;
+  /** Whether the next record continues this key. */
+  more?: boolean;
+};
+export type CollectionRecord = Exclude<KeyRecord, { type: 'string' }>;
+export type Element = CollectionRecord['value'][number];
+
+/** A record on its way from a source. The parts of a key are consecutive. */
+export interface SourceRecord {
+  readonly record: KeyRecord;
+  /** The file and line, for error messages. */
+  readonly location?: string;
+  /** How much of the source has been read, from 0 to 1. */
+  readonly fraction?: number | undefined;
+}
+
+export interface Totals {
+  keys: number;
+  bytes: number;
+  fraction?: number | undefined;
+}
+
+export const toJsonBytes = (bytes: Buffer): JsonBytes =>
+  isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') };
+
+/** @throws {RkvError} `USAGE` for invalid base64 or a lone surrogate. */
+export const fromJsonBytes = (json: JsonBytes): Buffer =>
+  typeof json === 'string'
+    ? decodeBytesField('value', json)
+    : decodeBytesField('value', undefined, json.base64);
+
+const RFC_3339 = /^(\d{4}|\+\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
+
+/** The inverse of `formatTimestamp`. Returns positive Unix milliseconds, or throws `USAGE`. */
+export function parseTime(text: string): number {
+  // Only times beyond the range of `Date` are written as a number.
+  const time = RFC_3339.test(text) ? Date.parse(text) : Number(/^\d{16}$/.exec(text)?.[0]);
+  if (Number.isSafeInteger(time)) return Math.max(time, 1);
+  throw new RkvError('USAGE', `'${text.slice(0, 64)}' is not a time such as 2030-01-01T00:00:00Z`);
+}
+
+export function describeKey({
+  key,
+  keyBase64,
+  database = 0,
+}: Pick<KeyRecord, 'key' | 'keyBase64' | 'database'>): string {
+  const name = JSON.stringify((key ?? keyBase64 ?? '').slice(0, 200));
+  return `key ${name}${key === undefined ? ' (base64)' : ''} in database ${database}`;
+}
+
+/** Prefixes the message of an `RkvError`. Returns other errors unchanged. */
+export const withContext = (context: string, error: unknown): unknown =>
+  error instanceof RkvError
+    ? new RkvError(error.code, `${context}: ${error.message}`, error.details)
+    : error;

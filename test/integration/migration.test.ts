@@ -1,0 +1,238 @@
+/** `rkv import` and `rkv export`, with real Redis servers as sources. */
+import { readFile, writeFile } from 'node:fs/promises';
+import { Redis } from 'ioredis';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { toPairs } from '../../src/common/reply.js';
+import { createCa, issueCertificate } from '../../src/launcher/certificates.js';
+import { freePort, REDIS_SERVER, RedisServer } from '../server/resp/differential/server.js';
+import { type LocalCluster, type RunOptions, useSandbox, waitFor } from './support.js';
+
+const BINARY = Buffer.from('\xff\x00}{\n', 'latin1');
+const sandbox = useSandbox('all');
+const cleanups: (() => unknown)[] = [];
+let cluster: LocalCluster;
+let target: Redis;
+
+beforeAll(async () => {
+  cluster = await sandbox.up(['-n', '1', '--shards', '4']);
+  target = new Redis(`redis://${cluster.nodes[0]!.addresses.redis}`, { protocol: 2 });
+});
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0)) await cleanup();
+  await target.flushall();
+  await target.select(0);
+});
+afterAll(() => target.disconnect());
+
+const rkv = (args: string[], options?: RunOptions) =>
+  sandbox.rkv([...args, '--cluster', cluster.name], options);
+const succeeded = (text: string) => ({
+  code: 0,
+  stderr: '',
+  stdout: expect.stringContaining(text),
+});
+const failed = (code: number, text: string) => ({ code, stderr: expect.stringContaining(text) });
+const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i);
+
+async function startRedis(...args: string[]) {
+  const server = await RedisServer.start(args);
+  const redis = new Redis(server.port, '127.0.0.1', { protocol: 2 });
+  cleanups.push(
+    () => redis.disconnect(),
+    () => server.stop(),
+  );
+  return { redis, port: server.port, url: `redis://127.0.0.1:${server.port}` };
+}
+
+const toText = (reply: unknown): unknown =>
+  Array.isArray(reply)
+    ? reply.map(toText)
+    : Buffer.isBuffer(reply)
+      ? reply.toString('latin1')
+      : reply;
+
+async function readValue(redis: Redis, key: Buffer): Promise<unknown> {
+  const call = async (name: string, ...args: (string | Buffer | number)[]) =>
+    toText(await redis.callBuffer(name, args)) as unknown[][];
+  switch (await redis.type(key)) {
+    case 'string':
+      return call('GET', key);
+    case 'list':
+      return call('LRANGE', key, 0, -1);
+    case 'set':
+      return (await call('SMEMBERS', key)).sort();
+    case 'hash':
+      return toPairs(await call('HGETALL', key)).sort();
+    case 'zset':
+      return call('ZRANGE', key, 0, -1, 'WITHSCORES');
+    default:
+      return [
+        await call('XRANGE', key, '-', '+'),
+        toPairs(await call('XINFO', 'STREAM', key)).filter(
+          ([name]) => !`${name}`.startsWith('radix'),
+        ),
+        await call('XINFO', 'GROUPS', key),
+        (await call('XPENDING', key, 'g', '-', '+', 9999)).map(([id, consumer, idleMs, count]) => [
+          id,
+          consumer,
+          Number(idleMs) > 3600_000,
+          count,
+        ]),
+      ];
+  }
+}
+
+async function contents(redis: Redis): Promise<Record<string, string>> {
+  const found: Record<string, string> = {};
+  for (const database of [15, 0]) {
+    await redis.select(database);
+    for (const key of await redis.keysBuffer('*'))
+      found[`${database}:${toText(key)}`] = JSON.stringify([
+        await redis.pexpiretime(key),
+        await readValue(redis, key),
+      ]);
+  }
+  return found;
+}
+
+async function fill(redis: Redis): Promise<void> {
+  const many = numbers(2100);
+  const pipeline = redis
+    .pipeline()
+    .set(BINARY, BINARY, 'EX', 9999)
+    .set('', '')
+    .set('text', '\ufeffé')
+    .pfadd('hll', 'a')
+    .rpush('list', 'a', BINARY, 'a')
+    .expire('list', 9999)
+    .zadd('zset', '-inf', 'a', 'inf', BINARY, 0.1, 'c', 1e300, 'd')
+    .hset('hash', BINARY, BINARY, '__proto__', '')
+    .call('RPUSH', ['big-list', ...numbers(60_000)])
+    .expire('big-list', 9999)
+    .sadd('big-set', many)
+    .call('HSET', ['big-hash', ...many])
+    .call('ZADD', ['big-zset', ...many])
+    .xgroup('CREATE', 'empty-stream', 'g', 0, 'MKSTREAM');
+  for (const i of numbers(1200)) pipeline.xadd('stream', `${i}-1`, 'f', i, 'f', BINARY);
+  pipeline
+    .xgroup('CREATE', 'stream', 'g', 0)
+    .xgroup('CREATE', 'stream', BINARY, '$')
+    .xgroup('CREATECONSUMER', 'stream', 'g', 'idle')
+    .xreadgroup('GROUP', 'g', 'alice', 'COUNT', 1100, 'STREAMS', 'stream', '>')
+    .xclaim('stream', 'g', BINARY, 0, '20-1', 'IDLE', 7200_000)
+    .xtrim('stream', 'MINID', 5)
+    .xdel('stream', '10-1', '1199-1')
+    .select(15)
+    .sadd('set', BINARY, 1);
+  expect((await pipeline.exec())?.filter(([error]) => error)).toEqual([]);
+}
+
+describe.skipIf(!REDIS_SERVER)('from Redis', () => {
+  it('copies all types over existing keys, and they survive an export and import', async () => {
+    const { redis, url } = await startRedis();
+    await fill(redis);
+    const expected = await contents(redis);
+    await target
+      .multi()
+      .rpush('list', 'old')
+      .rpush('big-list', 'old')
+      .set('stream', 'old', 'EX', 999)
+      .exec();
+    expect(await rkv(['import', '--from', url])).toMatchObject(succeeded('imported 14 keys'));
+    expect(await contents(target)).toEqual(expected);
+
+    const file = sandbox.path('all.ndjson');
+    expect(await rkv(['export', file])).toMatchObject(succeeded('exported 14 keys'));
+    await target.flushall();
+    expect(await rkv(['import', file])).toMatchObject(succeeded('imported 14 keys'));
+    expect(await contents(target)).toEqual(expected);
+  });
+
+  it('uses TLS and credentials, and names the cause of a failure', async () => {
+    const request = { dir: sandbox.path('certs'), days: 1, force: false };
+    await createCa(request);
+    await issueCertificate({ ...request, kind: 'node', name: 'redis' });
+    const port = await freePort();
+    const { redis } = await startRedis(
+      ...['--tls-port', `${port}`, '--tls-auth-clients', 'no'],
+      ...[
+        '--tls-cert-file',
+        `${request.dir}/redis.crt`,
+        '--tls-key-file',
+        `${request.dir}/redis.key`,
+      ],
+    );
+    await redis.acl('SETUSER', 'alice', 'on', '>secret', '~*', '+@read', '+info');
+    await redis.set('k', 'v');
+    const untrusted = ['import', '--from', `rediss://alice@127.0.0.1:${port}`];
+    const args = [...untrusted, '--from-cacert', `${request.dir}/ca.crt`];
+    expect(await rkv(untrusted)).toMatchObject(failed(3, 'certificate'));
+    expect(await rkv(args, { env: { RKV_FROM_PASSWORD: 'wrong' } })).toMatchObject(
+      failed(4, 'WRONGPASS'),
+    );
+    await writeFile(sandbox.path('password'), 'secret\n');
+    expect(await rkv([...args, '--from-password-file', sandbox.path('password')])).toMatchObject(
+      succeeded('1 key'),
+    );
+  });
+
+  it('reads every master of a Redis Cluster', async () => {
+    const busPorts = [await freePort(), await freePort()];
+    const start = (i: number) =>
+      startRedis('--cluster-enabled', 'yes', '--cluster-port', `${busPorts[i]}`);
+    const [first, second] = [await start(0), await start(1)];
+    await first.redis.call('CLUSTER', 'ADDSLOTSRANGE', 0, 8191);
+    await second.redis.call('CLUSTER', 'ADDSLOTSRANGE', 8192, 16383);
+    expect(await rkv(['import', '--from', first.url])).toMatchObject(
+      failed(7, 'only 8192 of 16384 slots'),
+    );
+    await first.redis.call('CLUSTER', 'MEET', '127.0.0.1', second.port, busPorts[1]!);
+    await waitFor('the Redis Cluster', () =>
+      Promise.all([first.redis.set('b', 1), second.redis.set('a', 2)]).catch(() => false),
+    );
+    expect(await rkv(['import', '--from', first.url])).toMatchObject(succeeded('2 keys'));
+    expect(await target.mget('b', 'a')).toEqual(['1', '2']);
+  });
+
+  it('handles extra databases, oversized values and disabled commands', async () => {
+    const { redis, url } = await startRedis(
+      '--databases',
+      '32',
+      ...['MEMORY', 'PEXPIRETIME'].flatMap((name) => ['--rename-command', name, '']),
+    );
+    await redis
+      .pipeline()
+      .select(20)
+      .setrange('huge', 9_000_000, 'x')
+      .sadd('k', 'v')
+      .expire('k', 9999)
+      .exec();
+    expect(await rkv(['import', '--from', url])).toMatchObject(failed(2, 'keys in database 20'));
+    const args = ['import', '--from', `${url}/20`, '--database', '0'];
+    expect(await rkv(args)).toMatchObject(failed(2, 'key "huge"'));
+    expect(await rkv([...args, '--skip-unsupported'])).toMatchObject({
+      code: 0,
+      stdout: 'imported 1 key, skipped 1\n',
+    });
+    expect(await target.ttl('k')).toBeGreaterThan(9000);
+  });
+});
+
+it('pipes a prefix, with field expiry, through stdout and stdin', async () => {
+  await target.set('other', 'v');
+  await target.call('HSETEX', 'user:1', 'PXAT', 4e12, 'FIELDS', 1, 'f', 'v');
+  const { stdout } = await rkv(['export', '--prefix', 'user:']);
+  await target.flushall();
+  expect(await rkv(['import', '-'], { input: stdout })).toMatchObject(succeeded('1 key'));
+  expect(await target.call('HPEXPIRETIME', 'user:1', 'FIELDS', 1, 'f')).toEqual([4e12]);
+});
+
+it('imports nothing from a file with a bad line, and does not export over a file', async () => {
+  const file = sandbox.path('bad.ndjson');
+  const text = '{"key":"a","value":"1"}\n{"key":"b"}\n';
+  await writeFile(file, text);
+  expect(await rkv(['import', file])).toMatchObject(failed(2, 'bad.ndjson, line 2'));
+  expect(await target.dbsize()).toBe(0);
+  expect(await rkv(['export', file])).toMatchObject(failed(7, 'already exists'));
+  expect(await readFile(file, 'utf8')).toBe(text);
+});
