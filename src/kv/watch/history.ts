@@ -84,10 +84,15 @@ export class WatchHistory {
   #compactedBytes = 0;
   /** No event above this revision has been compacted. */
   #compactedRevision: number;
+  /** The revision of each selector's last key event since this object was created. */
+  readonly #lastRevisions = new Map<SelectorId, number>();
+  /** An upper bound for all other events: flushes, and those that were loaded or inherited. */
+  #lastSharedRevision: number;
 
   private constructor(state: ShardState, limits: HistoryLimits) {
     this.#state = state;
     this.#limits = limits;
+    this.#lastSharedRevision = state.descriptor.revision;
     this.#compactedRevision = state.descriptor.revision;
   }
 
@@ -146,6 +151,11 @@ export class WatchHistory {
     return this.#registrations.get(id) ?? [];
   }
 
+  /** Spares an idle watcher a search through the events of busy selectors. */
+  mayHaveEventsAfter(id: SelectorId, { revision }: Position): boolean {
+    return revision <= Math.max(this.#lastSharedRevision, this.#lastRevisions.get(id) ?? 0);
+  }
+
   /** Calls `visit` with each later event, in order, until it returns false. */
   visitAfter(position: Position, visit: (event: HistoryEvent) => boolean): void {
     const events = this.#byPosition;
@@ -191,7 +201,9 @@ export class WatchHistory {
   recordWrite({ revision, requestId, step }: WriteBatch, write: KeyWrite, value: Uint8Array): void {
     if (this.#registrations.size === 0) return;
     const { bucket, database, key, type: valueType } = write;
-    if (this.#index.match(database, key).length === 0) return;
+    const selectors = this.#index.match(database, key);
+    if (selectors.length === 0) return;
+    for (const id of selectors) this.#lastRevisions.set(id, revision);
     const keyRevision = step?.keyRevision ?? revision;
     const old = this.#state.meta(write);
     const isExpired = (old?.expiresAt ?? Infinity) <= this.#state.descriptor.clusterTime;
@@ -217,6 +229,7 @@ export class WatchHistory {
   }
 
   recordClear(clear: DatabaseClear, revision: number): void {
+    this.#lastSharedRevision = revision;
     const flush: Change = {
       type: 'flush',
       key: '',
@@ -300,6 +313,7 @@ export class WatchHistory {
       if (live.length === 0) {
         this.#registrations.delete(id);
         this.#index.delete(id);
+        this.#lastRevisions.delete(id);
       } else if (live.length < registrations.length) this.#registrations.set(id, live);
     }
   }

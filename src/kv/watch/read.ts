@@ -65,7 +65,7 @@ export function readHistory(
   const events: PageEvent[] = [];
   let bytes = 0;
   let hasMore = false;
-  history.visitAfter(start, (event) => {
+  history.visitAfter(history.mayHaveEventsAfter(request.selector, start) ? start : end, (event) => {
     if (event.revision > revision) return false;
     if (!contains(buckets, eventBucket(event)) || !isSelected(event, selector, scanFrom))
       return true;
