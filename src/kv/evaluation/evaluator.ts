@@ -312,7 +312,8 @@ export class Evaluator {
 
   /** Idempotent, and so not deduplicated. */
   #registerWatch({ command, now }: ShardSource): Evaluation {
-    const buckets = requestedBuckets(command, this.#state.descriptor.range);
+    const { range } = this.#state.descriptor;
+    const buckets = requestedBuckets(command, range);
     if (buckets === null) return MOVED;
     const request = decodeMessage<RegisterRequest>(command.args[0]);
     const { watches } = this.#machine;
