@@ -235,6 +235,13 @@ it('never serves anonymous clients or removed users while recovering from a cras
   expect(statuses).not.toContain(200);
 });
 
+it('sends the users to a new node in a snapshot', async () => {
+  expect(await rkv('node add')).toMatchObject({ code: 0 });
+  cluster = await sandbox.cluster(cluster.name);
+  expect((await http(undefined, 'GET', '/v1/kv/secret', 3)).status).toBe(401);
+  expect((await http('admin', 'GET', '/v1/kv/secret', 3)).status).toBe(200);
+});
+
 it('creates the first admin from a file, and resets a lost password on request', async () => {
   const adminPasswordFile = sandbox.path('password');
   const [any, off] = ['127.0.0.1:0', 'off'];

@@ -230,6 +230,7 @@ describe('ACL', () => {
     ]);
     await run(admin, 'ACL SETUSER default <secret1');
     await first.whenClosed();
+    await run(admin, 'ACL SETUSER default reset on >secret2');
     expect(await run(second, 'AUTH secret1')).toMatch(/^-WRONGPASS/);
     expect(await run(second, 'ACL WHOAMI')).toBe('default');
     const shown = String(
@@ -248,6 +249,7 @@ describe('ACL', () => {
     expect(await run(admin, 'ACL GETUSER app')).toContain('~app:* %R~shared:*');
     expect(await run(admin, 'ACL DRYRUN app GET shared:1')).toBe('+OK');
     expect(await run(admin, 'ACL DRYRUN app DEL shared:1')).toContain("write the key 'shared:1'");
+    expect(await run(app, 'ACL HELP')).toContain('+WHOAMI');
     expect(await run(admin, 'ACL SAVE')).toBe('+OK');
     expect(await run(app, 'ACL CAT admin')).toContain('flushall');
     expect(await run(app, 'ACL GENPASS 20')).toMatch(/^[\da-f]{5}$/);

@@ -49,11 +49,14 @@ const including = (list: readonly string[], item: string): string[] => [
 
 async function passwordRule(
   { passwordHashes }: UserRecord,
+  initial: UserRecord,
   isAdded: boolean,
   password: Uint8Array,
   hasher: PasswordHasher,
 ): Promise<Partial<UserRecord>> {
-  const match = await hasher.findMatch(password, passwordHashes);
+  // Reusing the hash from before a `reset` keeps the clients with this password logged in.
+  const known = new Set([...passwordHashes, ...initial.passwordHashes]);
+  const match = await hasher.findMatch(password, [...known]);
   if (isAdded) {
     const hash = match ?? (await hasher.hash(password));
     return { noPassword: false, passwordHashes: including(passwordHashes, hash) };
@@ -93,7 +96,7 @@ export async function applyRules(
   for (const bytes of rules) {
     const rule = asBuffer(bytes).toString();
     const fields = /^[<>]/.test(rule)
-      ? await passwordRule(user, rule.startsWith('>'), bytes.subarray(1), hasher)
+      ? await passwordRule(user, initial, rule.startsWith('>'), bytes.subarray(1), hasher)
       : permissionRule(user, rule);
     Object.assign(user, fields);
   }

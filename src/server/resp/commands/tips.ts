@@ -26,6 +26,7 @@ const GROUPS: readonly (readonly [tips: readonly string[], names: string])[] = [
     [ALL_NODES, ALL_SUCCEED],
     'client|setinfo client|setname config|resetstat config|rewrite config|set slowlog|reset',
   ],
+  [[ALL_NODES, ALL_SUCCEED], 'acl|setuser acl|deluser acl|save'],
   [[ALL_NODES, SUM], 'latency|reset'],
   [[ANY_OUTPUT, ALL_NODES], 'slowlog|get'],
   [[ANY_OUTPUT, ALL_NODES, SUM], 'slowlog|len'],

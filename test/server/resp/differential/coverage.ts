@@ -40,6 +40,12 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
   ...testedIn('test/integration/handlers/streams.test.ts', commandsOf('stream')),
   ...testedIn('test/integration/handlers/scripting.test.ts', commandsOf('scripting')),
   ...testedIn('test/integration/scripting.test.ts', ['script|help', 'xgroup|help', 'xinfo|help']),
+  ...testedIn(
+    'test/server/resp/authorize.test.ts',
+    'setuser deluser getuser list users dryrun save whoami cat genpass help'
+      .split(' ')
+      .map((name) => `acl|${name}`),
+  ),
   'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
   'rkv.xsetpending': ['test/tools/migrate/import.test.ts', 'pending entry whose'],
   'rkv.ready': ['test/kv/commands/rkv.test.ts', 'rkv.ready'],
