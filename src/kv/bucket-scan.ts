@@ -73,7 +73,10 @@ async function readPage(
 const resumeKey = (page: ScanPage): Uint8Array =>
   page.resume ?? must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 
-/** Returns the position after the key with this hash, or the bucket's start if it was deleted. */
+/**
+ * Returns the position after the key with this hash, or the bucket's start if it was deleted. Keys
+ * outside the prefix are ignored, or a forged cursor would reveal whether an unreadable key exists.
+ */
 async function seekPastHash(
   state: ShardState,
   request: BucketScan,
@@ -82,7 +85,7 @@ async function seekPastHash(
   const { bucket } = request.position;
   let cursor = request.position;
   while (owns(state, bucket) && state.keyCount(bucket, request.database) > 0) {
-    const page = await readPage(state, request, cursor, SEARCH_PAGE, time.deadline);
+    const page = await readPage(state, request, cursor, SEARCH_PAGE, time.deadline, request.prefix);
     const found = page.items.find(({ key }) => keyHash(key) === request.hash);
     if (found !== undefined) return { bucket, after: found.key };
     if (page.done) break;

@@ -245,11 +245,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N keys examined',
     summary: 'Returns the next position and a page of keys in bucket order. SCAN is built on it.',
     usage: 'position [LIMIT count] [TYPE type] [PREFIX prefix] [SLOT slot] [HASH hash]',
-    accesses(args) {
-      const { prefix, hash } = parseWalk(args);
-      // Resuming by hash can return the name of a key outside the prefix as the position.
-      return [hash === 0 ? scanPrefix(prefix) : SCAN_ALL];
-    },
+    accesses: (args) => [scanPrefix(parseWalk(args).prefix)],
     plan: (args) => ({ kind: 'bucket', bucket: parseWalk(args).position.bucket }),
   },
 ];

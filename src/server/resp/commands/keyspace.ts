@@ -59,8 +59,6 @@ interface KeyFilter {
   readonly prefix: Uint8Array;
 }
 
-const ANY_KEY: KeyFilter = { type: null, prefix: EMPTY_BYTES };
-
 interface ScanStart {
   readonly position: ScanPosition;
   /** Hash of the last key returned, if the key itself is unknown; otherwise 0. */
@@ -68,10 +66,13 @@ interface ScanStart {
 }
 
 /** Resumes after the cursor's key if it is cached; otherwise the shard searches by hash. */
-function resolveCursor(cursor: number): ScanStart | null {
+function resolveCursor({ client }: LocalCall, cursor: number): ScanStart | null {
   const decoded = decodeCursor(cursor);
   if (decoded === null) return null;
-  const after = cachedKey(cursor);
+  // All users share the cache, and resuming after a key reveals that it exists.
+  const name = cachedKey(cursor);
+  const isReadable = name !== null && client.caller.check([{ kind: 'read', name }]) === null;
+  const after = isReadable ? name : null;
   const position = { bucket: decoded.bucket, after };
   return { position, hash: after === null ? decoded.hash : 0 };
 }
@@ -97,7 +98,7 @@ async function readPage(
   { client, execute, buckets }: ScanCall,
   from: ScanStart,
   count: number,
-  { type, prefix }: KeyFilter = ANY_KEY,
+  { type, prefix }: KeyFilter,
 ): Promise<KeyPage> {
   const args: Uint8Array[] = [encodePosition(from.position), LIMIT, formatInteger(count)];
   if (type !== null) args.push(TYPE, type);
@@ -137,7 +138,7 @@ async function readPageAtCursor(
   cursor: number,
   options: KeyFilter & { readonly count: number },
 ): Promise<KeyPage> {
-  const start = resolveCursor(cursor);
+  const start = resolveCursor(call, cursor);
   // Treat a cursor that rkv cannot have issued as the end of the scan.
   if (start === null) return EMPTY_PAGE;
   const cursorBucket = cursor === 0 ? undefined : start.position.bucket;
@@ -154,7 +155,7 @@ async function readPageAtCursor(
   while (
     found.next !== null &&
     (hasCursorCollision(found.next) ||
-      (hash !== 0 && (await cursorWouldRewind(scanCall, found.next))))
+      (hash !== 0 && (await cursorWouldRewind(scanCall, found.next, options.prefix))))
   ) {
     const more = await readPage(scanCall, { position: found.next, hash: 0 }, 1, options);
     found = { keys: [...found.keys, ...more.keys], next: more.next };
@@ -166,10 +167,11 @@ async function readPageAtCursor(
 async function cursorWouldRewind(
   scanCall: ScanCall,
   { bucket, after }: ScanPosition,
+  prefix: Uint8Array,
 ): Promise<boolean> {
   if (after === null) return false;
   const start = { position: { bucket, after: null }, hash: keyHash(after) };
-  const { next } = await readPage(scanCall, start, 1);
+  const { next } = await readPage(scanCall, start, 1, { type: null, prefix });
   return next?.bucket === bucket && next.after !== null && Buffer.compare(next.after, after) <= 0;
 }
 

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Router } from '../../../../src/cluster/router/types.js';
 import { RkvError } from '../../../../src/common/errors.js';
-import { keySlot } from '../../../../src/common/shard/slot.js';
+import { keyBucket, keySlot } from '../../../../src/common/shard/slot.js';
 import { encodePosition, keyHash } from '../../../../src/kv/scan-cursor.js';
 import { cacheCursor } from '../../../../src/server/resp/commands/cursor-cache.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
@@ -188,6 +188,22 @@ describe('a pattern with a literal prefix', () => {
     expect((await scanAll(plain, ['MATCH', 'user:42:*', 'COUNT', '1'])).sort()).toEqual(wanted);
     expect(await plain.call('KEYS', 'user:42:132')).toEqual(['user:42:132']);
     expect(await plain.call('KEYS', 'user\\:42:1[34]?')).toEqual(['user:42:132']);
+  });
+});
+
+describe('a forged cursor', () => {
+  it.each([
+    ['cached', () => undefined],
+    ['not cached', evictCursors],
+  ])('does not reveal that an unreadable key exists: %s', async (_, forget) => {
+    const { plain } = await open(['app:{t}', 'secret:{t}']);
+    await plain.call('ACL', 'SETUSER', 'default', 'resetkeys', '~app:*');
+    expect(await plain.call('EXISTS', 'secret:{t}')).toMatch(/^-NOPERM/);
+    const after = bytes('secret:{t}');
+    const cursor = cacheCursor({ bucket: keyBucket(after), after });
+    forget();
+    // Resuming after the secret key would skip the user's own, which a wrong guess does not.
+    expect(await plain.call('SCAN', String(cursor), 'MATCH', 'app:*')).toEqual(['0', ['app:{t}']]);
   });
 });
 
