@@ -63,7 +63,9 @@ export class AccessControl {
 
   constructor(deps: AccessControlDeps) {
     this.#deps = deps;
-    this.#warnings = new RateLimitedLog(deps.clock, deps.logger);
+    this.#warnings = new RateLimitedLog(deps.clock, {
+      warn: (fields, message) => deps.logger.warn({ audit: true, ...fields }, message),
+    });
     this.#isConfirmed = !deps.expectsUsers;
     if (!deps.expectsUsers) this.#records.set(DEFAULT_USER, IMPLICIT_USER);
     this.users = new UserService({
@@ -187,7 +189,7 @@ export class AccessControl {
       failure = rejected(toRkvError(error));
     }
     // An unknown name is not logged, because it may be a password typed into the wrong field.
-    const fields = { audit: true, user: this.hasUser(user) ? user : null, client: address };
+    const fields = { user: this.hasUser(user) ? user : null, client: address };
     this.#warnings.warn(address, fields, 'login failed');
     await sleep(this.#deps.clock, FAILED_LOGIN_DELAY_MS);
     return failure;

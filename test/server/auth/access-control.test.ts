@@ -41,6 +41,13 @@ describe('login', () => {
     await auth.close();
   });
 
+  it('marks the count of repeated failures as an audit entry', async () => {
+    const { auth, log } = await withUsers();
+    await Promise.all([login(auth, 'app', 'guess1'), login(auth, 'app', 'guess2')]);
+    await auth.close();
+    expect(log.at(-1)).toMatchObject({ message: 'login failed', more: 1, audit: true });
+  });
+
   it('hashes a correct password once', async () => {
     const { auth } = await withUsers();
     const findMatch = vi.spyOn(PasswordHasher.prototype, 'findMatch');
