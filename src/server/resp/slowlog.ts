@@ -97,12 +97,12 @@ export class Slowlog {
     this.#threshold = slow;
     this.#latencyThresholdMs = latencyThresholdMs;
     this.#maxLength = this.#settings.number(SLOWLOG_LENGTH);
-    const compactionPoints = [
+    const thresholds = [
       slow < 0 ? null : slow,
       latencyThresholdMs === 0 ? null : latencyThresholdMs * 1000,
     ];
     this.#minMicroseconds = Math.min(
-      ...compactionPoints.map((lastCompacted) => lastCompacted ?? Number.POSITIVE_INFINITY),
+      ...thresholds.map((threshold) => threshold ?? Number.POSITIVE_INFINITY),
     );
     this.#trim(this.#maxLength);
   }
