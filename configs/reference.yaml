@@ -44,6 +44,10 @@ listenPeer: '127.0.0.1:7413'
 # host:port or off · --listen-redis-cluster · RKV_LISTEN_REDIS_CLUSTER
 listenRedisCluster: '127.0.0.1:7414'
 
+# Host name or IP address to advertise for every listener, each with its own port.
+# text or null · --advertise-host · RKV_ADVERTISE_HOST
+advertiseHost: null
+
 # Advertised gRPC address. Defaults to the listen address.
 # host:port or null · --advertise-grpc · RKV_ADVERTISE_GRPC
 advertiseGrpc: null

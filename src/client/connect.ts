@@ -27,7 +27,7 @@ export async function connect(options: ConnectOptions): Promise<Client> {
   for (const endpoint of options.endpoints) validateEndpoint(endpoint);
   const dispatcher = new Dispatcher(options);
   try {
-    await dispatcher.connect();
+    await (options.waitForReady ? dispatcher.connectWhenReady() : dispatcher.connect());
   } catch (error) {
     dispatcher.close();
     const isTlsFailure = error instanceof RkvError && findTlsError(error.message) !== null;

@@ -27,6 +27,7 @@ import {
   type ServerFrameHandler,
 } from '../rpc/codec/client/response.js';
 import { WireError } from '../rpc/codec/wire.js';
+import { grpcTarget } from '../rpc/grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../rpc/tls-credentials.js';
 import { setIoTimeout } from './io-timeout.js';
 import type { PendingRequest } from './pending-request.js';
@@ -84,6 +85,8 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
   'grpc-node.flow_control_window': 4 * MIB,
   'grpc.use_local_subchannel_pool': 1,
+  // Admin calls reuse their channels. The default would ignore a restarted node for two minutes.
+  'grpc.max_reconnect_backoff_ms': 1000,
   'grpc.enable_retries': 0,
   'grpc.enable_http_proxy': 0,
   'grpc.service_config_disable_resolution': 1,
@@ -93,7 +96,10 @@ export const openChannel = (
   address: string,
   { tls, interceptors = [] }: ChannelSecurity,
 ): GrpcClient =>
-  new GrpcClient(address, channelCredentials(address, tls), { ...CHANNEL_OPTIONS, interceptors });
+  new GrpcClient(grpcTarget(address), channelCredentials(address, tls), {
+    ...CHANNEL_OPTIONS,
+    interceptors,
+  });
 
 /** Shortens a gRPC connection error for display. */
 export function describeConnectionError(details: string): string {

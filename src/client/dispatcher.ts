@@ -6,7 +6,7 @@
  */
 import { randomInt } from 'node:crypto';
 import type { Interceptor } from '@grpc/grpc-js';
-import { type Clock, systemClock, type Timer } from '../common/clock.js';
+import { type Clock, sleep, systemClock, type Timer } from '../common/clock.js';
 import { RkvError } from '../common/errors.js';
 import type { EpochMs } from '../common/ids.js';
 import { SESSION_WINDOW_MS } from '../common/limits.js';
@@ -118,7 +118,7 @@ export class Dispatcher implements ConnectionOwner {
   }
 
   /** Resolves when any endpoint responds. Rejects with `UNREACHABLE` if all fail or time out. */
-  connect(): Promise<void> {
+  connect(timeoutMs = this.#timeoutMs): Promise<void> {
     return new Promise((resolve, reject) => {
       let tried = 0;
       let failed = 0;
@@ -130,7 +130,7 @@ export class Dispatcher implements ConnectionOwner {
         if (error === null) resolve();
         else reject(error);
       };
-      const timeout = setIoTimeout(this.clock, this.#timeoutMs, () => finish(this.#unreachable()));
+      const timeout = setIoTimeout(this.clock, timeoutMs, () => finish(this.#unreachable()));
       const next = (): void => {
         stagger?.cancel();
         const address = this.#endpoints[tried++];
@@ -144,6 +144,20 @@ export class Dispatcher implements ConnectionOwner {
       };
       next();
     });
+  }
+
+  /** Like `connect`, but keeps retrying unreachable endpoints until the timeout. */
+  async connectWhenReady(): Promise<void> {
+    const deadline = this.clock.monotonic() + this.#timeoutMs;
+    while (!this.#pool.anyReady) {
+      await this.connect(Math.max(1, deadline - this.clock.monotonic())).catch(
+        (error: RkvError) => {
+          const isOutOfTime = this.clock.monotonic() + MAX_RETRY_MS >= deadline;
+          if (error.code !== 'UNREACHABLE' || isOutOfTime) throw error;
+          return sleep(this.clock, MAX_RETRY_MS);
+        },
+      );
+    }
   }
 
   #unreachable(): RkvError {

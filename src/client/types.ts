@@ -48,6 +48,11 @@ export interface ConnectOptions {
   readonly password?: string | undefined;
   /** Connect timeout and default call timeout in milliseconds, 1 to 600,000. Default: 5,000. */
   readonly timeoutMs?: number;
+  /**
+   * Keeps trying to connect for `timeoutMs` while the endpoints do not resolve or refuse
+   * connections, for applications that start together with the cluster. Default: false.
+   */
+  readonly waitForReady?: boolean;
   /** Default database, 0 to 15. Default: 0. */
   readonly database?: number;
   /** Default read consistency. Default: linearizable. */

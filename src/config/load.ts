@@ -4,6 +4,7 @@
  */
 import { resolve } from 'node:path';
 import { RkvError } from '../common/errors.js';
+import { applyAdvertiseHost } from './advertise.js';
 import { envVarName, flagName, type OptionValue } from './option-spec.js';
 import type { Options } from './options.js';
 import { parseOption } from './parse.js';
@@ -123,7 +124,7 @@ export class OptionsBuilder {
   }
 
   build(): Options {
-    const options = this.#values as unknown as Options;
+    const options = applyAdvertiseHost(this.#values as unknown as Options);
     validateConstraints(options);
     validateListenAddresses(options);
     validateAdvertisedAddresses(options);

@@ -289,7 +289,7 @@ export function validateAdvertisedAddresses(options: Options): void {
       'USAGE',
       `${name} ${advertised} is a wildcard address, which clients and peers cannot connect to`,
       {
-        hint: `--${flagName(advertise)} host:port with a reachable address`,
+        hint: `--${flagName(advertise)} host:port with a reachable address, or --advertise-host`,
       },
     );
   }

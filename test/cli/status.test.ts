@@ -128,6 +128,23 @@ describe('status', () => {
   });
 });
 
+describe('health --wait', () => {
+  it('succeeds only once every voter has applied the committed entries', async () => {
+    expect(await run(Health, '--wait', '300ms')).toMatchObject({
+      stdout: 'degraded: catching up: node 1\n',
+      code: 5,
+    });
+    const waiting = run(Health, '--wait', '1m');
+    node.setStatus({ ...status(), meta: shard(0, { commit: 119 }), shards: [] });
+    expect(await waiting).toMatchObject({ stdout: 'ok\n', code: 0 });
+  });
+
+  it('reports a node that stays unreachable', async () => {
+    const result = await runCommand(Health, ['--endpoints', '127.0.0.1:1', '--wait', '300ms']);
+    expect(result).toMatchObject({ stdout: expect.stringContaining('refused'), code: 5 });
+  });
+});
+
 describe('health', () => {
   it('is ok when a write and a read went through every shard', async () => {
     expect(await run(Health)).toEqual({ stdout: 'ok\n', stderr: '', code: 0 });

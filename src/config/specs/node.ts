@@ -59,6 +59,11 @@ export const NODE_OPTIONS = {
     mayBeOff: true,
     help: 'Listen address for Redis Cluster clients, or `off`. Redirects to the leader with MOVED.',
   },
+  advertiseHost: {
+    type: 'text',
+    default: null,
+    help: 'Host name or IP address to advertise for every listener, each with its own port.',
+  },
   advertiseGrpc: { type: 'address', default: null, help: `Advertised gRPC address. ${ADVERTISED}` },
   advertiseRedis: {
     type: 'address',

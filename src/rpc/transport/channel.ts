@@ -18,6 +18,7 @@ import {
 import { listenError } from '../../common/errors.js';
 import { type Listener, listen, plaintext } from '../../common/listener.js';
 import { jsonCodec } from '../codec/client/admin.js';
+import { grpcTarget } from '../grpc-target.js';
 import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
 import type { TransportLimits } from './limits.js';
 
@@ -90,7 +91,7 @@ export function createPeerClient(
   limits: TransportLimits,
   tls?: TlsDialOptions,
 ): Client {
-  return new Client(address, channelCredentials(address, tls), {
+  return new Client(grpcTarget(address), channelCredentials(address, tls), {
     ...commonOptions(limits),
     'grpc.max_send_message_length': MAX_CLIENT_MESSAGE_BYTES,
     'grpc.max_receive_message_length': limits.maxMessageBytes,

@@ -3,11 +3,12 @@
  * identity yet.
  */
 import type { LookupAddress } from 'node:dns';
-import { lookup } from 'node:dns/promises';
+import { isIP } from 'node:net';
 import { Client, type ServiceError, status } from '@grpc/grpc-js';
 import { splitAddress } from '../../common/address.js';
 import { systemClock } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
+import { hostResolver } from '../../common/host-resolver.js';
 import { findTlsError } from '../../common/tls.js';
 import { jsonCodec } from '../codec/client/admin.js';
 import { channelCredentials, type TlsDialOptions } from '../tls-credentials.js';
@@ -86,4 +87,5 @@ export async function resolveAddresses(
   });
 }
 
-const lookupAll = (host: string): Promise<readonly LookupAddress[]> => lookup(host, { all: true });
+const lookupAll = async (host: string): Promise<readonly LookupAddress[]> =>
+  (await hostResolver.resolve(host)).map((address) => ({ address, family: isIP(address) }));

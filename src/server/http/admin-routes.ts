@@ -305,9 +305,13 @@ export function addHealthRoutes(app: App, { isReady }: HttpServerOptions): void 
     schema: { ...health, operationId: 'ready', summary: 'Check that the node can serve every key' },
     async handler() {
       if (isReady()) return { status: 'ok' };
-      throw new RkvError('NOT_READY', 'a shard has no leader, or most nodes are unreachable', {
-        hint: 'GET /v1/status',
-      });
+      throw new RkvError(
+        'NOT_READY',
+        'this node is catching up, a shard has no leader, or most nodes are unreachable',
+        {
+          hint: 'GET /v1/status',
+        },
+      );
     },
   });
 }

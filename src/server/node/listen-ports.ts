@@ -3,6 +3,8 @@
  * holder is usually a short-lived outgoing connection. A first start fails immediately instead.
  */
 
+import { isIP } from 'node:net';
+import { splitAddress, withPort } from '../../common/address.js';
 import { sleep, systemClock } from '../../common/clock.js';
 import { listenError, RkvError } from '../../common/errors.js';
 import { type Listener, listen, listenForClients } from '../../common/listener.js';
@@ -11,12 +13,51 @@ import { OFF } from '../../config/option-spec.js';
 import type { Options } from '../../config/options.js';
 
 const RETRY_INTERVAL_MS = 100;
+const DNS_RETRY_INTERVAL_MS = 500;
 
 export interface PortWaitOptions {
   readonly options: Options;
   /** Maximum time to wait. 0 disables waiting. */
   readonly waitMs: number;
   readonly logger: Logger;
+}
+
+const enabledListeners = (options: Options) =>
+  [
+    { name: 'peers', address: options.listenPeer },
+    { name: 'gRPC', address: options.listenGrpc },
+    { name: 'Redis', address: options.listenRedis },
+    { name: 'HTTP', address: options.listenHttp },
+    { name: 'Redis cluster', address: options.listenRedisCluster },
+  ].filter(({ address }) => address !== OFF);
+
+/**
+ * Waits until the host names in the listen addresses resolve to this machine. The DNS record of a
+ * new or moved host is often published only after its services have started.
+ *
+ * @throws {RkvError} `USAGE` if a name still cannot be bound when the wait is over.
+ */
+export async function waitForListenHosts({
+  options,
+  waitMs,
+  logger,
+}: PortWaitOptions): Promise<void> {
+  const deadline = systemClock.monotonic() + waitMs;
+  for (const { name, address } of enabledListeners(options)) {
+    const { host } = splitAddress(address);
+    if (isIP(host) !== 0) continue;
+    for (let tries = 0; ; tries++) {
+      try {
+        (await listen(withPort(address, 0), (socket) => socket.destroy())).close();
+        break;
+      } catch (error) {
+        if (systemClock.monotonic() >= deadline) throw listenError(address, name, error);
+        if (tries === 0)
+          logger.warn({ host, waitMs }, 'waiting for a name to resolve to this host');
+      }
+      await sleep(systemClock, DNS_RETRY_INTERVAL_MS);
+    }
+  }
 }
 
 /** Calls `start`, retrying on `PORT_TAKEN` until the wait is over. `start` must be repeatable. */
@@ -51,18 +92,10 @@ export async function startWhenPortsFree<T>(
  * @throws {RkvError} `PORT_TAKEN`, or `USAGE` for an address that is not local.
  */
 export async function checkPortsAvailable(options: Options): Promise<void> {
-  const listeners = [
-    ['peers', options.listenPeer],
-    ['gRPC', options.listenGrpc],
-    ['Redis', options.listenRedis],
-    ['HTTP', options.listenHttp],
-    ['Redis cluster', options.listenRedisCluster],
-  ] as const;
   const opened: Listener[] = [];
   try {
     // Hold all ports at once, to detect two listeners configured with the same one.
-    for (const [name, address] of listeners) {
-      if (address === OFF) continue;
+    for (const { name, address } of enabledListeners(options)) {
       const open = name === 'peers' ? listen : listenForClients;
       const listener = await open(address, (socket) => socket.destroy()).catch((error) => {
         throw listenError(address, name, error);

@@ -58,6 +58,7 @@ import { Joiner } from './joiner.js';
 import { grpcServerLimits, raftStoreLimits } from './limits.js';
 import { type LocalState, openLocalState } from './local-state.js';
 import { openPeerLink, type PeerLink } from './peer-link.js';
+import { Readiness } from './readiness.js';
 import { Registration } from './registration.js';
 import { RELEASE } from './release.js';
 import { type NodeRespDeps, startNodeRespServer } from './resp-server.js';
@@ -244,16 +245,23 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   closers.push(() => backup.close());
   const restore = new RestoreService({ ...deps, shards });
   const admin = createAdmin({ ...deps, backup, restore, localReport: report, options, balancer });
+  const readiness = new Readiness({
+    node: self,
+    clock,
+    isBootstrap: bootstrapPlans !== null,
+    canServe: () =>
+      auth.isReady &&
+      raftStore.heartbeats.majorityAlive &&
+      admin.topology().shards.every(({ leader }) => leader !== null),
+    status: (timeoutMs) => admin.status(timeoutMs),
+  });
   const api = {
     auth,
     kv: new KvService(router, validator, clock),
     watches: new WatchApi(watch, clock),
     admin,
     logger,
-    isReady: () =>
-      auth.isReady &&
-      raftStore.heartbeats.majorityAlive &&
-      admin.topology().shards.every(({ leader }) => leader !== null),
+    isReady: () => readiness.isReady,
   };
   const grpcServer = await environment.startGrpcServer({
     ...api,
@@ -294,12 +302,14 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     peer: options.advertisePeer ?? transport.address,
     redisCluster: advertised(options.advertiseRedisCluster, redis?.clusterAddress),
   });
+  readiness.start();
   return {
     nodeId: self,
     addresses: registration.addresses,
     failed: failure.promise.then((error) => scheduleRebuild(context, error)),
     stop: () =>
       stop(context, {
+        readiness,
         registration,
         background,
         raftStore,
@@ -487,6 +497,7 @@ function startBackground(
 }
 
 interface ShutdownDeps {
+  readonly readiness: Readiness;
   readonly registration: Registration;
   readonly background: { stop(): void };
   readonly raftStore: RaftStore;
@@ -498,6 +509,7 @@ interface ShutdownDeps {
 /** Graceful shutdown: transfer leadership, finish client requests, then close the WAL and store. */
 async function stop({ clock, dataDir }: NodeContext, deps: ShutdownDeps): Promise<void> {
   const { raftStore } = deps;
+  deps.readiness.stop();
   deps.registration.stop();
   deps.background.stop();
   raftStore.drainLeaders();

@@ -19,7 +19,7 @@ import type { OptionName } from '../../config/specs/index.js';
 import { requireLoopback, validateConstraints } from '../../config/validate.js';
 import { FaultInjector } from './faults/fault-injector.js';
 import { handleLauncherRequests } from './faults/launcher-requests.js';
-import { startWhenPortsFree } from './listen-ports.js';
+import { startWhenPortsFree, waitForListenHosts } from './listen-ports.js';
 import { capConnectionsToFileLimit } from './open-files.js';
 import { runNodeProcess } from './process.js';
 import type { JoinOptions, NodeOptions } from './types.js';
@@ -40,6 +40,9 @@ export interface ServeRequest {
   readonly dialPeers?: string | undefined;
 }
 
+/** Twice the time for which Kubernetes caches a missing DNS record. */
+const LISTEN_HOST_TIMEOUT_MS = 60_000;
+
 /** Keys of a server config file that are not in the option table. */
 export const SERVER_FILE_KEYS = ['labels', 'bootstrap', 'join'];
 
@@ -59,6 +62,7 @@ export async function serve(request: ServeRequest): Promise<number> {
     handleLauncherRequests(nodeOptions.faults, nodeOptions.dialPeers ?? new Map());
   }
   return runNodeProcess(async () => {
+    await waitForListenHosts({ options, waitMs: LISTEN_HOST_TIMEOUT_MS, logger: log.logger });
     const { startNode } = await import('./node.js');
     const cappedOptions = await capConnectionsToFileLimit(options, log.logger);
     const start = () => startNode({ ...nodeOptions, options: cappedOptions }, log.logger);

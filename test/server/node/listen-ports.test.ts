@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { silentLogger } from '../../../src/common/logging/logger.js';
 import { defaultOptions } from '../../../src/config/options.js';
-import { startWhenPortsFree } from '../../../src/server/node/listen-ports.js';
+import { startWhenPortsFree, waitForListenHosts } from '../../../src/server/node/listen-ports.js';
 
 let other: Server;
 let port: number;
@@ -36,6 +36,13 @@ function restart(listener: (typeof listeners)[number], waitMs: number, failures:
   const outcome = startWhenPortsFree(start, { options, waitMs, logger: { ...silentLogger, warn } });
   return { seen, outcome };
 }
+
+it('gives up on a listen host that never resolves', async () => {
+  const options = defaultOptions({ listenHttp: 'no.such.host.invalid:7412' });
+  await expect(waitForListenHosts({ options, waitMs: 1, logger: silentLogger })).rejects.toThrow(
+    'Cannot listen on no.such.host.invalid:7412 (HTTP)',
+  );
+});
 
 it.each(listeners)('starts once the port is free (%s) and warns once', async (listener) => {
   const { seen, outcome } = restart(listener, 20_000);

@@ -1,0 +1,64 @@
+/**
+ * Makes gRPC channels resolve names through `hostResolver`. The resolver API is experimental, so
+ * package.json allows only patch updates of grpc-js.
+ */
+import { isIP } from 'node:net';
+import { experimental, status } from '@grpc/grpc-js';
+import { splitAddress } from '../common/address.js';
+import { hostResolver } from '../common/host-resolver.js';
+
+const SCHEME = 'rkv-dns';
+/** A channel asks again after every failed connection. The default interval is 30 seconds. */
+const MIN_INTERVAL_MS = 500;
+
+class Resolver implements experimental.Resolver {
+  readonly #address: string;
+  readonly #listener: experimental.ResolverListener;
+  /** Identifies the scheduled or running lookup. */
+  #timer: NodeJS.Timeout | undefined;
+  #nextLookupAt = 0;
+
+  constructor(target: experimental.GrpcUri, listener: experimental.ResolverListener) {
+    this.#address = target.path;
+    this.#listener = listener;
+  }
+
+  static getDefaultAuthority(target: experimental.GrpcUri): string {
+    return target.path;
+  }
+
+  updateResolution(): void {
+    const delayMs = Math.max(0, this.#nextLookupAt - performance.now());
+    this.#timer ??= setTimeout(() => void this.#resolve(), delayMs).unref();
+  }
+
+  /** An idle channel calls this too, and reuses the resolver later. */
+  destroy(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+
+  async #resolve(): Promise<void> {
+    const timer = this.#timer;
+    const { host, port } = splitAddress(this.#address);
+    const result = await hostResolver.resolve(host).then(
+      (ips) =>
+        experimental.statusOrFromValue(ips.map((ip) => ({ addresses: [{ host: ip, port }] }))),
+      (error: Error) =>
+        experimental.statusOrFromError<experimental.Endpoint[]>({
+          code: status.UNAVAILABLE,
+          details: `Name resolution failed: ${error.message}`,
+        }),
+    );
+    if (this.#timer !== timer) return;
+    this.#timer = undefined;
+    this.#nextLookupAt = performance.now() + MIN_INTERVAL_MS;
+    this.#listener(result, {}, null, '');
+  }
+}
+
+experimental.registerResolver(SCHEME, Resolver);
+
+/** Converts `host:port` to the target of a gRPC channel. */
+export const grpcTarget = (address: string): string =>
+  isIP(splitAddress(address).host) === 0 ? `${SCHEME}:${address}` : address;
