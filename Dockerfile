@@ -1,0 +1,32 @@
+# docker build -t rkv .
+FROM node:22-bookworm-slim AS build
+WORKDIR /src
+COPY package.json package-lock.json ./
+RUN npm ci --ignore-scripts --no-audit --no-fund
+COPY . .
+# The image gets the files of the npm package and the locked production dependencies.
+RUN npm run build \
+  && npm pack --silent \
+  && tar -xzf rkv-*.tgz --exclude=package/node_modules \
+  && npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
+  && mv node_modules package/
+
+FROM node:22-bookworm-slim
+COPY --from=build /src/package /opt/rkv
+RUN ln -sf /opt/rkv/bin/run.js /usr/local/bin/rkv \
+  && install -d -m 700 -o 1000 -g 1000 /var/lib/rkv /etc/rkv
+# The data directory is below the mount point, which the node may not own.
+ENV UV_THREADPOOL_SIZE=8 \
+  MALLOC_ARENA_MAX=2 \
+  RKV_DATA_DIR=/var/lib/rkv/data \
+  RKV_LISTEN_GRPC=0.0.0.0:7410 \
+  RKV_LISTEN_REDIS=0.0.0.0:7411 \
+  RKV_LISTEN_HTTP=0.0.0.0:7412 \
+  RKV_LISTEN_PEER=0.0.0.0:7413 \
+  RKV_LISTEN_REDIS_CLUSTER=0.0.0.0:7414 \
+  RKV_ENDPOINTS=localhost:7410
+USER 1000:1000
+VOLUME /var/lib/rkv
+EXPOSE 7410 7411 7412 7413 7414
+ENTRYPOINT ["rkv"]
+CMD ["serve"]
