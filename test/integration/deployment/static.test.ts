@@ -1,0 +1,57 @@
+/** Validates the deployment files with the tools that consume them. */
+import { execa } from 'execa';
+import { expect, it, onTestFinished } from 'vitest';
+import { canRun } from '../../support/dependencies.js';
+import { PROJECT, waitFor } from '../support.js';
+import { canCreateHosts, Network } from './network.js';
+
+const run = execa({ cwd: PROJECT, all: true });
+
+it.skipIf(!canRun('shellcheck', ['--version']))('passes ShellCheck', async () => {
+  await run`shellcheck scripts/deploy.sh scripts/deploy/host.sh`;
+});
+
+it.skipIf(!canRun('systemd-analyze', ['--version']))('has a valid, hardened unit', async () => {
+  const unit = 'configs/systemd/rkv.service';
+  // Unknown settings only cause warnings.
+  expect((await run`systemd-analyze verify ${unit}`).all).not.toContain('rkv.service');
+  await run`systemd-analyze security --offline=true --threshold=20 ${unit}`;
+});
+
+it.skipIf(!canRun('docker-compose', ['version']))('has a valid Compose file', async () => {
+  expect((await run`docker-compose config --quiet`).all).toBe('');
+});
+
+const hasKubernetes = canRun('sh', [
+  '-c',
+  'command -v etcd && command -v kube-apiserver && command -v kubectl',
+]);
+
+it.skipIf(!hasKubernetes || !canCreateHosts())(
+  'is accepted by a Kubernetes API server as a restricted workload',
+  async () => {
+    const network = new Network();
+    onTestFinished(() => network.close());
+    await network.start();
+    const { workstation } = network;
+    await workstation.sh(`
+    cd /run
+    ssh-keygen -q -t ecdsa -m PEM -N '' -f key
+    echo test,test,1,system:masters > tokens
+    etcd > etcd.log 2>&1 &
+    kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir . --advertise-address 10.0.0.1 \
+      --token-auth-file tokens --service-cluster-ip-range 10.1.0.0/24 --service-account-issuer test \
+      --service-account-key-file key --service-account-signing-key-file key > api.log 2>&1 &`);
+    const kubectl = (args: string) =>
+      workstation.sh(
+        `kubectl -s https://127.0.0.1:6443 --insecure-skip-tls-verify --token test ${args}`,
+        { HOME: '/run' },
+      );
+    const probe = 'sleep 0.3; curl -fsk --oauth2-bearer test https://127.0.0.1:6443/readyz';
+    await waitFor('the API server', () => workstation.sh(probe), 90_000);
+    await kubectl('label namespace default pod-security.kubernetes.io/warn=restricted');
+    const output = await kubectl('apply --validate=strict -f configs/kubernetes 2>&1');
+    expect(output).toContain('statefulset.apps/rkv created');
+    expect(output).not.toContain('PodSecurity');
+  },
+);
