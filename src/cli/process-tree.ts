@@ -7,9 +7,17 @@ import { reportSpawnError, waitForExit } from './subprocess.js';
 const POLL_MS = 20;
 /** SIGKILL takes milliseconds, unless a process is in uninterruptible sleep or has another owner. */
 const KILL_TIMEOUT_MS = 1000;
-/** Reads a process group ID, and kills that group if stdin closes before a second line. */
-const WATCHDOG_SCRIPT =
-  'trap "" HUP INT QUIT TERM; read group && ! read line && kill -s KILL -- "-$group"';
+/**
+ * Reads the command's process ID. If stdin closes before a second line, kills its process group and,
+ * on Linux, the other groups of its session. The fields are those of `listProcesses`.
+ */
+const WATCHDOG_SCRIPT = `
+trap "" HUP INT QUIT TERM
+read leader && ! read line || exit
+kill -s KILL -- "-$leader"
+for file in /proc/[0-9]*/stat; do
+  read -r stat < "$file" && set -- \${stat##*)} && [ "$4" = "$leader" ] && kill -s KILL -- "-$3"
+done`;
 
 interface ProcessEntry {
   readonly pid: number;

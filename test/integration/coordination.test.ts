@@ -76,6 +76,13 @@ describe('rkv lock', () => {
     expect(await holder.ended).toMatchObject({ code: null });
   });
 
+  it.runIf(process.platform === 'linux')('takes other process groups with it too', async () => {
+    const holder = start('lock e', 'sleep 0.2; timeout 600 sh -c "echo started; sleep 600"; true');
+    await holder.nextLine();
+    holder.child.kill('SIGKILL');
+    expect(await holder.ended).toMatchObject({ code: null });
+  });
+
   it.runIf(process.platform === 'linux')('kills all descendants if it cannot renew', async () => {
     const script = 'trap "" TERM; setsid sleep 600 & (timeout 600 sleep 600 &); echo started; wait';
     const holder = start('lock d --ttl 2s --json', script);
