@@ -157,7 +157,8 @@ export class Attempt {
         onResult: (result, locked) => {
           this.latestLogTime = Math.max(this.latestLogTime, result[0]);
           if (result.length === 1) throw CONFLICT;
-          const [logTime, revision, snapshots] = result;
+          const [logTime, revision, snapshots, hasWatcher] = result;
+          this.source.hasWatcher ||= hasWatcher;
           this.#countFetched(snapshots);
           this.source.revision = Math.max(this.source.revision, revision + 1) as Revision;
           for (const [i, [bucket, ids]] of locked.entries()) {

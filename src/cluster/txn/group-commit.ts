@@ -82,7 +82,10 @@ export class Group {
     const all = members.flatMap(({ commands }) => commands);
     let messages: readonly ChannelMessage[] = [];
     try {
-      let replies = await execute(all, encodeExec({ watched: [], commands: all }, 0));
+      let replies = await execute(
+        all,
+        encodeExec({ watched: [], commands: all, isBatch: true }, 0),
+      );
       if (hasMessages(replies)) [replies, messages] = replies.items;
       let offset = 0;
       for (const { command, commands, resolve } of members) {

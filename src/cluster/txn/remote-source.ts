@@ -40,6 +40,8 @@ const maxNewKeys = (knownKeys: number): number => 64 + 8 * knownKeys;
 export class RemoteSource implements TxnSource {
   now = 0 as EpochMs;
   revision = 0 as Revision;
+  /** Whether any locked key has a watcher. */
+  hasWatcher = false;
   readonly wallOffsetMs: number;
   readonly keyspaceEvents: number;
   readonly keys = new Map<KeyId, RemoteKey>();
@@ -100,6 +102,10 @@ export class RemoteSource implements TxnSource {
 
   lastDeletionRevision(ref: KeyRef): number {
     return this.keys.get(toKeyId(ref))?.revision ?? 0;
+  }
+
+  mayHaveWatcher(): boolean {
+    return this.hasWatcher;
   }
 
   element(ref: KeyRef, name: ByteKey): Uint8Array | null {

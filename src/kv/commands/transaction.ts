@@ -8,6 +8,7 @@ import { arg, integerArg } from './args.js';
 import type { Args, CommandSpec } from './spec.js';
 
 export const EXEC = 'rkv.exec';
+const BATCH = 'BATCH';
 
 /** A key and the number that RKV.REVISION returned for it. */
 export interface Watched {
@@ -19,11 +20,17 @@ export interface Watched {
 export interface Transaction {
   readonly watched: readonly Watched[];
   readonly commands: readonly Command[];
+  /**
+   * The commands are separate requests, combined only for speed. A watcher would miss all but their
+   * last write to a key, so the batch fails if it writes a key that has one. Run them singly then.
+   */
+  readonly isBatch?: boolean;
 }
 
 /** Encodes a transaction as one command. Each nested command has its own database. */
-export function encodeExec({ watched, commands }: Transaction, database: number): Command {
+export function encodeExec({ watched, commands, isBatch }: Transaction, database: number): Command {
   const args: Uint8Array[] = [formatInteger(watched.length)];
+  if (isBatch) args.unshift(bulk(BATCH));
   for (const watch of watched)
     args.push(formatInteger(watch.database), watch.key, formatInteger(watch.revision));
   for (const command of commands) {
@@ -39,7 +46,8 @@ export function encodeExec({ watched, commands }: Transaction, database: number)
 
 /** @throws {CommandError} If the arguments are malformed or transactions are nested. */
 export function decodeExec(args: Args): Transaction {
-  let at = 0;
+  const isBatch = toByteKey(arg(args, 0)) === BATCH;
+  let at = isBatch ? 1 : 0;
   const number = (max: number): number => {
     const value = integerArg(args, at++);
     if (value < 0 || value > max) throw SYNTAX_ERROR;
@@ -59,7 +67,7 @@ export function decodeExec(args: Args): Transaction {
     commands.push({ name, database, args: args.slice(at, at + count) });
     at += count;
   }
-  return { watched, commands };
+  return isBatch ? { watched, commands, isBatch } : { watched, commands };
 }
 
 export const TRANSACTION_COMMANDS: readonly CommandSpec[] = [
@@ -72,9 +80,10 @@ export const TRANSACTION_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'The sum of its commands',
     summary: 'Runs commands atomically, unless a watched key has changed.',
-    usage: 'numwatched [db key revision ...] [db command numargs [arg ...] ...]',
+    usage: '[BATCH] numwatched [db key revision ...] [db command numargs [arg ...] ...]',
     handler(txn, args) {
-      const { watched, commands } = decodeExec(args);
+      const { watched, commands, isBatch } = decodeExec(args);
+      if (isBatch) txn.forbidWatchEvents();
       for (const { key, database, revision } of watched) {
         if (txn.key(key, database).watchRevision !== revision) return NULL_ARRAY;
       }

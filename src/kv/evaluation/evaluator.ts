@@ -177,6 +177,7 @@ export class Evaluator {
     // A merge can raise the revision.
     this.#revision = Math.max(this.#revision, this.#state.descriptor.revision);
     source.now = time.now;
+    source.mayHaveWatcher = this.#hasWatcher;
     source.wallOffsetMs = time.wallOffsetMs;
     source.keyspaceEvents = time.keyspaceEvents ?? 0;
     source.revision = (this.#revision + 1) as Revision;
@@ -230,6 +231,9 @@ export class Evaluator {
     // The reply is recorded even if nothing changed: a delayed duplicate might find different data.
     return this.#accept(requestId, reply, [{ bucket, reply }], toKeyWrites(txn.mutations, source));
   }
+
+  readonly #hasWatcher = ({ database, key }: KeyRef): boolean =>
+    this.#machine.watches.isWatched(database, key) || this.#proposed.isWatched(database, key);
 
   #canRecord(reply: Reply): boolean {
     const isTableFull = this.#proposed.replyBytes > this.#sessions.freeBytes;
@@ -332,6 +336,7 @@ export class Evaluator {
       clears: NOTHING,
       watch: { selectors, expiresAt },
     };
+    this.#proposed.add(batch);
     const reply = encodeMessage({ ...buckets, revision, logTime: now } satisfies RegisterReply);
     return { ...replyOnly(reply), batch, bytes: batchBytes(batch) };
   }

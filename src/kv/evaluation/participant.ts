@@ -91,7 +91,8 @@ export class Participant {
     const snapshots = refs.map((keys) =>
       keys.map((ref) => reads.snapshot(ref, INLINE_VALUE_BYTES)),
     );
-    return effects([source.now, revision, snapshots], wanted.map(putLock));
+    const hasWatcher = source.keysToLoad.some(source.mayHaveWatcher);
+    return effects([source.now, revision, snapshots, hasWatcher], wanted.map(putLock));
   }
 
   /** Applies this shard's writes and records the others. The request must not be a duplicate. */

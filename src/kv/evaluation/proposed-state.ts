@@ -17,6 +17,7 @@ import { collectionRef } from '../../storage/store/encoding/elements.js';
 import type { CollectionRef, ElementWrite, KeyRecord, KeyRef } from '../../storage/store/types.js';
 import { recordBytes } from '../sessions/retained-reply.js';
 import { NONE } from '../txn/txn.js';
+import { type SelectorId, SelectorIndex } from '../watch/selector.js';
 
 /** A deleted key has type `NONE`. */
 export type ProposedKey = Omit<KeyRecord, 'flags' | 'created' | 'crc'>;
@@ -37,6 +38,12 @@ export class ProposedState {
   readonly #elements = new Map<string, SortedMap<ElementWrite>>();
   readonly #deletionRevisions = new Map<number, Revision>();
   readonly #sessions = new Map<string, ProposedSession>();
+  readonly #selectors = new Set<SelectorId>();
+  readonly #selectorIndex = new SelectorIndex();
+
+  isWatched(database: number, key: ByteKey): boolean {
+    return this.#selectorIndex.match(database, key).length > 0;
+  }
 
   key({ database, key }: KeyRef): ProposedKey | undefined {
     return this.#keys[database]?.get(key);
@@ -61,7 +68,13 @@ export class ProposedState {
       ?.find((record) => record.bucket === bucket)?.reply;
   }
 
-  add({ requestId, replies, revision, writes, step }: WriteBatch): void {
+  add({ requestId, replies, revision, writes, step, watch }: WriteBatch): void {
+    if (watch !== undefined) {
+      for (const id of watch.selectors) {
+        if (!this.#selectors.has(id)) this.#selectorIndex.add(id);
+        this.#selectors.add(id);
+      }
+    }
     for (const write of writes) {
       const { database, type, expiresAt, value, collection } = write;
       const generation = collection?.generation ?? 0;
@@ -96,7 +109,11 @@ export class ProposedState {
   }
 
   /** Forgets the oldest batch once it is applied, keeping whatever later batches overwrote. */
-  remove({ requestId, replies, revision, writes, step }: WriteBatch): void {
+  remove({ requestId, replies, revision, writes, step, watch }: WriteBatch): void {
+    if (watch !== undefined) {
+      for (const id of watch.selectors)
+        if (this.#selectors.delete(id)) this.#selectorIndex.delete(id);
+    }
     for (const write of writes) {
       if (this.key(write)?.revision === (step?.keyRevision ?? revision))
         this.#keys[write.database]?.delete(write.key);

@@ -45,6 +45,8 @@ export type Attempt =
 /** The value is present if it came with the metadata. */
 type KeyVersion = Omit<ProposedKey, 'value'> & { readonly value?: Uint8Array };
 
+const NO_WATCHERS: TxnSource['mayHaveWatcher'] = () => false;
+
 /** Unwinds the handler. */
 const INTERRUPTED = new Error('the attempt was interrupted');
 
@@ -74,6 +76,8 @@ export class ShardSource implements TxnSource {
   bypassesKeyCache = false;
   /** The locks to respect, if any. */
   locks: LockTable | null = null;
+  /** Set for writes. */
+  mayHaveWatcher = NO_WATCHERS;
   /** What to load if reads are too slow to block on. Defaults to the command's declared keys. */
   keysToLoad: readonly KeyRef[] | null = null;
 

@@ -109,7 +109,12 @@ export interface Steps extends RestoreSteps {
     header: readonly [txn: TxnRef, isShared: boolean, waits: boolean];
     item: LockItem;
     result:
-      | readonly [logTime: EpochMs, revision: Revision, keys: readonly (readonly KeySnapshot[])[]]
+      | readonly [
+          logTime: EpochMs,
+          revision: Revision,
+          keys: readonly (readonly KeySnapshot[])[],
+          hasWatcher: boolean,
+        ]
       | readonly [logTime: EpochMs];
   };
   'txn.read': {

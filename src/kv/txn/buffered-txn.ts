@@ -13,6 +13,7 @@ import { findInternalSpec } from '../commands/table.js';
 import { KEY_STEPS, MAX_STEPS, MAX_WRITTEN_BYTES } from './budget.js';
 import { BufferedKey, type KeyOwner } from './buffered-key.js';
 import {
+  BATCH_HAS_WATCHER,
   CommandError,
   OVER_BUDGET,
   REPLY_TOO_LARGE,
@@ -44,6 +45,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly #seed: number;
   #random: Prng | null = null;
   #retainedBytes = 0;
+  #forbidsWatchEvents = false;
   #messages: ChannelMessage[] | null = null;
   /** Most commands open one key, and need no map. */
   #firstKey: BufferedKey | null = null;
@@ -80,12 +82,19 @@ export class BufferedTxn implements Txn, KeyOwner {
       let reply = this.#dispatch(command);
       if (this.#messages !== null) reply = { kind: 'published', items: [reply, this.#messages] };
       if (replyBytes(reply) > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
-      this.mutations = this.#collectMutations();
+      const mutations = this.#collectMutations();
+      if (this.#forbidsWatchEvents && mutations.some(({ ref }) => this.source.mayHaveWatcher(ref)))
+        throw BATCH_HAS_WATCHER;
+      this.mutations = mutations;
       return reply;
     } catch (error) {
       if (error instanceof CommandError || error instanceof TxnAbortedError) return error.reply;
       throw error;
     }
+  }
+
+  forbidWatchEvents(): void {
+    this.#forbidsWatchEvents = true;
   }
 
   call(command: Command): Reply {

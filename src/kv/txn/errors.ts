@@ -54,6 +54,10 @@ export const OVER_BUDGET = new TxnAbortedError(
   'ERR the command reads or writes too much data at once; split it into smaller commands',
   'TOO_LARGE',
 );
+export const BATCH_HAS_WATCHER = new TxnAbortedError(
+  'ERR the batch writes a key that has a watcher; send its commands separately',
+  'NOT_ALLOWED',
+);
 
 export const wrongArity = (name: string): CommandError =>
   new CommandError(`ERR wrong number of arguments for '${name}' command`);

@@ -47,6 +47,8 @@ export interface TxnSource {
   value(ref: KeyRef): Uint8Array;
   /** Revision of the last deletion in the key's bucket and database, or 0. */
   lastDeletionRevision(ref: KeyRef): number;
+  /** Whether a write to an opened key may produce a watch event. */
+  mayHaveWatcher(ref: KeyRef): boolean;
   element(ref: KeyRef, name: ByteKey): Uint8Array | null;
   /** Iterates lazily over the whole range. `limit` is only a hint for read-ahead. */
   elements(ref: KeyRef, range: ElementRange): Iterable<ElementVersion>;

@@ -98,6 +98,9 @@ export interface Txn {
   /** Queues a message that is sent only if the transaction commits. It counts toward the reply size. */
   publish(message: ChannelMessage): void;
 
+  /** Makes the transaction fail without effect if it writes a key that has a watcher. */
+  forbidWatchEvents(): void;
+
   /** Runs a nested command. If it fails, its writes are rolled back and an error is returned. */
   call(command: Command): Reply;
 }

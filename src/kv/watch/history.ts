@@ -156,6 +156,10 @@ export class WatchHistory {
     return revision <= Math.max(this.#lastSharedRevision, this.#lastRevisions.get(id) ?? 0);
   }
 
+  isWatched(database: number, key: ByteKey): boolean {
+    return this.#index.match(database, key).length > 0;
+  }
+
   /** Calls `visit` with each later event, in order, until it returns false. */
   visitAfter(position: Position, visit: (event: HistoryEvent) => boolean): void {
     const events = this.#byPosition;

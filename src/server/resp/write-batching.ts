@@ -40,11 +40,12 @@ export function collectBatch(first: PendingCommand): readonly PendingCommand[] {
 }
 
 export const encodeBatch = (batch: readonly PendingCommand[]): Command =>
-  encodeExec({ watched: [], commands: batch.map(({ command }) => command) }, 0);
+  encodeExec({ watched: [], commands: batch.map(({ command }) => command), isBatch: true }, 0);
 
 /**
  * Returns one result per command, or null if the batch had no effect and its commands may succeed
- * alone: it exceeded a limit, or was rejected for low disk space, which still allows deletes.
+ * alone: it exceeded a limit, wrote a key that has a watcher, or was rejected for low disk space,
+ * which still allows deletes.
  */
 export function splitBatchResult(
   result: RoutedResponse,

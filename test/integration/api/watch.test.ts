@@ -1,8 +1,10 @@
 /** Watches, locks and elections through each API, on one real node. */
 import { once } from 'node:events';
 import { get, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
+import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { expect, it, onTestFinished } from 'vitest';
+import { splitAddress } from '../../../src/common/address.js';
 import { MAX_WATCH_VALUE_BYTES } from '../../../src/common/watch.js';
 import { grpcClient } from './grpc-client.js';
 import { connectToEmptyNode, send, useNode } from './support.js';
@@ -53,6 +55,20 @@ it('streams every kind of event over HTTP', async () => {
   await client.set('other', 'x');
   await client.call('FLUSHDB');
   expect(await next()).toMatchObject({ type: 'flush', lastSlot: expect.any(Number) });
+});
+
+it.each([
+  ['commands', 'SET p'],
+  ['scripts', `EVAL "redis.call('set', KEYS[1], ARGV[1])" 1 p`],
+])('reports every write of a Redis pipeline of %s', async (_, set) => {
+  const next = await openEvents('key=p');
+  await next();
+  const socket = connect(splitAddress(node.redis)).resume();
+  onTestFinished(() => void socket.destroy());
+  const values = [...'abcde'];
+  socket.write(`${values.map((value) => `${set} ${value}\r\n`).join('')}DEL p\r\n`);
+  for (const value of values) expect(await next()).toMatchObject({ type: 'put', value });
+  expect(await next()).toMatchObject({ type: 'delete' });
 });
 
 it('prefers Last-Event-ID to the URL, as a reconnecting EventSource needs', async () => {

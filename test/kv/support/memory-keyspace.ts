@@ -98,6 +98,10 @@ export class MemoryKeyspace implements TxnSource {
     return must(this.meta(ref), 'key').value;
   }
 
+  mayHaveWatcher(): boolean {
+    return false;
+  }
+
   lastDeletionRevision({ database, bucket }: KeyRef): number {
     return this.#deletionRevisions.get(`${database}:${bucket}`) ?? 0;
   }

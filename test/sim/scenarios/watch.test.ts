@@ -110,6 +110,17 @@ describe('events', () => {
     ]);
   });
 
+  it('reports each of the transactions that queue for the same keys', async () => {
+    const scenario = await Scenario.open({ nodes: 1, options: { shards: 2 } });
+    const watcher = await watch(scenario, { key: Buffer.from('k0') });
+    const values = [...'abcdef'];
+    const attempts = values.map((value) =>
+      scenario.send(command('mset', ...KEYS.flatMap((key) => [key, value]))),
+    );
+    for (const attempt of attempts) await scenario.awaitReply(attempt);
+    expect((await watcher.drain()).sort()).toEqual(values.map((value) => `put k0 ${value}`));
+  });
+
   it('reports the expiry of a key that is overwritten before it is purged', async () => {
     const scenario = await Scenario.open({ nodes: 1 });
     const watcher = await watch(scenario);
