@@ -66,3 +66,8 @@ it('ships the classic-level version that ADR 19 depends on', () => {
   const copies = packages.filter(([path]) => packageName(path) === 'classic-level');
   expect(copies.map(([, entry]) => entry)).toMatchObject([{ version: '3.0.0', inBundle: true }]);
 });
+
+it('overrides only development tools, since npm ignores the overrides of an installed package', () => {
+  for (const name of Object.keys(manifest.overrides))
+    expect(manifest.devDependencies).toHaveProperty([name]);
+});
