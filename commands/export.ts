@@ -38,10 +38,10 @@ export default class Export extends ClientCommand<typeof Export> {
       else await withTransferProgress('exporting', (report) => run(writeStdout, report));
       return;
     }
-    const { writeOutput } = await import('../src/tools/migrate/files.js');
+    const { createOutputFile } = await import('../src/tools/output-file.js');
     exitOnSignal('the export was interrupted');
-    const { keys, bytes } = await writeOutput(file, force, (write) =>
-      withTransferProgress('exporting', (report) => run(write, report)),
+    const { keys, bytes } = await createOutputFile(file, force, (output) =>
+      withTransferProgress('exporting', (report) => run((text) => output.appendFile(text), report)),
     );
     await this.print(
       { file, keys, bytes },

@@ -2,16 +2,14 @@
  * The backup file: a signature, then frames of `length:u32 | zlib data`, then a zero length and the
  * SHA-256 of everything before it. The first frame is the manifest as JSON; the others are chunks.
  */
-import { createHash, randomBytes } from 'node:crypto';
-import { rmSync } from 'node:fs';
-import { type FileHandle, lstat, open, rename } from 'node:fs/promises';
-import { dirname } from 'node:path';
-import { getSystemErrorMap, promisify } from 'node:util';
+import { createHash } from 'node:crypto';
+import { type FileHandle, open } from 'node:fs/promises';
+import { promisify } from 'node:util';
 import { constants, deflate, inflate } from 'node:zlib';
-import { syncDirectory } from '../../common/atomic-file.js';
 import type { BackupManifest } from '../../common/backup.js';
 import { RkvError } from '../../common/errors.js';
 import { MAX_CHUNK_BYTES } from '../../rpc/codec/backup-chunk.js';
+import { createOutputFile, fileError } from '../output-file.js';
 
 const MAGIC = Buffer.from('rkv.backup\n');
 /** Also covers the encoding of each type's header and elements, which chunks carry as stored. */
@@ -23,23 +21,6 @@ const ZLIB_BUFFER_BYTES = 320 * 1024;
 
 const compress = promisify(deflate);
 const decompress = promisify(inflate);
-
-/** Converts a system error to a user-facing one, and returns any other unchanged. */
-function fileError(action: 'read' | 'write', path: string, thrown: unknown): unknown {
-  const { code = '', errno } = thrown as NodeJS.ErrnoException;
-  if (errno === undefined) return thrown;
-  const message = `cannot ${action} ${path}: ${getSystemErrorMap().get(errno)?.[1] ?? code}`;
-  if (['ENOSPC', 'EDQUOT', 'EFBIG'].includes(code)) return new RkvError('FULL', message);
-  return new RkvError(code === 'EIO' ? 'STORAGE_FAILED' : 'USAGE', message);
-}
-
-async function checkTarget(path: string, overwrite: boolean): Promise<void> {
-  const existing = await lstat(path).catch(() => null);
-  if (existing === null) return;
-  if (!existing.isFile()) throw new RkvError('USAGE', `${path} is not a regular file`);
-  if (!overwrite)
-    throw new RkvError('CONFLICT', `${path} already exists`, { hint: '--force replaces it' });
-}
 
 export class BackupWriter {
   /** The size of the file so far. */
@@ -58,36 +39,19 @@ export class BackupWriter {
    * @param fill - Writes the manifest, and then the chunks.
    * @throws {RkvError} `CONFLICT` if the file exists; `USAGE` or `FULL` if it cannot be written.
    */
-  static async create<T extends object>(
+  static create<T extends object>(
     path: string,
     overwrite: boolean,
     fill: (writer: BackupWriter) => Promise<T>,
   ): Promise<T & { readonly bytes: number }> {
-    await checkTarget(path, overwrite);
-    const partialPath = `${path}.${randomBytes(4).toString('hex')}.partial`;
-    const file = await open(partialPath, 'wx', 0o600).catch((thrown: unknown) => {
-      throw fileError('write', path, thrown);
-    });
-    const removePartial = (): void => rmSync(partialPath, { force: true });
-    process.once('exit', removePartial);
-    try {
+    return createOutputFile(path, overwrite, async (file) => {
       const writer = new BackupWriter(file);
       await writer.#append(Buffer.from([...MAGIC, FORMAT_VERSION]));
       const result = await fill(writer);
       await writer.#append(Buffer.alloc(LENGTH_BYTES));
       await writer.#append(writer.#hash.copy().digest());
-      await file.sync();
-      await checkTarget(path, overwrite);
-      await rename(partialPath, path);
-      await syncDirectory(dirname(path));
       return { ...result, bytes: writer.bytes };
-    } catch (thrown) {
-      throw fileError('write', path, thrown);
-    } finally {
-      process.off('exit', removePartial);
-      removePartial();
-      await file.close();
-    }
+    });
   }
 
   writeManifest(manifest: BackupManifest): Promise<void> {

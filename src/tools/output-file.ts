@@ -1,0 +1,58 @@
+/** Writes backups and exports, so that an interrupted run leaves no file that looks complete. */
+import { randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { type FileHandle, lstat, open, rename } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { getSystemErrorMap } from 'node:util';
+import { syncDirectory } from '../common/atomic-file.js';
+import { RkvError } from '../common/errors.js';
+
+/** Converts a system error to a user-facing one, and returns any other unchanged. */
+export function fileError(action: 'read' | 'write', path: string, thrown: unknown): unknown {
+  const { code = '', errno } = thrown as NodeJS.ErrnoException;
+  if (errno === undefined) return thrown;
+  const message = `cannot ${action} ${path}: ${getSystemErrorMap().get(errno)?.[1] ?? code}`;
+  if (['ENOSPC', 'EDQUOT', 'EFBIG'].includes(code)) return new RkvError('FULL', message);
+  return new RkvError(code === 'EIO' ? 'STORAGE_FAILED' : 'USAGE', message);
+}
+
+async function checkTarget(path: string, overwrite: boolean): Promise<void> {
+  const existing = await lstat(path).catch(() => null);
+  if (existing === null) return;
+  if (!existing.isFile()) throw new RkvError('USAGE', `${path} is not a regular file`);
+  if (!overwrite)
+    throw new RkvError('CONFLICT', `${path} already exists`, { hint: '--force replaces it' });
+}
+
+/**
+ * Creates a file with mode 0600, which appears at `path` only when it is complete and durable.
+ *
+ * @throws {RkvError} `CONFLICT` if it exists; `USAGE`, `FULL` or `STORAGE_FAILED` if writing fails.
+ */
+export async function createOutputFile<T>(
+  path: string,
+  overwrite: boolean,
+  fill: (file: FileHandle) => Promise<T>,
+): Promise<T> {
+  await checkTarget(path, overwrite);
+  const partialPath = `${path}.${randomBytes(4).toString('hex')}.partial`;
+  const file = await open(partialPath, 'wx', 0o600).catch((thrown: unknown) => {
+    throw fileError('write', path, thrown);
+  });
+  const removePartial = (): void => rmSync(partialPath, { force: true });
+  process.once('exit', removePartial);
+  try {
+    const result = await fill(file);
+    await file.sync();
+    await checkTarget(path, overwrite);
+    await rename(partialPath, path);
+    await syncDirectory(dirname(path));
+    return result;
+  } catch (thrown) {
+    throw fileError('write', path, thrown);
+  } finally {
+    process.off('exit', removePartial);
+    removePartial();
+    await file.close();
+  }
+}
