@@ -36,6 +36,10 @@ export default class BackupRestore extends ClientCommand<typeof BackupRestore> {
   async #restore(file: string): Promise<void> {
     const { restoreBackup, verifyBackup } = await import('../../src/tools/backup/backup.js');
     const backup = await withTransferProgress('verifying', (report) => verifyBackup(file, report));
+    for (const { name, enabled, noPassword } of backup.manifest.users) {
+      if (enabled && noPassword)
+        this.note(`warning: the backup's user '${name}' can log in without a password`);
+    }
     const options = { timeoutMs: this.timeoutMs, bumpRevision: this.flags['bump-revision'] };
     exitOnSignal('the restore is unfinished; run the same command again to resume it');
     await this.withClient(({ admin }) =>
