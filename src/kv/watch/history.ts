@@ -8,6 +8,7 @@
  * @see docs/internals/watch.md
  */
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
+import type { EpochMs } from '../../common/ids.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
@@ -47,6 +48,9 @@ export interface HistoryLimits {
   readonly watchHistoryBytes: number;
   readonly watchRetentionMs: number;
 }
+
+/** Removes every registration, which expires all resume tokens. Identified by its expiry time. */
+export const UNREGISTER_ALL: WatchRegistration = { selectors: [], expiresAt: 0 as EpochMs };
 
 // The first character of a record's key.
 const EVENT = 'e';
@@ -182,6 +186,7 @@ export class WatchHistory {
 
   /** Extends existing registrations, and creates new ones for the buckets that have none. */
   register({ selectors, expiresAt }: WatchRegistration, revision: number): void {
+    if (expiresAt === UNREGISTER_ALL.expiresAt) this.#expireRegistrations(Infinity);
     const { range, clusterTime: createdAt } = this.#state.descriptor;
     const compactedThrough = endOfRevision(revision);
     for (const id of selectors) {

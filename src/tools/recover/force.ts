@@ -7,6 +7,7 @@ import { must } from '../../common/assert.js';
 import {
   type LogIndex,
   logIndex,
+  META_GROUP,
   type ReplicaId,
   replicaId,
   type ShardId,
@@ -17,6 +18,7 @@ import type { Descriptor } from '../../common/shard/descriptor.js';
 import { applyConfigToDescriptor, toRaftMembers } from '../../common/shard/members.js';
 import { planMergeStep } from '../../common/shard/merge.js';
 import { createSplitRequest, planSplit } from '../../common/shard/split.js';
+import { UNREGISTER_ALL } from '../../kv/watch/history.js';
 import { isJoint, nextConfState } from '../../raft/confchange.js';
 import type { ConfChange, ConfChangeSingle, ConfState, EntryKind } from '../../raft/types.js';
 import { encodeEntry } from '../../rpc/codec/entry/codec.js';
@@ -50,6 +52,12 @@ export function forceSingleMember({
     const request = { step: 'release', attempt: mergeState.attempt } as const;
     payloads.push({ kind: 'mergeStep', timestamp, request });
     descriptor = { ...descriptor, ...planMergeStep(descriptor, request, descriptor.applied) };
+  }
+  if (descriptor.shard !== META_GROUP) {
+    // The revisions of lost writes will be reused, so a resumed watch would skip events.
+    const { revision } = descriptor;
+    const batch = { requestId: null, replies: [], revision, writes: [], clears: [] };
+    payloads.push({ kind: 'writes', timestamp, batches: [{ ...batch, watch: UNREGISTER_ALL }] });
   }
   let placed = [{ replica: replicaId(nextReplica + ID_SAFETY_GAP), node: localNode(descriptor) }];
   for (const change of changesToSingleVoter(toRaftMembers(descriptor), self)) {

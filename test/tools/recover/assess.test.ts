@@ -140,6 +140,7 @@ describe('assess', () => {
     if (group?.kind !== 'kept') return expect.fail('the old copy');
     const { descriptor, payloads, children, discarded } = forceSingleMember(group);
     expect(payloads.map(({ kind }) => kind)).toEqual([
+      'writes',
       'config',
       'config',
       'split',
