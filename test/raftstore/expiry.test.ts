@@ -16,7 +16,10 @@ function leaderWith(findExpired: () => Promise<ExpiredKey[]>) {
     isLeader: true,
     group: GROUP,
     stopped: false,
-    machine: { state: { nextExpiry: () => 1, findExpired, descriptor: descriptorWith() } },
+    machine: {
+      state: { nextExpiry: () => 1, findExpired, descriptor: descriptorWith() },
+      locks: { isRestoringAny: () => false },
+    },
     write: (pending: PendingWrite) => queued.push(pending),
   };
   const deps = {

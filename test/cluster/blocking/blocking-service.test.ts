@@ -5,7 +5,7 @@ import { BlockingService } from '../../../src/cluster/blocking/blocking-service.
 import { RENEW_MS, RETRY_MS } from '../../../src/cluster/blocking/wait-queues.js';
 import { Messenger } from '../../../src/cluster/peers/messenger.js';
 import type { Router } from '../../../src/cluster/router/types.js';
-import { systemClock } from '../../../src/common/clock.js';
+import { type Clock, systemClock, type Timer } from '../../../src/common/clock.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { epoch, nodeId, shardId } from '../../../src/common/ids.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
@@ -20,6 +20,25 @@ class Cluster {
   popLatencyMs = 0;
   popError: RkvError | null = null;
   readonly routingListeners: (() => void)[] = [];
+  /** The global timer count would include libraries used by earlier test files in this worker. */
+  readonly pendingTimers = new Set<Timer>();
+
+  readonly #clock: Clock = {
+    ...systemClock,
+    after: (ms, callback) => {
+      const timer = systemClock.after(ms, () => {
+        this.pendingTimers.delete(timer);
+        callback();
+      });
+      this.pendingTimers.add(timer);
+      return {
+        cancel: () => {
+          this.pendingTimers.delete(timer);
+          timer.cancel();
+        },
+      };
+    },
+  };
 
   readonly #router: Router = {
     execute: ({ command: request }, done) => {
@@ -43,7 +62,7 @@ class Cluster {
   readonly #services = this.#messengers.map(
     (messenger) =>
       new BlockingService({
-        clock: systemClock,
+        clock: this.#clock,
         messenger,
         router: this.#router,
         requestTimeoutMs: 5000,
@@ -91,11 +110,12 @@ it('keeps its order through a long wait without polling, and leaves no timers', 
   cluster.executed.length = 0;
   await advance(20 * RENEW_MS - 35);
   expect(cluster.executed).toEqual([]);
+  expect(cluster.pendingTimers.size).toBeGreaterThan(0);
   await cluster.push('a', 'b', 'c');
   expect(clients.map(({ reply }) => reply)).toEqual(
     ['a', 'b', 'c'].map((element) => ['k', element]),
   );
-  expect(vi.getTimerCount()).toBe(0);
+  expect(cluster.pendingTimers.size).toBe(0);
 });
 
 it('returns an element that was taken just before a timeout or cancellation', async () => {
