@@ -33,7 +33,7 @@ export type {
   WriteResult,
 } from './client/types.js';
 export type { UserAdmin } from './client/users.js';
-export type { BalanceStatus, BalanceStep, BalanceVerb } from './common/balance.js';
+export type { BalanceAction, BalanceStatus, BalanceStep } from './common/balance.js';
 export type { Clock, Timer } from './common/clock.js';
 export {
   type ErrorCode,

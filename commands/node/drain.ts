@@ -29,7 +29,7 @@ export default class NodeDrain extends JobCommand<typeof NodeDrain> {
   async run(): Promise<void> {
     const { node } = this.args;
     if (this.flags.undo) {
-      await this.withClient((client) => client.admin.serveNode(node));
+      await this.withClient((client) => client.admin.undrainNode(node));
       await this.print(
         { node, serves: true },
         { text: () => `node ${node} accepts replicas again` },

@@ -6,7 +6,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
-import type { BalanceStatus, BalanceVerb } from '../common/balance.js';
+import type { BalanceAction, BalanceStatus } from '../common/balance.js';
 import { RkvError } from '../common/errors.js';
 import type { JobRequest, JobStatus, StartJobRequest } from '../common/jobs.js';
 import type { ClusterStatus } from '../common/status.js';
@@ -187,7 +187,7 @@ export class AdminClient {
   }
 
   /** Previews, runs, pauses or resumes the balancer. */
-  async balance(verb: BalanceVerb, options: AdminOptions = {}): Promise<BalanceStatus> {
+  async balance(verb: BalanceAction, options: AdminOptions = {}): Promise<BalanceStatus> {
     const timeoutMs = this.#resolveTimeout(options);
     const call = { verb, timeoutMs };
     const status = await (verb === 'plan'
@@ -197,10 +197,10 @@ export class AdminClient {
   }
 
   /** Undoes a drain, making the node eligible for replicas again. */
-  async serveNode(node: number, options: AdminOptions = {}): Promise<void> {
+  async undrainNode(node: number, options: AdminOptions = {}): Promise<void> {
     const timeoutMs = this.#resolveTimeout(options);
     validateId('node', node);
-    await this.#mutate(ADMIN_METHODS.serveNode, { node, timeoutMs }, options);
+    await this.#mutate(ADMIN_METHODS.undrainNode, { node, timeoutMs }, options);
   }
 
   /** Permanently removes a drained node from the cluster. Idempotent. */

@@ -43,12 +43,12 @@ export type BalanceStep =
       readonly why: string;
     };
 
-export const BALANCE_VERBS = ['plan', 'run', 'pause', 'resume'] as const;
+export const BALANCE_ACTIONS = ['plan', 'run', 'pause', 'resume'] as const;
 /**
  * A balancer operation. `plan` lists the steps without starting them, and `run` starts the next
  * ones, even while paused. `pause` and `resume` control automatic balancing.
  */
-export type BalanceVerb = (typeof BALANCE_VERBS)[number];
+export type BalanceAction = (typeof BALANCE_ACTIONS)[number];
 
 /** The balancer's state after an operation. */
 export interface BalanceStatus {
@@ -63,17 +63,17 @@ export interface BalanceStatus {
 }
 
 export function parseBalanceRequest(value: unknown): {
-  readonly verb: BalanceVerb;
+  readonly verb: BalanceAction;
   readonly timeoutMs: number;
 } {
   const { verb, timeoutMs } = (value ?? {}) as Readonly<Record<string, unknown>>;
-  const parsed = BALANCE_VERBS.find((candidate) => candidate === verb);
+  const parsed = BALANCE_ACTIONS.find((candidate) => candidate === verb);
   if (parsed !== undefined && typeof timeoutMs === 'number' && timeoutMs >= 0) {
     return { verb: parsed, timeoutMs };
   }
   throw new RkvError(
     'USAGE',
     'Invalid balance request: provide timeoutMs and a verb (one of ' +
-      `${BALANCE_VERBS.join(', ')}).`,
+      `${BALANCE_ACTIONS.join(', ')}).`,
   );
 }

@@ -2,7 +2,7 @@
 
 import type { BackupService } from '../cluster/backup/backup-service.js';
 import type { RestoreService } from '../cluster/backup/restore-service.js';
-import type { BalanceStatus, BalanceVerb } from '../common/balance.js';
+import type { BalanceAction, BalanceStatus } from '../common/balance.js';
 import type { JobRequest, JobStatus } from '../common/jobs.js';
 import type { ClusterStatus, Topology } from '../common/status.js';
 
@@ -32,9 +32,9 @@ export interface Admin {
   readonly jobs: JobsAdmin;
   readonly backup: Pick<BackupService, 'open' | 'read' | 'release'>;
   readonly restore: Pick<RestoreService, 'start' | 'load' | 'finish' | 'abort'>;
-  balance(verb: BalanceVerb, timeoutMs: number): Promise<BalanceStatus>;
+  balance(verb: BalanceAction, timeoutMs: number): Promise<BalanceStatus>;
   /** Returns a drained node to service. */
-  serveNode(node: number, timeoutMs: number): Promise<void>;
+  undrainNode(node: number, timeoutMs: number): Promise<void>;
   /** Removes a node permanently. Rejects with `CONFLICT` while it is still serving. */
   removeNode(node: number, timeoutMs: number): Promise<void>;
   /** This node's effective configuration. */

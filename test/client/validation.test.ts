@@ -54,7 +54,7 @@ describe('administration', () => {
         () => admin.transferLeader(1, id),
         () => admin.cancelJob(id),
         () => admin.watchJob(id, 1),
-        () => admin.serveNode(id),
+        () => admin.undrainNode(id),
         () => admin.removeNode(id),
         () => admin.localRead(id, Buffer.from('k'), { node: 1 }),
       ];

@@ -5,7 +5,7 @@
  */
 
 import { must } from '../../common/assert.js';
-import type { BalanceStatus, BalanceStep, BalanceVerb } from '../../common/balance.js';
+import type { BalanceAction, BalanceStatus, BalanceStep } from '../../common/balance.js';
 import { type Clock, sleep, type Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import { META_GROUP, type MonoMs, type NodeId, nodeId, shardId } from '../../common/ids.js';
@@ -93,7 +93,7 @@ export class Balancer {
     this.#schedule(busy);
   }
 
-  async handleRequest(verb: BalanceVerb, timeoutMs: number): Promise<BalanceStatus> {
+  async handleRequest(verb: BalanceAction, timeoutMs: number): Promise<BalanceStatus> {
     if (verb === 'pause' || verb === 'resume') {
       const on = verb === 'resume';
       await this.#propose({ op: 'set-balancing', on }, timeoutMs);

@@ -46,7 +46,7 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'StartJob',
     'CancelJob',
     'Balance',
-    'ServeNode',
+    'UndrainNode',
     'RemoveNode',
     'LocalRead',
     'ListUsers',

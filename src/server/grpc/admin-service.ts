@@ -54,8 +54,8 @@ export function addAdminMethods(methods: MethodRegistry, admin: Admin): void {
     const { verb, timeoutMs } = parseBalanceRequest(request);
     return admin.balance(verb, timeout(timeoutMs));
   });
-  methods.unary(ADMIN_METHODS.serveNode, async ({ node, timeoutMs }, timeout) => {
-    await admin.serveNode(node, timeout(timeoutMs));
+  methods.unary(ADMIN_METHODS.undrainNode, async ({ node, timeoutMs }, timeout) => {
+    await admin.undrainNode(node, timeout(timeoutMs));
     return {};
   });
   methods.unary(ADMIN_METHODS.removeNode, async ({ node, timeoutMs }, timeout) => {

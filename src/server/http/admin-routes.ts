@@ -230,11 +230,11 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     method: 'DELETE',
     url: '/v1/nodes/:id/drain',
     schema: {
-      ...operation('serveNode', 'Return a drained node to service', NodeId),
+      ...operation('undrainNode', 'Return a drained node to service', NodeId),
       params: IdParams,
     },
     async handler({ params, query }) {
-      await admin.serveNode(params.id, timeout(query));
+      await admin.undrainNode(params.id, timeout(query));
       return { node: params.id };
     },
   });

@@ -84,7 +84,7 @@ export function createAdmin(deps: AdminDeps): Admin {
     backup: deps.backup,
     restore: deps.restore,
     balance: (verb, timeoutMs) => deps.balancer.handleRequest(verb, timeoutMs),
-    async serveNode(node, timeoutMs) {
+    async undrainNode(node, timeoutMs) {
       const reply = await deps.metaClient.propose({ op: 'undrain-node', node }, timeoutMs);
       if (!reply.ok) throw new RkvError(reply.code, reply.message);
     },

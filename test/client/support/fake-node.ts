@@ -181,7 +181,7 @@ export async function startFakeNode(
     options: () => ({ engine: 'level', sync: true, replicas: 3 }),
     jobs,
     balance: async (verb) => ({ paused: verb === 'pause', steps: [], jobs: [], leaving: [] }),
-    serveNode: async () => undefined,
+    undrainNode: async () => undefined,
     removeNode: async () => undefined,
     backup: {} as Admin['backup'],
     restore: {} as Admin['restore'],

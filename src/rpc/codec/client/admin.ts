@@ -59,7 +59,7 @@ type Numbers<Field extends string> = Readonly<Record<Field, number>>;
 const empty = message<object>(v1.OptionsRequest);
 const timeout = message<Numbers<'timeoutMs'>>(v1.StatusRequest, 'timeoutMs');
 const job = message<Numbers<'job' | 'timeoutMs'>>(v1.JobRequest, 'job', 'timeoutMs');
-const node = message<Numbers<'node' | 'timeoutMs'>>(v1.ServeNodeRequest, 'node', 'timeoutMs');
+const node = message<Numbers<'node' | 'timeoutMs'>>(v1.UndrainNodeRequest, 'node', 'timeoutMs');
 const transfer = message<Numbers<'shard' | 'toNode' | 'timeoutMs'>>(
   v1.TransferLeaderRequest,
   'shard',
@@ -164,7 +164,7 @@ export const ADMIN_METHODS = {
   finishRestore: method('FinishRestore', finishRestore, empty),
   abortRestore: method('AbortRestore', empty, empty),
   balance: method('Balance', jsonCodec, jsonCodec),
-  serveNode: method('ServeNode', node, empty),
+  undrainNode: method('UndrainNode', node, empty),
   removeNode: method('RemoveNode', node, empty),
   listUsers: method('ListUsers', empty, jsonCodec),
   addUser: method('AddUser', jsonCodec, jsonCodec),

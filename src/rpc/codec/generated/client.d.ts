@@ -6673,133 +6673,133 @@ export namespace rkv {
         }
 
         /**
-         * Properties of a ServeNodeRequest.
-         * @deprecated Use rkv.v1.ServeNodeRequest.$Properties instead.
+         * Properties of an UndrainNodeRequest.
+         * @deprecated Use rkv.v1.UndrainNodeRequest.$Properties instead.
          */
-        interface IServeNodeRequest extends rkv.v1.ServeNodeRequest.$Properties {
+        interface IUndrainNodeRequest extends rkv.v1.UndrainNodeRequest.$Properties {
         }
 
-        /** Represents a ServeNodeRequest. */
-        class ServeNodeRequest {
+        /** Represents an UndrainNodeRequest. */
+        class UndrainNodeRequest {
 
             /**
-             * Constructs a new ServeNodeRequest.
+             * Constructs a new UndrainNodeRequest.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.v1.ServeNodeRequest.$Properties);
+            constructor(properties?: rkv.v1.UndrainNodeRequest.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** ServeNodeRequest node. */
+            /** UndrainNodeRequest node. */
             node: number;
 
-            /** ServeNodeRequest timeoutMs. */
+            /** UndrainNodeRequest timeoutMs. */
             timeoutMs: number;
 
             /**
-             * Creates a new ServeNodeRequest instance using the specified properties.
+             * Creates a new UndrainNodeRequest instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns ServeNodeRequest instance
+             * @returns UndrainNodeRequest instance
              */
-            static create(properties: rkv.v1.ServeNodeRequest.$Shape): rkv.v1.ServeNodeRequest & rkv.v1.ServeNodeRequest.$Shape;
-            static create(properties?: rkv.v1.ServeNodeRequest.$Properties): rkv.v1.ServeNodeRequest;
+            static create(properties: rkv.v1.UndrainNodeRequest.$Shape): rkv.v1.UndrainNodeRequest & rkv.v1.UndrainNodeRequest.$Shape;
+            static create(properties?: rkv.v1.UndrainNodeRequest.$Properties): rkv.v1.UndrainNodeRequest;
 
             /**
-             * Encodes the specified ServeNodeRequest message. Does not implicitly {@link rkv.v1.ServeNodeRequest.verify|verify} messages.
-             * @param message ServeNodeRequest message or plain object to encode
+             * Encodes the specified UndrainNodeRequest message. Does not implicitly {@link rkv.v1.UndrainNodeRequest.verify|verify} messages.
+             * @param message UndrainNodeRequest message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.v1.ServeNodeRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.v1.UndrainNodeRequest.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes a ServeNodeRequest message from the specified reader or buffer.
+             * Decodes an UndrainNodeRequest message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.v1.ServeNodeRequest & rkv.v1.ServeNodeRequest.$Shape} ServeNodeRequest
+             * @returns {rkv.v1.UndrainNodeRequest & rkv.v1.UndrainNodeRequest.$Shape} UndrainNodeRequest
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ServeNodeRequest & rkv.v1.ServeNodeRequest.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.UndrainNodeRequest & rkv.v1.UndrainNodeRequest.$Shape;
         }
 
-        namespace ServeNodeRequest {
+        namespace UndrainNodeRequest {
 
-            /** Properties of a ServeNodeRequest. */
+            /** Properties of an UndrainNodeRequest. */
             interface $Properties {
 
-                /** ServeNodeRequest node */
+                /** UndrainNodeRequest node */
                 node?: (number|null);
 
-                /** ServeNodeRequest timeoutMs */
+                /** UndrainNodeRequest timeoutMs */
                 timeoutMs?: (number|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of a ServeNodeRequest. */
-            type $Shape = rkv.v1.ServeNodeRequest.$Properties;
+            /** Shape of an UndrainNodeRequest. */
+            type $Shape = rkv.v1.UndrainNodeRequest.$Properties;
         }
 
         /**
-         * Properties of a ServeNodeReply.
-         * @deprecated Use rkv.v1.ServeNodeReply.$Properties instead.
+         * Properties of an UndrainNodeReply.
+         * @deprecated Use rkv.v1.UndrainNodeReply.$Properties instead.
          */
-        interface IServeNodeReply extends rkv.v1.ServeNodeReply.$Properties {
+        interface IUndrainNodeReply extends rkv.v1.UndrainNodeReply.$Properties {
         }
 
-        /** Represents a ServeNodeReply. */
-        class ServeNodeReply {
+        /** Represents an UndrainNodeReply. */
+        class UndrainNodeReply {
 
             /**
-             * Constructs a new ServeNodeReply.
+             * Constructs a new UndrainNodeReply.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.v1.ServeNodeReply.$Properties);
+            constructor(properties?: rkv.v1.UndrainNodeReply.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
             /**
-             * Creates a new ServeNodeReply instance using the specified properties.
+             * Creates a new UndrainNodeReply instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns ServeNodeReply instance
+             * @returns UndrainNodeReply instance
              */
-            static create(properties: rkv.v1.ServeNodeReply.$Shape): rkv.v1.ServeNodeReply & rkv.v1.ServeNodeReply.$Shape;
-            static create(properties?: rkv.v1.ServeNodeReply.$Properties): rkv.v1.ServeNodeReply;
+            static create(properties: rkv.v1.UndrainNodeReply.$Shape): rkv.v1.UndrainNodeReply & rkv.v1.UndrainNodeReply.$Shape;
+            static create(properties?: rkv.v1.UndrainNodeReply.$Properties): rkv.v1.UndrainNodeReply;
 
             /**
-             * Encodes the specified ServeNodeReply message. Does not implicitly {@link rkv.v1.ServeNodeReply.verify|verify} messages.
-             * @param message ServeNodeReply message or plain object to encode
+             * Encodes the specified UndrainNodeReply message. Does not implicitly {@link rkv.v1.UndrainNodeReply.verify|verify} messages.
+             * @param message UndrainNodeReply message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.v1.ServeNodeReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.v1.UndrainNodeReply.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes a ServeNodeReply message from the specified reader or buffer.
+             * Decodes an UndrainNodeReply message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.v1.ServeNodeReply & rkv.v1.ServeNodeReply.$Shape} ServeNodeReply
+             * @returns {rkv.v1.UndrainNodeReply & rkv.v1.UndrainNodeReply.$Shape} UndrainNodeReply
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.ServeNodeReply & rkv.v1.ServeNodeReply.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.v1.UndrainNodeReply & rkv.v1.UndrainNodeReply.$Shape;
         }
 
-        namespace ServeNodeReply {
+        namespace UndrainNodeReply {
 
-            /** Properties of a ServeNodeReply. */
+            /** Properties of an UndrainNodeReply. */
             interface $Properties {
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of a ServeNodeReply. */
-            type $Shape = rkv.v1.ServeNodeReply.$Properties;
+            /** Shape of an UndrainNodeReply. */
+            type $Shape = rkv.v1.UndrainNodeReply.$Properties;
         }
 
         /**

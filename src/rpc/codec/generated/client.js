@@ -9410,23 +9410,23 @@ export const rkv = $root.rkv = (() => {
             return BalanceReply;
         })();
 
-        v1.ServeNodeRequest = (function() {
+        v1.UndrainNodeRequest = (function() {
 
-            const ServeNodeRequest = function (properties) {
+            const UndrainNodeRequest = function (properties) {
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
-            ServeNodeRequest.prototype.node = 0;
-            ServeNodeRequest.prototype.timeoutMs = 0;
+            UndrainNodeRequest.prototype.node = 0;
+            UndrainNodeRequest.prototype.timeoutMs = 0;
 
-            ServeNodeRequest.create = function(properties) {
-                return new ServeNodeRequest(properties);
+            UndrainNodeRequest.create = function(properties) {
+                return new UndrainNodeRequest(properties);
             };
 
-            ServeNodeRequest.encode = function (message, writer, _depth) {
+            UndrainNodeRequest.encode = function (message, writer, _depth) {
                 if (!writer)
                     writer = $Writer.create();
                 if (_depth === $undefined)
@@ -9443,7 +9443,7 @@ export const rkv = $root.rkv = (() => {
                 return writer;
             };
 
-            ServeNodeRequest.decode = function (reader, length, _end, _depth, _target) {
+            UndrainNodeRequest.decode = function (reader, length, _end, _depth, _target) {
                 if (!(reader instanceof $Reader))
                     reader = $Reader.create(reader);
                 if (_depth === $undefined)
@@ -9460,7 +9460,7 @@ export const rkv = $root.rkv = (() => {
                     length = reader.len;
                     reader.len = end;
                 }
-                message = _target || new $root.rkv.v1.ServeNodeRequest();
+                message = _target || new $root.rkv.v1.UndrainNodeRequest();
                 while (reader.pos < end) {
                     let start = reader.pos;
                     let tag = reader.tag();
@@ -9505,23 +9505,23 @@ export const rkv = $root.rkv = (() => {
                 return message;
             };
 
-            return ServeNodeRequest;
+            return UndrainNodeRequest;
         })();
 
-        v1.ServeNodeReply = (function() {
+        v1.UndrainNodeReply = (function() {
 
-            const ServeNodeReply = function (properties) {
+            const UndrainNodeReply = function (properties) {
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
-            ServeNodeReply.create = function(properties) {
-                return new ServeNodeReply(properties);
+            UndrainNodeReply.create = function(properties) {
+                return new UndrainNodeReply(properties);
             };
 
-            ServeNodeReply.encode = function (message, writer, _depth) {
+            UndrainNodeReply.encode = function (message, writer, _depth) {
                 if (!writer)
                     writer = $Writer.create();
                 if (_depth === $undefined)
@@ -9534,7 +9534,7 @@ export const rkv = $root.rkv = (() => {
                 return writer;
             };
 
-            ServeNodeReply.decode = function (reader, length, _end, _depth, _target) {
+            UndrainNodeReply.decode = function (reader, length, _end, _depth, _target) {
                 if (!(reader instanceof $Reader))
                     reader = $Reader.create(reader);
                 if (_depth === $undefined)
@@ -9551,7 +9551,7 @@ export const rkv = $root.rkv = (() => {
                     length = reader.len;
                     reader.len = end;
                 }
-                message = _target || new $root.rkv.v1.ServeNodeReply();
+                message = _target || new $root.rkv.v1.UndrainNodeReply();
                 while (reader.pos < end) {
                     let start = reader.pos;
                     let tag = reader.tag();
@@ -9575,7 +9575,7 @@ export const rkv = $root.rkv = (() => {
                 return message;
             };
 
-            return ServeNodeReply;
+            return UndrainNodeReply;
         })();
 
         v1.RemoveNodeRequest = (function() {
