@@ -167,6 +167,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
         replace: 'false',
       },
     ],
-    caughtBy: [{ seeds: 8 }],
+    caughtBy: [
+      { file: 'test/storage/store/read/read-through.test.ts', test: 'hides a key that awaits GC' },
+    ],
   },
 ];

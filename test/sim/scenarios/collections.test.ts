@@ -1,5 +1,6 @@
 /** Garbage collection of deleted hashes is crash-safe. */
 import { describe, expect, it, vi } from 'vitest';
+import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import type { GcStep } from '../node/gc-tracker.js';
 import { command } from './client.js';
 import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
@@ -75,9 +76,10 @@ describe('a node that crashes during GC', () => {
         scenario.nextRequestId(),
       );
       await scenario.advance(2_000);
-      await scenario.execute(command('del', 'h'), scenario.node(1), scenario.nextRequestId());
+      // One transaction, so that the new generation is on disk before GC of the old one starts.
+      const commands = [command('del', 'h'), command('hset', 'h', ...fields)];
       await scenario.execute(
-        command('hset', 'h', ...fields),
+        encodeExec({ watched: [], commands }, 0),
         scenario.node(1),
         scenario.nextRequestId(),
       );

@@ -5,7 +5,7 @@ import {
   tableOfKey,
 } from '../../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
-import { damage, del, openShard, put, refFor } from '../helpers.js';
+import { damage, del, get, openShard, put, refFor } from '../helpers.js';
 
 const isKeyRecord = (key: Buffer): boolean =>
   storagePrefixOf(key) > 0 && tableOfKey(key) === TABLE_CODES.keys;
@@ -45,6 +45,8 @@ describe('readKeyRecord', () => {
     const { state, shard } = await cold();
     shard.clearDatabase(0, (shard.descriptor.revision + 1) as never);
     expect(read(shard, 'a')).toBeNull();
+    // Writes read through the key cache instead.
+    expect(await get(shard, 'a')).toBeNull();
     await state.close();
   });
 
