@@ -41,7 +41,8 @@ function startPuts(client: Client, callers: number) {
   const put = async (caller: number): Promise<void> => {
     for (let i = 0; !stopped; i++) {
       const begin = performance.now();
-      await client.set(`put:${caller}`, `${i}`, { timeoutMs: 5_000 }).then(
+      // With two of three nodes killed, a write has to outlast a restart.
+      await client.set(`put:${caller}`, `${i}`, { timeoutMs: 30_000 }).then(
         () => latencies.push(performance.now() - begin),
         (error: unknown) => failed.push(error),
       );
