@@ -233,6 +233,7 @@ describe('ACL', () => {
     await run(admin, 'ACL SETUSER default reset on >secret2');
     expect(await run(second, 'AUTH secret1')).toMatch(/^-WRONGPASS/);
     expect(await run(second, 'ACL WHOAMI')).toBe('default');
+    await run(admin, 'ACL DRYRUN app AUTH secret3');
     const shown = String(
       await admin.pipeline([
         ['SLOWLOG', 'GET'],

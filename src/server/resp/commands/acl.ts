@@ -176,6 +176,8 @@ export const ACL_SPECS: readonly RespSpec[] = [
       }),
       forAdmin({
         name: 'dryrun',
+        // The simulated command may carry a password.
+        secrets: (args) => args.map((_, i) => i).slice(2),
         usage: '<username> <command> [<arg> ...]',
         arity: -4,
         since: '7.0.0',
