@@ -143,7 +143,7 @@ export class BackupService {
     }
   }
 
-  /** Fails early if a shard has no leader, so that the others are not paused in vain. */
+  /** Fails early if a shard has no leader, so that the others are not paused needlessly. */
   #leaders(): NodeId[] {
     const { meta, raftStore } = this.#deps;
     const leaders = meta.metadata.shards.map(({ id }) => {

@@ -113,7 +113,7 @@ export type KeyRecord = Static<(typeof RECORD_SCHEMAS)[keyof typeof RECORD_SCHEM
 export type CollectionRecord = Exclude<KeyRecord, { type: 'string' }>;
 export type Element = CollectionRecord['value'][number];
 
-/** A record on its way from a source. The parts of a key are consecutive. */
+/** A record read from a source. The parts of a key are consecutive. */
 export interface SourceRecord {
   readonly record: KeyRecord;
   /** The file and line, for error messages. */
