@@ -34,8 +34,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       {
-        file: 'test/sim/scenarios/clocks.test.ts',
-        test: 'assigns expiry times that remain valid under the next leader',
+        file: 'test/raftstore/cluster-clock.test.ts',
+        test: 'cluster time at startup, regardless of wall clocks',
       },
     ],
   },
@@ -49,7 +49,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
       },
     ],
     caughtBy: [
-      { file: 'test/sim/scenarios/clocks.test.ts', test: 'while another node is down' },
       { file: 'test/raftstore/cluster-clock.test.ts', test: 'of two clocks that disagree' },
     ],
   },
@@ -85,8 +84,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       {
-        file: 'test/sim/scenarios/snapshots.test.ts',
-        test: 'keeps it if the stream breaks while the WAL record is being written',
+        file: 'test/raftstore/snapshot-abort.test.ts',
+        test: 'keeps the data if the stream breaks',
       },
       { seeds: 40 },
     ],

@@ -111,7 +111,8 @@ describe('the cluster clock', () => {
   });
 
   it('follows neither of two clocks that disagree', () => {
-    const skew = [-2 * HOUR, 2 * HOUR];
+    // Small skews are slewed, and large ones count as jumps.
+    const skew = [-2 * HOUR, -3_000, 3_000, 2 * HOUR];
     for (const [own, other] of skew.flatMap((by) => [[by, 0] as const, [0, by] as const])) {
       const clock = manualClock(10 * HOUR);
       const cluster = new ClusterClock(clock, at(10 * HOUR));

@@ -194,7 +194,10 @@ describe('a restarted node', () => {
     await scenario.advance(30_000);
     const restoreHeartbeats = await scenario.startWithoutHeartbeats(3);
     await scenario.makeLeader(3);
-    const written = scenario.set('k', 'v', ['PX', '5000'], scenario.node(1));
+    const onWritten = vi.fn();
+    const written = scenario.set('k', 'v', ['PX', '5000'], scenario.node(1)).then(onWritten);
+    await scenario.advance(100);
+    expect(onWritten).not.toHaveBeenCalled();
     restoreHeartbeats();
     await written;
     expect(await scenario.get('k', scenario.node(1))).toBe('v');

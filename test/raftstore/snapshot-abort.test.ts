@@ -1,0 +1,37 @@
+import { expect, it, vi } from 'vitest';
+import { nodeId } from '../../src/common/ids.js';
+import { SnapshotManager } from '../../src/raftstore/snapshot-manager.js';
+import { descriptorWith } from '../support/descriptor.js';
+
+function startReceiving() {
+  const incoming = { finish: async () => descriptorWith(), abort: vi.fn(async () => undefined) };
+  const offer = vi.fn();
+  const manager = new SnapshotManager({
+    replica: () => ({ self: 3, stopped: false, offerSnapshot: offer }),
+    store: { receive: () => incoming, encodeDescriptor: () => Buffer.alloc(0) },
+    diskSpace: {},
+    logEvent: () => undefined,
+  } as never);
+  return {
+    sink: manager.receive(nodeId(1), { to: 3 } as never),
+    deleteData: incoming.abort,
+    offer,
+  };
+}
+
+it('keeps the data if the stream breaks after Raft was offered the snapshot', async () => {
+  const { sink, deleteData, offer } = startReceiving();
+  void sink.finish({} as never);
+  await vi.waitFor(() => expect(offer).toHaveBeenCalled());
+  sink.abort('connection reset');
+  expect(deleteData).not.toHaveBeenCalled();
+});
+
+it('deletes the data and offers nothing if the stream breaks during verification', async () => {
+  const { sink, deleteData, offer } = startReceiving();
+  const finished = sink.finish({} as never);
+  sink.abort('connection reset');
+  await expect(finished).rejects.toThrow('connection reset');
+  expect(deleteData).toHaveBeenCalledOnce();
+  expect(offer).not.toHaveBeenCalled();
+});
