@@ -169,6 +169,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       { file: 'test/storage/store/read/read-through.test.ts', test: 'hides a key that awaits GC' },
+      { file: 'test/sim/scenarios/collections.test.ts', test: 'between FLUSHDB and GC' },
     ],
   },
 ];

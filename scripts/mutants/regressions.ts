@@ -37,6 +37,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
         file: 'test/raftstore/cluster-clock.test.ts',
         test: 'cluster time at startup, regardless of wall clocks',
       },
+      { file: 'test/sim/scenarios/clocks.test.ts', test: 'through a short outage of all nodes' },
     ],
   },
   {
@@ -50,6 +51,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     ],
     caughtBy: [
       { file: 'test/raftstore/cluster-clock.test.ts', test: 'of two clocks that disagree' },
+      { file: 'test/sim/scenarios/clocks.test.ts', test: 'two live clocks is seconds behind' },
     ],
   },
   {

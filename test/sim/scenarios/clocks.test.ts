@@ -1,6 +1,7 @@
 /** Keys expire on time despite clock jumps and leader changes. */
 import { describe, expect, it, vi } from 'vitest';
 import { groupId } from '../../../src/common/ids.js';
+import { command } from './client.js';
 import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
@@ -203,4 +204,35 @@ describe('a restarted node', () => {
     expect(await scenario.get('k', scenario.node(1))).toBe('v');
     await scenario.converge();
   });
+});
+
+describe('a TTL keeps running at full speed', () => {
+  async function expectAccurateTtl(disturb: (scenario: Scenario) => Promise<void>): Promise<void> {
+    const scenario = await Scenario.open();
+    await scenario.makeLeader(1);
+    await scenario.set('k', 'v', ['PX', '60000']);
+    const expiresAt = scenario.cluster.timeline.now + 60_000;
+    await disturb(scenario);
+    await scenario.set('other', 'w', [], scenario.node(1));
+    const ttlMs = Number(await scenario.execute(command('pttl', 'k'), scenario.node(1)));
+    expect(Math.abs(scenario.cluster.timeline.now + ttlMs - expiresAt)).toBeLessThan(1_000);
+  }
+
+  it('through a short outage of all nodes', () =>
+    expectAccurateTtl(async (scenario) => {
+      // Flush, so that the nodes restart from a recent log time.
+      await scenario.advance(1_500);
+      for (const id of [1, 2, 3]) scenario.kill(id);
+      await scenario.advance(2_000);
+      for (const id of [1, 2]) scenario.node(id).start();
+      await scenario.start(3);
+      await scenario.converge();
+    }));
+
+  it('when one of two live clocks is seconds behind', () =>
+    expectAccurateTtl(async (scenario) => {
+      scenario.kill(3);
+      scenario.node(2).hardwareClock.wallOffset -= 4_000;
+      await scenario.advance(30_000);
+    }));
 });

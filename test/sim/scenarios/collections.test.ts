@@ -95,3 +95,17 @@ describe('a node that crashes during GC', () => {
       });
     }));
 });
+
+it('hides a stored key from a write between FLUSHDB and GC', async () => {
+  const scenario = await Scenario.open({ nodes: 1 });
+  await scenario.set('n', '10');
+  await scenario.advance(2_000);
+  // The restart empties the caches.
+  scenario.kill(1);
+  await scenario.start(1);
+  await scenario.converge();
+  const write = (name: string, ...args: string[]) =>
+    scenario.execute(command(name, ...args), scenario.node(1), scenario.nextRequestId());
+  await write('flushdb');
+  expect(await write('incr', 'n')).toBe('1');
+});
