@@ -137,7 +137,8 @@ it.each([
   const server = await bind(0);
   if (server === null) throw new Error('no port is free');
   const { port } = server.address() as { port: number };
-  const found = await plan(`name: x\nnodes:\n  - {id: 1, ports: ${port - 1}}\n${others}`, {}, null);
+  // It must be the node's first port, since its neighbors may be in use as well.
+  const found = await plan(`name: x\nnodes:\n  - {id: 1, ports: ${port}}\n${others}`, {}, null);
   expect(found.ports.kind).toBe(kind);
   await expect(portLayouts(found).next()).rejects.toMatchObject({
     exitCode: 7,

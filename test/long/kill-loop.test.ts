@@ -9,7 +9,7 @@ const sandbox = useSandbox('each');
 it('loses nothing while nodes are killed', async () => {
   const outcome = await new Promise<{ code: unknown; output: string }>((done) => {
     const args = ['--import', 'tsx', join(PROJECT, 'scripts', 'faults.ts'), '--only', 'kill-loop'];
-    const env = { ...process.env, TMPDIR: sandbox.temp };
+    const env = { ...process.env, TMPDIR: sandbox.temp, TSX_DISABLE_CACHE: '1' };
     execFile(process.execPath, args, { env }, (error, stdout, stderr) => {
       done({ code: error === null ? 0 : (error.code ?? error.signal), output: stdout + stderr });
     });
