@@ -17,6 +17,8 @@ const FAULTS = [
   ['cluster kill 3', 'cluster restart 3'],
 ];
 const STALL_TIMEOUT_MS = 90_000;
+/** BullMQ lists jobs in one script, which would time out on thousands of keys across shards. */
+const PAGE_SIZE = 100;
 
 const jobCount = Number(process.argv[2] ?? 5000);
 if (!process.env.REDIS_URL || !Number.isInteger(jobCount) || jobCount < 1) {
@@ -79,7 +81,11 @@ for (const [i, commands] of FAULTS.entries()) {
 await waitForWorker();
 
 // Check what the cluster has stored, not what the worker remembers.
-const results = new Map((await queue.getCompleted()).map((job) => [job.id, job.returnvalue]));
+const results = new Map();
+for (let start = 0; start < jobCount; start += PAGE_SIZE) {
+  const page = await queue.getCompleted(start, start + PAGE_SIZE - 1);
+  for (const job of page) results.set(job.id, job.returnvalue);
+}
 const lost = acknowledged.filter(({ id, data }) => results.get(id) !== data * data);
 console.log(
   `\n${acknowledged.length} acknowledged, ${results.size} completed, ${lost.length} lost`,
