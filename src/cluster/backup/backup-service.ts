@@ -32,8 +32,9 @@ type PartRequest = { readonly id: string } & (
   | { readonly step: 'confirm' | 'close' }
 );
 
+/** The longest time that one attempt may pause writes. */
 const PAUSE_MS = 800;
-/** Failovers and abandoned transactions end sooner. After this, the disks or links must be slow. */
+/** Failures that outlast any failover suggest slow disks or links, so allow a longer pause. */
 const LONG_PAUSE_AFTER_MS = 10_000;
 const LONG_PAUSE_MS = 2500;
 const MIN_RETRY_MS = 100;

@@ -1,4 +1,4 @@
-/** Who may call each HTTP route and RPC. One that is not listed needs the admin right. */
+/** The access level of each HTTP route and RPC. Access is denied by default. */
 import type { RkvError } from '../../common/errors.js';
 import type { Caller } from './caller.js';
 
