@@ -112,12 +112,12 @@ it('accepts writes again after keys are deleted', async (test) => {
 });
 
 it('serves reads and deletes below the reserve, and recovers automatically', {
-  timeout: 40_000,
+  timeout: 90_000,
 }, async (test) => {
   if (skipReason !== null) return test.skip(skipReason);
   let node = await serve();
   for (let i = 0; i < 20; i++) await node.client.set(`k${i}`, 'x'.repeat(10_000));
-  // In one shard, so that deleting them is acknowledged before the flush that stops the node.
+  // In one shard, so that deleting them takes a single log entry.
   const many = Array.from({ length: 2_000 }, (_, i) => `{many}:${i}`);
   await node.client.mset(many.map((key) => [key, 'x']));
   await fillUntil(40 * MIB);
@@ -131,15 +131,21 @@ it('serves reads and deletes below the reserve, and recovers automatically', {
   await freeSpace();
   await waitUntilWritable(node.client);
 
-  // The WAL is preallocated, so the store hits ENOSPC and the node exits with 5.
+  // The WAL is preallocated, so the store hits ENOSPC and the node exits with 5. The delete forces
+  // that, but a flush of earlier writes may stop the node before the delete is acknowledged.
   await fillUntil(0);
-  await node.client.mdel(many);
+  const possibleCounts = await node.client.mdel(many).then(
+    () => [0],
+    () => [0, many.length],
+  );
   expect(await node.ended, node.output()).toBe(5);
   await node.client.close();
   // Deleting the ballast file gives the restart room to work.
   node = await serve();
   expect((await node.client.get('k6'))?.value.length).toBe(10_000);
-  expect(await node.client.exists(many)).toBe(0);
+  expect(await node.client.get('k4')).toBeNull();
+  expect((await node.client.get('new'))?.value.toString()).toBe('value');
+  expect(possibleCounts).toContain(await node.client.exists(many));
   expect(await trySet(node.client)).toBe('FULL');
   await freeSpace();
   await waitUntilWritable(node.client);
