@@ -2,6 +2,10 @@
  * Runs one request against a shard. Reads go through the proposed batches (for writes only), the
  * applied overlay and the store. If data must be loaded first, the attempt is discarded, and what
  * is loaded stays pinned for the next attempt.
+ *
+ * An uncached range first appears to be empty, and the attempt continues, although it will be
+ * discarded. It thus finds the misses of many collections at once. One rerun for each of them would
+ * take quadratic time.
  */
 
 import { must } from '../../common/assert.js';
@@ -45,19 +49,29 @@ export type Attempt =
 /** The value is present if it came with the metadata. */
 type KeyVersion = Omit<ProposedKey, 'value'> & { readonly value?: Uint8Array };
 
+/** A range that an attempt did not find in the cache. */
+interface RangeMiss {
+  readonly collection: CollectionRef;
+  readonly range: NameRange;
+  /** Number of elements to load. */
+  readonly count: number;
+}
+
 const NO_WATCHERS: TxnSource['mayHaveWatcher'] = () => false;
 
 /** Unwinds the handler. */
 const INTERRUPTED = new Error('the attempt was interrupted');
+/** Ends an attempt that has range misses. They are loaded afterwards. */
+const MISSED: Interruption = { kind: 'loading', loaded: Promise.resolve() };
 
 /** Limit on the elements or values that one request loads into memory. */
 const MAX_LOADED_BYTES = 96 * 1024 * 1024;
 const MIN_READ_AHEAD = 32;
 /** Read-ahead where a cached range ends, which suggests sequential access. */
 const SEQUENTIAL_READ_AHEAD = 512;
-/** Collections up to this size are read ahead whole. */
-const SMALL_COLLECTION = { records: 256, bytes: 16 * 1024 };
-const MAX_KEYS_READ_AHEAD = 256;
+const MAX_MISSES_PER_ATTEMPT = 256;
+/** Only an attempt's first miss is sure to be needed, so loading stops at this size. */
+const MAX_SPECULATIVE_BYTES = 4 * 1024 * 1024;
 const READS_PER_CLOCK_CHECK = 16;
 /** After this long, blocking element reads yield to the event loop. Their results stay cached. */
 const ELEMENT_READ_SLICE_MS = 50;
@@ -96,8 +110,9 @@ export class ShardSource implements TxnSource {
   #blockingSince = 0;
   #hasLoadedKeys = false;
   #sequentialMisses = 0;
-  #rangeMisses = 0;
-  #declaredKeys: readonly KeyRef[] | null = null;
+  /** The current attempt's misses, by collection ID. */
+  #misses: Map<string, RangeMiss> | null = null;
+  #maxMisses = 1;
   #loadedBytes = 0;
   #unpins: Map<string, () => void> | null = null;
   /** Whether keys were pinned in the store's key cache. */
@@ -124,7 +139,18 @@ export class ShardSource implements TxnSource {
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
   attempt(): Attempt {
-    this.#reset();
+    this.#reset(MAX_MISSES_PER_ATTEMPT);
+    return this.#discardIfMissed(this.#runCommand());
+  }
+
+  /** Like `attempt`, for a transaction step, which reads this source directly. */
+  attemptStep<T extends { readonly kind: string }>(step: () => T): T | Interruption {
+    // A step that writes changes the proposed state itself, so it must not continue past a miss.
+    this.#reset(this.#proposed === null ? MAX_MISSES_PER_ATTEMPT : 1);
+    return this.#discardIfMissed(this.#runStep(step));
+  }
+
+  #runCommand(): Attempt {
     const txn = new BufferedTxn(this, this.#seed);
     try {
       return { kind: 'reply', reply: txn.run(this.command), txn };
@@ -138,9 +164,7 @@ export class ShardSource implements TxnSource {
     }
   }
 
-  /** Like `attempt`, for a transaction step, which reads this source directly. */
-  attemptStep<T>(step: () => T): T | Interruption {
-    this.#reset();
+  #runStep<T>(step: () => T): T | Interruption {
     try {
       return step();
     } catch (thrown) {
@@ -153,7 +177,9 @@ export class ShardSource implements TxnSource {
     }
   }
 
-  #reset(): void {
+  #reset(maxMisses: number): void {
+    this.#maxMisses = maxMisses;
+    this.#misses = null;
     this.#firstRef = null;
     this.#collectionKey = null;
     this.#blockingReads = 0;
@@ -213,16 +239,9 @@ export class ShardSource implements TxnSource {
   elements(ref: KeyRef, range: ElementRange): Iterable<ElementVersion> {
     const collection = this.collection(ref);
     const applied = this.#isApplied(collection)
-      ? this.#state.elements.range(collection, range, (rest, yielded) => {
-          // Growing geometrically keeps the total cost of the reruns linear.
-          const readAhead =
-            rest === range
-              ? MIN_READ_AHEAD
-              : SEQUENTIAL_READ_AHEAD * (1 + this.#sequentialMisses++);
-          const wanted =
-            range.limit === undefined ? SEQUENTIAL_READ_AHEAD + 7 * yielded : range.limit - yielded;
-          return this.#loadRange(ref, rest, Math.max(wanted, 0) + readAhead);
-        })
+      ? this.#state.elements.range(collection, range, (rest, yielded) =>
+          this.#onRangeMiss(collection, range, rest, yielded),
+        )
       : [];
     const proposed = this.#proposed?.elements(collection);
     return proposed === undefined
@@ -296,7 +315,7 @@ export class ShardSource implements TxnSource {
   #loadKeys(): never {
     this.#hasLoadedKeys = true;
     const { range } = this.#state.descriptor;
-    const requests = this.#expectedKeys()
+    const requests = (this.keysToLoad ?? declaredKeys(this.command))
       .filter(({ bucket }) => contains(range, bucket))
       .map((ref) => ({ ...ref, need: 'value' }) as const);
     const loaded =
@@ -304,58 +323,55 @@ export class ShardSource implements TxnSource {
     return this.#interrupt({ kind: 'loading', loaded });
   }
 
-  #expectedKeys(): readonly KeyRef[] {
-    if (this.keysToLoad !== null) return this.keysToLoad;
-    this.#declaredKeys ??= declaredKeys(this.command);
-    return this.#declaredKeys;
+  /** @param rest - The uncached part of `range`, which follows the `yielded` elements. */
+  #onRangeMiss(
+    collection: CollectionRef,
+    range: ElementRange,
+    rest: NameRange,
+    yielded: number,
+  ): void {
+    // The handler may be waiting for this collection to yield an element.
+    if (this.#misses?.has(collection.id)) this.#interrupt(MISSED);
+    const isSequential = rest !== range;
+    // Growing geometrically keeps the total cost of the reruns linear.
+    const readAhead = isSequential
+      ? SEQUENTIAL_READ_AHEAD * (1 + this.#sequentialMisses++)
+      : MIN_READ_AHEAD;
+    const wanted =
+      range.limit === undefined ? SEQUENTIAL_READ_AHEAD + 7 * yielded : range.limit - yielded;
+    this.#pin(collection);
+    this.#misses ??= new Map();
+    const count = Math.max(wanted, 0) + readAhead;
+    this.#misses.set(collection.id, { collection, range: rest, count });
+    if (isSequential || this.#misses.size >= this.#maxMisses) this.#interrupt(MISSED);
   }
 
-  #loadRange(ref: KeyRef, range: NameRange, count: number): never {
-    const collection = this.collection(ref);
-    // One rerun per collection would take quadratic time, so each miss reads further ahead.
-    const following = this.#smallCollectionsAfter(ref, (this.#rangeMisses++) ** 2);
-    for (const pinned of [collection, ...following]) this.#pin(pinned);
-    const loaded = this.#state.elements
-      .load(collection, range, count, this.#deadline)
-      .then((bytes) => {
-        this.#loadedBytes += bytes;
-        return this.#loadWhole(following);
-      });
-    return this.#interrupt({ kind: 'loading', loaded });
+  /** After a miss, any result may be wrong, including an error or another interruption. */
+  #discardIfMissed<T extends { readonly kind: string }>(
+    result: T | Interruption,
+  ): T | Interruption {
+    if (this.#misses === null) return result;
+    const maxLoadedBytes = this.#loadedBytes + MAX_SPECULATIVE_BYTES;
+    const ranges = this.#loadRanges(this.#misses.values(), maxLoadedBytes);
+    const other = 'loaded' in result ? result.loaded : null;
+    return { kind: 'loading', loaded: Promise.all([ranges, other]).then(() => undefined) };
   }
 
-  /** Returns the small collections among the next `count` keys that were not loaded yet. */
-  #smallCollectionsAfter({ database, key }: KeyRef, count: number): CollectionRef[] {
-    if (count === 0) return [];
-    const state = this.#state;
-    const keys = this.#expectedKeys();
-    const next = 1 + keys.findIndex((ref) => ref.key === key && ref.database === database);
-    return keys.slice(next, next + Math.min(count, MAX_KEYS_READ_AHEAD)).flatMap((ref) => {
-      if (!contains(state.descriptor.range, ref.bucket)) return [];
-      this.hasPinnedKeys = true;
-      const cached = state.meta(ref);
-      const meta = cached === undefined ? state.readMeta(ref, false) : cached;
-      if (!meta?.stats) return [];
-      const { records, bytes } = meta.stats;
-      if (records > SMALL_COLLECTION.records || bytes > SMALL_COLLECTION.bytes) return [];
-      const collection = collectionRef(ref, meta);
-      return this.#unpins?.has(collection.id) ? [] : [collection];
-    });
-  }
-
-  /** Loads small collections one after another, starting at `index`. */
-  #loadWhole(collections: readonly CollectionRef[], index = 0): Promise<void> | undefined {
-    const state = this.#state;
-    const collection = collections[index];
+  /** Loads one range at a time, so that a request cannot fill the store's queue of scans. */
+  #loadRanges(
+    misses: Iterator<RangeMiss, undefined>,
+    maxLoadedBytes: number,
+  ): Promise<void> | undefined {
+    const { descriptor, detached, elements } = this.#state;
+    const { value: miss } = misses.next();
     const isReleased = this.#unpins === null;
-    if (collection === undefined || isReleased || state.detached) return undefined;
-    if (!contains(state.descriptor.range, collection.bucket)) return undefined;
-    return state.elements
-      .load(collection, { from: '', to: null }, SMALL_COLLECTION.records + 1, this.#deadline)
-      .then((bytes) => {
-        this.#loadedBytes += bytes;
-        return this.#loadWhole(collections, index + 1);
-      });
+    if (miss === undefined || isReleased || detached) return undefined;
+    if (!contains(descriptor.range, miss.collection.bucket)) return undefined;
+    return elements.load(miss.collection, miss.range, miss.count, this.#deadline).then((bytes) => {
+      this.#loadedBytes += bytes;
+      if (this.#loadedBytes > maxLoadedBytes) return undefined;
+      return this.#loadRanges(misses, maxLoadedBytes);
+    });
   }
 
   #pin(collection: CollectionRef): void {

@@ -95,7 +95,7 @@ export interface ElementStore {
   range(
     ref: CollectionRef,
     range: NameRange,
-    onMiss: (rest: NameRange, yielded: number) => never,
+    onMiss: (rest: NameRange, yielded: number) => void,
   ): Iterable<{ readonly name: ByteKey; readonly value: Uint8Array }>;
   /**
    * Caches about `count` elements from the start of a range. The collection must be pinned.

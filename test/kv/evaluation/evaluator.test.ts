@@ -236,6 +236,46 @@ it('does not rerun a command once for each uncached collection', async () => {
   expect(loads).toBeLessThan(30);
 });
 
+describe('a script that reads many uncached collections without declaring them', () => {
+  const run = (body: string): Command => command('eval', body, 0);
+
+  it.each([
+    ['hset f v', 'hgetall', 2],
+    ['sadd a', 'smembers', 1],
+    ['zadd 1 a 2 b', 'zrange 0 -1', 2],
+    ['zadd 1 a 2 b', 'zpopmin', 2],
+    ['xadd 1 f v', 'xrange - +', 1],
+  ])('is rerun only a few times: %s, then %s', async (write, read, itemsPerKey) => {
+    const call = (line: string): string => {
+      const [name, ...args] = line.split(' ').map((token) => `'${token}'`);
+      return `redis.call(${[name, 'i', ...args].join(', ')})`;
+    };
+    const driver = await Driver.open();
+    await driver.send(run(`for i = 1, 1000 do ${call(write)} end`));
+    const { reply, loads } = await (await driver.restart()).propose(
+      run(`local n = 0 for i = 1, 1000 do n = n + #${call(read)} end return n`),
+    );
+    expect(reply).toBe(String(1000 * itemsPerKey));
+    expect(loads).toBeLessThan(10);
+  });
+
+  it.each([
+    ['writes', "redis.call('set', 'misled', 1)"],
+    ['fails', "error('misled')"],
+    ['exceeds its time limit', 'while true do end'],
+    ['keeps reading', "while true do redis.call('smembers', 's') end"],
+  ])('has no effect in an attempt that %s after a miss', async (_, action) => {
+    const driver = await Driver.open();
+    await driver.write('sadd', 's', 'a');
+    const restarted = await driver.restart();
+    const { reply, loads } = await restarted.propose(
+      run(`if #redis.call('smembers', 's') == 0 then ${action} end
+           return redis.call('exists', 'misled')`),
+    );
+    expect([reply, loads]).toEqual(['0', 1]);
+  });
+});
+
 it('reruns a long range read only a few times', async () => {
   const driver = await Driver.open();
   await driver.write('zadd', 'z', ...times(10_000, (i) => [i, i]).flat());

@@ -96,9 +96,12 @@ export class ShardElements implements ElementStore {
     }
   }
 
-  range(ref: CollectionRef, range: NameRange, onMiss: (rest: NameRange, yielded: number) => never) {
+  range(ref: CollectionRef, range: NameRange, onMiss: (rest: NameRange, yielded: number) => void) {
     const collection = this.#collections.get(ref.id);
-    if (!collection?.cache) return onMiss(range, 0);
+    if (!collection?.cache) {
+      onMiss(range, 0);
+      return [];
+    }
     collection.wasRead = true;
     return collection.cache.range(range, onMiss);
   }

@@ -97,7 +97,7 @@ export class RangeCache {
   /** See `ElementStore.range`. */
   *range(
     range: NameRange,
-    onMiss: (rest: NameRange, yielded: number) => never,
+    onMiss: (rest: NameRange, yielded: number) => void,
   ): Generator<{ name: ByteKey; value: Uint8Array }> {
     const rest = this.uncovered(range);
     let yielded = 0;
