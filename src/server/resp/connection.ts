@@ -67,6 +67,7 @@ export class Connection implements ClientControl {
     });
     this.#pipeline = new Pipeline(context, this.client, this.#out, {
       onProgress: () => this.#onProgress(),
+      unsentBytes: () => this.unsentBytes,
     });
     this.#limits = context.limits;
     this.setCaller(context.auth.anonymous());
@@ -192,6 +193,7 @@ export class Connection implements ClientControl {
     if (this.#pumping || this.#closed) return;
     const { unsentBytes } = this.#limits;
     this.#pumping = true;
+    this.#pipeline.resume();
     let more = true;
     while (more && !this.#draining && this.#pipeline.canAccept && this.unsentBytes < unsentBytes) {
       more = this.#parser.next();

@@ -47,6 +47,8 @@ export class PendingCommand {
   started = false;
   /** Cleared if its batch was rejected, so that the command is retried alone. */
   mayBatch = true;
+  /** A read whose reply was dropped for lack of space is `waiting` to run again, or has been `sent`. */
+  repeat: 'waiting' | 'sent' | null = null;
   completed = false;
   /** The result of a data command, once it has one. Null is a valid reply. */
   result: RoutedResponse | undefined = undefined;

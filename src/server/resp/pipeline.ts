@@ -36,6 +36,9 @@ import { collectBatch, encodeBatch, splitBatchResult } from './write-batching.js
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
 
+/** A full in-flight window of smaller replies fits in the output buffer. */
+const MIN_DROPPED_REPLY_BYTES = 16 * 1024;
+
 /** All scripts are ordered as writes to one imaginary key. */
 const SCRIPT_KEYS = [''];
 
@@ -51,6 +54,8 @@ export interface PipelineListener {
    * Called when a command completes: there may be output to flush and capacity for more commands.
    */
   onProgress(): void;
+  /** Size of the replies that the client has not received, including `bufferedBytes`. */
+  unsentBytes(): number;
 }
 
 export class Pipeline {
@@ -104,6 +109,16 @@ export class Pipeline {
 
   get idle(): boolean {
     return this.#head === null;
+  }
+
+  /** Repeats a read whose reply was dropped, once the client has received the earlier replies. */
+  resume(): void {
+    const head = this.#head;
+    if (head?.repeat !== 'waiting') return;
+    if (this.#listener.unsentBytes() - this.bufferedBytes >= this.#context.limits.unsentBytes)
+      return;
+    head.repeat = 'sent';
+    if (!this.#rejectIfRevoked(head)) this.#execute(head);
   }
 
   /** From now on, a blocking command closes the connection, unless it has already taken data. */
@@ -328,15 +343,31 @@ export class Pipeline {
 
   #onResult(pending: PendingCommand, result: RoutedResponse): void {
     if (this.#closed) return;
-    pending.result = result;
     pending.resultBytes = resultBytes(result);
     this.#window.onResult(pending.resultBytes);
+    if (this.#shouldDropReply(pending)) {
+      pending.repeat = 'waiting';
+      this.#listener.onProgress();
+      return;
+    }
+    pending.result = result;
     if (pending !== this.#barrier) {
       this.#running--;
       if (this.#untracked === pending) this.#untracked = null;
       else this.#releaseKeys(pending);
     }
     this.#finish(pending);
+  }
+
+  /**
+   * The window cannot foresee large replies after a run of small ones. Repeating the reads later
+   * saves the connection, and is safe because later writes to their keys keep waiting.
+   */
+  #shouldDropReply(pending: PendingCommand): boolean {
+    const { entry, resultBytes: bytes, repeat } = pending;
+    if (bytes < MIN_DROPPED_REPLY_BYTES || repeat !== null) return false;
+    if (entry.writes || entry.ordering !== 'by-key') return false;
+    return this.#listener.unsentBytes() + bytes > this.#context.limits.outputBytes / 2;
   }
 
   #releaseKeys(pending: PendingCommand): void {

@@ -191,11 +191,28 @@ describe('RespServer', () => {
     }
   });
 
-  it('closes a client that exceeds the output limit', async () => {
+  it('repeats reads whose large replies would exceed the output limit', async () => {
+    const { fake, client } = await open((waiting) => waiting - 1, {
+      unsentBytes: MIB,
+      outputBytes: 8 * MIB,
+    });
+    const value = 'v'.repeat(256 * 1024);
+    await client.call('SET', 'big', value);
+    // Small replies widen the in-flight window, so all of the large reads start at once.
+    for (let i = 0; i < 300; i++) await client.call('GET', 'missing');
+    const executedBefore = fake.router.executed;
+    client.send(`${'GET big\r\n'.repeat(200)}SET big small\r\nGET big\r\n`);
+    for (let i = 0; i < 200; i++) expect(plain(await client.next()) === value).toBe(true);
+    expect(plain(await client.next())).toBe('+OK');
+    expect(plain(await client.next())).toBe('small');
+    expect(fake.router.executed - executedBefore).toBeLessThanOrEqual(2 * 202);
+  });
+
+  it('closes a client whose replies to writes exceed the output limit', async () => {
     const { fake, client } = await open('manual', { unsentBytes: MIB, outputBytes: 8 * MIB });
     const watcher = await connect(fake);
     client.socket.pause();
-    client.send('GET a\r\n'.repeat(64));
+    client.send(Array.from({ length: 64 }, (_, i) => `GETDEL ${i}\r\n`).join(''));
     await until(() => fake.router.held.length === 16);
     const value = Buffer.alloc(MIB);
     for (const held of [...fake.router.held].reverse()) {
