@@ -22,7 +22,7 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
         file: WRITE_QUEUE,
         find: 'if (!proposal.ok) return false;',
         replace:
-          "if (!proposal.ok) { for (const pending of this.#held.shift().requests) pending?.done({ kind: 'not-leader' }); return false; }",
+          "if (!proposal.ok) { for (const pending of this.#unproposed.shift().requests) pending?.done({ kind: 'not-leader' }); return false; }",
       },
     ],
     caughtBy: [scenario('proposes a held write')],

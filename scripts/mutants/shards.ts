@@ -111,7 +111,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
       },
       {
         file: 'src/raftstore/replica/read-queue.ts',
-        find: "machine?.state.descriptor.mergeState.kind === 'frozen';",
+        find: "stateMachine?.state.descriptor.mergeState.kind === 'frozen';",
         replace: 'false;',
       },
     ],

@@ -17,7 +17,7 @@ export function maybeCommit(core: Core, leader: Leader): boolean {
     (replica) => leader.progress.get(replica)?.match ?? (0 as LogIndex),
   );
   if (index <= core.log.committed || core.log.termAt(index) !== core.term) return false;
-  leader.appendDue = true;
+  leader.shouldSendAppends = true;
   return commitTo(core, index);
 }
 

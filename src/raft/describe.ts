@@ -69,7 +69,7 @@ export function describeMessage(message: Message): string {
 function describeBody(message: Message): string {
   switch (message.kind) {
     case 'pre-vote':
-      return `last=${message.lastIndex}/${message.lastTerm}${message.hint ? ' hint' : ''}`;
+      return `last=${message.lastIndex}/${message.lastTerm}${message.early ? ' early' : ''}`;
     case 'vote':
       return `last=${message.lastIndex}/${message.lastTerm}${message.forced ? ' forced' : ''}`;
     case 'pre-vote-reply':
@@ -161,7 +161,7 @@ export function describeTrace(event: TraceEvent): string {
     case 'role':
       return `role ${event.role} t${event.term} at ${event.at}`;
     case 'vote': {
-      const voteKind = event.pre ? 'pre-vote' : 'vote';
+      const voteKind = event.isPreVote ? 'pre-vote' : 'vote';
       return `${voteKind} t${event.term} for ${event.candidate} ${event.granted ? 'granted' : 'refused'}`;
     }
     case 'conflict':

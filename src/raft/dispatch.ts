@@ -53,7 +53,7 @@ const table = {
     'pre-vote-reply': ignore('not campaigning'),
     'vote-reply': ignore('not campaigning'),
     'read-index-reply': onReadIndexReply,
-    'timeout-now': (core) => void maybeCampaign(core, { hint: false, forced: true }),
+    'timeout-now': (core) => void maybeCampaign(core, { early: false, forced: true }),
   },
   'pre-candidate': {
     ...fromLeader,
@@ -62,7 +62,7 @@ const table = {
     'pre-vote-reply': onPreVoteReply,
     'vote-reply': ignore('still in the pre-vote phase'),
     'read-index-reply': ignore('no forwarded reads are pending'),
-    'timeout-now': (core) => void maybeCampaign(core, { hint: false, forced: true }),
+    'timeout-now': (core) => void maybeCampaign(core, { early: false, forced: true }),
   },
   candidate: {
     ...fromLeader,

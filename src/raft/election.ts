@@ -39,29 +39,29 @@ export function checkCanCampaign(core: Core, forced: boolean): string | null {
 }
 
 /**
- * Starts a campaign if allowed. `hint` marks an early pre-vote after a disconnect; `forced` marks a
+ * Starts a campaign if allowed. `early` marks a pre-vote after a disconnect; `forced` marks a
  * leadership transfer, which skips the pre-vote.
  */
-export function maybeCampaign(core: Core, options: { hint: boolean; forced: boolean }): boolean {
+export function maybeCampaign(core: Core, options: { early: boolean; forced: boolean }): boolean {
   const refusal = checkCanCampaign(core, options.forced);
   if (refusal !== null) {
     core.trace({ kind: 'campaign-refused', reason: refusal });
     return false;
   }
-  if (core.config.preVote && !options.forced) startPreVote(core, options.hint);
+  if (core.config.preVote && !options.forced) startPreVote(core, options.early);
   else startElection(core, options.forced);
   return true;
 }
 
-function startPreVote(core: Core, hint: boolean): void {
-  const tries = hint ? (core.earlyPreVote?.tries ?? 0) - 1 : 0;
+function startPreVote(core: Core, early: boolean): void {
+  const attemptsLeft = early ? (core.earlyPreVote?.attemptsLeft ?? 0) - 1 : 0;
   becomePreCandidate(core);
-  if (tries > 0) scheduleEarlyPreVote(core, tries);
+  if (attemptsLeft > 0) scheduleEarlyPreVote(core, attemptsLeft);
   const { log, self: from } = core;
   const term = (core.term + 1) as Term;
   const { last: lastIndex, lastTerm } = log;
   for (const to of allVoters(core.members)) {
-    if (to !== from) send(core, { kind: 'pre-vote', from, to, term, lastIndex, lastTerm, hint });
+    if (to !== from) send(core, { kind: 'pre-vote', from, to, term, lastIndex, lastTerm, early });
   }
   tallyVotes(core);
 }
@@ -103,21 +103,21 @@ export function onVoteRequest(
   core: Core,
   message: MessageOf<'vote'> | MessageOf<'pre-vote'>,
 ): void {
-  const pre = message.kind === 'pre-vote';
+  const isPreVote = message.kind === 'pre-vote';
   const { from, term } = message;
   const canVote =
     core.vote === from ||
     (core.vote === null && !(core.role.name === 'follower' && core.role.leader !== null)) ||
-    (pre && term > core.term);
+    (isPreVote && term > core.term);
   const granted = canVote && core.log.isUpToDate(message.lastTerm, message.lastIndex);
   sendVoteReply(core, message, granted);
-  if (granted && !pre) {
+  if (granted && !isPreVote) {
     core.vote = from;
     core.electionElapsed = 0;
   }
   // Tie-break: when the leader dies, its followers campaign at the same time. Both would win the
   // pre-vote and then split the vote, so yield to an up-to-date pre-candidate with a lower ID.
-  if (granted && pre && core.role.name === 'pre-candidate' && from < core.self)
+  if (granted && isPreVote && core.role.name === 'pre-candidate' && from < core.self)
     abandonCampaign(core);
 }
 
@@ -127,11 +127,11 @@ export function sendVoteReply(
   message: MessageOf<'vote'> | MessageOf<'pre-vote'>,
   granted: boolean,
 ): void {
-  const pre = message.kind === 'pre-vote';
-  core.trace({ kind: 'vote', term: message.term, candidate: message.from, granted, pre });
+  const isPreVote = message.kind === 'pre-vote';
+  core.trace({ kind: 'vote', term: message.term, candidate: message.from, granted, isPreVote });
   const { self: from, term } = core;
   const to = message.from;
-  if (pre) {
+  if (isPreVote) {
     const replyTerm = granted ? message.term : term;
     send(core, { kind: 'pre-vote-reply', from, to, term: replyTerm, granted });
   } else {
@@ -168,7 +168,7 @@ export function tickElection(core: Core): void {
   core.electionElapsed++;
   if (core.electionElapsed >= core.electionTimeout) {
     core.electionElapsed = 0;
-    if (maybeCampaign(core, { hint: false, forced: false })) return;
+    if (maybeCampaign(core, { early: false, forced: false })) return;
     // This replica cannot campaign, but it should still forget the unresponsive leader.
     const { role } = core;
     const needsReset = role.name !== 'follower' || role.leader !== null;
@@ -187,12 +187,15 @@ export function onConnectionLost(core: Core): void {
     scheduleEarlyPreVote(core, EARLY_PRE_VOTE_ATTEMPTS);
 }
 
-function scheduleEarlyPreVote(core: Core, tries: number): void {
-  core.earlyPreVote = { ticks: 1 + core.random.below(EARLY_PRE_VOTE_MAX_DELAY_TICKS), tries };
+function scheduleEarlyPreVote(core: Core, attemptsLeft: number): void {
+  core.earlyPreVote = {
+    delayTicks: 1 + core.random.below(EARLY_PRE_VOTE_MAX_DELAY_TICKS),
+    attemptsLeft,
+  };
 }
 
 function tickEarlyPreVote(core: Core): void {
   const { earlyPreVote } = core;
-  if (earlyPreVote === null || --earlyPreVote.ticks > 0) return;
-  if (!maybeCampaign(core, { hint: true, forced: false })) core.earlyPreVote = null;
+  if (earlyPreVote === null || --earlyPreVote.delayTicks > 0) return;
+  if (!maybeCampaign(core, { early: true, forced: false })) core.earlyPreVote = null;
 }

@@ -27,7 +27,7 @@ export function hasValidLease(core: Core, leader: Leader): boolean {
 /** Records when the current heartbeat round was sent. */
 export function recordRoundSent(core: Core, leader: Leader): void {
   if (!leasesEnabled(core)) return;
-  const { sent } = leader.lease;
+  const { unconfirmedRounds: sent } = leader.lease;
   const last = sent[sent.length - 1];
   // Rounds sent in the same tick yield the same lease, so keep only the first.
   if (last?.sentAt !== core.now) sent.push({ round: leader.round, sentAt: core.now });
@@ -37,7 +37,7 @@ export function recordRoundSent(core: Core, leader: Leader): void {
 /** Moves the lease start to the send time of the latest round acknowledged by a quorum. */
 export function extendLease(core: Core, leader: Leader): void {
   if (!leasesEnabled(core)) return;
-  const { sent } = leader.lease;
+  const { unconfirmedRounds: sent } = leader.lease;
   const ackedRound = jointAcked(core.members, (replica) =>
     replica === core.self ? leader.round : (leader.progress.get(replica)?.round ?? 0),
   );
@@ -48,7 +48,7 @@ export function extendLease(core: Core, leader: Leader): void {
 /** Drops the lease and prevents rounds already sent from renewing it. */
 export function dropLease(leader: Leader): void {
   leader.lease.startedAt = null;
-  leader.lease.sent.length = 0;
+  leader.lease.unconfirmedRounds.length = 0;
 }
 
 /**

@@ -115,7 +115,7 @@ function syncProgressWithConfig(core: Core, leader: Leader): void {
     // respond.
     leader.progress.set(replica, { ...newProgress(replica, log.last), recentActive: true });
   }
-  leader.appendDue = true;
+  leader.shouldSendAppends = true;
   const { transfer } = leader;
   if (transfer !== null && !members.voters.includes(transfer.to)) {
     abortTransfer(core, leader, 'the target is no longer a voter');
@@ -142,7 +142,7 @@ function beginLeaderRemoval(core: Core, leader: Leader): void {
   if (leader.removal !== null) return;
   leader.removal = { index: core.membersIndex, elapsed: 0 };
   abortTransfer(core, leader, 'the leader was removed');
-  leader.heartbeatDue = true;
+  leader.shouldSendHeartbeat = true;
 }
 
 /**

@@ -26,7 +26,7 @@ export function maybeQuiesce(core: Core, leader: Leader): void {
   }
   // Ticks may stop while quiesced, so the lease would never expire.
   dropLease(leader);
-  leader.heartbeatDue = false;
+  leader.shouldSendHeartbeat = false;
   setQuiesced(core, true);
 }
 
@@ -94,7 +94,7 @@ export function wake(core: Core): void {
   setQuiesced(core, false);
   const { role } = core;
   if (role.name === 'leader') {
-    role.heartbeatDue = true;
+    role.shouldSendHeartbeat = true;
     role.heartbeatElapsed = 0;
     role.quorumElapsed = 0;
     role.idleElapsed = 0;

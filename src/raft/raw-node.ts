@@ -82,7 +82,7 @@ function createCore(config: RaftConfig, initial: InitialState, random: Prng, tra
       durableTerm: hardState.term,
       pendingTerms: [],
       lastCompleted: 0,
-      commitDue: false,
+      mustPersistCommit: false,
       wroteSinceTick: false,
       prevSoftState: { role: 'follower', leader: null, term: hardState.term },
     },
@@ -122,7 +122,7 @@ function createRawNode(core: Core): Raft {
     },
     campaign() {
       wake(core);
-      if (core.role.name !== 'leader') maybeCampaign(core, { hint: false, forced: false });
+      if (core.role.name !== 'leader') maybeCampaign(core, { early: false, forced: false });
       checked(undefined);
     },
     connectionLost() {
@@ -168,7 +168,7 @@ function progressMethods(core: Core): Pick<Raft, ProgressMethod> {
       withProgress(core, replica, (leader, progress) => {
         if (progress.state.kind !== 'snapshot') return;
         becomeProbe(progress, outcome);
-        leader.appendDue = true;
+        leader.shouldSendAppends = true;
       }),
     pauseAppends: (replica) =>
       withProgress(core, replica, (_, progress) => {
@@ -177,7 +177,7 @@ function progressMethods(core: Core): Pick<Raft, ProgressMethod> {
     resumeAppends: (replica) =>
       withProgress(core, replica, (leader, progress) => {
         progress.paused = false;
-        leader.appendDue = true;
+        leader.shouldSendAppends = true;
       }),
   };
 }

@@ -20,9 +20,9 @@ export function hasReady(core: Core): boolean {
   const { out, log, persist, role } = core;
   if (out.immediate.length > 0 || out.afterPersist.length > 0 || out.reads.length > 0) return true;
   if (log.hasUnstableEntries || log.nextCommitted !== null || log.hasSnapshot) return true;
-  if (persist.commitDue || termOrVoteChanged(core) || softChanged(core)) return true;
+  if (persist.mustPersistCommit || termOrVoteChanged(core) || softChanged(core)) return true;
   if (role.name === 'leader') {
-    return role.appendDue || role.heartbeatDue || shouldBeginRound(core, role);
+    return role.shouldSendAppends || role.shouldSendHeartbeat || shouldBeginRound(core, role);
   }
   return role.name === 'follower' && hasReadsToForward(role);
 }
@@ -67,8 +67,8 @@ function termOrVoteChanged(core: Core): boolean {
 function takeHardState(core: Core, hasOtherWrites: boolean): HardState | null {
   const { persist, term, vote, log } = core;
   const commitChanged = log.committed !== persist.prevHardState.commit;
-  const flushCommit = persist.commitDue;
-  persist.commitDue = false;
+  const flushCommit = persist.mustPersistCommit;
+  persist.mustPersistCommit = false;
   if (!termOrVoteChanged(core) && !(commitChanged && (hasOtherWrites || flushCommit))) return null;
   const next: HardState = { term, vote, commit: log.committed };
   if (term !== persist.prevHardState.term)
@@ -97,7 +97,7 @@ function softChanged(core: Core): boolean {
 export function tickPersist(core: Core): void {
   const { persist, log } = core;
   if (log.committed !== persist.prevHardState.commit && !persist.wroteSinceTick)
-    persist.commitDue = true;
+    persist.mustPersistCommit = true;
   persist.wroteSinceTick = false;
 }
 

@@ -22,7 +22,7 @@ import type { EntryKind, EntryMeta, MessageOf } from './types.js';
 
 /** Appends to the leader's log. The next Ready replicates the entry. */
 export function appendEntry(core: Core, leader: Leader, kind: EntryKind, size: number): LogIndex {
-  leader.appendDue = true;
+  leader.shouldSendAppends = true;
   leader.idleElapsed = 0;
   return core.log.append(core.term, kind, size);
 }
@@ -30,17 +30,17 @@ export function appendEntry(core: Core, leader: Leader, kind: EntryKind, size: n
 /** Queues the heartbeats and appends for the next Ready. */
 export function broadcast(core: Core, leader: Leader): void {
   const readsNeedHeartbeat = beginRound(core, leader);
-  const shouldHeartbeat = leader.heartbeatDue || readsNeedHeartbeat;
+  const shouldHeartbeat = leader.shouldSendHeartbeat || readsNeedHeartbeat;
   const needsNewRound = leasesEnabled(core) || leader.removal !== null;
-  if (leader.heartbeatDue && needsNewRound && !readsNeedHeartbeat) leader.round++;
-  leader.heartbeatDue = false;
+  if (leader.shouldSendHeartbeat && needsNewRound && !readsNeedHeartbeat) leader.round++;
+  leader.shouldSendHeartbeat = false;
   if (shouldHeartbeat) {
     recordRoundSent(core, leader);
     // A sole voter confirms the round by itself.
     extendLease(core, leader);
   }
-  const shouldAppend = leader.appendDue;
-  leader.appendDue = false;
+  const shouldAppend = leader.shouldSendAppends;
+  leader.shouldSendAppends = false;
   if (!shouldHeartbeat && !shouldAppend) return;
   for (const progress of leader.progress.values()) {
     if (progress.replica === core.self) continue;
@@ -164,15 +164,16 @@ export function onAppendReply(
     const wasFull = progress.state.kind === 'replicate' && progress.state.inflight.full;
     const probing = progress.state.kind !== 'replicate';
     if (maybeUpdate(progress, result.match, core.config)) maybeCommit(core, leader);
-    if (wasFull || probing) leader.appendDue = true;
-    if (leader.removal !== null && progress.removalRound === null) leader.heartbeatDue = true;
+    if (wasFull || probing) leader.shouldSendAppends = true;
+    if (leader.removal !== null && progress.removalRound === null)
+      leader.shouldSendHeartbeat = true;
     maybeSendTimeoutNow(core, leader, progress);
   } else {
     // Skip all entries with a term above the follower's hint (Raft paper, §5.3).
     const { hintIndex, hintTerm } = result;
     const compacted = hintIndex < core.log.lastCompacted.index;
     const hint = compacted ? hintIndex : core.log.findConflictByTerm(hintIndex, hintTerm);
-    if (maybeDecrTo(progress, result.rejected, hint)) leader.appendDue = true;
+    if (maybeDecrTo(progress, result.rejected, hint)) leader.shouldSendAppends = true;
   }
   recordRoundAck(core, leader, progress, message.round);
 }
@@ -188,11 +189,11 @@ export function onHeartbeatReply(
   const { state } = progress;
   if (state.kind === 'probe') {
     state.probeSent = false;
-    leader.appendDue = true;
+    leader.shouldSendAppends = true;
   } else if (progress.match < core.log.last && progress.matchAtLastHeartbeat === progress.match) {
     // No progress between two heartbeat replies: an append or its reply may have been lost.
     progress.forceAppend = true;
-    leader.appendDue = true;
+    leader.shouldSendAppends = true;
   }
   progress.matchAtLastHeartbeat = progress.match;
   recordRoundAck(core, leader, progress, message.round);
@@ -209,5 +210,5 @@ function recordRoundAck(core: Core, leader: Leader, progress: Progress, round: n
 export function onUnreachable(leader: Leader, progress: Progress): void {
   if (progress.state.kind !== 'replicate') return;
   becomeProbe(progress);
-  leader.appendDue = true;
+  leader.shouldSendAppends = true;
 }

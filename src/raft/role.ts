@@ -82,16 +82,16 @@ export function becomeLeader(core: Core): void {
     // The log may contain an unapplied change, so block new ones until all of it is applied.
     pendingConfIndex: log.last,
     heartbeatElapsed: 0,
-    heartbeatDue: false,
+    shouldSendHeartbeat: false,
     quorumElapsed: 0,
-    appendDue: true,
+    shouldSendAppends: true,
     queuedReads: [],
     round: 0,
     rounds: [],
     transfer: null,
     removal: null,
     idleElapsed: 0,
-    lease: { sent: [], startedAt: null, revoked: false },
+    lease: { unconfirmedRounds: [], startedAt: null, revoked: false },
   };
   transitionTo(core, leader);
   appendEntry(core, leader, 'noop', 0);

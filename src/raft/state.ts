@@ -37,11 +37,13 @@ export interface Follower {
 
 export interface PreCandidate {
   readonly name: 'pre-candidate';
+  /** The replies so far: true if granted. */
   readonly votes: Map<ReplicaId, boolean>;
 }
 
 export interface Candidate {
   readonly name: 'candidate';
+  /** The replies so far: true if granted. */
   readonly votes: Map<ReplicaId, boolean>;
 }
 
@@ -60,7 +62,7 @@ export interface ReadRound {
 export interface Transfer {
   readonly to: ReplicaId;
   elapsed: number;
-  sent: boolean;
+  timeoutNowSent: boolean;
 }
 
 export interface Leader {
@@ -71,10 +73,10 @@ export interface Leader {
   /** No configuration change may be proposed until this index is applied. */
   pendingConfIndex: LogIndex;
   heartbeatElapsed: number;
-  heartbeatDue: boolean;
+  shouldSendHeartbeat: boolean;
   quorumElapsed: number;
   /** The next Ready should check every follower for appends to send. */
-  appendDue: boolean;
+  shouldSendAppends: boolean;
   /** Reads waiting for the next round, or for the no-op to commit. */
   queuedReads: ReadIndexRequest[];
   /** Latest heartbeat round started in this term, or 0. */
@@ -90,7 +92,7 @@ export interface Leader {
 /** Leader lease state (§6.4.1). Unused when leases are disabled. */
 export interface Lease {
   /** Send times of unconfirmed rounds, oldest first. */
-  readonly sent: { readonly round: number; readonly sentAt: Tick }[];
+  readonly unconfirmedRounds: { readonly round: number; readonly sentAt: Tick }[];
   /** Send time of the latest round acknowledged by a quorum, or null if there is no lease. */
   startedAt: Tick | null;
   /** A leadership handoff was started, which disables the lease for the rest of the term. */
@@ -121,7 +123,7 @@ export interface Core {
   /**
    * The pre-vote scheduled after losing the leader connection: its delay and remaining attempts.
    */
-  earlyPreVote: { ticks: number; tries: number } | null;
+  earlyPreVote: { delayTicks: number; attemptsLeft: number } | null;
   mayLead: boolean;
   leaseAllowed: boolean;
   quiesced: boolean;
@@ -150,7 +152,7 @@ export interface ReadyTracker {
   readonly pendingTerms: { readonly lastIssued: number; readonly term: Term }[];
   lastCompleted: number;
   /** The next Ready must write the commit index even if it has no entries. */
-  commitDue: boolean;
+  mustPersistCommit: boolean;
   /** Whether a Ready has carried entries since the last tick. */
   wroteSinceTick: boolean;
   prevSoftState: SoftState;

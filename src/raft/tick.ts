@@ -32,7 +32,7 @@ function tickLeader(core: Core, leader: Leader): void {
   if (++leader.heartbeatElapsed >= heartbeatTicks) {
     leader.heartbeatElapsed = 0;
     // A single replica needs heartbeat rounds only to renew its lease.
-    if (leader.progress.size > 1 || leasesEnabled(core)) leader.heartbeatDue = true;
+    if (leader.progress.size > 1 || leasesEnabled(core)) leader.shouldSendHeartbeat = true;
   }
   if (++leader.quorumElapsed >= electionTicks) {
     leader.quorumElapsed = 0;

@@ -19,12 +19,12 @@ export function startTransfer(core: Core, leader: Leader, to: ReplicaId): Propos
   // A new request replaces the pending transfer. A transfer to the leader itself just cancels it.
   abortTransfer(core, leader, 'superseded by a new request');
   if (to === core.self) return accepted;
-  leader.transfer = { to, elapsed: 0, sent: false };
+  leader.transfer = { to, elapsed: 0, timeoutNowSent: false };
   // Revoke the lease before sending timeout-now, and for the rest of the term: that message may
   // arrive long after the transfer is aborted.
   leader.lease.revoked = true;
   dropLease(leader);
-  leader.appendDue = true;
+  leader.shouldSendAppends = true;
   core.trace({ kind: 'transfer', step: 'started', to, reason: '' });
   maybeSendTimeoutNow(core, leader, progress);
   return accepted;
@@ -33,9 +33,9 @@ export function startTransfer(core: Core, leader: Leader, to: ReplicaId): Propos
 /** Sends timeout-now once the transfer target has the whole log. */
 export function maybeSendTimeoutNow(core: Core, leader: Leader, progress: Progress): void {
   const { transfer } = leader;
-  if (transfer === null || transfer.sent || transfer.to !== progress.replica) return;
+  if (transfer === null || transfer.timeoutNowSent || transfer.to !== progress.replica) return;
   if (progress.match < core.log.last) return;
-  transfer.sent = true;
+  transfer.timeoutNowSent = true;
   send(core, { kind: 'timeout-now', from: core.self, to: transfer.to, term: core.term });
   core.trace({ kind: 'transfer', step: 'timeout-now-sent', to: transfer.to, reason: '' });
 }

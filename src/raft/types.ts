@@ -86,8 +86,8 @@ export type Message =
       readonly kind: 'pre-vote';
       readonly lastIndex: LogIndex;
       readonly lastTerm: Term;
-      /** The pre-vote was triggered by a lost leader connection rather than an election timeout. */
-      readonly hint: boolean;
+      /** Triggered by a lost leader connection, not an election timeout. `hint` in raft.proto. */
+      readonly early: boolean;
     })
   | (MessageHeader & { readonly kind: 'pre-vote-reply'; readonly granted: boolean })
   | (MessageHeader & {
@@ -313,7 +313,7 @@ export type TraceEvent =
       readonly term: Term;
       readonly candidate: ReplicaId;
       readonly granted: boolean;
-      readonly pre: boolean;
+      readonly isPreVote: boolean;
     }
   | {
       readonly kind: 'conflict';

@@ -19,7 +19,7 @@ interface Round {
   readonly index: LogIndex;
   readonly digests: Map<ReplicaId, string>;
   /** Replicas already returned as divergent in this round. */
-  readonly flagged: Set<ReplicaId>;
+  readonly reportedDivergent: Set<ReplicaId>;
 }
 
 export class DigestTracker {
@@ -43,7 +43,7 @@ export class DigestTracker {
 
     let round = this.#rounds.get(group);
     if (round === undefined || index > round.index) {
-      round = { index, digests: new Map(), flagged: new Set() };
+      round = { index, digests: new Map(), reportedDivergent: new Set() };
       this.#rounds.set(group, round);
     }
     if (index < round.index) return [];
@@ -60,9 +60,11 @@ export class DigestTracker {
     const majorityDigest = [...counts].find(([, count]) => count * 2 > voters.length)?.[0];
     if (majorityDigest === undefined) return [];
     const divergent = [...round.digests.entries()]
-      .filter(([replica, digest]) => digest !== majorityDigest && !round.flagged.has(replica))
+      .filter(
+        ([replica, digest]) => digest !== majorityDigest && !round.reportedDivergent.has(replica),
+      )
       .map(([replica]) => replica);
-    for (const replica of divergent) round.flagged.add(replica);
+    for (const replica of divergent) round.reportedDivergent.add(replica);
     return divergent;
   }
 }
@@ -120,7 +122,7 @@ export class ConsistencyChecker {
 
   onDigestReport(report: DigestReport): void {
     const replica = this.#deps.replicas.get(report.group);
-    if (replica === undefined || replica.machine === null) return;
+    if (replica === undefined || replica.stateMachine === null) return;
     const voters = replica.descriptor.members.filter((member) => member.role === 'voter');
     const divergent = this.digests.onReport(
       report,

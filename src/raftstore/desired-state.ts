@@ -40,14 +40,16 @@ export interface DesiredSplit {
 export type DesiredMerge = {
   readonly attempt: number;
   readonly partner: ShardId;
-} & (
+} /** The target should pin its range and membership, which makes its `MergeState` `held`. */ & (
   | {
       readonly phase: 'hold';
       readonly abortedAttempts: number;
     }
   /** The target is held, so the source should freeze. */
   | { readonly phase: 'freeze' }
+  /** The attempt was aborted, so the shard should undo its hold or freeze. */
   | { readonly phase: 'release' }
+  /** The source is frozen and the merge is decided, so the target should absorb it. */
   | { readonly phase: 'commit'; readonly request: CommitMergeRequest }
   /** Waiting for the other shard to act or report. */
   | { readonly phase: 'wait' }

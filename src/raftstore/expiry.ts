@@ -79,15 +79,15 @@ export class ExpiryScheduler {
   }
 
   #expire(replica: Replica): void {
-    const { machine, group } = replica;
-    if (!replica.isLeader || replica.unavailable || machine === null) return;
-    if (isFrozen(machine) || this.#busy.has(group)) return;
+    const { stateMachine, group } = replica;
+    if (!replica.isLeader || replica.unavailable || stateMachine === null) return;
+    if (isFrozen(stateMachine) || this.#busy.has(group)) return;
     const now = this.#deps.clusterClock.now();
-    const next = machine.state.nextExpiry();
+    const next = stateMachine.state.nextExpiry();
     if (next === null || next > now) return;
-    if (machine.locks.isRestoringAny(machine.state.descriptor.range)) return;
+    if (stateMachine.locks.isRestoringAny(stateMachine.state.descriptor.range)) return;
     this.#busy.add(group);
-    machine.state.findExpired(now, EXPIRY_BATCH).then(
+    stateMachine.state.findExpired(now, EXPIRY_BATCH).then(
       (expired) => this.#purge(replica, expired),
       (error: unknown) => {
         this.#busy.delete(group);

@@ -26,6 +26,7 @@ export interface GroupState {
 
 export interface MembershipStep {
   readonly change: ConfChange;
+  /** The node of each replica that the change adds. */
   readonly placed: readonly ReplicaLocation[];
 }
 

@@ -203,6 +203,6 @@ export class MergeApplier {
   #isSourceObsolete({ into, attempt }: CompletedMerge): boolean {
     const target = this.#deps.replicas.get(into);
     if (target === undefined) return this.#deps.lifecycle.hasTombstone(into);
-    return target.machine !== null && isAttemptFinished(target.descriptor.mergeState, attempt);
+    return target.stateMachine !== null && isAttemptFinished(target.descriptor.mergeState, attempt);
   }
 }

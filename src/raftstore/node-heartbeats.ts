@@ -171,7 +171,8 @@ export class NodeHeartbeats {
     const { clusterClock } = this.#deps;
     clusterClock.onHeartbeat(from, heartbeat.wallMs, heartbeat.clusterMs);
     if (!clusterClock.trusted) this.#adjustClock();
-    for (const led of heartbeat.leads ?? []) this.#deps.leaders.update(led.group, from, led.term);
+    for (const led of heartbeat.ledGroups ?? [])
+      this.#deps.leaders.update(led.group, from, led.term);
   }
 
   #adjustClock(): void {
@@ -237,7 +238,7 @@ export class NodeHeartbeats {
       node: this.#deps.node,
       wallMs: clusterClock.referenceTime(),
       clusterMs: clusterClock.trusted ? clusterClock.now() : 0,
-      leads: includeLeadership ? this.#ledGroups() : null,
+      ledGroups: includeLeadership ? this.#ledGroups() : null,
       ...(this.#isEligible ? {} : { ineligible: true as const }),
     };
     for (const peer of new Set([...this.#peers, ...this.#connected])) {
@@ -246,7 +247,7 @@ export class NodeHeartbeats {
     this.#deps.transport.flush();
   }
 
-  #ledGroups(): NodeHeartbeat['leads'] {
+  #ledGroups(): NodeHeartbeat['ledGroups'] {
     const led = [];
     for (const [group, replica] of this.#deps.replicas) {
       // Read role and term from the same view. `replica.isLeader` lags behind the Raft core, which

@@ -99,7 +99,7 @@ export class PreferredLeaders {
     if (now < this.#nextCheckAt) return;
     this.#nextCheckAt = (now + CHECK_INTERVAL_MS) as MonoMs;
     for (const [group, replica] of this.#deps.replicas) {
-      if (!replica.isLeader || replica.machine === null) continue;
+      if (!replica.isLeader || replica.stateMachine === null) continue;
       const to = this.#policy.pickTransferee(
         replica.descriptor,
         replica.view(),

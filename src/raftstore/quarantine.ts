@@ -48,10 +48,10 @@ export class Quarantine {
    */
   async openVerified(group: GroupId, open: () => Promise<StateMachine>): Promise<StateMachine> {
     this.#reasons.delete(group);
-    const machine = await open();
+    const stateMachine = await open();
     const reason = this.#reasons.get(group);
     if (reason !== undefined) throw new RkvError('CORRUPT', reason, { shard: group });
-    return machine;
+    return stateMachine;
   }
 
   add(group: GroupId, reason: string): void {
@@ -93,7 +93,7 @@ export class Quarantine {
     for (const group of this.#deps.health.acceptsAppends ? [] : groups) {
       const replica = this.#deps.replicas.get(group);
       if (replica === undefined || replica.stopped || replica.quarantined) continue;
-      const bytes = replica.machine?.state.counts().bytes ?? 0;
+      const bytes = replica.stateMachine?.state.counts().bytes ?? 0;
       if (bytes > 0) this.#requestSnapshot(group, replica);
     }
   }

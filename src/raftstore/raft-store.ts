@@ -157,9 +157,9 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       transport: deps.transport,
       replica: (group) => this.replicas.get(group),
       isAlive: (node) => this.heartbeats.isAlive(node),
-      openMachine: (group, descriptor) =>
+      openStateMachine: (group, descriptor) =>
         this.quarantine.openVerified(group, async () =>
-          deps.openMachine(group, await deps.store.install(group, descriptor)),
+          deps.openStateMachine(group, await deps.store.install(group, descriptor)),
         ),
       logEvent: deps.logEvent,
       rateLimiter: createRateLimiter(deps.limits.jobBytesPerSecond, deps.clock),

@@ -21,7 +21,7 @@ export class ReadIndexBatcher {
   #startedAt = 0;
   /** Whether the batch started in this event-loop iteration, so that new rounds still join it. */
   #batchOpen = false;
-  #armed = false;
+  #isTimerArmed = false;
 
   /** @param wake - Called when a delayed group may start its round. */
   constructor(clock: Clock, wake: (group: GroupId) => void) {
@@ -71,10 +71,10 @@ export class ReadIndexBatcher {
   }
 
   #arm(ms: number): void {
-    if (this.#armed) return;
-    this.#armed = true;
+    if (this.#isTimerArmed) return;
+    this.#isTimerArmed = true;
     this.#clock.after(Math.ceil(ms), () => {
-      this.#armed = false;
+      this.#isTimerArmed = false;
       this.#release();
     });
   }

@@ -55,17 +55,21 @@ export class ReplicaFactory {
    * @param isBootstrap - Whether its log was created during this start.
    */
   async fromStore(group: GroupId, isBootstrap: boolean): Promise<Replica> {
-    const { store, wal, openMachine } = this.#deps;
+    const { store, wal, openStateMachine } = this.#deps;
     // Release flushed entries now. An idle shard never flushes again, so the WAL would keep
     // rewriting them.
     const { index, term } = store.flushed(group);
     wal.release(group, index, term);
-    return this.fromStateMachine(group, await openMachine(group, store.shard(group)), isBootstrap);
+    return this.fromStateMachine(
+      group,
+      await openStateMachine(group, store.shard(group)),
+      isBootstrap,
+    );
   }
 
-  fromStateMachine(group: GroupId, machine: StateMachine, isBootstrap: boolean): Replica {
+  fromStateMachine(group: GroupId, stateMachine: StateMachine, isBootstrap: boolean): Replica {
     const { wal } = this.#deps;
-    const { descriptor } = machine.state;
+    const { descriptor } = stateMachine.state;
     const logState =
       wal.groupState(group) ?? (isBootstrap ? initialLogState(descriptor) : undefined);
     assert(logState !== undefined, `group ${group} has a descriptor but no log`);
@@ -79,7 +83,7 @@ export class ReplicaFactory {
       applied: storeLost ? logState.lastCompacted.index : descriptor.applied.index,
       members: toRaftMembers(descriptor),
     };
-    const replica = this.#create({ group, self: descriptor.replica }, restored, machine);
+    const replica = this.#create({ group, self: descriptor.replica }, restored, stateMachine);
     if (descriptor.state === 'quarantined' || storeLost) replica.quarantine();
     return replica;
   }
@@ -109,7 +113,7 @@ export class ReplicaFactory {
   #create(
     { group, self }: ReplicaIdentity,
     restored: InitialState,
-    machine: StateMachine | null,
+    stateMachine: StateMachine | null,
   ): Replica {
     const { store, wal, limits, trace } = this.#deps;
     const raft = createRaft(
@@ -122,7 +126,7 @@ export class ReplicaFactory {
       group,
       self,
       raft,
-      machine,
+      stateMachine,
       ...this.#services,
       limits,
       recentLog: (from, to, maxBytes) => wal.cachedEntries(group, from, to, maxBytes),

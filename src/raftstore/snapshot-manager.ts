@@ -25,7 +25,7 @@ export interface SnapshotManagerDeps {
   readonly wal: Log;
   readonly transport: Transport;
   readonly replica: (group: GroupId) => Replica | undefined;
-  readonly openMachine: (group: GroupId, descriptor: Descriptor) => Promise<StateMachine>;
+  readonly openStateMachine: (group: GroupId, descriptor: Descriptor) => Promise<StateMachine>;
   readonly logEvent: (message: string, fields?: Record<string, unknown>) => void;
   /** Throttles snapshots to learners, which no quorum is waiting for. */
   readonly rateLimiter: RateLimiter;
@@ -137,7 +137,7 @@ export class SnapshotManager {
         indexTerm: descriptor.applied.term,
         formatVersion: descriptor.formatVersion,
         descriptor: store.encodeDescriptor(descriptor),
-        dataBytes: replica.machine?.state.counts().bytes ?? 0,
+        dataBytes: replica.stateMachine?.state.counts().bytes ?? 0,
       };
       const chunks = this.#meterChunks(group, to, outgoing.chunks);
       await transport.sendSnapshot(node, header, chunks, () => outgoing.summary());
@@ -156,7 +156,7 @@ export class SnapshotManager {
     const incoming = this.#deps.store.receive(group, header.to, header.descriptor);
     const spaceGuard = new SnapshotSpaceGuard(this.#deps.diskSpace, {
       dataBytes: header.dataBytes,
-      replacedBytes: replica.machine?.state.counts().bytes ?? 0,
+      replacedBytes: replica.stateMachine?.state.counts().bytes ?? 0,
     });
     // Once `finish` starts, an abort must not delete the data: its WAL record may already be
     // durable.
@@ -206,7 +206,7 @@ export class SnapshotManager {
           keepsAbove: false,
           descriptor: encoded,
         },
-        install: () => this.#deps.openMachine(group, descriptor),
+        install: () => this.#deps.openStateMachine(group, descriptor),
         onRejected(reason) {
           incoming.abort().then(() => reject(new Error(reason)), reject);
         },

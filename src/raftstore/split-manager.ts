@@ -47,7 +47,7 @@ export interface SplitEvent {
 export interface SplitManagerDeps
   extends Pick<
     RaftStoreDeps,
-    'clock' | 'wal' | 'store' | 'limits' | 'wrapChildMachine' | 'logEvent' | 'onFatal'
+    'clock' | 'wal' | 'store' | 'limits' | 'wrapChildStateMachine' | 'logEvent' | 'onFatal'
   > {
   readonly replicas: Map<GroupId, Replica>;
   readonly desired: () => DesiredState;
@@ -203,20 +203,20 @@ export class SplitManager {
     for (const listener of this.#listeners) listener(event);
   }
 
-  /** Completes synchronously if the split supplied `machine`, since requests are waiting. */
+  /** Completes synchronously if the split supplied `stateMachine`, as requests are waiting. */
   async #open(
     group: GroupId,
-    machine: StateMachine | null,
+    stateMachine: StateMachine | null,
     shouldCampaign: boolean,
   ): Promise<void> {
     const pending = this.#pendingChildren.get(group);
     if (pending !== undefined) pending.opening = true;
     const replica =
-      machine === null
+      stateMachine === null
         ? await this.#deps.factory.fromStore(group, false)
         : this.#deps.factory.fromStateMachine(
             group,
-            this.#deps.wrapChildMachine(group, machine),
+            this.#deps.wrapChildStateMachine(group, stateMachine),
             false,
           );
     // Quarantine at this point means that a snapshot reset the child's log before the split

@@ -95,9 +95,9 @@ export interface RaftStoreDeps {
   /** The current `notify-keyspace-events` mask. */
   readonly keyspaceEvents: () => number;
   /** Opens the state machine on a replica's stored data. */
-  readonly openMachine: (group: GroupId, store: ShardState) => Promise<StateMachine>;
-  /** Lets the node wrap the state machine of a split child, which bypasses `openMachine`. */
-  readonly wrapChildMachine: (group: GroupId, machine: StateMachine) => StateMachine;
+  readonly openStateMachine: (group: GroupId, store: ShardState) => Promise<StateMachine>;
+  /** Lets the node wrap the state machine of a split child, which bypasses `openStateMachine`. */
+  readonly wrapChildStateMachine: (group: GroupId, stateMachine: StateMachine) => StateMachine;
   readonly logEvent: (message: string, fields?: Record<string, unknown>) => void;
   /** Receives trace events from every group's Raft core. */
   readonly trace?: (group: GroupId, event: TraceEvent) => void;

@@ -158,7 +158,7 @@ describe('wal commands', () => {
     ['dump', WalDump],
   ])('%s exits with the same code as a node starting on that WAL', async (_, command) => {
     const segment = join(home, '000000000001.wal');
-    const position = { number: 1, firstSequence: 1, repeats: false };
+    const position = { number: 1, firstSequence: 1, repeatsLastFrame: false };
     const header = newHeader({ clusterId: 'c', nodeId: 1 }, position);
     await writeFile(segment, encodeSegmentHeader({ ...header, version: FORMAT_VERSION + 1 }));
     const newer = await runCommand(command, [home]);

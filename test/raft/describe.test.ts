@@ -20,8 +20,8 @@ describe('describe', () => {
   it('formats every message kind', () => {
     const log = { lastIndex: at(4), lastTerm: term(2) };
     const all: Message[] = [
-      message('pre-vote', 1, 2, 3, { ...log, hint: false }),
-      message('pre-vote', 1, 2, 3, { ...log, hint: true }),
+      message('pre-vote', 1, 2, 3, { ...log, early: false }),
+      message('pre-vote', 1, 2, 3, { ...log, early: true }),
       message('pre-vote-reply', 2, 1, 3, { granted: true }),
       message('vote', 1, 2, 3, { ...log, forced: false }),
       message('vote', 1, 2, 3, { ...log, forced: true }),
@@ -58,7 +58,7 @@ describe('describe', () => {
     ];
     expect(all.map(describeMessage)).toEqual([
       'pre-vote 1>2 t3 last=4/2',
-      'pre-vote 1>2 t3 last=4/2 hint',
+      'pre-vote 1>2 t3 last=4/2 early',
       'pre-vote-reply 2>1 t3 granted',
       'vote 1>2 t3 last=4/2',
       'vote 1>2 t3 last=4/2 forced',

@@ -22,7 +22,7 @@ function sample(kind: MessageKind, t: number): Message {
   const log = { lastIndex: at(9), lastTerm: term(4) };
   const append = { prevIndex: at(0), prevTerm: term(0), entries: entries([4]), commit: at(0) };
   const all: { [K in MessageKind]: Message } = {
-    'pre-vote': message('pre-vote', 2, 1, t, { ...log, hint: false }),
+    'pre-vote': message('pre-vote', 2, 1, t, { ...log, early: false }),
     'pre-vote-reply': message('pre-vote-reply', 2, 1, t, { granted: false }),
     vote: message('vote', 2, 1, t, { ...log, forced: false }),
     'vote-reply': message('vote-reply', 2, 1, t, { granted: false }),

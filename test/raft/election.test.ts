@@ -308,7 +308,7 @@ describe('early pre-vote after a lost leader connection', () => {
     let ticks = 0;
     for (; net.leaders().length < 2 && ticks < 10; ticks++) net.tick(2).tick(3);
     expect(ticks).toBeLessThanOrEqual(4);
-    expect(net.sent).toContainEqual(expect.stringMatching(/^pre-vote .* hint$/));
+    expect(net.sent).toContainEqual(expect.stringMatching(/^pre-vote .* early$/));
   });
 
   it('is rejected by a follower that is still connected', () => {
@@ -326,7 +326,7 @@ describe('early pre-vote after a lost leader connection', () => {
     net.raft(3).connectionLost();
     net.tick(1).tick(3, 5);
     expect(net.status(3).role).toBe('follower');
-    expect(net.sent.filter((text) => text.endsWith('hint'))).toEqual([]);
+    expect(net.sent.filter((text) => text.endsWith('early'))).toEqual([]);
   });
 
   it('is disabled when leases are enabled', () => {
@@ -336,6 +336,6 @@ describe('early pre-vote after a lost leader connection', () => {
     net.raft(3).connectionLost();
     for (let i = 0; i < 6; i++) net.tick(2).tick(3);
     expect(net.leaders()).toEqual([1]);
-    expect(net.sent.filter((text) => text.endsWith('hint'))).toEqual([]);
+    expect(net.sent.filter((text) => text.endsWith('early'))).toEqual([]);
   });
 });

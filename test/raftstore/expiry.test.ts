@@ -16,7 +16,7 @@ function leaderWith(findExpired: () => Promise<ExpiredKey[]>) {
     isLeader: true,
     group: GROUP,
     stopped: false,
-    machine: {
+    stateMachine: {
       state: { nextExpiry: () => 1, findExpired, descriptor: descriptorWith() },
       locks: { isRestoringAny: () => false },
     },

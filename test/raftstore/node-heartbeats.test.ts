@@ -48,7 +48,7 @@ function setup(nodes: number) {
         node: nodeId(id),
         wallMs: 0,
         clusterMs: 0,
-        leads: null,
+        ledGroups: null,
       });
     }
   };
@@ -130,7 +130,7 @@ describe('a node announces its leadership', () => {
     heartbeats.onLeadershipChanged();
     const before = sent.length;
     clock.runDeferred();
-    expect(sent.slice(before).map(({ leads }) => leads?.length)).toEqual([1, 1, 1]);
+    expect(sent.slice(before).map(({ ledGroups }) => ledGroups?.length)).toEqual([1, 1, 1]);
   });
 
   it('using the Raft core’s current role and term', () => {
@@ -138,7 +138,7 @@ describe('a node announces its leadership', () => {
     replicas.set(1, replica('leader', 7));
     replicas.set(2, replica('follower', 8));
     clock.advance(HEARTBEAT_MS);
-    expect(sent[0]?.leads).toEqual([{ group: 1, term: 7, replica: 4 }]);
+    expect(sent[0]?.ledGroups).toEqual([{ group: 1, term: 7, replica: 4 }]);
   });
 });
 

@@ -41,7 +41,7 @@ describe('appends while disk space is critical', () => {
     const requested: number[] = [];
     const replica = (bytes: number) => ({
       self: 3,
-      machine: { state: { counts: () => ({ bytes }) } },
+      stateMachine: { state: { counts: () => ({ bytes }) } },
     });
     const replicas = new Map([1, 2, 3].map((group) => [groupId(group), replica(group - 1)]));
     const health = { acceptsAppends: false };

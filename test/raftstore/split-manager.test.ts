@@ -44,7 +44,7 @@ it.each([true, false])(
       wal: { groupState: () => null },
       clock: { defer: () => undefined },
       logEvent: () => undefined,
-      wrapChildMachine: (_group: number, machine: StateMachine) => machine,
+      wrapChildStateMachine: (_group: number, stateMachine: StateMachine) => stateMachine,
       onFatal: expect.unreachable,
     };
     // The factory quarantines a replica whose applied index is below its log compaction point.

@@ -162,7 +162,7 @@ describe('a membership change', () => {
     lagging?.start();
     const laggingReplica = (): Replica | undefined =>
       lagging?.running?.raftStore?.replicas.get(GROUP);
-    await until(cluster, () => laggingReplica()?.machine?.state.descriptor.membersEpoch === 2);
+    await until(cluster, () => laggingReplica()?.stateMachine?.state.descriptor.membersEpoch === 2);
     expect(cluster.coverage.get('logged: snapshot installed')).toBeGreaterThan(0);
     expect(laggingReplica()?.raft.status().members.learners).toEqual([first]);
     votersPerReplica(cluster);

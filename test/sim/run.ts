@@ -266,7 +266,7 @@ export class Run {
     const raftStores = this.cluster.nodes.map((node) => node.running?.raftStore);
     return raftStores.flatMap((raftStore) =>
       [...(raftStore?.replicas.values() ?? [])]
-        .filter(({ group, machine }) => group !== 0 && machine !== null)
+        .filter(({ group, stateMachine }) => group !== 0 && stateMachine !== null)
         .map(({ descriptor }) => descriptor.range),
     );
   }

@@ -68,7 +68,9 @@ it('quarantines and rebuilds a replica whose snapshot is corrupted during instal
       laggingReplica()?.quarantined === false &&
       laggingReplica()?.applied === leader()?.view().commit,
   );
-  expect(laggingReplica()?.machine?.state.digest()).toBe(leader()?.machine?.state.digest());
+  expect(laggingReplica()?.stateMachine?.state.digest()).toBe(
+    leader()?.stateMachine?.state.digest(),
+  );
   expect(cluster.violation).toBeNull();
 });
 

@@ -126,8 +126,9 @@ export class BackupPart {
 
   #describe(group: GroupId): CapturedShard {
     const replica = this.#deps.raftStore.replicas.get(group);
-    if (!replica?.machine || replica.unavailable) throw notReady(`shard ${group} is unavailable`);
-    const { state, locks } = replica.machine;
+    if (!replica?.stateMachine || replica.unavailable)
+      throw notReady(`shard ${group} is unavailable`);
+    const { state, locks } = replica.stateMachine;
     const { range, rangeEpoch, revision, mergeState } = state.descriptor;
     // The target of the merge may already be writing to a frozen shard's buckets.
     if (mergeState.kind === 'frozen') throw notReady(`shard ${group} is being merged`);

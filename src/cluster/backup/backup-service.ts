@@ -26,6 +26,7 @@ export interface BackupServiceDeps extends BackupPartDeps {
   readonly randomBytes: (length: number) => Uint8Array;
 }
 
+/** Each `step` calls the `BackupPart` method of the same name on the receiving node. */
 type PartRequest = { readonly id: string } & (
   | { readonly step: 'capture'; readonly pauseMs: number }
   | { readonly step: 'read'; readonly index: number }

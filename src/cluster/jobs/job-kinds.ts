@@ -275,12 +275,12 @@ const replace: JobHandler<'replace'> = {
         return { do: 'wait', reason: `waiting for node ${id} to rejoin with a new disk` };
       return placementStep(metadata, hosted, placementWithout(hosted, id));
     }
-    const votes = mayVote(node);
+    const canVote = mayVote(node);
     const underReplicated = findShards(metadata, shards)
-      .filter((shard) => !votes || !isFullyReplicated(metadata, shard))
+      .filter((shard) => !canVote || !isFullyReplicated(metadata, shard))
       .find(({ members }) => !members.some((replica) => replica.node === id));
     if (underReplicated === undefined) return { do: 'finish' };
-    const restored = { node: id, role: votes ? 'voter' : 'learner' } as const;
+    const restored = { node: id, role: canVote ? 'voter' : 'learner' } as const;
     return placementStep(metadata, underReplicated, [
       ...currentPlacement(underReplicated),
       restored,

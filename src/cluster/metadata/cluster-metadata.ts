@@ -91,7 +91,7 @@ export interface MergeRecord {
   /** Increases across all merges, so that entries from older attempts can be ignored. */
   readonly attempt: number;
   readonly job: number;
-  /** Number of earlier aborted attempts of the same job. */
+  /** Earlier aborted attempts of the same job: a count, whereas `attempt` is an ID. */
   readonly tries: number;
   readonly target: number;
   readonly source: number;

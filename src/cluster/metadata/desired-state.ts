@@ -46,9 +46,9 @@ function desiredMetaGroupPlacement(raftStore: RaftStore, { nodes }: ClusterMetad
   const voters = new Set<number>();
   for (const { node, role } of members) if (role === 'voter') voters.add(node);
   return metaGroupPlacement(nodes, {
-    votes: (node) => voters.has(node),
-    alive: (node) => raftStore.heartbeats.isAlive(nodeId(node)),
-    lost: (node) => raftStore.heartbeats.isDead(nodeId(node)),
+    isVoter: (node) => voters.has(node),
+    isAlive: (node) => raftStore.heartbeats.isAlive(nodeId(node)),
+    isDead: (node) => raftStore.heartbeats.isDead(nodeId(node)),
   });
 }
 
@@ -69,6 +69,6 @@ function desiredMergeStep(
   }
   if (isTarget) return { ...common, phase: 'hold', abortedAttempts };
   const { mergeState } = findShard(metadata, target) ?? { mergeState: null };
-  const held = mergeState?.kind === 'held' && mergeState.attempt === attempt;
-  return { ...common, phase: held ? 'freeze' : 'wait' };
+  const isTargetHeld = mergeState?.kind === 'held' && mergeState.attempt === attempt;
+  return { ...common, phase: isTargetHeld ? 'freeze' : 'wait' };
 }

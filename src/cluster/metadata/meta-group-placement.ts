@@ -11,11 +11,11 @@ const MIN_FAULT_TOLERANT_VOTERS = 3;
 
 export interface NodeHealth {
   /** Whether the node is currently a voter of the metadata group. */
-  readonly votes: (node: number) => boolean;
+  readonly isVoter: (node: number) => boolean;
   /** Whether the node sends heartbeats. */
-  readonly alive: (node: number) => boolean;
+  readonly isAlive: (node: number) => boolean;
   /** Whether the node has been down long enough to be replaced as a voter. */
-  readonly lost: (node: number) => boolean;
+  readonly isDead: (node: number) => boolean;
 }
 
 /**
@@ -30,7 +30,7 @@ export function metaGroupPlacement(
   const staying = allNodes.filter(({ lifecycle }) => lifecycle !== 'draining');
   const preferredCount = effectiveReplicationFactor(staying.filter(mayVote).length, MAX_VOTERS);
   // Keep a voter on a `votes=no` node if the metadata would otherwise depend on a single node.
-  const possibleVoters = staying.filter((node) => mayVote(node) || health.votes(node.id)).length;
+  const possibleVoters = staying.filter((node) => mayVote(node) || health.isVoter(node.id)).length;
   const count = Math.max(
     preferredCount,
     effectiveReplicationFactor(possibleVoters, MIN_FAULT_TOLERANT_VOTERS),
@@ -44,21 +44,21 @@ function chooseVoters(
   health: NodeHealth,
   count: number,
 ): readonly NodeRecord[] {
-  const { votes, alive, lost } = health;
+  const { isVoter, isAlive, isDead } = health;
   const serving = nodes.filter((node) => node.lifecycle === 'serving' && mayVote(node));
-  const eligible = serving.filter(({ id }) => (votes(id) ? !lost(id) : alive(id)));
-  const currentVoters = nodes.filter(({ id }) => votes(id));
+  const eligible = serving.filter(({ id }) => (isVoter(id) ? !isDead(id) : isAlive(id)));
+  const currentVoters = nodes.filter(({ id }) => isVoter(id));
   // With too few candidates, keeping the current voters is safer.
   if (eligible.length < count) return currentVoters;
   // When shrinking, prefer live nodes. Otherwise the smaller group might have no quorum.
-  const isShrinking = eligible.filter(({ id }) => votes(id)).length > count;
+  const isShrinking = eligible.filter(({ id }) => isVoter(id)).length > count;
   const votersPerZone = new Map<string, number>();
   const chosen: NodeRecord[] = [];
   while (chosen.length < count) {
     const rank = (node: NodeRecord): readonly number[] => [
-      isShrinking && !alive(node.id) ? 1 : 0,
+      isShrinking && !isAlive(node.id) ? 1 : 0,
       votersPerZone.get(zoneLabel(node)) ?? 0,
-      votes(node.id) ? 0 : 1,
+      isVoter(node.id) ? 0 : 1,
       node.id,
     ];
     const best = eligible

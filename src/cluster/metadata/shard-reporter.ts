@@ -46,7 +46,7 @@ export class ShardReporter {
   async report(): Promise<void> {
     const { raftStore, meta } = this.#deps;
     for (const [group, replica] of raftStore.replicas) {
-      if (group === META_GROUP || !replica.isLeader || replica.machine === null) continue;
+      if (group === META_GROUP || !replica.isLeader || replica.stateMachine === null) continue;
       // Skip shards that have been merged away.
       const isMerged = meta.metadata.merged.some(({ shard }) => shard === group);
       const report = toShardReport(replica.descriptor);

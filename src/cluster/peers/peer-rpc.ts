@@ -219,7 +219,7 @@ function tryDecodeResponse(body: Uint8Array): RouteResult | null {
 export class PeerClient implements PeerRpc {
   readonly #transport: Transport;
   /** Number of client commands forwarded since this node started. */
-  forwarded = 0;
+  forwardedCommands = 0;
 
   constructor(transport: Transport) {
     this.#transport = transport;
@@ -231,7 +231,7 @@ export class PeerClient implements PeerRpc {
     timeoutMs: number,
     done: (response: RouteResult) => void,
   ): void {
-    this.forwarded++;
+    this.forwardedCommands++;
     const body = encodeForward(forward, timeoutMs);
     this.#transport.request(to, METHOD.forward, body, timeoutMs, (failure, response) => {
       const decoded = failure === null ? tryDecodeResponse(response) : null;

@@ -120,7 +120,7 @@ function partSender(
       read: request.read,
       deadline: request.deadline,
       onRepartition,
-      onEscalate: (tries) => void coordinator.execute(request, tries).then(done),
+      onEscalate: (parent) => void coordinator.execute(request, parent).then(done),
       done,
     }).run();
 }

@@ -57,7 +57,10 @@ const localShard = (replica: Replica, { health }: RaftStore): LocalShard => ({
   get readable() {
     // Nothing is applied while the disk is stalled.
     return (
-      !health.diskStalled && !replica.quarantined && !replica.stopped && replica.machine !== null
+      !health.diskStalled &&
+      !replica.quarantined &&
+      !replica.stopped &&
+      replica.stateMachine !== null
     );
   },
   write: (pending) => replica.write(pending),

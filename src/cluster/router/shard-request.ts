@@ -63,7 +63,7 @@ export class ShardRequest {
   #mayBeApplied = false;
   /** A follower found a lock. The leader is the first to learn of its release. */
   #readsAtLeader = false;
-  #tries = 0;
+  #attempts = 0;
   #changeCountAtLastTry = 0;
   /** End of the `LOCAL_WAIT_MS` period, or 0 if it has not started. */
   #waitUntil = 0 as MonoMs;
@@ -77,7 +77,7 @@ export class ShardRequest {
   run(): void {
     const { routing } = this.#deps;
     const { bucket, access, deadline, command, onRepartition } = this.#request;
-    if (this.#tries > 0) {
+    if (this.#attempts > 0) {
       const now = routing.monotonic();
       const isStuck = now >= this.#waitUntil && routing.isIsolated() && !this.#isOutcomeUnknown;
       if (now >= deadline || isStuck) {
@@ -85,11 +85,11 @@ export class ShardRequest {
         return;
       }
     }
-    this.#tries++;
+    this.#attempts++;
     this.#changeCountAtLastTry = this.#deps.changeCount();
     const route = routing.route(bucket);
     const parts =
-      onRepartition !== null && this.#tries > 1 ? partitionCommand(routing, command) : NO_PARTS;
+      onRepartition !== null && this.#attempts > 1 ? partitionCommand(routing, command) : NO_PARTS;
     if (route === null) this.#retry();
     else if (parts.length > 1) this.#delegateToParts(parts);
     else if (this.#isCrossShard(route)) this.#escalate('spans-shards');
@@ -201,7 +201,7 @@ export class ShardRequest {
       this.#relay(route, forward);
     } else if (node === routing.node && local !== null) {
       // A follower may lag for a long time, so limit the first wait and then try the leader.
-      const waitsUntilDeadline = local.isLeader || this.#tries > 1;
+      const waitsUntilDeadline = local.isLeader || this.#attempts > 1;
       if (!waitsUntilDeadline) this.#waitUntil = (routing.monotonic() + LOCAL_WAIT_MS) as MonoMs;
       const waitUntil = waitsUntilDeadline ? deadline : this.#waitUntil;
       const pending = { command, mode, deadline, waitUntil, done: this.#onResponse };
@@ -215,7 +215,7 @@ export class ShardRequest {
 
   /** Retrying on the local replica is pointless while it has no leader to ask for a read index. */
   #knowsNoLeader({ group }: ShardRoute): boolean {
-    return this.#tries > 1 && this.#deps.routing.leader(group) === null;
+    return this.#attempts > 1 && this.#deps.routing.leader(group) === null;
   }
 
   /** Picks the nearest replica that can serve the read mode. Retries prefer the leader. */
@@ -227,16 +227,16 @@ export class ShardRequest {
     if (this.#request.read.kind === 'follower') {
       if (localNode !== null && !local?.isLeader) return localNode;
       const others = route.nodes.filter((node) => node !== leader && routing.alive(node));
-      return others[this.#tries % Math.max(1, others.length)] ?? leader ?? localNode;
+      return others[this.#attempts % Math.max(1, others.length)] ?? leader ?? localNode;
     }
     if (this.#request.read.kind === 'lease') return leader ?? localNode;
     // Stale reads need no leader. Alternate between the local replica and each remote one.
     if (this.#request.read.kind === 'stale') {
-      if (localNode !== null && this.#tries % 2 === 1) return localNode;
+      if (localNode !== null && this.#attempts % 2 === 1) return localNode;
       const others = route.nodes.filter((node) => node !== routing.node && routing.alive(node));
-      return others[(this.#tries >> 1) % Math.max(1, others.length)] ?? localNode;
+      return others[(this.#attempts >> 1) % Math.max(1, others.length)] ?? localNode;
     }
-    if (localNode !== null && this.#tries === 1) return localNode;
+    if (localNode !== null && this.#attempts === 1) return localNode;
     return leader ?? localNode;
   }
 

@@ -112,14 +112,14 @@ export class GroupReporter {
 
   groups(): GroupReport[] {
     return [...this.#raftStore.replicas.values()]
-      .filter((replica) => replica.machine !== null)
+      .filter((replica) => replica.stateMachine !== null)
       .map((replica) => this.#group(replica));
   }
 
   #group(replica: Replica): GroupReport {
     const view = replica.view();
     const { descriptor } = replica;
-    const counts = replica.machine?.state.counts() ?? { keys: 0, bytes: 0 };
+    const counts = replica.stateMachine?.state.counts() ?? { keys: 0, bytes: 0 };
     const rates = this.#rates.sample(replica);
     return {
       group: replica.group,

@@ -58,11 +58,12 @@ export interface AttemptOptions {
   readonly footprint: Footprint;
   readonly read: ReadMode;
   readonly deadline: MonoMs;
-  /** Null to read without locks. `waits` locks the footprint in bucket order, waiting for holders. */
+  /** Null to read without locks. */
   readonly locking: {
     readonly txn: TxnRef;
     readonly isShared: boolean;
-    readonly waits: boolean;
+    /** Locks the footprint in bucket order, waiting for the current holders. */
+    readonly waitsForLocks: boolean;
   } | null;
 }
 
@@ -144,16 +145,16 @@ export class Attempt {
     const { locking, command, deadline } = this.#options;
     if (locking === null) throw CONFLICT;
     // Only the first acquisition is in bucket order. Waiting in a later one could deadlock.
-    const waits = locking.waits && this.lockedBuckets.size === 0;
+    const waitsForLocks = locking.waitsForLocks && this.lockedBuckets.size === 0;
     const items = lockItems(keys, [...ranges.values()]);
     for (const [bucket] of items) this.lockedBuckets.add(bucket);
     return this.#deps.shards.send(
       {
         name: 'txn.lock',
         alias: growsData(command) ? LOCK_TO_GROW : 'txn.lock',
-        header: [locking.txn, locking.isShared, waits],
+        header: [locking.txn, locking.isShared, waitsForLocks],
         deadline,
-        isSequential: waits,
+        isSequential: waitsForLocks,
         onResult: (result, locked) => {
           this.latestLogTime = Math.max(this.latestLogTime, result[0]);
           if (result.length === 1) throw CONFLICT;

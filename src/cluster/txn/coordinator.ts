@@ -188,7 +188,7 @@ export class Coordinator {
       primaryBucket(getSpec(command), command),
       (Math.max(routing.clusterNow(), txn.latestLogTime) + txn.leaseMs) as EpochMs,
     ];
-    const locking = { txn: ref, isShared: isReadOnly, waits: txn.isContended };
+    const locking = { txn: ref, isShared: isReadOnly, waitsForLocks: txn.isContended };
     const attempt = new Attempt(this.#deps, { ...txn, read: LINEARIZABLE, deadline, locking });
     const { source } = attempt;
     let result: HandlerResult;

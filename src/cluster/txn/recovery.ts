@@ -13,8 +13,8 @@ export function startTxnRecovery(
   const sweep = (): void => {
     timer = clock.after(SWEEP_INTERVAL_MS, sweep);
     resolver.recover(
-      [...raftStore.replicas.values()].flatMap(({ isLeader, unavailable, machine }) =>
-        isLeader && !unavailable && machine !== null ? [machine.locks] : [],
+      [...raftStore.replicas.values()].flatMap(({ isLeader, unavailable, stateMachine }) =>
+        isLeader && !unavailable && stateMachine !== null ? [stateMachine.locks] : [],
       ),
     );
   };

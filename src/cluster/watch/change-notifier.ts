@@ -156,7 +156,8 @@ export class ChangeNotifier {
 
   async #serve(known: ShardVersion): Promise<Changes | null> {
     const changes = this.#changesSince(known);
-    const listeners = this.#deps.raftStore.replicas.get(known.group)?.machine?.watches.listeners;
+    const listeners = this.#deps.raftStore.replicas.get(known.group)?.stateMachine?.watches
+      .listeners;
     if (listeners === undefined || changes?.selectors?.length !== 0) return changes;
     await new Promise<void>((resolve) => {
       const finish = (): void => {
@@ -177,12 +178,14 @@ export class ChangeNotifier {
     const { raftStore, routing } = this.#deps;
     const { group } = known;
     const replica = raftStore.replicas.get(group);
-    if (!replica?.isLeader || replica.unavailable || replica.machine === null) return null;
+    if (!replica?.isLeader || replica.unavailable || replica.stateMachine === null) return null;
     const { range, rangeEpoch, revision, mergeState } = replica.descriptor;
     if (this.#isClosed || routing.isIsolated() || mergeState.kind === 'frozen') return null;
     if (rangeEpoch < known.rangeEpoch || revision < known.revision) return null;
     const selectors =
-      rangeEpoch === known.rangeEpoch ? replica.machine.watches.changedSince(known.revision) : null;
+      rangeEpoch === known.rangeEpoch
+        ? replica.stateMachine.watches.changedSince(known.revision)
+        : null;
     return { group, rangeEpoch, revision, range, selectors };
   }
 }

@@ -8,7 +8,7 @@ import type { LogIndex, MonoMs } from '../../common/ids.js';
 import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 
 export interface ApplierDeps {
-  machine(): StateMachine | null;
+  stateMachine(): StateMachine | null;
   /** Returns the cached entry, or undefined if it must be fetched. */
   entry(index: LogIndex): CommittedEntry | undefined;
   /** Loads at least one entry, starting at `from`, into the cache. */
@@ -93,8 +93,8 @@ export class Applier {
 
   /** @param startedAt - Start of the time budget. */
   #run(startedAt: MonoMs): void {
-    const machine = this.#deps.machine();
-    if (machine === null || !this.hasWork) return;
+    const stateMachine = this.#deps.stateMachine();
+    if (stateMachine === null || !this.hasWork) return;
     const from = this.#applied;
     const end = startedAt + this.#limits.runMs;
     let commands = 0;
@@ -111,12 +111,12 @@ export class Applier {
       }
       this.#blocked = this.#deps.mustWait(entry);
       if (this.#blocked) break;
-      const loading = this.#deps.prepare(entry) ?? machine.prefetch(entry);
+      const loading = this.#deps.prepare(entry) ?? stateMachine.prefetch(entry);
       if (loading !== undefined) {
-        this.#await(loading, () => this.#applySingle(machine, entry));
+        this.#await(loading, () => this.#applySingle(stateMachine, entry));
         break;
       }
-      commands += this.#apply(machine, entry);
+      commands += this.#apply(stateMachine, entry);
     }
     if (this.#applied > from) this.#deps.onBatchApplied(this.#applied);
   }
@@ -144,14 +144,14 @@ export class Applier {
     );
   }
 
-  #applySingle(machine: StateMachine, entry: CommittedEntry): void {
-    this.#apply(machine, entry);
+  #applySingle(stateMachine: StateMachine, entry: CommittedEntry): void {
+    this.#apply(stateMachine, entry);
     this.#deps.onBatchApplied(this.#applied);
   }
 
-  #apply(machine: StateMachine, entry: CommittedEntry): number {
+  #apply(stateMachine: StateMachine, entry: CommittedEntry): number {
     assert(entry.index === this.#applied + 1, 'entries must be applied in index order');
-    const applied = machine.apply(entry);
+    const applied = stateMachine.apply(entry);
     this.#applied = entry.index;
     this.#deps.onEntryApplied(entry, applied);
     return 1 + (applied.payload?.kind === 'writes' ? applied.payload.batches.length : 0);

@@ -38,15 +38,21 @@ export class PendingProposals<A> {
 
   /**
    * Completes the proposals up to `index`. `resultAt(i)` is the result of the entry's i-th command;
-   * overwritten proposals get `lost`.
+   * overwritten proposals get `overwrittenResult`.
    */
-  onApplied(index: LogIndex, term: Term, count: number, resultAt: (i: number) => A, lost: A): void {
+  onApplied(
+    index: LogIndex,
+    term: Term,
+    count: number,
+    resultAt: (i: number) => A,
+    overwrittenResult: A,
+  ): void {
     for (;;) {
       const proposal = this.#proposals[0];
       if (proposal === undefined || proposal.index > index) return;
       this.#proposals.shift();
       if (proposal.index < index || proposal.term !== term) {
-        for (const waiter of proposal.waiters) waiter?.done(lost);
+        for (const waiter of proposal.waiters) waiter?.done(overwrittenResult);
         continue;
       }
       assert(proposal.waiters.length === count, 'expected one outcome per command');

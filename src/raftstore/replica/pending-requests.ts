@@ -27,7 +27,7 @@ export interface ReplicaStatus {
   /** Whether the replica is stopped, quarantined or has no state machine. */
   readonly unavailable: boolean;
   readonly applied: LogIndex;
-  readonly machine: StateMachine | null;
+  readonly stateMachine: StateMachine | null;
 }
 
 export interface PendingRequestsDeps
@@ -63,7 +63,7 @@ export class PendingRequests {
     this.#reads = new ReadQueue(limits, {
       isLeader: () => replica.isLeader,
       onLockWait: () => this.lockWaits++,
-      machine: () => replica.machine,
+      stateMachine: () => replica.stateMachine,
       applied: () => replica.applied,
       monotonic: () => clock.monotonic(),
       clusterNow: () => clusterClock.now(),
@@ -86,12 +86,12 @@ export class PendingRequests {
   }
 
   write(pending: PendingWrite): void {
-    const { isLeader, unavailable, machine } = this.#deps.replica;
-    if (!isLeader || unavailable || machine === null) {
+    const { isLeader, unavailable, stateMachine } = this.#deps.replica;
+    if (!isLeader || unavailable || stateMachine === null) {
       pending.done({ kind: 'not-leader' });
       return;
     }
-    if (isFrozen(machine)) {
+    if (isFrozen(stateMachine)) {
       pending.done({ kind: 'moved' });
       return;
     }
@@ -104,24 +104,24 @@ export class PendingRequests {
       this.#writeCount++;
       this.loadSampler.record(pending.write.command);
     }
-    this.#writes ??= this.#createWriteQueue(machine);
+    this.#writes ??= this.#createWriteQueue(stateMachine);
     if (this.#writes.add(pending)) this.#deps.wake();
     else pending.done({ kind: 'refused', code: 'OVERLOADED' });
   }
 
   pauseWrites(): WritePause | null {
-    const { isLeader, unavailable, machine } = this.#deps.replica;
-    if (!isLeader || unavailable || machine === null) return null;
-    this.#writes ??= this.#createWriteQueue(machine);
+    const { isLeader, unavailable, stateMachine } = this.#deps.replica;
+    if (!isLeader || unavailable || stateMachine === null) return null;
+    this.#writes ??= this.#createWriteQueue(stateMachine);
     return this.#writes.pause();
   }
 
-  #createWriteQueue(machine: StateMachine): WriteQueue {
+  #createWriteQueue(stateMachine: StateMachine): WriteQueue {
     const { raft, clock, limits, clusterVersion, wake, fail } = this.#deps;
     const { lastIndex } = raft.status();
     const monotonic = (): MonoMs => clock.monotonic();
     return new WriteQueue({
-      machine,
+      stateMachine,
       lastIndex,
       limits,
       clusterVersion,
@@ -190,7 +190,7 @@ export class PendingRequests {
       if (BARRIERS.has(payload.kind)) writes?.setBarrier(proposal.index);
       return proposal;
     };
-    const now = Math.max(clusterClock.now(), writes?.machine.clusterTime ?? 0) as EpochMs;
+    const now = Math.max(clusterClock.now(), writes?.stateMachine.clusterTime ?? 0) as EpochMs;
     if (writes !== null) {
       if (this.#shouldEvaluate(writes) && !this.#deps.postponeCommands())
         writes.evaluate({

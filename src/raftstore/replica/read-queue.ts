@@ -40,7 +40,7 @@ const MAX_LOCK_WAITS = 2;
 export interface ReadQueueDeps {
   isLeader(): boolean;
   onLockWait(): void;
-  machine(): StateMachine | null;
+  stateMachine(): StateMachine | null;
   applied(): LogIndex;
   monotonic(): MonoMs;
   clusterNow(): EpochMs;
@@ -64,8 +64,8 @@ export interface ReadQueueDeps {
 /**
  * A frozen shard serves nothing, since the merge target may already have newer values of its keys.
  */
-export const isFrozen = (machine: StateMachine | null): boolean =>
-  machine?.state.descriptor.mergeState.kind === 'frozen';
+export const isFrozen = (stateMachine: StateMachine | null): boolean =>
+  stateMachine?.state.descriptor.mergeState.kind === 'frozen';
 
 export class ReadQueue {
   readonly #limits: ReplicaLimits;
@@ -154,7 +154,7 @@ export class ReadQueue {
   }
 
   #runUnlocked(): void {
-    const table = this.#deps.machine()?.locks;
+    const table = this.#deps.stateMachine()?.locks;
     for (const parked of this.#parked.splice(0)) {
       if (!this.#deps.isLeader()) parked.read.done({ kind: 'not-leader' });
       else if (parked.locks.some((lock) => table?.isHeld(lock))) this.#parked.push(parked);
@@ -163,16 +163,16 @@ export class ReadQueue {
   }
 
   #park(read: PendingRead, locks: readonly Lock[]): void {
-    const machine = this.#deps.machine();
+    const stateMachine = this.#deps.stateMachine();
     const lockWaits = (read.lockWaits ?? 0) + 1;
-    if (machine === null || !this.#deps.isLeader()) read.done({ kind: 'locked' });
+    if (stateMachine === null || !this.#deps.isLeader()) read.done({ kind: 'locked' });
     else if (lockWaits > MAX_LOCK_WAITS) read.done({ kind: 'needs-coordinator' });
     else if (this.#parked.length >= this.#limits.maxWaitingRequests)
       read.done({ kind: 'refused', code: 'OVERLOADED' });
     else {
       if (lockWaits === 1) this.#deps.onLockWait();
       // A merge would bring locks that the read has not waited for.
-      const rangeEpoch = read.rangeEpoch ?? machine.state.descriptor.rangeEpoch;
+      const rangeEpoch = read.rangeEpoch ?? stateMachine.state.descriptor.rangeEpoch;
       this.#parked.push({ read: { ...read, lockWaits, rangeEpoch }, locks });
     }
   }
@@ -197,7 +197,7 @@ export class ReadQueue {
 
   #updateFreshness(startedAt: MonoMs): void {
     const isNewer = this.#freshAsOf === null || startedAt > this.#freshAsOf;
-    if (isNewer && !isFrozen(this.#deps.machine())) this.#freshAsOf = startedAt;
+    if (isNewer && !isFrozen(this.#deps.stateMachine())) this.#freshAsOf = startedAt;
   }
 
   /** Runs at least one read and returns the number run. */
@@ -213,18 +213,18 @@ export class ReadQueue {
 
   /** Executes a read. `timeAdvanced` is true if log time was already advanced for it. */
   run(read: PendingRead, timeAdvanced: boolean): void {
-    const machine = this.#deps.machine();
-    if (machine === null) {
+    const stateMachine = this.#deps.stateMachine();
+    if (stateMachine === null) {
       read.done({ kind: 'not-leader' });
       return;
     }
-    if (isFrozen(machine)) {
+    if (isFrozen(stateMachine)) {
       read.done({ kind: 'moved' });
       return;
     }
     let result: ReadResult | Promise<ReadResult>;
     try {
-      result = machine.read(read.command, {
+      result = stateMachine.read(read.command, {
         now: this.#deps.clusterNow(),
         wallOffsetMs: this.#deps.wallOffsetMs(),
         keyspaceEvents: this.#deps.keyspaceEvents(),
@@ -265,7 +265,7 @@ export class ReadQueue {
     // Epochs only increase, so a match now means that the range was unchanged throughout the read.
     const { rangeEpoch } = read;
     const epochChanged = (): boolean =>
-      rangeEpoch !== this.#deps.machine()?.state.descriptor.rangeEpoch;
+      rangeEpoch !== this.#deps.stateMachine()?.state.descriptor.rangeEpoch;
     read.done(rangeEpoch !== undefined && epochChanged() ? { kind: 'moved' } : result);
   }
 

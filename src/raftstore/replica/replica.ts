@@ -51,7 +51,7 @@ export class Replica implements ReplicaStatus {
   };
   readonly locations = new ReplicaLocations(() => this.descriptor);
   readonly #readyQueue: ReadyQueue;
-  #machine: StateMachine | null;
+  #stateMachine: StateMachine | null;
   /** Used while there is no state machine: before initialization or during a snapshot install. */
   #fallbackDescriptor: Descriptor | null = null;
   #isLeader = false;
@@ -71,8 +71,9 @@ export class Replica implements ReplicaStatus {
     this.self = deps.self;
     this.raft = deps.raft;
     this.#deps = deps;
-    this.#machine = deps.machine;
-    if (deps.machine === null) this.#fallbackDescriptor = emptyDescriptor(deps.group, deps.self);
+    this.#stateMachine = deps.stateMachine;
+    if (deps.stateMachine === null)
+      this.#fallbackDescriptor = emptyDescriptor(deps.group, deps.self);
     this.#cache = new EntryCache(deps.limits.maxUnappliedBytes);
     const { group, raft, scheduler, transport, observer, readLog, recentLog } = deps;
     this.#sender = new MessageSender({
@@ -96,10 +97,10 @@ export class Replica implements ReplicaStatus {
       onAccepted: () => this.#applier.pause(),
       onInstallStart: () => {
         this.#fallbackDescriptor = this.descriptor;
-        this.#machine = null;
+        this.#stateMachine = null;
         this.#requests.abandonWrites();
       },
-      onInstalled: (machine, index) => this.#onInstalled(machine, index),
+      onInstalled: (stateMachine, index) => this.#onInstalled(stateMachine, index),
     });
     this.#requests = new PendingRequests({
       ...deps,
@@ -110,7 +111,7 @@ export class Replica implements ReplicaStatus {
     });
     this.#applier = new Applier(
       {
-        machine: () => this.#machine,
+        stateMachine: () => this.#stateMachine,
         entry: (index) => this.#cache.get(index, null),
         fetch: (from, to) => this.#fetchForApply(from, to),
         mustWait: (entry) =>
@@ -129,7 +130,7 @@ export class Replica implements ReplicaStatus {
         fail: this.#fail,
       },
       deps.limits,
-      deps.machine?.state.descriptor.applied.index ?? raft.status().applied,
+      deps.stateMachine?.state.descriptor.applied.index ?? raft.status().applied,
     );
   }
 
@@ -138,11 +139,11 @@ export class Replica implements ReplicaStatus {
   }
 
   get descriptor(): Descriptor {
-    return this.#machine?.state.descriptor ?? must(this.#fallbackDescriptor, 'descriptor');
+    return this.#stateMachine?.state.descriptor ?? must(this.#fallbackDescriptor, 'descriptor');
   }
 
-  get machine(): StateMachine | null {
-    return this.#machine;
+  get stateMachine(): StateMachine | null {
+    return this.#stateMachine;
   }
 
   get applied(): LogIndex {
@@ -155,7 +156,7 @@ export class Replica implements ReplicaStatus {
 
   /** Whether the replica is stopped, quarantined or has no state machine. */
   get unavailable(): boolean {
-    return this.#stopped || this.#quarantined || this.#machine === null;
+    return this.#stopped || this.#quarantined || this.#stateMachine === null;
   }
 
   get traffic(): PendingRequests['traffic'] {
@@ -293,13 +294,13 @@ export class Replica implements ReplicaStatus {
     else this.#installer.complete().then(durable, onInstallError).catch(this.#fail);
   }
 
-  #onInstalled(machine: StateMachine, index: LogIndex): void {
-    this.#machine = machine;
+  #onInstalled(stateMachine: StateMachine, index: LogIndex): void {
+    this.#stateMachine = stateMachine;
     this.#cache.trim(index);
     this.#quarantined = false;
     this.awaitingInitialSnapshot = false;
     // The snapshot may cover config entries that will now never be applied individually.
-    this.raft.restoreConfState(toRaftMembers(machine.state.descriptor), index);
+    this.raft.restoreConfState(toRaftMembers(stateMachine.state.descriptor), index);
     this.raft.setMayLead(this.#deps.health.mayLead);
     this.#applier.restart(index);
     this.#requests.onBatchApplied(this.#applier.applied);
@@ -342,14 +343,15 @@ export class Replica implements ReplicaStatus {
   }
 
   #onConfig(index: LogIndex, payload: EntryPayload | null): void {
-    const { state } = must(this.#machine, 'machine');
+    const { state } = must(this.#stateMachine, 'state machine');
     const { members } = state.descriptor;
     state.update(applyConfChange(this.raft, state.descriptor, payload, index));
     this.#deps.observer.onConfigApplied(this.group, members);
   }
 
   #onBatchApplied(applied: LogIndex): void {
-    if (this.#machine !== null) this.#deps.clusterClock.advanceTo(this.#machine.clusterTime);
+    if (this.#stateMachine !== null)
+      this.#deps.clusterClock.advanceTo(this.#stateMachine.clusterTime);
     this.raft.advance({ kind: 'applied', index: applied });
     this.#cache.trim(applied);
     this.#requests.onBatchApplied(applied);
@@ -375,7 +377,7 @@ export class Replica implements ReplicaStatus {
     if (this.#quarantined) return;
     this.#quarantined = true;
     this.#applier.pause();
-    this.#machine?.state.update({ state: 'quarantined' });
+    this.#stateMachine?.state.update({ state: 'quarantined' });
     this.raft.setMayLead(false);
     this.#requests.rejectAll();
     this.#deps.scheduler.wake(this.group);

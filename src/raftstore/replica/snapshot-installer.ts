@@ -33,7 +33,7 @@ export interface SnapshotInstallerDeps extends Pick<ReplicaServices, 'scheduler'
   /** The old state machine must no longer be read. */
   readonly onInstallStart: () => void;
   /** The new state machine is open at applied index `index`. */
-  readonly onInstalled: (machine: StateMachine, index: LogIndex) => void;
+  readonly onInstalled: (stateMachine: StateMachine, index: LogIndex) => void;
 }
 
 export class SnapshotInstaller {
@@ -107,11 +107,11 @@ export class SnapshotInstaller {
     assert(this.#accepted, 'a snapshot must be accepted before it is installed');
     onInstallStart();
     try {
-      const machine = await received.install();
+      const stateMachine = await received.install();
       const { index } = received.record;
       scheduler.write([{ kind: 'installed', group, replica: self, index }], false, () => undefined);
       this.#received = null;
-      onInstalled(machine, index);
+      onInstalled(stateMachine, index);
       received.onInstalled();
     } catch (error) {
       this.#received = null;

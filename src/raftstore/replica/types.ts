@@ -49,7 +49,12 @@ export interface PendingMeta {
 
 export type MetaResult =
   | { readonly kind: 'reply'; readonly reply: Uint8Array }
-  | { readonly kind: 'not-leader' | 'dropped' | 'late' };
+  /** The command was not applied and never will be. */
+  | { readonly kind: 'not-leader' }
+  /** Leadership was lost after the command was proposed. It may still be applied. */
+  | { readonly kind: 'dropped' }
+  /** The deadline passed after the command was proposed. It may still be applied. */
+  | { readonly kind: 'late' };
 
 export interface ReplicaTransport {
   send(group: GroupId, to: NodeId, message: Message, payloads: readonly Uint8Array[]): void;
@@ -114,7 +119,7 @@ export interface ReplicaDeps extends ReplicaServices {
   readonly self: ReplicaId;
   readonly raft: Raft;
   /** Null for a replica that is waiting for a snapshot. */
-  readonly machine: StateMachine | null;
+  readonly stateMachine: StateMachine | null;
   readonly limits: ReplicaLimits;
   readonly readLog: ReadLog;
   readonly recentLog: RecentLog;

@@ -44,7 +44,7 @@ export interface WritePause {
 }
 
 export interface WriteQueueDeps {
-  readonly machine: StateMachine;
+  readonly stateMachine: StateMachine;
   /** The end of the log when the queue is created. For a new leader, its term's first entry. */
   readonly lastIndex: LogIndex;
   readonly limits: Pick<
@@ -99,7 +99,7 @@ const endsWithClear = (entry: WriteEntry | undefined): boolean =>
   (entry?.batches.at(-1)?.clears.length ?? 0) > 0;
 
 export class WriteQueue {
-  readonly machine: StateMachine;
+  readonly stateMachine: StateMachine;
   readonly #deps: WriteQueueDeps;
   readonly #evaluator: Evaluator;
   #waiting: QueuedWrite[] = [];
@@ -108,7 +108,7 @@ export class WriteQueue {
   readonly #parked: ParkedWrite[] = [];
   #parkedBytes = 0;
   /** Evaluated, but not yet accepted by Raft. */
-  readonly #held: WriteEntry[] = [];
+  readonly #unproposed: WriteEntry[] = [];
   readonly #inFlight: WriteEntry[] = [];
   #proposedBytes = 0;
   /** Nothing is evaluated until this index is applied. */
@@ -119,8 +119,8 @@ export class WriteQueue {
 
   constructor(deps: WriteQueueDeps) {
     this.#deps = deps;
-    this.machine = deps.machine;
-    this.#evaluator = new Evaluator(deps.machine);
+    this.stateMachine = deps.stateMachine;
+    this.#evaluator = new Evaluator(deps.stateMachine);
     this.#barrier = deps.lastIndex;
   }
 
@@ -133,7 +133,7 @@ export class WriteQueue {
   }
 
   get hasWork(): boolean {
-    return this.#held.length > 0 || (this.#waiting.length > 0 && this.#canEvaluate);
+    return this.#unproposed.length > 0 || (this.#waiting.length > 0 && this.#canEvaluate);
   }
 
   /** Number of proposed entries whose outcome is not known yet. */
@@ -178,7 +178,7 @@ export class WriteQueue {
 
   /** Evaluates queued writes in order, all at the same time. Call `propose` next. */
   evaluate(time: EvaluationTime): void {
-    if (this.#waiting.length === 0 || this.#held.length > 0 || !this.#canEvaluate) return;
+    if (this.#waiting.length === 0 || this.#unproposed.length > 0 || !this.#canEvaluate) return;
     const { monotonic, wake } = this.#deps;
     const sliceEnd = monotonic() + EVALUATION_SLICE_MS;
     // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
@@ -194,7 +194,8 @@ export class WriteQueue {
       }
       this.#dequeue();
       this.#dispatch(pending, evaluation, time.now);
-      if (this.#proposedBytes >= MAX_PROPOSED_BYTES || endsWithClear(this.#held.at(-1))) return;
+      if (this.#proposedBytes >= MAX_PROPOSED_BYTES || endsWithClear(this.#unproposed.at(-1)))
+        return;
       if (monotonic() > sliceEnd) {
         wake();
         return;
@@ -208,7 +209,7 @@ export class WriteQueue {
    * @returns False if Raft rejected some. No entry with a timestamp may be proposed before them.
    */
   propose(propose: Propose): boolean {
-    for (let entry = this.#held[0]; entry !== undefined; entry = this.#held[0]) {
+    for (let entry = this.#unproposed[0]; entry !== undefined; entry = this.#unproposed[0]) {
       const { timestamp, batches } = entry;
       const applyVersion = Math.min(this.#deps.clusterVersion(), ENTRY_VERSION);
       const payload: EntryPayload = { kind: 'writes', timestamp, batches, applyVersion };
@@ -216,7 +217,7 @@ export class WriteQueue {
       const proposal = propose(payload, entry.encoded);
       if (!proposal.ok) return false;
       entry.id = proposal;
-      this.#held.shift();
+      this.#unproposed.shift();
       this.#inFlight.push(entry);
       if (endsWithClear(entry)) this.setBarrier(proposal.index);
     }
@@ -240,7 +241,7 @@ export class WriteQueue {
     this.#isClosed = true;
     this.#evaluator.release();
     const unproposed = [
-      ...this.#held.splice(0).flatMap(({ requests }) => requests),
+      ...this.#unproposed.splice(0).flatMap(({ requests }) => requests),
       ...this.#parked.splice(0).map(({ pending }) => pending),
       ...this.#waiting.splice(0),
     ];
@@ -250,7 +251,7 @@ export class WriteQueue {
   }
 
   rejectTimedOut(now: MonoMs): void {
-    for (const { requests } of [...this.#inFlight, ...this.#held]) {
+    for (const { requests } of [...this.#inFlight, ...this.#unproposed]) {
       requests.forEach((pending, i) => {
         if (pending === null || pending.deadline > now) return;
         requests[i] = null;
@@ -258,7 +259,7 @@ export class WriteQueue {
       });
     }
     // Raft does not signal that a leadership transfer was abandoned.
-    if (this.#held.length > 0) this.#deps.wake();
+    if (this.#unproposed.length > 0) this.#deps.wake();
     // A split, or the timeout of an earlier waiter, also unblocks writes.
     if (this.#parked.length > 0) {
       this.#unpark();
@@ -272,7 +273,7 @@ export class WriteQueue {
   }
 
   get #canEvaluate(): boolean {
-    const { descriptor, detached } = this.machine.state;
+    const { descriptor, detached } = this.stateMachine.state;
     if (detached || this.#isLoading || this.#proposedBytes >= MAX_PROPOSED_BYTES) return false;
     return descriptor.applied.index >= this.#barrier;
   }
@@ -326,7 +327,7 @@ export class WriteQueue {
     let bytes = encodedBytes;
     for (const { patches, value } of batch?.writes ?? [])
       if (patches !== null) bytes += value.length;
-    let entry = this.#held.at(-1);
+    let entry = this.#unproposed.at(-1);
     if (
       entry === undefined ||
       entry.requests.length >= maxBatchCommands ||
@@ -341,7 +342,7 @@ export class WriteQueue {
         encoded: null,
         id: null,
       };
-      this.#held.push(entry);
+      this.#unproposed.push(entry);
     }
     if (batch !== null) entry.batches.push(batch);
     entry.requests.push(pending);

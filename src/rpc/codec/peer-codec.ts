@@ -41,7 +41,7 @@ export interface HeartbeatFrame {
   readonly wallMs: number;
   readonly clusterMs: number;
   readonly ineligible?: true;
-  readonly leads:
+  readonly ledGroups:
     | readonly { readonly group: GroupId; readonly term: Term; readonly replica: ReplicaId }[]
     | null;
 }
@@ -49,12 +49,15 @@ export interface HeartbeatFrame {
 export interface ControlFrame {
   readonly messages: readonly GroupMessage[];
   readonly heartbeat: HeartbeatFrame | null;
+  /** IDs of snapshots that are ready to be fetched. */
   readonly offers: readonly number[];
 }
 
 export interface AppendFrame {
   readonly messages: readonly GroupMessage[];
+  /** The envelope contains appends, so it counts toward the flow-control window. */
   readonly counted: boolean;
+  /** Cumulative ack: the number of counted envelopes received on this connection. */
   readonly acked: number;
 }
 
@@ -137,9 +140,9 @@ function heartbeatProperties({
   wallMs,
   clusterMs,
   ineligible,
-  leads,
+  ledGroups,
 }: HeartbeatFrame): rkv.peer.NodeHeartbeat.$Properties {
-  const leaderships = leads === null ? null : { leads: [...leads] };
+  const leaderships = ledGroups === null ? null : { leads: [...ledGroups] };
   return { node, wallMs, clusterMs, ineligible: ineligible ?? false, leads: leaderships };
 }
 
@@ -154,7 +157,7 @@ function heartbeatFrom(wire: rkv.peer.NodeHeartbeat.$Properties): HeartbeatFrame
     wallMs,
     clusterMs,
     ...(wire.ineligible ? { ineligible: true as const } : {}),
-    leads:
+    ledGroups:
       leads?.map((lead) => ({
         group: validateField(groupId, lead.group),
         term: validateField(term, lead.term),

@@ -222,7 +222,7 @@ function readScalarBody(
       const lastTerm = validateField(toTerm, number(2));
       const flag = number(3) !== 0;
       if (kind === 'vote') return { kind, from, to, term, lastIndex, lastTerm, forced: flag };
-      return { kind, from, to, term, lastIndex, lastTerm, hint: flag };
+      return { kind, from, to, term, lastIndex, lastTerm, early: flag };
     }
     case 'pre-vote-reply':
     case 'vote-reply':

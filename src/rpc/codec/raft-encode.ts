@@ -153,7 +153,7 @@ function sizeOfBody({ message, payloads }: GroupMessage): number {
       return sizeOfNumber(message.context) + sizeOfNumber(message.index);
     case 'pre-vote':
       return (
-        sizeOfNumber(message.lastIndex) + sizeOfNumber(message.lastTerm) + sizeOfBool(message.hint)
+        sizeOfNumber(message.lastIndex) + sizeOfNumber(message.lastTerm) + sizeOfBool(message.early)
       );
     case 'vote':
       return (
@@ -206,7 +206,10 @@ function writeBody(out: ProtoWriter, { message, payloads }: GroupMessage): void 
     case 'vote':
       out.number(varintField(1), message.lastIndex);
       out.number(varintField(2), message.lastTerm);
-      out.number(varintField(3), (message.kind === 'vote' ? message.forced : message.hint) ? 1 : 0);
+      out.number(
+        varintField(3),
+        (message.kind === 'vote' ? message.forced : message.early) ? 1 : 0,
+      );
       return;
     case 'pre-vote-reply':
     case 'vote-reply':

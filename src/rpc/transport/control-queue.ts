@@ -29,16 +29,17 @@ export class ControlQueue {
     return true;
   }
 
-  heartbeat(heartbeat: NodeHeartbeat): void {
-    const unsentLeads = this.nodeHeartbeat?.leads ?? null;
+  pushNodeHeartbeat(heartbeat: NodeHeartbeat): void {
+    const unsentLedGroups = this.nodeHeartbeat?.ledGroups ?? null;
     this.nodeHeartbeat =
-      heartbeat.leads === null && unsentLeads !== null
-        ? { ...heartbeat, leads: unsentLeads }
+      heartbeat.ledGroups === null && unsentLedGroups !== null
+        ? { ...heartbeat, ledGroups: unsentLedGroups }
         : heartbeat;
   }
 
-  offer(snapshot: number): void {
-    this.offers.push(snapshot);
+  /** Tells the peer that the snapshot with this ID is ready to be fetched. */
+  offerSnapshot(offerId: number): void {
+    this.offers.push(offerId);
   }
 
   /** Drains the queue into one envelope, or returns null if it is empty. */

@@ -69,7 +69,7 @@ class StreamReader<Frame> {
     }
     if (!this.welcomed) throw new WireError('message received before the welcome');
     if (decoded.kind === 'frame') {
-      if (this.assembler.busy)
+      if (this.assembler.hasPartialEnvelope)
         throw new WireError('envelope received between fragments of another');
       return decoded;
     }
@@ -88,7 +88,7 @@ export class DialAttempt {
   private readonly client: Client;
   private readonly streams: ClientReadableStream<Buffer>[] = [];
   private readonly timer: Timer;
-  private welcomes = 0;
+  private welcomedStreams = 0;
   private process: PeerProcess | null = null;
   private started = false;
   private closed = false;
@@ -107,12 +107,12 @@ export class DialAttempt {
 
   /** The peer process, or null until all streams have completed the handshake. */
   get peerProcess(): PeerProcess | null {
-    return this.welcomes === STREAM_NAMES.length ? this.process : null;
+    return this.welcomedStreams === STREAM_NAMES.length ? this.process : null;
   }
 
   /** Whether at least one stream has completed the handshake. */
   get hasResponded(): boolean {
-    return this.welcomes > 0;
+    return this.welcomedStreams > 0;
   }
 
   /** Starts delivering messages. */
@@ -184,7 +184,7 @@ export class DialAttempt {
     else if (refusal !== null) this.fail(refusal, true);
     if (this.closed) return;
     this.process = hello;
-    this.welcomes += 1;
+    this.welcomedStreams += 1;
     if (!this.started) stream.pause();
     if (this.peerProcess === null) return;
     this.timer.cancel();

@@ -19,7 +19,7 @@ const MAX_FRAGMENTS = 4096;
 
 export interface Assembler {
   /** Whether an envelope is partially received. */
-  readonly busy: boolean;
+  readonly hasPartialEnvelope: boolean;
   /**
    * Returns the reassembled bytes if `last`, otherwise null. Throws `WireError` if a limit is
    * exceeded.
@@ -31,7 +31,7 @@ export function createAssembler(maxBytes: number): Assembler {
   let fragments: Uint8Array[] = [];
   let total = 0;
   return {
-    get busy() {
+    get hasPartialEnvelope() {
       return fragments.length > 0;
     },
     add(fragment, last) {

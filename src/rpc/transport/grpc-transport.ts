@@ -168,7 +168,7 @@ class GrpcNode implements PeerContext {
   }
 
   heartbeat(to: NodeId, heartbeat: NodeHeartbeat): void {
-    this.peers.get(to)?.queues.heartbeat(heartbeat);
+    this.peers.get(to)?.queues.pushNodeHeartbeat(heartbeat);
   }
 
   flush(): void {
@@ -197,7 +197,9 @@ class GrpcNode implements PeerContext {
     if (!peer?.up) {
       return Promise.reject(new SnapshotError('not-sent', `node ${to} is not connected`));
     }
-    return this.offers.send(to, { header, chunks, summary }, (offer) => peer.queues.offer(offer));
+    return this.offers.send(to, { header, chunks, summary }, (offer) =>
+      peer.queues.offerSnapshot(offer),
+    );
   }
 
   setPeers(peers: ReadonlyMap<NodeId, string>): void {

@@ -191,7 +191,7 @@ export class MemoryNode implements MemoryTransport {
   }
 
   heartbeat(to: NodeId, heartbeat: NodeHeartbeat): void {
-    this.peers.get(to)?.queues.heartbeat(heartbeat);
+    this.peers.get(to)?.queues.pushNodeHeartbeat(heartbeat);
   }
 
   flush(): void {

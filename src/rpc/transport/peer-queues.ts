@@ -33,7 +33,7 @@ export interface QueueEvents {
   scheduleFlush(): void;
   /** Requests periodic checks for timed-out requests. */
   scheduleSweep(): void;
-  onSnapshotOffer(offer: number): void;
+  onSnapshotOffer(offerSnapshot: number): void;
   /** The peer violated the protocol. */
   onViolation(reason: string): void;
 }
@@ -83,13 +83,13 @@ export class PeerQueues {
     else this.control.push(message);
   }
 
-  heartbeat(heartbeat: NodeHeartbeat): void {
-    if (this.sink !== null) this.control.heartbeat(heartbeat);
+  pushNodeHeartbeat(heartbeat: NodeHeartbeat): void {
+    if (this.sink !== null) this.control.pushNodeHeartbeat(heartbeat);
   }
 
-  offer(snapshot: number): void {
+  offerSnapshot(offerId: number): void {
     if (this.sink === null) return;
-    this.control.offer(snapshot);
+    this.control.offerSnapshot(offerId);
     this.events.scheduleFlush();
   }
 
@@ -132,7 +132,7 @@ export class PeerQueues {
     }
     if (heartbeat !== null) handler.onHeartbeat(this.node, heartbeat);
     if (messages.length > 0) handler.onMessages(this.node, messages);
-    for (const offer of offers) this.events.onSnapshotOffer(offer);
+    for (const offerSnapshot of offers) this.events.onSnapshotOffer(offerSnapshot);
   }
 
   onAppend({ messages, counted, acked }: AppendFrame): void {

@@ -45,7 +45,7 @@ export class SnapshotFetch {
   private welcomed = false;
   private sink: SnapshotSink | null = null;
   /** A sink operation is in progress. Only an abort may arrive until it completes. */
-  private busy = false;
+  private isSinkBusy = false;
   private chunks = 0;
   /** Set once the outcome has been sent. From then on, the stream ending is not an error. */
   private closeTimer: Timer | null = null;
@@ -122,10 +122,10 @@ export class SnapshotFetch {
     if (this.welcomed !== (kind !== 'welcome')) throw new WireError(`${kind} out of order`);
     if (kind === 'welcome') return;
     if ((this.sink === null) !== (kind === 'header')) throw new WireError(`${kind} out of order`);
-    if (kind === 'finish' && this.assembler.busy) {
+    if (kind === 'finish' && this.assembler.hasPartialEnvelope) {
       throw new WireError('finish received in the middle of a chunk');
     }
-    if (this.busy) throw new WireError(`${kind} before the last chunk was acknowledged`);
+    if (this.isSinkBusy) throw new WireError(`${kind} before the last chunk was acknowledged`);
   }
 
   private onWelcome({ welcome }: SenderMessage<'welcome'>): void {
@@ -170,10 +170,10 @@ export class SnapshotFetch {
   }
 
   private awaitSink(task: Promise<void> | undefined, onSuccess: () => void): void {
-    this.busy = true;
+    this.isSinkBusy = true;
     task?.then(
       () => {
-        this.busy = false;
+        this.isSinkBusy = false;
         if (!this.ended) onSuccess();
       },
       (error: unknown) => this.refuse(error),

@@ -31,7 +31,7 @@ export interface SnapshotSource {
 export class SnapshotReplies {
   private readonly clock: Clock;
   private readonly stallMs: number;
-  private acked = 0;
+  private ackedChunks = 0;
   private installed = false;
   private failure: SnapshotError | null = null;
   private wake: (() => void) | null = null;
@@ -42,7 +42,7 @@ export class SnapshotReplies {
   }
 
   onMessage(message: SnapshotUp): void {
-    if (message.kind === 'acked') this.acked = message.chunks;
+    if (message.kind === 'acked') this.ackedChunks = message.chunks;
     else if (message.kind === 'installed') this.installed = true;
     else if (message.kind === 'refused') this.fail(new SnapshotError('refused', message.reason));
     else this.onStreamLost('duplicate hello');
@@ -59,7 +59,7 @@ export class SnapshotReplies {
   }
 
   waitForAck(chunks: number): Promise<void> {
-    return this.until(() => this.acked >= chunks);
+    return this.until(() => this.ackedChunks >= chunks);
   }
 
   waitForInstall(): Promise<void> {

@@ -23,7 +23,7 @@ export interface NodeHeartbeat {
   /** The sender's disk is stalled or nearly full, so it must not be given leadership. */
   readonly ineligible?: true;
   /** All groups the sender leads, or null if unchanged since the last heartbeat. */
-  readonly leads:
+  readonly ledGroups:
     | readonly { readonly group: GroupId; readonly term: Term; readonly replica: ReplicaId }[]
     | null;
 }

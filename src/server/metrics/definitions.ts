@@ -137,7 +137,7 @@ export const METRICS: readonly MetricDefinition[] = [
   counter(
     'rkv_forwarded_requests_total',
     'Commands forwarded to another node.',
-    perNode(({ peers }) => peers.forwarded),
+    perNode(({ peers }) => peers.forwardedCommands),
   ),
 
   gauge('rkv_raft_role', 'The current role of the replica. Always 1.', {
@@ -231,12 +231,12 @@ export const METRICS: readonly MetricDefinition[] = [
   gauge(
     'rkv_shard_keys',
     'Keys in the replica.',
-    perReplica(({ machine }) => machine?.state.counts().keys ?? null),
+    perReplica(({ stateMachine }) => stateMachine?.state.counts().keys ?? null),
   ),
   gauge(
     'rkv_shard_bytes',
     'Size of the data in the replica, before compression.',
-    perReplica(({ machine }) => machine?.state.counts().bytes ?? null),
+    perReplica(({ stateMachine }) => stateMachine?.state.counts().bytes ?? null),
   ),
   gauge(
     'rkv_shard_quarantined',
@@ -262,12 +262,12 @@ export const METRICS: readonly MetricDefinition[] = [
   gauge(
     'rkv_watch_registrations',
     'Keys and prefixes whose changes the replica records.',
-    perReplica(({ machine }) => machine?.watches.selectorCount ?? null),
+    perReplica(({ stateMachine }) => stateMachine?.watches.selectorCount ?? null),
   ),
   gauge(
     'rkv_watch_history_bytes',
     'Size of the changes that the replica retains for watchers.',
-    perReplica(({ machine }) => machine?.watches.bytes ?? null),
+    perReplica(({ stateMachine }) => stateMachine?.watches.bytes ?? null),
   ),
 
   histogram(

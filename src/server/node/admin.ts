@@ -205,12 +205,12 @@ async function localRead(
   const bucket = keyBucket(key);
   const shard = shardAt(deps.meta.metadata, bucket);
   const replica = deps.raftStore.replicas.get(shardId(shard.id));
-  if (replica === undefined || replica.machine === null || replica.quarantined) {
+  if (replica === undefined || replica.stateMachine === null || replica.quarantined) {
     throw new RkvError('NOT_FOUND', `no readable replica of shard ${shard.id} is on this node`);
   }
   const command: Command = { name: 'get', database, args: [key] };
   const { clusterClock } = deps.raftStore;
-  const result = await replica.machine.read(command, {
+  const result = await replica.stateMachine.read(command, {
     now: clusterClock.now(),
     wallOffsetMs: clusterClock.wallOffsetMs,
     logTimeSynced: true,

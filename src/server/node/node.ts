@@ -409,10 +409,10 @@ function createRaftStore(
     clusterVersion: () => meta.metadata.clusterVersion,
     wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
     keyspaceEvents: () => meta.metadata.keyspaceEvents ?? configuredEvents,
-    openMachine: (group, state) => {
+    openStateMachine: (group, state) => {
       const mergeSource = (partnerGroup: GroupId) =>
-        raftStore.replicas.get(partnerGroup)?.machine ?? undefined;
-      return openMachine({
+        raftStore.replicas.get(partnerGroup)?.stateMachine ?? undefined;
+      return openStateMachine({
         group,
         state,
         meta,
@@ -421,7 +421,7 @@ function createRaftStore(
         history: nodeOptions.options,
       });
     },
-    wrapChildMachine: (group, machine) => observer?.machine(group, machine) ?? machine,
+    wrapChildStateMachine: (group, machine) => observer?.machine(group, machine) ?? machine,
     logEvent: (line, fields) => logger.info(fields ?? {}, line),
     onFatal: failure.report,
     ...(observer === null ? {} : { trace: (group, event) => observer.trace(group, event) }),
@@ -531,7 +531,7 @@ interface MachineDeps
   readonly observer: NodeObserver | null;
 }
 
-async function openMachine(deps: MachineDeps): Promise<StateMachine> {
+async function openStateMachine(deps: MachineDeps): Promise<StateMachine> {
   const { group, state, meta, observer, mergeSource, history } = deps;
   if (group === META_GROUP) await meta.restore(state);
   const runner = {

@@ -99,19 +99,19 @@ function createNodeView(deps: NodeRespDeps): RespNodeView {
     status: (timeoutMs) => admin.status(timeoutMs),
     localStats: () => ({
       shards: [...raftStore.replicas.values()]
-        .filter((replica) => replica.group !== META_GROUP && replica.machine !== null)
+        .filter((replica) => replica.group !== META_GROUP && replica.stateMachine !== null)
         .map((replica) => ({
           id: replica.group,
           isLeader: replica.isLeader,
           applied: replica.applied,
-          bytes: replica.machine?.state.counts().bytes ?? 0,
-          keys: DATABASES.map((database) => replica.machine?.state.counts(database).keys ?? 0),
+          bytes: replica.stateMachine?.state.counts().bytes ?? 0,
+          keys: DATABASES.map((database) => replica.stateMachine?.state.counts(database).keys ?? 0),
           expires: DATABASES.map(
-            (database) => replica.machine?.state.expiringKeyCount(database) ?? 0,
+            (database) => replica.stateMachine?.state.expiringKeyCount(database) ?? 0,
           ),
           members: replica.descriptor.members.length,
         })),
-      forwarded: peers.forwarded,
+      forwarded: peers.forwardedCommands,
       wal:
         deps.options.engine === 'memory'
           ? null

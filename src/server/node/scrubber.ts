@@ -27,7 +27,7 @@ export function startScrubber(deps: ScrubberDeps): { stop(): void } {
   const round = async (): Promise<void> => {
     for (const replica of [...deps.raftStore.replicas.values()]) {
       if (stopped) return;
-      if (replica.quarantined || replica.machine === null) continue;
+      if (replica.quarantined || replica.stateMachine === null) continue;
       await scrub(deps, replica.group, () => stopped);
     }
     if (!stopped) timer = deps.clock.after(INTERVAL_MS, () => void round());

@@ -73,7 +73,7 @@ export class ShardStore implements ShardState, ShardAccess {
   readonly pins = new Pins(this);
   readonly readValidator = new ReadValidator();
   /** True if the next flush must include this shard. */
-  changed = false;
+  needsFlush = false;
   /**
    * True once the replica is dropped, merged away or replaced by a snapshot. Writes are then
    * invalid.
@@ -272,8 +272,8 @@ export class ShardStore implements ShardState, ShardAccess {
   markChanged(bytes: number): void {
     const { overlay } = this.context;
     overlay.activeBytes += bytes;
-    if (!this.changed) {
-      this.changed = true;
+    if (!this.needsFlush) {
+      this.needsFlush = true;
       overlay.activeBytes += DESCRIPTOR_BYTES;
     }
     this.context.onDirty();

@@ -14,6 +14,7 @@ import { promisify } from 'node:util';
 import type { Clock, Timer } from '../../common/clock.js';
 import { isDiskFull, systemErrorCode } from './errors.js';
 
+/** At `low`, writes that add data are rejected. At `critical`, Raft appends are dropped too. */
 export type DiskSpaceLevel = 'ok' | 'low' | 'critical';
 
 /** The file system operations that the monitor uses. */
@@ -81,7 +82,7 @@ class PollingMonitor implements DiskSpaceMonitor {
   #wantsBallast = false;
   #timer: Timer | null = null;
   #stopped = false;
-  #logged = false;
+  #hasLoggedFailure = false;
 
   constructor(options: DiskSpaceOptions) {
     this.#options = options;
@@ -105,10 +106,11 @@ class PollingMonitor implements DiskSpaceMonitor {
     try {
       const free = await this.#disk.freeBytes(this.#options.dir);
       this.freeBytes = free + this.#ballastSize;
-      this.#logged = false;
+      this.#hasLoggedFailure = false;
     } catch (thrown) {
-      if (!this.#logged) this.#options.logger?.(`cannot determine free disk space: ${thrown}`);
-      this.#logged = true;
+      if (!this.#hasLoggedFailure)
+        this.#options.logger?.(`cannot determine free disk space: ${thrown}`);
+      this.#hasLoggedFailure = true;
       return this.level;
     }
     const level = levelFor(

@@ -39,7 +39,7 @@ export class SegmentPreallocator {
   #size: number;
   /** True while blocked by a full disk. */
   diskFull = false;
-  #urgent = false;
+  #skipPauses = false;
   #canceled = false;
   #wake: (() => void) | null = null;
   #ready: Promise<SpareFile | null>;
@@ -55,7 +55,7 @@ export class SegmentPreallocator {
 
   /** Returns a file of at least `size` bytes, or null if canceled. Rejects with `LogFailure`. */
   async take(size: number): Promise<SpareFile | null> {
-    this.#urgent = true;
+    this.#skipPauses = true;
     this.#wake?.();
     const file = await this.#ready;
     if (file === null || file.size >= size) return file;
@@ -96,7 +96,7 @@ export class SegmentPreallocator {
       for (let offset = 0; offset < this.#size && !this.#canceled; offset += CHUNK_BYTES) {
         const length = Math.min(CHUNK_BYTES, this.#size - offset);
         await this.#retryWhileDiskFull(() => this.#writeChunk(fd, offset, length));
-        if (!this.#urgent) await this.#pause(PAUSE_MS);
+        if (!this.#skipPauses) await this.#pause(PAUSE_MS);
       }
     } finally {
       await files.close(fd).catch((error) => logger(`cannot close ${this.#path}: ${error}`));

@@ -93,8 +93,8 @@ export async function scanLog(
     const walked = walkSegment(bytes, ref, first, (frame) => {
       visit(ref, frame, expected !== null && frame.sequence < expected);
     });
-    const lost = first === expected && header.repeats && walked.frames === 0;
-    if (lost || (torn !== null && !header.repeats)) {
+    const lost = first === expected && header.repeatsLastFrame && walked.frames === 0;
+    if (lost || (torn !== null && !header.repeatsLastFrame)) {
       const offset = torn?.offset ?? segments.at(-1)?.end ?? 0;
       throw new LogCorruption(
         segmentPath(number - 1),
@@ -115,7 +115,7 @@ export async function scanLog(
  */
 function verifySequence(header: SegmentHeader, expected: number, file: string): void {
   const first = header.firstSequence;
-  if (first === expected || (header.repeats && first === expected - 1)) return;
+  if (first === expected || (header.repeatsLastFrame && first === expected - 1)) return;
   throw new LogCorruption(file, 0, `begins at frame ${first}, expected ${expected}`);
 }
 

@@ -37,12 +37,12 @@ export interface SegmentHeader {
   /** Sequence of the segment's first frame, also when it holds none yet. */
   readonly firstSequence: number;
   /** True if the segment was created at startup and begins with a copy of the last valid frame. */
-  readonly repeats: boolean;
+  readonly repeatsLastFrame: boolean;
   readonly salt: Buffer;
 }
 
 /** A segment's position in the log. */
-export type SegmentPosition = Pick<SegmentHeader, 'number' | 'firstSequence' | 'repeats'>;
+export type SegmentPosition = Pick<SegmentHeader, 'number' | 'firstSequence' | 'repeatsLastFrame'>;
 
 /** The seed for a segment's frame checksums. */
 export interface SegmentKey {
@@ -94,7 +94,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Buffer {
   writeU64(bytes, header.firstSequence, OFFSETS.first);
   header.salt.copy(bytes, OFFSETS.salt);
   bytes.write(header.clusterId, CLUSTER_ID_OFFSET);
-  bytes[REPEATS_OFFSET] = header.repeats ? 1 : 0;
+  bytes[REPEATS_OFFSET] = header.repeatsLastFrame ? 1 : 0;
   bytes.writeUInt32LE(crc32(bytes.subarray(0, CRC_OFFSET)), CRC_OFFSET);
   return bytes;
 }
@@ -123,7 +123,7 @@ export function decodeSegmentHeader(bytes: Buffer, file: string): SegmentHeader 
     nodeId: bytes.readUInt32LE(OFFSETS.node),
     number,
     firstSequence: readU64(bytes, OFFSETS.first),
-    repeats: bytes[REPEATS_OFFSET] === 1,
+    repeatsLastFrame: bytes[REPEATS_OFFSET] === 1,
     salt: Buffer.from(bytes.subarray(OFFSETS.salt, OFFSETS.salt + SALT_BYTES)),
   };
 }

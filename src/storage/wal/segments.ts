@@ -85,13 +85,13 @@ export class Segments {
   }
 
   /** Switches to a new active segment that can hold a frame of at least `frameBytes`. */
-  async rotate(firstSequence: number, frameBytes: number, repeats = false): Promise<void> {
+  async rotate(firstSequence: number, frameBytes: number, repeatsLastFrame = false): Promise<void> {
     const { files, dir, identity, segmentBytes } = this.#options;
     const size = Math.max(segmentBytes, SEGMENT_HEADER_BYTES + frameBytes);
     const spare = await this.#spare.take(size);
     if (spare === null) throw new LogFailure(dir, 'closed while creating a segment in', null);
     const number = (this.#all.at(-1)?.ref.number ?? 0) + 1;
-    const header = newHeader(identity, { number, firstSequence, repeats });
+    const header = newHeader(identity, { number, firstSequence, repeatsLastFrame });
     const file = path.join(dir, segmentName(number));
     try {
       await this.#writeSynced(spare.fd, encodeSegmentHeader(header), 0);

@@ -127,7 +127,7 @@ async function waitUntilApplied(
     const behind = progress.filter(([group, index]) => {
       const replica = raftStore.replicas.get(group);
       return (
-        replica?.machine !== null &&
+        replica?.stateMachine !== null &&
         !replica?.quarantined &&
         index < (targetIndexes.get(group) ?? 0)
       );

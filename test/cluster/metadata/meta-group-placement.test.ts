@@ -24,9 +24,9 @@ const nodes = (count: number): NodeRecord[] =>
   Array.from({ length: count }, (_, at) => node(at + 1));
 
 const health = (voters: readonly number[], dead: readonly number[] = []): NodeHealth => ({
-  votes: (id) => voters.includes(id),
-  alive: (id) => !dead.includes(id),
-  lost: (id) => dead.includes(id),
+  isVoter: (id) => voters.includes(id),
+  isAlive: (id) => !dead.includes(id),
+  isDead: (id) => dead.includes(id),
 });
 
 function chosenVoters(all: readonly NodeRecord[], current: NodeHealth): readonly number[] {
@@ -66,15 +66,15 @@ describe('the voters of the metadata group', () => {
 
   it('are chosen from the live nodes when the group shrinks', () => {
     const leaving = [node(1, undefined, 'draining'), ...nodes(5).slice(1)];
-    expect(chosenVoters(leaving, { ...health([1, 2, 3, 4, 5], [2]), lost: () => false })).toEqual([
-      3, 4, 5,
-    ]);
+    expect(chosenVoters(leaving, { ...health([1, 2, 3, 4, 5], [2]), isDead: () => false })).toEqual(
+      [3, 4, 5],
+    );
     const three = [node(1, undefined, 'draining'), ...nodes(3).slice(1)];
-    expect(chosenVoters(three, { ...health([1, 2, 3], [2]), lost: () => false })).toEqual([3]);
+    expect(chosenVoters(three, { ...health([1, 2, 3], [2]), isDead: () => false })).toEqual([3]);
     // A brief outage changes nothing.
-    expect(chosenVoters(nodes(7), { ...health([1, 2, 3, 4, 5], [2]), lost: () => false })).toEqual([
-      1, 2, 3, 4, 5,
-    ]);
+    expect(
+      chosenVoters(nodes(7), { ...health([1, 2, 3, 4, 5], [2]), isDead: () => false }),
+    ).toEqual([1, 2, 3, 4, 5]);
   });
 
   it('are replaced when lost or drained, if another node is available', () => {

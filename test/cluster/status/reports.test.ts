@@ -9,7 +9,7 @@ import { newMetadata } from '../metadata/support.js';
 const replicaWith = (reads: number) => ({
   group: 4,
   self: 1,
-  machine: { state: { counts: () => ({ keys: 0, bytes: 0 }) } },
+  stateMachine: { state: { counts: () => ({ keys: 0, bytes: 0 }) } },
   view: () => ({ term: 1, commit: 1, progress: [] }),
   descriptor: { range: { first: 0, last: 1 }, members: [], rangeEpoch: 1, membersEpoch: 1 },
   isLeader: true,

@@ -46,7 +46,7 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
     };
     state.entries.set(i, entry);
   }
-  const machine = {
+  const stateMachine = {
     prefetch(entry: CommittedEntry) {
       if (!loads(entry.index)) return undefined;
       state.log.push(`load ${entry.index}`);
@@ -63,7 +63,7 @@ function setup(loads: (index: number) => boolean = () => false): Setup {
   } as unknown as StateMachine;
   const applier = new Applier(
     {
-      machine: () => machine,
+      stateMachine: () => stateMachine,
       entry: (index) => state.entries.get(index),
       fetch(from, to) {
         state.log.push(`fetch ${from}-${to}`);

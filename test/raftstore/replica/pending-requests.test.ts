@@ -45,7 +45,7 @@ async function openLeader(maxEntriesInFlight = 100) {
       maxBatchCommands: 100,
       maxEntriesInFlight,
     },
-    replica: { isLeader: true, unavailable: false, machine: driver.machine },
+    replica: { isLeader: true, unavailable: false, stateMachine: driver.machine },
     wake: () => undefined,
     postponeCommands: () => false,
     fail: expect.fail,

@@ -28,7 +28,7 @@ function setup() {
     mergeState: NOT_MERGING as MergeState,
   };
   const descriptor = () => ({ mergeState: state.mergeState });
-  const machine = {
+  const stateMachine = {
     read: () => {
       state.now += state.costMs;
       return state.result;
@@ -43,7 +43,7 @@ function setup() {
     isLeader: () => true,
     onLockWait: () => undefined,
     postponeCommands: () => false,
-    machine: () => machine,
+    stateMachine: () => stateMachine,
     wallOffsetMs: () => 0,
     keyspaceEvents: () => 0,
     applied: () => state.applied,

@@ -29,7 +29,7 @@ export const anyPlain: fc.Arbitrary<Message> = fc.oneof(
     kind: literal('pre-vote'),
     lastIndex: anyIndex,
     lastTerm: anyTerm,
-    hint: fc.boolean(),
+    early: fc.boolean(),
   }),
   fc.record({ ...head, kind: literal('pre-vote-reply'), granted: fc.boolean() }),
   fc.record({

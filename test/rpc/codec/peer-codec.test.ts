@@ -36,7 +36,7 @@ const NODE_HEARTBEAT = fc.record({
   node: NODE,
   wallMs: TIME,
   clusterMs: TIME,
-  leads: fc.option(
+  ledGroups: fc.option(
     fc.array(fc.record({ group: anyGroup, term: anyTerm, replica: anyReplica }), { maxLength: 4 }),
   ),
 });
@@ -153,7 +153,7 @@ describe('validation', () => {
   });
 
   test('preserves the leadership eligibility flag', () => {
-    const nodeHeartbeat = { node: nodeId(2), wallMs: 1, clusterMs: 2, leads: null };
+    const nodeHeartbeat = { node: nodeId(2), wallMs: 1, clusterMs: 2, ledGroups: null };
     for (const sent of [nodeHeartbeat, { ...nodeHeartbeat, ineligible: true as const }]) {
       const frame = { messages: [], heartbeat: sent, offers: [] };
       expect(decodeControl(encodeControl(frame))).toEqual({ kind: 'frame', frame });

@@ -75,8 +75,8 @@ export function toGeneratedMessage({ group, message, payloads }: GroupMessage): 
     case 'read-index-reply':
       return { ...header, readIndexReply: { context: message.context, index: message.index } };
     case 'pre-vote': {
-      const { lastIndex, lastTerm, hint } = message;
-      return { ...header, preVote: { lastIndex, lastTerm, hint } };
+      const { lastIndex, lastTerm, early } = message;
+      return { ...header, preVote: { lastIndex, lastTerm, hint: early } };
     }
     case 'pre-vote-reply':
       return { ...header, preVoteReply: { granted: message.granted } };

@@ -34,12 +34,12 @@ describe('ControlQueue', () => {
     const queue = new ControlQueue(2);
     const lead = { group: groupId(1), term: term(2), replica: replicaId(3) };
     const nodeHeartbeat = { node: nodeId(1), clusterMs: 0 };
-    queue.heartbeat({ ...nodeHeartbeat, wallMs: 1, leads: [lead] });
-    queue.heartbeat({ ...nodeHeartbeat, wallMs: 2, leads: null });
-    queue.heartbeat({ ...nodeHeartbeat, wallMs: 3, leads: null });
-    expect(queue.next()?.heartbeat).toEqual({ ...nodeHeartbeat, wallMs: 3, leads: [lead] });
-    queue.heartbeat({ ...nodeHeartbeat, wallMs: 4, leads: null });
-    expect(queue.next()?.heartbeat?.leads).toBeNull();
+    queue.pushNodeHeartbeat({ ...nodeHeartbeat, wallMs: 1, ledGroups: [lead] });
+    queue.pushNodeHeartbeat({ ...nodeHeartbeat, wallMs: 2, ledGroups: null });
+    queue.pushNodeHeartbeat({ ...nodeHeartbeat, wallMs: 3, ledGroups: null });
+    expect(queue.next()?.heartbeat).toEqual({ ...nodeHeartbeat, wallMs: 3, ledGroups: [lead] });
+    queue.pushNodeHeartbeat({ ...nodeHeartbeat, wallMs: 4, ledGroups: null });
+    expect(queue.next()?.heartbeat?.ledGroups).toBeNull();
   });
 });
 
@@ -128,7 +128,7 @@ describe('fragments', () => {
     for (const [i, fragment] of fragments.entries()) {
       const got = assembler.add(fragment, i === 3);
       expect(got === null || got.equals(whole)).toBe(true);
-      expect(assembler.busy).toBe(i !== 3);
+      expect(assembler.hasPartialEnvelope).toBe(i !== 3);
     }
   });
 

@@ -57,7 +57,7 @@ describe('messages', () => {
     const [a, b] = await pair();
     for (const group of [1, 2, 3]) a.transport.send(b.id, heartbeat(group, 5));
     for (const group of [1, 2, 3]) a.transport.send(b.id, append(group, 0, [10]));
-    a.transport.heartbeat(b.id, { node: a.id, wallMs: 1.5, clusterMs: 2.5, leads: [] });
+    a.transport.heartbeat(b.id, { node: a.id, wallMs: 1.5, clusterMs: 2.5, ledGroups: [] });
     a.transport.flush();
     await until(() => b.handler.messages().length === 6, 'six messages');
     const envelopes = b.handler.events.filter(({ kind }) => kind === 'messages');
@@ -65,7 +65,7 @@ describe('messages', () => {
     expect(b.handler.events).toContainEqual({
       kind: 'nodeHeartbeat',
       from: a.id,
-      nodeHeartbeat: { node: a.id, wallMs: 1.5, clusterMs: 2.5, leads: [] },
+      nodeHeartbeat: { node: a.id, wallMs: 1.5, clusterMs: 2.5, ledGroups: [] },
     });
   });
 });

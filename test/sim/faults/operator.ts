@@ -97,7 +97,8 @@ export class Operator {
     return this.#cluster.nodes.flatMap((node): LeaderHandle[] => {
       const raftStore = node.paused ? null : node.running?.raftStore;
       const replica = raftStore?.replicas.get(group);
-      if (raftStore == null || replica?.isLeader !== true || replica.machine === null) return [];
+      if (raftStore == null || replica?.isLeader !== true || replica.stateMachine === null)
+        return [];
       return [{ raftStore, replica, node: node.id }];
     });
   }

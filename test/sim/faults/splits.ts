@@ -31,7 +31,7 @@ export function stableShards({
     if (merging.has(group) || merged.has(group)) continue;
     const descriptors = nodes.flatMap(({ running }) => {
       const replica = running?.raftStore?.replicas.get(groupId(group));
-      return replica?.machine ? [replica.descriptor] : [];
+      return replica?.stateMachine ? [replica.descriptor] : [];
     });
     const newest = descriptors.sort((a, b) => b.rangeEpoch - a.rangeEpoch)[0];
     if (newest === undefined) continue;

@@ -58,7 +58,8 @@ export class TriggerWatcher implements Watcher {
   }
 
   onTrace(node: NodeId, _group: GroupId, event: TraceEvent): void {
-    if (event.kind === 'vote' && event.granted && !event.pre) this.#fire('vote-granted', node);
+    if (event.kind === 'vote' && event.granted && !event.isPreVote)
+      this.#fire('vote-granted', node);
     else if (event.kind === 'config') this.#fire('conf-changed', node);
     else if (event.kind === 'transfer' && event.step === 'timeout-now-sent') {
       this.#fire('timeout-now-sent', node);

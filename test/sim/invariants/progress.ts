@@ -52,15 +52,16 @@ export function convergenceProblem(
     const commit = Math.max(...replicas.map(({ replica }) => replica.view().commit));
     for (const { id, replica } of replicas) {
       if (replica.quarantined) return `the replica of group ${group} on node ${id} is quarantined`;
-      if (replica.machine === null) return `group ${group} on node ${id} is installing a snapshot`;
-      const { locks } = replica.machine;
+      if (replica.stateMachine === null)
+        return `group ${group} on node ${id} is installing a snapshot`;
+      const { locks } = replica.stateMachine;
       if (locks.all().length + locks.commitRecords.size > 0)
         return `group ${group} on node ${id} has unfinished transactions`;
       if (replica.applied !== commit) {
         return `group ${group} on node ${id} has applied ${replica.applied} of ${commit}`;
       }
     }
-    const digests = new Set(replicas.map(({ replica }) => replica.machine?.state.digest()));
+    const digests = new Set(replicas.map(({ replica }) => replica.stateMachine?.state.digest()));
     if (digests.size !== 1) return `group ${group} has ${digests.size} different states`;
   }
   return busyClients === 0 ? null : `${busyClients} clients are waiting for a reply`;

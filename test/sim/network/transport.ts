@@ -63,7 +63,7 @@ export class SimTransport implements GrpcTransport {
   }
 
   heartbeat(to: NodeId, beat: NodeHeartbeat): void {
-    this.#peers.get(to)?.lanes.heartbeat(beat);
+    this.#peers.get(to)?.lanes.pushNodeHeartbeat(beat);
   }
 
   flush(): void {

@@ -255,7 +255,7 @@ function coverageKey(event: TraceEvent): readonly [category: string, kind: strin
     case 'role':
       return ['role', event.role];
     case 'vote':
-      return [event.pre ? 'pre-vote' : 'vote', event.granted ? 'granted' : 'refused'];
+      return [event.isPreVote ? 'pre-vote' : 'vote', event.granted ? 'granted' : 'refused'];
     case 'snapshot':
       return ['raft snapshot', event.step];
     case 'transfer':

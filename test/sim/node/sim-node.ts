@@ -96,7 +96,9 @@ export class SimNode {
   /** Returns the state of each replica that is not installing a snapshot. */
   states(): ShardState[] {
     const replicas = [...(this.running?.raftStore?.replicas.values() ?? [])];
-    return replicas.flatMap(({ machine }) => (machine === null ? [] : [machine.state]));
+    return replicas.flatMap(({ stateMachine }) =>
+      stateMachine === null ? [] : [stateMachine.state],
+    );
   }
 
   /** Checks the store for garbage and inconsistencies, and counts its collections. */

@@ -68,7 +68,7 @@ async function readValues(scenario: Scenario, backup: OpenedBackup): Promise<str
 
 const lockTables = (scenario: Scenario, node: number) =>
   [...scenario.node(node).running!.raftStore!.replicas.values()].map(
-    ({ machine }) => machine!.locks,
+    ({ stateMachine }) => stateMachine!.locks,
   );
 
 it('captures whole transactions while they run without a break, and fails none', async () => {

@@ -77,7 +77,8 @@ describe('a follower that gets a snapshot', () => {
 describe('a follower whose disk is too full for entries', () => {
   /** Size of the shard on that node. */
   const bytesAt = (scenario: Scenario, id: number): number | undefined =>
-    scenario.node(id).running?.raftStore?.replicas.get(groupId(1))?.machine?.state.counts().bytes;
+    scenario.node(id).running?.raftStore?.replicas.get(groupId(1))?.stateMachine?.state.counts()
+      .bytes;
 
   it.each([
     ['gone from the log', options],

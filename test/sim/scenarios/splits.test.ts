@@ -21,7 +21,7 @@ function proposeSplit(scenario: Scenario, at = 128): void {
   if (leader == null || replica === undefined) throw new Error('the parent has no leader');
   const split = createSplitRequest(replica.descriptor, at, CHILD);
   if (split === null) throw new Error('invalid split point');
-  const timestamp = replica.machine?.clusterTime ?? (0 as never);
+  const timestamp = replica.stateMachine?.clusterTime ?? (0 as never);
   leader.running?.process.schedule(0, 'split', () =>
     replica.proposeInternal({ kind: 'split', timestamp, request: split }),
   );

@@ -32,7 +32,7 @@ const lockTables = ({ cluster }: Scenario) =>
     .filter(({ serving }) => serving)
     .flatMap(({ running }) =>
       [...(running?.raftStore?.replicas.values() ?? [])].flatMap(
-        ({ machine }) => machine?.locks ?? [],
+        ({ stateMachine }) => stateMachine?.locks ?? [],
       ),
     );
 const hasLocks = (scenario: Scenario): boolean =>

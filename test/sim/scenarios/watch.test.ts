@@ -124,7 +124,7 @@ describe('events', () => {
   it('reports the expiry of a key that is overwritten before it is purged', async () => {
     const scenario = await Scenario.open({ nodes: 1 });
     const watcher = await watch(scenario);
-    vi.spyOn(replicas(scenario)[0]!.machine!.state, 'nextExpiry').mockReturnValue(null);
+    vi.spyOn(replicas(scenario)[0]!.stateMachine!.state, 'nextExpiry').mockReturnValue(null);
     await scenario.set('k', 'a', ['PX', '10']);
     await scenario.advance(50);
     await scenario.set('k', 'b');
@@ -241,7 +241,7 @@ describe('limits', () => {
     const slow = await watch(scenario);
     for (const value of 'abcde') await setAll(scenario, value);
     await scenario.set('quiet', 'v');
-    expect(replicas(scenario)[0]!.machine!.watches.bytes).toBeLessThan(4400);
+    expect(replicas(scenario)[0]!.stateMachine!.watches.bytes).toBeLessThan(4400);
     expect(await failure(slow.next())).toBe('WATCH_LAGGED');
     await scenario.advance(2_000);
     scenario.kill(1);
@@ -266,7 +266,10 @@ describe('limits', () => {
     watcher.abort();
     await scenario.advance(50_000);
     await scenario.set('k', 'unrecorded');
-    expect(replicas(scenario)[0]!.machine!.watches).toMatchObject({ bytes: 0, selectorCount: 0 });
+    expect(replicas(scenario)[0]!.stateMachine!.watches).toMatchObject({
+      bytes: 0,
+      selectorCount: 0,
+    });
     expect(await failure(watch(scenario, { resumeToken: watcher.token }))).toBe(
       'WATCH_TOKEN_EXPIRED',
     );
@@ -282,6 +285,6 @@ describe('limits', () => {
     expect(await failure(watch(scenario, { key: Buffer.alloc(MAX_WATCH_KEY_BYTES + 1) }))).toBe(
       'LIMIT',
     );
-    expect(replicas(scenario)[0]!.machine!.watches.selectorCount).toBe(0);
+    expect(replicas(scenario)[0]!.stateMachine!.watches.selectorCount).toBe(0);
   });
 });

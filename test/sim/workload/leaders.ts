@@ -10,9 +10,9 @@ export const HOT_KEY = 'r0';
 export function leadersForKey(nodes: readonly SimNode[], key: string): readonly SimNode[] {
   const bucket = keyBucket(Buffer.from(key, 'latin1'));
   return nodes.filter(({ running }) =>
-    [...(running?.raftStore?.replicas.values() ?? [])].some(({ group, isLeader, machine }) => {
-      if (group === META_GROUP || !isLeader || machine === null) return false;
-      const { first, last } = machine.state.descriptor.range;
+    [...(running?.raftStore?.replicas.values() ?? [])].some(({ group, isLeader, stateMachine }) => {
+      if (group === META_GROUP || !isLeader || stateMachine === null) return false;
+      const { first, last } = stateMachine.state.descriptor.range;
       return first <= bucket && bucket <= last;
     }),
   );

@@ -9,10 +9,16 @@ import {
 import { newHeader, segmentKey } from '../../../src/storage/wal/segment.js';
 
 const key = segmentKey(
-  newHeader({ clusterId: 'c', nodeId: 1 }, { number: 3, firstSequence: 1, repeats: false }),
+  newHeader(
+    { clusterId: 'c', nodeId: 1 },
+    { number: 3, firstSequence: 1, repeatsLastFrame: false },
+  ),
 );
 const other = segmentKey(
-  newHeader({ clusterId: 'c', nodeId: 1 }, { number: 3, firstSequence: 1, repeats: false }),
+  newHeader(
+    { clusterId: 'c', nodeId: 1 },
+    { number: 3, firstSequence: 1, repeatsLastFrame: false },
+  ),
 );
 
 function frame(payload: string, offset = 0, sequence = 7): Buffer {

@@ -14,7 +14,10 @@ import { newHeader, segmentKey } from '../../../src/storage/wal/segment.js';
 import { mutationsOf } from '../../support/mutations.js';
 
 const key = segmentKey(
-  newHeader({ clusterId: 'c', nodeId: 1 }, { number: 1, firstSequence: 1, repeats: false }),
+  newHeader(
+    { clusterId: 'c', nodeId: 1 },
+    { number: 1, firstSequence: 1, repeatsLastFrame: false },
+  ),
 );
 const frameRef = (): FrameRef => ({
   segment: { number: 1, path: '/wal/1', key },

@@ -13,7 +13,7 @@ import {
 } from '../../../src/storage/wal/segment.js';
 
 const identity = { clusterId: 'a-cluster', nodeId: 3 };
-const position = { number: 12, firstSequence: 99, repeats: true };
+const position = { number: 12, firstSequence: 99, repeatsLastFrame: true };
 const header = newHeader(identity, position);
 const file = `/wal/${segmentName(12)}`;
 

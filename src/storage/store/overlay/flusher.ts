@@ -107,7 +107,7 @@ export class Flusher {
   }
 
   private isDirty(): boolean {
-    for (const shard of this.shards()) if (shard.changed) return true;
+    for (const shard of this.shards()) if (shard.needsFlush) return true;
     return false;
   }
 
@@ -146,7 +146,7 @@ export class Flusher {
   /** Atomically captures the changes of all shards. */
   private seal(): SealedShard[] {
     const sealedShards: SealedShard[] = [];
-    for (const shard of this.shards()) if (shard.changed) sealedShards.push(sealShard(shard));
+    for (const shard of this.shards()) if (shard.needsFlush) sealedShards.push(sealShard(shard));
     this.overlay.nextFlush++;
     this.overlay.flushingBytes = this.overlay.activeBytes;
     this.overlay.activeBytes = 0;
@@ -321,7 +321,7 @@ function sealShard(shard: ShardStore): SealedShard {
   shard.readValidator.onSealed(shard.context.overlay.nextFlush);
   shard.keys.flushing = shard.keys.dirty;
   shard.keys.dirty = [];
-  shard.changed = false;
+  shard.needsFlush = false;
   shard.unwritten = false;
   shard.mergedSources = [];
   return {

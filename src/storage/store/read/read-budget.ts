@@ -12,7 +12,7 @@ export class ReadBudget {
   private readonly limitMs: number;
   private spentMs = 0;
   private resetScheduled = false;
-  private since = 0;
+  private lastSampledAt = 0;
   private lookups = 0;
 
   constructor(clock: Clock, limitMs: number) {
@@ -29,7 +29,7 @@ export class ReadBudget {
         this.spentMs = 0;
       });
     }
-    this.since = this.clock.monotonic();
+    this.lastSampledAt = this.clock.monotonic();
     this.lookups = 0;
   }
 
@@ -46,8 +46,8 @@ export class ReadBudget {
 
   private charge(): void {
     const now = this.clock.monotonic();
-    this.spentMs += now - this.since;
-    this.since = now;
+    this.spentMs += now - this.lastSampledAt;
+    this.lastSampledAt = now;
     this.lookups = 0;
   }
 }

@@ -64,7 +64,7 @@ export class Follower {
       group: GROUP,
       self: id(2),
       raft: createRaft({ ...CONFIG, self: id(2) }, start, createPrng(1)),
-      machine: this.#machineAt(at(0)),
+      stateMachine: this.#stateMachineAt(at(0)),
       ...this.#services(),
       limits: { ...LIMITS, ...limits } as ReplicaLimits,
       readLog: async (from, to) => {
@@ -121,7 +121,7 @@ export class Follower {
           keepsAbove: false,
           descriptor: new Uint8Array(0),
         },
-        install: async () => this.#machineAt(lastCompacted.index),
+        install: async () => this.#stateMachineAt(lastCompacted.index),
         onRejected: (reason) => recordOutcome(`refused: ${reason}`)(),
         onInstalled: recordOutcome('installed'),
         onFailed: (error) => recordOutcome(`failed: ${error.message}`)(),
@@ -134,7 +134,7 @@ export class Follower {
     return this;
   }
 
-  #machineAt(index: LogIndex): StateMachine {
+  #stateMachineAt(index: LogIndex): StateMachine {
     const state = {
       descriptor: {
         ...emptyDescriptor(GROUP, id(2)),
@@ -153,8 +153,8 @@ export class Follower {
       state.update({ applied: { index: entry.index, term: entry.term } });
       return { payload: null };
     };
-    const machine = { state, clusterTime: 0 as EpochMs, prefetch: () => undefined, apply };
-    return machine as unknown as StateMachine;
+    const stateMachine = { state, clusterTime: 0 as EpochMs, prefetch: () => undefined, apply };
+    return stateMachine as unknown as StateMachine;
   }
 
   #services(): ReplicaServices {

@@ -155,8 +155,8 @@ export function transportConformance(name: string, createFixture: () => Fixture)
 
     it('coalesces node heartbeats without losing the leadership list', async () => {
       const leads = [{ group: groupId(3), term: term(5), replica: replicaId(8) }];
-      a.heartbeat(two, { node: one, wallMs: 10, clusterMs: 11, leads });
-      a.heartbeat(two, { node: one, wallMs: 20, clusterMs: 21, leads: null });
+      a.heartbeat(two, { node: one, wallMs: 10, clusterMs: 11, ledGroups: leads });
+      a.heartbeat(two, { node: one, wallMs: 20, clusterMs: 21, ledGroups: null });
       a.flush();
       await until(
         () => handlerB.events.some(({ kind }) => kind === 'nodeHeartbeat'),
