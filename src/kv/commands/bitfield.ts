@@ -7,7 +7,7 @@ import { CommandError, SYNTAX_ERROR, VALUE_TOO_LARGE } from '../txn/errors.js';
 import type { Key, Txn } from '../txn/txn.js';
 import { arg, int64Arg, optionToken } from './args.js';
 import { parseBitOffset } from './bits.js';
-import { type Args, type CommandSpec, READ, READ_AND_UPDATE, traits } from './spec.js';
+import { type Args, type CommandSpec, flagsAndAcl, READ, READ_AND_UPDATE } from './spec.js';
 import { readString } from './strings.js';
 
 const STEPS_PER_ARGUMENT = 64;
@@ -137,7 +137,7 @@ export const BITFIELD_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'bitfield',
     arity: -2,
-    ...traits('bitmap', 'grow', 'slow'),
+    ...flagsAndAcl('bitmap', 'write-denyoom', 'slow'),
     keys: READ_AND_UPDATE,
     keyFlags: (args) =>
       (args.slice(1).map(optionToken).some(isUpdate) ? READ_AND_UPDATE : READ).flags,
@@ -150,7 +150,7 @@ export const BITFIELD_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'bitfield_ro',
     arity: -2,
-    ...traits('bitmap', 'read', 'fast'),
+    ...flagsAndAcl('bitmap', 'read', 'fast'),
     keys: READ,
     since: '6.0.0',
     complexity: 'O(N) with N operations',

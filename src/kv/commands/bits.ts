@@ -5,7 +5,7 @@ import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { arg, int64Arg, integerArg, optionToken } from './args.js';
 import { notifyStored } from './notify.js';
-import { type Args, type CommandSpec, READ, READ_AND_UPDATE, traits } from './spec.js';
+import { type Args, type CommandSpec, flagsAndAcl, READ, READ_AND_UPDATE } from './spec.js';
 import { readString } from './strings.js';
 
 const BAD_OFFSET = new CommandError(
@@ -127,7 +127,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'setbit',
     arity: 4,
-    ...traits('bitmap', 'grow', 'slow'),
+    ...flagsAndAcl('bitmap', 'write-denyoom', 'slow'),
     keys: READ_AND_UPDATE,
     since: '2.2.0',
     complexity: 'O(N) with N bytes in the value',
@@ -152,7 +152,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'getbit',
     arity: 3,
-    ...traits('bitmap', 'read', 'fast'),
+    ...flagsAndAcl('bitmap', 'read', 'fast'),
     keys: READ,
     since: '2.2.0',
     complexity: 'O(1)',
@@ -166,7 +166,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'bitcount',
     arity: -2,
-    ...traits('bitmap', 'read', 'slow'),
+    ...flagsAndAcl('bitmap', 'read', 'slow'),
     keys: READ,
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the value',
@@ -190,7 +190,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'bitpos',
     arity: -3,
-    ...traits('bitmap', 'read', 'slow'),
+    ...flagsAndAcl('bitmap', 'read', 'slow'),
     keys: READ,
     since: '2.8.7',
     complexity: 'O(N) with N bytes in the value',
@@ -221,7 +221,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'bitop',
     arity: -4,
-    ...traits('bitmap', 'grow', 'slow'),
+    ...flagsAndAcl('bitmap', 'write-denyoom', 'slow'),
     keys: { first: 2, last: -1, step: 1, flags: ['OW', 'UPDATE'], otherKeyFlags: ['RO', 'ACCESS'] },
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the sources',

@@ -15,14 +15,20 @@ import { MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
 import { parseDouble } from '../values/strtod.js';
 import { arg } from './args.js';
 import {
-  COUNTED_POP,
   choiceArg,
   countedKeys,
   multiPopArgs,
+  NUMKEYS_POP,
   POP,
-  TRANSFER,
+  SOURCE_AND_DESTINATION,
 } from './collection-args.js';
-import { type Args, type CommandFlag, type CommandSpec, READ_METADATA, traits } from './spec.js';
+import {
+  type Args,
+  type CommandFlag,
+  type CommandSpec,
+  flagsAndAcl,
+  READ_METADATA,
+} from './spec.js';
 import { parseStreamRead } from './stream-reads.js';
 
 const READY = 'rkv.ready';
@@ -56,7 +62,7 @@ export const readinessCheck = ([database, key, kind, detail]: WaitCondition): Co
 const hasEntryAfter = (stream: Stream | null, id: StreamId): number =>
   stream?.entries(id + 1n, MAX_ID, 1).length ?? 0;
 
-function ready(txn: Txn, args: Args): Reply {
+function countServableWaiters(txn: Txn, args: Args): Reply {
   const key = txn.key(arg(args, 0));
   const kind = choiceArg(args, 1, CONDITION_KINDS);
   if (kind === 'LIST') return new List(key).length;
@@ -87,17 +93,23 @@ interface BlockingPop extends CommandSpec {
 const callNonBlocking = (txn: Txn, name: string, args: Args): Reply =>
   txn.call({ name: name.slice(1), database: txn.database, args });
 
-function blockingTraits(name: string, access: 'write' | 'grow', speed: 'fast' | 'slow') {
-  const { group, flags, acl } = traits(
+function blockingSpecFields(
+  name: string,
+  access: 'write' | 'write-denyoom',
+  speed: 'fast' | 'slow',
+) {
+  const { group, flags, acl } = flagsAndAcl(
     name.startsWith('bz') ? 'sorted-set' : 'list',
     access,
     speed,
   );
-  const slowFlags: CommandFlag[] = [...flags.filter((flag) => flag !== 'fast'), 'blocking'];
+  // Redis lists `blocking` before `fast`.
+  const blockingFlags: CommandFlag[] = [...flags.filter((flag) => flag !== 'fast'), 'blocking'];
+  if (speed === 'fast') blockingFlags.push('fast');
   return {
     name,
     group,
-    flags: slowFlags.concat(speed === 'fast' ? ['fast'] : []),
+    flags: blockingFlags,
     acl: [...acl, '@blocking'],
     complexity: 'O(1) per key and element',
   };
@@ -114,7 +126,7 @@ function singlePop(
     timeoutMs: timeoutArg(args, args.length - 1),
   });
   return {
-    ...blockingTraits(name, 'write', speed),
+    ...blockingSpecFields(name, 'write', speed),
     arity: -3,
     keys: { ...POP, last: -2 },
     since,
@@ -137,10 +149,10 @@ function multiPop(name: string, ends: readonly string[], summary: string): Block
     timeoutMs: timeoutArg(args, 0),
   });
   return {
-    ...blockingTraits(name, 'write', 'slow'),
+    ...blockingSpecFields(name, 'write', 'slow'),
     arity: -5,
     flags: ['write', 'blocking', 'movablekeys'],
-    keys: COUNTED_POP,
+    keys: NUMKEYS_POP,
     movableKeys: (args) => countedKeys(args, 1),
     since: '7.0.0',
     summary,
@@ -153,15 +165,15 @@ function multiPop(name: string, ends: readonly string[], summary: string): Block
   };
 }
 
-function move(name: string, since: string, endCount: number, summary: string): BlockingPop {
+function blockingMove(name: string, since: string, endCount: number, summary: string): BlockingPop {
   const parse = (args: Args) => {
     for (let i = 0; i < endCount; i++) choiceArg(args, 2 + i, LIST_ENDS);
     return { sources: args.slice(0, 1), timeoutMs: timeoutArg(args, 2 + endCount) };
   };
   return {
-    ...blockingTraits(name, 'grow', 'slow'),
+    ...blockingSpecFields(name, 'write-denyoom', 'slow'),
     arity: 4 + endCount,
-    keys: TRANSFER,
+    keys: SOURCE_AND_DESTINATION,
     since,
     summary,
     usage: `source destination ${'LEFT|RIGHT '.repeat(endCount)}timeout`,
@@ -190,8 +202,8 @@ const POPS: readonly BlockingPop[] = [
   ),
   multiPop('blmpop', LIST_ENDS, 'Waits for a list to exist and takes elements from it.'),
   multiPop('bzmpop', ['MIN', 'MAX'], 'Waits for a sorted set to exist and takes members from it.'),
-  move('blmove', '6.2.0', 2, 'Waits for a list to exist and moves an element to another.'),
-  move(
+  blockingMove('blmove', '6.2.0', 2, 'Waits for a list to exist and moves an element to another.'),
+  blockingMove(
     'brpoplpush',
     '2.2.0',
     0,
@@ -234,13 +246,13 @@ export const BLOCKING_COMMANDS: readonly CommandSpec[] = [
   {
     name: READY,
     arity: 4,
-    ...traits('generic', 'read', 'fast'),
+    ...flagsAndAcl('generic', 'read', 'fast'),
     group: 'rkv',
     keys: READ_METADATA,
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Returns a positive number if a blocking command on the key would not have to wait.',
     usage: 'key LIST ""|ZSET ""|STREAM id|GROUP group',
-    handler: ready,
+    handler: countServableWaiters,
   },
 ];

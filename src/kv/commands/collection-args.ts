@@ -7,13 +7,17 @@ import { type Args, type KeyPositions, ONE_KEY, OVERWRITE, READ } from './spec.j
 export const INSERT: KeyPositions = { ...ONE_KEY, flags: ['RW', 'INSERT'] };
 export const REMOVE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'DELETE'] };
 export const POP: KeyPositions = { ...ONE_KEY, flags: ['RW', 'ACCESS', 'DELETE'] };
-/** A source followed by a destination. */
-export const TRANSFER: KeyPositions = { ...POP, last: 2, otherKeyFlags: INSERT.flags };
-/** A destination followed by sources. */
-export const STORE: KeyPositions = { ...OVERWRITE, otherKeyFlags: READ.flags };
+/** Pops from the first key and inserts into the second, like LMOVE. */
+export const SOURCE_AND_DESTINATION: KeyPositions = {
+  ...POP,
+  last: 2,
+  otherKeyFlags: INSERT.flags,
+};
+/** Overwrites the first key and reads the others, like SUNIONSTORE. */
+export const DESTINATION_AND_SOURCES: KeyPositions = { ...OVERWRITE, otherKeyFlags: READ.flags };
 /** For commands whose keys all follow a `numkeys` argument. */
-export const COUNTED_READ: KeyPositions = { ...READ, first: 0, last: 0, step: 0 };
-export const COUNTED_POP: KeyPositions = { ...COUNTED_READ, flags: POP.flags };
+export const NUMKEYS_READ: KeyPositions = { ...READ, first: 0, last: 0, step: 0 };
+export const NUMKEYS_POP: KeyPositions = { ...NUMKEYS_READ, flags: POP.flags };
 
 export const NEGATIVE_COUNT = new CommandError('ERR value is out of range, must be positive');
 export const NEGATIVE_LIMIT = new CommandError("ERR LIMIT can't be negative");

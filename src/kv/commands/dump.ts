@@ -13,7 +13,7 @@ import { RdbReader } from '../values/rdb-strings.js';
 import { arg, integerArg, optionToken } from './args.js';
 import { resolveExpiry } from './expiry.js';
 import { notifyStored } from './notify.js';
-import { type Args, type CommandSpec, OVERWRITE, READ, traits } from './spec.js';
+import { type Args, type CommandSpec, flagsAndAcl, OVERWRITE, READ } from './spec.js';
 
 /** Redis 7.0. */
 const WRITTEN_VERSION = 10;
@@ -84,7 +84,7 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'dump',
     arity: 2,
-    ...traits('generic', 'read', 'slow'),
+    ...flagsAndAcl('generic', 'read', 'slow'),
     keys: READ,
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the value',
@@ -98,7 +98,7 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'restore',
     arity: -4,
-    ...traits('generic', 'grow', 'slow'),
+    ...flagsAndAcl('generic', 'write-denyoom', 'slow'),
     keys: OVERWRITE,
     acl: ['@keyspace', '@write', '@slow', '@dangerous'],
     since: '2.6.0',

@@ -6,7 +6,7 @@ import { CommandError } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { arg, int64Arg, optionToken } from './args.js';
 import { expireAndNotify } from './notify.js';
-import { type Args, type CommandSpec, READ, traits, UPDATE } from './spec.js';
+import { type Args, type CommandSpec, flagsAndAcl, READ, UPDATE } from './spec.js';
 
 export type TimeUnit = 'EX' | 'PX' | 'EXAT' | 'PXAT';
 
@@ -80,7 +80,7 @@ function parseConditions(args: Args): string[] {
 const expireCommand = (name: string, unit: TimeUnit, since: string): CommandSpec => ({
   name,
   arity: -3,
-  ...traits('generic', 'write', 'fast'),
+  ...flagsAndAcl('generic', 'write', 'fast'),
   keys: UPDATE,
   since,
   complexity: 'O(1)',
@@ -100,7 +100,7 @@ const expireCommand = (name: string, unit: TimeUnit, since: string): CommandSpec
 const ttlCommand = (name: string, unit: TimeUnit, since: string): CommandSpec => ({
   name,
   arity: 2,
-  ...traits('generic', 'read', 'fast'),
+  ...flagsAndAcl('generic', 'read', 'fast'),
   keys: READ,
   since,
   complexity: 'O(1)',
@@ -124,7 +124,7 @@ export const EXPIRY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'persist',
     arity: 2,
-    ...traits('generic', 'write', 'fast'),
+    ...flagsAndAcl('generic', 'write', 'fast'),
     keys: UPDATE,
     since: '2.2.0',
     complexity: 'O(1)',

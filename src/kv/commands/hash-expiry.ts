@@ -22,10 +22,10 @@ import { deleteFields, openHash } from './hashes.js';
 import {
   type Args,
   type CommandSpec,
+  flagsAndAcl,
   ONE_KEY,
   READ,
   READ_AND_UPDATE,
-  traits,
   UPDATE,
 } from './spec.js';
 
@@ -98,7 +98,7 @@ function notifyExpiry(txn: Txn, { key }: Hash, expiresAt: EpochMs | null): void 
 const expireCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   name,
   arity: -6,
-  ...traits('hash', 'grow', 'fast'),
+  ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
   keys: UPDATE,
   since: '7.4.0',
   complexity: 'O(N) with N fields given',
@@ -122,7 +122,7 @@ const expireCommand = (name: string, unit: TimeUnit): CommandSpec => ({
 const ttlCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   name,
   arity: -5,
-  ...traits('hash', 'read', 'fast'),
+  ...flagsAndAcl('hash', 'read', 'fast'),
   keys: READ,
   since: '7.4.0',
   complexity: 'O(N) with N fields given',
@@ -145,7 +145,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hpersist',
     arity: -5,
-    ...traits('hash', 'write', 'fast'),
+    ...flagsAndAcl('hash', 'write', 'fast'),
     keys: UPDATE,
     since: '7.4.0',
     complexity: 'O(N) with N fields given',
@@ -164,7 +164,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hgetdel',
     arity: -5,
-    ...traits('hash', 'write', 'fast'),
+    ...flagsAndAcl('hash', 'write', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'ACCESS', 'DELETE'] },
     since: '8.0.0',
     complexity: 'O(N) with N fields given',
@@ -177,7 +177,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hgetex',
     arity: -5,
-    ...traits('hash', 'write', 'fast'),
+    ...flagsAndAcl('hash', 'write', 'fast'),
     keys: READ_AND_UPDATE,
     since: '8.0.0',
     complexity: 'O(N) with N fields given',
@@ -202,7 +202,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hsetex',
     arity: -6,
-    ...traits('hash', 'grow', 'fast'),
+    ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: UPDATE,
     since: '8.0.0',
     complexity: 'O(N) with N fields given',

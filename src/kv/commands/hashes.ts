@@ -13,11 +13,11 @@ import { scanMembers } from './scan-options.js';
 import {
   type Args,
   type CommandSpec,
+  flagsAndAcl,
   ONE_KEY,
   READ,
   READ_AND_UPDATE,
   READ_METADATA,
-  traits,
   UPDATE,
 } from './spec.js';
 
@@ -55,7 +55,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hset',
     arity: -4,
-    ...traits('hash', 'grow', 'fast'),
+    ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: UPDATE,
     since: '2.0.0',
     complexity: 'O(N) with N fields given',
@@ -65,7 +65,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hmset',
     arity: -4,
-    ...traits('hash', 'grow', 'fast'),
+    ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: UPDATE,
     since: '2.0.0',
     complexity: 'O(N) with N fields given',
@@ -78,7 +78,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hsetnx',
     arity: 4,
-    ...traits('hash', 'grow', 'fast'),
+    ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
     since: '2.0.0',
     complexity: 'O(1)',
@@ -91,7 +91,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hget',
     arity: 3,
-    ...traits('hash', 'read', 'fast'),
+    ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
     complexity: 'O(1)',
@@ -101,7 +101,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hmget',
     arity: -3,
-    ...traits('hash', 'read', 'fast'),
+    ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
     complexity: 'O(N) with N fields given',
@@ -114,7 +114,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hgetall',
     arity: 2,
-    ...traits('hash', 'read', 'slow'),
+    ...flagsAndAcl('hash', 'read', 'slow'),
     keys: READ,
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
@@ -125,7 +125,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hkeys',
     arity: 2,
-    ...traits('hash', 'read', 'slow'),
+    ...flagsAndAcl('hash', 'read', 'slow'),
     keys: READ,
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
@@ -136,7 +136,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hvals',
     arity: 2,
-    ...traits('hash', 'read', 'slow'),
+    ...flagsAndAcl('hash', 'read', 'slow'),
     keys: READ,
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
@@ -147,7 +147,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hdel',
     arity: -3,
-    ...traits('hash', 'write', 'fast'),
+    ...flagsAndAcl('hash', 'write', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'DELETE'] },
     since: '2.0.0',
     complexity: 'O(N) with N fields given',
@@ -160,7 +160,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hlen',
     arity: 2,
-    ...traits('hash', 'read', 'fast'),
+    ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ_METADATA,
     since: '2.0.0',
     complexity: 'O(1)',
@@ -171,7 +171,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hexists',
     arity: 3,
-    ...traits('hash', 'read', 'fast'),
+    ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ_METADATA,
     since: '2.0.0',
     complexity: 'O(1)',
@@ -181,7 +181,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hstrlen',
     arity: 3,
-    ...traits('hash', 'read', 'fast'),
+    ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ_METADATA,
     since: '3.2.0',
     complexity: 'O(1)',
@@ -191,7 +191,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hincrby',
     arity: 4,
-    ...traits('hash', 'grow', 'fast'),
+    ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: READ_AND_UPDATE,
     since: '2.0.0',
     complexity: 'O(1)',
@@ -212,7 +212,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hincrbyfloat',
     arity: 4,
-    ...traits('hash', 'grow', 'fast'),
+    ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: READ_AND_UPDATE,
     since: '2.6.0',
     complexity: 'O(1)',
@@ -234,7 +234,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hscan',
     arity: -3,
-    ...traits('hash', 'read', 'slow'),
+    ...flagsAndAcl('hash', 'read', 'slow'),
     keys: READ,
     since: '2.8.0',
     complexity: 'O(N) with N fields on the page',
@@ -250,7 +250,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'hrandfield',
     arity: -2,
-    ...traits('hash', 'read', 'slow'),
+    ...flagsAndAcl('hash', 'read', 'slow'),
     keys: READ,
     since: '6.2.0',
     complexity: 'O(N) with N fields returned',

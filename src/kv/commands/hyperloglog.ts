@@ -15,7 +15,7 @@ import {
   toDense,
 } from '../values/hyperloglog.js';
 import { arg } from './args.js';
-import { type Args, type CommandSpec, ONE_KEY, READ, traits } from './spec.js';
+import { type Args, type CommandSpec, flagsAndAcl, ONE_KEY, READ } from './spec.js';
 import { readString } from './strings.js';
 
 const NOT_HLL = new CommandError(
@@ -53,7 +53,7 @@ function writeSketch(key: Key, sketch: Buffer): void {
   key.patchString(start, sketch.subarray(start, end));
 }
 
-function raise(txn: Txn, sketch: Buffer, register: number, count: number): Buffer {
+function chargeAndRaiseRegister(txn: Txn, sketch: Buffer, register: number, count: number): Buffer {
   // A sparse sketch is searched linearly.
   txn.charge(isDense(sketch) ? 4 : sketch.length / 4);
   const raised = raiseRegister(sketch, register, count);
@@ -82,7 +82,7 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'pfadd',
     arity: -2,
-    ...traits('hyperloglog', 'grow', 'fast'),
+    ...flagsAndAcl('hyperloglog', 'write-denyoom', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
     since: '2.8.9',
     complexity: 'O(N) with N elements',
@@ -94,7 +94,7 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
       for (const element of args.slice(1)) {
         txn.charge(HASH_STEPS + element.length * HASH_STEPS_PER_BYTE);
         const { register, count } = hashElement(element);
-        sketch = raise(txn, sketch, register, count);
+        sketch = chargeAndRaiseRegister(txn, sketch, register, count);
       }
       if (key.exists && sketch === original) return 0;
       writeSketch(key, sketch);
@@ -105,7 +105,7 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'pfcount',
     arity: -2,
-    ...traits('hyperloglog', 'read', 'slow'),
+    ...flagsAndAcl('hyperloglog', 'read', 'slow'),
     keys: { ...READ, last: -1 },
     since: '2.8.9',
     complexity: 'O(N) with N keys',
@@ -119,7 +119,7 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'pfmerge',
     arity: -2,
-    ...traits('hyperloglog', 'grow', 'slow'),
+    ...flagsAndAcl('hyperloglog', 'write-denyoom', 'slow'),
     keys: {
       first: 1,
       last: -1,
@@ -136,7 +136,7 @@ export const HYPERLOGLOG_COMMANDS: readonly CommandSpec[] = [
       let sketch = copySketch(txn, key);
       if (hasDense) sketch = toDense(sketch) ?? sketch;
       for (const [register, count] of maxima.entries())
-        if (count > 0) sketch = raise(txn, sketch, register, count);
+        if (count > 0) sketch = chargeAndRaiseRegister(txn, sketch, register, count);
       writeSketch(key, sketch);
       key.notify('pfadd');
       return OK;

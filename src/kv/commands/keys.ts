@@ -7,7 +7,13 @@ import { type Key, type Txn, TYPE_NAMES } from '../txn/txn.js';
 import { valueType } from '../types/registry.js';
 import { arg, boundedArg, integerArg, optionToken } from './args.js';
 import { deleteAndNotify } from './notify.js';
-import { type Args, type CommandSpec, READ_AND_UPDATE, READ_METADATA, traits } from './spec.js';
+import {
+  type Args,
+  type CommandSpec,
+  flagsAndAcl,
+  READ_AND_UPDATE,
+  READ_METADATA,
+} from './spec.js';
 
 const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
 const SUBCOMMAND_KEY = { ...READ_METADATA, first: 2, last: 2 };
@@ -41,7 +47,7 @@ function rename(txn: Txn, args: Args, replace: boolean): boolean {
 const deleteCommand = (name: string, speed: 'fast' | 'slow', since: string): CommandSpec => ({
   name,
   arity: -2,
-  ...traits('generic', 'write', speed),
+  ...flagsAndAcl('generic', 'write', speed),
   keys: { first: 1, last: -1, step: 1, flags: ['RM', 'DELETE'] },
   since,
   complexity: 'O(N) with N keys',
@@ -56,7 +62,7 @@ const deleteCommand = (name: string, speed: 'fast' | 'slow', since: string): Com
 const existsCommand = (name: string, since: string, differs: string): CommandSpec => ({
   name,
   arity: -2,
-  ...traits('generic', 'read', 'fast'),
+  ...flagsAndAcl('generic', 'read', 'fast'),
   keys: { ...READ_METADATA, last: -1 },
   since,
   complexity: 'O(N) with N keys',
@@ -73,7 +79,7 @@ const objectCommand = (
 ): CommandSpec => ({
   name: `object|${name}`,
   arity: 3,
-  ...traits('generic', 'read', 'slow'),
+  ...flagsAndAcl('generic', 'read', 'slow'),
   keys: SUBCOMMAND_KEY,
   since,
   complexity: 'O(1)',
@@ -97,7 +103,7 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'type',
     arity: 2,
-    ...traits('generic', 'read', 'fast'),
+    ...flagsAndAcl('generic', 'read', 'fast'),
     keys: READ_METADATA,
     since: '1.0.0',
     complexity: 'O(1)',
@@ -107,7 +113,7 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rename',
     arity: 3,
-    ...traits('generic', 'write', 'slow'),
+    ...flagsAndAcl('generic', 'write', 'slow'),
     keys: { ...TWO_KEYS, flags: ['RW', 'ACCESS', 'DELETE'], otherKeyFlags: ['OW', 'UPDATE'] },
     since: '1.0.0',
     complexity: 'O(1) within a hash tag, otherwise O(N) with N elements',
@@ -121,7 +127,7 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'renamenx',
     arity: 3,
-    ...traits('generic', 'write', 'fast'),
+    ...flagsAndAcl('generic', 'write', 'fast'),
     keys: { ...TWO_KEYS, flags: ['RW', 'ACCESS', 'DELETE'], otherKeyFlags: ['OW', 'INSERT'] },
     since: '1.0.0',
     complexity: 'O(1) within a hash tag, otherwise O(N) with N elements',
@@ -132,7 +138,7 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'copy',
     arity: -3,
-    ...traits('generic', 'grow', 'slow'),
+    ...flagsAndAcl('generic', 'write-denyoom', 'slow'),
     keys: { ...TWO_KEYS, flags: ['RO', 'ACCESS'], otherKeyFlags: ['OW', 'UPDATE'] },
     since: '6.2.0',
     complexity: 'O(N) with N bytes in the value',
@@ -160,7 +166,7 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'move',
     arity: 3,
-    ...traits('generic', 'write', 'fast'),
+    ...flagsAndAcl('generic', 'write', 'fast'),
     keys: READ_AND_UPDATE,
     since: '1.0.0',
     complexity: 'O(1)',

@@ -6,7 +6,7 @@ import { bulk, mapReply } from '../../common/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import { type Key, STRING } from '../txn/txn.js';
 import { arg, integerArg, optionToken } from './args.js';
-import { type Args, type CommandSpec, READ, traits } from './spec.js';
+import { type Args, type CommandSpec, flagsAndAcl, READ } from './spec.js';
 
 /** A contiguous part of the subsequence. */
 interface Match {
@@ -64,7 +64,7 @@ function parseOptions(args: Args): { flags: ReadonlySet<string>; minLength: numb
 export const LCS_COMMAND: CommandSpec = {
   name: 'lcs',
   arity: -3,
-  ...traits('string', 'read', 'slow'),
+  ...flagsAndAcl('string', 'read', 'slow'),
   keys: { ...READ, last: 2 },
   since: '7.0.0',
   complexity: 'O(N*M) with N and M bytes in the values',

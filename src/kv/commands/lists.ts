@@ -6,25 +6,25 @@ import { List, type ListEnd } from '../types/list.js';
 import { arg, integerArg, optionToken } from './args.js';
 import {
   atLeastArg,
-  COUNTED_POP,
   choiceArg,
   clampIndexes,
   countedKeys,
   INSERT,
   multiPopArgs,
   NEGATIVE_COUNT,
+  NUMKEYS_POP,
   POP,
   REMOVE,
+  SOURCE_AND_DESTINATION,
   signedCountArg,
-  TRANSFER,
 } from './collection-args.js';
 import {
   type Args,
   type CommandSpec,
+  flagsAndAcl,
   type Handler,
   READ,
   READ_METADATA,
-  traits,
   UPDATE,
 } from './spec.js';
 
@@ -180,7 +180,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lpush',
     arity: -3,
-    ...traits('list', 'grow', 'fast'),
+    ...flagsAndAcl('list', 'write-denyoom', 'fast'),
     keys: INSERT,
     since: '1.0.0',
     complexity: 'O(1) per element',
@@ -191,7 +191,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rpush',
     arity: -3,
-    ...traits('list', 'grow', 'fast'),
+    ...flagsAndAcl('list', 'write-denyoom', 'fast'),
     keys: INSERT,
     since: '1.0.0',
     complexity: 'O(1) per element',
@@ -202,7 +202,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lpushx',
     arity: -3,
-    ...traits('list', 'grow', 'fast'),
+    ...flagsAndAcl('list', 'write-denyoom', 'fast'),
     keys: INSERT,
     since: '2.2.0',
     complexity: 'O(1) per element',
@@ -213,7 +213,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rpushx',
     arity: -3,
-    ...traits('list', 'grow', 'fast'),
+    ...flagsAndAcl('list', 'write-denyoom', 'fast'),
     keys: INSERT,
     since: '2.2.0',
     complexity: 'O(1) per element',
@@ -224,7 +224,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lpop',
     arity: -2,
-    ...traits('list', 'write', 'fast'),
+    ...flagsAndAcl('list', 'write', 'fast'),
     keys: POP,
     since: '1.0.0',
     complexity: 'O(1) per element',
@@ -235,7 +235,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rpop',
     arity: -2,
-    ...traits('list', 'write', 'fast'),
+    ...flagsAndAcl('list', 'write', 'fast'),
     keys: POP,
     since: '1.0.0',
     complexity: 'O(1) per element',
@@ -246,9 +246,9 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lmpop',
     arity: -4,
-    ...traits('list', 'write', 'slow'),
+    ...flagsAndAcl('list', 'write', 'slow'),
     flags: ['write', 'movablekeys'],
-    keys: COUNTED_POP,
+    keys: NUMKEYS_POP,
     movableKeys: countedKeys,
     since: '7.0.0',
     complexity: 'O(1) per key and element',
@@ -259,8 +259,8 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lmove',
     arity: 5,
-    ...traits('list', 'grow', 'slow'),
-    keys: TRANSFER,
+    ...flagsAndAcl('list', 'write-denyoom', 'slow'),
+    keys: SOURCE_AND_DESTINATION,
     since: '6.2.0',
     complexity: 'O(1)',
     summary: 'Moves an element from an end of one list to an end of another.',
@@ -270,8 +270,8 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rpoplpush',
     arity: 3,
-    ...traits('list', 'grow', 'slow'),
-    keys: TRANSFER,
+    ...flagsAndAcl('list', 'write-denyoom', 'slow'),
+    keys: SOURCE_AND_DESTINATION,
     since: '1.2.0',
     complexity: 'O(1)',
     summary: 'Moves the tail of one list to the head of another.',
@@ -281,7 +281,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'llen',
     arity: 2,
-    ...traits('list', 'read', 'fast'),
+    ...flagsAndAcl('list', 'read', 'fast'),
     keys: READ_METADATA,
     since: '1.0.0',
     complexity: 'O(1)',
@@ -292,7 +292,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lindex',
     arity: 3,
-    ...traits('list', 'read', 'slow'),
+    ...flagsAndAcl('list', 'read', 'slow'),
     keys: READ,
     since: '1.0.0',
     complexity: 'O(1)',
@@ -304,7 +304,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lset',
     arity: 4,
-    ...traits('list', 'grow', 'slow'),
+    ...flagsAndAcl('list', 'write-denyoom', 'slow'),
     keys: UPDATE,
     since: '1.0.0',
     complexity: 'O(1)',
@@ -316,7 +316,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lrange',
     arity: 4,
-    ...traits('list', 'read', 'slow'),
+    ...flagsAndAcl('list', 'read', 'slow'),
     keys: READ,
     since: '1.0.0',
     complexity: 'O(M) with M elements returned',
@@ -328,7 +328,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'ltrim',
     arity: 4,
-    ...traits('list', 'write', 'slow'),
+    ...flagsAndAcl('list', 'write', 'slow'),
     keys: REMOVE,
     since: '1.0.0',
     complexity: 'O(M) with M elements removed or kept, whichever is fewer',
@@ -339,7 +339,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'linsert',
     arity: 5,
-    ...traits('list', 'grow', 'slow'),
+    ...flagsAndAcl('list', 'write-denyoom', 'slow'),
     keys: INSERT,
     since: '2.2.0',
     complexity: 'O(N) with N elements before the pivot',
@@ -351,7 +351,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lrem',
     arity: 4,
-    ...traits('list', 'write', 'slow'),
+    ...flagsAndAcl('list', 'write', 'slow'),
     keys: REMOVE,
     since: '1.0.0',
     complexity: 'O(N) with N elements searched',
@@ -363,7 +363,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'lpos',
     arity: -3,
-    ...traits('list', 'read', 'slow'),
+    ...flagsAndAcl('list', 'read', 'slow'),
     keys: READ,
     since: '6.0.6',
     complexity: 'O(N) with N elements searched',

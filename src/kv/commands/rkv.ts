@@ -6,7 +6,7 @@ import { arg, optionToken } from './args.js';
 import { toUnixTime } from './expiry.js';
 import { deleteAndNotify } from './notify.js';
 import { meetsCondition, setWithOptions } from './set-options.js';
-import { type CommandSpec, ONE_KEY, READ, READ_AND_UPDATE, traits } from './spec.js';
+import { type CommandSpec, flagsAndAcl, ONE_KEY, READ, READ_AND_UPDATE } from './spec.js';
 
 const itemReply = (txn: Txn, key: Key): ItemReply => [
   key.value(),
@@ -24,7 +24,7 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.get',
     arity: 2,
-    ...traits('rkv', 'read', 'fast'),
+    ...flagsAndAcl('rkv', 'read', 'fast'),
     keys: READ,
     usage: 'key',
     since: '1.0.0',
@@ -38,7 +38,7 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.mget',
     arity: -2,
-    ...traits('rkv', 'read', 'fast'),
+    ...flagsAndAcl('rkv', 'read', 'fast'),
     keys: { ...READ, last: -1 },
     usage: 'key [key ...]',
     since: '1.0.0',
@@ -53,7 +53,7 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.set',
     arity: -3,
-    ...traits('rkv', 'grow', 'slow'),
+    ...flagsAndAcl('rkv', 'write-denyoom', 'slow'),
     keys: READ_AND_UPDATE,
     usage: 'key value [IFREV revision] [options of SET]',
     since: '1.0.0',
@@ -68,7 +68,7 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'rkv.del',
     arity: -2,
-    ...traits('rkv', 'write', 'fast'),
+    ...flagsAndAcl('rkv', 'write', 'fast'),
     keys: { ...ONE_KEY, flags: ['RM', 'DELETE'] },
     usage: 'key [IFEQ value | IFREV revision]',
     since: '1.0.0',

@@ -55,7 +55,7 @@ export function meetsCondition(
 interface SetOptions {
   condition: string;
   operandIndex: number;
-  get: boolean;
+  returnsPrevious: boolean;
   /** A time unit, KEEPTTL or PERSIST. */
   expiry: string;
   timeIndex: number;
@@ -66,7 +66,7 @@ export function parseSetOptions(args: Args, name: 'set' | 'rkv.set' | 'getex'): 
   const options: SetOptions = {
     condition: '',
     operandIndex: 0,
-    get: false,
+    returnsPrevious: false,
     expiry: '',
     timeIndex: 0,
   };
@@ -79,7 +79,7 @@ export function parseSetOptions(args: Args, name: 'set' | 'rkv.set' | 'getex'): 
       options.expiry = token;
       if (isTimeUnit(token)) options.timeIndex = ++i;
     } else if (!isSet) throw SYNTAX_ERROR;
-    else if (token === 'GET') options.get = true;
+    else if (token === 'GET') options.returnsPrevious = true;
     else if (token === 'NX' || token === 'XX') {
       if (options.condition !== '' && options.condition !== token) throw SYNTAX_ERROR;
       options.condition = token;
@@ -106,11 +106,14 @@ export function setWithOptions(
   args: Args,
   name: 'set' | 'rkv.set',
 ): { applied: boolean; previous: Uint8Array | null | undefined } {
-  const { condition, operandIndex, get, expiry, timeIndex } = parseSetOptions(args, name);
+  const { condition, operandIndex, returnsPrevious, expiry, timeIndex } = parseSetOptions(
+    args,
+    name,
+  );
   let expiresAt: EpochMs | null | 'keep' = expiry === 'KEEPTTL' ? 'keep' : null;
   if (isTimeUnit(expiry)) expiresAt = positiveExpiry(txn, int64Arg(args, timeIndex), expiry, 'set');
   let previous: Uint8Array | null | undefined;
-  if (get) previous = key.holds(STRING) ? key.value() : null;
+  if (returnsPrevious) previous = key.holds(STRING) ? key.value() : null;
   const applied = condition === '' || meetsCondition(txn, key, condition, arg(args, operandIndex));
   if (applied) setAndNotify(key, arg(args, 1), expiresAt);
   return { applied, previous };

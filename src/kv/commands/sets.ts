@@ -11,21 +11,28 @@ import { arg } from './args.js';
 import {
   atLeastArg,
   BAD_NUMKEYS,
-  COUNTED_READ,
   choiceArg,
   countedKeys,
+  DESTINATION_AND_SOURCES,
   INSERT,
   NEGATIVE_COUNT,
   NEGATIVE_LIMIT,
+  NUMKEYS_READ,
   POP,
   REMOVE,
-  STORE,
+  SOURCE_AND_DESTINATION,
   signedCountArg,
-  TRANSFER,
 } from './collection-args.js';
 import { notifyStored } from './notify.js';
 import { scanMembers } from './scan-options.js';
-import { type Args, type CommandSpec, type Handler, READ, READ_METADATA, traits } from './spec.js';
+import {
+  type Args,
+  type CommandSpec,
+  flagsAndAcl,
+  type Handler,
+  READ,
+  READ_METADATA,
+} from './spec.js';
 
 const TOO_FEW_KEYS = new CommandError("ERR Number of keys can't be greater than number of args");
 
@@ -119,7 +126,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sadd',
     arity: -3,
-    ...traits('set', 'grow', 'fast'),
+    ...flagsAndAcl('set', 'write-denyoom', 'fast'),
     keys: INSERT,
     since: '1.0.0',
     complexity: 'O(1) per member',
@@ -130,7 +137,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'srem',
     arity: -3,
-    ...traits('set', 'write', 'fast'),
+    ...flagsAndAcl('set', 'write', 'fast'),
     keys: REMOVE,
     since: '1.0.0',
     complexity: 'O(1) per member',
@@ -141,7 +148,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'scard',
     arity: 2,
-    ...traits('set', 'read', 'fast'),
+    ...flagsAndAcl('set', 'read', 'fast'),
     keys: READ_METADATA,
     since: '1.0.0',
     complexity: 'O(1)',
@@ -152,7 +159,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sismember',
     arity: 3,
-    ...traits('set', 'read', 'fast'),
+    ...flagsAndAcl('set', 'read', 'fast'),
     keys: READ_METADATA,
     since: '1.0.0',
     complexity: 'O(1)',
@@ -163,7 +170,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'smismember',
     arity: -3,
-    ...traits('set', 'read', 'fast'),
+    ...flagsAndAcl('set', 'read', 'fast'),
     keys: READ,
     since: '6.2.0',
     complexity: 'O(1) per member',
@@ -174,7 +181,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'smembers',
     arity: 2,
-    ...traits('set', 'read', 'slow'),
+    ...flagsAndAcl('set', 'read', 'slow'),
     keys: READ,
     since: '1.0.0',
     complexity: 'O(N) with N members',
@@ -185,8 +192,8 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'smove',
     arity: 4,
-    ...traits('set', 'write', 'fast'),
-    keys: TRANSFER,
+    ...flagsAndAcl('set', 'write', 'fast'),
+    keys: SOURCE_AND_DESTINATION,
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Transfers a member between two sets.',
@@ -196,7 +203,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'spop',
     arity: -2,
-    ...traits('set', 'write', 'fast'),
+    ...flagsAndAcl('set', 'write', 'fast'),
     keys: POP,
     since: '1.0.0',
     complexity: 'O(1) per member',
@@ -207,7 +214,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'srandmember',
     arity: -2,
-    ...traits('set', 'read', 'slow'),
+    ...flagsAndAcl('set', 'read', 'slow'),
     keys: READ,
     since: '1.0.0',
     complexity: 'O(1) per member',
@@ -218,7 +225,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sscan',
     arity: -3,
-    ...traits('set', 'read', 'slow'),
+    ...flagsAndAcl('set', 'read', 'slow'),
     keys: READ,
     since: '2.8.0',
     complexity: 'O(M) with M members per page',
@@ -229,7 +236,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sunion',
     arity: -2,
-    ...traits('set', 'read', 'slow'),
+    ...flagsAndAcl('set', 'read', 'slow'),
     keys: { ...READ, last: -1 },
     since: '1.0.0',
     complexity: 'O(N) with N members in total',
@@ -240,7 +247,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sinter',
     arity: -2,
-    ...traits('set', 'read', 'slow'),
+    ...flagsAndAcl('set', 'read', 'slow'),
     keys: { ...READ, last: -1 },
     since: '1.0.0',
     complexity: 'O(N*K) with K sets, the smallest of size N',
@@ -251,7 +258,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sdiff',
     arity: -2,
-    ...traits('set', 'read', 'slow'),
+    ...flagsAndAcl('set', 'read', 'slow'),
     keys: { ...READ, last: -1 },
     since: '1.0.0',
     complexity: 'O(N*K) with K sets, the first of size N',
@@ -263,8 +270,8 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sunionstore',
     arity: -3,
-    ...traits('set', 'grow', 'slow'),
-    keys: { ...STORE, last: -1 },
+    ...flagsAndAcl('set', 'write-denyoom', 'slow'),
+    keys: { ...DESTINATION_AND_SOURCES, last: -1 },
     since: '1.0.0',
     complexity: 'O(N) with N members in total',
     summary: 'Stores the result of SUNION.',
@@ -274,8 +281,8 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sinterstore',
     arity: -3,
-    ...traits('set', 'grow', 'slow'),
-    keys: { ...STORE, last: -1 },
+    ...flagsAndAcl('set', 'write-denyoom', 'slow'),
+    keys: { ...DESTINATION_AND_SOURCES, last: -1 },
     since: '1.0.0',
     complexity: 'O(N*K) with K sets, the smallest of size N',
     summary: 'Stores the result of SINTER.',
@@ -285,8 +292,8 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sdiffstore',
     arity: -3,
-    ...traits('set', 'grow', 'slow'),
-    keys: { ...STORE, last: -1 },
+    ...flagsAndAcl('set', 'write-denyoom', 'slow'),
+    keys: { ...DESTINATION_AND_SOURCES, last: -1 },
     since: '1.0.0',
     complexity: 'O(N*K) with K sets, the first of size N',
     summary: 'Stores the result of SDIFF.',
@@ -297,9 +304,9 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'sintercard',
     arity: -3,
-    ...traits('set', 'read', 'slow'),
+    ...flagsAndAcl('set', 'read', 'slow'),
     flags: ['readonly', 'movablekeys'],
-    keys: COUNTED_READ,
+    keys: NUMKEYS_READ,
     movableKeys: countedKeys,
     since: '7.0.0',
     complexity: 'O(N*K) with K sets, the smallest of size N',

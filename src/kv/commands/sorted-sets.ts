@@ -23,28 +23,28 @@ import { parseDouble, parseLenientDouble } from '../values/strtod.js';
 import { arg, integerArg, optionToken, randomCountArgs } from './args.js';
 import {
   atLeastArg,
-  COUNTED_POP,
-  COUNTED_READ,
   choiceArg,
   clampIndexes,
   countedKeys,
+  DESTINATION_AND_SOURCES,
   multiPopArgs,
   NEGATIVE_COUNT,
   NEGATIVE_LIMIT,
+  NUMKEYS_POP,
+  NUMKEYS_READ,
   POP,
   REMOVE,
-  STORE,
 } from './collection-args.js';
 import { notifyStored } from './notify.js';
 import { scanMembers } from './scan-options.js';
 import {
   type Args,
   type CommandSpec,
+  flagsAndAcl,
   type Handler,
   READ,
   READ_AND_UPDATE,
   READ_METADATA,
-  traits,
   UPDATE,
 } from './spec.js';
 
@@ -161,11 +161,11 @@ const rank =
     const score = set.score(member);
     if (score === null) return withScore ? NULL_ARRAY : null;
     const position = indexName({ member, score });
-    const ahead =
+    const rank =
       name === 'zrank'
         ? set.count({ ...WHOLE_INDEX, to: position })
         : set.count({ ...WHOLE_INDEX, from: position }) - 1;
-    return withScore ? [ahead, doubleReply(score)] : ahead;
+    return withScore ? [rank, doubleReply(score)] : rank;
   };
 
 function zrandmember(txn: Txn, args: Args): Reply {
@@ -461,7 +461,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zadd',
     arity: -4,
-    ...traits('sorted-set', 'grow', 'fast'),
+    ...flagsAndAcl('sorted-set', 'write-denyoom', 'fast'),
     keys: UPDATE,
     since: '1.2.0',
     complexity: 'O(1) per member',
@@ -473,7 +473,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zincrby',
     arity: 4,
-    ...traits('sorted-set', 'grow', 'fast'),
+    ...flagsAndAcl('sorted-set', 'write-denyoom', 'fast'),
     keys: READ_AND_UPDATE,
     since: '1.2.0',
     complexity: 'O(1)',
@@ -484,7 +484,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrem',
     arity: -3,
-    ...traits('sorted-set', 'write', 'fast'),
+    ...flagsAndAcl('sorted-set', 'write', 'fast'),
     keys: REMOVE,
     since: '1.2.0',
     complexity: 'O(1) per member',
@@ -495,7 +495,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zcard',
     arity: 2,
-    ...traits('sorted-set', 'read', 'fast'),
+    ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ_METADATA,
     since: '1.2.0',
     complexity: 'O(1)',
@@ -506,7 +506,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zscore',
     arity: 3,
-    ...traits('sorted-set', 'read', 'fast'),
+    ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '1.2.0',
     complexity: 'O(1)',
@@ -517,7 +517,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zmscore',
     arity: -3,
-    ...traits('sorted-set', 'read', 'fast'),
+    ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '6.2.0',
     complexity: 'O(1) per member',
@@ -528,7 +528,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrank',
     arity: -3,
-    ...traits('sorted-set', 'read', 'fast'),
+    ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
     complexity: 'O(D) at distance D from the nearer end',
@@ -540,7 +540,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrevrank',
     arity: -3,
-    ...traits('sorted-set', 'read', 'fast'),
+    ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
     complexity: 'O(D) at distance D from the nearer end',
@@ -552,7 +552,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrandmember',
     arity: -2,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '6.2.0',
     complexity: 'O(1) per member',
@@ -563,7 +563,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zscan',
     arity: -3,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '2.8.0',
     complexity: 'O(M) with M members per page',
@@ -574,7 +574,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zpopmin',
     arity: -2,
-    ...traits('sorted-set', 'write', 'fast'),
+    ...flagsAndAcl('sorted-set', 'write', 'fast'),
     keys: POP,
     since: '5.0.0',
     complexity: 'O(1) per member',
@@ -585,7 +585,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zpopmax',
     arity: -2,
-    ...traits('sorted-set', 'write', 'fast'),
+    ...flagsAndAcl('sorted-set', 'write', 'fast'),
     keys: POP,
     since: '5.0.0',
     complexity: 'O(1) per member',
@@ -596,9 +596,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zmpop',
     arity: -4,
-    ...traits('sorted-set', 'write', 'slow'),
+    ...flagsAndAcl('sorted-set', 'write', 'slow'),
     flags: ['write', 'movablekeys'],
-    keys: COUNTED_POP,
+    keys: NUMKEYS_POP,
     movableKeys: countedKeys,
     since: '7.0.0',
     complexity: 'O(1) per key and member',
@@ -609,7 +609,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrange',
     arity: -4,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '1.2.0',
     complexity: 'O(S+M) with S members skipped and M selected',
@@ -621,7 +621,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrevrange',
     arity: -4,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '1.2.0',
     complexity: 'O(S+M) with S members skipped and M selected',
@@ -633,7 +633,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrangebyscore',
     arity: -4,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '1.0.5',
     complexity: 'O(S+M) with S members skipped and M selected',
@@ -644,7 +644,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrevrangebyscore',
     arity: -4,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '2.2.0',
     complexity: 'O(S+M) with S members skipped and M selected',
@@ -655,7 +655,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrangebylex',
     arity: -4,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '2.8.9',
     complexity: 'O(S+M) with S members skipped and M selected',
@@ -666,7 +666,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrevrangebylex',
     arity: -4,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '2.8.9',
     complexity: 'O(S+M) with S members skipped and M selected',
@@ -677,8 +677,8 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zrangestore',
     arity: -5,
-    ...traits('sorted-set', 'grow', 'slow'),
-    keys: { ...STORE, last: 2 },
+    ...flagsAndAcl('sorted-set', 'write-denyoom', 'slow'),
+    keys: { ...DESTINATION_AND_SOURCES, last: 2 },
     since: '6.2.0',
     complexity: 'O(S+M) with S members skipped and M selected',
     summary: 'Stores the result of ZRANGE.',
@@ -689,7 +689,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zcount',
     arity: 4,
-    ...traits('sorted-set', 'read', 'fast'),
+    ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
     complexity: 'O(min(M, N-M)) with M of N members in the range',
@@ -701,7 +701,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zlexcount',
     arity: 4,
-    ...traits('sorted-set', 'read', 'fast'),
+    ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '2.8.9',
     complexity: 'O(min(M, N-M)) with M of N members in the range',
@@ -713,7 +713,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zremrangebyscore',
     arity: 4,
-    ...traits('sorted-set', 'write', 'slow'),
+    ...flagsAndAcl('sorted-set', 'write', 'slow'),
     keys: REMOVE,
     since: '1.2.0',
     complexity: 'O(min(M, N-M)) with M of N members in the range',
@@ -724,7 +724,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zremrangebylex',
     arity: 4,
-    ...traits('sorted-set', 'write', 'slow'),
+    ...flagsAndAcl('sorted-set', 'write', 'slow'),
     keys: REMOVE,
     since: '2.8.9',
     complexity: 'O(min(M, N-M)) with M of N members in the range',
@@ -735,7 +735,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zremrangebyrank',
     arity: 4,
-    ...traits('sorted-set', 'write', 'slow'),
+    ...flagsAndAcl('sorted-set', 'write', 'slow'),
     keys: REMOVE,
     since: '2.0.0',
     complexity: 'O(S+M) with S members skipped and M selected',
@@ -747,9 +747,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zunion',
     arity: -3,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     flags: ['readonly', 'movablekeys'],
-    keys: COUNTED_READ,
+    keys: NUMKEYS_READ,
     movableKeys: countedKeys,
     since: '6.2.0',
     complexity: 'O(N) with N members in total, plus sorting',
@@ -760,9 +760,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zinter',
     arity: -3,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     flags: ['readonly', 'movablekeys'],
-    keys: COUNTED_READ,
+    keys: NUMKEYS_READ,
     movableKeys: countedKeys,
     since: '6.2.0',
     complexity: 'O(N*K) with K sets, the smallest of size N, plus sorting',
@@ -773,9 +773,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zdiff',
     arity: -3,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     flags: ['readonly', 'movablekeys'],
-    keys: COUNTED_READ,
+    keys: NUMKEYS_READ,
     movableKeys: countedKeys,
     since: '6.2.0',
     complexity: 'O(N*K) with K sets, the first of size N, plus sorting',
@@ -787,9 +787,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zunionstore',
     arity: -4,
-    ...traits('sorted-set', 'grow', 'slow'),
+    ...flagsAndAcl('sorted-set', 'write-denyoom', 'slow'),
     flags: ['write', 'denyoom', 'movablekeys'],
-    keys: STORE,
+    keys: DESTINATION_AND_SOURCES,
     movableKeys: destinationAndSources,
     since: '2.0.0',
     complexity: 'O(N) with N members in total',
@@ -800,9 +800,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zinterstore',
     arity: -4,
-    ...traits('sorted-set', 'grow', 'slow'),
+    ...flagsAndAcl('sorted-set', 'write-denyoom', 'slow'),
     flags: ['write', 'denyoom', 'movablekeys'],
-    keys: STORE,
+    keys: DESTINATION_AND_SOURCES,
     movableKeys: destinationAndSources,
     since: '2.0.0',
     complexity: 'O(N*K) with K sets, the smallest of size N',
@@ -813,9 +813,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zdiffstore',
     arity: -4,
-    ...traits('sorted-set', 'grow', 'slow'),
+    ...flagsAndAcl('sorted-set', 'write-denyoom', 'slow'),
     flags: ['write', 'denyoom', 'movablekeys'],
-    keys: STORE,
+    keys: DESTINATION_AND_SOURCES,
     movableKeys: destinationAndSources,
     since: '6.2.0',
     complexity: 'O(N*K) with K sets, the first of size N',
@@ -827,9 +827,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'zintercard',
     arity: -3,
-    ...traits('sorted-set', 'read', 'slow'),
+    ...flagsAndAcl('sorted-set', 'read', 'slow'),
     flags: ['readonly', 'movablekeys'],
-    keys: COUNTED_READ,
+    keys: NUMKEYS_READ,
     movableKeys: countedKeys,
     since: '7.0.0',
     complexity: 'O(N*K) with K sets, the smallest of size N',

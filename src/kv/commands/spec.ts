@@ -176,15 +176,16 @@ const ACL_CATEGORIES: Partial<Record<CommandGroup, string>> = {
 /**
  * Derives the flags and ACL categories of a typical command.
  *
- * @param access - `grow` is a write that can add data, and is rejected on a full disk.
+ * @param access - `write-denyoom` is a write that can add data, and is rejected on a full disk.
+ * @param speed - The ACL category, `@fast` or `@slow`. `fast` also sets the flag of that name.
  */
-export function traits(
+export function flagsAndAcl(
   group: CommandGroup,
-  access: 'read' | 'write' | 'grow',
+  access: 'read' | 'write' | 'write-denyoom',
   speed: 'fast' | 'slow',
 ): Pick<BaseSpec, 'group' | 'flags' | 'acl'> {
   const flags: CommandFlag[] = [access === 'read' ? 'readonly' : 'write'];
-  if (access === 'grow') flags.push('denyoom');
+  if (access === 'write-denyoom') flags.push('denyoom');
   if (speed === 'fast') flags.push('fast');
   const acl = [access === 'read' ? '@read' : '@write', `@${ACL_CATEGORIES[group] ?? group}`];
   // Redis lists @keyspace first.

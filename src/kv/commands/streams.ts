@@ -17,18 +17,18 @@ import { arg, int64Arg, integerArg, optionToken } from './args.js';
 import {
   type Args,
   type CommandSpec,
+  flagsAndAcl,
   type Handler,
   type KeyPositions,
   ONE_KEY,
   READ,
   READ_METADATA,
-  traits,
   UPDATE,
 } from './spec.js';
 
-export const SLOW_STREAM_READ = { ...traits('stream', 'read', 'slow'), since: '5.0.0' };
-export const SLOW_STREAM_WRITE = { ...traits('stream', 'write', 'slow'), since: '5.0.0' };
-export const FAST_STREAM_WRITE = { ...traits('stream', 'write', 'fast'), since: '5.0.0' };
+export const SLOW_STREAM_READ = { ...flagsAndAcl('stream', 'read', 'slow'), since: '5.0.0' };
+export const SLOW_STREAM_WRITE = { ...flagsAndAcl('stream', 'write', 'slow'), since: '5.0.0' };
+export const FAST_STREAM_WRITE = { ...flagsAndAcl('stream', 'write', 'fast'), since: '5.0.0' };
 
 const DELETE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'DELETE'] };
 const DEFAULT_TRIM_LIMIT = 100 * NODE_ENTRIES;
@@ -275,7 +275,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     handler: xdel,
   },
   {
-    ...traits('stream', 'read', 'fast'),
+    ...flagsAndAcl('stream', 'read', 'fast'),
     name: 'xlen',
     arity: 2,
     keys: READ_METADATA,

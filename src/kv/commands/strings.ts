@@ -20,12 +20,12 @@ import {
 import {
   type Args,
   type CommandSpec,
+  flagsAndAcl,
   ONE_KEY,
   OVERWRITE,
   READ,
   READ_AND_UPDATE,
   READ_METADATA,
-  traits,
   UPDATE,
 } from './spec.js';
 
@@ -40,7 +40,7 @@ function setPairs(txn: Txn, args: Args): void {
 const setexCommand = (name: string, unit: TimeUnit, since: string): CommandSpec => ({
   name,
   arity: 4,
-  ...traits('string', 'grow', 'slow'),
+  ...flagsAndAcl('string', 'write-denyoom', 'slow'),
   keys: OVERWRITE,
   since,
   complexity: 'O(1)',
@@ -60,7 +60,7 @@ const counterCommand = (
 ): CommandSpec => ({
   name,
   arity,
-  ...traits('string', 'grow', 'fast'),
+  ...flagsAndAcl('string', 'write-denyoom', 'fast'),
   keys: READ_AND_UPDATE,
   since: '1.0.0',
   complexity: 'O(1)',
@@ -80,7 +80,7 @@ const counterCommand = (
 const substringCommand = (name: string, since: string): CommandSpec => ({
   name,
   arity: 4,
-  ...traits('string', 'read', 'slow'),
+  ...flagsAndAcl('string', 'read', 'slow'),
   keys: READ,
   since,
   complexity: 'O(N) with N bytes in the value',
@@ -99,7 +99,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'get',
     arity: 2,
-    ...traits('string', 'read', 'fast'),
+    ...flagsAndAcl('string', 'read', 'fast'),
     keys: READ,
     since: '1.0.0',
     complexity: 'O(1)',
@@ -109,7 +109,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'set',
     arity: -3,
-    ...traits('string', 'grow', 'slow'),
+    ...flagsAndAcl('string', 'write-denyoom', 'slow'),
     keys: READ_AND_UPDATE,
     keyFlags: (args) =>
       (args.slice(2).some((option) => optionToken(option) === 'GET') ? READ_AND_UPDATE : OVERWRITE)
@@ -131,7 +131,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'setnx',
     arity: 3,
-    ...traits('string', 'grow', 'fast'),
+    ...flagsAndAcl('string', 'write-denyoom', 'fast'),
     keys: { ...ONE_KEY, flags: ['OW', 'INSERT'] },
     since: '1.0.0',
     complexity: 'O(1)',
@@ -148,7 +148,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'getset',
     arity: 3,
-    ...traits('string', 'grow', 'fast'),
+    ...flagsAndAcl('string', 'write-denyoom', 'fast'),
     keys: READ_AND_UPDATE,
     since: '1.0.0',
     complexity: 'O(1)',
@@ -163,7 +163,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'getdel',
     arity: 2,
-    ...traits('string', 'write', 'fast'),
+    ...flagsAndAcl('string', 'write', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'ACCESS', 'DELETE'] },
     since: '6.2.0',
     complexity: 'O(1)',
@@ -178,7 +178,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'getex',
     arity: -2,
-    ...traits('string', 'write', 'fast'),
+    ...flagsAndAcl('string', 'write', 'fast'),
     keys: READ_AND_UPDATE,
     since: '6.2.0',
     complexity: 'O(1)',
@@ -197,7 +197,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'mget',
     arity: -2,
-    ...traits('string', 'read', 'fast'),
+    ...flagsAndAcl('string', 'read', 'fast'),
     keys: { ...READ, last: -1 },
     since: '1.0.0',
     complexity: 'O(N) with N keys',
@@ -211,7 +211,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'mset',
     arity: -3,
-    ...traits('string', 'grow', 'slow'),
+    ...flagsAndAcl('string', 'write-denyoom', 'slow'),
     keys: { ...OVERWRITE, last: -1, step: 2 },
     since: '1.0.1',
     complexity: 'O(N) with N keys',
@@ -225,7 +225,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'msetnx',
     arity: -3,
-    ...traits('string', 'grow', 'slow'),
+    ...flagsAndAcl('string', 'write-denyoom', 'slow'),
     keys: { first: 1, last: -1, step: 2, flags: ['OW', 'INSERT'] },
     since: '1.0.1',
     complexity: 'O(N) with N keys',
@@ -248,7 +248,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'incrbyfloat',
     arity: 3,
-    ...traits('string', 'grow', 'fast'),
+    ...flagsAndAcl('string', 'write-denyoom', 'fast'),
     keys: READ_AND_UPDATE,
     since: '2.6.0',
     complexity: 'O(1)',
@@ -265,7 +265,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'append',
     arity: 3,
-    ...traits('string', 'grow', 'fast'),
+    ...flagsAndAcl('string', 'write-denyoom', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
     since: '2.0.0',
     complexity: 'O(N) with N bytes in the value',
@@ -280,7 +280,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'strlen',
     arity: 2,
-    ...traits('string', 'read', 'fast'),
+    ...flagsAndAcl('string', 'read', 'fast'),
     keys: READ_METADATA,
     since: '2.2.0',
     complexity: 'O(1)',
@@ -295,7 +295,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'setrange',
     arity: 4,
-    ...traits('string', 'grow', 'slow'),
+    ...flagsAndAcl('string', 'write-denyoom', 'slow'),
     keys: UPDATE,
     since: '2.2.0',
     complexity: 'O(N) with N bytes in the value',
@@ -316,7 +316,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'digest',
     arity: 2,
-    ...traits('string', 'read', 'fast'),
+    ...flagsAndAcl('string', 'read', 'fast'),
     keys: READ,
     since: '8.4.0',
     complexity: 'O(N) with N bytes in the value',
@@ -329,7 +329,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'delex',
     arity: -2,
-    ...traits('string', 'write', 'fast'),
+    ...flagsAndAcl('string', 'write', 'fast'),
     keys: { ...ONE_KEY, flags: ['RM', 'DELETE'] },
     since: '8.4.0',
     complexity: 'O(1)',
@@ -353,7 +353,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'delifeq',
     arity: 3,
-    ...traits('string', 'write', 'fast'),
+    ...flagsAndAcl('string', 'write', 'fast'),
     keys: { ...ONE_KEY, flags: ['RM', 'DELETE'] },
     since: '9.0.0',
     complexity: 'O(1)',
