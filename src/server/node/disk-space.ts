@@ -13,9 +13,9 @@ export interface NodeDiskSpace {
   /** Free bytes above the reserve, or null for the memory engine. */
   availableBytes(): number | null;
   /**
-   * Bytes that can be written before space is critical. Work that `shrinks` the data may use more.
+   * Bytes that can be written before space is critical. Work that shrinks the data may use more.
    */
-  spareBytes(shrinks: boolean): Promise<number>;
+  spareBytes(shrinksData: boolean): Promise<number>;
   /** The status field for low disk space. Empty if there is enough. */
   shortage(): Pick<NodeStatus, 'nearlyFull'>;
   stop(): void;
@@ -55,7 +55,7 @@ export async function monitorNodeDiskSpace(context: NodeContext): Promise<NodeDi
       });
     },
     availableBytes: () => Math.max(0, diskSpace.freeBytes - options.diskReserveBytes),
-    spareBytes: (shrinks) => diskSpace.headroomBytes(shrinks),
+    spareBytes: (shrinksData) => diskSpace.headroomBytes(shrinksData),
     shortage() {
       const { level, freeBytes } = diskSpace;
       return level === 'ok'

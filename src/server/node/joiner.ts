@@ -22,6 +22,7 @@ interface JoinIdentity {
   readonly diskId: string;
   readonly id: NodeId | null;
   readonly clusterId: string | null;
+  /** The data directory is empty, so the node needs to learn its former replica IDs. */
   readonly fresh: boolean;
   readonly rebuild?: readonly LogEnd[];
 }

@@ -405,7 +405,7 @@ function createRaftStore(
     limits: raftStoreLimits(nodeOptions.options),
     lostReplicas: formerReplicasByGroup(dataDir.identity),
     seed: environment.random(0xffff_ffff),
-    spareBytes: (shrinks) => diskSpace.spareBytes(shrinks),
+    spareBytes: (shrinksData) => diskSpace.spareBytes(shrinksData),
     clusterVersion: () => meta.metadata.clusterVersion,
     wallOffsetMs: () => meta.metadata.wallOffsetMs ?? 0,
     keyspaceEvents: () => meta.metadata.keyspaceEvents ?? configuredEvents,
@@ -430,8 +430,11 @@ function createRaftStore(
   return raftStore;
 }
 
-const formerReplicasByGroup = ({ former = [] }: Identity): ReadonlyMap<GroupId, ReplicaId> =>
-  new Map(former.map(([group, replica]) => [groupId(group), replica as ReplicaId]));
+/** Per group, the highest replica ID that this node could have had before its disk was replaced. */
+const formerReplicasByGroup = (identity: Identity): ReadonlyMap<GroupId, ReplicaId> =>
+  new Map(
+    (identity.former ?? []).map(([group, replica]) => [groupId(group), replica as ReplicaId]),
+  );
 
 /** Returns a function that builds this node's status report. */
 function localReport(
@@ -534,7 +537,7 @@ interface MachineDeps
 async function openMachine(deps: MachineDeps): Promise<StateMachine> {
   const { group, state, meta, observer, mergeSource, history } = deps;
   if (group === META_GROUP) await meta.restore(state);
-  const runner = {
+  const metadataOptions = {
     meta: {
       apply: (command: Uint8Array, { state }: MetadataApplyContext) => meta.apply(command, state),
     },
@@ -543,7 +546,7 @@ async function openMachine(deps: MachineDeps): Promise<StateMachine> {
     state,
     mergeSource,
     history,
-    ...(group === META_GROUP ? runner : {}),
+    ...(group === META_GROUP ? metadataOptions : {}),
   });
   return observer?.machine(group, machine) ?? machine;
 }

@@ -26,7 +26,7 @@ const HEAP_GROWTH = '--heap-growing-percent=300';
 
 type ExitReason =
   | { readonly kind: 'signal'; readonly signal: 'SIGTERM' | 'SIGINT' | 'SIGHUP' }
-  | { readonly kind: 'orphaned' }
+  | { readonly kind: 'parent-disconnected' }
   | { readonly kind: 'failed'; readonly error: RkvError };
 
 /**
@@ -82,7 +82,7 @@ async function shutDown(node: RunningNode, exitReason: ExitReason, log: Log): Pr
       await reportToLauncher({ kind: 'failed', ...describe(exitReason.error) });
       return exitReason.error.exitCode;
     }
-    case 'orphaned':
+    case 'parent-disconnected':
       log.logger.warn({}, 'the launcher has exited; stopping');
       await stopWithin(node, ORPHAN_STOP_TIMEOUT_MS, log);
       return 0;
@@ -125,7 +125,7 @@ function waitForExitReason(): Promise<ExitReason> {
       });
     }
     if (process.channel !== undefined) {
-      process.once('disconnect', () => resolve({ kind: 'orphaned' }));
+      process.once('disconnect', () => resolve({ kind: 'parent-disconnected' }));
     }
   });
 }

@@ -216,12 +216,12 @@ const SECTIONS: readonly SectionSpec[] = [
 
 /** @param names - Lowercase section names; empty for the default sections. */
 export function infoText(request: InfoRequest, names: ReadonlySet<string>): string {
-  const everything = names.has('all') || names.has('everything');
+  const includesAllSections = names.has('all') || names.has('everything');
   const defaults = names.size === 0 || names.has('default');
   const sections: string[] = [];
   for (const { title, fields, extra } of SECTIONS) {
     const requested = names.has(title.toLowerCase());
-    if (!requested && !everything && !(defaults && extra !== true)) continue;
+    if (!requested && !includesAllSections && !(defaults && extra !== true)) continue;
     const lines = fields(request).map(([name, value]) => `${name}:${value}\r\n`);
     sections.push(`# ${title}\r\n${lines.join('')}`);
   }

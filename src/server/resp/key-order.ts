@@ -22,7 +22,7 @@ export class KeyOrder {
   }
 
   /** Registers a command and counts its dependencies in `pending.blockers`. */
-  enter(pending: PendingCommand, keys: readonly string[], writes: boolean): void {
+  enter(pending: PendingCommand, keys: readonly string[], isWrite: boolean): void {
     pending.keys = keys;
     for (const key of keys) {
       let use = this.#uses.get(key);
@@ -33,7 +33,7 @@ export class KeyOrder {
       use.uses++;
       // A command that repeats a key must not wait for itself.
       if (use.writer === pending) continue;
-      if (!writes) {
+      if (!isWrite) {
         if (use.writer !== null) waitFor(pending, use.writer);
         use.readers ??= new Set();
         use.readers.add(pending);

@@ -9,7 +9,7 @@ export class ClientPause {
   readonly #clock: Clock;
   #timer: Timer | null = null;
   #until = 0;
-  #all = false;
+  #pausesReads = false;
   /** One resume callback per client, since a blocked command stalls its whole connection. */
   #blocked = new Map<Client, () => void>();
 
@@ -18,15 +18,15 @@ export class ClientPause {
   }
 
   /** Starts a pause. An active pause can only be extended or made stricter. */
-  begin(ms: number, all: boolean): void {
+  begin(ms: number, pausesReads: boolean): void {
     const until = this.#clock.monotonic() + ms;
     if (this.#timer !== null) {
       this.#timer.cancel();
       this.#until = Math.max(this.#until, until);
-      this.#all ||= all;
+      this.#pausesReads ||= pausesReads;
     } else {
       this.#until = until;
-      this.#all = all;
+      this.#pausesReads = pausesReads;
     }
     this.#timer = this.#clock.after(this.#until - this.#clock.monotonic(), () => this.end());
   }
@@ -34,7 +34,7 @@ export class ClientPause {
   end(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    this.#all = false;
+    this.#pausesReads = false;
     const blocked = this.#blocked;
     this.#blocked = new Map();
     for (const resume of blocked.values()) resume();
@@ -47,7 +47,7 @@ export class ClientPause {
   /** CLIENT is never blocked, so that CLIENT UNPAUSE works. EXEC and PUBLISH count as writes. */
   blocks({ writes, fullName }: CommandInfo): boolean {
     if (this.#timer === null || fullName.startsWith('client|')) return false;
-    return this.#all || writes || fullName === 'exec' || isPublish(fullName);
+    return this.#pausesReads || writes || fullName === 'exec' || isPublish(fullName);
   }
 
   onResume(client: Client, resume: () => void): void {

@@ -42,6 +42,7 @@ export interface RegisteredCommand {
   readonly fullName: string;
   /** Number of tokens before the arguments: 2 for a subcommand. */
   readonly nameTokens: 1 | 2;
+  /** Whether the command has the `write` flag. */
   readonly writes: boolean;
   readonly isKeyspaceWide: boolean;
   readonly ordering: Ordering;

@@ -44,20 +44,20 @@ export function faultyLogFs(files: LogFs, injector: FaultInjector): LogFs {
   const guarded = <T>(syscall: string, run: () => Promise<T>): Promise<T> =>
     new Promise<void>((resolve, reject) => {
       injector.beforeDiskWrite((outcome) =>
-        outcome === 'go' ? resolve() : reject(diskError(syscall)),
+        outcome === 'proceed' ? resolve() : reject(diskError(syscall)),
       );
     }).then(run);
   return {
     ...files,
     write(fd, buffer, at, length, position, done) {
       injector.beforeDiskWrite((outcome) => {
-        if (outcome === 'go') files.write(fd, buffer, at, length, position, done);
+        if (outcome === 'proceed') files.write(fd, buffer, at, length, position, done);
         else process.nextTick(done, diskError('write'), 0);
       });
     },
     datasync(fd, done) {
       injector.beforeDiskWrite((outcome) => {
-        if (outcome === 'go') files.datasync(fd, done);
+        if (outcome === 'proceed') files.datasync(fd, done);
         else process.nextTick(done, diskError('fdatasync'));
       });
     },

@@ -7,7 +7,7 @@ import type { DiskFault, FaultHits, NodeFaults } from '../../../config/launcher-
 import { NO_FAULTS } from '../../../config/launcher-ipc.js';
 
 /** Whether a write or sync proceeds or fails. */
-export type DiskOutcome = 'go' | 'fail';
+export type DiskOutcome = 'proceed' | 'fail';
 
 export class FaultInjector {
   #faults = NO_FAULTS;
@@ -45,7 +45,7 @@ export class FaultInjector {
    */
   beforeDiskWrite(run: (outcome: DiskOutcome) => void): void {
     const { disk } = this.#faults;
-    if (disk.kind === 'none') run('go');
+    if (disk.kind === 'none') run('proceed');
     else this.#inject(disk, run);
   }
 
@@ -53,7 +53,7 @@ export class FaultInjector {
     this.#diskHits += 1;
     switch (disk.kind) {
       case 'slow':
-        setTimeout(run, disk.delayMs, 'go');
+        setTimeout(run, disk.delayMs, 'proceed');
         break;
       case 'hang':
         this.#blocked.push(() => this.beforeDiskWrite(run));

@@ -31,8 +31,8 @@ export class RequestBuffer {
   append(chunk: Uint8Array, from: number, to: number, missing: number): void {
     const length = this.#length + to - from;
     if (length > this.#bytes.length) {
-      const spare = missing < 0 ? length : Math.min(missing, length);
-      const larger = Buffer.allocUnsafe(length + spare);
+      const spareBytes = missing < 0 ? length : Math.min(missing, length);
+      const larger = Buffer.allocUnsafe(length + spareBytes);
       larger.set(this.#bytes.subarray(0, this.#length), 0);
       this.#copied += this.#length;
       this.#bytes = larger;

@@ -43,9 +43,7 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
 const ruleError = (rule: string, reason: string): CommandError =>
   new CommandError(`ERR Error in ACL SETUSER modifier '${rule.slice(0, 128)}': ${reason}`);
 
-const including = (list: readonly string[], item: string): string[] => [
-  ...new Set([...list, item]),
-];
+const withItem = (list: readonly string[], item: string): string[] => [...new Set([...list, item])];
 
 async function passwordRule(
   { passwordHashes }: UserRecord,
@@ -59,7 +57,7 @@ async function passwordRule(
   const match = await hasher.findMatch(password, [...known]);
   if (isAdded) {
     const hash = match ?? (await hasher.hash(password));
-    return { noPassword: false, passwordHashes: including(passwordHashes, hash) };
+    return { noPassword: false, passwordHashes: withItem(passwordHashes, hash) };
   }
   if (match === null)
     throw ruleError('<...', 'The password you are trying to remove from the user does not exist');
@@ -70,7 +68,7 @@ function permissionRule(user: UserRecord, rule: string): Partial<UserRecord> {
   const keyword = rule.toLowerCase();
   const fields = keyword === 'reset' ? blankUser(user.name) : KEYWORDS.get(keyword);
   if (fields !== undefined) return fields;
-  if (rule.startsWith('&')) return { channels: including(user.channels, rule.slice(1)) };
+  if (rule.startsWith('&')) return { channels: withItem(user.channels, rule.slice(1)) };
   const [, sign, category] = /^([+-])@(read|write|admin)$/.exec(keyword) ?? [];
   if (category !== undefined)
     return {
@@ -81,8 +79,8 @@ function permissionRule(user: UserRecord, rule: string): Partial<UserRecord> {
   const [, access = 'rw', pattern] = /^(?:%([rw]{1,2}))?~(.*)$/is.exec(rule) ?? [];
   if (pattern === undefined) throw ruleError(rule, UNSUPPORTED[rule.charAt(0)] ?? 'Syntax error');
   return {
-    readKeys: /r/i.test(access) ? including(user.readKeys, pattern) : user.readKeys,
-    writeKeys: /w/i.test(access) ? including(user.writeKeys, pattern) : user.writeKeys,
+    readKeys: /r/i.test(access) ? withItem(user.readKeys, pattern) : user.readKeys,
+    writeKeys: /w/i.test(access) ? withItem(user.writeKeys, pattern) : user.writeKeys,
   };
 }
 

@@ -274,7 +274,7 @@ function getKeysAndFlags({ args, context, out }: LocalCall): void {
 
 const sub = localSpecBuilder({ ...LOCAL, flags: FLAGS, complexity: PER_NAME });
 
-const BARE: LocalSpec = sub({
+const WITHOUT_SUBCOMMAND: LocalSpec = sub({
   name: 'command',
   arity: -1,
   since: '2.8.13',
@@ -292,7 +292,7 @@ const COMMAND: ContainerSpec = {
   since: '2.8.13',
   complexity: 'O(N) with N commands',
   summary: 'Describes all commands.',
-  bare: BARE,
+  bare: WITHOUT_SUBCOMMAND,
   subcommands: [
     sub({
       name: 'count',

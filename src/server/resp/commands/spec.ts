@@ -21,6 +21,7 @@ export type ReplyOut = ReplyWriter;
 export interface CommandInfo {
   readonly spec: BaseSpec;
   readonly fullName: string;
+  /** Whether the command has the `write` flag. */
   readonly writes: boolean;
   readonly stats: CommandStats;
 }
