@@ -27,6 +27,7 @@ export type ControlRequest =
       readonly op: 'kill';
       readonly node: number;
       readonly signal: NodeJS.Signals;
+      /** Whether the supervisor restarts the node afterward. */
       readonly respawn: boolean;
     }
   /** Adds a node and responds when it is ready. */

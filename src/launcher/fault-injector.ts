@@ -14,7 +14,12 @@ import type { SupervisedNode } from './supervised-node.js';
 
 /** How long a kill fault waits for the node to come back up. */
 const RESTART_TIMEOUT_MS = 20_000;
-const SEVERITY: Readonly<Record<LinkMode['kind'], number>> = { pass: 0, delay: 1, clog: 2, cut: 3 };
+const SEVERITY: Readonly<Record<LinkMode['kind'], number>> = {
+  pass: 0,
+  delay: 1,
+  stall: 2,
+  drop: 3,
+};
 
 type LinkFault = Extract<Fault, { readonly kind: 'partition' | 'delay' }>;
 type NodeFault = Extract<Fault, { readonly kind: 'slow-disk' | 'disk-error' | 'clock' }>;
@@ -202,5 +207,5 @@ const currentState = (node: SupervisedNode): SupervisedNode['state']['kind'] => 
 
 function toLinkMode(fault: LinkFault): LinkMode {
   if (fault.kind === 'delay') return { kind: 'delay', ms: fault.delayMs };
-  return { kind: fault.clog ? 'clog' : 'cut' };
+  return { kind: fault.clog ? 'stall' : 'drop' };
 }

@@ -34,7 +34,9 @@ import type { NodeSpec } from './spec-file.js';
 /** How to choose ports. An existing cluster always uses `fixed`. */
 export type PortPlan =
   | { readonly kind: 'fixed'; readonly ports: readonly NodePorts[] }
+  /** Uses the first base port at which all the nodes' ports are free. */
   | { readonly kind: 'search'; readonly bases: readonly number[] }
+  /** Lets the operating system pick free ports. */
   | { readonly kind: 'system' };
 
 export interface NodePlan {
@@ -60,6 +62,7 @@ export interface ClusterPlan {
   readonly options: Partial<Record<OptionName, Options[OptionName]>>;
   readonly nodes: readonly NodePlan[];
   readonly ports: PortPlan;
+  /** See `ClusterRecord`. */
   readonly bootstrapped: boolean;
   readonly waitMs: number;
   readonly readyFile: string | null;

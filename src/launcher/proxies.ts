@@ -73,7 +73,7 @@ class Link {
     // A TCP handshake needs both directions. If either is blocked, black-hole the connection.
     for (const direction of [this.#upstreamDirection, this.#downstreamDirection]) {
       const { kind } = network.getMode(direction);
-      if (kind !== 'cut' && kind !== 'clog') continue;
+      if (kind !== 'drop' && kind !== 'stall') continue;
       network.recordHit(direction);
       clientSocket.resume();
       this.#track({ sockets: [clientSocket], upstream: null, downstream: null });
@@ -118,7 +118,7 @@ class Link {
     const upstreamMode = this.#network.getMode(this.#upstreamDirection);
     const downstreamMode = this.#network.getMode(this.#downstreamDirection);
     const blocked = [upstreamMode, downstreamMode].some(
-      ({ kind }) => kind === 'cut' || kind === 'clog',
+      ({ kind }) => kind === 'drop' || kind === 'stall',
     );
     for (const connection of this.#connections) {
       const { upstream, downstream } = connection;

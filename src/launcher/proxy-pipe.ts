@@ -7,14 +7,14 @@ import type { Socket } from 'node:net';
 /**
  * How a link treats traffic:
  * - `pass`: forwards it immediately.
- * - `cut`: silently drops everything, including FIN and RST.
- * - `clog`: stops reading, so that the sender's buffers fill up.
+ * - `drop`: silently drops everything, including FIN and RST.
+ * - `stall`: stops reading, so that the sender's buffers fill up.
  * - `delay`: forwards it in order after `ms` milliseconds.
  */
 export type LinkMode =
   | { readonly kind: 'pass' }
-  | { readonly kind: 'cut' }
-  | { readonly kind: 'clog' }
+  | { readonly kind: 'drop' }
+  | { readonly kind: 'stall' }
   | { readonly kind: 'delay'; readonly ms: number };
 
 export const PASS: LinkMode = { kind: 'pass' };
@@ -70,7 +70,7 @@ export class ProxyPipe {
 
   setMode(mode: LinkMode): void {
     this.#mode = mode;
-    if (mode.kind === 'cut') this.#dropQueued();
+    if (mode.kind === 'drop') this.#dropQueued();
     this.#updateBackPressure();
     this.#deliver();
   }
@@ -86,11 +86,11 @@ export class ProxyPipe {
     const now = performance.now();
     const last = this.#queue.at(-1)?.deliverAt ?? now;
     switch (this.#mode.kind) {
-      case 'cut':
+      case 'drop':
         this.#onHit();
         this.droppedData = true;
         return;
-      case 'clog':
+      case 'stall':
       case 'pass':
         this.#enqueue(event, Math.max(now, last));
         break;
@@ -115,15 +115,15 @@ export class ProxyPipe {
   }
 
   #updateBackPressure(): void {
-    const clogged = this.#mode.kind === 'clog';
-    if (clogged) this.#onHit();
-    const shouldPause = clogged || this.#sinkFull || this.#queuedBytes > MAX_QUEUED_BYTES;
-    if (shouldPause && this.#mode.kind !== 'cut') this.#source.pause();
+    const isStalled = this.#mode.kind === 'stall';
+    if (isStalled) this.#onHit();
+    const shouldPause = isStalled || this.#sinkFull || this.#queuedBytes > MAX_QUEUED_BYTES;
+    if (shouldPause && this.#mode.kind !== 'drop') this.#source.pause();
     else this.#source.resume();
   }
 
   #deliver(): void {
-    if (this.#mode.kind === 'clog') return;
+    if (this.#mode.kind === 'stall') return;
     const now = performance.now();
     for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
       if (next.deliverAt > now) break;

@@ -103,8 +103,8 @@ async function connected(net: Network, from: number, to: number): Promise<PeerCl
   return client;
 }
 
-const CUT: LinkMode = { kind: 'cut' };
-const CLOG: LinkMode = { kind: 'clog' };
+const DROP: LinkMode = { kind: 'drop' };
+const STALL: LinkMode = { kind: 'stall' };
 const PASS: LinkMode = { kind: 'pass' };
 /** Waits long enough for any pending loopback traffic to arrive. */
 const pause = (ms = 60): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
@@ -151,11 +151,11 @@ describe('proxies', () => {
     await waitUntil('the connection to close', () => client.closed);
   });
 
-  it('cut: drops data silently, and closes the connection once healed', async () => {
+  it('drop: drops data silently, and closes the connection once healed', async () => {
     const net = await network();
     const client = await connected(net, 1, 2);
-    net.proxies.setMode({ from: 1, to: 2 }, CUT);
-    net.proxies.setMode({ from: 2, to: 1 }, CUT);
+    net.proxies.setMode({ from: 1, to: 2 }, DROP);
+    net.proxies.setMode({ from: 2, to: 1 }, DROP);
     client.socket.write('lost');
     peerServer(net, 2).send('lost too');
     await waitUntil('both losses', () =>
@@ -172,10 +172,10 @@ describe('proxies', () => {
     expect(peerServer(net, 2).text).toBe('');
   });
 
-  it('cut: hides a close from the other side', async () => {
+  it('drop: hides a close from the other side', async () => {
     const net = await network();
     const client = await connected(net, 1, 2);
-    net.proxies.setMode({ from: 1, to: 2 }, CUT);
+    net.proxies.setMode({ from: 1, to: 2 }, DROP);
     client.socket.destroy();
     await waitUntil('the loss', () => net.proxies.hitCount({ from: 1, to: 2 }) > 0);
     await pause();
@@ -184,11 +184,11 @@ describe('proxies', () => {
     await waitUntil('the connection to close', () => peerServer(net, 2).closed === 1);
   });
 
-  it('cut one way: the other direction works, whichever node dialed', async () => {
+  it('drop one way: the other direction works, whichever node dialed', async () => {
     const net = await network();
     const forward = await connected(net, 1, 2);
     const reverse = await connected(net, 2, 1);
-    net.proxies.setMode({ from: 1, to: 2 }, CUT);
+    net.proxies.setMode({ from: 1, to: 2 }, DROP);
     forward.socket.write('lost');
     peerServer(net, 2).send('heard by 1');
     reverse.socket.write('heard by 1 too');
@@ -203,9 +203,9 @@ describe('proxies', () => {
     expect([peerServer(net, 2).text, reverse.text]).toEqual(['', '']);
   });
 
-  it('cut: blocks new connections and leaves other links intact', async () => {
+  it('drop: blocks new connections and leaves other links intact', async () => {
     const net = await network();
-    net.proxies.setMode({ from: 2, to: 1 }, CUT);
+    net.proxies.setMode({ from: 2, to: 1 }, DROP);
     const client = net.connect(1, 2);
     client.socket.write('into the void');
     const other = await connected(net, 1, 3);
@@ -219,12 +219,12 @@ describe('proxies', () => {
     await connected(net, 1, 2);
   });
 
-  it('clog: holds bytes, then delivers them in order on the same connection', async () => {
+  it('stall: holds bytes, then delivers them in order on the same connection', async () => {
     const net = await network();
     const client = await connected(net, 1, 2);
     client.socket.write('a');
     await waitUntil('the first', () => peerServer(net, 2).text === 'a');
-    net.proxies.setMode({ from: 1, to: 2 }, CLOG);
+    net.proxies.setMode({ from: 1, to: 2 }, STALL);
     const filling = 'x'.repeat(200_000);
     for (let n = 0; n < 20; n += 1) client.socket.write(filling);
     client.socket.write('end');
@@ -269,7 +269,7 @@ describe('proxies', () => {
   it('close: nothing is left open', async () => {
     const net = await network();
     const client = await connected(net, 1, 2);
-    net.proxies.setMode({ from: 1, to: 3 }, CUT);
+    net.proxies.setMode({ from: 1, to: 3 }, DROP);
     const held = net.connect(1, 3);
     await waitUntil('the blocked connection', () => net.proxies.hitCount({ from: 1, to: 3 }) > 0);
     net.proxies.close();
