@@ -19,6 +19,7 @@ export interface WalLine {
   /** Byte offset of the frame in the segment. */
   readonly offset: number;
   readonly sequence: number;
+  /** `copy` holds entries relocated by compaction, and `seal` marks earlier frames as complete. */
   readonly kind: MetaRecord['kind'] | 'append' | 'copy' | 'seal';
   readonly group: number | null;
   readonly replica: number | null;

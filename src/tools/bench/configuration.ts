@@ -12,6 +12,7 @@ export interface Configuration {
   readonly votersPerShard: readonly number[];
   readonly leadersPerNode: readonly number[];
   readonly engines: readonly string[];
+  /** Whether WAL writes are synced to disk. */
   readonly sync: boolean;
   readonly leaseReads: boolean;
   readonly health: string;

@@ -11,6 +11,7 @@ import { parseWriteId } from './value.js';
 
 export interface Loss {
   readonly key: number;
+  /** Describes how the key differs from its acknowledged writes. */
   readonly why: string;
 }
 

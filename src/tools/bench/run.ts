@@ -37,6 +37,7 @@ export interface BenchOptions extends Omit<LoadOptions, 'lastId' | 'runId'> {
   readonly timeoutMs: number;
   /** Allows a non-default cluster configuration. */
   readonly any: boolean;
+  /** Reads back the acknowledged writes after the run. */
   readonly verify: boolean;
   /** Path of the history file, or null to not record. */
   readonly record: string | null;

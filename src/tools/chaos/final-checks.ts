@@ -46,7 +46,7 @@ export async function waitForAvailability(
  * compares them.
  */
 export async function compareReplicas(client: Client): Promise<ReplicaFinding> {
-  let why = 'could not read the cluster status';
+  let reason = 'could not read the cluster status';
   const minIndexes = new Map<number, number>();
   const deadline = performance.now() + (await digestTimeoutMs(client));
   do {
@@ -54,17 +54,17 @@ export async function compareReplicas(client: Client): Promise<ReplicaFinding> {
     if (status !== null) {
       const groups = [status.meta, ...status.shards];
       for (const { id, commit } of groups) if (!minIndexes.has(id)) minIndexes.set(id, commit);
-      const differing = [...quarantinedReplicas(status), ...groups.flatMap(digestMismatches)];
-      if (differing.length > 0) return { kind: 'differ', what: differing };
+      const mismatches = [...quarantinedReplicas(status), ...groups.flatMap(digestMismatches)];
+      if (mismatches.length > 0) return { kind: 'differ', what: mismatches };
       const missing = groups.find(
         (group) => !hasComparableDigests(group, minIndexes.get(group.id) ?? 0),
       );
       if (missing === undefined) return { kind: 'equal', replicas: countReplicas(status) };
-      why = `the replicas of shard ${missing.id} did not all report a digest at the same index`;
+      reason = `the replicas of shard ${missing.id} did not all report a digest at the same index`;
     }
     await pause();
   } while (performance.now() < deadline);
-  return { kind: 'not-compared', why };
+  return { kind: 'not-compared', why: reason };
 }
 
 async function digestTimeoutMs(client: Client): Promise<number> {

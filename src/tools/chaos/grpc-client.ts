@@ -30,7 +30,7 @@ export class GrpcWorkloadClient implements ChaosClient {
     const client = this.#client;
     const timeoutMs = this.#timeoutMs;
     const options: CallOptions =
-      next.op === 'get' && next.follower
+      next.op === 'get' && next.isFollowerRead
         ? { timeoutMs, read: { kind: 'follower' } }
         : { timeoutMs };
     if (collection !== undefined)

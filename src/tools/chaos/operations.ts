@@ -9,7 +9,7 @@ type StringOperation =
       readonly op: 'get';
       readonly key: string;
       readonly args: readonly [];
-      readonly follower: boolean;
+      readonly isFollowerRead: boolean;
     }
   | { readonly op: 'del'; readonly key: string; readonly args: readonly [] }
   | {
@@ -75,7 +75,7 @@ export class OperationGenerator {
   /** A leader read of every key. */
   get finalReads(): WorkloadOperation[] {
     return this.keys.map((key, index) =>
-      onKind(keyKind(index), { op: 'get', key, args: [], follower: false }),
+      onKind(keyKind(index), { op: 'get', key, args: [], isFollowerRead: false }),
     );
   }
 
@@ -95,7 +95,7 @@ export class OperationGenerator {
   #operation(kind: KeyKind, key: string): StringOperation {
     const prng = this.#prng;
     const roll = prng.below(100);
-    if (roll < 45) return { op: 'get', key, args: [], follower: prng.below(3) === 0 };
+    if (roll < 45) return { op: 'get', key, args: [], isFollowerRead: prng.below(3) === 0 };
     if (roll >= (kind === 'set' ? 75 : 96)) return { op: 'del', key, args: [] };
     switch (kind) {
       case 'register':

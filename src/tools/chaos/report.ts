@@ -82,13 +82,5 @@ export function chaosReportToJson({ verification, ...report }: ChaosReport): obj
     proof: verification,
     operations: { ...report.operations, perSecond: (ok * 1000) / report.durationMs },
     faults: Object.fromEntries(report.faults),
-    reshards:
-      report.reshards &&
-      Object.fromEntries(
-        Object.entries(report.reshards).map(([kind, { done, failed }]) => [
-          kind,
-          { done, vain: failed },
-        ]),
-      ),
   };
 }

@@ -21,9 +21,10 @@ export type PartitionShape = (typeof PARTITION_SHAPES)[number];
 export type FaultSpec =
   | { readonly kind: 'kill' }
   | { readonly kind: 'pause' }
+  /** With `clog`, traffic is held until the fault ends instead of being dropped. */
   | { readonly kind: 'partition'; readonly shape: PartitionShape; readonly clog: boolean }
-  /** Delays one node's links, or all links if `everywhere` is set. */
-  | { readonly kind: 'delay'; readonly everywhere: boolean; readonly delayMs: number }
+  /** Delays one node's links, or all links if `affectsAllLinks` is set. */
+  | { readonly kind: 'delay'; readonly affectsAllLinks: boolean; readonly delayMs: number }
   /** A null delay makes the disk hang. */
   | { readonly kind: 'slow-disk'; readonly delayMs: number | null }
   | { readonly kind: 'clock'; readonly offsetMs: number };
@@ -113,9 +114,9 @@ function randomSpec(prng: Prng, kind: FaultKind): { spec: FaultSpec; forMs: numb
       return { spec: { kind, shape, clog: oneIn(prng, 3) }, forMs: between(prng, 500, 6_000) };
     }
     case 'delay': {
-      const everywhere = oneIn(prng, 4);
-      const delayMs = everywhere ? between(prng, 5, 60) : between(prng, 10, 800);
-      return { spec: { kind, everywhere, delayMs }, forMs: between(prng, 1_000, 5_000) };
+      const affectsAllLinks = oneIn(prng, 4);
+      const delayMs = affectsAllLinks ? between(prng, 5, 60) : between(prng, 10, 800);
+      return { spec: { kind, affectsAllLinks, delayMs }, forMs: between(prng, 1_000, 5_000) };
     }
     case 'slow-disk': {
       const delayMs = oneIn(prng, 3) ? null : between(prng, 5, 300);

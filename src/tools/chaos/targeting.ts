@@ -66,7 +66,7 @@ export function resolveFault(
       return { kind: 'partition', links, clog: spec.clog, forMs };
     }
     case 'delay': {
-      const links = spec.everywhere ? allLinks(nodes) : nodeLinks(victim, nodes);
+      const links = spec.affectsAllLinks ? allLinks(nodes) : nodeLinks(victim, nodes);
       return { kind: 'delay', links, delayMs: spec.delayMs, forMs };
     }
     case 'slow-disk':

@@ -19,6 +19,7 @@ export interface ChaosOptions {
   readonly opsPerSecond: number;
   readonly keys: number;
   readonly timeoutMs: number;
+  /** Checks the history, transactions, watches and replicas after the run. */
   readonly verify: boolean;
   /** Path of the history file, or null to not record. */
   readonly record: string | null;
@@ -99,6 +100,7 @@ export interface TransactionFinding {
 
 export type HistoryFinding =
   | { readonly kind: 'linearizable'; readonly operations: number; readonly keys: number }
+  /** The checker gave up on these keys before it reached a result. */
   | { readonly kind: 'undecided'; readonly keys: readonly string[] }
   | {
       readonly kind: 'violation';
@@ -107,8 +109,9 @@ export type HistoryFinding =
 
 export type ReplicaFinding =
   | { readonly kind: 'equal'; readonly replicas: number }
-  /** The replicas never reported digests at the same index. */
+  /** The replicas never reported digests at the same index. `why` is the reason, for display. */
   | { readonly kind: 'not-compared'; readonly why: string }
+  /** `what` describes each digest mismatch, quarantined replica and failed node. */
   | { readonly kind: 'differ'; readonly what: readonly string[] };
 
 export type Verdict =

@@ -55,12 +55,12 @@ export async function checkRecords(
   const totals: Totals = { keys: 0, bytes: 0 };
   for await (const item of records) {
     const plan = planOrSkip(item, options);
-    if (plan !== null) count(totals, item, plan);
+    if (plan !== null) addToTotals(totals, item, plan);
     options.report(totals);
   }
 }
 
-function count(totals: Totals, { record, fraction }: SourceRecord, plan: WritePlan): void {
+function addToTotals(totals: Totals, { record, fraction }: SourceRecord, plan: WritePlan): void {
   if (!record.more) totals.keys++;
   totals.bytes += planBytes(plan);
   totals.fraction = fraction;
@@ -128,7 +128,7 @@ export async function importRecords(
   const write = async (target: KeyImport, item: SourceRecord, plan: WritePlan): Promise<void> => {
     try {
       await target.writer.write(item.record, plan);
-      count(totals, item, plan);
+      addToTotals(totals, item, plan);
       options.report(totals);
     } catch (error) {
       target.isSkipped = true;

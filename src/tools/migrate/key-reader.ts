@@ -135,8 +135,8 @@ class KeyReader {
     const count = this.#pageSize;
     try {
       const page = await request(count);
-      const fitting = Math.ceil((count * CHUNK_BYTES) / payloadBytes(page));
-      this.#pageSize = Math.min(fitting, 4 * count, CHUNK_ITEMS);
+      const itemsPerChunk = Math.ceil((count * CHUNK_BYTES) / payloadBytes(page));
+      this.#pageSize = Math.min(itemsPerChunk, 4 * count, CHUNK_ITEMS);
       return { page, count };
     } catch (error) {
       if (count === 1 || !hasCode(error, 'REPLY_TOO_LARGE', 'TOO_LARGE')) throw error;

@@ -38,16 +38,16 @@ export const operation = (name: string, ...args: (Buffer | string | number)[]): 
   args: args.map((arg) => (typeof arg === 'object' ? arg : Buffer.from(String(arg)))),
 });
 
-function limited(subject: string, bytes: Buffer, maxBytes: number): Buffer {
+function requireMaxLength(subject: string, bytes: Buffer, maxBytes: number): Buffer {
   const error = checkLength(subject, bytes.length, maxBytes);
   if (error !== null) throw error;
   return bytes;
 }
 
 const toValue = (json: JsonBytes): Buffer =>
-  limited('an element', fromJsonBytes(json), MAX_VALUE_BYTES);
+  requireMaxLength('an element', fromJsonBytes(json), MAX_VALUE_BYTES);
 const toName = (json: JsonBytes): Buffer =>
-  limited('a field or member', fromJsonBytes(json), MAX_ELEMENT_BYTES);
+  requireMaxLength('a field or member', fromJsonBytes(json), MAX_ELEMENT_BYTES);
 
 function hashOperations(fields: readonly HashField[]): Operation[] {
   const expiries = fields.flatMap(({ field, expiresAt = null }) => {
@@ -129,14 +129,14 @@ function collectionBatches(record: CollectionRecord): Operation[][] {
 
 /** @throws {RkvError} `USAGE` for a malformed record, or `LIMIT` if rkv cannot store it. */
 export function planWrite(record: KeyRecord): WritePlan {
-  const key = limited(
+  const key = requireMaxLength(
     'the key',
     decodeBytesField('key', record.key, record.keyBase64),
     MAX_KEY_BYTES,
   );
   const expiresAt = typeof record.expiresAt === 'string' ? parseTime(record.expiresAt) : null;
   if (record.type !== 'string') return { key, expiresAt, batches: collectionBatches(record) };
-  const value = limited(
+  const value = requireMaxLength(
     'the value',
     decodeBytesField('value', record.value, record.valueBase64),
     MAX_VALUE_BYTES,

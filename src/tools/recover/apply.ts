@@ -142,7 +142,7 @@ function recoveryEntry(assessment: Assessment, { descriptor }: SurvivingReplica)
   const plans = new Map(emptyShardPlans(assessment).map((plan) => [plan.group, plan]));
   const shardInfos = shards.flatMap((outcome): readonly ShardReport[] => {
     // Reported as a child of the replica it is split from.
-    if (outcome.kind === 'part') return [];
+    if (outcome.kind === 'lost-child') return [];
     if (isSurviving(outcome)) {
       if (outcome.kind === 'whole')
         return [{ ...toShardReport(outcome.copy.descriptor), range: outcome.range }];

@@ -35,7 +35,7 @@ export type ShardOutcome =
   | SurvivingGroup
   /** A lost split child, recreated from a pre-split replica of its parent. */
   | {
-      readonly kind: 'part';
+      readonly kind: 'lost-child';
       readonly shard: GroupId;
       readonly copy: SurvivingReplica;
       readonly range: BucketRange;
@@ -189,7 +189,7 @@ function splitStaleReplica(
   const { copy, range } = surviving;
   const [own = range, ...others] = unclaimed;
   const children = others.map(
-    (part) => ({ kind: 'part', shard: ids.allocate(), copy, range: part }) as const,
+    (part) => ({ kind: 'lost-child', shard: ids.allocate(), copy, range: part }) as const,
   );
   const splits = unclaimed.flatMap((part, i): readonly ForcedSplit[] => {
     const recreated = children[i - 1];

@@ -139,7 +139,9 @@ function toPlannedShard(outcome: ShardOutcome): PlannedShard {
   const { node, descriptor, last: end } = outcome.copy;
   const { clusterTime } = descriptor;
   const [id, kind] =
-    outcome.kind === 'part' ? ([outcome.shard, 'kept'] as const) : [descriptor.shard, outcome.kind];
+    outcome.kind === 'lost-child'
+      ? ([outcome.shard, 'kept'] as const)
+      : [descriptor.shard, outcome.kind];
   const asOf = clusterTime === 0 ? null : new Date(clusterTime).toISOString();
   const size = outcome.copy.rangeSize(outcome.range);
   return { id, slots, fate: kind, node, index: end.index, asOf, ...size };

@@ -124,7 +124,7 @@ async function waitUntilApplied(
         targetIndexes.set(group, hasQuorum(group) ? commit : lastIndex);
       return [group, replica.applied] as const;
     });
-    const behind = progress.filter(([group, index]) => {
+    const laggingGroups = progress.filter(([group, index]) => {
       const replica = raftStore.replicas.get(group);
       return (
         replica?.machine !== null &&
@@ -133,7 +133,7 @@ async function waitUntilApplied(
       );
     });
     const current = progress.join(' ');
-    if (behind.length === 0 && current === before) return;
+    if (laggingGroups.length === 0 && current === before) return;
     if (current !== before) remainingMs = STALL_TIMEOUT_MS;
     before = current;
     await sleep(systemEnvironment.clock, POLL_MS);

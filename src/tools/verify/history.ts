@@ -4,6 +4,7 @@
  * number and the reason. Strings are latin1, one character per byte.
  */
 
+/** `refused`: the operation certainly had no effect. `unknown`: it may have taken effect. */
 export type HistoryResult = 'ok' | 'refused' | 'unknown';
 
 export const RESULTS: readonly HistoryResult[] = ['ok', 'refused', 'unknown'];

@@ -6,7 +6,7 @@
  * the counterexample leave an arbitrary value. Any linearization of the full history is also one of
  * the relaxed history, so the counterexample is a violation on its own.
  */
-import { ANY, relaxed, type Transition } from './model.js';
+import { ANY, type Transition, withUnknownOutcome } from './model.js';
 import { KeySearch } from './search.js';
 
 /** Search step limits, per trial and in total. */
@@ -25,7 +25,7 @@ function truncateAt(transitions: readonly Transition[], at: number): Transition[
   const subset: Transition[] = [];
   for (const transition of transitions) {
     if (transition.source.call > at) continue;
-    const cut = transition.source.return > at ? relaxed(transition) : transition;
+    const cut = transition.source.return > at ? withUnknownOutcome(transition) : transition;
     if (cut !== null) subset.push(cut);
   }
   return subset;
@@ -65,8 +65,8 @@ function withRelaxedContext(
     else if (!transition.optional && transition.source.return < begin)
       startsAbsent &&= transition.readOnly;
     else if (transition.source.call <= end) {
-      const loose = relaxed(transition);
-      if (loose !== null) transitions.push(loose);
+      const relaxed = withUnknownOutcome(transition);
+      if (relaxed !== null) transitions.push(relaxed);
     }
   }
   return { transitions, startsAbsent };
@@ -123,16 +123,16 @@ export function minimize(
   let subset = failingSuffix(required, transitions, budget);
   let size = Math.max(1, Math.floor(subset.length / 2));
   for (;;) {
-    let smaller = false;
+    let hasShrunk = false;
     for (let begin = 0; begin < subset.length; ) {
       const without = [...subset.slice(0, begin), ...subset.slice(begin + size)];
       if (without.length > 0 && isCounterexample(without, transitions, budget)) {
         subset = without;
-        smaller = true;
+        hasShrunk = true;
       } else begin += size;
     }
-    if (budget.steps <= 0 || (size === 1 && !smaller)) break;
-    if (!smaller) size = Math.max(1, Math.floor(size / 2));
+    if (budget.steps <= 0 || (size === 1 && !hasShrunk)) break;
+    if (!hasShrunk) size = Math.max(1, Math.floor(size / 2));
     else size = Math.max(1, Math.min(size, Math.floor(subset.length / 2)));
   }
   // A read of a value that was never written is a counterexample by itself.

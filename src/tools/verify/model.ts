@@ -229,7 +229,7 @@ export function isExact({ effect }: Transition): boolean {
 }
 
 /** Returns the operation as if its outcome were unknown, or null if it is read-only. */
-export function relaxed(transition: Transition): Transition | null {
+export function withUnknownOutcome(transition: Transition): Transition | null {
   if (transition.optional) return transition;
   if (transition.readOnly) return null;
   const effect = toEffect(transition.source, false);

@@ -91,7 +91,7 @@ export class KeySearch {
   #latestPrunedReturn = Number.NEGATIVE_INFINITY;
   #chainLimit = 0;
   /** Whether the chain limit excluded a branch in this round. */
-  #limited = false;
+  #hitChainLimit = false;
   #steps = 0;
   #nextStopCheck = STOP_CHECK_STEPS;
 
@@ -122,10 +122,10 @@ export class KeySearch {
   run(initial: SearchState = null): SearchResult {
     for (const limit of CHAIN_LIMITS) {
       this.#chainLimit = limit;
-      this.#limited = false;
+      this.#hitChainLimit = false;
       const result = this.#round(initial);
       // Only an exhaustive round proves a violation.
-      if (result.kind !== 'violation' || !this.#limited) return result;
+      if (result.kind !== 'violation' || !this.#hitChainLimit) return result;
       this.#rewind();
     }
     throw new AssertionError('the last round has no limit');
@@ -307,7 +307,7 @@ export class KeySearch {
     this.#steps += optional.length >> 4;
     const useful = this.#usefulOptional(optional, candidates, { state, last, before });
     if (chain < this.#chainLimit) return [...choices, ...useful];
-    this.#limited ||= useful.length > 0;
+    this.#hitChainLimit ||= useful.length > 0;
     return choices;
   }
 

@@ -35,23 +35,24 @@ function seenBy(effect: Effect): (State | undefined)[] {
  */
 export function maskUnobserved(transitions: readonly Transition[]): readonly Transition[] {
   const seen = new Set<string>();
-  let appends = false;
+  let hasAppends = false;
   let hasIncrements = false;
   let writes = 0;
   for (const { effect } of transitions) {
-    appends ||= effect.kind === 'append';
+    hasAppends ||= effect.kind === 'append';
     hasIncrements ||= effect.kind === 'incr' || effect.kind === 'incr-fails';
     if (writtenBy(effect) !== null) writes += 1;
     for (const value of seenBy(effect)) if (typeof value === 'string') seen.add(value);
   }
-  let all = '';
-  if (appends) {
+  let joinedSeen = '';
+  if (hasAppends) {
     let length = 0;
     for (const value of seen) length += value.length + 1;
     if (length * writes > MAX_SCANNED_CHARS) return transitions;
-    all = [...seen].join(SEPARATOR);
+    joinedSeen = [...seen].join(SEPARATOR);
   }
-  const isSeen = (bytes: string): boolean => (appends ? all.includes(bytes) : seen.has(bytes));
+  const isSeen = (bytes: string): boolean =>
+    hasAppends ? joinedSeen.includes(bytes) : seen.has(bytes);
   return transitions.map((transition) => {
     const bytes = writtenBy(transition.effect);
     if (bytes === null || bytes === '' || (hasIncrements && !/[^\d-]/.test(bytes)))

@@ -75,7 +75,7 @@ async function connectToFake(
 
 const SET: WorkloadOperation = { op: 'set', key: 'k', args: ['v'] };
 const CAS: WorkloadOperation = { op: 'cas', key: 'k', args: ['old', 'new'] };
-const GET: WorkloadOperation = { op: 'get', key: 'k', args: [], follower: false };
+const GET: WorkloadOperation = { op: 'get', key: 'k', args: [], isFollowerRead: false };
 const FOUND = { WATCH: '+OK\r\n', GET: '$3\r\nold\r\n', MULTI: '+OK\r\n', SET: '+QUEUED\r\n' };
 
 /** Returns the result, or `<kind> <code>` on error. */
@@ -187,7 +187,7 @@ describe('connections', () => {
       const client = new RedisWorkloadClient(nodes, index, 2_000);
       cleanups.push(() => client.close());
       await client.execute(GET);
-      await client.execute({ ...GET, follower: true });
+      await client.execute({ ...GET, isFollowerRead: true });
     }
     expect(server.received).toEqual(['HELLO 2', 'GET k', 'GET k', 'HELLO 3', 'GET k', 'GET k']);
   });

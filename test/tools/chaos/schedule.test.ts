@@ -12,7 +12,7 @@ function variant(spec: FaultSpec): string {
     case 'partition':
       return `partition ${spec.shape} ${spec.clog}`;
     case 'delay':
-      return `delay ${spec.everywhere}`;
+      return `delay ${spec.affectsAllLinks}`;
     case 'slow-disk':
       return `slow-disk ${spec.delayMs === null}`;
     case 'clock':

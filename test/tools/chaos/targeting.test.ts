@@ -65,8 +65,8 @@ describe('resolveFault', () => {
     expect(cut('pair')).toBe('2>1 1>2');
     expect(cut('pair', 1)).toBe('2>3 3>2');
     expect(cut('one-way', 3)).toBe('2>3');
-    expect(links({ kind: 'delay', everywhere: false, delayMs: 5 })).toBe('1>2 2>1 2>3 3>2');
-    expect(links({ kind: 'delay', everywhere: true, delayMs: 5 }).split(' ')).toHaveLength(6);
+    expect(links({ kind: 'delay', affectsAllLinks: false, delayMs: 5 })).toBe('1>2 2>1 2>3 3>2');
+    expect(links({ kind: 'delay', affectsAllLinks: true, delayMs: 5 }).split(' ')).toHaveLength(6);
   });
 
   it.each<[FaultSpec, string, number[]]>([
@@ -75,7 +75,7 @@ describe('resolveFault', () => {
     [{ kind: 'partition', shape: 'mute', clog: true }, 'clogged for 700 ms: 2>1 2>3', [2]],
     [{ kind: 'partition', shape: 'pair', clog: false }, 'cut for 700 ms: 2>1 1>2', [2, 1]],
     [
-      { kind: 'delay', everywhere: false, delayMs: 5 },
+      { kind: 'delay', affectsAllLinks: false, delayMs: 5 },
       'delayed by 5 ms for 700 ms: 1>2 2>1 2>3 3>2',
       [2],
     ],

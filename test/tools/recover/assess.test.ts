@@ -133,7 +133,7 @@ describe('assess', () => {
     expect(outcomes(surviving)).toEqual([
       ['kept', 1, 0, 63, 1],
       ['kept', 7, 64, 127, 2],
-      ['part', part, 128, 191, 1],
+      ['lost-child', part, 128, 191, 1],
       ['kept', 9, 192, 255, 2],
     ]);
     const [group] = assess(surviving).shards;
