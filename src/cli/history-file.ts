@@ -37,6 +37,7 @@ export interface CheckedFile {
 /** Parses history lines and detects a truncated recording. */
 class HistoryParser {
   #lineNumber = 0;
+  /** `open`: a begin marker awaits its end marker. `truncated`: an end marker was missing. */
   #recording: 'none' | 'open' | 'truncated' = 'none';
   /**
    * Invalid JSON is tolerated only on the last line, where the recorder may have died mid-write.

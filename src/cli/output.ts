@@ -18,8 +18,8 @@ async function toYaml(value: unknown): Promise<string> {
   return stringify(value, { compat: 'yaml-1.1' });
 }
 
-const toJson = (value: unknown, terminal: boolean): string =>
-  `${JSON.stringify(value, null, terminal ? 2 : undefined)}\n`;
+const toJson = (value: unknown, isTerminal: boolean): string =>
+  `${JSON.stringify(value, null, isTerminal ? 2 : undefined)}\n`;
 
 const withNewline = (view: string | Uint8Array): string | Uint8Array =>
   typeof view === 'string' && view !== '' && !view.endsWith('\n') ? `${view}\n` : view;
@@ -29,11 +29,11 @@ export async function render(
   value: unknown,
   views: Views,
   format: OutputFormat | undefined,
-  terminal: boolean,
+  isTerminal: boolean,
 ): Promise<string | Uint8Array> {
   switch (format) {
     case 'json':
-      return toJson(value, terminal);
+      return toJson(value, isTerminal);
     case 'yaml':
       return toYaml(value);
     case 'raw':
@@ -44,8 +44,8 @@ export async function render(
     }
     case undefined:
       if (views.text !== undefined) return withNewline(views.text());
-      if (terminal && views.table !== undefined) return withNewline(views.table());
-      return toJson(value, terminal);
+      if (isTerminal && views.table !== undefined) return withNewline(views.table());
+      return toJson(value, isTerminal);
   }
 }
 

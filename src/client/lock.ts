@@ -101,7 +101,10 @@ interface Grant extends Pick<Lock, 'name' | 'fencingToken' | 'condition'> {
 }
 
 /** Renews an acquired lock until it is released or lost. */
-function hold({ client, clock, closed }: LockDeps, { ttlMs, sentAt, ...grant }: Grant): Lock {
+function createHeldLock(
+  { client, clock, closed }: LockDeps,
+  { ttlMs, sentAt, ...grant }: Grant,
+): Lock {
   const { name, condition } = grant;
   const ended = new AbortController();
   const { signal } = ended;
@@ -206,7 +209,10 @@ export class LockRequest {
     try {
       do {
         try {
-          return hold(this.#deps, await this.#waitForGrant(cancelled.signal, waiting.signal));
+          return createHeldLock(
+            this.#deps,
+            await this.#waitForGrant(cancelled.signal, waiting.signal),
+          );
         } catch (thrown) {
           const error = toRkvError(thrown);
           if (cancelled.signal.aborted) break;

@@ -81,6 +81,7 @@ export interface ShardStatus {
 /** Status of a node. `version`, `pid` and `uptimeMs` are null if unknown. */
 export interface NodeStatus {
   readonly id: number;
+  /** `joining`: the node is being replaced, and has not reported from its new disk yet. */
   readonly state: 'up' | 'down' | 'draining' | 'joining';
   readonly addresses: Addresses;
   readonly labels: Readonly<Record<string, string>>;
@@ -116,6 +117,10 @@ export interface ClusterStatus {
     readonly name: string;
     readonly id: string;
     readonly version: number;
+    /**
+     * `degraded`: a node is down or nearly full, or a replica is not replicating or is quarantined.
+     * `unavailable`: a group has no leader, or a restore is unfinished.
+     */
     readonly health: 'ok' | 'degraded' | 'unavailable';
     /** ID for the next node that joins. IDs of removed nodes are never reused. */
     readonly nextNode: number;

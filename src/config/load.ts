@@ -18,6 +18,7 @@ import {
 } from './validate.js';
 import { readYaml, rejectUnknownKeys, type YamlMap } from './yaml.js';
 
+/** Where an option's value came from. `program` is an argument of `startNode`. */
 export type Origin = 'default' | 'file' | 'environment' | 'flag' | 'program';
 
 export interface LoadedOptions {

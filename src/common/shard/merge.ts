@@ -78,6 +78,7 @@ export function createPrepareMergeRequest(
     attempt,
     partner,
   }: {
+    /** `hold` prepares the target of the merge, and `freeze` the source. */
     readonly step: 'hold' | 'freeze';
     readonly attempt: number;
     readonly partner: ShardId;

@@ -430,7 +430,7 @@ function createRaftStore(
   return raftStore;
 }
 
-/** Per group, the highest replica ID that this node could have had before its disk was replaced. */
+/** Per group, the highest replica ID that this node could have had on an earlier disk. */
 const formerReplicasByGroup = (identity: Identity): ReadonlyMap<GroupId, ReplicaId> =>
   new Map(
     (identity.former ?? []).map(([group, replica]) => [groupId(group), replica as ReplicaId]),
