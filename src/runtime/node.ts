@@ -16,6 +16,7 @@ import { DEFAULT_TRANSPORT_LIMITS } from '../rpc/transport/limits.js';
 import type { Transport, TransportHandler } from '../rpc/transport/transport.js';
 import type { PeerHello, RefusalReason } from '../rpc/transport/types.js';
 import { FailureSignal, toNodeError } from '../server/node/errors.js';
+import { encodeValue } from './codec.js';
 import { type Outcome, RuntimeReplica } from './replica.js';
 import {
   openDiskStorage,
@@ -99,11 +100,9 @@ function deadlineFor({ timeoutMs = DEFAULT_TIMEOUT_MS }: RequestOptions): MonoMs
 function encodeCommand(command: unknown): Buffer {
   let bytes: Buffer;
   try {
-    bytes = serialize(command);
-  } catch (cause) {
-    throw new RkvError('USAGE', 'the command must be a value that structuredClone accepts', {
-      cause,
-    });
+    bytes = encodeValue(command);
+  } catch (error) {
+    throw new RkvError('USAGE', `the command cannot be cloned: ${(error as Error).message}`);
   }
   if (bytes.length <= MAX_VALUE_BYTES) return bytes;
   throw new RkvError(

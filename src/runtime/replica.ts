@@ -35,6 +35,7 @@ import type {
   Transport,
 } from '../rpc/transport/transport.js';
 import type { LogEntry } from '../storage/wal/log.js';
+import { encodeValue } from './codec.js';
 import {
   decodeSnapshot,
   encodeSnapshot,
@@ -432,11 +433,12 @@ export class RuntimeReplica {
 
 function toOutcome(kind: 'returned' | 'threw', value: unknown): Outcome {
   try {
-    return { kind, value: serialize(value) };
+    return { kind, value: encodeValue(value) };
   } catch (cause) {
-    const error = new TypeError('the command was applied, but its result cannot be cloned', {
-      cause,
-    });
+    const reason = (cause as Error).message;
+    const error = new TypeError(
+      `the command was applied, but its result cannot be cloned: ${reason}`,
+    );
     return { kind: 'threw', value: serialize(error) };
   }
 }

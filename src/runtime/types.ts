@@ -2,7 +2,8 @@ import type { RkvError } from '../common/errors.js';
 
 /**
  * Application state that is replicated by applying the same commands in the same order on every
- * node. Commands and results can be any value that `structuredClone` accepts.
+ * node. Commands and results can be any value that survives `v8.serialize` and `v8.deserialize`,
+ * nested at most 128 levels deep.
  *
  * @see Raft dissertation, sections 2.1 and 5.1
  */

@@ -155,3 +155,46 @@ it('rejects invalid options, invalid commands and a changed membership', async (
   await node.stop();
   await expect(start(1)).rejects.toMatchObject({ code: 'WRONG_IDENTITY' });
 });
+
+const nest = (depth: number, wrap = (a: unknown): unknown => ({ a })): unknown =>
+  Array.from({ length: depth }).reduce(wrap, 1);
+const selfCaused = new Error('loop');
+selfCaused.cause = selfCaused;
+const { WebAssembly } = globalThis as unknown as {
+  WebAssembly: { Module: new (bytes: Uint8Array) => unknown };
+};
+const UNSUPPORTED_VALUES: Record<string, unknown> = {
+  'objects that overflow the stack': nest(2200),
+  'deep objects': nest(129),
+  'deep arrays': nest(129, (a) => [a]),
+  'deep map keys': nest(129, (a) => new Map([[a, 1]])),
+  'deep map values': nest(129, (a) => new Map([[1, a]])),
+  'deep sets': nest(129, (a) => new Set([a])),
+  'deep causes': nest(129, (cause) => new Error('deep', { cause })),
+  'an error that is its own cause': selfCaused,
+  'a WebAssembly module': new WebAssembly.Module(Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0)),
+  'a getter that throws a function': {
+    get a() {
+      throw () => 1;
+    },
+  },
+};
+
+it('survives commands and results that cannot be deserialized', async () => {
+  const apply = (command: unknown) =>
+    typeof command === 'string' ? UNSUPPORTED_VALUES[command] : command;
+  const { leader, follower } = await startGroup({
+    storage: 'memory',
+    stateMachine: { apply: apply as never, snapshot: () => Buffer.alloc(0), restore() {} },
+  });
+  const cyclic = { bytes: Buffer.from('x'), self: {} };
+  cyclic.self = cyclic;
+  for (const node of [leader, follower]) {
+    for (const [name, value] of Object.entries(UNSUPPORTED_VALUES)) {
+      await expect(node.propose(value as never), name).rejects.toMatchObject({ code: 'USAGE' });
+      await expect(node.propose(name, SLOW), name).rejects.toThrow('the command was applied');
+    }
+    for (const value of [nest(128), cyclic])
+      expect(await node.propose(value as never, SLOW)).toEqual(value);
+  }
+});
