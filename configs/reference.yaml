@@ -264,7 +264,7 @@ receiveTimeoutMs: 30000ms
 # a duration from 30000ms to 604800000ms · --watch-retention-ms · RKV_WATCH_RETENTION_MS
 watchRetentionMs: 300000ms
 
-# Changes to watched keys that each shard replica retains, in memory and on disk.
+# Changes to watched keys that each shard replica retains, in memory and on disk. The last 5 seconds may use 12 times as much.
 # a size from 1 KiB to 1 GiB · --watch-history-bytes · RKV_WATCH_HISTORY_BYTES
 watchHistoryBytes: 8 MiB
 

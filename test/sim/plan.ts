@@ -51,7 +51,7 @@ export interface Plan {
 
 const KIB = 1024;
 /** Makes watchers lose their history and registrations during a run. */
-const SHORT_WATCH_HISTORY = { watchHistoryBytes: 8 * KIB, watchRetentionMs: 8_000 };
+const SHORT_WATCH_HISTORY = { watchHistoryBytes: KIB, watchRetentionMs: 8_000 };
 
 export function randomPlan(rng: Rng): Plan {
   const baseNodes = 3 + rng.below(3);

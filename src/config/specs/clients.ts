@@ -48,7 +48,7 @@ export const CLIENT_OPTIONS = {
     min: 1024,
     max: 1024 ** 3,
     default: 8 * 1024 ** 2,
-    help: 'Changes to watched keys that each shard replica retains, in memory and on disk.',
+    help: 'Changes to watched keys that each shard replica retains, in memory and on disk. The last 5 seconds may use 12 times as much.',
   },
   grpcReflection: {
     type: 'enum',

@@ -57,6 +57,13 @@ const EVENT = 'e';
 const REGISTRATION = 'r';
 
 const EVENT_OVERHEAD_BYTES = 160;
+/** Log time for which events may exceed `watchHistoryBytes`, so that watchers can read a burst. */
+const BURST_GRACE_MS = 5000;
+/**
+ * The hard cap, as a multiple of `watchHistoryBytes`. The default gives 96 MiB, which fits the
+ * largest write: `MAX_WRITTEN_BYTES` of values, `MAX_BATCH_BYTES` of keys, and the event overhead.
+ */
+const BURST_FACTOR = 12;
 /** Beyond this, waking every watcher is cheaper than listing the selectors. */
 const MAX_CHANGED_SELECTORS = 4096;
 
@@ -254,14 +261,16 @@ export class WatchHistory {
     }
   }
 
-  /** Enforces the limits. Runs before each entry, so that even an oversized entry can be read. */
+  /** Drops the oldest events beyond the limits. Runs before each entry; `now` is log time. */
   compact(now: number): void {
     if (now >= this.#nextExpiry) this.#expireRegistrations(now);
     const { watchHistoryBytes, watchRetentionMs } = this.#limits;
     const start = this.#compactedCount;
     while (this.bytes > 0) {
       const event = this.#byAge[this.#compactedCount]!;
-      if (this.bytes <= watchHistoryBytes && now - event.time <= watchRetentionMs) break;
+      const ageMs = now - event.time;
+      const maxBytes = watchHistoryBytes * (ageMs <= BURST_GRACE_MS ? BURST_FACTOR : 1);
+      if (this.bytes <= maxBytes && ageMs <= watchRetentionMs) break;
       this.#state.deleteRecord('history', eventBucket(event), eventKey(event));
       this.#compactedCount++;
       this.#compactedRevision = Math.max(this.#compactedRevision, event.revision);

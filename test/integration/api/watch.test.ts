@@ -9,7 +9,8 @@ import { MAX_WATCH_VALUE_BYTES } from '../../../src/common/watch.js';
 import { grpcClient } from './grpc-client.js';
 import { connectToEmptyNode, send, useNode } from './support.js';
 
-const node = useNode();
+// A small history, so that a slow watcher soon exceeds its hard cap.
+const node = useNode({ watchHistoryBytes: 512 * 1024 });
 
 /** Opens an event stream, and returns a function that reads the next event other than `progress`. */
 async function openEvents(query: string, headers: OutgoingHttpHeaders = {}) {

@@ -240,6 +240,7 @@ describe('limits', () => {
     const { token } = await watch(scenario, quiet);
     const slow = await watch(scenario);
     for (const value of 'abcde') await setAll(scenario, value);
+    await scenario.advance(6_000);
     await scenario.set('quiet', 'v');
     expect(replicas(scenario)[0]!.machine!.watches.bytes).toBeLessThan(4400);
     expect(await failure(slow.next())).toBe('WATCH_LAGGED');
@@ -250,6 +251,19 @@ describe('limits', () => {
     expect(await (await watch(scenario, { ...quiet, resumeToken: token })).drain()).toEqual([
       'put quiet v',
     ]);
+  });
+
+  it('lets a watcher read a write that exceeds the history size, but bounds a burst', async () => {
+    const scenario = await Scenario.open({ nodes: 1, options: { watchHistoryBytes: 1024 } });
+    const watcher = await watch(scenario);
+    const value = 'v'.repeat(500);
+    await setAll(scenario, value);
+    await setAll(scenario, 'small');
+    expect((await watcher.drain()).sort()).toEqual([...putsOf(value), ...putsOf('small')].sort());
+    for (let i = 0; i < 20; i++) await setAll(scenario, value);
+    await scenario.set('k', 'v');
+    expect(replicas(scenario)[0]!.machine!.watches.bytes).toBeLessThan(13 * 1024);
+    expect(await failure(watcher.drain())).toBe('WATCH_LAGGED');
   });
 
   it('keeps a registration while it is watched, and then removes it with its events', async () => {
