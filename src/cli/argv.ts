@@ -1,16 +1,24 @@
 /** Accepts the argument orders that users know from kubectl and etcdctl. */
 
+// The flags of `DataCommand.baseFlags`. They are listed here to keep that module out of every
+// command's startup; a test compares the two.
 const GLOBAL_VALUE_FLAGS = [
   '--cluster',
   '--name',
   '--endpoints',
   '--timeout',
+  '--user',
+  '--password-file',
+  '--cacert',
+  '--client-cert',
+  '--client-key',
+  '--server-name',
   '--read',
   '--max-staleness',
   '--output',
   '-o',
 ];
-const GLOBAL_BOOLEAN_FLAGS = ['--json', '--hex', '--allow-empty-key'];
+const GLOBAL_BOOLEAN_FLAGS = ['--json', '--tls', '--hex', '--allow-empty-key'];
 
 /** Returns how many arguments a global flag occupies, or 0 if `arg` is not one. */
 function globalFlagLength(arg = ''): number {
