@@ -5,7 +5,12 @@ import {
   startTemporaryCluster,
   type TemporaryClusterOptions,
 } from '../launcher/temporary-cluster.js';
-import { reportSpawnError, signalExitCode, waitForExit } from './subprocess.js';
+import {
+  isDeliveredByTerminal,
+  reportSpawnError,
+  signalExitCode,
+  waitForExit,
+} from './subprocess.js';
 
 /**
  * Runs a command against a temporary cluster and returns its exit code. A termination signal
@@ -20,7 +25,7 @@ export async function clusterRun(
   let child: ChildProcess | undefined;
   const onSignal = (signal: NodeJS.Signals): void => {
     if (child === undefined) startup.abort(signal);
-    else child.kill(signal);
+    else if (!isDeliveredByTerminal(signal, child)) child.kill(signal);
   };
   for (const signal of Object.keys(TERMINATION_SIGNALS)) process.on(signal, onSignal);
   try {

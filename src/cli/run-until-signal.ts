@@ -2,7 +2,7 @@ import { TERMINATION_SIGNALS } from '../common/signals.js';
 
 /**
  * Runs `work` and aborts it gracefully on the first termination signal. A second signal kills the
- * process.
+ * process. The `cause` of the abort reason is the signal's name.
  *
  * @returns The result, and the exit code for the signal (null if there was none).
  */
@@ -15,7 +15,8 @@ export async function runUntilSignal<T>(
     const listener = (): void => {
       code = exitCode;
       unlisten();
-      controller.abort();
+      const reason = new DOMException('This operation was aborted', 'AbortError');
+      controller.abort(Object.assign(reason, { cause: name }));
     };
     process.once(name, listener);
     return [name, listener] as const;

@@ -1,5 +1,6 @@
 /** Helpers for commands that run the user's own command, given after `--`. */
-import type { ChildProcess } from 'node:child_process';
+import { type ChildProcess, execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 
 /** The exit codes that POSIX shells use. */
@@ -20,6 +21,29 @@ export function waitForExit(child: ChildProcess): Promise<number> {
     child.on('exit', (code, signal) => resolve(code ?? signalExitCode(signal as NodeJS.Signals)));
   });
 }
+
+/** Whether a process is in the foreground process group of its controlling terminal. */
+function isInForeground(pid: number): boolean {
+  try {
+    if (process.platform === 'linux') {
+      // See proc_pid_stat(5). Minimal images have no ps.
+      const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+      const [, , group, , , foreground] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+      return group === foreground;
+    }
+    return execFileSync('ps', ['-o', 'stat=', '-p', `${pid}`], { stdio: 'pipe' }).includes('+');
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Whether the child has also received a signal that this process received. A terminal sends Ctrl-C
+ * to its whole foreground group, and many programs skip their cleanup on a second signal. Node.js
+ * does not report the sender, so any SIGINT in the foreground counts as Ctrl-C.
+ */
+export const isDeliveredByTerminal = (signal: unknown, { pid }: ChildProcess): boolean =>
+  signal === 'SIGINT' && pid !== undefined && [process.pid, pid].every(isInForeground);
 
 /** Prints why a command could not start, and returns the exit code for that. */
 export function reportSpawnError(command: string, error: unknown): number {

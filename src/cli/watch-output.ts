@@ -5,7 +5,7 @@ import type { KeyEvent, WatchEvent } from '../client/types.js';
 import { watchMessageJson } from '../common/kv-json.js';
 import { printable } from './bytes.js';
 import { type OutputFormat, render } from './output.js';
-import { reportSpawnError, waitForExit } from './subprocess.js';
+import { isDeliveredByTerminal, reportSpawnError, waitForExit } from './subprocess.js';
 
 /** Linux limits one variable to 128 KiB, including its name. */
 const MAX_ENV_BYTES = 127 * 1024;
@@ -39,7 +39,10 @@ function toEnvValue(bytes: Buffer | null, hex: boolean): string | undefined {
   return fits ? text.toString() : undefined;
 }
 
-/** Runs a command for one event and returns its exit code. `signal` sends it SIGTERM. */
+/**
+ * Runs a command for one event and returns its exit code. `signal`, from `runUntilSignal`, sends it
+ * SIGTERM unless Ctrl-C has already interrupted it.
+ */
 export async function runForEvent(
   [command = '', ...args]: readonly string[],
   event: WatchEvent,
@@ -59,7 +62,7 @@ export async function runForEvent(
     const child = spawn(command, args, { env, stdio: ['pipe', 'inherit', 'inherit'] });
     // The command need not read its input.
     child.stdin.on('error', () => undefined).end(jsonLine(event));
-    const terminate = () => child.kill();
+    const terminate = () => isDeliveredByTerminal(signal.reason.cause, child) || child.kill();
     signal.addEventListener('abort', terminate);
     return await waitForExit(child).finally(() => signal.removeEventListener('abort', terminate));
   } catch (error) {

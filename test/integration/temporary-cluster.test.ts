@@ -129,6 +129,57 @@ describe('cluster run', () => {
   });
 });
 
+describe.runIf(process.platform === 'linux')('interrupting a command', () => {
+  /** Lingers after the first signal, so that a duplicate has time to arrive. */
+  const REPORT_SIGNALS = `
+    setInterval(() => {}, 1000);
+    for (const name of ['SIGINT', 'SIGTERM'])
+      process.on(name, () => {
+        console.log('received', name);
+        setTimeout(() => process.exit(), 500);
+      });
+    console.log('ready');`;
+
+  it.each([
+    ['Ctrl-C', 'cluster run -n 1 --'],
+    ['Ctrl-C', 'cluster run -n 1 -- setsid'],
+    ['Ctrl-C', 'lock job --'],
+    ['Ctrl-C', 'watch k --initial --'],
+    ['kill', 'cluster run -n 1 --'],
+  ])('delivers one signal for %s to "rkv %s"', async (source, args) => {
+    const env = { TMPDIR: dir, SHELL: '/bin/sh', BIN, NODE: process.execPath, REPORT_SIGNALS };
+    if (!args.startsWith('cluster')) {
+      const cluster = await startCluster({ nodes: 1 });
+      try {
+        await rkv(['set', 'k', 'v'], cluster.env);
+        await interrupt(source, args, { ...env, ...cluster.env });
+      } finally {
+        await cluster.stop();
+      }
+    } else await interrupt(source, args, env);
+  });
+
+  async function interrupt(source: string, args: string, env: Record<string, string>) {
+    const line = `exec "$BIN" ${args} "$NODE" -e "$REPORT_SIGNALS"`;
+    const options = { env, reject: false, detached: true };
+    // script(1) provides a terminal.
+    const running =
+      source === 'kill'
+        ? execa('sh', ['-c', line], options)
+        : execa('script', ['-qc', line, '/dev/null'], options);
+    onTestFinished(() => void running.kill());
+    let output = '';
+    running.stdout.on('data', (chunk) => {
+      output += chunk;
+    });
+    await expect.poll(() => output, { timeout: 30_000 }).toContain('ready');
+    if (source === 'kill') running.kill('SIGINT');
+    else running.stdin.write('\x03');
+    await running;
+    expect(output.match(/received \w+/g)).toEqual(['received SIGINT']);
+  }
+});
+
 it.runIf(canSwitchUser)('runs a cluster as a user without a passwd entry', async () => {
   chmodSync(dir, 0o1777);
   const up = await rkv(
