@@ -15,6 +15,7 @@ import { AdminClient } from './admin.js';
 import { toCallResult, toPage, toValue, toWriteResult } from './decode.js';
 import type { Dispatcher, SubmitOptions } from './dispatcher.js';
 import {
+  checkPositive,
   copyScanOptions,
   integerToken,
   scanArgs,
@@ -55,12 +56,11 @@ import { WatchClient } from './watch.js';
 const DEFAULT_TIMEOUT_MS = 5000;
 const DEFAULT_PAGE_SIZE = 1000;
 
-/** Shrinks the page so that it cannot exceed `limit`. Throws `USAGE` for an invalid limit. */
+/** Shrinks the page so that it cannot exceed `limit`. Throws `USAGE` for an invalid size. */
 function fitPageToLimit({ limit, ...options }: ScanOptions): ScanOptions {
+  checkPositive('limit', limit);
+  checkPositive('pageSize', options.pageSize);
   if (limit === undefined) return options;
-  if (!Number.isSafeInteger(limit) || limit < 1) {
-    throw new RkvError('USAGE', `limit must be a positive integer, got ${limit}`);
-  }
   return { ...options, pageSize: Math.min(options.pageSize ?? DEFAULT_PAGE_SIZE, limit) };
 }
 
@@ -353,6 +353,7 @@ export class Client {
 
   /** Counts the keys in a range without transferring them. */
   async count(options: Omit<ScanOptions, 'limit'> = {}): Promise<number> {
+    checkPositive('pageSize', options.pageSize);
     const range = copyScanOptions(options);
     let total = 0;
     let cursor = range.cursor ?? null;

@@ -40,6 +40,12 @@ export function integerToken(value: number | bigint, name: string): Buffer {
   throw new RkvError('SYNTAX', `${name} must be an integer, got ${value}`);
 }
 
+/** Throws `USAGE` unless the option is absent or a positive integer. */
+export function checkPositive(name: string, value: number | undefined): void {
+  if (value === undefined || (Number.isSafeInteger(value) && value >= 1)) return;
+  throw new RkvError('USAGE', `${name} must be a positive integer, got ${value}`);
+}
+
 /** Encodes an argument of `Client.call`. */
 export const toArgument = (value: CallArgument): Uint8Array =>
   typeof value === 'number' || typeof value === 'bigint' ? token(String(value)) : toBytes(value);

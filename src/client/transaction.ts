@@ -17,7 +17,7 @@ import {
   type TxnRequest,
   type TxnResult,
 } from '../common/txn.js';
-import { toBytes } from './encode.js';
+import { checkPositive, toBytes } from './encode.js';
 import { type Lock, lockLost } from './lock.js';
 import type { Bytes, CallOptions, KeyValue, Page, ScanOptions, Value } from './types.js';
 
@@ -94,11 +94,6 @@ function mergeLayers(range: Range, ...layers: Items[]): KeyValue[] {
   for (const layer of layers)
     for (const [name, item] of layer) if (includes(range, name)) merged.set(name, item);
   return [...merged.values()].filter((item) => item !== null);
-}
-
-function checkPositive(name: string, value: number | undefined): void {
-  if (value === undefined || (Number.isSafeInteger(value) && value >= 1)) return;
-  throw new RkvError('USAGE', `${name} must be a positive integer, got ${value}`);
 }
 
 /** Options of the similar `Client` methods, such as `ifAbsent`, must not be silently ignored. */

@@ -114,6 +114,16 @@ describe('typed calls', () => {
     await expect(client.scan({ limit: 0 }).next()).rejects.toMatchObject({ code: 'USAGE' });
   });
 
+  it.each([0, -1, 1.5, Number.NaN])('rejects a pageSize of %s', async (pageSize) => {
+    const error = {
+      code: 'USAGE',
+      message: `pageSize must be a positive integer, got ${pageSize}`,
+    };
+    for (const options of [{ pageSize }, { pageSize, limit: 1 }, { pageSize, unordered: true }])
+      await expect(client.scan(options).next()).rejects.toMatchObject(error);
+    await expect(client.count({ pageSize })).rejects.toMatchObject(error);
+  });
+
   it('reports key types in scans, with empty values for non-strings', async () => {
     await client.set('t:1', '');
     await client.call('HSET', ['t:2', 'f', 'v']);
