@@ -334,6 +334,7 @@ export const LIST_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(M) with M elements removed or kept, whichever is fewer',
     summary: 'Keeps only the elements between two indexes.',
     usage: 'key start stop',
+    differs: 'Fails if it would both remove and keep more than about 45,000 elements.',
     handler: ltrim,
   },
   {

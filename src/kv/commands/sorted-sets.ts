@@ -455,6 +455,7 @@ function destinationAndSources(args: Args): number[] | null {
 
 const LINEAR_RANK =
   'Finding a rank is linear in its distance from the nearer end, not logarithmic.';
+const LIMITED_REMOVAL = 'Fails if it would both remove and keep more than about 22,000 members.';
 const LINEAR_COUNT = 'Linear in the members inside or outside the range, whichever is fewer.';
 
 export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
@@ -719,6 +720,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(min(M, N-M)) with M of N members in the range',
     summary: 'Removes the members between two scores.',
     usage: 'key min max',
+    differs: LIMITED_REMOVAL,
     handler: removeRange('BYSCORE'),
   },
   {
@@ -730,6 +732,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(min(M, N-M)) with M of N members in the range',
     summary: 'Removes the members between two names.',
     usage: 'key min max',
+    differs: LIMITED_REMOVAL,
     handler: removeRange('BYLEX'),
   },
   {
@@ -741,7 +744,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(S+M) with S members skipped and M selected',
     summary: 'Removes the members between two ranks.',
     usage: 'key start stop',
-    differs: LINEAR_RANK,
+    differs: `${LINEAR_RANK} ${LIMITED_REMOVAL}`,
     handler: zremrangebyrank,
   },
   {

@@ -4,7 +4,7 @@
  */
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
-import { BAD_FORMAT } from '../txn/errors.js';
+import { BAD_FORMAT, checkWriteCount } from '../txn/errors.js';
 import { type Key, LIST, type Txn } from '../txn/txn.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { readListpack, readSequence, wellFormed } from './rdb-items.js';
@@ -96,6 +96,7 @@ export class List {
   trim(start: number, end: number): void {
     const { length } = this;
     if (end - start === length) return;
+    checkWriteCount(Math.min(end - start, length - (end - start)));
     if (2 * (end - start) < length) {
       // Rewriting the smaller part leaves the rest to background garbage collection.
       const kept = this.slice(start, end);
@@ -112,6 +113,7 @@ export class List {
 
   /** Inserts before `index` in a non-empty list, shifting the shorter side. */
   insert(index: number, value: Uint8Array): void {
+    checkWriteCount(Math.min(index, this.length - index));
     if (2 * index < this.length) {
       const before = this.slice(0, index);
       this.#moveHead(-1);
@@ -127,6 +129,7 @@ export class List {
       if (end - start > runEnd - runStart) [runStart, runEnd] = [start, end];
       start = end + 1;
     }
+    checkWriteCount(length - (runEnd - runStart) - indexes.length);
     const removed = new Set(indexes);
     const before = this.slice(0, runStart).filter((_, i) => !removed.has(i));
     const after = this.slice(runEnd, length).filter((_, i) => !removed.has(runEnd + i));

@@ -4,7 +4,7 @@
  * changes a constant number of records; they are found by counting index records.
  */
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
-import { BAD_FORMAT } from '../txn/errors.js';
+import { BAD_FORMAT, checkWriteCount } from '../txn/errors.js';
 import { type Element, type Key, type Txn, ZSET } from '../txn/txn.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { parseDouble } from '../values/strtod.js';
@@ -146,6 +146,7 @@ export class SortedSet {
   /** Removes a range and returns its size. */
   removeRange(range: IndexRange): number {
     const count = this.count(range);
+    this.#checkRemovalCost(count);
     if (this.#isCheaperToRebuild(count))
       this.#rebuild(Array.from(this.#outside(range), decodeIndexRecord));
     else for (const { member } of this.range(range, false, 0, count)) this.remove(member);
@@ -154,9 +155,14 @@ export class SortedSet {
 
   /** Removes the entries with `start <= rank < end <= size`. */
   removeSlice(start: number, end: number): void {
+    this.#checkRemovalCost(end - start);
     if (this.#isCheaperToRebuild(end - start))
       this.#rebuild([...this.slice(0, start), ...this.slice(end, this.size)]);
     else for (const { member } of this.slice(start, end)) this.remove(member);
+  }
+
+  #checkRemovalCost(removedCount: number): void {
+    checkWriteCount(2 * Math.min(removedCount, this.size - removedCount));
   }
 
   #isCheaperToRebuild(removedCount: number): boolean {

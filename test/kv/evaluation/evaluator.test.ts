@@ -215,6 +215,22 @@ it.each([
   expect(driver.state.descriptor.revision).toBe(0);
 });
 
+it('rejects an oversized removal before loading its elements', async () => {
+  const driver = await Driver.open();
+  for (let batch = 0; batch < 4; batch++) {
+    const numbers = times(16_000, (i) => 16_000 * batch + i);
+    await driver.write('zadd', 'z', ...numbers.flatMap((number) => [number, number]));
+    await driver.write('rpush', 'l', ...numbers, ...numbers);
+  }
+  const restarted = await driver.restart();
+  for (const removal of [
+    command('zremrangebyrank', 'z', 0, 32_000),
+    command('ltrim', 'l', 0, 63_000),
+  ])
+    expect(await restarted.propose(removal)).toMatchObject({ reply: 'TOO_LARGE', loads: 0 });
+  expect(await restarted.write('zremrangebyrank', 'z', 0, 63_000)).toBe('63001');
+});
+
 it('counts the key that every stored element repeats, also after a rename', async () => {
   const driver = await Driver.open();
   const long = '{t}'.padEnd(32_000, 'k');
