@@ -44,6 +44,27 @@ it('finds a script on every shard after one EVAL, in pipelines and in MULTI', as
   expect(replies).toEqual([2, 3, 4].map((value) => [null, value]));
 });
 
+it('deletes by pattern across shards', async () => {
+  const keys = Array.from({ length: 500 }, (_, i) => `cache:${i}`);
+  await first.mset([...keys, 'cached'].flatMap((key) => [key, 'v']));
+  const count = "return #redis.call('scan', 0, 'match', ARGV[1])[2]";
+  expect(await second.call('EVAL_RO', count, 0, 'cache:*')).toBe(500);
+  const remove = `local keys = redis.call('keys', ARGV[1])
+    for _, key in ipairs(keys) do redis.call('del', key) end
+    return {#keys, #redis.call('keys', ARGV[1])}`;
+  expect(await second.eval(remove, 0, 'cache:*')).toEqual([500, 0]);
+  expect(await first.keys('cache*')).toEqual(['cached']);
+});
+
+it('lists keys atomically with the writes that depend on them', async () => {
+  const addNext = "return redis.call('set', 'seat:' .. #redis.call('keys', 'seat:*'), 1)";
+  const book = async (redis: Redis) => {
+    for (let i = 0; i < 5; i++) await redis.eval(addNext, 0);
+  };
+  await Promise.all([book(first), book(second)]);
+  expect(await first.keys('seat:*')).toHaveLength(10);
+});
+
 it.each([
   ['SCRIPT HELP', 'LOAD'],
   ['XGROUP HELP', 'SETID'],

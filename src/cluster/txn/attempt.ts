@@ -1,7 +1,7 @@
 /** The read phase of one attempt: acquires keys and fetches data until the handler completes. */
 
 import { must } from '../../common/assert.js';
-import { fromByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
@@ -22,7 +22,7 @@ import type {
   TxnRef,
 } from '../../kv/locks/messages.js';
 import { OVER_BUDGET } from '../../kv/txn/errors.js';
-import { type KeyRevision, MAX_SCANNED_KEYS } from '../../kv/txn/txn.js';
+import { MAX_SCANNED_KEYS } from '../../kv/txn/txn.js';
 import type { RoutedResponse, Router, RouterDeps } from '../router/types.js';
 import type { Pacer } from './pacer.js';
 import type { RemoteKey } from './remote-key.js';
@@ -234,10 +234,10 @@ export class Attempt {
     );
   }
 
-  async #scan([from, to]: KeyIdRange): Promise<KeyRevision[]> {
+  async #scan([from, to]: KeyIdRange): Promise<ByteKey[]> {
     const { deadline } = this.#options;
     const bounds = [fromByteKey(from.slice(1)), fromByteKey(to.slice(1)), bulk('KEYSONLY')];
-    const found: KeyRevision[] = [];
+    const found: ByteKey[] = [];
     for (let args: Uint8Array[] = bounds; ; ) {
       const command = { name: LOCKED_SCAN, database: from.charCodeAt(0), args };
       const [cursor, items] = unwrapReply<ScanReply>(
@@ -249,7 +249,7 @@ export class Attempt {
         ),
       );
       this.#countFetched(items);
-      for (const [key, , revision] of items) found.push({ key, revision });
+      for (const [key] of items) found.push(toByteKey(key));
       if (found.length > MAX_SCANNED_KEYS) throw OVER_BUDGET;
       if (cursor === null) return found;
       args = [...bounds, bulk('CURSOR'), cursor];

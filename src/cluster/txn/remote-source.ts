@@ -13,7 +13,7 @@ import type { NameRange } from '../../common/sorted-map.js';
 import { type KeyId, type KeyIdRange, type KeySnapshot, toKeyId } from '../../kv/locks/messages.js';
 import { BufferedTxn } from '../../kv/txn/buffered-txn.js';
 import type { Mutation, SourceKey, TxnSource } from '../../kv/txn/source.js';
-import type { Element, ElementRange, KeyRevision } from '../../kv/txn/txn.js';
+import type { Element, ElementRange } from '../../kv/txn/txn.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import { RemoteKey } from './remote-key.js';
 
@@ -46,7 +46,7 @@ export class RemoteSource implements TxnSource {
   readonly keyspaceEvents: number;
   readonly keys = new Map<KeyId, RemoteKey>();
   /** Has the same keys as `Footprint.ranges`. */
-  readonly scans = new Map<string, readonly KeyRevision[]>();
+  readonly scans = new Map<string, readonly ByteKey[]>();
   /** What the last run opened for the first time. */
   discovered = new Footprint();
   /** The keys of which the last run missed a value or elements. */
@@ -116,7 +116,7 @@ export class RemoteSource implements TxnSource {
     return this.#key(ref).elements.range(range);
   }
 
-  scanKeys(database: number, { from, to }: NameRange): readonly KeyRevision[] {
+  scanKeys(database: number, { from, to }: NameRange): readonly ByteKey[] {
     const end = to === null ? { database: database + 1, key: '' } : { database, key: to };
     const range = [toKeyId({ database, key: from }), toKeyId(end)] as const;
     const scanned = this.scans.get(rangeId(range));

@@ -1,5 +1,5 @@
 /** The options of the SCAN family, and the scan over a collection's members. */
-import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { formatInteger } from '../../common/decimal.js';
 import { RkvError } from '../../common/errors.js';
 import { glob } from '../../common/glob.js';
@@ -24,7 +24,7 @@ const MAX_PAGE_MEMBERS = 10_000;
 const MAX_PAGE_BYTES = 1024 * 1024;
 /** A glob gives up after about this much work. */
 const MAX_MATCH_STEPS = 2 * 1024 * 1024;
-const COMPILE_STEPS_PER_BYTE = 16;
+export const COMPILE_STEPS_PER_BYTE = 16;
 const INVALID_CURSOR = new CommandError('ERR invalid cursor');
 
 export interface ScanOptions {
@@ -60,12 +60,19 @@ export function parseCursor(bytes: Uint8Array): number {
   return Number(BigInt.asUintN(64, cursor));
 }
 
-function filterMembers(txn: Txn, page: Element[], pattern: Uint8Array): Element[] {
-  const stepsPerByte = page.reduce((sum, { name }) => sum + name.length, COMPILE_STEPS_PER_BYTE);
+/** @throws {CommandError} If the pattern is too long, or too slow to match. */
+export function filterByGlob<T>(
+  txn: Txn,
+  items: readonly T[],
+  pattern: Uint8Array,
+  nameOf: (item: T) => ByteKey,
+): T[] {
+  const names = items.map(nameOf);
+  const stepsPerByte = names.reduce((sum, name) => sum + name.length, COMPILE_STEPS_PER_BYTE);
   txn.charge(Math.min(pattern.length * stepsPerByte, MAX_MATCH_STEPS));
   try {
     const matches = glob(pattern);
-    return page.filter(({ name }) => matches(toByteKey(decodeMember(name))));
+    return items.filter((_, i) => matches(names[i] as ByteKey));
   } catch (error) {
     throw error instanceof RkvError ? new CommandError(`ERR ${error.message}`, error.code) : error;
   }
@@ -102,6 +109,8 @@ export function scanMembers(
     pageBytes += element.name.length + element.value.length;
     lastHashCode = hashCode;
   }
-  const matching = options.pattern === null ? page : filterMembers(txn, page, options.pattern);
+  const memberOf = ({ name }: Element): ByteKey => toByteKey(decodeMember(name));
+  const matching =
+    options.pattern === null ? page : filterByGlob(txn, page, options.pattern, memberOf);
   return [formatInteger(cursor), matching.flatMap((element) => toItems(element, options))];
 }

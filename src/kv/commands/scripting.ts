@@ -78,7 +78,7 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec) {
     summary,
     usage: `${takesSha ? 'sha1' : 'script'} numkeys [key ...] [arg ...]`,
     differs:
-      'A script that exceeds its time or memory limit fails and writes nothing. Scripts cannot call keyspace-wide commands.',
+      'A script that exceeds its time or memory limit fails and writes nothing. KEYS and SCAN are the only keyspace-wide commands that it can call.',
     handler(txn: Txn, args: Args, permissions: Permissions | null = null): Reply {
       const keysEnd = 2 + keyCountArg(args);
       const scripts = scriptsByTxn.get(txn) ?? new Map<string, Uint8Array>();

@@ -4,12 +4,14 @@ import { newStepBudget } from '../../common/glob.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import type { Prng } from '../../common/prng.js';
 import { errorReply, OK, type Reply } from '../../common/reply.js';
+import type { Access } from '../access/access.js';
 import { commandAccesses } from '../access/command-accesses.js';
 import type { Permissions } from '../access/permissions.js';
 import { arg, optionToken } from '../commands/args.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
-import { NOT_AN_INTEGER } from '../txn/errors.js';
+import { CommandError, NOT_AN_INTEGER } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
+import { parseKeyListing } from './key-listing.js';
 import { defaultJsonSettings } from './libraries/cjson.js';
 import { type Protocol, scriptError } from './replies.js';
 
@@ -21,12 +23,15 @@ const NOT_ALLOWED = scriptError('ERR This Redis command is not allowed from scri
 const READ_ONLY = scriptError('ERR Write commands are not allowed from read-only scripts.');
 const ABANDONED = scriptError('ERR the attempt was abandoned');
 const SERVER_COMMANDS =
-  /^(keys|scan|info|config|client|cluster|multi|exec|discard|watch|unwatch|auth|hello|[ps]?subscribe)$/;
+  /^(info|config|client|cluster|multi|exec|discard|watch|unwatch|auth|hello|[ps]?subscribe)$/;
 
 /** How long an abandoned script may take to unwind before its interpreter is discarded. */
 const UNWIND_STEPS = 20_000;
 
 const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
+const isKeyListing = (name: string) => name === 'keys' || name === 'scan';
+const noPermission = (denied: string): Reply =>
+  errorReply('NOT_ALLOWED', `NOPERM the script's user has no permission to ${denied}`);
 
 export class Invocation {
   protocol: Protocol = 2;
@@ -79,9 +84,11 @@ export class Invocation {
   isPermitted(tokens: Args): boolean {
     if (this.#permissions === null) return true;
     const spec = this.#resolve(tokens);
-    if (spec === undefined) return !SERVER_COMMANDS.test(lowercase(tokens[0]));
+    const name = lowercase(tokens[0]);
+    if (isKeyListing(name)) return this.#mayListKeys(name, tokens.slice(1));
+    if (spec === undefined) return !SERVER_COMMANDS.test(name);
     const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
-    return fitsArity(spec, args) && this.#findDenied(spec, args) === null;
+    return fitsArity(spec, args) && this.#findDenied(() => commandAccesses(spec, args)) === null;
   }
 
   /** Runs a command. Never throws; check `abandonedBy` afterwards. */
@@ -94,9 +101,8 @@ export class Invocation {
     if (spec.handler === undefined || spec.flags.includes('noscript')) return NOT_ALLOWED;
     if (this.isReadOnly && isWrite(spec)) return READ_ONLY;
     try {
-      const denied = this.#findDenied(spec, args);
-      if (denied !== null)
-        return errorReply('NOT_ALLOWED', `NOPERM the script's user has no permission to ${denied}`);
+      const denied = this.#findDenied(() => commandAccesses(spec, args));
+      if (denied !== null) return noPermission(denied);
       return this.#txn.call({ name: spec.name, database: this.#database, args });
     } catch (thrown) {
       this.abandonedBy = thrown;
@@ -104,11 +110,34 @@ export class Invocation {
     }
   }
 
-  #findDenied(spec: CommandSpec, args: Args): string | null {
+  #mayListKeys(name: 'keys' | 'scan', args: Args): boolean {
+    try {
+      const listing = parseKeyListing(this.#txn, name, args);
+      return listing !== null && this.#findDenied(() => [listing.access]) === null;
+    } catch (thrown) {
+      if (thrown instanceof CommandError) return false;
+      throw thrown;
+    }
+  }
+
+  #listKeys(name: 'keys' | 'scan', args: Args): Reply {
+    try {
+      const listing = parseKeyListing(this.#txn, name, args);
+      if (listing === null) return WRONG_ARITY;
+      const denied = this.#findDenied(() => [listing.access]);
+      return denied === null ? listing.run(this.#database) : noPermission(denied);
+    } catch (thrown) {
+      if (thrown instanceof CommandError) return thrown.reply;
+      this.abandonedBy = thrown;
+      return ABANDONED;
+    }
+  }
+
+  #findDenied(accesses: () => readonly Access[]): string | null {
     if (this.#permissions === null) return null;
     const budget = newStepBudget();
     const available = budget.remaining;
-    const denied = this.#permissions.findDenied(commandAccesses(spec, args), budget);
+    const denied = this.#permissions.findDenied(accesses(), budget);
     this.charge(available - budget.remaining);
     return denied;
   }
@@ -128,6 +157,9 @@ export class Invocation {
         return args.length === 1 ? arg(args, 0) : WRONG_ARITY;
       case 'select':
         return args.length === 1 ? this.#select(parseInteger(arg(args, 0))) : WRONG_ARITY;
+      case 'keys':
+      case 'scan':
+        return this.#listKeys(name, args);
       case 'time': {
         const ms = this.#txn.now + this.#txn.wallOffsetMs;
         return args.length > 0

@@ -1,6 +1,6 @@
 /** Runs commands against a `TxnSource` and collects their writes as mutations. */
 
-import { toByteKey } from '../../common/bytes.js';
+import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import { createPrng, type Prng } from '../../common/prng.js';
@@ -22,7 +22,7 @@ import {
 } from './errors.js';
 import { Notifier } from './notifier.js';
 import type { Mutation, TxnSource } from './source.js';
-import type { ChannelMessage, Key, KeyRevision, Txn } from './txn.js';
+import type { ChannelMessage, Key, Txn } from './txn.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
 
@@ -140,11 +140,19 @@ export class BufferedTxn implements Txn, KeyOwner {
     this.undoLog?.push(() => this.#messages?.pop());
   }
 
-  scanKeys(range: NameRange): readonly KeyRevision[] {
-    if (range.to !== null && range.from >= range.to) return [];
-    const keys = this.source.scanKeys(this.database, range);
-    this.charge(KEY_STEPS * (1 + keys.length));
-    return keys;
+  scanKeys(range: NameRange, database = this.database): readonly ByteKey[] {
+    const { from, to } = range;
+    if (to !== null && from >= to) return [];
+    const stored = this.source.scanKeys(database, range);
+    const opened = [this.#firstKey ?? [], ...(this.#otherKeys?.values() ?? [])].flat();
+    this.charge(KEY_STEPS * (1 + stored.length + opened.length));
+    const keys = new Set(stored);
+    for (const { ref, exists } of opened) {
+      if (ref.database !== database || ref.key < from || (to !== null && ref.key >= to)) continue;
+      if (exists) keys.add(ref.key);
+      else keys.delete(ref.key);
+    }
+    return [...keys].sort();
   }
 
   isExpired(expiresAt: EpochMs | null): boolean {

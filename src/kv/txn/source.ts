@@ -4,7 +4,7 @@ import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { NameRange } from '../../common/sorted-map.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import type { ElementRange, KeyRevision } from './txn.js';
+import type { ElementRange } from './txn.js';
 
 /** A key's metadata before the transaction. */
 export interface SourceKey {
@@ -53,7 +53,7 @@ export interface TxnSource {
   /** Iterates lazily over the whole range. `limit` is only a hint for read-ahead. */
   elements(ref: KeyRef, range: ElementRange): Iterable<ElementVersion>;
   /** The live keys of a non-empty range, in ascending order. */
-  scanKeys(database: number, range: NameRange): readonly KeyRevision[];
+  scanKeys(database: number, range: NameRange): readonly ByteKey[];
 }
 
 export interface ElementChange extends ElementVersion {

@@ -54,11 +54,6 @@ export const hasMessages = (response: unknown): response is PublishedReply =>
 
 export const MAX_SCANNED_KEYS = 100_000;
 
-export interface KeyRevision {
-  readonly key: Uint8Array;
-  readonly revision: number;
-}
-
 /** An atomic, isolated view of the keyspace that includes its own writes. */
 export interface Txn {
   /** The database of the running command. */
@@ -74,12 +69,12 @@ export interface Txn {
   key(name: Uint8Array, database?: number): Key;
 
   /**
-   * Lists the keys of a range in ascending order, as of before this transaction's writes. The range
-   * is locked in every shard, so no other transaction can write to it until this one ends.
+   * Lists the keys of a range in ascending order. The range is locked in every shard, so no other
+   * transaction can write to it until this one ends.
    *
    * @throws {TxnAbortedError} If the range has more than `MAX_SCANNED_KEYS` keys.
    */
-  scanKeys(range: Omit<NameRange, 'reverse'>): readonly KeyRevision[];
+  scanKeys(range: Omit<NameRange, 'reverse'>, database?: number): readonly ByteKey[];
 
   /**
    * Whether a stored expiry time has passed. Use this instead of comparing with `now`: a read may

@@ -126,6 +126,7 @@ describe('limits', () => {
     'local t = {1.5} for i = 1, 40 do t = {t, t} end cjson.encode(t)',
     'local t = {1.5} for i = 2, 9 do t[i] = t end cmsgpack.pack(t)',
     'local t = {} t[1] = t t[2] = t return t',
+    "local p = ('[a]'):rep(4e4) while true do redis.acl_check_cmd('keys', p) end",
   ])('stops %s', (script) => expectAbort(script, /^-ERR the script exceeded its time limit/));
 
   it('stops a script that allocates too much, even inside pcall', () => {

@@ -6,12 +6,7 @@ import type { Command } from '../../../src/common/request.js';
 import { type NameRange, SortedMap } from '../../../src/common/sorted-map.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
 import type { Mutation, SourceKey, TxnSource } from '../../../src/kv/txn/source.js';
-import {
-  type Element,
-  type ElementRange,
-  type KeyRevision,
-  STRING,
-} from '../../../src/kv/txn/txn.js';
+import { type Element, type ElementRange, STRING } from '../../../src/kv/txn/txn.js';
 import type { KeyRef } from '../../../src/storage/store/types.js';
 
 export type Token = string | number | bigint | Uint8Array;
@@ -118,7 +113,7 @@ export class MemoryKeyspace implements TxnSource {
     }
   }
 
-  scanKeys(database: number, { from, to }: NameRange): KeyRevision[] {
+  scanKeys(database: number, { from, to }: NameRange): string[] {
     const prefix = `${database}:`;
     return [...this.#keys]
       .filter(
@@ -126,10 +121,7 @@ export class MemoryKeyspace implements TxnSource {
       )
       .filter(([, { expiresAt }]) => expiresAt === null || !this.isExpired(expiresAt))
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([id, { revision }]) => ({
-        key: Buffer.from(id.slice(prefix.length), 'latin1'),
-        revision,
-      }));
+      .map(([id]) => id.slice(prefix.length));
   }
 
   #build(mutation: Mutation): MemoryKey | null {

@@ -150,6 +150,9 @@ describe('scope', () => {
     "'publish','x','m'",
     "'sort','r:1','get','*'",
     "'rkv.txn_ro','GET','x'",
+    "'keys','*'",
+    "'keys','r*'",
+    "'scan',0",
   ])('denies redis.call(%s)', (args) => {
     expect(run(app, 'eval', `return redis.call(${args})`, '0')).toMatch(/^-NOPERM/);
     expect(run(app, 'eval', `return redis.acl_check_cmd(${args})`, '0')).toBeNull();
@@ -158,6 +161,7 @@ describe('scope', () => {
   it('runs permitted calls', () => {
     const script = "return {redis.call('set',KEYS[1],ARGV[1]), redis.acl_check_cmd('get','r:1')}";
     expect(run(app, 'eval', script, '1', 'rw:1', 'v')).toEqual(['OK', 1]);
+    expect(run(app, 'eval', "return redis.call('keys','rw:*')", '0')).toEqual(['rw:1']);
   });
 
   it('lets neither clients nor scripts choose their permissions', () => {

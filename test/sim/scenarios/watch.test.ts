@@ -262,7 +262,7 @@ describe('limits', () => {
     expect((await watcher.drain()).sort()).toEqual([...putsOf(value), ...putsOf('small')].sort());
     for (let i = 0; i < 20; i++) await setAll(scenario, value);
     await scenario.set('k', 'v');
-    expect(replicas(scenario)[0]!.machine!.watches.bytes).toBeLessThan(13 * 1024);
+    expect(replicas(scenario)[0]!.stateMachine!.watches.bytes).toBeLessThan(13 * 1024);
     expect(await failure(watcher.drain())).toBe('WATCH_LAGGED');
   });
 
