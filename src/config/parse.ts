@@ -4,7 +4,7 @@ import { RkvError } from '../common/errors.js';
 import { parseEventFlags } from '../common/keyspace-events.js';
 import { type IntSpec, OFF, type OptionSpec, type OptionValue } from './option-spec.js';
 import { type OptionName, optionSpec } from './specs/index.js';
-import { describeBytes, parseBytes, parseMs } from './units.js';
+import { formatByteSize, parseBytes, parseMs } from './units.js';
 
 /**
  * Parses a raw value or throws `USAGE`.
@@ -61,7 +61,7 @@ export function describeRange(spec: IntSpec): string {
   switch (spec.unit) {
     case 'bytes':
     case 'bytes/s':
-      return `a size from ${describeBytes(spec.min)} to ${describeBytes(spec.max)}`;
+      return `a size from ${formatByteSize(spec.min)} to ${formatByteSize(spec.max)}`;
     case 'ms':
       return `a duration from ${spec.min}ms to ${spec.max}ms`;
     case 'MiB':

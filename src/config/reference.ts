@@ -3,7 +3,7 @@
 import { envVarName, flagName, type OptionSpec, type OptionValue } from './option-spec.js';
 import { describeAllowedValues } from './parse.js';
 import { OPTION_NAMES, optionSpec } from './specs/index.js';
-import { describeBytes } from './units.js';
+import { formatByteSize } from './units.js';
 
 const HEADER = `# Every option of \`rkv serve\` with its default. Do not edit: this file is generated from
 # src/config/specs by \`npm run gen:docs\`.
@@ -28,8 +28,8 @@ export function renderReference(): string {
 
 function renderValue(spec: OptionSpec, value: OptionValue): string {
   if (spec.type === 'int' && typeof value === 'number') {
-    if (spec.unit === 'bytes') return describeBytes(value);
-    if (spec.unit === 'bytes/s') return `${describeBytes(value)}/s`;
+    if (spec.unit === 'bytes') return formatByteSize(value);
+    if (spec.unit === 'bytes/s') return `${formatByteSize(value)}/s`;
     if (spec.unit === 'ms') return `${value}ms`;
   }
   // Quoted, because some YAML parsers read host:port as a map.

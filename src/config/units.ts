@@ -52,7 +52,7 @@ export function parseDurationFlag(
 }
 
 /** Formats 16777216 as '16 MiB'. A size that no unit divides evenly stays a plain number. */
-export function describeBytes(value: number): string {
+export function formatByteSize(value: number): string {
   const units: readonly (readonly [string, number])[] = [
     ['GiB', 1024 ** 3],
     ['MiB', 1024 ** 2],

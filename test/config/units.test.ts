@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { nearestName } from '../../src/config/suggest.js';
-import { describeBytes, parseBytes, parseMs } from '../../src/config/units.js';
+import { formatByteSize, parseBytes, parseMs } from '../../src/config/units.js';
 
 describe('units', () => {
   it.each([
@@ -28,7 +28,7 @@ describe('units', () => {
 
   it.each([0, 1, 1000, 1024, 4096, 180_000_000, 3 * 1024 ** 3])(
     'describes %d so that it parses back',
-    (n) => expect(parseBytes(describeBytes(n))).toBe(n),
+    (n) => expect(parseBytes(formatByteSize(n))).toBe(n),
   );
 });
 

@@ -44,7 +44,7 @@ export interface Member {
   readonly demoted: boolean;
 }
 
-/** `installing`: waiting for a snapshot or a split. `fenced`: quarantined. */
+/** `installing`: waiting for a snapshot or a split. */
 export type ReplicaState = 'live' | 'installing' | 'quarantined';
 
 /** A shard's role in a merge. `attempt` is the latest merge attempt it has seen. */

@@ -105,7 +105,7 @@ function blockedOnKey(lock: Lock, refs: readonly KeyRef[]): Blocked {
 export class Evaluator {
   /** While set, writes are blocked, except those of transactions that already hold their locks. */
   isPaused = false;
-  readonly #machine: StateMachine;
+  readonly #stateMachine: StateMachine;
   readonly #state: ShardState;
   readonly #sessions: Sessions;
   readonly #proposed = new ProposedState();
@@ -118,15 +118,15 @@ export class Evaluator {
   #suspended: ShardSource | null = null;
 
   /** Every entry in the log must have been applied before the first evaluation. */
-  constructor(machine: StateMachine) {
-    this.#machine = machine;
-    this.#state = machine.state;
-    this.#sessions = machine.sessions;
+  constructor(stateMachine: StateMachine) {
+    this.#stateMachine = stateMachine;
+    this.#state = stateMachine.state;
+    this.#sessions = stateMachine.sessions;
   }
 
   /** A split or merge replaces the applied table. Both are barriers, so nothing is proposed then. */
   get #locks(): LockTable {
-    const applied = this.#machine.locks;
+    const applied = this.#stateMachine.locks;
     if (this.#lockTables?.applied !== applied)
       this.#lockTables = {
         applied,
@@ -142,7 +142,7 @@ export class Evaluator {
 
   /** Whether every evaluated change has been applied, and no transaction has more to send. */
   get isDrained(): boolean {
-    const hasLocks = this.#locks.hasExclusiveLock || this.#machine.locks.hasExclusiveLock;
+    const hasLocks = this.#locks.hasExclusiveLock || this.#stateMachine.locks.hasExclusiveLock;
     return !hasLocks && this.#revision <= this.#state.descriptor.revision;
   }
 
@@ -233,7 +233,7 @@ export class Evaluator {
   }
 
   readonly #hasWatcher = ({ database, key }: KeyRef): boolean =>
-    this.#machine.watches.isWatched(database, key) || this.#proposed.isWatched(database, key);
+    this.#stateMachine.watches.isWatched(database, key) || this.#proposed.isWatched(database, key);
 
   #canRecord(reply: Reply): boolean {
     const isTableFull = this.#proposed.replyBytes > this.#sessions.freeBytes;
@@ -320,7 +320,7 @@ export class Evaluator {
     const buckets = requestedBuckets(command, range);
     if (buckets === null) return MOVED;
     const request = decodeMessage<RegisterRequest>(command.args[0]);
-    const { watches } = this.#machine;
+    const { watches } = this.#stateMachine;
     const wanted = request.selectors.filter((id) => overlaps(selectorBuckets(id), buckets));
     const isFull = watches.selectorCount >= MAX_WATCH_SELECTORS;
     const selectors = wanted.filter((id) => !isFull || watches.registrations(id).length > 0);

@@ -35,13 +35,13 @@ export interface SnapshotTotals {
   readonly deletionRevisions: Uint8Array;
 }
 
-export type SnapshotUp =
+export type SnapshotReceiverMessage =
   | { readonly kind: 'hello'; readonly hello: HelloFrame; readonly offer: number }
   | { readonly kind: 'acked'; readonly chunks: number }
   | { readonly kind: 'installed' }
   | { readonly kind: 'refused'; readonly reason: string };
 
-export type SnapshotDown =
+export type SnapshotSenderMessage =
   | { readonly kind: 'welcome'; readonly welcome: WelcomeFrame }
   | { readonly kind: 'header'; readonly header: SnapshotHeaderFrame }
   /** `crc` covers the whole chunk and is set only on its last fragment. */
@@ -54,23 +54,25 @@ export type SnapshotDown =
   | { readonly kind: 'finish'; readonly totals: SnapshotTotals }
   | { readonly kind: 'abort'; readonly reason: string };
 
-export function encodeSnapshotUp(message: SnapshotUp): Buffer {
+export function encodeSnapshotReceiverMessage(message: SnapshotReceiverMessage): Buffer {
   switch (message.kind) {
     case 'hello': {
       const { hello, offer } = message;
-      return finish(peer.SnapshotUp.encode({ hello: helloProperties(hello), offer }));
+      return finish(peer.SnapshotReceiverMessage.encode({ hello: helloProperties(hello), offer }));
     }
     case 'acked':
-      return finish(peer.SnapshotUp.encode({ acked: message.chunks }));
+      return finish(peer.SnapshotReceiverMessage.encode({ acked: message.chunks }));
     case 'installed':
-      return finish(peer.SnapshotUp.encode({ installed: true }));
+      return finish(peer.SnapshotReceiverMessage.encode({ installed: true }));
     case 'refused':
-      return finish(peer.SnapshotUp.encode({ refused: message.reason || 'no reason given' }));
+      return finish(
+        peer.SnapshotReceiverMessage.encode({ refused: message.reason || 'no reason given' }),
+      );
   }
 }
 
-export function decodeSnapshotUp(bytes: Uint8Array): SnapshotUp {
-  const wire = parse((input) => peer.SnapshotUp.decode(input), bytes);
+export function decodeSnapshotReceiverMessage(bytes: Uint8Array): SnapshotReceiverMessage {
+  const wire = parse((input) => peer.SnapshotReceiverMessage.decode(input), bytes);
   if (wire.hello) {
     const offer = validateCount('offer', wire.offer);
     return { kind: 'hello', hello: helloFrom(wire.hello), offer };
@@ -101,26 +103,34 @@ function headerFrom(wire: rkv.peer.SnapshotHeader.$Properties): SnapshotHeaderFr
   };
 }
 
-export function encodeSnapshotDown(message: SnapshotDown): Buffer {
+export function encodeSnapshotSenderMessage(message: SnapshotSenderMessage): Buffer {
   switch (message.kind) {
     case 'welcome':
-      return finish(peer.SnapshotDown.encode({ welcome: welcomeProperties(message.welcome) }));
+      return finish(
+        peer.SnapshotSenderMessage.encode({ welcome: welcomeProperties(message.welcome) }),
+      );
     case 'header':
-      return finish(peer.SnapshotDown.encode({ header: headerProperties(message.header) }));
+      return finish(
+        peer.SnapshotSenderMessage.encode({ header: headerProperties(message.header) }),
+      );
     case 'chunk': {
       const { fragment, last, crc } = message;
-      return finish(peer.SnapshotDown.encode({ chunk: { fragment, fragmentLast: last, crc } }));
+      return finish(
+        peer.SnapshotSenderMessage.encode({ chunk: { fragment, fragmentLast: last, crc } }),
+      );
     }
     case 'finish':
-      return finish(peer.SnapshotDown.encode({ finish: message.totals }));
+      return finish(peer.SnapshotSenderMessage.encode({ finish: message.totals }));
     case 'abort':
-      return finish(peer.SnapshotDown.encode({ abort: message.reason || 'no reason given' }));
+      return finish(
+        peer.SnapshotSenderMessage.encode({ abort: message.reason || 'no reason given' }),
+      );
   }
 }
 
 /** Chunk fragments are views of `bytes`, so the caller must not reuse that buffer. */
-export function decodeSnapshotDown(bytes: Uint8Array): SnapshotDown {
-  const wire = parse((input) => peer.SnapshotDown.decode(input), bytes);
+export function decodeSnapshotSenderMessage(bytes: Uint8Array): SnapshotSenderMessage {
+  const wire = parse((input) => peer.SnapshotSenderMessage.decode(input), bytes);
   if (wire.welcome) return { kind: 'welcome', welcome: welcomeFrom(wire.welcome) };
   if (wire.header) return { kind: 'header', header: headerFrom(wire.header) };
   if (wire.chunk) {

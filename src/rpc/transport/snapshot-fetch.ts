@@ -9,11 +9,11 @@ import type { Timer } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
 import {
-  decodeSnapshotDown,
-  encodeSnapshotUp,
-  type SnapshotDown,
+  decodeSnapshotSenderMessage,
+  encodeSnapshotReceiverMessage,
+  type SnapshotReceiverMessage,
+  type SnapshotSenderMessage,
   type SnapshotTotals,
-  type SnapshotUp,
 } from '../codec/snapshot-codec.js';
 import { WireError } from '../codec/wire.js';
 import { createPeerClient, openSnapshotStream } from './channel.js';
@@ -33,7 +33,10 @@ export interface FetchRequest {
 }
 
 type FetchOptions = Pick<GrpcTransportOptions, 'limits' | 'clock' | 'handler' | 'logger' | 'tls'>;
-type SenderMessage<K extends SnapshotDown['kind']> = Extract<SnapshotDown, { kind: K }>;
+type SenderMessage<K extends SnapshotSenderMessage['kind']> = Extract<
+  SnapshotSenderMessage,
+  { kind: K }
+>;
 
 export class SnapshotFetch {
   readonly from: NodeId;
@@ -62,7 +65,7 @@ export class SnapshotFetch {
     this.stream.on('error', (error) => this.abort(error.message));
     this.stream.on('end', () => this.abort('the sender ended the stream'));
     const { hello, offer } = request;
-    this.stream.write(encodeSnapshotUp({ kind: 'hello', hello, offer }));
+    this.stream.write(encodeSnapshotReceiverMessage({ kind: 'hello', hello, offer }));
   }
 
   /** Cancels the fetch and makes the sink discard its data. */
@@ -86,9 +89,9 @@ export class SnapshotFetch {
 
   private onData(bytes: Buffer): void {
     if (this.ended || this.closeTimer !== null) return;
-    let message: SnapshotDown;
+    let message: SnapshotSenderMessage;
     try {
-      message = decodeSnapshotDown(bytes);
+      message = decodeSnapshotSenderMessage(bytes);
       this.checkOrder(message);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
@@ -117,7 +120,7 @@ export class SnapshotFetch {
   }
 
   /** Enforces the order welcome, header, chunks, finish. An abort is valid at any time. */
-  private checkOrder({ kind }: SnapshotDown): void {
+  private checkOrder({ kind }: SnapshotSenderMessage): void {
     if (kind === 'abort') return;
     if (this.welcomed !== (kind !== 'welcome')) throw new WireError(`${kind} out of order`);
     if (kind === 'welcome') return;
@@ -157,7 +160,7 @@ export class SnapshotFetch {
     this.chunks += 1;
     const { chunks } = this;
     this.awaitSink(this.sink?.chunk(assembled), () => {
-      this.stream.write(encodeSnapshotUp({ kind: 'acked', chunks }));
+      this.stream.write(encodeSnapshotReceiverMessage({ kind: 'acked', chunks }));
     });
   }
 
@@ -189,10 +192,10 @@ export class SnapshotFetch {
   }
 
   /** Sends the outcome and gives the sender time to close the stream. */
-  private sendOutcome(outcome: SnapshotUp): void {
+  private sendOutcome(outcome: SnapshotReceiverMessage): void {
     const { clock, limits } = this.options;
     this.closeTimer = clock.after(limits.handshakeTimeoutMs, () => this.end());
-    this.stream.write(encodeSnapshotUp(outcome));
+    this.stream.write(encodeSnapshotReceiverMessage(outcome));
     this.stream.end();
   }
 }

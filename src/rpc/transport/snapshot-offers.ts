@@ -6,7 +6,11 @@ import type { Timer } from '../../common/clock.js';
 import type { NodeId } from '../../common/ids.js';
 import { createRateLimiter, type RateLimiter } from '../../common/rate-limiter.js';
 import type { HelloFrame } from '../codec/peer-codec.js';
-import { decodeSnapshotUp, encodeSnapshotDown, type SnapshotUp } from '../codec/snapshot-codec.js';
+import {
+  decodeSnapshotReceiverMessage,
+  encodeSnapshotSenderMessage,
+  type SnapshotReceiverMessage,
+} from '../codec/snapshot-codec.js';
 import { WireError } from '../codec/wire.js';
 import { SnapshotError } from './errors.js';
 import {
@@ -70,7 +74,7 @@ export class SnapshotOffers {
     let started = false;
     call.on('data', (bytes: Buffer) => {
       try {
-        const message = decodeSnapshotUp(bytes);
+        const message = decodeSnapshotReceiverMessage(bytes);
         if (started) replies.onMessage(message);
         else this.begin(call, message, replies);
         started = true;
@@ -97,7 +101,11 @@ export class SnapshotOffers {
       if (to === node) replies.onStreamLost('the receiver disconnected');
   }
 
-  private begin(call: SnapshotCall, message: SnapshotUp, replies: SnapshotReplies): void {
+  private begin(
+    call: SnapshotCall,
+    message: SnapshotReceiverMessage,
+    replies: SnapshotReplies,
+  ): void {
     if (message.kind !== 'hello') throw new WireError('snapshot stream did not start with a hello');
     const { hello, offer: offerId } = message;
     const offer = this.pending.get(offerId);
@@ -105,7 +113,7 @@ export class SnapshotOffers {
     const refused = this.deps.checkHello(hello) ?? (known ? null : 'no such offer');
     if (refused !== null || offer === undefined) {
       const welcome = { kind: 'refused' as const, reason: refused ?? 'no such offer' };
-      call.write(encodeSnapshotDown({ kind: 'welcome', welcome }));
+      call.write(encodeSnapshotSenderMessage({ kind: 'welcome', welcome }));
       call.end();
       return;
     }
@@ -113,7 +121,7 @@ export class SnapshotOffers {
     offer.timer.cancel();
     this.deps.accepted(call);
     const welcome = { kind: 'accepted' as const, hello: this.deps.welcome(hello.node) };
-    call.write(encodeSnapshotDown({ kind: 'welcome', welcome }));
+    call.write(encodeSnapshotSenderMessage({ kind: 'welcome', welcome }));
     this.running.set(replies, hello.node);
     const { limits } = this.deps.options;
     streamSnapshot({ call, replies, source: offer, limiter: this.limiter, limits })

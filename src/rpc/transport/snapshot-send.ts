@@ -9,9 +9,9 @@ import { crc32 } from '../../common/checksum.js';
 import type { Clock, Timer } from '../../common/clock.js';
 import type { RateLimiter } from '../../common/rate-limiter.js';
 import {
-  encodeSnapshotDown,
+  encodeSnapshotSenderMessage,
+  type SnapshotReceiverMessage,
   type SnapshotTotals,
-  type SnapshotUp,
 } from '../codec/snapshot-codec.js';
 import { SnapshotError } from './errors.js';
 import { splitIntoFragments } from './fragments.js';
@@ -41,7 +41,7 @@ export class SnapshotReplies {
     this.stallMs = limits.snapshotStallMs;
   }
 
-  onMessage(message: SnapshotUp): void {
+  onMessage(message: SnapshotReceiverMessage): void {
     if (message.kind === 'acked') this.ackedChunks = message.chunks;
     else if (message.kind === 'installed') this.installed = true;
     else if (message.kind === 'refused') this.fail(new SnapshotError('refused', message.reason));
@@ -102,7 +102,7 @@ export interface SnapshotTransfer {
 export async function streamSnapshot(transfer: SnapshotTransfer): Promise<void> {
   const { call, replies, source } = transfer;
   try {
-    call.write(encodeSnapshotDown({ kind: 'header', header: source.header }));
+    call.write(encodeSnapshotSenderMessage({ kind: 'header', header: source.header }));
     let chunks = 0;
     for await (const chunk of readAhead(source.chunks)) {
       replies.throwIfFailed();
@@ -111,11 +111,11 @@ export async function streamSnapshot(transfer: SnapshotTransfer): Promise<void> 
       await replies.waitForAck(chunks);
     }
     replies.throwIfFailed();
-    call.write(encodeSnapshotDown({ kind: 'finish', totals: source.summary() }));
+    call.write(encodeSnapshotSenderMessage({ kind: 'finish', totals: source.summary() }));
     await replies.waitForInstall();
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    call.write(encodeSnapshotDown({ kind: 'abort', reason }));
+    call.write(encodeSnapshotSenderMessage({ kind: 'abort', reason }));
     throw error;
   } finally {
     call.end();
@@ -149,6 +149,6 @@ async function sendChunk(
   for (const [i, fragment] of fragments.entries()) {
     await limiter.take(fragment.length);
     const last = i === fragments.length - 1;
-    call.write(encodeSnapshotDown({ kind: 'chunk', fragment, last, crc: last ? crc : 0 }));
+    call.write(encodeSnapshotSenderMessage({ kind: 'chunk', fragment, last, crc: last ? crc : 0 }));
   }
 }

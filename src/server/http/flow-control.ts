@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { RkvError } from '../../common/errors.js';
-import { describeBytes } from '../../config/units.js';
+import { formatByteSize } from '../../config/units.js';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -22,7 +22,7 @@ const MAX_HEADERS = 200;
 const MAX_JSON_DEPTH = 32;
 
 const tooLarge = (limit: number): RkvError =>
-  new RkvError('LIMIT', `the request body exceeds the limit of ${describeBytes(limit)}`);
+  new RkvError('LIMIT', `the request body exceeds the limit of ${formatByteSize(limit)}`);
 
 const overloaded = (): RkvError =>
   new RkvError('OVERLOADED', 'too many large transfers are in progress; retry later');

@@ -124,7 +124,7 @@ function stats({ context, localStats }: InfoRequest): Fields {
     ['keyspace_hits', counters.keyspaceHits],
     ['keyspace_misses', counters.keyspaceMisses],
     ['total_error_replies', counters.errorReplies],
-    ['unexpected_error_replies', counters.unexpected],
+    ['unexpected_error_replies', counters.unexpectedErrorReplies],
     ['pubsub_channels', context.pubsub.subscriptions.byName('channel').size],
     ['pubsub_patterns', context.pubsub.subscriptions.byName('pattern').size],
     ['pubsubshard_channels', context.pubsub.subscriptions.byName('shard').size],

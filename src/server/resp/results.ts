@@ -84,7 +84,7 @@ export function reportHandlerError(
   const text =
     error === null ? "ERR internal error; see this node's log for details" : errorText(error);
   if (error === null || error.code === 'INTERNAL') {
-    stats.unexpected++;
+    stats.unexpectedErrorReplies++;
     logger.error({ command: entry.fullName, error: String(thrown) }, 'redis command failed');
   }
   stats.onError(text, error?.code ?? 'INTERNAL');

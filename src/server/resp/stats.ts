@@ -16,7 +16,7 @@ export class RespStats {
   /** Error reply counts by prefix. */
   readonly errors = new Map<string, number>();
   errorReplies = 0;
-  unexpected = 0;
+  unexpectedErrorReplies = 0;
   outputLimitDisconnects = 0;
   /** The highest `used_memory` that INFO has reported. */
   peakMemoryBytes = 0;

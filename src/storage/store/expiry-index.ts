@@ -262,7 +262,7 @@ class ExpiryCursor {
     const cachedKey = this.shard.keys.peek(ref);
     return (
       cachedKey === undefined ||
-      (cachedKey.dirtyInFlush === 0 && earliestExpiry(cachedKey.meta) === expiresAt)
+      (cachedKey.dirtyFlushNumber === 0 && earliestExpiry(cachedKey.meta) === expiresAt)
     );
   }
 }

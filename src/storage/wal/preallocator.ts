@@ -18,7 +18,7 @@ const RETRY_MS = 200;
 
 export interface SpareFile {
   readonly path: string;
-  /** Opened as `durable`. */
+  /** Opened with O_DSYNC where the platform supports it; see `LogFs.durableWrites`. */
   readonly fd: number;
   readonly size: number;
 }

@@ -4,12 +4,12 @@ import { nodeId } from '../../../src/common/ids.js';
 import { rkv } from '../../../src/rpc/codec/generated/peer.js';
 import type { HelloFrame } from '../../../src/rpc/codec/peer-codec.js';
 import {
-  decodeSnapshotDown,
-  decodeSnapshotUp,
-  encodeSnapshotDown,
-  encodeSnapshotUp,
-  type SnapshotDown,
-  type SnapshotUp,
+  decodeSnapshotReceiverMessage,
+  decodeSnapshotSenderMessage,
+  encodeSnapshotReceiverMessage,
+  encodeSnapshotSenderMessage,
+  type SnapshotReceiverMessage,
+  type SnapshotSenderMessage,
 } from '../../../src/rpc/codec/snapshot-codec.js';
 import { WireError } from '../../../src/rpc/codec/wire.js';
 import { anyGroup, anyIndex, anyReplica, anyTerm } from './arbitraries.js';
@@ -33,13 +33,13 @@ const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => Buffer.from(array)
 const uint32 = fc.integer({ min: 0, max: 0xffff_ffff });
 const safe = fc.maxSafeNat();
 
-const anyUp: fc.Arbitrary<SnapshotUp> = fc.oneof(
+const anyUp: fc.Arbitrary<SnapshotReceiverMessage> = fc.oneof(
   fc.record({ kind: literal('hello'), hello: fc.constant(HELLO), offer: safe }),
   fc.record({ kind: literal('acked'), chunks: fc.integer({ min: 1 }) }),
   fc.record({ kind: literal('installed') }),
   fc.record({ kind: literal('refused'), reason: text }),
 );
-const anyDown: fc.Arbitrary<SnapshotDown> = fc.oneof(
+const anyDown: fc.Arbitrary<SnapshotSenderMessage> = fc.oneof(
   fc.record({
     kind: literal('welcome'),
     welcome: fc.oneof(
@@ -72,12 +72,14 @@ const anyDown: fc.Arbitrary<SnapshotDown> = fc.oneof(
 test('round-trips snapshot stream messages', () => {
   fc.assert(
     fc.property(anyUp, (message) => {
-      expect(decodeSnapshotUp(encodeSnapshotUp(message))).toEqual(message);
+      expect(decodeSnapshotReceiverMessage(encodeSnapshotReceiverMessage(message))).toEqual(
+        message,
+      );
     }),
   );
   fc.assert(
     fc.property(anyDown, (message) => {
-      expect(decodeSnapshotDown(encodeSnapshotDown(message))).toEqual(message);
+      expect(decodeSnapshotSenderMessage(encodeSnapshotSenderMessage(message))).toEqual(message);
     }),
   );
 });
@@ -85,7 +87,7 @@ test('round-trips snapshot stream messages', () => {
 test('random bytes, empty messages and numbers beyond 2^53 are refused', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (garbage) => {
-      for (const decode of [decodeSnapshotUp, decodeSnapshotDown]) {
+      for (const decode of [decodeSnapshotReceiverMessage, decodeSnapshotSenderMessage]) {
         try {
           decode(garbage);
         } catch (error) {
@@ -96,10 +98,10 @@ test('random bytes, empty messages and numbers beyond 2^53 are refused', () => {
     { numRuns: 1000 },
   );
   const nothing = new Uint8Array(0);
-  expect(() => decodeSnapshotUp(nothing)).toThrow(WireError);
-  expect(() => decodeSnapshotDown(nothing)).toThrow(WireError);
-  const digest = rkv.peer.SnapshotDown.encode({ finish: { digest: 2 ** 53 } }).finish();
-  expect(() => decodeSnapshotDown(digest)).toThrow(WireError);
-  const acked = rkv.peer.SnapshotUp.encode({ acked: 2 ** 53 }).finish();
-  expect(() => decodeSnapshotUp(acked)).toThrow(WireError);
+  expect(() => decodeSnapshotReceiverMessage(nothing)).toThrow(WireError);
+  expect(() => decodeSnapshotSenderMessage(nothing)).toThrow(WireError);
+  const digest = rkv.peer.SnapshotSenderMessage.encode({ finish: { digest: 2 ** 53 } }).finish();
+  expect(() => decodeSnapshotSenderMessage(digest)).toThrow(WireError);
+  const acked = rkv.peer.SnapshotReceiverMessage.encode({ acked: 2 ** 53 }).finish();
+  expect(() => decodeSnapshotReceiverMessage(acked)).toThrow(WireError);
 });

@@ -7,9 +7,9 @@ import { groupId, logIndex, nodeId, replicaId, term } from '../../../src/common/
 import { createRateLimiter } from '../../../src/common/rate-limiter.js';
 import type { HelloFrame } from '../../../src/rpc/codec/peer-codec.js';
 import {
-  decodeSnapshotUp,
-  encodeSnapshotDown,
-  type SnapshotDown,
+  decodeSnapshotReceiverMessage,
+  encodeSnapshotSenderMessage,
+  type SnapshotSenderMessage,
 } from '../../../src/rpc/codec/snapshot-codec.js';
 import {
   addPeerService,
@@ -188,18 +188,26 @@ describe('a sender that violates the protocol', () => {
     metadataAt: 0,
     earlierBoots: [],
   };
-  const welcome: SnapshotDown = { kind: 'welcome', welcome: { kind: 'accepted', hello: HELLO } };
-  const header: SnapshotDown = { kind: 'header', header: HEADER };
+  const welcome: SnapshotSenderMessage = {
+    kind: 'welcome',
+    welcome: { kind: 'accepted', hello: HELLO },
+  };
+  const header: SnapshotSenderMessage = { kind: 'header', header: HEADER };
   const text = Buffer.from('chunk');
-  const chunk: SnapshotDown = { kind: 'chunk', fragment: text, last: true, crc: crc32(text) };
-  const part: SnapshotDown = { ...chunk, last: false };
-  const finish: SnapshotDown = {
+  const chunk: SnapshotSenderMessage = {
+    kind: 'chunk',
+    fragment: text,
+    last: true,
+    crc: crc32(text),
+  };
+  const part: SnapshotSenderMessage = { ...chunk, last: false };
+  const finish: SnapshotSenderMessage = {
     kind: 'finish',
     totals: { chunks: 1, records: 0, digest: 0, deletionRevisions: Buffer.alloc(0) },
   };
 
   /** Fetches from a fake sender that replies with `script`, and returns the sink. */
-  async function fetched(script: readonly (SnapshotDown | Buffer)[]): Promise<Sink> {
+  async function fetched(script: readonly (SnapshotSenderMessage | Buffer)[]): Promise<Sink> {
     const server = createPeerServer(DEFAULT_TRANSPORT_LIMITS);
     cleanups.push(() => server.forceShutdown());
     const none = () => undefined;
@@ -210,9 +218,9 @@ describe('a sender that violates the protocol', () => {
       snapshot: (call: ServerDuplexStream<Buffer, Buffer>) => {
         call.on('error', none);
         call.once('data', (bytes: Buffer) => {
-          expect(decodeSnapshotUp(bytes)).toMatchObject({ kind: 'hello', offer: 7 });
+          expect(decodeSnapshotReceiverMessage(bytes)).toMatchObject({ kind: 'hello', offer: 7 });
           for (const message of script) {
-            call.write(Buffer.isBuffer(message) ? message : encodeSnapshotDown(message));
+            call.write(Buffer.isBuffer(message) ? message : encodeSnapshotSenderMessage(message));
           }
           call.on('data', none);
         });
@@ -279,7 +287,7 @@ describe('a sender that violates the protocol', () => {
       [{ kind: 'welcome', welcome: { kind: 'accepted', hello: { ...HELLO, bootId: 'x' } } }],
     ],
   ] as const)('%s: does not create a sink', async (_, script) => {
-    const sink = await fetched(script as readonly SnapshotDown[]);
+    const sink = await fetched(script as readonly SnapshotSenderMessage[]);
     expect(sink).toMatchObject({ sizes: [], outcome: '' });
   });
 });

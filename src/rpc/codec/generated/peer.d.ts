@@ -2350,180 +2350,180 @@ export namespace rkv {
         }
 
         /**
-         * Properties of a SnapshotUp.
-         * @deprecated Use rkv.peer.SnapshotUp.$Properties instead.
+         * Properties of a SnapshotReceiverMessage.
+         * @deprecated Use rkv.peer.SnapshotReceiverMessage.$Properties instead.
          */
-        interface ISnapshotUp extends rkv.peer.SnapshotUp.$Properties {
+        interface ISnapshotReceiverMessage extends rkv.peer.SnapshotReceiverMessage.$Properties {
         }
 
-        /** Represents a SnapshotUp. */
-        class SnapshotUp {
+        /** Represents a SnapshotReceiverMessage. */
+        class SnapshotReceiverMessage {
 
             /**
-             * Constructs a new SnapshotUp.
+             * Constructs a new SnapshotReceiverMessage.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.peer.SnapshotUp.$Properties);
+            constructor(properties?: rkv.peer.SnapshotReceiverMessage.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** SnapshotUp hello. */
+            /** SnapshotReceiverMessage hello. */
             hello?: (rkv.peer.Hello.$Properties|null);
 
-            /** SnapshotUp offer. */
+            /** SnapshotReceiverMessage offer. */
             offer: number;
 
-            /** SnapshotUp acked. */
+            /** SnapshotReceiverMessage acked. */
             acked: number;
 
-            /** SnapshotUp installed. */
+            /** SnapshotReceiverMessage installed. */
             installed: boolean;
 
-            /** SnapshotUp refused. */
+            /** SnapshotReceiverMessage refused. */
             refused: string;
 
             /**
-             * Creates a new SnapshotUp instance using the specified properties.
+             * Creates a new SnapshotReceiverMessage instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns SnapshotUp instance
+             * @returns SnapshotReceiverMessage instance
              */
-            static create(properties: rkv.peer.SnapshotUp.$Shape): rkv.peer.SnapshotUp & rkv.peer.SnapshotUp.$Shape;
-            static create(properties?: rkv.peer.SnapshotUp.$Properties): rkv.peer.SnapshotUp;
+            static create(properties: rkv.peer.SnapshotReceiverMessage.$Shape): rkv.peer.SnapshotReceiverMessage & rkv.peer.SnapshotReceiverMessage.$Shape;
+            static create(properties?: rkv.peer.SnapshotReceiverMessage.$Properties): rkv.peer.SnapshotReceiverMessage;
 
             /**
-             * Encodes the specified SnapshotUp message. Does not implicitly {@link rkv.peer.SnapshotUp.verify|verify} messages.
-             * @param message SnapshotUp message or plain object to encode
+             * Encodes the specified SnapshotReceiverMessage message. Does not implicitly {@link rkv.peer.SnapshotReceiverMessage.verify|verify} messages.
+             * @param message SnapshotReceiverMessage message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.peer.SnapshotUp.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.peer.SnapshotReceiverMessage.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes a SnapshotUp message from the specified reader or buffer.
+             * Decodes a SnapshotReceiverMessage message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.peer.SnapshotUp & rkv.peer.SnapshotUp.$Shape} SnapshotUp
+             * @returns {rkv.peer.SnapshotReceiverMessage & rkv.peer.SnapshotReceiverMessage.$Shape} SnapshotReceiverMessage
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.peer.SnapshotUp & rkv.peer.SnapshotUp.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.peer.SnapshotReceiverMessage & rkv.peer.SnapshotReceiverMessage.$Shape;
         }
 
-        namespace SnapshotUp {
+        namespace SnapshotReceiverMessage {
 
-            /** Properties of a SnapshotUp. */
+            /** Properties of a SnapshotReceiverMessage. */
             interface $Properties {
 
-                /** SnapshotUp hello */
+                /** SnapshotReceiverMessage hello */
                 hello?: (rkv.peer.Hello.$Properties|null);
 
-                /** SnapshotUp offer */
+                /** SnapshotReceiverMessage offer */
                 offer?: (number|null);
 
-                /** SnapshotUp acked */
+                /** SnapshotReceiverMessage acked */
                 acked?: (number|null);
 
-                /** SnapshotUp installed */
+                /** SnapshotReceiverMessage installed */
                 installed?: (boolean|null);
 
-                /** SnapshotUp refused */
+                /** SnapshotReceiverMessage refused */
                 refused?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of a SnapshotUp. */
-            type $Shape = rkv.peer.SnapshotUp.$Properties;
+            /** Shape of a SnapshotReceiverMessage. */
+            type $Shape = rkv.peer.SnapshotReceiverMessage.$Properties;
         }
 
         /**
-         * Properties of a SnapshotDown.
-         * @deprecated Use rkv.peer.SnapshotDown.$Properties instead.
+         * Properties of a SnapshotSenderMessage.
+         * @deprecated Use rkv.peer.SnapshotSenderMessage.$Properties instead.
          */
-        interface ISnapshotDown extends rkv.peer.SnapshotDown.$Properties {
+        interface ISnapshotSenderMessage extends rkv.peer.SnapshotSenderMessage.$Properties {
         }
 
-        /** Represents a SnapshotDown. */
-        class SnapshotDown {
+        /** Represents a SnapshotSenderMessage. */
+        class SnapshotSenderMessage {
 
             /**
-             * Constructs a new SnapshotDown.
+             * Constructs a new SnapshotSenderMessage.
              * @param [properties] Properties to set
              */
-            constructor(properties?: rkv.peer.SnapshotDown.$Properties);
+            constructor(properties?: rkv.peer.SnapshotSenderMessage.$Properties);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
 
-            /** SnapshotDown welcome. */
+            /** SnapshotSenderMessage welcome. */
             welcome?: (rkv.peer.Welcome.$Properties|null);
 
-            /** SnapshotDown header. */
+            /** SnapshotSenderMessage header. */
             header?: (rkv.peer.SnapshotHeader.$Properties|null);
 
-            /** SnapshotDown chunk. */
+            /** SnapshotSenderMessage chunk. */
             chunk?: (rkv.peer.Chunk.$Properties|null);
 
-            /** SnapshotDown finish. */
+            /** SnapshotSenderMessage finish. */
             finish?: (rkv.peer.SnapshotSummary.$Properties|null);
 
-            /** SnapshotDown abort. */
+            /** SnapshotSenderMessage abort. */
             abort: string;
 
             /**
-             * Creates a new SnapshotDown instance using the specified properties.
+             * Creates a new SnapshotSenderMessage instance using the specified properties.
              * @param [properties] Properties to set
-             * @returns SnapshotDown instance
+             * @returns SnapshotSenderMessage instance
              */
-            static create(properties: rkv.peer.SnapshotDown.$Shape): rkv.peer.SnapshotDown & rkv.peer.SnapshotDown.$Shape;
-            static create(properties?: rkv.peer.SnapshotDown.$Properties): rkv.peer.SnapshotDown;
+            static create(properties: rkv.peer.SnapshotSenderMessage.$Shape): rkv.peer.SnapshotSenderMessage & rkv.peer.SnapshotSenderMessage.$Shape;
+            static create(properties?: rkv.peer.SnapshotSenderMessage.$Properties): rkv.peer.SnapshotSenderMessage;
 
             /**
-             * Encodes the specified SnapshotDown message. Does not implicitly {@link rkv.peer.SnapshotDown.verify|verify} messages.
-             * @param message SnapshotDown message or plain object to encode
+             * Encodes the specified SnapshotSenderMessage message. Does not implicitly {@link rkv.peer.SnapshotSenderMessage.verify|verify} messages.
+             * @param message SnapshotSenderMessage message or plain object to encode
              * @param [writer] Writer to encode to
              * @returns Writer
              */
-            static encode(message: rkv.peer.SnapshotDown.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
+            static encode(message: rkv.peer.SnapshotSenderMessage.$Properties, writer?: $protobuf.Writer): $protobuf.Writer;
 
             /**
-             * Decodes a SnapshotDown message from the specified reader or buffer.
+             * Decodes a SnapshotSenderMessage message from the specified reader or buffer.
              * @param reader Reader or buffer to decode from
              * @param [length] Message length if known beforehand
-             * @returns {rkv.peer.SnapshotDown & rkv.peer.SnapshotDown.$Shape} SnapshotDown
+             * @returns {rkv.peer.SnapshotSenderMessage & rkv.peer.SnapshotSenderMessage.$Shape} SnapshotSenderMessage
              * @throws {Error} If the payload is not a reader or valid buffer
              * @throws {$protobuf.util.ProtocolError} If required fields are missing
              */
-            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.peer.SnapshotDown & rkv.peer.SnapshotDown.$Shape;
+            static decode(reader: ($protobuf.Reader|Uint8Array), length?: number): rkv.peer.SnapshotSenderMessage & rkv.peer.SnapshotSenderMessage.$Shape;
         }
 
-        namespace SnapshotDown {
+        namespace SnapshotSenderMessage {
 
-            /** Properties of a SnapshotDown. */
+            /** Properties of a SnapshotSenderMessage. */
             interface $Properties {
 
-                /** SnapshotDown welcome */
+                /** SnapshotSenderMessage welcome */
                 welcome?: (rkv.peer.Welcome.$Properties|null);
 
-                /** SnapshotDown header */
+                /** SnapshotSenderMessage header */
                 header?: (rkv.peer.SnapshotHeader.$Properties|null);
 
-                /** SnapshotDown chunk */
+                /** SnapshotSenderMessage chunk */
                 chunk?: (rkv.peer.Chunk.$Properties|null);
 
-                /** SnapshotDown finish */
+                /** SnapshotSenderMessage finish */
                 finish?: (rkv.peer.SnapshotSummary.$Properties|null);
 
-                /** SnapshotDown abort */
+                /** SnapshotSenderMessage abort */
                 abort?: (string|null);
 
                 /** Unknown fields preserved while decoding when enabled */
                 $unknowns?: Uint8Array[];
             }
 
-            /** Shape of a SnapshotDown. */
+            /** Shape of a SnapshotSenderMessage. */
             type $Shape = {
               welcome?: rkv.peer.Welcome.$Shape|null;
               header?: rkv.peer.SnapshotHeader.$Shape|null;

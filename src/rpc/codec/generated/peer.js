@@ -3300,26 +3300,26 @@ export const rkv = $root.rkv = (() => {
             return Response;
         })();
 
-        peer.SnapshotUp = (function() {
+        peer.SnapshotReceiverMessage = (function() {
 
-            const SnapshotUp = function (properties) {
+            const SnapshotReceiverMessage = function (properties) {
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
-            SnapshotUp.prototype.hello = null;
-            SnapshotUp.prototype.offer = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            SnapshotUp.prototype.acked = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
-            SnapshotUp.prototype.installed = false;
-            SnapshotUp.prototype.refused = "";
+            SnapshotReceiverMessage.prototype.hello = null;
+            SnapshotReceiverMessage.prototype.offer = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SnapshotReceiverMessage.prototype.acked = $util.Long ? $util.Long.fromBits(0,0,true) : 0;
+            SnapshotReceiverMessage.prototype.installed = false;
+            SnapshotReceiverMessage.prototype.refused = "";
 
-            SnapshotUp.create = function(properties) {
-                return new SnapshotUp(properties);
+            SnapshotReceiverMessage.create = function(properties) {
+                return new SnapshotReceiverMessage(properties);
             };
 
-            SnapshotUp.encode = function (message, writer, _depth) {
+            SnapshotReceiverMessage.encode = function (message, writer, _depth) {
                 if (!writer)
                     writer = $Writer.create();
                 if (_depth === $undefined)
@@ -3342,7 +3342,7 @@ export const rkv = $root.rkv = (() => {
                 return writer;
             };
 
-            SnapshotUp.decode = function (reader, length, _end, _depth, _target) {
+            SnapshotReceiverMessage.decode = function (reader, length, _end, _depth, _target) {
                 if (!(reader instanceof $Reader))
                     reader = $Reader.create(reader);
                 if (_depth === $undefined)
@@ -3359,7 +3359,7 @@ export const rkv = $root.rkv = (() => {
                     length = reader.len;
                     reader.len = end;
                 }
-                message = _target || new $root.rkv.peer.SnapshotUp();
+                message = _target || new $root.rkv.peer.SnapshotReceiverMessage();
                 while (reader.pos < end) {
                     let start = reader.pos;
                     let tag = reader.tag();
@@ -3428,29 +3428,29 @@ export const rkv = $root.rkv = (() => {
                 return message;
             };
 
-            return SnapshotUp;
+            return SnapshotReceiverMessage;
         })();
 
-        peer.SnapshotDown = (function() {
+        peer.SnapshotSenderMessage = (function() {
 
-            const SnapshotDown = function (properties) {
+            const SnapshotSenderMessage = function (properties) {
                 if (properties)
                     for (let keys = $Object.keys(properties), i = 0; i < keys.length; ++i)
                         if (properties[keys[i]] != null && keys[i] !== "__proto__")
                             this[keys[i]] = properties[keys[i]];
             };
 
-            SnapshotDown.prototype.welcome = null;
-            SnapshotDown.prototype.header = null;
-            SnapshotDown.prototype.chunk = null;
-            SnapshotDown.prototype.finish = null;
-            SnapshotDown.prototype.abort = "";
+            SnapshotSenderMessage.prototype.welcome = null;
+            SnapshotSenderMessage.prototype.header = null;
+            SnapshotSenderMessage.prototype.chunk = null;
+            SnapshotSenderMessage.prototype.finish = null;
+            SnapshotSenderMessage.prototype.abort = "";
 
-            SnapshotDown.create = function(properties) {
-                return new SnapshotDown(properties);
+            SnapshotSenderMessage.create = function(properties) {
+                return new SnapshotSenderMessage(properties);
             };
 
-            SnapshotDown.encode = function (message, writer, _depth) {
+            SnapshotSenderMessage.encode = function (message, writer, _depth) {
                 if (!writer)
                     writer = $Writer.create();
                 if (_depth === $undefined)
@@ -3473,7 +3473,7 @@ export const rkv = $root.rkv = (() => {
                 return writer;
             };
 
-            SnapshotDown.decode = function (reader, length, _end, _depth, _target) {
+            SnapshotSenderMessage.decode = function (reader, length, _end, _depth, _target) {
                 if (!(reader instanceof $Reader))
                     reader = $Reader.create(reader);
                 if (_depth === $undefined)
@@ -3490,7 +3490,7 @@ export const rkv = $root.rkv = (() => {
                     length = reader.len;
                     reader.len = end;
                 }
-                message = _target || new $root.rkv.peer.SnapshotDown();
+                message = _target || new $root.rkv.peer.SnapshotSenderMessage();
                 while (reader.pos < end) {
                     let start = reader.pos;
                     let tag = reader.tag();
@@ -3550,7 +3550,7 @@ export const rkv = $root.rkv = (() => {
                 return message;
             };
 
-            return SnapshotDown;
+            return SnapshotSenderMessage;
         })();
 
         peer.SnapshotHeader = (function() {

@@ -47,7 +47,7 @@ export class ShardElements implements ElementStore {
   write(ref: CollectionRef, writes: readonly ElementWrite[], isNewCollection: boolean): void {
     const { overlay, elementCache } = this.#shard.context;
     const collection = this.#open(ref);
-    if (isNewCollection) collection.createdInFlush = overlay.nextFlush;
+    if (isNewCollection) collection.creationFlushNumber = overlay.nextFlush;
     // Caching a bulk load would double the time that it blocks the event loop.
     if (isNewCollection && writes.length <= PAGE_ELEMENTS) {
       collection.cache = new RangeCache();
@@ -139,10 +139,10 @@ export class ShardElements implements ElementStore {
     const { overlay, elementCache } = this.#shard.context;
     const collection = this.#collections.get(ref.id);
     if (collection !== undefined) {
-      collection.deletedInFlush = overlay.nextFlush;
+      collection.deletionFlushNumber = overlay.nextFlush;
       elementCache.evict(collection);
       // Created and deleted between two flushes: nothing reaches the store.
-      if (collection.createdInFlush === overlay.nextFlush) return;
+      if (collection.creationFlushNumber === overlay.nextFlush) return;
     }
     const { bucket } = ref;
     const name = generationName(ref, ref.generation);

@@ -21,9 +21,9 @@ export class OpenCollection {
   /** For each running range read, the writes flushed since it began, which it cannot see. */
   loads: readonly SortedMap<DirtyElement>[] = [];
   /** The first flush to write this collection, or 0 if unknown. */
-  createdInFlush = 0;
+  creationFlushNumber = 0;
   /** The flush that writes this collection's deletion, or 0 while it is live. */
-  deletedInFlush = 0;
+  deletionFlushNumber = 0;
 
   constructor(ref: CollectionRef, prefix: Buffer, registry: Map<string, OpenCollection>) {
     this.ref = ref;
@@ -44,9 +44,9 @@ export class DirtyElement {
   /** The encoded key and value, or null if the element is deleted. */
   record: Buffer | null = null;
   #isStored: boolean;
-  #dirtyInFlush = 0;
-  #batchedInFlush = 0;
-  #frozen: { readonly record: Buffer | null } | null = null;
+  #dirtyFlushNumber = 0;
+  #batchedFlushNumber = 0;
+  #atFlushStart: { readonly record: Buffer | null } | null = null;
 
   constructor(collection: OpenCollection, name: ByteKey, isStored: boolean) {
     this.collection = collection;
@@ -62,20 +62,21 @@ export class DirtyElement {
 
   /** Call before a change that `flush` will write. Returns true for the first such change. */
   beginChange(flush: number): boolean {
-    if (this.#dirtyInFlush === flush) return false;
-    if (this.#batchedInFlush !== this.#dirtyInFlush) this.#frozen = { record: this.record };
-    this.#dirtyInFlush = flush;
+    if (this.#dirtyFlushNumber === flush) return false;
+    if (this.#batchedFlushNumber !== this.#dirtyFlushNumber)
+      this.#atFlushStart = { record: this.record };
+    this.#dirtyFlushNumber = flush;
     return true;
   }
 
   /** Puts the state as of the flush's start into the batch. Returns true for a tombstone. */
   writeTo(batch: StoreBatch, flush: number): boolean {
-    const { prefix, deletedInFlush } = this.collection;
-    const { record } = this.#frozen ?? this;
-    this.#frozen = null;
-    this.#batchedInFlush = flush;
+    const { prefix, deletionFlushNumber } = this.collection;
+    const { record } = this.#atFlushStart ?? this;
+    this.#atFlushStart = null;
+    this.#batchedFlushNumber = flush;
     // The collection is deleted by this or an earlier flush, so GC removes any stored elements.
-    if (deletedInFlush !== 0 && deletedInFlush <= flush) return false;
+    if (deletionFlushNumber !== 0 && deletionFlushNumber <= flush) return false;
     const isTombstone = record === null && this.#isStored;
     const keyLength = prefix.length + this.name.length;
     if (record !== null) batch.put(record.subarray(0, keyLength), record.subarray(keyLength));
@@ -86,7 +87,7 @@ export class DirtyElement {
 
   /** Leaves the overlay after a flush, unless the element has changed again. */
   release(flush: number): void {
-    if (this.#dirtyInFlush !== flush) return;
+    if (this.#dirtyFlushNumber !== flush) return;
     const { collection } = this;
     collection.dirty.delete(this.name);
     for (const flushed of collection.loads) flushed.set(this);

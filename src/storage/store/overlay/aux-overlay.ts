@@ -54,12 +54,12 @@ export class AuxOverlay {
     let record = map.get(key);
     if (
       record?.isNew &&
-      record.dirtyInFlush === this.overlay.nextFlush &&
-      record.batchedInFlush === 0 &&
-      !record.frozen
+      record.dirtyFlushNumber === this.overlay.nextFlush &&
+      record.batchedFlushNumber === 0 &&
+      !record.atFlushStart
     ) {
       map.delete(key);
-      record.dirtyInFlush = CANCELED;
+      record.dirtyFlushNumber = CANCELED;
       this.overlay.activeBytes -= RECORD_OVERHEAD_BYTES + key.length + (record.value?.length ?? 0);
     } else {
       if (!record) {
@@ -72,7 +72,7 @@ export class AuxOverlay {
   }
 
   /** The unflushed changes to one table and bucket. A null value is a deletion. */
-  dirtyStates(table: Table, bucket: number): { key: ByteKey; value: Uint8Array | null }[] {
+  unflushedChanges(table: Table, bucket: number): { key: ByteKey; value: Uint8Array | null }[] {
     const records = this.maps.get(tableIndex(table, bucket));
     return records ? [...records.values()].map(({ key, value }) => ({ key, value })) : [];
   }
@@ -103,11 +103,11 @@ export class AuxOverlay {
     storagePrefix: StoragePrefix,
     batch: StoreBatch,
   ): number {
-    if (record.dirtyInFlush === CANCELED) return 0;
-    const value = record.frozen ? record.frozen.value : record.value;
+    if (record.dirtyFlushNumber === CANCELED) return 0;
+    const value = record.atFlushStart ? record.atFlushStart.value : record.value;
     const wasNew = record.isNew;
-    record.frozen = null;
-    record.batchedInFlush = flush;
+    record.atFlushStart = null;
+    record.batchedFlushNumber = flush;
     record.isNew = false;
     if (value !== null) {
       // One buffer and one CRC for key and value.
@@ -126,8 +126,8 @@ export class AuxOverlay {
 
   /** Evicts a record after a flush, unless it has changed again. */
   release(record: AuxRecord, flush: number): void {
-    if (record.dirtyInFlush !== flush) return;
-    record.dirtyInFlush = 0;
+    if (record.dirtyFlushNumber !== flush) return;
+    record.dirtyFlushNumber = 0;
     this.maps.get(tableIndex(record.table, record.bucket))?.delete(record.key);
   }
 

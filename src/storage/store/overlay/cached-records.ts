@@ -1,10 +1,10 @@
 /**
  * In-memory records: dirty ones waiting for a flush, and clean ones that are pinned.
  *
- * Flushes are numbered. `dirtyInFlush` is the flush that must write a record's latest state (the
- * running one or the next), or 0 if the record is clean. A flush writes the state as of its start,
- * so a record that changes before the running flush reaches it first saves that state in `frozen`
- * (copy-on-write).
+ * Flushes are numbered. `dirtyFlushNumber` is the flush that must write a record's latest state
+ * (the running one or the next), or 0 if the record is clean. A flush writes the state as of its
+ * start, so a record that changes before the running flush reaches it first saves that state in
+ * `atFlushStart` (copy-on-write).
  */
 import type { ByteKey } from '../../../common/bytes.js';
 import type { EpochMs, StoragePrefix } from '../../../common/ids.js';
@@ -22,10 +22,10 @@ export class CachedKey implements KeyRef {
   record: Buffer | null = null;
   /** The value, if it has been loaded or extracted from `record`. */
   value: Buffer | null = null;
-  dirtyInFlush = 0;
+  dirtyFlushNumber = 0;
   /** The last flush that added this key to its batch. */
-  batchedInFlush = 0;
-  frozen: { readonly meta: KeyMeta | null; readonly record: Buffer | null } | null = null;
+  batchedFlushNumber = 0;
+  atFlushStart: { readonly meta: KeyMeta | null; readonly record: Buffer | null } | null = null;
   /** Whether the key is stored, and its indexed expiry, counting batches still being written. */
   stored = false;
   storedExpiry: EpochMs | null = null;
@@ -68,11 +68,11 @@ export class CachedKey implements KeyRef {
 
   /** Call before a change that `flush` will write. Returns true for the first such change. */
   beginChange(flush: number): boolean {
-    if (this.dirtyInFlush === flush) return false;
-    if (this.dirtyInFlush !== 0 && this.batchedInFlush !== this.dirtyInFlush) {
-      this.frozen = { meta: this.meta, record: this.record };
+    if (this.dirtyFlushNumber === flush) return false;
+    if (this.dirtyFlushNumber !== 0 && this.batchedFlushNumber !== this.dirtyFlushNumber) {
+      this.atFlushStart = { meta: this.meta, record: this.record };
     }
-    this.dirtyInFlush = flush;
+    this.dirtyFlushNumber = flush;
     return true;
   }
 }
@@ -84,9 +84,9 @@ export class AuxRecord {
   readonly key: ByteKey;
   /** Null if deleted. Held by reference, so the caller must not modify it. */
   value: Uint8Array | null = null;
-  dirtyInFlush = 0;
-  batchedInFlush = 0;
-  frozen: { readonly value: Uint8Array | null } | null = null;
+  dirtyFlushNumber = 0;
+  batchedFlushNumber = 0;
+  atFlushStart: { readonly value: Uint8Array | null } | null = null;
   /** True if known not to be stored, so that deleting it before a flush needs no write. */
   isNew: boolean;
 
@@ -98,16 +98,16 @@ export class AuxRecord {
   }
 
   beginChange(flush: number): boolean {
-    if (this.dirtyInFlush === flush) return false;
-    if (this.dirtyInFlush !== 0 && this.batchedInFlush !== this.dirtyInFlush) {
-      this.frozen = { value: this.value };
+    if (this.dirtyFlushNumber === flush) return false;
+    if (this.dirtyFlushNumber !== 0 && this.batchedFlushNumber !== this.dirtyFlushNumber) {
+      this.atFlushStart = { value: this.value };
     }
-    this.dirtyInFlush = flush;
+    this.dirtyFlushNumber = flush;
     return true;
   }
 }
 
-/** `dirtyInFlush` of a record that was put and deleted between flushes. The flusher skips it. */
+/** `dirtyFlushNumber` of a record that was put and deleted between flushes. The flusher skips it. */
 export const CANCELED = -1;
 
 /** Identifies a collection generation to delete. `name` comes from `generationName`. */

@@ -261,9 +261,9 @@ const releaseElement = (job: ReleaseJob, item: DirtyElement): void => item.relea
 
 /** Writes a key's state as of the start of the flush, and updates the expiry index. */
 function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
-  const { meta, record } = item.frozen ?? item;
-  item.frozen = null;
-  item.batchedInFlush = flush;
+  const { meta, record } = item.atFlushStart ?? item;
+  item.atFlushStart = null;
+  item.batchedFlushNumber = flush;
   const { bucket, database, key } = item;
   const storagePrefix = prefixes[bucket] as StoragePrefix;
   const expiresAt = earliestExpiry(meta);

@@ -59,7 +59,7 @@ export class KeyOverlay implements CachedKeys {
 
   evict(cachedKey: CachedKey): void {
     if (!this.map.delete(cachedKey)) return;
-    assert(cachedKey.dirtyInFlush === 0, 'a dirty key must not be evicted');
+    assert(cachedKey.dirtyFlushNumber === 0, 'a dirty key must not be evicted');
     if (this.shard.detached || cachedKey.meta?.stats) return;
     this.shard.context.metaCache.put(this.salt, cachedKey, cachedKey.meta);
   }
@@ -114,8 +114,8 @@ export class KeyOverlay implements CachedKeys {
 
   /** Marks a key clean after a flush, unless it has changed again. */
   release(cachedKey: CachedKey, flush: number): void {
-    if (cachedKey.dirtyInFlush !== flush) return;
-    cachedKey.dirtyInFlush = 0;
+    if (cachedKey.dirtyFlushNumber !== flush) return;
+    cachedKey.dirtyFlushNumber = 0;
     this.shard.expiryIndex.onClean(cachedKey);
     if (!this.shard.pins.isPinned(cachedKey)) {
       this.evict(cachedKey);
@@ -143,7 +143,7 @@ export class KeyOverlay implements CachedKeys {
   transferTo(to: KeyOverlay | null, firstBucket: number): void {
     for (const cachedKey of this.map.removeFromBucket(firstBucket)) {
       // Clean keys can be reloaded. Pins do not transfer, because pin epochs are per shard.
-      if (to === null || cachedKey.dirtyInFlush === 0) continue;
+      if (to === null || cachedKey.dirtyFlushNumber === 0) continue;
       cachedKey.pinEpoch = 0;
       to.map.set(cachedKey);
     }

@@ -122,7 +122,7 @@ export class Pins {
   private release({ keys }: EpochPins, limit: number): number {
     const someKeys = keys.splice(-limit, limit);
     for (const record of someKeys) {
-      if (record.dirtyInFlush === 0 && !this.isPinned(record)) this.shard.keys.evict(record);
+      if (record.dirtyFlushNumber === 0 && !this.isPinned(record)) this.shard.keys.evict(record);
     }
     this.backlog -= someKeys.length;
     return someKeys.length;

@@ -70,7 +70,8 @@ function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
   for (const cachedKey of shard.keys.dirty) collect(cachedKey);
   for (const cachedKey of shard.keys.flushing) {
     // Skip keys that are already stored, or that changed again and were collected above.
-    if (cachedKey.dirtyInFlush !== 0 && cachedKey.dirtyInFlush !== nextFlush) collect(cachedKey);
+    if (cachedKey.dirtyFlushNumber !== 0 && cachedKey.dirtyFlushNumber !== nextFlush)
+      collect(cachedKey);
   }
   return found;
 }

@@ -20,7 +20,9 @@ export async function* streamTable(
   table: Table,
 ): AsyncGenerator<TableRecord> {
   const buckets = ownedBuckets(shard.descriptor);
-  const overlay = new Map(buckets.map((bucket) => [bucket, shard.aux.dirtyStates(table, bucket)]));
+  const overlay = new Map(
+    buckets.map((bucket) => [bucket, shard.aux.unflushedChanges(table, bucket)]),
+  );
   const snapshot = shard.context.store.snapshot();
   const iterator = iterateShard(shard.descriptor, snapshot, { readAheadBytes: READ_AHEAD_BYTES });
   const reader = new PrefixReader(iterator, PAGE_SIZE);
