@@ -44,8 +44,8 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: EVALUATOR,
-        find: 'this.#state = machine.state;',
-        replace: 'this.#state = machine.state; machine.state.proposed = this.#proposed;',
+        find: 'this.#state = stateMachine.state;',
+        replace: 'this.#state = stateMachine.state; stateMachine.state.proposed = this.#proposed;',
       },
       {
         file: 'src/kv/reader.ts',

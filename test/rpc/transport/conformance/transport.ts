@@ -154,8 +154,8 @@ export function transportConformance(name: string, createFixture: () => Fixture)
     });
 
     it('coalesces node heartbeats without losing the leadership list', async () => {
-      const leads = [{ group: groupId(3), term: term(5), replica: replicaId(8) }];
-      a.heartbeat(two, { node: one, wallMs: 10, clusterMs: 11, ledGroups: leads });
+      const ledGroups = [{ group: groupId(3), term: term(5), replica: replicaId(8) }];
+      a.heartbeat(two, { node: one, wallMs: 10, clusterMs: 11, ledGroups });
       a.heartbeat(two, { node: one, wallMs: 20, clusterMs: 21, ledGroups: null });
       a.flush();
       await until(
@@ -166,7 +166,7 @@ export function transportConformance(name: string, createFixture: () => Fixture)
         {
           kind: 'nodeHeartbeat',
           from: one,
-          nodeHeartbeat: { node: one, wallMs: 20, clusterMs: 21, leads },
+          nodeHeartbeat: { node: one, wallMs: 20, clusterMs: 21, ledGroups },
         },
       ]);
     });
