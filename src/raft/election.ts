@@ -109,8 +109,12 @@ export function onVoteRequest(
     core.vote === from ||
     (core.vote === null && !(core.role.name === 'follower' && core.role.leader !== null)) ||
     (isPreVote && term > core.term);
-  const granted = canVote && core.log.isUpToDate(message.lastTerm, message.lastIndex);
+  const isUpToDate = core.log.isUpToDate(message.lastTerm, message.lastIndex);
+  const granted = canVote && isUpToDate;
   sendVoteReply(core, message, granted);
+  // Both have lost the leader, and only this replica's log can win, so there is no reason to wait.
+  if (isPreVote && !isUpToDate && core.earlyPreVote !== null && core.role.name === 'follower')
+    maybeCampaign(core, { early: true, forced: false });
   if (granted && !isPreVote) {
     core.vote = from;
     core.electionElapsed = 0;

@@ -311,6 +311,14 @@ describe('early pre-vote after a lost leader connection', () => {
     expect(net.sent).toContainEqual(expect.stringMatching(/^pre-vote .* early$/));
   });
 
+  it('lets the follower with the longer log campaign as soon as the other does', () => {
+    const net = stableGroup().cut(1, 2).propose(1).isolate(1);
+    net.raft(2).connectionLost();
+    net.raft(3).connectionLost();
+    net.tick(2, 3);
+    expect(net.status(3).role).toBe('leader');
+  });
+
   it('is rejected by a follower that is still connected', () => {
     const net = stableGroup().cut(1, 3);
     net.raft(3).connectionLost();
