@@ -24,6 +24,7 @@ import { MergeApplier } from './merge-applier.js';
 import { MergeProposer } from './merge-proposer.js';
 import { NodeHealth } from './node-health.js';
 import { NodeHeartbeats } from './node-heartbeats.js';
+import { Outbox } from './outbox.js';
 import { PlacementReconciler } from './placement-reconciler.js';
 import { Quarantine } from './quarantine.js';
 import type { Replica } from './replica/replica.js';
@@ -80,7 +81,16 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.scheduler = new Scheduler(options, replicas, ticker, observer.onFatal);
     this.health = new NodeHealth(options);
     const { clusterClock, scheduler, health } = this;
-    const replicaContext = { ...options, clusterClock, ticker, scheduler, health, observer };
+    const outbox = new Outbox(clock, options.transport);
+    const replicaContext = {
+      ...options,
+      outbox,
+      clusterClock,
+      ticker,
+      scheduler,
+      health,
+      observer,
+    };
     this.heartbeats = new NodeHeartbeats(replicaContext, replicas, leaders);
 
     const context: RaftStoreContext = {
@@ -103,10 +113,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.splits = new SplitManager(context, this.lifecycle, this.#campaigns, this);
     this.merges = new MergeProposer(context);
     this.mergeApplier = new MergeApplier(context, this.lifecycle);
-    wal.setFrameListener(() => {
-      // Propose the writes that queued up while the frame was being written.
-      for (const replica of this.replicas.values()) if (replica.isLeader) replica.wakeIfNeeded();
-    });
+    wal.setFrameListener(() => scheduler.onFrameWritten());
   }
 
   readonly #observer: ReplicaObserver = {
@@ -217,6 +224,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     if (this.#context.limits.leaseReads) this.#context.ticker.catchUp();
     for (const peerMessage of messages) {
       const { group, message, payloads } = peerMessage;
+      this.#context.outbox.onMessage(from, peerMessage);
       if (this.splits.bufferIfPending(from, peerMessage)) continue;
       const replica = this.lifecycle.getOrCreate(from, peerMessage);
       if (replica === null || !this.quarantine.admitMessage(group, message.kind)) continue;
@@ -295,7 +303,7 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
     this.#context.ticker.stop();
     this.heartbeats.stop();
     for (const replica of this.replicas.values()) replica.stop();
-    this.#context.transport.flush();
+    this.#context.outbox.flushAll();
     this.scheduler.stop();
   }
 }

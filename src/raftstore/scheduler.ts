@@ -9,7 +9,7 @@
 import type { GroupId } from '../common/ids.js';
 import { SLICE_MS } from '../common/steps.js';
 import type { LogRecord } from '../storage/wal/log.js';
-import { ReadIndexBatcher } from './read-index-batcher.js';
+import { RoundBatcher } from './round-batcher.js';
 import type { Ticker } from './ticker.js';
 import type { RaftStoreOptions } from './types.js';
 
@@ -21,7 +21,8 @@ const PAUSE_MS = 100;
 const TASKS = -1 as GroupId;
 
 export class Scheduler {
-  readonly readBatcher: ReadIndexBatcher;
+  readonly readBatcher: RoundBatcher;
+  readonly writeBatcher: RoundBatcher;
   readonly #options: Pick<RaftStoreOptions, 'clock' | 'wal' | 'transport'>;
   readonly #replicas: ReadonlyMap<GroupId, { process(): void }>;
   readonly #ticker: Ticker;
@@ -29,6 +30,7 @@ export class Scheduler {
   /** What `write` has queued for the next WAL frame. */
   #writes: { readonly records: readonly LogRecord[]; readonly onDurable: () => void }[] = [];
   #mustSync = false;
+  #hasWaitedForFrame = false;
   #woken = new Set<GroupId>();
   /** Initially true, which suppresses runs until `start`. */
   #scheduled = true;
@@ -51,7 +53,8 @@ export class Scheduler {
     this.#replicas = replicas;
     this.#ticker = ticker;
     this.#onReplicaFatal = onReplicaFatal;
-    this.readBatcher = new ReadIndexBatcher(options.clock, (group) => this.wake(group));
+    this.readBatcher = new RoundBatcher(options.clock, () => this.#scheduleRounds());
+    this.writeBatcher = new RoundBatcher(options.clock, () => this.#scheduleRounds());
   }
 
   /** Call once all replicas are open. Applying a split earlier could create its child twice. */
@@ -70,6 +73,24 @@ export class Scheduler {
   /** Schedules the group's replica for the next run. */
   wake(group: GroupId): void {
     this.#woken.add(group);
+    this.#ticker.resumeFullRate();
+    this.#schedule();
+  }
+
+  /** Call after each WAL frame. Lets the writes that queued up meanwhile be proposed. */
+  onFrameWritten(): void {
+    this.#hasWaitedForFrame = this.writeBatcher.isDue;
+    this.#scheduleRounds();
+  }
+
+  /** Writes wait for one frame at most, since other groups' followers may keep the WAL busy. */
+  get #mayPropose(): boolean {
+    return this.writeBatcher.isDue && (this.#hasWaitedForFrame || !this.#options.wal.busy);
+  }
+
+  #scheduleRounds(): void {
+    if (this.#running) return;
+    if (!this.readBatcher.isDue && !this.#mayPropose) return;
     this.#ticker.resumeFullRate();
     this.#schedule();
   }
@@ -130,14 +151,18 @@ export class Scheduler {
     this.#scheduled = false;
     if (this.#stopped) return;
     this.#running = true;
-    this.readBatcher.beginIteration();
     const woken = this.#woken;
     this.#woken = new Set();
     for (const group of woken) this.#process(group);
+    // Rounds start last, so that they include the requests that the completed ones have unblocked.
+    this.readBatcher.startIfDue(this.#process);
+    if (this.#mayPropose) this.writeBatcher.startIfDue(this.#process);
+    this.#hasWaitedForFrame = false;
     this.#running = false;
     this.#busyMs = 0;
     this.#options.transport.flush();
     if (this.#writes.length > 0) this.#writeFrame();
+    this.#scheduleRounds();
   }
 
   /** Group commit: writes all groups' records as one frame, with at most one sync. */
@@ -153,7 +178,7 @@ export class Scheduler {
     });
   }
 
-  #process(group: GroupId): void {
+  readonly #process = (group: GroupId): void => {
     this.#chargedUntil = this.#options.clock.monotonic();
     while (group === TASKS && this.#tasks.length > 0 && !this.postponeCommands(group))
       this.#tasks.shift()?.();
@@ -164,7 +189,7 @@ export class Scheduler {
     }
     this.#chargeProcessing(group);
     this.#chargedUntil = null;
-  }
+  };
 
   #chargeProcessing(group: GroupId): void {
     if (this.#chargedUntil === null) return;

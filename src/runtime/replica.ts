@@ -140,7 +140,7 @@ export class RuntimeReplica {
       compact: () => this.#compact(),
       fail: this.#fail,
     };
-    this.#sender = new MessageSender(io, replica, this.#cache);
+    this.#sender = new MessageSender({ wal: log, outbox: transport }, replica, this.#cache);
     this.#readyQueue = new ReadyQueue(this.#raft, (message) => this.#sender.send(message));
   }
 

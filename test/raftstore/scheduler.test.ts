@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { GroupId } from '../../src/common/ids.js';
+import { type GroupId, groupId } from '../../src/common/ids.js';
 import { Scheduler } from '../../src/raftstore/scheduler.js';
 import { manualClock } from '../support/manual-clock.js';
 
@@ -19,7 +19,7 @@ function start(commandMs: number) {
     },
   });
   const scheduler: Scheduler = new Scheduler(
-    { clock, transport: { flush: () => undefined } } as never,
+    { clock, wal: { busy: false }, transport: { flush: () => undefined } } as never,
     new Map(groups.map((group) => [group, replica(group)])),
     { resumeFullRate: () => undefined } as never,
     (_, error) => expect.fail(String(error)),
@@ -64,4 +64,26 @@ it('lets slow commands from outside the replicas take turns with them', async ()
   expect(executed).toEqual([7, 1, 8, 1, 9]);
   await expect(results.pop()).rejects.toThrow('failed');
   expect(await Promise.all(results)).toEqual([7, 8]);
+});
+
+it('proposes after one WAL frame, even if the next has already started', () => {
+  const clock = manualClock();
+  const group = groupId(1);
+  let proposals = 0;
+  const process = () => void (scheduler.writeBatcher.mayStart(group, 1) && proposals++);
+  const scheduler: Scheduler = new Scheduler(
+    { clock, wal: { busy: true }, transport: { flush: () => undefined } } as never,
+    new Map([[group, { process }]]),
+    { resumeFullRate: () => undefined } as never,
+    (_, error) => expect.fail(String(error)),
+  );
+  scheduler.start();
+  for (const frames of [0, 1]) {
+    scheduler.wake(group);
+    clock.runDeferred();
+    expect(proposals).toBe(frames);
+    scheduler.onFrameWritten();
+    clock.runDeferred();
+    expect(proposals).toBe(frames + 1);
+  }
 });

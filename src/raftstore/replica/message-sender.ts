@@ -9,6 +9,7 @@ import { EMPTY_BYTES } from '../../common/bytes.js';
 import type { LogIndex, NodeId, ReplicaId } from '../../common/ids.js';
 import type { Message, MessageOf } from '../../raft/types.js';
 import type { LogEntry } from '../../storage/wal/log.js';
+import type { Outbox } from '../outbox.js';
 import type { EntryCache } from './entry-cache.js';
 import type { ReplicaContext, ReplicaHandle } from './types.js';
 
@@ -18,8 +19,12 @@ type SendingReplica = Pick<
   'group' | 'raft' | 'stopped' | 'nodeForReplica' | 'sendSnapshot' | 'wake' | 'compact' | 'fail'
 >;
 
+interface SenderContext extends Pick<ReplicaContext, 'wal'> {
+  readonly outbox: Pick<Outbox, 'send'>;
+}
+
 export class MessageSender {
-  readonly #context: Pick<ReplicaContext, 'wal' | 'transport'>;
+  readonly #context: SenderContext;
   readonly #replica: SendingReplica;
   readonly #cache: EntryCache;
   /**
@@ -28,18 +33,15 @@ export class MessageSender {
    */
   readonly #queuedAppends = new Map<ReplicaId, MessageOf<'append'>[]>();
 
-  constructor(
-    context: Pick<ReplicaContext, 'wal' | 'transport'>,
-    replica: SendingReplica,
-    cache: EntryCache,
-  ) {
+  constructor(context: SenderContext, replica: SendingReplica, cache: EntryCache) {
     this.#context = context;
     this.#replica = replica;
     this.#cache = cache;
   }
 
-  send(message: Message): void {
-    const { transport } = this.#context;
+  /** @param mayWait - See `Outbox.send`. */
+  send(message: Message, mayWait = false): void {
+    const { outbox } = this.#context;
     const { group } = this.#replica;
     const node = this.#replica.nodeForReplica(message.to);
     if (node === null) return;
@@ -48,12 +50,12 @@ export class MessageSender {
       return;
     }
     if (message.kind !== 'append') {
-      transport.send(node, { group, message, payloads: [] });
+      outbox.send(node, { group, message, payloads: [] }, mayWait);
       return;
     }
     const queued = this.#queuedAppends.get(message.to);
     const payloads = queued === undefined ? this.#cachedPayloads(message) : null;
-    if (payloads !== null) transport.send(node, { group, message, payloads });
+    if (payloads !== null) outbox.send(node, { group, message, payloads }, mayWait);
     else if (queued !== undefined) queued.push(message);
     else this.#readBack(node, message);
   }
@@ -104,7 +106,7 @@ export class MessageSender {
         raft.reportUnreachable(member);
         break;
       }
-      this.#context.transport.send(node, { group, message: append, payloads });
+      this.#context.outbox.send(node, { group, message: append, payloads });
       this.#replica.wake();
     }
     this.#queuedAppends.delete(member);

@@ -3,7 +3,6 @@
  * are submitted to Raft in batches and completed as entries are applied.
  */
 
-import { isBatchLargeEnough } from '../../common/adaptive-batcher.js';
 import type { EpochMs, LogIndex, MonoMs } from '../../common/ids.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
 import { growsData, isRequest } from '../../kv/operation.js';
@@ -67,8 +66,8 @@ export class PendingRequests {
       this.loadSampler.record(pending.work);
     }
     this.#writes ??= new WriteQueue(this.#context, this.#replica, stateMachine);
-    if (this.#writes.add(pending)) this.#replica.wake();
-    else pending.done({ kind: 'refused', code: 'OVERLOADED' });
+    if (!this.#writes.add(pending)) pending.done({ kind: 'refused', code: 'OVERLOADED' });
+    else if (this.#writes.hasWork) this.#replica.wake();
   }
 
   pauseWrites(): WritePause | null {
@@ -86,8 +85,8 @@ export class PendingRequests {
     this.#readCount++;
     this.loadSampler.record(pending.work);
     if (this.#reads.tryStaleRead(pending)) return;
-    if (this.#reads.add(pending)) this.#replica.wake();
-    else pending.done({ kind: 'refused', code: 'OVERLOADED' });
+    if (!this.#reads.add(pending)) pending.done({ kind: 'refused', code: 'OVERLOADED' });
+    else if (this.#reads.hasWork) this.#replica.wake();
   }
 
   proposeMeta(pending: PendingMeta): void {
@@ -126,7 +125,7 @@ export class PendingRequests {
     };
     const now = Math.max(clusterClock.now(), writes?.stateMachine.clusterTime ?? 0) as EpochMs;
     if (writes !== null) {
-      if (this.#shouldEvaluate(writes) && !scheduler.postponeCommands(group))
+      if (writes.requestTurn() && !scheduler.postponeCommands(group))
         writes.evaluate({
           now,
           wallOffsetMs: clusterClock.wallOffsetMs,
@@ -135,15 +134,6 @@ export class PendingRequests {
       if (!writes.propose(propose)) return;
     }
     if (this.#internal.hasWork) this.#internal.propose(now, propose);
-  }
-
-  /** Lets the next batch grow while the WAL is busy or earlier entries are uncommitted. */
-  #shouldEvaluate(writes: WriteQueue): boolean {
-    const { wal, limits } = this.#context;
-    const { waiting, waitingBytes, entriesInFlight, writesInFlight } = writes;
-    if (waitingBytes >= limits.maxBatchBytes) return true;
-    if (wal.busy || entriesInFlight >= limits.maxEntriesInFlight) return false;
-    return isBatchLargeEnough(waiting, writesInFlight);
   }
 
   /** Whether any request is waiting for `submit`. */

@@ -28,8 +28,8 @@ interface Round {
   reads: readonly PendingRead[];
   /** The round's index covers every write acknowledged before this time. */
   readonly startedAt: MonoMs;
-  /** The batch number returned by `startRound`. */
-  readonly batch: number;
+  /** The number of reads at the start. */
+  readonly size: number;
 }
 
 interface ParkedRead {
@@ -66,10 +66,11 @@ export class ReadQueue {
     this.#internal = internal;
   }
 
+  /** Whether `submit` would start a round now. If it is too early, the group joins the next batch. */
   get hasWork(): boolean {
     if (this.#waiting.length === 0 || this.#rounds.size >= this.#context.limits.maxReadRounds)
       return false;
-    return this.#context.scheduler.readBatcher.canStartRound(this.#replica.group);
+    return this.#context.scheduler.readBatcher.mayStart(this.#replica.group, this.#waiting.length);
   }
 
   /** Runs a stale read if the local state is fresh enough. Returns false if it must be queued. */
@@ -120,8 +121,8 @@ export class ReadQueue {
     ] as const) {
       if (reads.length === 0) continue;
       const context = this.#nextContext++;
-      const batch = this.#context.scheduler.readBatcher.startRound(reads.length);
-      this.#rounds.set(context, { reads, startedAt, batch });
+      this.#context.scheduler.readBatcher.onStarted(reads.length);
+      this.#rounds.set(context, { reads, startedAt, size: reads.length });
       // The lease is measured in ticks, so it may have expired if ticks are overdue.
       const useLease = mode === 'lease' && this.#context.ticker.upToDate;
       this.#replica.raft.readIndex(context, useLease ? 'lease' : 'confirmed');
@@ -132,7 +133,7 @@ export class ReadQueue {
     const round = this.#rounds.get(state.context);
     if (round === undefined) return;
     this.#rounds.delete(state.context);
-    this.#context.scheduler.readBatcher.endRound(round.batch);
+    this.#context.scheduler.readBatcher.onEnded(round.size);
     const { reads, startedAt } = round;
     if (state.outcome === 'lost') {
       for (const read of reads) read.done({ kind: 'not-leader' });
@@ -307,8 +308,7 @@ export class ReadQueue {
       ...this.#confirmed.flatMap((confirmed) => confirmed.reads),
     ];
     this.#waiting = [];
-    for (const { batch } of this.#rounds.values())
-      this.#context.scheduler.readBatcher.endRound(batch);
+    for (const { size } of this.#rounds.values()) this.#context.scheduler.readBatcher.onEnded(size);
     this.#rounds.clear();
     this.#confirmed = [];
     this.#freshAsOf = null;

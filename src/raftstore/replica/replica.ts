@@ -258,8 +258,11 @@ export class Replica implements ReplicaHandle {
       this.#requests.submit(this.#cacheEntry);
       if (shouldApply) this.#applier.run();
       while (this.raft.hasReady()) {
-        this.#onReady(this.raft.ready());
-        if (shouldApply) this.#applier.run();
+        const ready = this.raft.ready();
+        this.#onReady(ready);
+        // The WAL write starts when this run ends. Applying in the next overlaps with the sync.
+        if (ready.mustSync && this.#applier.hasWork) this.wake();
+        else if (shouldApply) this.#applier.run();
       }
     } finally {
       this.#processing = false;
@@ -284,7 +287,8 @@ export class Replica implements ReplicaHandle {
   #onReady(ready: Ready): void {
     if (ready.softState !== null) this.#onSoftState(ready.softState);
     const entries = ready.entries.map((meta) => this.#cache.take(meta));
-    for (const message of ready.messages) this.#sender.send(message);
+    const spare = this.#context.outbox.findSpare(ready.messages, this.descriptor);
+    for (const message of ready.messages) this.#sender.send(message, spare.includes(message));
     const records = toWalRecords(ready, this, entries, (keepsAbove) =>
       this.#acceptSnapshot(keepsAbove),
     );

@@ -12,6 +12,7 @@ import type { AppliedSplit, CommittedEntry, StateMachine } from '../../kv/state-
 import type { Raft, SoftState } from '../../raft/types.js';
 import type { ClusterClock } from '../cluster-clock.js';
 import type { NodeHealth } from '../node-health.js';
+import type { Outbox } from '../outbox.js';
 import type { Scheduler } from '../scheduler.js';
 import type { Ticker } from '../ticker.js';
 import type { RaftStoreOptions } from '../types.js';
@@ -81,6 +82,7 @@ export interface ReplicaContext extends RaftStoreOptions {
   readonly clusterClock: ClusterClock;
   readonly ticker: Ticker;
   readonly scheduler: Scheduler;
+  readonly outbox: Outbox;
   readonly health: NodeHealth;
   readonly observer: ReplicaObserver;
 }

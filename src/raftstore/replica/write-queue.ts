@@ -112,26 +112,21 @@ export class WriteQueue {
     this.#barrier = replica.raft.status().lastIndex;
   }
 
-  get waiting(): number {
-    return this.#waiting.length;
-  }
-
-  get waitingBytes(): number {
-    return this.#waitingBytes;
-  }
-
+  /** Whether `evaluate` or `propose` would make progress now. See `requestTurn`. */
   get hasWork(): boolean {
-    return this.#unproposed.length > 0 || (this.#waiting.length > 0 && this.#canEvaluate);
+    return this.#unproposed.length > 0 || this.requestTurn();
   }
 
-  /** Number of proposed entries whose outcome is not known yet. */
-  get entriesInFlight(): number {
-    return this.#inFlight.length;
-  }
-
-  /** Number of writes in those entries. */
-  get writesInFlight(): number {
-    return this.#inFlight.reduce((sum, { requests }) => sum + requests.length, 0);
+  /**
+   * Returns false while the next entry should grow, because earlier ones are in flight. The group
+   * then joins the node's next batch of rounds.
+   */
+  requestTurn(): boolean {
+    const { limits, scheduler } = this.#context;
+    if (this.#waiting.length === 0 || !this.#canEvaluate) return false;
+    if (this.#waitingBytes >= limits.maxBatchBytes) return true;
+    if (this.#inFlight.length >= limits.maxEntriesInFlight) return false;
+    return scheduler.writeBatcher.mayStart(this.#replica.group, this.#waiting.length);
   }
 
   /** Returns false if the queue is full. */
@@ -206,6 +201,7 @@ export class WriteQueue {
       entry.id = proposal;
       this.#unproposed.shift();
       this.#inFlight.push(entry);
+      this.#context.scheduler.writeBatcher.onStarted(entry.requests.length);
       if (endsWithClear(entry)) this.setBarrier(proposal.index);
     }
     return true;
@@ -216,6 +212,7 @@ export class WriteQueue {
     if (entry?.id?.index !== index) return;
     assert(entry.id.term === term, "a leader's entries cannot be overwritten during its term");
     this.#inFlight.shift();
+    this.#context.scheduler.writeBatcher.onEnded(entry.requests.length);
     this.#proposedBytes -= entry.bytes;
     for (const batch of entry.batches) this.#evaluator.onApplied(batch);
     entry.requests.forEach((pending, i) => {
@@ -233,6 +230,7 @@ export class WriteQueue {
       ...this.#waiting.splice(0),
     ];
     const proposed = this.#inFlight.splice(0).flatMap(({ requests }) => requests);
+    this.#context.scheduler.writeBatcher.onEnded(proposed.length);
     for (const pending of unproposed) pending?.done({ kind: 'not-leader' });
     for (const pending of proposed) pending?.done({ kind: 'outcome-unknown' });
   }

@@ -46,7 +46,7 @@ function setup(stored: {
   const cache = new EntryCache(1000);
   for (const cached of stored.cached ?? []) cache.put(cached);
   const context = {
-    transport: {
+    outbox: {
       send: (_node: NodeId, { payloads }: { payloads: Uint8Array[] }) =>
         calls.push(`send ${payloads.map((bytes) => bytes[0]).join(',')}`),
     },

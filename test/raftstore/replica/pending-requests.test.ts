@@ -1,5 +1,7 @@
 /** A leader's write path on a real state machine, with a Raft log that the test controls. */
+
 import { describe, expect, it } from 'vitest';
+import { isBatchLargeEnough } from '../../../src/common/adaptive-batcher.js';
 import { groupId, logIndex, type MonoMs } from '../../../src/common/ids.js';
 import { MAX_VALUE_BYTES, PROBE_DATABASE } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';
@@ -26,6 +28,13 @@ async function openLeader(maxEntriesInFlight = 100) {
   };
   const clusterClock = { now: () => driver.time++, wallOffsetMs: 0, trusted: true };
   const health = { diskSpaceLow: false };
+  const writeBatcher = {
+    inFlight: 0,
+    mayStart: (_group: number, queued: number): boolean =>
+      isBatchLargeEnough(queued, writeBatcher.inFlight),
+    onStarted: (writes: number) => (writeBatcher.inFlight += writes),
+    onEnded: (writes: number) => (writeBatcher.inFlight -= writes),
+  };
   const requests = new PendingRequests(
     {
       clusterClock,
@@ -33,7 +42,6 @@ async function openLeader(maxEntriesInFlight = 100) {
       clock: { monotonic: () => 0 },
       keyspaceEvents: () => 0,
       clusterVersion: () => 0,
-      wal: { busy: false },
       limits: {
         maxWaitingRequests: 100,
         maxWaitingBytes: 10_000,
@@ -41,7 +49,7 @@ async function openLeader(maxEntriesInFlight = 100) {
         maxBatchCommands: 100,
         maxEntriesInFlight,
       },
-      scheduler: { postponeCommands: () => false },
+      scheduler: { postponeCommands: () => false, writeBatcher },
     } as never,
     {
       group: groupId(1),
@@ -78,7 +86,18 @@ async function openLeader(maxEntriesInFlight = 100) {
     }
     return results.splice(0);
   };
-  return { driver, requests, raft, clusterClock, health, unapplied, results, submit, drain };
+  return {
+    driver,
+    requests,
+    raft,
+    writeBatcher,
+    clusterClock,
+    health,
+    unapplied,
+    results,
+    submit,
+    drain,
+  };
 }
 
 describe('a leader', () => {
@@ -92,6 +111,17 @@ describe('a leader', () => {
     expect(unapplied).toHaveLength(1);
     raft.isOverloaded = false;
     expect(await drain()).toEqual(['1', '2', '3']);
+  });
+
+  it('tells the batcher when writes are applied or abandoned', async () => {
+    const { requests, writeBatcher, submit, drain } = await openLeader();
+    submit(INCR, INCR);
+    expect(writeBatcher.inFlight).toBe(2);
+    await drain();
+    submit(INCR);
+    expect(writeBatcher.inFlight).toBe(1);
+    requests.onLeadershipLost();
+    expect(writeBatcher.inFlight).toBe(0);
   });
 
   it('evaluates only after applying the entries of earlier terms', async () => {

@@ -51,9 +51,9 @@ function setup() {
       chargeCommand: () => undefined,
       runCommand: async <T>(work: () => T) => work(),
       readBatcher: {
-        canStartRound: () => state.canStartRound,
-        startRound: (reads: number) => state.rounds.push(`begins ${reads}`),
-        endRound: (batch: number) => state.rounds.push(`ends ${batch}`),
+        mayStart: () => state.canStartRound,
+        onStarted: (reads: number) => state.rounds.push(`begins ${reads}`),
+        onEnded: (reads: number) => state.rounds.push(`ends ${reads}`),
       },
     },
   };
@@ -151,11 +151,11 @@ describe('linearizable reads', () => {
     begin();
     expect(state.rounds).toEqual(['begins 2']);
     queue.onReadState({ context: 1, outcome: 'ok', index: logIndex(10) });
-    expect(state.rounds).toEqual(['begins 2', 'ends 1']);
+    expect(state.rounds).toEqual(['begins 2', 'ends 2']);
     read('c');
     begin();
     queue.rejectAll();
-    expect(state.rounds.slice(2)).toEqual(['begins 1', 'ends 3']);
+    expect(state.rounds.slice(2)).toEqual(['begins 1', 'ends 1']);
   });
 
   it('wait until their read index is applied', () => {

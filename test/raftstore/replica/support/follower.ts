@@ -151,6 +151,7 @@ export class Follower {
     const now = () => 0 as EpochMs;
     const mayLead = () => !this.diskStalled;
     const saturated = () => this.saturated;
+    const batcher = { mayStart: () => true, onStarted: noop, onEnded: noop };
     const observer: Partial<ReplicaObserver> = {
       onSoftState: noop,
       isMergeBlocked: () => this.mergeBlocked,
@@ -174,7 +175,8 @@ export class Follower {
           for (const record of records) this.#storeRecord(record);
           this.#writes.push(onDurable);
         },
-        readBatcher: { canStartRound: () => true, startRound: () => 0, endRound: noop },
+        readBatcher: batcher,
+        writeBatcher: batcher,
       },
       limits: { ...LIMITS, ...limits },
       wal: {
@@ -197,7 +199,8 @@ export class Follower {
           return mayLead();
         },
       },
-      transport: {
+      outbox: {
+        findSpare: () => [],
         send: (_node: number, sent: { message: Message }) => void this.sent.push(sent.message),
       },
       observer,

@@ -1,0 +1,64 @@
+/**
+ * Makes all groups on a node start their rounds together, so that they share messages and syncs. A
+ * round is a proposal or a ReadIndex request, and costs about the same however few requests it
+ * carries. While many requests are in flight, new ones therefore wait until they form a batch of
+ * similar size (see `AdaptiveBatcher`).
+ */
+import { AdaptiveBatcher } from '../common/adaptive-batcher.js';
+import type { Clock } from '../common/clock.js';
+import type { GroupId } from '../common/ids.js';
+
+export class RoundBatcher {
+  readonly #batcher: AdaptiveBatcher;
+  readonly #schedule: () => void;
+  /** The number of requests that each waiting group has queued, and their sum. */
+  #waiting = new Map<GroupId, number>();
+  #queued = 0;
+  #inFlight = 0;
+  #isOpen = false;
+  /** Whether the waiting groups should start their rounds. */
+  isDue = false;
+
+  /** @param schedule - Called when a batch is due. Must lead to a call of `startIfDue`. */
+  constructor(clock: Clock, schedule: () => void) {
+    this.#batcher = new AdaptiveBatcher(clock, () => this.#check());
+    this.#schedule = schedule;
+  }
+
+  /** Whether a group with `queued` requests may start a round now. If not, it joins the next batch. */
+  mayStart(group: GroupId, queued: number): boolean {
+    if (this.#isOpen) return true;
+    this.#queued += queued - (this.#waiting.get(group) ?? 0);
+    this.#waiting.set(group, queued);
+    this.#check();
+    return false;
+  }
+
+  onStarted(requests: number): void {
+    this.#inFlight += requests;
+  }
+
+  /** Must follow every `onStarted`, also if the round was lost. */
+  onEnded(requests: number): void {
+    this.#inFlight -= requests;
+    this.#check();
+  }
+
+  /** If a batch is due, calls `start` for each of its groups, during which `mayStart` is true. */
+  startIfDue(start: (group: GroupId) => void): void {
+    if (!this.isDue) return;
+    const groups = this.#waiting;
+    this.#waiting = new Map();
+    this.#queued = 0;
+    this.isDue = false;
+    this.#isOpen = true;
+    for (const group of groups.keys()) start(group);
+    this.#isOpen = false;
+  }
+
+  #check(): void {
+    if (this.isDue || this.#waiting.size === 0) return;
+    this.isDue = this.#batcher.shouldFlush(this.#queued, this.#inFlight);
+    if (this.isDue) this.#schedule();
+  }
+}
