@@ -22,9 +22,10 @@ import {
 import { KeyMetaCache, mix } from './key-meta-cache.js';
 
 /**
- * The filter gets an eighth of the cache budget: it needs 16 bits per key, the metadata cache 448.
+ * The filter's share of the cache budget. A key needs 16 bits here and 448 in the metadata cache, so
+ * the default covers three million keys, and caches 190,000.
  */
-const FILTER_BUDGET_DIVISOR = 8;
+const FILTER_SHARE = 3 / 8;
 const DEFAULT_BYTES = 16 * 1024 * 1024;
 const TWO_32 = 2 ** 32;
 
@@ -101,7 +102,7 @@ export function createKeyCaches(
   nextPrefix: number,
 ): { readonly metaCache: KeyMetaCache; readonly keyFilter: KeyFilter } {
   const bytes = keyCacheBytes ?? DEFAULT_BYTES;
-  const filterBytes = Math.floor(bytes / FILTER_BUDGET_DIVISOR);
+  const filterBytes = Math.floor(bytes * FILTER_SHARE);
   return {
     metaCache: new KeyMetaCache(bytes - filterBytes, hashSeed),
     keyFilter: new KeyFilter(filterBytes, nextPrefix),
