@@ -20,11 +20,11 @@ const DUPLICATE_SIGNAL_MS = 1000;
 const LOG_FLUSH_MS = 300;
 
 /**
- * Lets the heap grow fourfold between full collections. V8 otherwise lowers the factor when GC is
- * expensive, and buffers count toward it: a node with a 20 MB heap receiving 1 MiB values collected
- * ten times per second and spent half its CPU on it.
+ * Fixes how far the heap grows between full collections. Garbage also keeps buffers alive: at V8's
+ * usual 300%, a node under write load holds a third more memory. V8 would also lower the percentage
+ * when GC is expensive, and then collect ten times per second while receiving 1 MiB values.
  */
-const HEAP_GROWTH = '--heap-growing-percent=300';
+const HEAP_GROWTH = '--heap-growing-percent=120';
 
 type ExitReason =
   | { readonly kind: 'signal'; readonly signal: 'SIGTERM' | 'SIGINT' | 'SIGHUP' }
