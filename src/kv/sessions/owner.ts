@@ -11,7 +11,13 @@ export const OWNER_BYTES = 6;
 const hash = (text: string, bytes: number): string =>
   createHash('sha256').update(text).digest().toString('latin1', 0, bytes);
 
-export const ownerOf = (session: string): string => session.slice(0, OWNER_BYTES);
+/** A write asks several times, and V8 would hash each new string again to look it up. */
+let last = { session: '', owner: '' };
+
+export function ownerOf(session: string): string {
+  if (session !== last.session) last = { session, owner: session.slice(0, OWNER_BYTES) };
+  return last.owner;
+}
 
 /** Maps a session ID into an owner's namespace, which no other owner's IDs can reach. */
 export const scopeSession = (ownerName: string, session: string): string =>

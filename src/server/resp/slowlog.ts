@@ -174,7 +174,8 @@ const REDACTED = Buffer.from('(redacted)');
 
 /** Redacts passwords from the arguments shown by MONITOR and SLOWLOG. */
 export function redactSecrets({ spec }: CommandInfo, args: Args): Args {
+  if (spec.secrets === undefined) return args;
   // A set keeps this linear: AUTH accepts any number of arguments, all of them secret.
-  const secrets = new Set(spec.secrets?.(args));
+  const secrets = new Set(spec.secrets(args));
   return secrets.size === 0 ? args : args.map((arg, i) => (secrets.has(i) ? REDACTED : arg));
 }
