@@ -12,7 +12,10 @@ import type { Sessions } from './sessions/sessions.js';
 import { NONE } from './txn/txn.js';
 import type { WatchHistory } from './watch/history.js';
 
-/** Lists the keys to load first. The store needs their old metadata to update its counters. */
+/**
+ * Lists the keys to load first. The store needs their old metadata to update its counters, and reads
+ * it unless `KeyWrite.previous` serves as `PrefetchRequest.previous`.
+ */
 export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[] {
   const requests: PrefetchRequest[] = [];
   for (const { writes } of batches) {

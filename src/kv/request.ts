@@ -228,6 +228,12 @@ export const toKeyRef = ({ database, key }: NamedKey): KeyRef => ({
 export const declaredKeys = (request: Request): readonly KeyRef[] =>
   Array.from(namedKeys(request), toKeyRef);
 
+/** Whether a command replaces or removes its keys without reading their values. */
+export function isBlindWrite({ spec, args }: CommandRequest): boolean {
+  const flags = spec.keyFlags?.(args) ?? spec.keys?.flags ?? [];
+  return spec.keys?.otherKeyFlags === undefined && (flags.includes('OW') || flags.includes('RM'));
+}
+
 /** Returns the buckets that a shard must cover, or null if it does not own them all. */
 export function coveredBuckets(
   requested: BucketRange | undefined,

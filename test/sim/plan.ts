@@ -42,6 +42,8 @@ export interface Plan {
   readonly faultPhaseMs: number;
   /** Records deleted per GC batch. */
   readonly gcBatchSize: number;
+  /** From this many keys on, blind writes wait for background reads. */
+  readonly largeStoreKeys: number;
   /** Enables the balancer. Placement and splits then go through the metadata group only. */
   readonly balanced: boolean;
   /** Assigns leaders round-robin instead of together, unless the metadata names one. */
@@ -79,6 +81,8 @@ export function randomPlan(rng: Rng): Plan {
     idle: hasIdlePeriods ? { periodMs: 12_000, forMs: 6_000 } : null,
     faultPhaseMs: 30_000,
     gcBatchSize: rng.pick([1, 3, 8, 1000]),
+    // Reuses an independent choice, since drawing another would change every seed.
+    largeStoreKeys: maxAppendBytes === 16 * KIB ? 1 : Infinity,
     balanced: false,
     spreadLeaders: true,
     cpuMsPerWrite: 0,

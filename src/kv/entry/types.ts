@@ -1,4 +1,5 @@
 /** Payloads of Raft log entries. See `codec.ts` for the encoding. */
+
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs, NodeId, ReplicaId, Revision } from '../../common/ids.js';
 import type { RecordedResult } from '../../common/reply.js';
@@ -7,6 +8,7 @@ import type { BucketRange } from '../../common/shard/descriptor.js';
 import type { CommitMergeRequest, MergeStepRequest } from '../../common/shard/merge.js';
 import type { SplitRequest } from '../../common/shard/split.js';
 import type { ConfChange } from '../../raft/types.js';
+import type { KeyMeta } from '../../storage/store/types.js';
 
 /** The new state of one key. */
 export interface KeyWrite {
@@ -23,6 +25,11 @@ export interface KeyWrite {
   readonly collection: CollectionWrite | null;
   /** Another key of this batch takes over the elements that this key had. */
   readonly elementsMoved: boolean;
+  /**
+   * The key's metadata before this entry, or null if it did not exist, so that replicas need not read
+   * it. Undefined for a collection, and if the leader had not applied the key's last write yet.
+   */
+  readonly previous?: KeyMeta | null | undefined;
 }
 
 /** Carries the resulting totals, so that replicas can write the elements without reading them. */
@@ -132,10 +139,10 @@ export type EntryPayload =
  * The highest entry version this build can apply. A replica stops at an entry with a higher one. A
  * version is written only once the cluster version shows that every node supports it.
  */
-export const ENTRY_VERSION = 4;
+export const ENTRY_VERSION = 5;
 
 /** The oldest apply version that this build supports. */
-export const MIN_ENTRY_VERSION = 4;
+export const MIN_ENTRY_VERSION = 5;
 
 /**
  * Thrown for an entry written by a newer version of rkv. The replica must stop: skipping the entry

@@ -4,6 +4,7 @@ import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/
 import { EMPTY_BYTES, type Patch } from '../../common/bytes.js';
 import { type EpochMs, epochMs, revision } from '../../common/ids.js';
 import { replyBytes } from '../../common/reply.js';
+import type { KeyMeta } from '../../storage/store/types.js';
 import { readRecorded, writeReply } from './reply.js';
 import { RequestIdReader, RequestIdWriter } from './request-ids.js';
 import type {
@@ -26,6 +27,8 @@ const HAS_WATCH_USER = 8;
 const PATCHED = 1;
 const COLLECTION = 2;
 const ELEMENTS_MOVED = 4;
+const WAS_ABSENT = 8;
+const HAS_PREVIOUS = 16;
 
 // Operations on an element.
 const DELETE = 0;
@@ -40,8 +43,8 @@ export function batchBytes({ replies, writes, clears, step, watch }: WriteBatch)
   if (watch !== undefined)
     bytes += watch.selectors.reduce((sum, { length }) => sum + 4 + length, 0);
   for (const { reply } of replies) bytes += 32 + replyBytes(reply);
-  for (const { key, value, patches, collection } of writes) {
-    bytes += 20 + key.length;
+  for (const { key, value, patches, collection, previous } of writes) {
+    bytes += 20 + key.length + (previous ? 48 : 0);
     if (patches === null) bytes += value.length;
     else for (const patch of patches) bytes += 8 + patch.bytes.length;
     if (collection === null) continue;
@@ -153,9 +156,13 @@ const readPatch = (reader: ByteReader): Patch => ({
 });
 
 function writeKey(out: ByteWriter, write: KeyWrite): void {
-  const { patches, collection, elementsMoved } = write;
+  const { patches, collection, elementsMoved, previous } = write;
   out.byte(
-    (patches ? PATCHED : 0) | (collection ? COLLECTION : 0) | (elementsMoved ? ELEMENTS_MOVED : 0),
+    (patches ? PATCHED : 0) |
+      (collection ? COLLECTION : 0) |
+      (elementsMoved ? ELEMENTS_MOVED : 0) |
+      (previous === null ? WAS_ABSENT : 0) |
+      (previous ? HAS_PREVIOUS : 0),
   );
   out.byte(write.bucket);
   out.byte(write.database);
@@ -171,11 +178,37 @@ function writeKey(out: ByteWriter, write: KeyWrite): void {
     }
   }
   if (collection !== null) writeCollection(out, collection);
+  if (previous) writePrevious(out, previous);
+}
+
+function writePrevious(out: ByteWriter, meta: KeyMeta): void {
+  out.byte(meta.type);
+  out.byte(meta.flags);
+  out.varint(meta.revision);
+  out.varint(meta.created);
+  out.optionalVarint(meta.expiresAt);
+  out.varint(meta.size);
+  out.varint(meta.crc);
+}
+
+function readPrevious(reader: ByteReader, flags: number): KeyWrite['previous'] {
+  if ((flags & HAS_PREVIOUS) === 0) return flags & WAS_ABSENT ? null : undefined;
+  return {
+    type: reader.byte(),
+    flags: reader.byte(),
+    revision: revision(reader.varint()),
+    created: revision(reader.varint()),
+    expiresAt: readTime(reader),
+    generation: 0,
+    size: reader.varint(),
+    crc: reader.varint(),
+    stats: null,
+  };
 }
 
 function readKey(reader: ByteReader): KeyWrite {
   const flags = reader.byte();
-  if (flags > (PATCHED | COLLECTION | ELEMENTS_MOVED))
+  if (flags > (PATCHED | COLLECTION | ELEMENTS_MOVED | HAS_PREVIOUS))
     throw new MalformedRecord(`key write flags ${flags}`);
   return {
     bucket: reader.byte(),
@@ -187,6 +220,7 @@ function readKey(reader: ByteReader): KeyWrite {
     patches: flags & PATCHED ? reader.list(readPatch) : null,
     collection: flags & COLLECTION ? readCollection(reader) : null,
     elementsMoved: (flags & ELEMENTS_MOVED) !== 0,
+    previous: readPrevious(reader, flags),
   };
 }
 

@@ -33,7 +33,14 @@ import {
   type OperationOf,
   type ShardWork,
 } from '../operation.js';
-import { type CommandRequest, coveredBuckets, declaredKeys, type Request } from '../request.js';
+import {
+  type CommandRequest,
+  commandsOf,
+  coveredBuckets,
+  declaredKeys,
+  isBlindWrite,
+  type Request,
+} from '../request.js';
 import type { RouteResult } from '../routing.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/session.js';
@@ -74,6 +81,8 @@ const MOVED = { kind: 'moved' } as const;
 const PAUSED: Blocked = { kind: 'blocked', lock: null, isDelayedBy: () => false };
 /** A reply up to this size is accepted even if its owner's share of the session table is full. */
 const SMALL_RECORD_BYTES = 1024;
+/** Bounds the work of one `prefetch`. */
+const MAX_PREFETCH_ARGUMENTS = 4000;
 
 const withoutBatch = (outcome: Outcome): Evaluated => ({
   kind: 'evaluated',
@@ -93,6 +102,17 @@ const RUNS_WHILE_PAUSED: ReadonlySet<ShardWork['kind']> = new Set([
   'check',
   'forget',
 ]);
+
+/** Omits `KeyWrite.previous` from an oversized batch, so that it does not count against the limit. */
+function fitBatch(full: WriteBatch): { readonly batch: WriteBatch; readonly bytes: number } {
+  const bytes = batchBytes(full);
+  if (bytes <= MAX_BATCH_BYTES) return { batch: full, bytes };
+  const batch = {
+    ...full,
+    writes: full.writes.map((write) => ({ ...write, previous: undefined })),
+  };
+  return { batch, bytes: batchBytes(batch) };
+}
 
 function blockedOnKey(lock: Lock, refs: readonly KeyRef[]): Blocked {
   const keys = new NameSet(refs.map(toKeyId));
@@ -150,6 +170,28 @@ export class Evaluator {
   /** Whether evaluating a blocked write again would be pointless. */
   isStillBlocked({ lock }: Blocked): boolean {
     return lock !== null && this.#locks.isHeld(lock);
+  }
+
+  /**
+   * Loads the keys that upcoming writes overwrite or delete, all together. Only a hint: `evaluate`
+   * reads whatever is still missing.
+   *
+   * @returns The number of leading writes covered, which is at least one, and the load if it is
+   *   still running. The load rejects as `ShardState.load` does.
+   */
+  prefetch(writes: readonly WriteRequest[]): { count: number; loaded: Promise<void> | undefined } {
+    const refs: KeyRef[] = [];
+    let count = 0;
+    let remaining = MAX_PREFETCH_ARGUMENTS;
+    for (const { work } of writes) {
+      remaining -= isRequest(work) ? work.argumentCount : 1;
+      if (remaining < 0) break;
+      count++;
+      if (!isRequest(work)) continue;
+      for (const command of commandsOf(work))
+        if (isBlindWrite(command)) refs.push(...declaredKeys(command));
+    }
+    return { count: Math.max(1, count), loaded: this.#state.load(refs) };
   }
 
   /**
@@ -329,17 +371,17 @@ export class Evaluator {
     if (writes.length + clears.length > 0 || raisesRevision)
       this.#revision = Math.max(this.#revision + 1, keyRevision);
     const revision = this.#revision as Revision;
-    const batch = {
+    const { batch, bytes } = fitBatch({
       requestId,
       replies,
       revision,
       writes,
       clears,
       step: { lockWrites, keyRevision },
-    };
+    });
     for (const write of lockWrites) this.#locks.apply(write);
     this.#proposed.add(batch);
-    return { kind: 'evaluated', outcome, batch, bytes: batchBytes(batch) };
+    return { kind: 'evaluated', outcome, batch, bytes };
   }
 
   #registerWatch(request: OperationOf<'watch-register'>, now: EpochMs): Evaluation {
@@ -419,14 +461,13 @@ export class Evaluator {
     clears: readonly DatabaseClear[] = NOTHING,
   ): Evaluated {
     const revision = (this.#revision + (writes.length + clears.length > 0 ? 1 : 0)) as Revision;
-    const batch = {
+    const { batch, bytes } = fitBatch({
       requestId,
       replies: requestId === null ? NOTHING : replies,
       revision,
       writes,
       clears,
-    };
-    const bytes = batchBytes(batch);
+    });
     if (bytes > MAX_BATCH_BYTES) {
       const errors = replies.map(({ bucket }) => ({ bucket, reply: OVER_BUDGET.reply }));
       return this.#accept(requestId, { reply: OVER_BUDGET.reply }, errors, NOTHING);

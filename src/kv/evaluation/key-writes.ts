@@ -34,6 +34,7 @@ export function toKeyWrites(mutations: readonly Mutation[], source: ShardSource)
 
 function toKeyWrite(mutation: Mutation, source: ShardSource, elementsMoved: boolean): KeyWrite {
   const { bucket, database, key } = mutation.ref;
+  const previous = source.appliedMeta(mutation.ref);
   if (mutation.kind === 'delete') {
     return {
       bucket,
@@ -45,6 +46,7 @@ function toKeyWrite(mutation: Mutation, source: ShardSource, elementsMoved: bool
       patches: null,
       collection: null,
       elementsMoved,
+      previous,
     };
   }
   if (mutation.kind === 'string') {
@@ -59,6 +61,7 @@ function toKeyWrite(mutation: Mutation, source: ShardSource, elementsMoved: bool
       patches,
       collection: null,
       elementsMoved,
+      previous,
     };
   }
   const { type, expiresAt, header: value } = mutation;
@@ -73,6 +76,7 @@ function toKeyWrite(mutation: Mutation, source: ShardSource, elementsMoved: bool
     patches: null,
     collection,
     elementsMoved,
+    previous,
   };
 }
 

@@ -20,6 +20,7 @@ import { mergeSorted, type NameRange } from '../../common/sorted-map.js';
 import { SLICE_MS } from '../../common/steps.js';
 import { collectionRef } from '../../storage/store/encoding/elements.js';
 import type { CollectionRef, KeyRef, ShardState } from '../../storage/store/types.js';
+import type { KeyWrite } from '../entry/types.js';
 import type { Lock, LockTable } from '../locks/lock-table.js';
 import { isRequest, type ShardWork } from '../operation.js';
 import { declaredKeys, type Request } from '../request.js';
@@ -236,6 +237,12 @@ export class ShardSource implements TxnSource {
       this.#firstVersion = version;
     }
     return version;
+  }
+
+  /** See `KeyWrite.previous`. Reads nothing from the store. */
+  appliedMeta(ref: KeyRef): KeyWrite['previous'] {
+    const meta = this.#proposed?.key(ref) === undefined ? this.#state.meta(ref) : undefined;
+    return meta?.stats ? undefined : meta;
   }
 
   value(ref: KeyRef): Uint8Array {

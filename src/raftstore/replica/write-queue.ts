@@ -100,6 +100,8 @@ export class WriteQueue {
   /** Nothing is evaluated until this index is applied. */
   #barrier: LogIndex;
   #pauseCount = 0;
+  /** Writes at the front of the queue whose keys were prefetched. Need not be exact. */
+  #prefetched = 0;
   #isLoading = false;
   #isClosed = false;
 
@@ -165,6 +167,14 @@ export class WriteQueue {
     const slice = new TimeSlice(this.#context.clock, SLICE_MS.evaluation);
     // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
+      if (this.#prefetched === 0 && this.stateMachine.state.loadsMetaInBackground) {
+        const { count, loaded } = this.#evaluator.prefetch(this.#waiting);
+        this.#prefetched = count;
+        if (loaded !== undefined) {
+          this.#awaitLoad(pending, loaded);
+          return;
+        }
+      }
       const { deadline, blocked } = pending;
       const evaluation =
         blocked !== undefined && this.#evaluator.isStillBlocked(blocked)
@@ -264,6 +274,7 @@ export class WriteQueue {
   }
 
   #dequeue(): void {
+    if (this.#prefetched > 0) this.#prefetched--;
     this.#waitingBytes -= requestBytes(this.#waiting.shift() as PendingWrite);
   }
 

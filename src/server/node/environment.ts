@@ -81,6 +81,8 @@ export interface Environment {
   planMemory(options: Options): MemoryPlan;
   /** Records deleted per store cleanup batch. The default suits a real disk. */
   readonly cleanupBatchRecords?: number;
+  /** See `NodeStateOptions.largeStoreKeys`. */
+  readonly largeStoreKeys?: number;
   /** Absent if the environment does not support Redis clients. */
   startRespServer?(options: RespServerOptions): Promise<RespServer>;
   /** Absent if the environment does not support HTTP clients. */

@@ -142,6 +142,7 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     writeStallBytes: options.writeStallBytes,
     keyCacheBytes: memory.keyCache,
     elementCacheBytes: memory.elementCache,
+    largeStoreKeys: environment.largeStoreKeys,
     hashSeed: environment.random(MAX_SEED),
     ...(environment.cleanupBatchRecords === undefined
       ? {}

@@ -65,7 +65,7 @@ export type Maintenance = Pick<
   'makeDurable' | 'size' | 'compact' | 'tableBytesWritten'
 >;
 
-async function wrapErrors<T>(operation: string, work: () => Promise<T>): Promise<T> {
+export async function wrapErrors<T>(operation: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

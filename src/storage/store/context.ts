@@ -38,6 +38,8 @@ export interface StoreContext {
   readonly budget: ReadBudget;
   readonly scans: ScanLimiter;
   readonly overlay: Overlay;
+  /** See `ShardState.loadsMetaInBackground`. */
+  loadsMetaInBackground: boolean;
 }
 
 /** The keys that a shard holds in memory. */

@@ -59,6 +59,12 @@ import type {
   ShardState,
 } from './types.js';
 
+/**
+ * Below this many keys, the metadata cache answers most lookups, and the compactions that the rest
+ * cause are small.
+ */
+const LARGE_STORE_KEYS = 250_000;
+
 export interface NodeStateOptions {
   readonly store: OrderedStore;
   readonly clock: Clock;
@@ -80,6 +86,8 @@ export interface NodeStateOptions {
   readonly hashSeed: number;
   /** Time allowed for blocking reads per event-loop iteration. Default: 3 ms. */
   readonly syncReadBudgetMs?: number;
+  /** Overrides `LARGE_STORE_KEYS`. For tests. */
+  readonly largeStoreKeys?: number | undefined;
   /** Records per GC batch. For tests. */
   readonly gcBatchSize?: number;
   /** Overrides `LOSS_DETECTION_WINDOW_BYTES`. For tests. */
@@ -131,6 +139,7 @@ class StoreBackedState implements OpenedNodeState {
   readonly #expectedChildren = new Set<GroupId>();
   readonly #replicas = new ReplicaRegistry();
   readonly #prefixes: PrefixCounter;
+  readonly #largeStoreKeys: number;
 
   constructor(options: NodeStateOptions, opened: OpenedStore) {
     const { clock } = options;
@@ -138,6 +147,7 @@ class StoreBackedState implements OpenedNodeState {
     const { store } = readers;
     const hooks = wrapHooks(options.hooks, this.corrupt);
     this.damage = opened.damage;
+    this.#largeStoreKeys = options.largeStoreKeys ?? LARGE_STORE_KEYS;
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
     const caches = createKeyCaches(options, opened.nextPrefix);
@@ -161,6 +171,7 @@ class StoreBackedState implements OpenedNodeState {
       clock,
       hooks,
       overlay,
+      loadsMetaInBackground: false,
       ...caches,
       elementCache: new ElementCache(options.elementCacheBytes ?? options.keyCacheBytes),
       tombstones: new TombstoneTracker((range) => this.#reclaimer.compactRange(range)),
@@ -201,6 +212,7 @@ class StoreBackedState implements OpenedNodeState {
         this.#replicas.register(shard);
       }
     }
+    this.#chooseReadPath();
   }
 
   get descriptors(): ReadonlyMap<GroupId, Descriptor> {
@@ -378,6 +390,14 @@ class StoreBackedState implements OpenedNodeState {
       this.#replicas.flushedPositions.set(group, position);
     if (groups.length > 0) this.#context.hooks.onFlushed(groups);
     this.#reclaimer.maybeCompact();
+    this.#chooseReadPath();
+  }
+
+  #chooseReadPath(): void {
+    let keys = 0;
+    for (const shard of this.#replicas.shards.values()) keys += shard.counts().keys;
+    this.#context.loadsMetaInBackground =
+      keys >= this.#largeStoreKeys && this.#context.store.seekMany !== undefined;
   }
 
   /** Loads the state needed before the first write, then registers the replica. */

@@ -186,6 +186,10 @@ export class ShardStore implements ShardState, ShardAccess {
     return this.prefetcher.load(requests, maxValueBytes);
   }
 
+  get loadsMetaInBackground(): boolean {
+    return this.context.loadsMetaInBackground;
+  }
+
   readValue(ref: KeyRef): KeyRecord | null | undefined {
     const cachedKey = this.keys.peek(ref);
     return cachedKey === undefined ? undefined : this.prefetcher.readValue(cachedKey);

@@ -62,6 +62,8 @@ export interface KeyRef {
 export interface PrefetchRequest extends KeyRef {
   /** The default, `meta`, is enough to overwrite or delete the key. */
   readonly need?: 'meta' | 'value';
+  /** The key's current metadata, if the caller knows it and is about to overwrite the key. */
+  readonly previous?: Cached<KeyMeta>;
 }
 
 /** Identifies a collection's elements by the key and revision that it was created with. */
@@ -164,6 +166,12 @@ export interface ShardState {
    *   `CORRUPT` on a checksum mismatch.
    */
   load(requests: readonly PrefetchRequest[], maxValueBytes?: number): Promise<void> | undefined;
+  /**
+   * True if the store is so large that blocking reads would keep it compacting (ADR 8). `load` then
+   * reads metadata in the background, so it should be called for many keys at once, and before
+   * `readMeta` is needed.
+   */
+  readonly loadsMetaInBackground: boolean;
   readValue(ref: KeyRef): Cached<KeyRecord>;
   /**
    * Lets older pins expire. Call after applying an entry, or with `'read'` after serving a read.

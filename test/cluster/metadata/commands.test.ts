@@ -97,14 +97,14 @@ describe('the cluster version', () => {
     const op = 'register-node' as const;
     const oneUpgraded = applyMetaCommand(newMetadata(), {
       op: 'register-node',
-      node: nodeInfo(1, 'a', 5),
+      node: nodeInfo(1, 'a', 6),
     }).metadata;
-    expect(applyMetaCommand(oneUpgraded, { op: 'raise-version', version: 5 }).reply).toMatchObject({
+    expect(applyMetaCommand(oneUpgraded, { op: 'raise-version', version: 6 }).reply).toMatchObject({
       code: 'CONFLICT',
     });
     const all = [2, 3].reduce(
       (metadata, id) =>
-        applyMetaCommand(metadata, { op: 'register-node', node: nodeInfo(id, `d${id}`, 5) })
+        applyMetaCommand(metadata, { op: 'register-node', node: nodeInfo(id, `d${id}`, 6) })
           .metadata,
       oneUpgraded,
     );
@@ -113,14 +113,14 @@ describe('the cluster version', () => {
       oneUpgraded.clusterVersion,
     ]);
     // The data directories do not record the version yet, so an older build could open them.
-    expect([nextVersion(all), commonVersion(all)]).toEqual([null, 5]);
-    const marked = [1, 2, 3].map((id) => nodeInfo(id, id === 1 ? 'a' : `d${id}`, 5, 5));
+    expect([nextVersion(all), commonVersion(all)]).toEqual([null, 6]);
+    const marked = [1, 2, 3].map((id) => nodeInfo(id, id === 1 ? 'a' : `d${id}`, 6, 6));
     const two = applyAll(all, ...marked.slice(1).map((node) => ({ op, node })));
     const ready = applyAll(all, ...marked.map((node) => ({ op, node })));
-    expect([nextVersion(two), nextVersion(ready)]).toEqual([null, 5]);
-    const raised = applyMetaCommand(all, { op: 'raise-version', version: 5 });
+    expect([nextVersion(two), nextVersion(ready)]).toEqual([null, 6]);
+    const raised = applyMetaCommand(all, { op: 'raise-version', version: 6 });
     expect(nextVersion(raised.metadata)).toBeNull();
-    expect(raised.metadata.clusterVersion).toBe(5);
+    expect(raised.metadata.clusterVersion).toBe(6);
     const old = applyMetaCommand(raised.metadata, {
       op: 'register-node',
       node: nodeInfo(3, 'd3', 1),

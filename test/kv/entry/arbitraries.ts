@@ -92,6 +92,18 @@ const collection = fc.record({
   ),
 });
 
+const stringMeta = fc.record({
+  type: fc.nat(255),
+  flags: fc.nat(255),
+  revision: safeInteger<Revision>(),
+  created: safeInteger<Revision>(),
+  expiresAt: maybe(time),
+  generation: fc.constant(0),
+  size: fc.nat(1 << 24),
+  crc: fc.nat(2 ** 32 - 1),
+  stats: fc.constant(null),
+});
+
 const keyWrite: fc.Arbitrary<KeyWrite> = fc
   .record({
     bucket: fc.nat(255),
@@ -103,6 +115,7 @@ const keyWrite: fc.Arbitrary<KeyWrite> = fc
     patches: maybe(few(fc.record({ offset: fc.nat(1 << 23), bytes: bytes() }))),
     collection: maybe(collection),
     elementsMoved: fc.boolean(),
+    previous: fc.oneof(fc.constant(undefined), maybe(stringMeta)),
   })
   .map((write) => (write.patches === null ? write : { ...write, value: new Uint8Array() }));
 

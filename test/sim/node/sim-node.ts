@@ -35,6 +35,7 @@ export interface SimNodeDeps {
   readonly coverage: Coverage;
   readonly options: Options;
   readonly gcBatchSize: number;
+  readonly largeStoreKeys: number;
   readonly keyCacheBytes: number;
   readonly cpuMsPerWrite: number;
   readonly bootstrapNodes: ReadonlyMap<NodeId, string>;
@@ -285,6 +286,7 @@ export class SimNode {
         elementCache: this.deps.keyCacheBytes,
       }),
       cleanupBatchRecords: this.deps.gcBatchSize,
+      largeStoreKeys: this.deps.largeStoreKeys,
       openTransport: async (options) => {
         const transport = new SimTransport(this.deps.network, process, options);
         running.transport = transport;

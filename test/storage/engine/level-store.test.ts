@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createReadSlots } from '../../../src/storage/engine/abstract-store.js';
 import { openLevelStore } from '../../../src/storage/engine/level-store.js';
 import {
+  type OrderedStore,
   type StoreBatch,
   StoreFailed,
   StoreOpenFailed,
@@ -47,23 +48,6 @@ describe('LevelDB store', () => {
     await store.close();
   });
 
-  it('counts the bytes of flushes, and of compactions that point reads cause', async () => {
-    const MIB = 1024 * 1024;
-    const store = await openLevelStore(dir);
-    for (const size of [3 * MIB, 1]) {
-      const batch = store.batch();
-      batch.put(Buffer.from('a'), Buffer.from('v'));
-      batch.put(Buffer.from(`z${size}`), Buffer.alloc(size));
-      await batch.write();
-      await store.makeDurable();
-    }
-    expect(store.tableBytesWritten?.()).toBe(3 * MIB);
-    // Each read passes through both tables.
-    for (let i = 0; i < 300; i++) store.getSync(Buffer.from('b'));
-    await expect.poll(() => store.tableBytesWritten?.(), { timeout: 20_000 }).toBe(6 * MIB);
-    await store.close();
-  });
-
   it('fills a memtable that is larger than a table', async () => {
     const store = await openLevelStore(dir, {
       writeBufferBytes: 16 * 1024 * 1024,
@@ -77,6 +61,59 @@ describe('LevelDB store', () => {
     }
     // The write after a full memtable starts a new log.
     expect(await readdir(dir)).toEqual(files);
+    await store.close();
+  });
+
+  async function writeTable(store: OrderedStore, records: Record<string, Buffer | null>) {
+    const batch = store.batch();
+    for (const [key, value] of Object.entries(records)) {
+      if (value === null) batch.del(Buffer.from(key));
+      else batch.put(Buffer.from(key), value);
+    }
+    await batch.write();
+    await store.makeDurable();
+  }
+
+  const listTables = async () =>
+    (await readdir(dir)).filter((name) => name.endsWith('.ldb')).sort();
+
+  it('finds the same values with seekMany as with getMany', async () => {
+    const store = await openLevelStore(dir);
+    const old = Buffer.from('old');
+    await writeTable(store, { k1: old, k10: old, k2: old, k3: old });
+    await writeTable(store, { k2: null, k3: Buffer.from('new'), k39: Buffer.alloc(0) });
+    const keys = Array.from({ length: 50 }, (_, i) => Buffer.from(`k${i}`));
+    const found = await store.seekMany!(keys);
+    expect(found.filter(Boolean)).toHaveLength(4);
+    expect(found).toEqual(await store.getMany(keys));
+    await store.close();
+  });
+
+  it('does not seek past an unreadable table to an older value', async () => {
+    const first = await openLevelStore(dir);
+    await writeTable(first, { k: Buffer.alloc(20_000, 1) });
+    await writeTable(first, { k: Buffer.from('new') });
+    await first.close();
+    await writeFile(join(dir, (await listTables()).at(-1)!), Buffer.alloc(4096));
+    const second = await openLevelStore(dir);
+    await expect(second.seekMany!([Buffer.from('k')])).rejects.toThrow(StoreFailed);
+    await second.close();
+  });
+
+  it('compacts only once seeks keep missing and become point reads, and counts the bytes', async () => {
+    const store = await openLevelStore(dir);
+    const small = Buffer.from('v');
+    await writeTable(store, { a: small, m: small, n: small, y: Buffer.alloc(3 * 2 ** 20) });
+    await writeTable(store, { a: small, z: small });
+    const tables = await listTables();
+    const keys = Array.from({ length: 300 }, () => Buffer.from('m'));
+    await store.seekMany!(keys);
+    // Waits for any compaction that has been scheduled.
+    await store.compact({ gte: Buffer.from('0'), lt: Buffer.from('1') });
+    expect(await listTables()).toEqual(tables);
+    expect(store.tableBytesWritten!()).toBe(3 * 2 ** 20);
+    await store.seekMany!(keys.map(() => Buffer.from('b')));
+    await expect.poll(() => store.tableBytesWritten!(), { timeout: 20_000 }).toBe(6 * 2 ** 20);
     await store.close();
   });
 

@@ -33,6 +33,8 @@ export class CachedKey implements KeyRef {
 
   /** The last epoch in which the key was pinned. See `Pins`. */
   pinEpoch = 0;
+  /** False if the metadata came from the log, as it will for the key's next write on a follower. */
+  isWorthCaching = true;
 
   constructor(ref: KeyRef) {
     this.bucket = ref.bucket;

@@ -60,7 +60,7 @@ export class KeyOverlay implements CachedKeys {
   evict(cachedKey: CachedKey): void {
     if (!this.#map.delete(cachedKey)) return;
     assert(cachedKey.dirtyFlushNumber === 0, 'a dirty key must not be evicted');
-    if (this.#shard.detached || cachedKey.meta?.stats) return;
+    if (this.#shard.detached || cachedKey.meta?.stats || !cachedKey.isWorthCaching) return;
     this.#shard.context.metaCache.put(this.salt, cachedKey, cachedKey.meta);
   }
 

@@ -58,7 +58,7 @@ export class Prefetcher {
   #tryPin(request: PrefetchRequest, valueBudget: ValueBudget): boolean {
     // The key has left the shard, so the command will be redirected.
     if (this.#shard.prefixForBucket(request.bucket) === 0) return true;
-    const cachedKey = this.#shard.keys.lookup(request);
+    const cachedKey = this.#shard.keys.lookup(request) ?? this.#cacheKnownMeta(request);
     if (cachedKey === undefined) return false;
     const size = cachedKey.meta?.size ?? 0;
     if (request.need === 'value' && !cachedKey.hasValue() && size <= valueBudget.remaining)
@@ -67,13 +67,26 @@ export class Prefetcher {
     return true;
   }
 
+  #cacheKnownMeta(request: PrefetchRequest): CachedKey | undefined {
+    const { previous, bucket, database } = request;
+    if (previous === undefined) return undefined;
+    // A key that FLUSHDB removed may still be stored, and must be read to be collected.
+    if (previous === null && this.#shard.counters.isCleared(bucket, database, 0)) return undefined;
+    const cachedKey = new CachedKey(request);
+    cachedKey.initFromStore(previous);
+    cachedKey.isWorthCaching = false;
+    this.#shard.keys.cache(cachedKey);
+    return cachedKey;
+  }
+
   /** Reads from index `first` on, switching to background reads when the read budget runs out. */
   #readSync(
     requests: readonly PrefetchRequest[],
     first: number,
     valueBudget: ValueBudget,
   ): Promise<void> | undefined {
-    const { budget, store, keyFilter } = this.#shard.context;
+    const { budget, store, keyFilter, loadsMetaInBackground } = this.#shard.context;
+    let deferred: PrefetchRequest[] = [];
     budget.begin();
     try {
       for (let index = first; index < requests.length; index++) {
@@ -81,13 +94,15 @@ export class Prefetcher {
         if (this.#tryPin(request, valueBudget)) continue;
         const key = this.#storeKey(request);
         const mayExist = keyFilter.mayContain(key);
-        if (mayExist ? !budget.tryAcquire() : index - first >= MAX_SYNC_ABSENT_KEYS) {
-          const rest = requests.slice(index);
-          return this.#shard.pins.holdDuring(() => this.#readAsync(rest, requests, valueBudget));
-        }
-        this.#cacheResult(request, key, mayExist ? store.getSync(key) : undefined, valueBudget);
+        if (mayExist && loadsMetaInBackground && request.need !== 'value') deferred.push(request);
+        else if (mayExist ? !budget.tryAcquire() : index - first >= MAX_SYNC_ABSENT_KEYS) {
+          deferred = deferred.concat(requests.slice(index));
+          break;
+        } else
+          this.#cacheResult(request, key, mayExist ? store.getSync(key) : undefined, valueBudget);
       }
-      return undefined;
+      if (deferred.length === 0) return undefined;
+      return this.#shard.pins.holdDuring(() => this.#readAsync(deferred, requests, valueBudget));
     } finally {
       budget.end();
     }
@@ -218,7 +233,12 @@ export class Prefetcher {
     }
     // Yield to the event loop even when there is nothing to read.
     if (keys.length === 0) await yieldToEventLoop(context.clock);
-    const values = keys.length === 0 ? [] : await context.store.getMany(keys);
+    const { store } = context;
+    const seeks = context.loadsMetaInBackground && missing.some(({ need }) => need !== 'value');
+    const values =
+      keys.length === 0
+        ? []
+        : await (seeks && store.seekMany ? store.seekMany(keys) : store.getMany(keys));
     if (this.#shard.detached) {
       throw new RkvError(
         'NOT_READY',

@@ -1,0 +1,133 @@
+/** Tests how a leader and a follower read the keys that writes replace in a large store. */
+
+import { describe, expect, it } from 'vitest';
+import { MAX_BATCH_BYTES } from '../../../src/common/limits.js';
+import type { Command } from '../../../src/common/request.js';
+import type { EntryPayload } from '../../../src/kv/entry/types.js';
+import type { ProposalResult } from '../../../src/raft/types.js';
+import type {
+  PendingWrite,
+  ReplicaContext,
+  ReplicaHandle,
+} from '../../../src/raftstore/replica/types.js';
+import { WriteQueue } from '../../../src/raftstore/replica/write-queue.js';
+import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
+import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
+import { at, command, Driver, toWork } from '../../kv/driver.js';
+
+const KEYS = ['a', 'b', 'c', 'd'];
+
+/** Opens a replica with cold caches that holds `KEYS`, and counts its reads from then on. */
+async function openReplica(largeStoreKeys: number) {
+  const inner = await openMemoryStore();
+  const reads = { points: 0, seeks: 0 };
+  const store: OrderedStore = {
+    ...inner,
+    getSync(key) {
+      reads.points++;
+      return inner.getSync(key);
+    },
+    seekMany(keys) {
+      reads.seeks++;
+      return inner.getMany(keys);
+    },
+  };
+  const first = await Driver.open({ store, node: { largeStoreKeys } });
+  for (const key of KEYS) await first.write('set', key, 1);
+  expect(first.state.loadsMetaInBackground).toBe(false);
+  await first.node.flush();
+  expect(first.state.loadsMetaInBackground).toBe(largeStoreKeys <= KEYS.length);
+  const driver = await first.restart();
+  reads.points = 0;
+  return { driver, reads };
+}
+
+/** Queues the commands together, and returns the entries that the leader proposes. */
+async function lead(driver: Driver, commands: readonly Command[]): Promise<EntryPayload[]> {
+  const unlimited = new Proxy({}, { get: () => Infinity });
+  const clock = { monotonic: () => 0 };
+  const writeBatcher = { mayStart: () => true, onStarted: () => undefined };
+  const context = {
+    clock,
+    scheduler: { writeBatcher },
+    limits: unlimited,
+    clusterVersion: () => Infinity,
+  };
+  const replica = { raft: { status: () => ({ lastIndex: 0 }) }, wake: () => undefined };
+  const queue = new WriteQueue(
+    context as unknown as ReplicaContext,
+    replica as unknown as ReplicaHandle,
+    driver.machine,
+  );
+  for (const work of commands.map(toWork))
+    queue.add({ work, requestId: null, deadline: Infinity } as PendingWrite);
+  const payloads: EntryPayload[] = [];
+  for (let proposed = 0; proposed < commands.length; ) {
+    queue.evaluate({ now: at(driver.time), wallOffsetMs: 0 });
+    queue.propose((payload) => ({ ok: payloads.push(payload) > 0 }) as ProposalResult);
+    proposed = payloads.flatMap((payload) =>
+      payload.kind === 'writes' ? payload.batches : [],
+    ).length;
+    await new Promise(setImmediate);
+  }
+  return payloads;
+}
+
+describe('blind writes', () => {
+  const WRITES = [
+    command('set', 'a', 2),
+    command('mset', 'b', 2, 'new', 2),
+    command('del', 'c'),
+    command('incr', 'a'),
+  ];
+
+  it.each([
+    { size: 'large', largeStoreKeys: 4, expected: { points: 0, seeks: 1 } },
+    { size: 'small', largeStoreKeys: 5, expected: { points: 4, seeks: 0 } },
+  ])(
+    'read their keys once in a $size store, and only on the leader',
+    async ({ largeStoreKeys, expected }) => {
+      const leader = await openReplica(largeStoreKeys);
+      const follower = await openReplica(largeStoreKeys);
+      const payloads = await lead(leader.driver, WRITES);
+      for (const { driver, reads } of [leader, follower]) {
+        for (const payload of payloads) await driver.apply(payload);
+        expect(reads).toEqual(driver === leader.driver ? expected : { points: 0, seeks: 0 });
+        expect(await driver.read('mget', ...KEYS, 'new')).toBe('[3, 2, null, 1, 2]');
+        expect(driver.state.counts().keys).toBe(4);
+        expect(await driver.scrub()).toBeNull();
+      }
+    },
+  );
+
+  it('let a follower replace the expiry index record of a key that it has not read', async () => {
+    const replicas = [await openReplica(100), await openReplica(100)];
+    const run = async (...commands: Command[]) => {
+      const payloads = await lead(replicas[0]!.driver, commands);
+      for (const replica of replicas) {
+        for (const payload of payloads) await replica.driver.apply(payload);
+        await replica.driver.node.flush();
+      }
+    };
+    await run(command('set', 'a', 2, 'px', 5000), command('set', 'b', 2, 'px', 5000));
+    await run(command('set', 'a', 3), command('del', 'b'));
+    const { driver, reads } = replicas[1]!;
+    expect(reads).toEqual({ points: 0, seeks: 0 });
+    expect(await driver.state.findExpired(at(driver.time + 10_000), 10)).toEqual([]);
+    expect(driver.state.digest()).toBe(replicas[0]!.driver.state.digest());
+    expect(await driver.scrub()).toBeNull();
+  });
+
+  it('have the same size limit whether or not their keys exist', async () => {
+    const { driver } = await openReplica(100);
+    const value = Buffer.alloc(Math.floor(MAX_BATCH_BYTES / 2000) - 30);
+    const args = Array.from({ length: 2000 }, (_, i) => [`k${i}`, value]).flat();
+    for (const _ of ['insert', 'overwrite']) expect(await driver.write('mset', ...args)).toBe('OK');
+  });
+
+  it('do not include commands that need the value, which would be read twice', async () => {
+    const { driver, reads } = await openReplica(1);
+    await lead(driver, [command('incr', 'a'), command('set', 'b', 2, 'get')]);
+    expect(reads).toEqual({ points: 2, seeks: 0 });
+  });
+});
