@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
 import { splitAddress } from '../../src/common/address.js';
 import { nodeId } from '../../src/common/ids.js';
 import { decodeAppends, encodeHello, joinCodec } from '../../src/rpc/codec/peer-codec.js';
@@ -78,7 +79,7 @@ it('rejects a peer with the wrong cluster, version, node or disk', async () => {
     cluster.name,
   ]);
   const hello = {
-    versions: { min: 1, max: 4 },
+    versions: { min: 1, max: SUPPORTED_VERSIONS.max },
     clusterId: status.cluster.id,
     node: nodeId(2),
     to: nodeId(1),

@@ -1,13 +1,18 @@
 /** Mixed-version clusters and rolling upgrades. */
+
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
+import { SUPPORTED_VERSIONS } from '../../src/cluster/metadata/cluster-metadata.js';
+import { ENTRY_VERSION } from '../../src/kv/entry/types.js';
 import { raisedBuild } from './raised-build.js';
 import { GRPC_ONLY, useSandbox, waitFor } from './support.js';
 import { isCaughtUp } from './writers.js';
+
+const CURRENT = SUPPORTED_VERSIONS.max;
 
 const sandbox = useSandbox('each');
 
@@ -99,7 +104,7 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
     });
   }
   const version = async () => (await client.admin.status()).cluster.version;
-  await waitFor('the common cluster version', async () => (await version()) === 4);
+  await waitFor('the common cluster version', async () => (await version()) === CURRENT);
   await client.close();
 
   const [first, second, third] = nodes;
@@ -113,7 +118,9 @@ it('a mixed cluster runs at the common version, and old nodes stop on a newer en
   const transferring = transferAllLeaders(client, 3, () => stopped);
   for (const end of await ends) {
     expect(end?.code).toBe(7);
-    expect(end?.stderr).toContain('newer rkv (unknown entry version 5); upgrade this node"');
+    expect(end?.stderr).toContain(
+      `newer rkv (unknown entry version ${ENTRY_VERSION + 1}); upgrade this node"`,
+    );
   }
   stopped = true;
   await client.close();
@@ -138,14 +145,16 @@ it('the cluster version rises after the last upgrade, and old builds are then re
     expect((await old?.ended)?.code).toBe(0);
   };
   for (const id of [1, 2, 3]) {
-    await waitFor('all nodes to be up', async () => (await version()) === 4);
+    await waitFor('all nodes to be up', async () => (await version()) === CURRENT);
     await stop(id);
     nodes[id - 1] = await serve(id, 'raised');
   }
-  await waitFor('the cluster version to rise', async () => (await version()) === 5);
+  await waitFor('the cluster version to rise', async () => (await version()) === CURRENT + 1);
   await stop(3);
   // The data directory alone causes the rejection, before any peer is contacted.
   await expect(serve(3, 'this')).rejects.toThrow(
-    /^serve ended with 7: .* a cluster at version 5, but this rkv supports versions up to 4/,
+    new RegExp(
+      `^serve ended with 7: .* a cluster at version ${CURRENT + 1}, but this rkv supports versions up to ${CURRENT}`,
+    ),
   );
 });
