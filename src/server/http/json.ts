@@ -78,9 +78,9 @@ class Parser {
       if (count > 0) this.#expect(',');
       this.#expect('"');
       const name = yield* this.#string();
+      this.#expect(':');
       if (name.length > MAX_TOKEN_LENGTH || name === '__proto__')
         throw new RkvError('USAGE', `unexpected field '${name.slice(0, MAX_TOKEN_LENGTH)}'`);
-      this.#expect(':');
       fields[name] = yield* this.#value(depth + 1);
     }
     return fields;
