@@ -21,7 +21,7 @@ const LOG_FLUSH_MS = 300;
 
 /**
  * Fixes how far the heap grows between full collections. Garbage also keeps buffers alive: at V8's
- * usual 300%, a node under write load holds a third more memory. V8 would also lower the percentage
+ * maximum of 300%, a node under write load holds a third more memory. V8 would also lower the percentage
  * when GC is expensive, and then collect ten times per second while receiving 1 MiB values.
  */
 const HEAP_GROWTH = '--heap-growing-percent=120';
