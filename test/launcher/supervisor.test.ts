@@ -1,8 +1,8 @@
 /** The supervisor with fake nodes: startup, restarts, ports and cleanup. */
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
-import { createServer, type Server } from 'node:net';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { createServer } from 'node:net';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
 import { acquireLock } from '../../src/common/lockfile.js';
 import { sendControlRequest } from '../../src/launcher/control.js';
@@ -17,9 +17,11 @@ import {
   stoppedClusters,
   waitUntilReady,
 } from '../../src/launcher/operations.js';
+import { bind, portsForNode } from '../../src/launcher/ports.js';
 import { readRecord } from '../../src/launcher/record.js';
 import { loadClusterSpec } from '../../src/launcher/spec.js';
 import { up } from '../../src/launcher/up.js';
+import { releaseBasePort, reserveBasePort } from '../integration/support.js';
 import { FAKE_SERVE, misbehave, TestHome, waitUntil } from './support.js';
 
 let home: TestHome;
@@ -29,14 +31,6 @@ beforeEach(async () => {
 afterEach(() => home.dispose());
 
 const nodeOne = async () => (await home.status()).nodes[0];
-
-/** Returns a base port for which node 3's gRPC port is in use. */
-async function blockedBase(): Promise<{ base: number; server: Server; port: number }> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as { port: number };
-  return { base: port - 30, server, port };
-}
 
 describe('start', () => {
   it('probes every node, reports progress and writes the ready files', async () => {
@@ -218,14 +212,20 @@ describe('start', () => {
 
 describe('ports', () => {
   it('a conflict on an explicit base port exits with 7 and names the port and node', async () => {
-    const { base, server, port } = await blockedBase();
+    // Next to an ephemeral port, another connection could take a port of node 1 or 2 as well.
+    const base = await reserveBasePort();
+    const port = portsForNode(base, 3).grpc;
+    const server = await bind(port);
+    onTestFinished(() => {
+      server?.close();
+      releaseBasePort(base);
+    });
     const supervisor = await home.supervisor({ nodes: 3, basePort: base });
     await expect(supervisor.start()).rejects.toMatchObject({
       code: 'PORT_TAKEN',
       exitCode: 7,
       message: `node 3: port ${port} is taken`,
     });
-    server.close();
     expect(await home.nodePids()).toEqual([]);
   });
 
