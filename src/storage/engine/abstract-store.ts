@@ -78,9 +78,6 @@ export function wrapLevelDatabase(
   slots: ReadSlots,
   maintenance: Maintenance,
 ): OrderedStore {
-  const getMany = (keys: readonly Uint8Array[], snapshot?: LevelSnapshot) =>
-    slots.run(() => wrapErrors('read', () => db.getMany(keys, snapshot ? { snapshot } : {})));
-
   const iterate = (range: StoreRange, snapshot?: LevelSnapshot): StoreIterator => {
     const iterator = db.iterator({
       gte: range.gte,
@@ -104,14 +101,15 @@ export function wrapLevelDatabase(
         throw new StoreFailed('read', error);
       }
     },
-    getMany: (keys) => getMany(keys),
+    getMany: mergeReads(slots, (keys) => wrapErrors('read', () => db.getMany(keys))),
     batch: () => new LevelStoreBatch(db.batch()),
     iterate: (range) => iterate(range),
     snapshot(): StoreSnapshot {
       const snapshot = db.snapshot();
       return {
         iterate: (range) => iterate(range, snapshot),
-        getMany: (keys) => getMany(keys, snapshot),
+        getMany: (keys) =>
+          slots.run(() => wrapErrors('read', () => db.getMany(keys, { snapshot }))),
         close: () => snapshot.close(),
       };
     },
@@ -122,6 +120,62 @@ export function wrapLevelDatabase(
     tableBytesWritten: maintenance.tableBytesWritten,
     close: () => wrapErrors('close', () => db.close()),
   };
+}
+
+/** Limits on a merged read. Its size is estimated from the previous read's values. */
+const MAX_MERGED_KEYS = 512;
+const MAX_MERGED_BYTES = 4 * 1024 * 1024;
+
+interface QueuedRead {
+  readonly keys: readonly Uint8Array[];
+  readonly resolve: (values: readonly (Uint8Array | undefined)[]) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/**
+ * Merges the point reads that are waiting for a slot. A slot completes at most one read per
+ * event-loop iteration, which on a busy node is too few to serve thousands of GETs one by one.
+ */
+function mergeReads(slots: ReadSlots, getMany: OrderedStore['getMany']): OrderedStore['getMany'] {
+  const queue: QueuedRead[] = [];
+  let maxKeys = 1;
+
+  const readTogether = async (reads: readonly QueuedRead[]): Promise<void> => {
+    try {
+      const values = await getMany(reads.flatMap(({ keys }) => keys));
+      const bytes = values.reduce((sum, value) => sum + (value?.length ?? 0), 0);
+      // Growing gradually keeps a few small values from admitting hundreds of large ones.
+      const growth = Math.min(4, MAX_MERGED_BYTES / bytes);
+      maxKeys = Math.min(MAX_MERGED_KEYS, growth * values.length);
+      let at = 0;
+      for (const { keys, resolve } of reads) {
+        resolve(values.slice(at, at + keys.length));
+        at += keys.length;
+      }
+    } catch (error) {
+      // A read error quarantines the caller's replica, so it must not reach the other callers.
+      if (reads.length > 1) for (const read of reads) await readTogether([read]);
+      else reads[0]?.reject(error);
+    }
+  };
+
+  const readNext = async (): Promise<void> => {
+    let count = 0;
+    let keys = 0;
+    for (const read of queue) {
+      keys += read.keys.length;
+      if (count > 0 && keys > maxKeys) break;
+      count++;
+    }
+    if (count > 0) await readTogether(queue.splice(0, count));
+  };
+
+  return (keys) =>
+    new Promise((resolve, reject) => {
+      queue.push({ keys, resolve, reject });
+      // Every read queues for a slot, but an earlier turn may already have served it.
+      void slots.run(readNext);
+    });
 }
 
 /** A class rather than per-batch closures, so that V8 reuses optimized code across flushes. */
