@@ -77,7 +77,7 @@ export async function openStorage(request: StorageOptions): Promise<Storage> {
     await closeAll(log, state, store).catch(() => undefined);
     throw thrown;
   }
-  // Delete data that no descriptor references, incrementally in the background.
+  // Delete data that no descriptor references and load the key filter, both in the background.
   state.sweep().catch(request.onFatal);
   const components = { log, state };
   return {

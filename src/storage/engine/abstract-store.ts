@@ -37,6 +37,7 @@ export interface LevelIteratorOptions extends LevelReadOptions {
   readonly gte: Uint8Array;
   readonly lt: Uint8Array;
   readonly reverse: boolean;
+  readonly values?: boolean;
   readonly highWaterMarkBytes: number;
 }
 
@@ -83,6 +84,7 @@ export function wrapLevelDatabase(
       gte: range.gte,
       lt: range.lt,
       reverse: range.reverse === true,
+      values: range.keysOnly !== true,
       highWaterMarkBytes: range.readAheadBytes ?? READ_AHEAD_BYTES,
       snapshot,
     });

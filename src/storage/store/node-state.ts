@@ -105,8 +105,8 @@ export interface OpenedNodeState extends NodeState {
   /** Groups with corrupt records, including those found at startup. They must be quarantined. */
   readonly corrupt: ReadonlyMap<GroupId, string>;
   /**
-   * Deletes unreferenced spans and reclaims disk space left over from before the restart. Call once
-   * at startup, after installing the pending snapshots recorded in the WAL.
+   * Deletes unreferenced spans and reclaims disk space left over from before the restart, and loads
+   * the key filter. Call once at startup, after installing the pending snapshots recorded in the WAL.
    */
   sweep(): Promise<void>;
   scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult>;
@@ -342,9 +342,13 @@ class StoreBackedState implements OpenedNodeState {
     return decodeDescriptor(bytes);
   }
 
-  sweep(): Promise<void> {
+  async sweep(): Promise<void> {
     const end = this.#prefixes.next;
-    return this.#spanGc.sweep().then(() => this.#reclaimer.scheduleBloatCheck(end));
+    const { keyFilter, store } = this.#context;
+    await Promise.all([
+      this.#spanGc.sweep().then(() => this.#reclaimer.scheduleBloatCheck(end)),
+      keyFilter.load(store, this.#replicas.liveSpans, () => this.#tasks.stopped),
+    ]);
   }
 
   async scrub(group: GroupId, options: ScrubOptions): Promise<ScrubResult> {

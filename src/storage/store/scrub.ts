@@ -96,14 +96,12 @@ async function scrubStep(
     for await (const page of spanPages(snapshot, span)) {
       const before = verifier.bytes;
       for (const [key, value] of page) {
-        context.keyFilter.add(key);
         const problem = verifier.add(key, value);
         if (problem !== null) return finish(problem);
       }
       await throttle(verifier.bytes - before);
       if (stopped?.()) return null;
     }
-    context.keyFilter.markScanned(span);
     return finish(verifier.findMismatch(counts, range));
   } catch (error) {
     if (!(error instanceof RkvError) || error.code !== 'CORRUPT') throw error;

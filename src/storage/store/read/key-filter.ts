@@ -7,17 +7,19 @@
  * is ever removed, and the filter is trusted only for:
  *
  * 1. storage prefixes allocated by this process, and
- * 2. buckets that the scrubber has fully read under one store snapshot. Any key missing from that
- *   snapshot was written by this process.
+ * 2. buckets that `load` has read to the end with one iterator. Any stored key that the iterator
+ *   did not see was written later, by this process.
  */
 import type { Span } from '../../../common/shard/descriptor.js';
 import { BUCKETS } from '../../../common/shard/slot.js';
+import { type OrderedStore, readPages, StoreFailed } from '../../engine/ordered-store.js';
 import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
   storagePrefixOf,
   TABLE_CODES,
   tableOfKey,
+  tableStart,
 } from '../encoding/keys.js';
 import { KeyMetaCache, mix } from './key-meta-cache.js';
 
@@ -28,6 +30,9 @@ import { KeyMetaCache, mix } from './key-meta-cache.js';
 const FILTER_SHARE = 3 / 8;
 const DEFAULT_BYTES = 16 * 1024 * 1024;
 const TWO_32 = 2 ** 32;
+/** Adding a page of keys blocks the event loop for about a millisecond. */
+const LOAD_PAGE_KEYS = 1000;
+const LOAD_PAGE_BYTES = 256 * 1024;
 
 export class KeyFilter {
   readonly #words: Uint32Array;
@@ -61,11 +66,38 @@ export class KeyFilter {
     return !this.#covers(storagePrefixOf(key), bucketOfKey(key));
   }
 
-  /** Declares that every key of this span in a store snapshot has been added. */
-  markScanned({ storagePrefix, range }: Span): void {
-    if (storagePrefix >= this.#firstNewPrefix) return;
-    const buckets = this.#scannedBuckets.get(storagePrefix) ?? new Uint8Array(BUCKETS);
-    this.#scannedBuckets.set(storagePrefix, buckets.fill(1, range.first, range.last + 1));
+  /**
+   * Adds the keys that earlier processes stored in these spans, while the store is in use. Each
+   * bucket is trusted as soon as it has been read. Unreadable buckets are skipped.
+   *
+   * @param stopped - Polled before every read. Return true to end early.
+   */
+  async load(store: OrderedStore, spans: readonly Span[], stopped: () => boolean): Promise<void> {
+    for (const { storagePrefix, range } of spans) {
+      if (storagePrefix >= this.#firstNewPrefix) continue;
+      const scanned = this.#scannedBuckets.get(storagePrefix) ?? new Uint8Array(BUCKETS);
+      this.#scannedBuckets.set(storagePrefix, scanned);
+      for (let bucket = range.first; bucket <= range.last && !stopped(); bucket++) {
+        const keys = {
+          gte: tableStart(storagePrefix, bucket, TABLE_CODES.keys),
+          lt: tableStart(storagePrefix, bucket, TABLE_CODES.keys + 1),
+          keysOnly: true,
+          readAheadBytes: LOAD_PAGE_BYTES,
+        };
+        try {
+          // LevelDB skips an unreadable table and reports it only at the end of the range, so each
+          // bucket needs its own iterator.
+          for await (const page of readPages(store, keys, LOAD_PAGE_KEYS)) {
+            if (stopped()) return;
+            for (const [key] of page) this.add(key);
+          }
+          scanned[bucket] = 1;
+        } catch (error) {
+          // A lookup or the scrubber will meet the same error and quarantine the replica.
+          if (!(error instanceof StoreFailed)) throw error;
+        }
+      }
+    }
   }
 
   #covers(storagePrefix: number, bucket: number): boolean {

@@ -2,8 +2,12 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { replicaId, storagePrefix } from '../../../../src/common/ids.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../../../src/storage/engine/ordered-store.js';
-import { dataKey, recordKey } from '../../../../src/storage/store/encoding/keys.js';
+import {
+  type OrderedStore,
+  StoreFailed,
+  type StorePage,
+} from '../../../../src/storage/engine/ordered-store.js';
+import { bucketOfKey, dataKey, recordKey } from '../../../../src/storage/store/encoding/keys.js';
 import { KeyFilter, MAX_INDEXED_PREFIXES } from '../../../../src/storage/store/read/key-filter.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
 import { del, descriptorAt, GROUP, get, openShard, openState, put, refFor } from '../helpers.js';
@@ -80,11 +84,12 @@ describe('KeyFilter', () => {
     );
   });
 
-  it('rules out keys under an older storage prefix only in scanned buckets', () => {
+  it('rules out keys under an older storage prefix only in loaded buckets', async () => {
     const filter = new KeyFilter(1000, OWN);
     const keyIn = (bucket: number) => dataKey(OLD, bucket, 0, 'a');
     expect(filter.mayContain(keyIn(3))).toBe(true);
-    filter.markScanned({ storagePrefix: OLD, range: { first: 2, last: 3 } });
+    const spans = [{ storagePrefix: OLD, range: { first: 2, last: 3 } }];
+    await filter.load(await openMemoryStore(), spans, () => false);
     expect([1, 2, 3, 4].map((bucket) => filter.mayContain(keyIn(bucket)))).toEqual([
       true,
       false,
@@ -114,24 +119,74 @@ describe('a key that is written for the first time', () => {
     await state.close();
   });
 
-  it('needs a lookup after a restart until its bucket is scrubbed', async () => {
-    const memory = await openMemoryStore();
-    const before = await openShard({ store: memory });
-    for (const key of ['a', 'b']) await put(before.shard, key, 'one');
-    await before.state.close();
+  /** More keys than one page holds, all in one bucket. */
+  const stored = Array.from({ length: 1500 }, (_, i) => `{a}${i}`);
 
-    const store = spyStore(memory);
-    const { state } = await openState({ store });
-    const shard = state.shard(GROUP);
+  /** Restarts a node that holds `stored`. `wrap` intercepts the restarted node's store. */
+  async function restart(wrap = (store: OrderedStore) => store) {
+    const before = await openShard();
+    for (const key of stored) await put(before.shard, key, 'one');
+    await before.state.close();
+    const store = spyStore(wrap(before.store));
+    const { state, hooks } = await openState({ store });
+    return { store, state, hooks, shard: state.shard(GROUP) };
+  }
+
+  /** Awaits `onPage` after each read of the filter's load, before the load sees the page. */
+  const onFilterPage =
+    (onPage: (page: StorePage) => Promise<void>) =>
+    (store: OrderedStore): OrderedStore => ({
+      ...store,
+      iterate(range) {
+        const iterator = store.iterate(range);
+        if (!range.keysOnly || bucketOfKey(range.gte) !== refFor('a').bucket) return iterator;
+        const next = async (count: number) => {
+          const page = await iterator.next(count);
+          await onPage(page);
+          return page;
+        };
+        return { ...iterator, next };
+      },
+    });
+
+  it('needs a lookup after a restart only until the startup sweep ends', async () => {
+    const { store, state, shard } = await restart();
     expect(await countLookups(store, shard, absent)).toBe(3);
+    await state.sweep();
+    expect(await countLookups(store, shard, ['p', 'q', '{a}new'])).toBe(0);
+    for (const key of stored) expect(await get(shard, key)).toBe('one');
+    await state.close();
+  });
+
+  it('is distinguished from keys that are written while the filter loads', async () => {
+    const written: string[] = [];
+    const { state, shard } = await restart(
+      onFilterPage(async () => {
+        const key = `{a}-${written.length}`;
+        written.push(key);
+        await put(shard, key, 'two');
+        await put(shard, `{a}${1000 - written.length}`, 'two');
+        await state.flush();
+      }),
+    );
+    await state.sweep();
+    expect(written.length).toBeGreaterThan(2);
     for (let run = 0; run < 4; run++) shard.advancePinEpoch();
-    // This key is written before the scrub and then evicted.
-    await put(shard, 'late', 'two');
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-    for (let run = 0; run < 4; run++) shard.advancePinEpoch();
-    expect(await countLookups(store, shard, ['p', 'q', 'r'])).toBe(0);
-    expect(await get(shard, 'a')).toBe('one');
-    expect(await get(shard, 'late')).toBe('two');
+    for (const key of written) expect(await get(shard, key)).toBe('two');
+    expect(shard.counts().keys).toBe(stored.length + written.length);
+    await state.close();
+  });
+
+  it('still needs a lookup in a bucket whose iterator fails at its end', async () => {
+    const { store, state, hooks, shard } = await restart(
+      onFilterPage(async (page) => {
+        if (page.length === 0) throw new StoreFailed('iterate', new Error('Corruption: bad table'));
+      }),
+    );
+    await state.sweep();
+    expect(await countLookups(store, shard, ['{a}new'])).toBe(1);
+    expect(await countLookups(store, shard, absent)).toBe(0);
+    expect(hooks.fatal).toEqual([]);
     await state.close();
   });
 
@@ -159,7 +214,7 @@ describe('a key that is written for the first time', () => {
 
   it('keeps counters, digests and expiries correct across deletes, FLUSHDB and restarts', async () => {
     const step = fc.record({
-      act: fc.constantFrom('put', 'put', 'put', 'del', 'wipe', 'flush', 'scrub', 'restart'),
+      act: fc.constantFrom('put', 'put', 'put', 'del', 'wipe', 'flush', 'sweep', 'restart'),
       key: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),
       deadline: fc.option(fc.integer({ min: 1, max: 9 }), { nil: undefined }),
     });
@@ -184,7 +239,7 @@ describe('a key that is written for the first time', () => {
             shard.update({ revision });
             model.clear();
           } else if (act === 'flush') await state.flush();
-          else if (act === 'scrub') await state.scrub(GROUP, { bytesPerSecond: 1e9 });
+          else if (act === 'sweep') await state.sweep();
           else {
             await state.close();
             state = (await openState(options)).state;

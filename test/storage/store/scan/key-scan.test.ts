@@ -76,7 +76,7 @@ describe('scan', () => {
     await state.close();
   });
 
-  it('reads only buckets that contain the prefix, including after a restart and scrub', async () => {
+  it('reads only buckets that contain the prefix, including after a restart and its sweep', async () => {
     const memory = await openMemoryStore();
     let reads = 0;
     const store: OrderedStore = {
@@ -112,7 +112,7 @@ describe('scan', () => {
     const { state } = await openState({ store });
     const shard = state.shard(GROUP);
     expect(await countPrefixScanReads(shard)).toBeGreaterThan(100);
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
+    await state.sweep();
     expect(await countPrefixScanReads(shard)).toBeLessThan(12);
     await state.close();
   });
