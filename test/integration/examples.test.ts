@@ -51,6 +51,17 @@ it('raft.ts converges, with one replica restored from a snapshot', async () => {
   expect(output.split('\n').slice(-4)).toEqual([`1: ${args}`, `2: ${args}`, `3: ${args}`, '']);
 });
 
+const PLAYERS = 100_000;
+
+it('leaderboard keeps every score and rank while its leader is killed', async () => {
+  const inOwnCluster = [process.execPath, 'bin/run.js', 'cluster', 'run', '-n', '3', '--'];
+  const example = [...TSX, 'examples/leaderboard/main.ts', String(PLAYERS)];
+  const { code, output } = await run(...inOwnCluster, ...example);
+  expect(code, output).toBe(0);
+  expect(output).toMatch(/Leader \(node \d\) killed/);
+  expect(output).toContain(`${PLAYERS} players and 1000 sampled ranks match the model`);
+});
+
 /** Runs an example until the end of the test. */
 function start(...args: string[]) {
   const child = spawn(process.execPath, [...TSX.slice(1), ...args], {
