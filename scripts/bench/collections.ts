@@ -1,119 +1,253 @@
-/** Throughput of lists, sets and sorted sets as they grow, and of queues as they age. */
+/** Throughput of collections with a million elements, and of queues as they age. */
 import assert from 'node:assert/strict';
+import { randomBytes, randomInt } from 'node:crypto';
 import { TempCluster } from '../lib/cluster.js';
 import { type CommandArgs, connectResp, isError, type RespClient } from './resp-client.js';
 import type { BenchContext, Sample, Scenario } from './scenario.js';
 
 const CLIENTS = 64;
+/** Connections that fill a collection concurrently. */
+const LOADERS = 4;
 const TIMEOUT_MS = 60_000;
-const SMALL_SIZE = 1_000;
 /** Elements per command when filling or draining, and single commands per timed burst. */
 const BURST = 1_000;
+/** Timed bursts per workload of the `collections` scenarios. */
+const BURSTS = 6;
+const STRING_KEYS = 10_000;
+const SMALL_BITMAP_BITS = 10_000;
+const SETRANGE_BYTES = 500_000;
+/** XADD takes one entry. The IDs are 1-0, 1-1 and so on, so that a position gives an ID. */
+const FILL_STREAM = `for i = 1, ${BURST} do redis.call('XADD', KEYS[1], '1-*', 'field', i) end`;
 
-interface Collection {
-  readonly add: string;
-  readonly pop: string;
-  /** The pop that makes it a FIFO queue. */
-  readonly dequeue?: string;
-  readonly element: (id: number) => CommandArgs;
+// One hash tag, so that every command takes the same route.
+const [LIST, HASH, ZSET, STREAM] = ['{b}list', '{b}hash', '{b}zset', '{b}stream'];
+const [FRESH, AGED] = ['{b}fresh', '{b}aged'];
+
+const numbered = (id: number): string => `element:${id}`;
+
+/** A distinct name for each ID, in pseudorandom order. */
+function scrambled(id: number): string {
+  const mixed = Math.imul(id, 0x9e3779b1);
+  return `element:${(Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b) >>> 0).toString(36)}`;
 }
 
-const member = (id: number): string => `element:${id}`;
-const COLLECTIONS: readonly Collection[] = [
-  { add: 'LPUSH', pop: 'LPOP', dequeue: 'RPOP', element: (id) => [member(id)] },
-  { add: 'SADD', pop: 'SPOP', element: (id) => [member(id)] },
-  { add: 'ZADD', pop: 'ZPOPMIN', dequeue: 'ZPOPMIN', element: (id) => [id, member(id)] },
-];
+/** Generates the next command of a workload. */
+type Workload = () => CommandArgs;
 
 /** redis-benchmark repeats one command, so it cannot keep a collection at a given size. */
 class Load {
+  readonly cluster: TempCluster;
   readonly #connections: readonly RespClient[];
-  readonly #bursts: number;
-  #nextId = 0;
 
-  private constructor(connections: readonly RespClient[], bursts: number) {
+  private constructor(cluster: TempCluster, connections: readonly RespClient[]) {
+    this.cluster = cluster;
     this.#connections = connections;
-    this.#bursts = bursts;
   }
 
   /** The connections close with the cluster. */
-  static async start({ scope, root, quick }: BenchContext): Promise<Load> {
+  static async start({ scope, root }: BenchContext): Promise<Load> {
     const cluster = await TempCluster.start(scope, { root });
     await cluster.waitForBalancedLeaders();
     const [node] = await cluster.runningNodes();
     const open = () => connectResp(node!.addresses.redis!, TIMEOUT_MS);
-    return new Load(await Promise.all(Array.from({ length: CLIENTS }, open)), quick ? 2 : 30);
+    return new Load(cluster, await Promise.all(Array.from({ length: CLIENTS }, open)));
+  }
+
+  /** Returns the reply, even if it is an error. */
+  call(command: CommandArgs) {
+    return this.#connections[0]!.callWithArgs(command);
   }
 
   async send(command: CommandArgs, connection = this.#connections[0]!): Promise<void> {
-    const reply = await connection.callWithArgs(command);
+    const deadline = performance.now() + TIMEOUT_MS;
+    let reply = await connection.callWithArgs(command);
+    // TRYAGAIN means that nothing was applied. The failed attempts count toward the measured time.
+    while (
+      typeof reply === 'string' &&
+      reply.startsWith('-TRYAGAIN') &&
+      performance.now() < deadline
+    ) {
+      reply = await connection.callWithArgs(command);
+    }
     if (isError(reply)) assert.fail(`${command[0]}: ${reply}`);
   }
 
-  /** Sends `count` generated argument groups, in as few commands as `BURST` allows. */
-  async sendMany(
+  /** Sends `count` commands over `clients` connections. Returns the elapsed milliseconds. */
+  async run(
+    count: number,
+    clients: number,
+    command: (index: number) => CommandArgs,
+  ): Promise<number> {
+    const start = performance.now();
+    let next = 0;
+    await Promise.all(
+      this.#connections.slice(0, clients).map(async (connection) => {
+        while (next < count) await this.send(command(next++), connection);
+      }),
+    );
+    return performance.now() - start;
+  }
+
+  /** Sends `count` argument groups, `BURST` per command. Returns the elapsed milliseconds. */
+  sendMany(
     head: CommandArgs,
     count: number,
     group: (index: number) => CommandArgs,
-  ): Promise<void> {
-    for (let sent = 0; sent < count; sent += BURST) {
-      const length = Math.min(BURST, count - sent);
-      await this.send([...head, ...Array.from({ length }, (_, i) => group(sent + i)).flat()]);
-    }
+  ): Promise<number> {
+    return this.run(Math.ceil(count / BURST), LOADERS, (batch) => {
+      const command = [...head];
+      const end = Math.min(count, (batch + 1) * BURST);
+      for (let i = batch * BURST; i < end; i++) command.push(...group(i));
+      return command;
+    });
   }
 
-  fill({ add, element }: Collection, key: string, count: number): Promise<void> {
-    return this.sendMany([add, key], count, () => element(this.#nextId++));
-  }
-
-  /** Alternates bursts of the commands. Returns each one's rate per second, after a warm-up. */
-  async rates(...commands: ((id: number) => CommandArgs)[]): Promise<number[]> {
-    const elapsedMs = commands.map(() => 0);
-    for (let burst = -this.#bursts / 2; burst < this.#bursts; burst++) {
-      for (const [i, command] of commands.entries()) {
-        const start = performance.now();
-        let remaining = BURST;
-        await Promise.all(
-          this.#connections.map(async (connection) => {
-            while (remaining-- > 0) await this.send(command(this.#nextId++), connection);
-          }),
-        );
-        if (burst >= 0) elapsedMs[i]! += performance.now() - start;
+  /** Alternates bursts of the workloads. Returns each one's rate per second, after a warm-up. */
+  async rates(bursts: number, workloads: readonly Workload[]): Promise<number[]> {
+    const elapsedMs = workloads.map(() => 0);
+    for (let burst = -bursts / 2; burst < bursts; burst++) {
+      for (const [i, workload] of workloads.entries()) {
+        const ms = await this.run(BURST, CLIENTS, workload);
+        if (burst >= 0) elapsedMs[i]! += ms;
       }
     }
-    return elapsedMs.map((ms) => (this.#bursts * BURST * 1000) / ms);
+    return elapsedMs.map((ms) => (bursts * BURST * 1000) / ms);
   }
-}
 
-// One hash tag, so that every command takes the same route.
-const [SMALL, LARGE, FRESH, AGED] = ['{b}small', '{b}large', '{b}fresh', '{b}aged'];
-
-async function* bySize(context: BenchContext): AsyncGenerator<Sample> {
-  const load = await Load.start(context);
-  const size = context.quick ? 10_000 : 1_000_000;
-  for (const collection of COLLECTIONS) {
-    const { add, pop, element } = collection;
-    const [small, large] = [SMALL + add, LARGE + add];
-    await load.fill(collection, small, SMALL_SIZE);
-    await load.fill(collection, large, size);
-    const [setRate, ...rates] = await load.rates(
-      (id) => ['SET', `{b}${id % 100_000}`, member(id)],
-      ...[small, large].flatMap((key) => [
-        (id: number) => [add, key, ...element(id)],
-        () => [pop, key],
-      ]),
-    );
-    for (const [i, workload] of [add, pop].entries()) {
-      const [smallRate, largeRate] = [rates[i]!, rates[i + 2]!];
-      const metrics = {
-        'ops/s': smallRate,
-        '% of SET': (100 * smallRate) / setRate!,
-        [`% kept at ${size} elements`]: (100 * largeRate) / smallRate,
-      };
-      yield { workload, metrics };
+  /** Measures named workloads, and compares them with the first one. */
+  async *compare(bursts: number, workloads: Record<string, Workload>): AsyncGenerator<Sample> {
+    const names = Object.keys(workloads);
+    const rates = await this.rates(bursts, Object.values(workloads));
+    await this.cluster.waitUntilIdle();
+    for (const [i, rate] of rates.entries()) {
+      const ratio = i > 0 && { [`% of ${names[0]}`]: (100 * rate) / rates[0]! };
+      yield { workload: names[i]!, metrics: { 'ops/s': rate, ...ratio } };
     }
   }
 }
+
+const sizeOf = ({ quick }: BenchContext): number => (quick ? 10_000 : 1_000_000);
+const stringKey = (): string => `{b}${randomInt(STRING_KEYS)}`;
+
+/** Loads the collections, then updates random elements. Leaves `LIST`, `HASH` and `ZSET` full. */
+async function* loadAndUpdate(load: Load, context: BenchContext): AsyncGenerator<Sample> {
+  const size = sizeOf(context);
+  const score = () => randomInt(size);
+  const loads: [string, CommandArgs, number, (id: number) => CommandArgs][] = [
+    ['list', ['RPUSH', LIST], size, (id) => [numbered(id)]],
+    // Smaller to save time: a set is stored like a hash.
+    ['set', ['SADD', '{b}set'], size / 5, (id) => [numbered(id)]],
+    ['hash, numbered', ['HSET', `${HASH}:numbered`], size, (id) => [numbered(id), id]],
+    ['hash, random names', ['HSET', HASH], size, (id) => [scrambled(id), id]],
+    ['sorted set, numbered', ['ZADD', `${ZSET}:numbered`], size, (id) => [score(), numbered(id)]],
+    ['sorted set, random names', ['ZADD', ZSET], size, (id) => [score(), scrambled(id)]],
+  ];
+  // This also warms up the nodes.
+  await load.sendMany(['MSET'], STRING_KEYS, (id) => [`{b}${id}`, numbered(id)]);
+  for (const [name, head, count, element] of loads) {
+    const ms = await load.sendMany(head, count, element);
+    await load.cluster.waitUntilIdle();
+    yield { workload: `Load ${count}: ${name}`, metrics: { 'elements/s': (1000 * count) / ms } };
+  }
+  const [zadd, hset] = await load.rates(context.quick ? 2 : 2 * BURSTS, [
+    () => ['ZADD', ZSET, score(), scrambled(randomInt(size))],
+    () => ['HSET', HASH, scrambled(randomInt(size)), score()],
+  ]);
+  await load.cluster.waitUntilIdle();
+  yield { workload: 'ZADD of a random member', metrics: { 'ops/s': zadd! } };
+  yield { workload: 'HSET of a random field', metrics: { 'ops/s': hset! } };
+}
+
+/** Fills a bitmap with random bits, because an empty one could be stored sparsely. */
+async function bitmapWorkload(load: Load, bits: number): Promise<Workload> {
+  const [key, bytes] = [`{b}bits:${bits}`, bits / 8];
+  for (let offset = 0; offset < bytes; offset += SETRANGE_BYTES) {
+    await load.send([
+      'SETRANGE',
+      key,
+      offset,
+      randomBytes(Math.min(SETRANGE_BYTES, bytes - offset)),
+    ]);
+  }
+  return () => ['SETBIT', key, randomInt(bits), randomInt(2)];
+}
+
+/** Times single commands that search or remove half of `LIST` or `STREAM`. */
+async function* oneOffCommands(load: Load, size: number): AsyncGenerator<Sample> {
+  const half = size / 2;
+  const commands: Record<string, CommandArgs> = {
+    'LINSERT in the middle': ['LINSERT', LIST, 'BEFORE', numbered(half), 'inserted'],
+    'LREM in the middle': ['LREM', LIST, 1, numbered(half)],
+    'LTRIM to half': ['LTRIM', LIST, 0, half],
+    'XTRIM to half': ['XTRIM', STREAM, 'MAXLEN', half],
+    'XADD MAXLEN 1000 on the other half': ['XADD', STREAM, 'MAXLEN', 1000, '*', 'field', 0],
+  };
+  for (const [workload, command] of Object.entries(commands)) {
+    const start = performance.now();
+    const reply = await load.call(command);
+    const ms = performance.now() - start;
+    // A refusal is a result, and should not discard the other measurements.
+    if (isError(reply)) console.error(`${workload}: ${reply}`);
+    yield { workload, metrics: isError(reply) ? { errors: 1 } : { ms } };
+  }
+}
+
+async function* atFullSize(context: BenchContext): AsyncGenerator<Sample> {
+  const load = await Load.start(context);
+  const size = sizeOf(context);
+  yield* loadAndUpdate(load, context);
+  const ms = await load.run(size / BURST, LOADERS, () => ['EVAL', FILL_STREAM, 1, STREAM]);
+  await load.cluster.waitUntilIdle();
+  yield {
+    workload: `Load ${size}: stream, by script`,
+    metrics: { 'elements/s': (1000 * size) / ms },
+  };
+
+  const bursts = context.quick ? 2 : BURSTS;
+  const position = () => randomInt(size - 10);
+  const ten = (first = position()) => [first, first + 9];
+  yield* load.compare(bursts, {
+    GET: () => ['GET', stringKey()],
+    ZRANK: () => ['ZRANK', ZSET, scrambled(position())],
+    ZCOUNT: () => ['ZCOUNT', ZSET, ...[position(), position()].sort((a, b) => a - b)],
+    'ZRANGE of ten': () => ['ZRANGE', ZSET, ...ten()],
+    'ZRANGEBYSCORE LIMIT of ten': () => [
+      'ZRANGEBYSCORE',
+      ZSET,
+      '-inf',
+      '+inf',
+      'LIMIT',
+      position(),
+      10,
+    ],
+    LINDEX: () => ['LINDEX', LIST, position()],
+    'LRANGE of ten': () => ['LRANGE', LIST, ...ten()],
+    'XRANGE of ten': () => ['XRANGE', STREAM, `1-${position()}`, '+', 'COUNT', 10],
+  });
+  yield* load.compare(bursts, {
+    SET: () => ['SET', stringKey(), numbered(position())],
+    LPUSH: () => ['LPUSH', LIST, scrambled(position())],
+    RPUSH: () => ['RPUSH', LIST, scrambled(position())],
+    LPOP: () => ['LPOP', LIST],
+    RPOP: () => ['RPOP', LIST],
+    XADD: () => ['XADD', STREAM, '*', 'field', position()],
+    'XADD MAXLEN ~': () => ['XADD', STREAM, 'MAXLEN', '~', size, '*', 'field', position()],
+  });
+  yield* load.compare(bursts, {
+    [`SETBIT in ${SMALL_BITMAP_BITS} bits`]: await bitmapWorkload(load, SMALL_BITMAP_BITS),
+    [`SETBIT in ${60 * size} bits`]: await bitmapWorkload(load, 60 * size),
+  });
+  yield* oneOffCommands(load, size);
+}
+
+async function* writesOnly(context: BenchContext): AsyncGenerator<Sample> {
+  yield* loadAndUpdate(await Load.start(context), context);
+}
+
+const QUEUES = [
+  { add: 'LPUSH', dequeue: 'RPOP', element: (id: number) => [numbered(id)] },
+  { add: 'ZADD', dequeue: 'ZPOPMIN', element: (id: number) => [id, numbered(id)] },
+];
 
 async function* afterDeletes(context: BenchContext): AsyncGenerator<Sample> {
   const load = await Load.start(context);
@@ -122,41 +256,46 @@ async function* afterDeletes(context: BenchContext): AsyncGenerator<Sample> {
     workload,
     metrics: { 'per second': aged!, '% of a fresh key': (100 * aged!) / fresh! },
   });
-  for (const collection of COLLECTIONS) {
-    const { add, dequeue, element } = collection;
-    if (dequeue === undefined) continue;
+  const bursts = context.quick ? 2 : 30;
+  let nextId = 0;
+  for (const { add, dequeue, element } of QUEUES) {
+    const fill = (key: string, count: number) =>
+      load.sendMany([add, key], count, () => element(nextId++));
     const keys = [FRESH + add, AGED + add] as const;
     // The backlog keeps the key alive; a queue that runs empty starts afresh.
-    for (const key of keys) await load.fill(collection, key, 2 * BURST);
+    for (const key of keys) await fill(key, 2 * BURST);
     for (let done = 0; done < jobs; done += BURST) {
-      await load.fill(collection, keys[1], BURST);
+      await fill(keys[1], BURST);
       await load.send([dequeue, keys[1], BURST]);
     }
     const rates = await load.rates(
-      ...keys.map(
-        (key) => (id: number) => (id % 2 === 0 ? [add, key, ...element(id)] : [dequeue, key]),
+      bursts,
+      keys.map(
+        (key) => () => (nextId++ % 2 === 0 ? [add, key, ...element(nextId)] : [dequeue, key]),
       ),
     );
     yield sample(`${add} and ${dequeue} after ${jobs} jobs`, rates);
   }
   const fields = jobs / 5;
-  await load.sendMany(['HSET', FRESH], 10, (i) => [member(i), i]);
-  await load.sendMany(['HSET', AGED], fields, (i) => [member(i), i]);
-  await load.sendMany(['HDEL', AGED], fields - 10, (i) => [member(i)]);
+  await load.sendMany(['HSET', FRESH], 10, (i) => [numbered(i), i]);
+  await load.sendMany(['HSET', AGED], fields, (i) => [numbered(i), i]);
+  await load.sendMany(['HDEL', AGED], fields - 10, (i) => [numbered(i)]);
   yield sample(
     `HGETALL of the last 10 of ${fields} fields`,
-    await load.rates(
-      () => ['HGETALL', FRESH],
-      () => ['HGETALL', AGED],
-    ),
+    await load.rates(bursts, [() => ['HGETALL', FRESH], () => ['HGETALL', AGED]]),
   );
 }
 
 export const COLLECTION_SCENARIOS: readonly Scenario[] = [
   {
     name: 'collections',
-    description: 'adds and pops by 64 clients, at a thousand and a million elements',
-    run: bySize,
+    description: 'loading a million elements, then reads and writes by 64 clients at that size',
+    run: atFullSize,
+  },
+  {
+    name: 'collection-writes',
+    description: 'only the loading and random updates of `collections`, for use with --against',
+    run: writesOnly,
   },
   {
     name: 'queues',
