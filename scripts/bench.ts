@@ -12,7 +12,7 @@ import { writeFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
 import { execa } from 'execa';
 import { BACKUP_SCENARIO } from './bench/backup.js';
-import { BULLMQ_SCENARIO } from './bench/bullmq.js';
+import { BULLMQ_SCENARIOS } from './bench/bullmq.js';
 import { barChart } from './bench/chart.js';
 import { COLLECTION_SCENARIOS } from './bench/collections.js';
 import { interleave, Results } from './bench/compare.js';
@@ -30,7 +30,7 @@ import { runMain, type Scope } from './lib/scope.js';
 
 const SCENARIOS = [
   ...THROUGHPUT_SCENARIOS,
-  BULLMQ_SCENARIO,
+  ...BULLMQ_SCENARIOS,
   TRANSACTION_SCENARIO,
   WATCH_SCENARIO,
   ...COLLECTION_SCENARIOS,

@@ -11,21 +11,39 @@ const WORKLOADS = [
   { workload: 'no hash tag', prefix: 'bull', jobs: 2000 },
 ];
 
-async function* runWorkloads(port: number, quick: boolean): AsyncGenerator<Sample> {
+const RETAINED_JOBS = 100_000;
+const MEASURED_JOBS = 5000;
+
+/** Adds jobs to a queue, by default a new one, and then processes them. Returns both rates. */
+async function runJobs(
+  port: number,
+  prefix: string,
+  jobs: number,
+  queue?: string,
+): Promise<Sample['metrics']> {
   const cwd = await installSubproject('test/applications');
+  const { stdout } = await execa({
+    cwd,
+  })`${process.execPath} bullmq-load.js ${port} ${prefix} ${jobs} ${queue ?? []}`;
+  return JSON.parse(stdout);
+}
+
+async function* runWorkloads(port: number, quick: boolean): AsyncGenerator<Sample> {
   for (const { workload, prefix, jobs } of WORKLOADS) {
-    const { stdout } = await execa({
-      cwd,
-    })`${process.execPath} bullmq-load.js ${port} ${prefix} ${quick ? jobs / 10 : jobs}`;
-    yield { workload, metrics: JSON.parse(stdout) };
+    yield { workload, metrics: await runJobs(port, prefix, quick ? jobs / 10 : jobs) };
   }
 }
 
-async function* rkv({ scope, root, quick }: BenchContext): AsyncGenerator<Sample> {
+async function startCluster({ scope, root }: BenchContext) {
   const cluster = await TempCluster.start(scope, { root });
   await cluster.waitForBalancedLeaders();
   const [node] = await cluster.runningNodes();
-  for await (const sample of runWorkloads(Number(node?.addresses.redis?.split(':')[1]), quick)) {
+  return { cluster, port: Number(node?.addresses.redis?.split(':')[1]) };
+}
+
+async function* rkv(context: BenchContext): AsyncGenerator<Sample> {
+  const { cluster, port } = await startCluster(context);
+  for await (const sample of runWorkloads(port, context.quick)) {
     await cluster.waitUntilIdle();
     yield sample;
   }
@@ -35,10 +53,41 @@ async function* redis(context: BenchContext): AsyncGenerator<Sample> {
   yield* runWorkloads((await startDurableRedis(context)).port, context.quick);
 }
 
-export const BULLMQ_SCENARIO: Scenario = {
-  name: 'bullmq',
-  description: 'empty BullMQ jobs through node 1, added and then processed at concurrency 50',
-  requires: ['redis-server', 'redis-cli'],
-  run: rkv,
-  references: [{ name: 'Redis', run: redis }],
-};
+async function* withRetainedJobs(context: BenchContext): AsyncGenerator<Sample> {
+  const { cluster, port } = await startCluster(context);
+  const scale = context.quick ? 1 / 50 : 1;
+  async function run(jobs: number, queue?: string) {
+    const metrics = await runJobs(port, '{bull}', jobs * scale, queue);
+    await cluster.waitUntilIdle();
+    return metrics;
+  }
+  // A cold start would lower the first rate, and so inflate the share that is kept.
+  await run(MEASURED_JOBS);
+  const before = await run(MEASURED_JOBS, 'aged');
+  yield { workload: 'new queue', metrics: before };
+  await run(RETAINED_JOBS - MEASURED_JOBS, 'aged');
+  const after = await run(MEASURED_JOBS, 'aged');
+  const kept = Object.entries(after).map(([metric, rate]) => [
+    `% of ${metric} kept`,
+    (100 * rate) / before[metric]!,
+  ]);
+  yield {
+    workload: `after ${RETAINED_JOBS * scale} retained jobs`,
+    metrics: { ...after, ...Object.fromEntries(kept) },
+  };
+}
+
+export const BULLMQ_SCENARIOS: readonly Scenario[] = [
+  {
+    name: 'bullmq',
+    description: 'empty BullMQ jobs through node 1, added and then processed at concurrency 50',
+    requires: ['redis-server', 'redis-cli'],
+    run: rkv,
+    references: [{ name: 'Redis', run: redis }],
+  },
+  {
+    name: 'bullmq-retained',
+    description: 'a BullMQ queue with a hash tag, before and after it retains 100,000 jobs',
+    run: withRetainedJobs,
+  },
+];
