@@ -53,6 +53,30 @@ export function getUint64(source: Uint8Array, offset: number): number {
   return getUint32(source, offset) * TWO_POW_32 + getUint32(source, offset + 4);
 }
 
+/** Encodes an unsigned integer as `width` Latin-1 characters, whose order is that of the numbers. */
+export function encodeUint(value: number, width: number): string {
+  const codes = new Array<number>(width);
+  for (let i = width - 1, rest = value; i >= 0; i--, rest = Math.floor(rest / 256))
+    codes[i] = rest & 0xff;
+  return String.fromCharCode(...codes);
+}
+
+/** Decodes the output of `encodeUint` at an offset of `text`. */
+export function decodeUint(text: string, offset: number, width: number): number {
+  let value = 0;
+  for (let i = 0; i < width; i++) value = value * 256 + text.charCodeAt(offset + i);
+  return value;
+}
+
+/** The MurmurHash3 32-bit finalizer (A. Appleby). Returns a signed integer. */
+export function mix32(word: number): number {
+  let h = word ^ (word >>> 16);
+  h = Math.imul(h, 0x85ebca6b);
+  h ^= h >>> 13;
+  h = Math.imul(h, 0xc2b2ae35);
+  return h ^ (h >>> 16);
+}
+
 /** Digests are sums modulo 2^52, so adding two of them stays within the safe integer range. */
 export const DIGEST_MODULUS = 2 ** 52;
 

@@ -1,5 +1,12 @@
 /** Ranges of keys in byte order. */
 
+/** The names with `from <= name < to`, as Latin-1 strings. */
+export interface NameRange {
+  readonly from: string;
+  /** Null for no upper bound. */
+  readonly to: string | null;
+}
+
 export const maxKey = (a: Uint8Array, b: Uint8Array): Uint8Array =>
   Buffer.compare(a, b) >= 0 ? a : b;
 /** Null means unbounded. */

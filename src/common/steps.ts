@@ -24,8 +24,8 @@ export const SLICE_MS = {
   replica: 2,
   /** Synchronous prefetching from LevelDB, for the whole node. Asynchronous reads take over. */
   storeReads: 3,
-  /** One command's blocking element reads. It then runs again, with their results cached. */
-  elementReads: 50,
+  /** One command's blocking key reads. It then runs again, once its declared keys are loaded. */
+  keyReads: 50,
   /** Building a LevelDB batch, for a flush or a received snapshot. */
   storeWrites: 1,
   /** Applying entries to an application's own state machine (`rkv/runtime`). */

@@ -16,7 +16,7 @@ export interface MemoryPlan {
   readonly writeBuffer: number;
   readonly memtables: number;
   readonly keyCache: number;
-  readonly elementCache: number;
+  readonly pageCache: number;
   readonly walCache: number;
   readonly blockCache: number;
 }
@@ -49,8 +49,8 @@ export function planMemory(options: Options, containerBytes: number | undefined)
   return {
     ...fixedParts(options),
     keyCache: share(16, 4096),
-    // Elements are objects, so they count toward V8's heap limit.
-    elementCache: share(16, 512),
+    // Cached pages are strings and objects, so they count toward V8's heap limit.
+    pageCache: share(16, 512),
     walCache: share(12, 192),
     blockCache: share(2, 1024),
   };

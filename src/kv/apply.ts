@@ -3,12 +3,15 @@
 import { assert, must } from '../common/assert.js';
 import { applyPatches } from '../common/bytes.js';
 import type { Revision } from '../common/ids.js';
-import { collectionRef } from '../storage/store/encoding/elements.js';
+import { MAX_WATCH_VALUE_BYTES } from '../common/watch.js';
 import type { PrefetchRequest, ShardState } from '../storage/store/types.js';
-import type { KeyWrite, LockTableChange, WriteBatch } from './entry/types.js';
+import { joinSegments, readSegments } from '../storage/tree/chunks.js';
+import { Tree } from '../storage/tree/tree.js';
+import type { KeyWrite, LockTableChange, TreeResult, WriteBatch } from './entry/types.js';
 import type { LockTable } from './locks/lock-table.js';
 import { hasExpired } from './scan.js';
 import type { Sessions } from './sessions/sessions.js';
+import { type TreeSource, toTreeResult } from './tree-write.js';
 import { NONE } from './txn/txn.js';
 import type { WatchHistory } from './watch/history.js';
 
@@ -19,8 +22,12 @@ import type { WatchHistory } from './watch/history.js';
 export function keysToPrefetch(batches: readonly WriteBatch[]): PrefetchRequest[] {
   const requests: PrefetchRequest[] = [];
   for (const { writes } of batches) {
-    for (const write of writes)
-      requests.push(write.patches === null ? write : { ...write, need: 'value' });
+    for (const write of writes) {
+      const { patches, tree } = write;
+      requests.push(patches === null ? write : { ...write, need: 'value' });
+      if (tree?.base.kind === 'key' && tree.result === undefined)
+        requests.push({ ...tree.base.ref, need: 'value' });
+    }
   }
   return requests;
 }
@@ -41,10 +48,13 @@ export function applyBatches(
     else if (step?.keyRevision === batch.revision && batch.revision > revision)
       revision = batch.revision;
     assert(batch.revision === revision, 'a batch must be applied to the state it was evaluated on');
-    for (const write of writes) {
-      const value = newValue(state, write);
-      watches.recordWrite(batch, write, value);
-      applyWrite(state, write, value, revision, step?.keyRevision ?? revision);
+    // A rename makes one write depend on a key that another write of the batch replaces.
+    const trees = writes.map((write) => applyTree(state, write));
+    for (const [i, write] of writes.entries()) {
+      const tree = trees[i] ?? null;
+      const value = tree?.value ?? newValue(state, write);
+      watches.recordWrite(batch, write, tree ? watchedString(state, watches, write, tree) : value);
+      applyWrite(state, write, value, tree, revision, step?.keyRevision ?? revision);
     }
     if (step !== undefined) applyLockWrites(state, locks, step);
     for (const clear of clears) {
@@ -70,6 +80,33 @@ function applyLockWrites(
   }
 }
 
+const treeSource = (state: ShardState): TreeSource => ({
+  meta: (ref) => state.meta(ref) ?? null,
+  value: (ref) => must(state.readValue(ref), 'the root of a tree').value,
+  page: (tree, ref) => state.readPage(tree, ref),
+});
+
+/** Applies a write to its tree's pages. Returns what the key's record needs, or null without a tree. */
+function applyTree(state: ShardState, { bucket, tree, value }: KeyWrite): TreeResult | null {
+  if (tree === null) return null;
+  const result = tree.result ?? toTreeResult(treeSource(state), tree, value);
+  state.writePages({ bucket, id: result.stats.id }, result.change);
+  return result;
+}
+
+/** Assembles a chunked string if a watch event will report it. */
+function watchedString(
+  state: ShardState,
+  watches: WatchHistory,
+  { bucket, database, key }: KeyWrite,
+  { stats: { id, stringLength: length }, change }: TreeResult,
+): Uint8Array | null {
+  if (length === null || length > MAX_WATCH_VALUE_BYTES || !watches.isWatched(database, key))
+    return null;
+  const tree = new Tree(change.root, (ref) => state.readPage({ bucket, id }, ref));
+  return joinSegments(readSegments(tree, 0, length), 0, length);
+}
+
 function newValue(state: ShardState, write: KeyWrite): Uint8Array {
   const { value, patches } = write;
   return patches === null
@@ -81,27 +118,17 @@ function applyWrite(
   state: ShardState,
   write: KeyWrite,
   value: Uint8Array,
+  treeResult: TreeResult | null,
   shardRevision: Revision,
   revision: Revision,
 ): void {
-  const { type, expiresAt, collection, elementsMoved } = write;
+  const { type, expiresAt, treeMoved } = write;
   if (type === NONE) {
-    state.deleteKey(write, shardRevision, elementsMoved);
+    state.deleteKey(write, shardRevision, treeMoved);
     return;
   }
   const old = state.meta(write);
   const created = old && !hasExpired(state, old) ? old.created : revision;
-  const generation = collection?.generation ?? 0;
-  const stats = collection?.stats ?? null;
-  state.putKey(
-    write,
-    { type, flags: 0, revision, created, expiresAt, generation, value, stats },
-    elementsMoved,
-  );
-  if (collection !== null)
-    state.elements.write(
-      collectionRef(write, collection),
-      collection.elements,
-      generation === shardRevision,
-    );
+  const tree = treeResult?.stats ?? null;
+  state.putKey(write, { type, flags: 0, revision, created, expiresAt, value, tree }, treeMoved);
 }

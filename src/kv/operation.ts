@@ -7,10 +7,10 @@
  *
  * @see docs/internals/transactions.md, backup.md and watch.md
  */
-import type { ByteKey } from '../common/bytes.js';
 import type { EpochMs, Revision } from '../common/ids.js';
 import type { Result, ScanReply } from '../common/reply.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
+import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions } from './commands/keyspace.js';
 import type { KeyId, KeyIdRange, LockOwner, ResolveItem } from './locks/lock-table.js';
 import type { Request } from './request.js';
@@ -33,31 +33,20 @@ export interface KeySnapshot extends SourceKey {
   readonly value: Uint8Array | null;
 }
 
-export interface ElementQuery {
-  readonly from: ByteKey;
-  readonly to: ByteKey | null;
-  readonly reverse: boolean;
-  readonly limit: number;
-}
-
-export interface ElementPage {
-  readonly elements: readonly { readonly name: ByteKey; readonly value: Uint8Array }[];
-  readonly isComplete: boolean;
-}
-
 export interface ReadItem extends BucketItem {
   readonly key: KeyId;
   readonly maxValueBytes: number;
-  /** Elements to look up. */
-  readonly names: readonly ByteKey[];
-  readonly queries: readonly ElementQuery[];
+  /** Pages of the key's tree. None are returned if the key no longer has this revision. */
+  readonly pages?: {
+    readonly revision: Revision;
+    readonly wanted: readonly PageVersion[] | 'all';
+  };
 }
 
 /** A full response omits the last values and pages. The coordinator then requests them again. */
 export interface ReadItemResult {
   readonly snapshot: KeySnapshot;
-  readonly values: readonly (Uint8Array | null)[];
-  readonly pages: readonly ElementPage[];
+  readonly pages: readonly { readonly id: number; readonly encoded: Uint8Array }[];
 }
 
 /** `busy`: writes are in progress, so it is not known yet whether the buckets are empty. */

@@ -60,7 +60,7 @@ export class Reader {
     const isKeyspaceWide = work.kind === 'command' && work.spec.plan !== undefined;
     if (isKeyspaceWide || work.kind === 'scan-keys' || work.kind === 'watch-read')
       return this.#readRange(work, time, seed);
-    const source = new ShardSource(this.#state, null, work, seed, time.deadline ?? null);
+    const source = new ShardSource(this.#state, null, work, seed);
     const result = this.#attempt(source, time);
     return result.kind === 'loading' ? this.#retry(source, time, result) : result;
   }
@@ -73,7 +73,6 @@ export class Reader {
     source.begin(time, ignoresLocks ? null : this.#locks());
     const attempt = work.kind === 'read-keys' ? this.#readKeys(source, work) : source.attempt(work);
     if (attempt.kind === 'loading') return attempt;
-    source.release();
     if (source.hasPinnedKeys) this.#unpinKeys();
     if (attempt.kind !== 'ran') return attempt;
     return { kind: 'reply', reply: attempt.result.reply, messages: attempt.result.messages };
@@ -99,15 +98,11 @@ export class Reader {
         throw new RkvError('TIMEOUT', 'the data could not be read before the deadline');
       return this.#attempt(source, time);
     };
-    try {
-      while (result.kind === 'loading') {
-        await result.loaded;
-        result = await (time.runCommand?.(attempt) ?? attempt());
-      }
-      return result;
-    } finally {
-      source.release();
+    while (result.kind === 'loading') {
+      await result.loaded;
+      result = await (time.runCommand?.(attempt) ?? attempt());
     }
+    return result;
   }
 
   #readRange(read: RangeRead, time: ReadTime, seed: number): ReadResult | Promise<ReadResult> {

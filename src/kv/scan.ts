@@ -12,7 +12,7 @@ import type { BucketRange } from '../common/shard/descriptor.js';
 import type { KeyMeta, ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
 import type { ScanOptions } from './commands/keyspace.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
-import { STRING, TYPE_NAMES } from './txn/txn.js';
+import { TYPE_NAMES } from './txn/txn.js';
 
 /** Limits on a single page from one shard. */
 export interface ScanLimits {
@@ -74,7 +74,7 @@ export async function scan(
     const { expiresAt, revision, type } = meta;
     if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now)
       return { kind: 'needs-time' };
-    const found = (type === STRING ? value : null) ?? EMPTY_BYTES;
+    const found = value ?? EMPTY_BYTES;
     const wallExpiry =
       expiresAt === null ? null : Math.min(expiresAt + time.wallOffsetMs, Number.MAX_SAFE_INTEGER);
     items.push([key, found, revision, wallExpiry, TYPE_NAMES[type] as string]);

@@ -179,7 +179,8 @@ class ChunkBuilder {
       key,
       type: meta.type,
       expiresAt: meta.expiresAt,
-      nextElementExpiry: meta.stats?.nextElementExpiry ?? null,
+      nextElementExpiry: meta.tree?.nextElementExpiry ?? null,
+      stringLength: meta.tree?.stringLength ?? null,
       value,
       isContinuation,
       elements: [],
@@ -192,8 +193,7 @@ class ChunkBuilder {
     if (this.isEmpty) this.addKey(owner, true);
     this.#keys.at(-1)?.elements.push(element);
     this.#records++;
-    // The store repeats the key for each element, so it counts toward the cost of restoring.
-    this.#bytes += owner.key.length + element.name.length + element.value.length;
+    this.#bytes += element.name.length + element.value.length;
   }
 
   take(): Buffer {
@@ -223,7 +223,7 @@ async function* bucketChunks(view: KeyView, group: GroupId, bucket: number) {
     for (const key of page.filter(isBackedUp)) {
       if (chunk.isFull) yield chunk.take();
       chunk.addKey(key, false);
-      if (key.meta.stats !== null) yield* addElements(view, group, key, chunk);
+      if (key.meta.tree !== null) yield* addElements(view, group, key, chunk);
     }
   }
   if (!chunk.isEmpty) yield chunk.take();

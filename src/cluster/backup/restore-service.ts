@@ -13,6 +13,7 @@ import type { Command } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import type { OperationOf, RestoreOutcome } from '../../kv/operation.js';
 import { isScriptStore, storedScripts } from '../../kv/scripting/script-store.js';
+import { STRING } from '../../kv/txn/txn.js';
 import { VALUE_TYPES } from '../../kv/types/registry.js';
 import { type BackupKey, parseChunk } from '../../rpc/codec/backup-chunk.js';
 import type { ClusterContext } from '../context.js';
@@ -39,6 +40,7 @@ const notRunning = (): RkvError =>
 
 const isSupported = (key: BackupKey): boolean =>
   VALUE_TYPES.some(({ code }) => code === key.type) &&
+  (key.stringLength === null || key.type === STRING) &&
   (key.database <= MAX_USER_DATABASE ||
     key.database === IDEMPOTENCY_DATABASE ||
     isScriptStore(key));

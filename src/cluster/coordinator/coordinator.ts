@@ -13,6 +13,7 @@ import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import { type Result, replyBytes, toRecorded } from '../../common/reply.js';
 import { LINEARIZABLE } from '../../common/request.js';
 import { forEachInSteps, runSliced, type Steps } from '../../common/steps.js';
+import { editBytes } from '../../kv/entry/write-batch.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';
 import {
   type KeyId,
@@ -23,7 +24,7 @@ import {
 import { encodeMutations } from '../../kv/locks/mutation-codec.js';
 import { namedKeys, toKeyRef } from '../../kv/request.js';
 import { OVER_BUDGET } from '../../kv/txn/errors.js';
-import type { Mutation, TxnSource } from '../../kv/txn/source.js';
+import type { Mutation } from '../../kv/txn/source.js';
 import type { Handover } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
 import { isGroupable, OpenGroups } from './group-commit.js';
@@ -219,7 +220,7 @@ export class Coordinator {
             key.mayExpireBetween(source.now, Number.MAX_SAFE_INTEGER),
           ),
         );
-      else if (commitBytes(ran, source) > MAX_BATCH_BYTES) throw OVER_BUDGET;
+      else if (commitBytes(ran) > MAX_BATCH_BYTES) throw OVER_BUDGET;
     } catch (thrown) {
       if (thrown !== OVER_BUDGET) {
         void this.#resolver.release(owner, attempt.lockedBuckets);
@@ -277,22 +278,20 @@ function resolveItems(buckets: ReadonlySet<number>, mutations: readonly Mutation
 /** Covers the release of a lock in every bucket. */
 const COMMIT_OVERHEAD_BYTES = 16 * 1024;
 const KEY_OVERHEAD_BYTES = 24;
-const COLLECTION_OVERHEAD_BYTES = 64;
-const ELEMENT_OVERHEAD_BYTES = 16;
+const TREE_OVERHEAD_BYTES = 64;
+/** A commit record encodes an edit less compactly than a write batch does. */
+const EDIT_OVERHEAD_BYTES = 12;
 
 /** Bounds the commit's log entry and those that follow it, which no shard may reject. */
-function commitBytes({ result, mutations }: HandlerResult, source: TxnSource): number {
+function commitBytes({ result, mutations }: HandlerResult): number {
   let bytes = COMMIT_OVERHEAD_BYTES + replyBytes(toRecorded(result));
   for (const mutation of mutations) {
     bytes += KEY_OVERHEAD_BYTES + mutation.ref.key.length;
     if (mutation.kind === 'string') bytes += mutation.value.length;
-    if (mutation.kind !== 'collection') continue;
-    const { header, base, changes } = mutation;
-    bytes += COLLECTION_OVERHEAD_BYTES + header.length;
-    if (base !== null) bytes += base.key.length + (source.meta(base)?.size ?? 0);
-    for (const { name, value, previous } of changes)
-      bytes +=
-        ELEMENT_OVERHEAD_BYTES + name.length + (value?.length ?? 0) + (previous?.length ?? 0);
+    if (mutation.kind !== 'tree') continue;
+    const { header, base, edits } = mutation;
+    bytes += TREE_OVERHEAD_BYTES + header.length + (base?.key.length ?? 0);
+    bytes += editBytes(edits) + EDIT_OVERHEAD_BYTES * edits.length;
   }
   return bytes;
 }

@@ -88,7 +88,7 @@ export class ReadPhase {
   constructor(deps: ReadPhaseDeps, options: ReadPhaseOptions) {
     this.#deps = deps;
     this.#options = options;
-    this.source = new RemoteSource(deps.routing.wallOffsetMs(), deps.routing.keyspaceEvents());
+    this.source = new RemoteSource(deps.routing);
     if (options.locking === null) this.source.now = deps.routing.clusterNow();
   }
 
@@ -217,7 +217,7 @@ export class ReadPhase {
     return this.#read('ignore', items, (item, result) => {
       const key = this.#key(item.key);
       if (!key.isUnchanged(result.snapshot)) throw CONFLICT;
-      key.add(item, result);
+      key.add(result);
     });
   }
 
@@ -281,8 +281,6 @@ const readItem = (bucket: number, key: KeyId, maxValueBytes: number): ReadItem =
   bucket,
   key,
   maxValueBytes,
-  names: [],
-  queries: [],
 });
 
 /** Keys are hashed, so a range is locked in every bucket. */

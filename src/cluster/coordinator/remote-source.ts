@@ -7,16 +7,17 @@ import { must } from '../../common/assert.js';
 import type { ByteKey } from '../../common/bytes.js';
 import { toRkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
+import type { NameRange } from '../../common/key-range.js';
 import { NameMap } from '../../common/map-key.js';
 import { ITEM_OVERHEAD_BYTES, type Result } from '../../common/reply.js';
-import type { NameRange } from '../../common/sorted-map.js';
 import { type KeyId, type KeyIdRange, toKeyId } from '../../kv/locks/lock-table.js';
 import type { KeySnapshot } from '../../kv/operation.js';
 import type { Request } from '../../kv/request.js';
 import { BufferedTxn, internalError } from '../../kv/txn/buffered-txn.js';
 import type { Mutation, SourceKey, TxnSource } from '../../kv/txn/source.js';
-import type { Element, ElementRange } from '../../kv/txn/txn.js';
-import type { KeyRef } from '../../storage/store/types.js';
+import type { KeyRef, TreeRef } from '../../storage/store/types.js';
+import { DEFAULT_PAGE_BYTES, type Page, type PageRef } from '../../storage/tree/page.js';
+import type { Routing } from '../router/types.js';
 import { RemoteKey } from './remote-key.js';
 
 export interface HandlerResult {
@@ -33,6 +34,8 @@ export class Footprint {
 
 const rangeId = ([from, to]: KeyIdRange): string => `${from}\u0100${to}`;
 
+const treeKey = ({ bucket, id }: TreeRef): string => `${bucket}:${id}`;
+
 /** Unwinds a run that has collected enough misses. */
 const STOPPED = new Error('the run was stopped');
 const MAX_MISSED_BYTES = 2 * 1024 * 1024;
@@ -46,18 +49,24 @@ export class RemoteSource implements TxnSource {
   hasWatcher = false;
   readonly wallOffsetMs: number;
   readonly keyspaceEvents: number;
+  /** Only the edits of a new tree are kept. Its shard chooses the real page size. */
+  readonly pageBytes = DEFAULT_PAGE_BYTES;
   readonly keys = new NameMap<RemoteKey>();
   /** Has the same keys as `Footprint.ranges`. */
   readonly scans = new NameMap<readonly ByteKey[]>();
   /** What the last run opened for the first time. */
   discovered = new Footprint();
-  /** The keys of which the last run missed a value or elements. */
+  /** The keys of which the last run missed a value or pages. */
   readonly incomplete = new Set<RemoteKey>();
+  readonly #routing: Routing;
+  /** The keys that have a tree, by `treeKey`. */
+  readonly #trees = new Map<string, RemoteKey>();
   #missedBytes = 0;
 
-  constructor(wallOffsetMs: number, keyspaceEvents: number) {
-    this.wallOffsetMs = wallOffsetMs;
-    this.keyspaceEvents = keyspaceEvents;
+  constructor(routing: Routing) {
+    this.#routing = routing;
+    this.wallOffsetMs = routing.wallOffsetMs();
+    this.keyspaceEvents = routing.keyspaceEvents();
   }
 
   /** Returns null if the run missed something. */
@@ -78,6 +87,7 @@ export class RemoteSource implements TxnSource {
   addKey(bucket: number, id: KeyId, snapshot: KeySnapshot, logTime: EpochMs): RemoteKey {
     const key = new RemoteKey(bucket, id, snapshot, logTime, this.#onIncomplete);
     this.keys.set(id, key);
+    if (snapshot.tree !== null) this.#trees.set(treeKey({ bucket, id: snapshot.tree.id }), key);
     return key;
   }
 
@@ -107,12 +117,12 @@ export class RemoteSource implements TxnSource {
     return this.hasWatcher;
   }
 
-  element(ref: KeyRef, name: ByteKey): Uint8Array | null {
-    return this.#key(ref).elements.get(name);
-  }
-
-  elements(ref: KeyRef, range: ElementRange): Iterable<Element> {
-    return this.#key(ref).elements.range(range);
+  /** A committed version of a page is the same everywhere, so any local replica that has it will do. */
+  page(tree: TreeRef, ref: PageRef): Page {
+    const key = must(this.#trees.get(treeKey(tree)), 'the key of an opened tree');
+    const route = this.#routing.route(tree.bucket);
+    const local = route && this.#routing.local(route.group);
+    return key.page(ref) ?? local?.findPage(tree, ref) ?? key.missPage(ref);
   }
 
   scanKeys(database: number, { from, to }: NameRange): readonly ByteKey[] {
@@ -129,13 +139,13 @@ export class RemoteSource implements TxnSource {
     return must(this.keys.get(toKeyId(ref)), 'an opened key');
   }
 
-  readonly #onIncomplete = (key: RemoteKey, requestBytes: number): void => {
+  readonly #onIncomplete = (key: RemoteKey, bytes: number): void => {
     this.incomplete.add(key);
-    this.#onMiss(requestBytes);
+    this.#onMiss(bytes);
   };
 
-  #onMiss(requestBytes: number): void {
-    this.#missedBytes += ITEM_OVERHEAD_BYTES + requestBytes;
+  #onMiss(bytes: number): void {
+    this.#missedBytes += ITEM_OVERHEAD_BYTES + bytes;
     if (this.#missedBytes > MAX_MISSED_BYTES) throw STOPPED;
   }
 }

@@ -9,7 +9,7 @@ import type { ImmutableOptions } from '../../config/options.js';
 import { SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
 
 /** Format of the data directory. Unreleased builds wrote 1 to 3, which cannot be migrated. */
-const FORMAT = 5;
+const FORMAT = 6;
 
 export interface Identity {
   /**

@@ -60,6 +60,14 @@ const localShard = (replica: Replica, { health }: RaftStore): LocalShard => ({
   },
   write: (pending) => replica.write(pending),
   read: (pending) => replica.read(pending),
+  findPage(tree, page) {
+    try {
+      return this.readable ? (replica.stateMachine?.state.findPage(tree, page) ?? null) : null;
+    } catch {
+      // The failed read has quarantined the replica, and the shard's leader still has the page.
+      return null;
+    }
+  },
 });
 
 export function createRouting(deps: RoutingDeps): Routing {

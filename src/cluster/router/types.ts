@@ -10,6 +10,8 @@ import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../kv/routing.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
+import type { TreeRef } from '../../storage/store/types.js';
+import type { Page, PageVersion } from '../../storage/tree/page.js';
 
 /** A request or an operation, with the settings for routing it. */
 export interface Routed<Work extends ShardWork = Request> {
@@ -62,6 +64,8 @@ export interface ShardRoute {
 export interface LocalShard extends Pick<Replica, 'isLeader' | 'write' | 'read'> {
   /** Whether the replica can serve linearizable reads using ReadIndex. */
   readonly readable: boolean;
+  /** Returns this version of a page if the replica has it. Does not throw. */
+  findPage(tree: TreeRef, page: PageVersion): Page | null;
 }
 
 /** The router's access to the routing table, local replicas and other nodes. */

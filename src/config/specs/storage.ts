@@ -37,6 +37,14 @@ export const STORAGE_OPTIONS = {
     default: 1024 * MIB,
     help: 'Maximum Raft log retained per node for followers that are receiving a snapshot.',
   },
+  pageBytes: {
+    type: 'int',
+    unit: 'bytes',
+    min: 32,
+    max: 16 * KIB,
+    default: KIB,
+    help: 'Leaf page size of new hashes, sets and sorted sets. Lists and streams use four times this.',
+  },
   flushBytes: {
     type: 'int',
     unit: 'bytes',

@@ -1,9 +1,10 @@
 /** Decides whether a user's grants cover an access. Every API and Lua share this check. */
+
+import { partitionPoint } from '../../common/binary-search.js';
 import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { literalPrefix, newStepBudget, reusableGlob, type StepBudget } from '../../common/glob.js';
 import { prefixEnd } from '../../common/key-range.js';
-import { partitionPoint } from '../../common/sorted-map.js';
 import type { Grants, Right } from '../../common/users.js';
 import type { Access } from './access.js';
 

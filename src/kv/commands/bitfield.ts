@@ -1,14 +1,11 @@
 /** BITFIELD: big-endian integers of 1 to 64 bits at any bit offset in a string. */
-import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
-import { MAX_VALUE_BYTES } from '../../common/limits.js';
+import { toByteKey } from '../../common/bytes.js';
 import type { Reply } from '../../common/reply.js';
-import { BYTES_PER_STEP } from '../txn/budget.js';
-import { CommandError, SYNTAX_ERROR, VALUE_TOO_LARGE } from '../txn/errors.js';
-import type { Key, Txn } from '../txn/txn.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { arg, int64Arg, optionToken } from './args.js';
 import { parseBitOffset } from './bits.js';
 import { type Args, type CommandSpec, flagsAndAcl, READ, READ_AND_UPDATE } from './spec.js';
-import { readString } from './strings.js';
 
 const STEPS_PER_ARGUMENT = 64;
 const NUMBER_SIGN = 0x23;
@@ -81,10 +78,13 @@ function parseOperations(txn: Txn, args: Args): Operation[] {
 const wrap = ({ signed, bits }: Field, number: bigint): bigint =>
   signed ? BigInt.asIntN(bits, number) : BigInt.asUintN(bits, number);
 
-function readField(value: Uint8Array, field: Field): bigint {
+/** Returns a copy of the bytes that hold a field, padded with zeros beyond the end of the string. */
+const fieldBytes = (key: Key, { firstByte, lastByte }: Field): Buffer =>
+  Buffer.concat([key.substring(firstByte, lastByte + 1)], lastByte + 1 - firstByte);
+
+function readField(bytes: Uint8Array, field: Field): bigint {
   let number = 0n;
-  for (let i = field.firstByte; i <= field.lastByte; i++)
-    number = (number << 8n) | BigInt(value[i] ?? 0);
+  for (const byte of bytes) number = (number << 8n) | BigInt(byte);
   return wrap(field, number >> field.trailingBits);
 }
 
@@ -98,38 +98,37 @@ function handleOverflow({ field, overflow }: Operation, number: bigint): bigint 
   return field.signed ? -max - 1n : 0n;
 }
 
-/** Runs an operation in place. SET returns the old number, and INCRBY the new one. */
-function runOperation(value: Uint8Array, operation: Operation): Reply {
+/** Runs an operation on its field's bytes, in place. SET returns the old number, and INCRBY the new one. */
+function runOperation(bytes: Uint8Array, operation: Operation): Reply {
   const { name, field, operand } = operation;
-  const before = readField(value, field);
+  const before = readField(bytes, field);
   if (name === 'GET') return before;
   // As in Redis, a negative number assigned to an unsigned field overflows upward.
   const assigned = field.signed ? operand : BigInt.asUintN(64, operand);
   const after = handleOverflow(operation, name === 'SET' ? assigned : before + operand);
   if (after === null) return null;
   let flipped = BigInt.asUintN(field.bits, before ^ after) << field.trailingBits;
-  for (let i = field.lastByte; flipped > 0n; i--, flipped >>= 8n)
-    value[i] = (value[i] as number) ^ Number(flipped & 0xffn);
+  for (let i = bytes.length - 1; flipped > 0n; i--, flipped >>= 8n)
+    bytes[i] = (bytes[i] as number) ^ Number(flipped & 0xffn);
   return name === 'SET' ? before : after;
 }
 
 /** The string grows to cover every updated field, even if the update fails. */
-function runOperations(txn: Txn, key: Key, operations: readonly Operation[]): Reply {
-  const old = readString(key) ?? EMPTY_BYTES;
-  const updates = operations.filter(({ name }) => isUpdate(name));
-  if (updates.length === 0) return operations.map(({ field }) => readField(old, field));
-  const start = updates.reduce((min, { field }) => Math.min(min, field.firstByte), Infinity);
-  const end = updates.reduce((max, { field }) => Math.max(max, field.lastByte + 1), 0);
-  if (end > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
-  const length = Math.max(old.length, end);
-  txn.charge(length / BYTES_PER_STEP);
-  const value = Buffer.concat([old], length);
-  const replies = operations.map((operation) => runOperation(value, operation));
-  const patch = Buffer.from(value.subarray(start, end));
-  if (!patch.equals(old.subarray(start, end))) {
-    key.patchString(start, patch);
-    key.notify('setbit');
-  }
+function runOperations(key: Key, operations: readonly Operation[]): Reply {
+  key.holds(STRING);
+  let hasChanged = false;
+  const replies = operations.map((operation) => {
+    const { firstByte, lastByte } = operation.field;
+    const before = fieldBytes(key, operation.field);
+    const after = Buffer.from(before);
+    const reply = runOperation(after, operation);
+    if (!after.equals(before) || (isUpdate(operation.name) && lastByte >= key.size)) {
+      key.patchString(firstByte, after);
+      hasChanged = true;
+    }
+    return reply;
+  });
+  if (hasChanged) key.notify('setbit');
   return replies;
 }
 
@@ -142,10 +141,9 @@ export const BITFIELD_COMMANDS: readonly CommandSpec[] = [
     keyFlags: (args) =>
       (args.slice(1).map(optionToken).some(isUpdate) ? READ_AND_UPDATE : READ).flags,
     since: '3.2.0',
-    complexity: 'O(N+M) with N operations and M bytes in the value',
+    complexity: 'O(N) with N operations',
     summary: 'Reads and writes integers of any width in a string.',
-    differs: 'Values are limited to 8 MiB.',
-    handler: (txn, args) => runOperations(txn, txn.key(arg(args, 0)), parseOperations(txn, args)),
+    handler: (txn, args) => runOperations(txn.key(arg(args, 0)), parseOperations(txn, args)),
   },
   {
     name: 'bitfield_ro',
@@ -159,7 +157,7 @@ export const BITFIELD_COMMANDS: readonly CommandSpec[] = [
       const operations = parseOperations(txn, args);
       if (operations.some(({ name }) => isUpdate(name)))
         throw new CommandError('ERR BITFIELD_RO only supports the GET subcommand');
-      return runOperations(txn, txn.key(arg(args, 0)), operations);
+      return runOperations(txn.key(arg(args, 0)), operations);
     },
   },
 ];

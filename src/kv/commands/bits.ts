@@ -1,12 +1,11 @@
 /** Bitmap commands. Bit 0 is the most significant bit of the first byte. */
-import { EMPTY_BYTES } from '../../common/bytes.js';
+import type { Patch } from '../../common/bytes.js';
 import { parseSafeInteger } from '../../common/decimal.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
-import type { Txn } from '../txn/txn.js';
+import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { arg, int64Arg, integerArg, optionToken } from './args.js';
 import { notifyStored } from './notify.js';
 import { type Args, type CommandSpec, flagsAndAcl, READ, READ_AND_UPDATE } from './spec.js';
-import { readString } from './strings.js';
 
 const BAD_OFFSET = new CommandError(
   'ERR bit offset is not an integer or out of range',
@@ -16,10 +15,20 @@ const BAD_BIT = new CommandError('ERR bit is not an integer or out of range', 'O
 const STRICT_ARGUMENTS = 'Invalid arguments are an error even if the key does not exist.';
 const SCANNED_BYTES_PER_STEP = 4;
 const COMBINED_BYTES_PER_STEP = 2;
+/** BITOP combines its operands in windows of this size, and skips those that are all zero. */
+const WINDOW_BYTES = 16 * 1024;
 const POPCOUNT = Uint8Array.from(
   { length: 256 },
   (_, byte) => byte.toString(2).replaceAll('0', '').length,
 );
+
+function openString(txn: Txn, name: Uint8Array): Key {
+  const key = txn.key(name);
+  key.holds(STRING);
+  return key;
+}
+
+const byteAt = (key: Key, index: number): number => key.substring(index, index + 1)[0] ?? 0;
 
 /** Parses an offset in units of `unitBits`. It must lie within Redis's largest string, 512 MiB. */
 export function parseBitOffset(text: Uint8Array, unitBits = 1): number {
@@ -43,26 +52,61 @@ interface BitRange {
 
 /** Resolves negative indexes and clamps the range to the value. Returns null if it is empty. */
 function resolveRange(
-  value: Uint8Array,
+  { size }: Key,
   start: number,
   end: number,
   unitBits: number,
 ): BitRange | null {
-  const units = (value.length * 8) / unitBits;
+  const units = (size * 8) / unitBits;
   const resolve = (index: number): number => (index < 0 ? Math.max(index + units, 0) : index);
   const first = resolve(start) * unitBits;
   const last = Math.min(resolve(end) + 1, units) * unitBits - 1;
   return first > last ? null : { first, last };
 }
 
+const byteIndex = (bit: number): number => Math.floor(bit / 8);
+
 /** Selects the bits of one byte that lie within the range. */
 function byteMask(index: number, { first, last }: BitRange): number {
-  const mask = index === first >>> 3 ? 0xff >> (first & 7) : 0xff;
-  return index === last >>> 3 ? mask & (0xff << (7 - (last & 7))) : mask;
+  const mask = index === byteIndex(first) ? 0xff >> (first & 7) : 0xff;
+  return index === byteIndex(last) ? mask & (0xff << (7 - (last & 7))) : mask;
 }
 
-function chargeScan(txn: Txn, { first, last }: BitRange): void {
-  txn.charge((last - first) / 8 / SCANNED_BYTES_PER_STEP);
+/** Iterates over the stored parts of a range. The bytes between them are zero. */
+function* segmentsIn(txn: Txn, key: Key, { first, last }: BitRange): Generator<Patch, void> {
+  for (const segment of key.segments(byteIndex(first), byteIndex(last) + 1)) {
+    txn.charge(segment.bytes.length / SCANNED_BYTES_PER_STEP);
+    yield segment;
+  }
+}
+
+function countBits(txn: Txn, key: Key, range: BitRange): number {
+  let count = 0;
+  for (const { offset, bytes } of segmentsIn(txn, key, range)) {
+    for (let i = 0; i < bytes.length; i++) {
+      // Only a segment's first and last byte can be partly outside the range.
+      const mask = i === 0 || i === bytes.length - 1 ? byteMask(offset + i, range) : 0xff;
+      count += POPCOUNT[(bytes[i] as number) & mask] as number;
+    }
+  }
+  return count;
+}
+
+/** Returns the offset of the first bit in the range that equals `bit`, or null. */
+function findBit(txn: Txn, key: Key, range: BitRange, bit: 0 | 1): number | null {
+  const inversion = bit === 1 ? 0 : 0xff;
+  /** The first bit that no segment has covered so far. */
+  let next = range.first;
+  for (const { offset, bytes } of segmentsIn(txn, key, range)) {
+    if (bit === 0 && 8 * offset > next) break;
+    for (let i = 0; i < bytes.length; i++) {
+      if (bytes[i] === inversion) continue;
+      const found = ((bytes[i] as number) ^ inversion) & byteMask(offset + i, range);
+      if (found !== 0) return 8 * (offset + i) + Math.clz32(found) - 24;
+    }
+    next = 8 * (offset + bytes.length);
+  }
+  return bit === 0 && next <= range.last ? next : null;
 }
 
 /** Combines 32 bits of two operands. */
@@ -123,6 +167,30 @@ function parseOperation(args: Args): BitOperation {
   return operation;
 }
 
+/** Returns the windows of a BITOP's result that may be nonzero, in order. */
+function combineWindows(
+  txn: Txn,
+  operation: BitOperation,
+  sources: readonly Key[],
+  length: number,
+): Patch[] {
+  const keepsZeros = operation(sources.map(() => new Int32Array(1)))[0] === 0;
+  const windows: Patch[] = [];
+  for (let offset = 0; offset < length; offset += WINDOW_BYTES) {
+    const end = Math.min(offset + WINDOW_BYTES, length);
+    const segments = sources.map((source) => [...source.segments(offset, end)]);
+    if (keepsZeros && segments.every((stored) => stored.length === 0)) continue;
+    txn.charge(((end - offset) * sources.length) / COMBINED_BYTES_PER_STEP);
+    const operands = segments.map((stored) => {
+      const padded = new Uint8Array(4 * Math.ceil((end - offset) / 4));
+      for (const segment of stored) padded.set(segment.bytes, segment.offset - offset);
+      return new Int32Array(padded.buffer);
+    });
+    windows.push({ offset, bytes: Buffer.from(operation(operands).buffer, 0, end - offset) });
+  }
+  return windows;
+}
+
 export const BIT_COMMANDS: readonly CommandSpec[] = [
   {
     name: 'setbit',
@@ -130,17 +198,16 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('bitmap', 'write-denyoom', 'slow'),
     keys: READ_AND_UPDATE,
     since: '2.2.0',
-    complexity: 'O(N) with N bytes in the value',
+    complexity: 'O(log N)',
     summary: 'Sets a bit and returns its previous value.',
-    differs: 'Values are limited to 8 MiB.',
     handler(txn, args) {
       const offset = parseBitOffset(arg(args, 1));
       const bit = integerArg(args, 2, BAD_BIT);
       if (bit !== 0 && bit !== 1) throw BAD_BIT;
-      const key = txn.key(arg(args, 0));
+      const key = openString(txn, arg(args, 0));
       const index = offset >>> 3;
       const mask = 0x80 >> (offset & 7);
-      const oldByte = readString(key)?.[index] ?? 0;
+      const oldByte = byteAt(key, index);
       const newByte = bit === 1 ? oldByte | mask : oldByte & ~mask;
       if (newByte !== oldByte || index >= key.size) {
         key.patchString(index, Buffer.of(newByte));
@@ -155,11 +222,11 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('bitmap', 'read', 'fast'),
     keys: READ,
     since: '2.2.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Returns a bit.',
     handler(txn, args) {
       const offset = parseBitOffset(arg(args, 1));
-      const byte = readString(txn.key(arg(args, 0)))?.[offset >>> 3] ?? 0;
+      const byte = byteAt(openString(txn, arg(args, 0)), offset >>> 3);
       return (byte >> (7 - (offset & 7))) & 1;
     },
   },
@@ -173,18 +240,13 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     summary: 'Counts the set bits in a string or a range of it.',
     differs: STRICT_ARGUMENTS,
     handler(txn, args) {
-      const value = readString(txn.key(arg(args, 0))) ?? EMPTY_BYTES;
+      const key = openString(txn, arg(args, 0));
       if (args.length === 2 || args.length > 4) throw SYNTAX_ERROR;
       const start = args.length > 1 ? int64Arg(args, 1) : 0n;
       const end = args.length > 1 ? int64Arg(args, 2) : -1n;
       if (start < 0n && start > end) return 0;
-      const range = resolveRange(value, Number(start), Number(end), parseUnitBits(args[3]));
-      if (range === null) return 0;
-      chargeScan(txn, range);
-      let count = 0;
-      for (let i = range.first >>> 3; i <= range.last >>> 3; i++)
-        count += POPCOUNT[(value[i] as number) & byteMask(i, range)] as number;
-      return count;
+      const range = resolveRange(key, Number(start), Number(end), parseUnitBits(args[3]));
+      return range === null ? 0 : countBits(txn, key, range);
     },
   },
   {
@@ -199,23 +261,17 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     handler(txn, args) {
       const bit = integerArg(args, 1);
       if (bit !== 0 && bit !== 1) throw new CommandError('ERR The bit argument must be 1 or 0.');
-      const value = readString(txn.key(arg(args, 0)));
+      const key = openString(txn, arg(args, 0));
       if (args.length > 5) throw SYNTAX_ERROR;
       const start = args.length > 2 ? integerArg(args, 2) : 0;
       const unitBits = parseUnitBits(args[4]);
       const hasEnd = args.length > 3;
       const end = hasEnd ? integerArg(args, 3) : -1;
-      if (value === null) return bit === 1 ? -1 : 0;
-      const range = resolveRange(value, start, end, unitBits);
+      if (!key.exists) return bit === 1 ? -1 : 0;
+      const range = resolveRange(key, start, end, unitBits);
       if (range === null) return -1;
-      chargeScan(txn, range);
-      const inversion = bit === 1 ? 0 : 0xff;
-      for (let i = range.first >>> 3; i <= range.last >>> 3; i++) {
-        const found = ((value[i] as number) ^ inversion) & byteMask(i, range);
-        if (found !== 0) return i * 8 + Math.clz32(found) - 24;
-      }
       // Without an explicit end, the string counts as padded with zeros.
-      return bit === 0 && !hasEnd ? value.length * 8 : -1;
+      return findBit(txn, key, range, bit) ?? (bit === 0 && !hasEnd ? key.size * 8 : -1);
     },
   },
   {
@@ -226,20 +282,16 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the sources',
     summary: 'Combines strings bitwise and stores the result.',
-    differs: 'The sources, padded to the longest one, are limited to about 40 MiB in total.',
+    differs: 'The nonzero parts of the sources are limited to about 24 MiB in total.',
     handler(txn, args) {
       const operation = parseOperation(args);
-      const sources = args.slice(2).map((name) => readString(txn.key(name)) ?? EMPTY_BYTES);
-      const length = sources.reduce((max, source) => Math.max(max, source.length), 0);
-      txn.charge((length * sources.length) / COMBINED_BYTES_PER_STEP);
-      const operands = sources.map((source) => {
-        const padded = new Int32Array(Math.ceil(length / 4));
-        new Uint8Array(padded.buffer).set(source);
-        return padded;
-      });
+      const sources = args.slice(2).map((name) => openString(txn, name));
+      const length = sources.reduce((max, { size }) => Math.max(max, size), 0);
+      const windows = combineWindows(txn, operation, sources, length);
       const target = txn.key(arg(args, 1));
-      if (length === 0) target.delete();
-      else target.setString(Buffer.from(operation(operands).buffer, 0, length), null);
+      target.delete();
+      if (length > 0) target.patchString(length - 1, Buffer.of(0));
+      for (const { offset, bytes } of windows) target.patchString(offset, bytes);
       notifyStored(target, 'set');
       return length;
     },

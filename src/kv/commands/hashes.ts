@@ -2,9 +2,14 @@
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { mapReply, OK, pairsReply } from '../../common/reply.js';
 import { CommandError, wrongArity } from '../txn/errors.js';
-import { type Element, HASH, type Txn } from '../txn/txn.js';
-import { decodeMember } from '../types/element-names.js';
-import { decodeField, Hash, isLiveField } from '../types/hash.js';
+import { HASH, type Txn } from '../txn/txn.js';
+import {
+  decodeField,
+  Hash,
+  inInsertionOrder,
+  type NamedField,
+  toNamedField,
+} from '../types/hash.js';
 import { randomMembers } from '../types/sample.js';
 import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
 import { arg, int64Arg, randomCountArgs } from './args.js';
@@ -27,9 +32,9 @@ const REPLY_LIMIT = 'Replies are limited to 16 MiB; use HSCAN for larger hashes.
 /** Opens the hash that the first argument names. */
 export const openHash = (txn: Txn, args: Args): Hash => new Hash(txn, txn.key(arg(args, 0)));
 
-const fieldName = ({ name }: Element): Uint8Array => decodeMember(name);
-const fieldValue = ({ value }: Element): Uint8Array => decodeField(value).value;
-const fieldPair = (element: Element): Uint8Array[] => [fieldName(element), fieldValue(element)];
+const fieldName = ({ name }: NamedField): Uint8Array => name;
+const fieldValue = ({ value }: NamedField): Uint8Array => value;
+const fieldPair = ({ name, value }: NamedField): Uint8Array[] => [name, value];
 
 /** Returns the number of new fields. */
 function setFields(txn: Txn, args: Args, name: string): number {
@@ -58,7 +63,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: UPDATE,
     since: '2.0.0',
-    complexity: 'O(N) with N fields given',
+    complexity: 'O(log N) per field',
     summary: 'Sets fields and returns how many are new.',
     handler: (txn, args) => setFields(txn, args, 'hset'),
   },
@@ -68,7 +73,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: UPDATE,
     since: '2.0.0',
-    complexity: 'O(N) with N fields given',
+    complexity: 'O(log N) per field',
     summary: 'Sets fields.',
     handler(txn, args) {
       setFields(txn, args, 'hmset');
@@ -81,7 +86,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
     since: '2.0.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Sets a field if it does not exist.',
     handler(txn, args) {
       const hash = openHash(txn, args);
@@ -94,7 +99,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Returns the value of a field.',
     handler: (txn, args) => openHash(txn, args).get(arg(args, 1))?.value ?? null,
   },
@@ -104,7 +109,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
-    complexity: 'O(N) with N fields given',
+    complexity: 'O(log N) per field',
     summary: 'Returns the values of several fields.',
     handler(txn, args) {
       const hash = openHash(txn, args);
@@ -120,7 +125,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all fields and values.',
     differs: REPLY_LIMIT,
-    handler: (txn, args) => mapReply(openHash(txn, args).liveRecords().flatMap(fieldPair)),
+    handler: (txn, args) => mapReply(openHash(txn, args).liveFields().flatMap(fieldPair)),
   },
   {
     name: 'hkeys',
@@ -131,7 +136,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all fields.',
     differs: REPLY_LIMIT,
-    handler: (txn, args) => openHash(txn, args).liveRecords().map(fieldName),
+    handler: (txn, args) => openHash(txn, args).liveFields().map(fieldName),
   },
   {
     name: 'hvals',
@@ -142,7 +147,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all values.',
     differs: REPLY_LIMIT,
-    handler: (txn, args) => openHash(txn, args).liveRecords().map(fieldValue),
+    handler: (txn, args) => openHash(txn, args).liveFields().map(fieldValue),
   },
   {
     name: 'hdel',
@@ -150,7 +155,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'DELETE'] },
     since: '2.0.0',
-    complexity: 'O(N) with N fields given',
+    complexity: 'O(log N) per field',
     summary: 'Deletes fields, and the key if none remain.',
     handler(txn, args) {
       return deleteFields(openHash(txn, args), args.slice(1)).filter((value) => value !== null)
@@ -174,7 +179,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ_METADATA,
     since: '2.0.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Checks whether a field exists.',
     handler: (txn, args) => Number(openHash(txn, args).get(arg(args, 1)) !== null),
   },
@@ -184,7 +189,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'read', 'fast'),
     keys: READ_METADATA,
     since: '3.2.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: "Returns the length of a field's value.",
     handler: (txn, args) => openHash(txn, args).get(arg(args, 1))?.value.length ?? 0,
   },
@@ -194,7 +199,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: READ_AND_UPDATE,
     since: '2.0.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Adds to the integer in a field.',
     handler(txn, args) {
       const delta = int64Arg(args, 2);
@@ -215,7 +220,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: READ_AND_UPDATE,
     since: '2.6.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Adds to the floating-point number in a field.',
     handler(txn, args) {
       const delta = longDouble(txn, arg(args, 2));
@@ -237,15 +242,15 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'read', 'slow'),
     keys: READ,
     since: '2.8.0',
-    complexity: 'O(N) with N fields on the page',
+    complexity: 'O(log N + M) with M fields per page',
     summary: 'Iterates over the fields of a hash.',
-    differs:
-      'COUNT defaults to 128 and also applies to small hashes. Cursors are valid on any node.',
+    differs: 'COUNT defaults to 128. Cursors are valid on any node.',
     handler: (txn, args) =>
-      scanMembers(txn, args, HASH, (element, { noValues }) => {
-        if (!isLiveField(txn, element)) return [];
-        return noValues ? [fieldName(element)] : fieldPair(element);
-      }),
+      scanMembers(txn, args, HASH, (elements, { noValues }) =>
+        inInsertionOrder(elements.map(toNamedField))
+          .filter(({ expiresAt }) => !txn.isExpired(expiresAt))
+          .flatMap((field) => (noValues ? [field.name] : fieldPair(field))),
+      ),
   },
   {
     name: 'hrandfield',
@@ -253,16 +258,19 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'read', 'slow'),
     keys: READ,
     since: '6.2.0',
-    complexity: 'O(N) with N fields returned',
+    complexity: 'O(log N) per field',
     summary: 'Returns random fields.',
-    differs:
-      'Limited to about 100,000 fields. Samples of a large hash are only approximately uniform.',
+    differs: 'Limited to about 100,000 fields.',
     handler(txn, args) {
       const options = args.length === 1 ? null : randomCountArgs(args, 'WITHVALUES');
       const { key, length } = openHash(txn, args);
-      const sample = randomMembers(txn, key, length, options?.count ?? 1, (element) =>
-        isLiveField(txn, element),
-      );
+      const sample = randomMembers(
+        txn,
+        key,
+        length,
+        options?.count ?? 1,
+        ({ value }) => !txn.isExpired(decodeField(value).expiresAt),
+      ).map(toNamedField);
       if (options === null) return sample.map(fieldName)[0] ?? null;
       return options.hasOption ? pairsReply(sample.flatMap(fieldPair)) : sample.map(fieldName);
     },

@@ -1,7 +1,7 @@
 /** HyperLogLog commands. */
 import { OK } from '../../common/reply.js';
 import { CommandError } from '../txn/errors.js';
-import type { Key, Txn } from '../txn/txn.js';
+import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { REGISTERS } from '../values/hll-sparse.js';
 import {
   decodeRegisters,
@@ -16,7 +16,7 @@ import {
 } from '../values/hyperloglog.js';
 import { arg } from './args.js';
 import { type Args, type CommandSpec, flagsAndAcl, ONE_KEY, READ } from './spec.js';
-import { readString } from './strings.js';
+import { leadingBytes } from './strings.js';
 
 const NOT_HLL = new CommandError(
   'WRONGTYPE Key is not a valid HyperLogLog string value.',
@@ -27,15 +27,16 @@ const HASH_STEPS = 128;
 const HASH_STEPS_PER_BYTE = 2;
 
 function readSketch(key: Key): Uint8Array | null {
-  const value = readString(key);
+  const value = key.holds(STRING) ? leadingBytes(key) : null;
   if (value !== null && !isHyperLogLog(value)) throw NOT_HLL;
   return value;
 }
 
 /** Returns a copy that may be modified in place. */
 function copySketch(txn: Txn, key: Key): Buffer {
-  txn.charge(key.size / 4);
-  return Buffer.from(readSketch(key) ?? emptyHyperLogLog());
+  const sketch = readSketch(key) ?? emptyHyperLogLog();
+  txn.charge(sketch.length / 4);
+  return Buffer.from(sketch);
 }
 
 /** Replicates only the changed span if possible: PFADD typically changes one register of 16384. */

@@ -6,20 +6,16 @@ import { glob } from '../../common/glob.js';
 import type { Reply } from '../../common/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import { type Element, HASH, type Txn } from '../txn/txn.js';
-import {
-  decodeHashCode,
-  decodeMember,
-  MEMBERS_TO,
-  memberPosition,
-} from '../types/element-names.js';
+import { decodeMember, decodePosition, MEMBERS_TO, positionName } from '../types/element-names.js';
 import { arg, integerArg, optionToken } from './args.js';
 import type { Args } from './spec.js';
 
 /**
- * Redis defaults to 10, but returns collections of up to 128 members in full. Here each page costs a
- * quorum round trip: scanning 100,000 keys took 7 s with 10 per page.
+ * Redis defaults to 10. Here each page costs a quorum round trip: scanning 100,000 keys took 7 s with 10 per page.
  */
 const DEFAULT_COUNT = 128;
+/** Whatever COUNT says, Redis returns a listpack or intset in one page. They hold this many at most. */
+const MAX_SMALL_MEMBERS = 512;
 const MAX_PAGE_MEMBERS = 10_000;
 const MAX_PAGE_BYTES = 1024 * 1024;
 /** A glob gives up after about this much work. */
@@ -79,38 +75,39 @@ export function filterByGlob<T>(
 }
 
 /**
- * Runs HSCAN, SSCAN or ZSCAN over records named by `memberName`. The cursor is a hash code, so members
- * with the same code always share a page.
+ * Runs HSCAN, SSCAN or ZSCAN over elements named by `memberName`. The cursor is a position, so members
+ * with the same position always share a page.
  *
- * @param toItems - Returns the reply items of one member.
+ * @param toItems - Returns the reply items of the page's matching members.
  */
 export function scanMembers(
   txn: Txn,
   args: Args,
   type: number,
-  toItems: (element: Element, options: ScanOptions) => readonly Reply[],
+  toItems: (elements: readonly Element[], options: ScanOptions) => readonly Reply[],
 ): Reply {
-  const from = memberPosition(parseCursor(arg(args, 1)));
+  const from = parseCursor(arg(args, 1));
   const key = txn.key(arg(args, 0));
   if (!key.holds(type)) return [formatInteger(0), []];
   const options = parseScanOptions(args.slice(2), type === HASH ? 'NOVALUES' : undefined);
-  const count = Math.min(options.count, MAX_PAGE_MEMBERS);
+  const end = key.rank(MEMBERS_TO);
+  const count = end <= MAX_SMALL_MEMBERS ? end : Math.min(options.count, MAX_PAGE_MEMBERS);
   const page: Element[] = [];
   let pageBytes = 0;
-  let lastHashCode = -1;
+  let lastPosition = -1;
   let cursor = 0;
-  for (const element of key.iterate({ from, to: MEMBERS_TO })) {
-    const hashCode = decodeHashCode(element.name);
-    if ((page.length >= count || pageBytes >= MAX_PAGE_BYTES) && hashCode !== lastHashCode) {
-      cursor = hashCode;
+  for (const element of key.select(key.rank(positionName(from)), end)) {
+    const position = decodePosition(element.name);
+    if ((page.length >= count || pageBytes >= MAX_PAGE_BYTES) && position !== lastPosition) {
+      cursor = position;
       break;
     }
     page.push(element);
     pageBytes += element.name.length + element.value.length;
-    lastHashCode = hashCode;
+    lastPosition = position;
   }
   const memberOf = ({ name }: Element): ByteKey => toByteKey(decodeMember(name));
   const matching =
     options.pattern === null ? page : filterByGlob(txn, page, options.pattern, memberOf);
-  return [formatInteger(cursor), matching.flatMap((element) => toItems(element, options))];
+  return [formatInteger(cursor), toItems(matching, options)];
 }

@@ -163,11 +163,8 @@ const rank =
     const member = arg(args, 1);
     const score = set.score(member);
     if (score === null) return withScore ? NULL_ARRAY : null;
-    const position = indexName({ member, score });
-    const rank =
-      name === 'zrank'
-        ? set.count({ ...WHOLE_INDEX, to: position })
-        : set.count({ ...WHOLE_INDEX, from: position }) - 1;
+    const below = set.rank(indexName({ member, score }));
+    const rank = name === 'zrank' ? below : set.size - 1 - below;
     return withScore ? [rank, doubleReply(score)] : rank;
   };
 
@@ -181,14 +178,19 @@ function zrandmember(txn: Txn, args: Args): Reply {
 }
 
 const zscan: Handler = (txn, args) =>
-  scanMembers(txn, args, ZSET, ({ name, value }) => [
-    decodeMember(name),
-    bulk(formatDouble(decodeScore(value))),
-  ]);
+  scanMembers(txn, args, ZSET, (elements) =>
+    elements.flatMap(({ name, value }) => [
+      decodeMember(name),
+      bulk(formatDouble(decodeScore(value))),
+    ]),
+  );
 
 function popEntries(set: SortedSet, end: 'MIN' | 'MAX', count: number): ScoredMember[] {
-  const entries = set.range(WHOLE_INDEX, end === 'MAX', 0, count);
-  for (const { member } of entries) set.remove(member);
+  const { size } = set;
+  const taken = Math.min(count, size);
+  const entries = set.slice(0, taken, end === 'MAX');
+  if (end === 'MIN') set.removeSlice(0, taken);
+  else set.removeSlice(size - taken, size);
   if (entries.length > 0) set.key.notify(end === 'MIN' ? 'zpopmin' : 'zpopmax');
   return entries;
 }
@@ -243,7 +245,7 @@ function openRange(txn: Txn, args: Args, by: BoundKind, reverse = false): [Sorte
   const [from, to] = [lexBound(min, false), lexBound(max, true)];
   const set = openSortedSet(txn, args);
   // Redis defines lexicographic ranges only for sets whose scores are all equal.
-  const [lowest] = set.range(WHOLE_INDEX, false, 0, 1);
+  const [lowest] = set.slice(0, 1);
   const prefix = scorePosition(lowest?.score ?? 0, 'before');
   return [set, { from: from(prefix), to: to(prefix) }];
 }
@@ -314,16 +316,18 @@ const countRange =
   (by: BoundKind): Handler =>
   (txn, args) => {
     const [set, range] = openRange(txn, args, by);
-    return set.count(range);
+    const [start, end] = set.ranks(range);
+    return end - start;
   };
 
 const removeRange =
   (by: BoundKind): Handler =>
   (txn, args) => {
     const [set, range] = openRange(txn, args, by);
-    const count = set.removeRange(range);
-    if (count > 0) set.key.notify(by === 'BYSCORE' ? 'zremrangebyscore' : 'zremrangebylex');
-    return count;
+    const [start, end] = set.ranks(range);
+    set.removeSlice(start, end);
+    if (end > start) set.key.notify(by === 'BYSCORE' ? 'zremrangebyscore' : 'zremrangebylex');
+    return end - start;
   };
 
 function zremrangebyrank(txn: Txn, args: Args): Reply {
@@ -456,10 +460,7 @@ function destinationAndSources(args: Args): number[] | null {
   return sources && [0, ...sources];
 }
 
-const LINEAR_RANK =
-  'Finding a rank is linear in its distance from the nearer end, not logarithmic.';
-const LIMITED_REMOVAL = 'Fails if it would both remove and keep more than about 22,000 members.';
-const LINEAR_COUNT = 'Linear in the members inside or outside the range, whichever is fewer.';
+const LIMITED_REMOVAL = 'Fails if it would both remove and keep more than about 35,000 members.';
 
 export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
@@ -468,7 +469,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write-denyoom', 'fast'),
     keys: UPDATE,
     since: '1.2.0',
-    complexity: 'O(1) per member',
+    complexity: 'O(log N) per member',
     summary: 'Sets the scores of members.',
     usage: 'key [NX|XX] [GT|LT] [CH] [INCR] score member [score member ...]',
     differs: 'A score of -0 is always stored as 0.',
@@ -480,7 +481,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write-denyoom', 'fast'),
     keys: READ_AND_UPDATE,
     since: '1.2.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Adds to the score of a member.',
     usage: 'key increment member',
     handler: add('INCR'),
@@ -491,7 +492,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write', 'fast'),
     keys: REMOVE,
     since: '1.2.0',
-    complexity: 'O(1) per member',
+    complexity: 'O(log N) per member',
     summary: 'Removes members from a sorted set.',
     usage: 'key member [member ...]',
     handler: zrem,
@@ -513,7 +514,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '1.2.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Looks up the score of a member.',
     usage: 'key member',
     handler: (txn, args) => scoreReply(openSortedSet(txn, args).score(arg(args, 1))),
@@ -524,7 +525,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '6.2.0',
-    complexity: 'O(1) per member',
+    complexity: 'O(log N) per member',
     summary: 'Looks up the scores of several members.',
     usage: 'key member [member ...]',
     handler: zmscore,
@@ -535,10 +536,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
-    complexity: 'O(D) at distance D from the nearer end',
+    complexity: 'O(log N)',
     summary: 'Returns the rank of a member, lowest score first.',
     usage: 'key member [WITHSCORE]',
-    differs: LINEAR_RANK,
     handler: rank('zrank'),
   },
   {
@@ -547,10 +547,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
-    complexity: 'O(D) at distance D from the nearer end',
+    complexity: 'O(log N)',
     summary: 'Returns the rank of a member, highest score first.',
     usage: 'key member [WITHSCORE]',
-    differs: LINEAR_RANK,
     handler: rank('zrevrank'),
   },
   {
@@ -559,7 +558,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '6.2.0',
-    complexity: 'O(1) per member',
+    complexity: 'O(log N) per member',
     summary: 'Returns random members of a sorted set.',
     usage: 'key [count [WITHSCORES]]',
     handler: zrandmember,
@@ -570,7 +569,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '2.8.0',
-    complexity: 'O(M) with M members per page',
+    complexity: 'O(log N + M) with M members per page',
     summary: 'Returns a page of members and their scores.',
     usage: 'key cursor [MATCH pattern] [COUNT count]',
     handler: zscan,
@@ -581,7 +580,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write', 'fast'),
     keys: POP,
     since: '5.0.0',
-    complexity: 'O(1) per member',
+    complexity: 'O(log N) per member',
     summary: 'Takes the members with the lowest scores.',
     usage: 'key [count]',
     handler: pop('MIN'),
@@ -592,7 +591,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write', 'fast'),
     keys: POP,
     since: '5.0.0',
-    complexity: 'O(1) per member',
+    complexity: 'O(log N) per member',
     summary: 'Takes the members with the highest scores.',
     usage: 'key [count]',
     handler: pop('MAX'),
@@ -605,7 +604,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     keys: NUMKEYS_POP,
     movableKeys: countedKeys,
     since: '7.0.0',
-    complexity: 'O(1) per key and member',
+    complexity: 'O(log N) per key and member',
     summary: 'Takes members from the first sorted set that exists.',
     usage: 'numkeys key [key ...] MIN|MAX [COUNT count]',
     handler: zmpop,
@@ -616,10 +615,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '1.2.0',
-    complexity: 'O(S+M) with S members skipped and M selected',
+    complexity: 'O(log N + M) with M members selected',
     summary: 'Returns a range of members by rank, score or name.',
     usage: 'key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]',
-    differs: LINEAR_RANK,
     handler: zrange({}),
   },
   {
@@ -628,10 +626,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '1.2.0',
-    complexity: 'O(S+M) with S members skipped and M selected',
+    complexity: 'O(log N + M) with M members selected',
     summary: 'Returns the members between two ranks, highest score first.',
     usage: 'key start stop [WITHSCORES]',
-    differs: LINEAR_RANK,
     handler: zrange({ by: 'BYRANK', reverse: true }),
   },
   {
@@ -640,7 +637,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '1.0.5',
-    complexity: 'O(S+M) with S members skipped and M selected',
+    complexity: 'O(log N + M) with M members selected',
     summary: 'Returns the members between two scores.',
     usage: 'key min max [WITHSCORES] [LIMIT offset count]',
     handler: zrange({ by: 'BYSCORE', reverse: false }),
@@ -651,7 +648,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '2.2.0',
-    complexity: 'O(S+M) with S members skipped and M selected',
+    complexity: 'O(log N + M) with M members selected',
     summary: 'Returns the members between two scores, highest first.',
     usage: 'key max min [WITHSCORES] [LIMIT offset count]',
     handler: zrange({ by: 'BYSCORE', reverse: true }),
@@ -662,7 +659,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '2.8.9',
-    complexity: 'O(S+M) with S members skipped and M selected',
+    complexity: 'O(log N + M) with M members selected',
     summary: 'Returns the members between two names.',
     usage: 'key min max [LIMIT offset count]',
     handler: zrange({ by: 'BYLEX', reverse: false }),
@@ -673,7 +670,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'slow'),
     keys: READ,
     since: '2.8.9',
-    complexity: 'O(S+M) with S members skipped and M selected',
+    complexity: 'O(log N + M) with M members selected',
     summary: 'Returns the members between two names, last first.',
     usage: 'key max min [LIMIT offset count]',
     handler: zrange({ by: 'BYLEX', reverse: true }),
@@ -684,10 +681,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write-denyoom', 'slow'),
     keys: { ...DESTINATION_AND_SOURCES, last: 2 },
     since: '6.2.0',
-    complexity: 'O(S+M) with S members skipped and M selected',
+    complexity: 'O(log N + M) with M members selected',
     summary: 'Stores the result of ZRANGE.',
     usage: 'destination source start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count]',
-    differs: LINEAR_RANK,
     handler: zrangestore,
   },
   {
@@ -696,10 +692,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '2.0.0',
-    complexity: 'O(min(M, N-M)) with M of N members in the range',
+    complexity: 'O(log N)',
     summary: 'Counts the members between two scores.',
     usage: 'key min max',
-    differs: LINEAR_COUNT,
     handler: countRange('BYSCORE'),
   },
   {
@@ -708,10 +703,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'read', 'fast'),
     keys: READ,
     since: '2.8.9',
-    complexity: 'O(min(M, N-M)) with M of N members in the range',
+    complexity: 'O(log N)',
     summary: 'Counts the members between two names.',
     usage: 'key min max',
-    differs: LINEAR_COUNT,
     handler: countRange('BYLEX'),
   },
   {
@@ -720,7 +714,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write', 'slow'),
     keys: REMOVE,
     since: '1.2.0',
-    complexity: 'O(min(M, N-M)) with M of N members in the range',
+    complexity: 'O(M log N) with M members removed or kept, whichever is fewer',
     summary: 'Removes the members between two scores.',
     usage: 'key min max',
     differs: LIMITED_REMOVAL,
@@ -732,7 +726,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write', 'slow'),
     keys: REMOVE,
     since: '2.8.9',
-    complexity: 'O(min(M, N-M)) with M of N members in the range',
+    complexity: 'O(M log N) with M members removed or kept, whichever is fewer',
     summary: 'Removes the members between two names.',
     usage: 'key min max',
     differs: LIMITED_REMOVAL,
@@ -744,10 +738,10 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('sorted-set', 'write', 'slow'),
     keys: REMOVE,
     since: '2.0.0',
-    complexity: 'O(S+M) with S members skipped and M selected',
+    complexity: 'O(M log N) with M members removed or kept, whichever is fewer',
     summary: 'Removes the members between two ranks.',
     usage: 'key start stop',
-    differs: `${LINEAR_RANK} ${LIMITED_REMOVAL}`,
+    differs: LIMITED_REMOVAL,
     handler: zremrangebyrank,
   },
   {
@@ -784,10 +778,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     keys: NUMKEYS_READ,
     movableKeys: countedKeys,
     since: '6.2.0',
-    complexity: 'O(N*K) with K sets, the first of size N, plus sorting',
+    complexity: 'O(N log N) with N members in total, at most',
     summary: 'Returns the members that are only in the first sorted set.',
     usage: 'numkeys key [key ...] [WITHSCORES]',
-    differs: 'See SDIFF.',
     handler: combine('zdiff'),
   },
   {
@@ -824,10 +817,9 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     keys: DESTINATION_AND_SOURCES,
     movableKeys: destinationAndSources,
     since: '6.2.0',
-    complexity: 'O(N*K) with K sets, the first of size N',
+    complexity: 'O(N log N) with N members in total, at most',
     summary: 'Stores the result of ZDIFF.',
     usage: 'destination numkeys key [key ...]',
-    differs: 'See SDIFF.',
     handler: combineAndStore('zdiff'),
   },
   {

@@ -32,10 +32,8 @@ export const FAST_STREAM_WRITE = { ...flagsAndAcl('stream', 'write', 'fast'), si
 
 const DELETE: KeyPositions = { ...ONE_KEY, flags: ['RW', 'DELETE'] };
 const DEFAULT_TRIM_LIMIT = 100 * NODE_ENTRIES;
-/** A trim that exceeded the transaction limits would make every later XADD fail in the same way. */
-const DEFAULT_TRIM_BYTES = 4 * 1024 * 1024;
 const TRIM_USAGE = 'MAXLEN | MINID [= | ~] threshold [LIMIT count]';
-const TRIM_DIFFERENCE = `With \`~\`, entries are removed in multiples of ${NODE_ENTRIES}, and by default about 4 MiB at most.`;
+const TRIM_DIFFERENCE = `With \`~\`, entries are removed in multiples of ${NODE_ENTRIES}.`;
 const ID_TOO_SMALL = new CommandError(
   'ERR The ID specified in XADD is equal or smaller than the target stream top item',
 );
@@ -110,17 +108,11 @@ function checkLimit({ limit, threshold, isApproximate }: TrimOptions): void {
 function trim(stream: Stream, { threshold, isApproximate, limit }: TrimOptions): number {
   if (threshold === null) return 0;
   const maxCount = isApproximate && limit !== 0 ? (limit ?? DEFAULT_TRIM_LIMIT) : Infinity;
-  const maxBytes = isApproximate && limit === null ? DEFAULT_TRIM_BYTES : Infinity;
-  // Trimming in batches spares most XADD calls a range read.
-  const roundDown = (count: number): number =>
-    isApproximate && count < stream.length ? count - (count % NODE_ENTRIES) : count;
-  const [end, candidates] =
-    'minId' in threshold
-      ? [threshold.minId - 1n, maxCount]
-      : [MAX_ID, roundDown(Math.min(stream.length - threshold.maxLength, maxCount))];
-  if (candidates <= 0) return 0;
-  const oldest = stream.measureOldest(end, candidates, maxBytes);
-  const count = oldest.bytes >= maxBytes ? oldest.count : roundDown(oldest.count);
+  const excess =
+    'minId' in threshold ? stream.countBelow(threshold.minId) : stream.length - threshold.maxLength;
+  let count = Math.max(0, Math.min(excess, maxCount));
+  // Like Redis, which removes only whole nodes.
+  if (isApproximate && count < stream.length) count -= count % NODE_ENTRIES;
   if (count > 0) {
     stream.deleteOldest(count);
     stream.key.notify('xtrim');
@@ -247,7 +239,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     arity: -5,
     flags: ['write', 'denyoom', 'fast'],
     keys: UPDATE,
-    complexity: 'O(1), plus O(N) with N entries trimmed',
+    complexity: 'O(log N), however many entries are trimmed',
     summary: 'Appends an entry to a stream.',
     usage: `key [NOMKSTREAM] [${TRIM_USAGE}] * | id field value [field value ...]`,
     differs: TRIM_DIFFERENCE,
@@ -258,10 +250,10 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     name: 'xtrim',
     arity: -4,
     keys: DELETE,
-    complexity: 'O(N) with N entries removed',
+    complexity: 'O(log N), however many entries are removed',
     summary: 'Removes the oldest entries of a stream.',
     usage: `key ${TRIM_USAGE}`,
-    differs: `${TRIM_DIFFERENCE} One call can remove about 40,000 small entries.`,
+    differs: TRIM_DIFFERENCE,
     handler: xtrim,
   },
   {
@@ -269,7 +261,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     name: 'xdel',
     arity: -3,
     keys: DELETE,
-    complexity: 'O(1) for each ID',
+    complexity: 'O(log N) for each ID',
     summary: 'Removes stream entries by ID.',
     usage: 'key id [id ...]',
     handler: xdel,
@@ -290,7 +282,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     name: 'xrange',
     arity: -4,
     keys: READ,
-    complexity: 'O(N) with N entries returned',
+    complexity: 'O(log N + M) with M entries returned',
     summary: 'Returns the entries in a range of IDs, oldest first.',
     usage: 'key start end [COUNT count]',
     handler: rangeHandler(false),
@@ -300,7 +292,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     name: 'xrevrange',
     arity: -4,
     keys: READ,
-    complexity: 'O(N) with N entries returned',
+    complexity: 'O(log N + M) with M entries returned',
     summary: 'Returns the entries in a range of IDs, newest first.',
     usage: 'key end start [COUNT count]',
     handler: rangeHandler(true),

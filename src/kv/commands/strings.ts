@@ -1,8 +1,9 @@
 /** String commands. */
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { formatInteger, INT64_MIN, parseInteger } from '../../common/decimal.js';
+import { MAX_PATCHED_STRING_BYTES } from '../../common/limits.js';
 import { bulk, OK } from '../../common/reply.js';
-import { CommandError, NOT_AN_INTEGER, wrongArity } from '../txn/errors.js';
+import { CommandError, NOT_AN_INTEGER, VALUE_TOO_LARGE, wrongArity } from '../txn/errors.js';
 import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
 import { arg, int64Arg, integerArg, optionToken } from './args.js';
@@ -29,8 +30,19 @@ import {
   UPDATE,
 } from './spec.js';
 
+const MAX_PARSED_BYTES = 64 * 1024;
+
 /** Returns the key's string, or null if it is missing. Throws `WRONG_TYPE`. */
 export const readString = (key: Key): Uint8Array | null => (key.holds(STRING) ? key.value() : null);
+
+/** Enough of a string to parse any number or HyperLogLog from, or to find that it is too long. */
+export const leadingBytes = (key: Key): Uint8Array => key.substring(0, MAX_PARSED_BYTES);
+
+function patchString(key: Key, offset: number, bytes: Uint8Array): void {
+  key.holds(STRING);
+  if (offset + bytes.length > MAX_PATCHED_STRING_BYTES) throw VALUE_TOO_LARGE;
+  key.patchString(offset, bytes);
+}
 
 function setPairs(txn: Txn, args: Args): void {
   for (let i = 0; i < args.length; i += 2)
@@ -68,7 +80,7 @@ const counterCommand = (
   handler(txn, args) {
     const delta = parseDelta(args);
     const key = txn.key(arg(args, 0));
-    const current = key.holds(STRING) ? parseInteger(key.value()) : 0n;
+    const current = key.holds(STRING) ? parseInteger(leadingBytes(key)) : 0n;
     if (current === null) throw NOT_AN_INTEGER;
     const sum = addIntegers(current, delta);
     key.setString(formatInteger(sum), key.expiresAt);
@@ -83,15 +95,16 @@ const substringCommand = (name: string, since: string): CommandSpec => ({
   ...flagsAndAcl('string', 'read', 'slow'),
   keys: READ,
   since,
-  complexity: 'O(N) with N bytes in the value',
+  complexity: 'O(N) with N bytes returned',
   summary: 'Returns a substring of a value.',
   handler(txn, args) {
     const start = int64Arg(args, 1);
     const end = int64Arg(args, 2);
-    const value = readString(txn.key(arg(args, 0)));
-    if (value === null || (start < 0n && start > end)) return EMPTY_BYTES;
-    const last = end < 0n ? Math.max(Number(end) + value.length, 0) : Number(end);
-    return value.subarray(Number(start), last + 1);
+    const key = txn.key(arg(args, 0));
+    if (!key.holds(STRING) || (start < 0n && start > end)) return EMPTY_BYTES;
+    const resolve = (index: bigint): number =>
+      index < 0n ? Math.max(Number(index) + key.size, 0) : Math.min(Number(index), key.size);
+    return key.substring(resolve(start), resolve(end) + 1);
   },
 });
 
@@ -255,7 +268,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     summary: 'Adds to a floating-point number, with 80-bit precision.',
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
-      const current = key.holds(STRING) ? longDouble(txn, key.value()) : LONG_DOUBLE_ZERO;
+      const current = key.holds(STRING) ? longDouble(txn, leadingBytes(key)) : LONG_DOUBLE_ZERO;
       const sum = addFloats(current, longDouble(txn, arg(args, 1)));
       key.setString(sum, key.expiresAt);
       key.notify('incrbyfloat');
@@ -268,11 +281,11 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('string', 'write-denyoom', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'INSERT'] },
     since: '2.0.0',
-    complexity: 'O(N) with N bytes in the value',
+    complexity: 'O(N) with N bytes written',
     summary: 'Appends to the value of a key.',
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
-      key.patchString(key.size, arg(args, 1));
+      patchString(key, key.size, arg(args, 1));
       key.notify('append');
       return key.size;
     },
@@ -298,16 +311,15 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('string', 'write-denyoom', 'slow'),
     keys: UPDATE,
     since: '2.2.0',
-    complexity: 'O(N) with N bytes in the value',
+    complexity: 'O(N) with N bytes written',
     summary: 'Overwrites part of a value, starting at an offset.',
-    differs: 'Values are limited to 8 MiB.',
     handler(txn, args) {
       const offset = integerArg(args, 1);
       if (offset < 0) throw new CommandError('ERR offset is out of range', 'OUT_OF_RANGE');
       const key = txn.key(arg(args, 0));
       const bytes = arg(args, 2);
       if (bytes.length > 0) {
-        key.patchString(offset, bytes);
+        patchString(key, offset, bytes);
         key.notify('setrange');
       }
       return key.holds(STRING) ? key.size : 0;

@@ -8,7 +8,8 @@ import type { BucketRange } from '../../common/shard/descriptor.js';
 import type { CommitMergeRequest, MergeStepRequest } from '../../common/shard/merge.js';
 import type { SplitRequest } from '../../common/shard/split.js';
 import type { ConfChange } from '../../raft/types.js';
-import type { KeyMeta } from '../../storage/store/types.js';
+import type { KeyMeta, KeyRef, TreeStats } from '../../storage/store/types.js';
+import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
 
 /** The new state of one key. */
 export interface KeyWrite {
@@ -18,36 +19,38 @@ export interface KeyWrite {
   /** The value's type code, or 0 to delete the key. */
   readonly type: number;
   readonly expiresAt: EpochMs | null;
-  /** The string or collection header. Not replicated if `patches` is set. */
+  /** The string, or the header if the key has a tree. Not replicated if `patches` is set. */
   readonly value: Uint8Array;
   /** Changes to the key's previous string. */
   readonly patches: readonly Patch[] | null;
-  readonly collection: CollectionWrite | null;
-  /** Another key of this batch takes over the elements that this key had. */
-  readonly elementsMoved: boolean;
+  readonly tree: TreeWrite | null;
+  /** Another key of this batch takes over the tree that this key had. */
+  readonly treeMoved: boolean;
   /**
    * The key's metadata before this entry, or null if it did not exist, so that replicas need not read
-   * it. Undefined for a collection, and if the leader had not applied the key's last write yet.
+   * it. Undefined if it had a tree, or if the leader had not applied the key's last write yet.
    */
   readonly previous?: KeyMeta | null | undefined;
 }
 
-/** Carries the resulting totals, so that replicas can write the elements without reading them. */
-export interface CollectionWrite {
-  /** The revision at which the collection was created. */
-  readonly generation: number;
-  readonly stats: {
-    readonly records: number;
-    readonly bytes: number;
-    readonly digest: number;
-    readonly nextElementExpiry: EpochMs | null;
-    readonly origin?: { readonly database: number; readonly key: ByteKey };
-  };
-  readonly elements: readonly {
-    readonly name: ByteKey;
-    readonly value: Uint8Array | null;
-    readonly isNew: boolean;
-  }[];
+/** A change to a collection or a chunked string. Every replica repeats the edits. */
+export interface TreeWrite {
+  readonly base:
+    | { readonly kind: 'new'; readonly id: ByteKey; readonly leafBytes: number }
+    /** The tree that a key had before the batch. The batch also writes that key. */
+    | { readonly kind: 'key'; readonly ref: KeyRef };
+  readonly nextElementExpiry: EpochMs | null;
+  readonly stringLength: number | null;
+  readonly edits: readonly TreeEdit[];
+  /** Not replicated. Saves the leader from making the edits twice. */
+  readonly result?: TreeResult;
+}
+
+export interface TreeResult {
+  readonly stats: TreeStats;
+  /** The value of the key's record. */
+  readonly value: Uint8Array;
+  readonly change: TreeChange;
 }
 
 /** A reply to keep for retries, and the bucket that stores it. */
@@ -139,10 +142,10 @@ export type EntryPayload =
  * The highest entry version this build can apply. A replica stops at an entry with a higher one. A
  * version is written only once the cluster version shows that every node supports it.
  */
-export const ENTRY_VERSION = 5;
+export const ENTRY_VERSION = 6;
 
 /** The oldest apply version that this build supports. */
-export const MIN_ENTRY_VERSION = 5;
+export const MIN_ENTRY_VERSION = 6;
 
 /**
  * Thrown for an entry written by a newer version of rkv. The replica must stop: skipping the entry

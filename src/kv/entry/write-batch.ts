@@ -4,15 +4,17 @@ import { type ByteReader, type ByteWriter, MalformedRecord } from '../../common/
 import { EMPTY_BYTES, type Patch } from '../../common/bytes.js';
 import { type EpochMs, epochMs, revision } from '../../common/ids.js';
 import { replyBytes } from '../../common/reply.js';
-import type { KeyMeta } from '../../storage/store/types.js';
+import { TREE_ID_BYTES } from '../../storage/store/encoding/pages.js';
+import type { KeyMeta, KeyRef } from '../../storage/store/types.js';
+import type { TreeEdit } from '../../storage/tree/tree.js';
 import { readRecorded, writeReply } from './reply.js';
 import { RequestIdReader, RequestIdWriter } from './request-ids.js';
 import type {
   BucketReply,
-  CollectionWrite,
   DatabaseClear,
   KeyWrite,
   LockTableChange,
+  TreeWrite,
   WatchRegistration,
   WriteBatch,
 } from './types.js';
@@ -25,15 +27,23 @@ const HAS_WATCH_USER = 8;
 
 // Flags of a key write.
 const PATCHED = 1;
-const COLLECTION = 2;
-const ELEMENTS_MOVED = 4;
+const HAS_TREE = 2;
+const TREE_MOVED = 4;
 const WAS_ABSENT = 8;
 const HAS_PREVIOUS = 16;
 
-// Operations on an element.
-const DELETE = 0;
-const UPDATE = 1;
-const INSERT = 2;
+// The base of a tree write.
+const SAME_KEY = 0;
+const OTHER_KEY = 1;
+const NEW_TREE = 2;
+
+/** Returns an upper bound on the encoded size of some edits. */
+export function editBytes(edits: readonly TreeEdit[]): number {
+  let bytes = 0;
+  for (const { element } of edits)
+    bytes += element === null ? 12 : 16 + element.name.length + element.value.length;
+  return bytes;
+}
 
 /** Returns an upper bound on the encoded size of a batch. */
 export function batchBytes({ replies, writes, clears, step, watch }: WriteBatch): number {
@@ -43,14 +53,14 @@ export function batchBytes({ replies, writes, clears, step, watch }: WriteBatch)
   if (watch !== undefined)
     bytes += watch.selectors.reduce((sum, { length }) => sum + 4 + length, 0);
   for (const { reply } of replies) bytes += 32 + replyBytes(reply);
-  for (const { key, value, patches, collection, previous } of writes) {
+  for (const { key, value, patches, tree, previous } of writes) {
     bytes += 20 + key.length + (previous ? 48 : 0);
     if (patches === null) bytes += value.length;
     else for (const patch of patches) bytes += 8 + patch.bytes.length;
-    if (collection === null) continue;
-    bytes += 56 + (collection.stats.origin?.key.length ?? 0);
-    for (const element of collection.elements)
-      bytes += 8 + element.name.length + (element.value?.length ?? 0);
+    if (tree === null) continue;
+    const { base, edits } = tree;
+    const isRenamed = base.kind === 'key' && base.ref.key !== key;
+    bytes += 40 + editBytes(edits) + (isRenamed ? base.ref.key.length : 0);
   }
   return bytes;
 }
@@ -156,11 +166,11 @@ const readPatch = (reader: ByteReader): Patch => ({
 });
 
 function writeKey(out: ByteWriter, write: KeyWrite): void {
-  const { patches, collection, elementsMoved, previous } = write;
+  const { patches, tree, treeMoved, previous } = write;
   out.byte(
     (patches ? PATCHED : 0) |
-      (collection ? COLLECTION : 0) |
-      (elementsMoved ? ELEMENTS_MOVED : 0) |
+      (tree ? HAS_TREE : 0) |
+      (treeMoved ? TREE_MOVED : 0) |
       (previous === null ? WAS_ABSENT : 0) |
       (previous ? HAS_PREVIOUS : 0),
   );
@@ -177,7 +187,7 @@ function writeKey(out: ByteWriter, write: KeyWrite): void {
       out.bytes(bytes);
     }
   }
-  if (collection !== null) writeCollection(out, collection);
+  if (tree !== null) writeTree(out, write, tree);
   if (previous) writePrevious(out, previous);
 }
 
@@ -199,67 +209,80 @@ function readPrevious(reader: ByteReader, flags: number): KeyWrite['previous'] {
     revision: revision(reader.varint()),
     created: revision(reader.varint()),
     expiresAt: readTime(reader),
-    generation: 0,
     size: reader.varint(),
     crc: reader.varint(),
-    stats: null,
+    tree: null,
   };
 }
 
 function readKey(reader: ByteReader): KeyWrite {
   const flags = reader.byte();
-  if (flags > (PATCHED | COLLECTION | ELEMENTS_MOVED | HAS_PREVIOUS))
+  if (flags > (PATCHED | HAS_TREE | TREE_MOVED | HAS_PREVIOUS))
     throw new MalformedRecord(`key write flags ${flags}`);
+  const ref = { bucket: reader.byte(), database: reader.byte(), key: reader.text() };
   return {
-    bucket: reader.byte(),
-    database: reader.byte(),
-    key: reader.text(),
+    bucket: ref.bucket,
+    database: ref.database,
+    key: ref.key,
     type: reader.byte(),
     expiresAt: readTime(reader),
     value: flags & PATCHED ? EMPTY_BYTES : reader.bytes(),
     patches: flags & PATCHED ? reader.list(readPatch) : null,
-    collection: flags & COLLECTION ? readCollection(reader) : null,
-    elementsMoved: (flags & ELEMENTS_MOVED) !== 0,
+    tree: flags & HAS_TREE ? readTree(reader, ref) : null,
+    treeMoved: (flags & TREE_MOVED) !== 0,
     previous: readPrevious(reader, flags),
   };
 }
 
-function writeCollection(out: ByteWriter, { generation, stats, elements }: CollectionWrite): void {
-  out.varint(generation);
-  out.varint(stats.records);
-  out.varint(stats.bytes);
-  out.varint(stats.digest);
-  out.optionalVarint(stats.nextElementExpiry);
-  out.optionalVarint(stats.origin?.database ?? null);
-  if (stats.origin !== undefined) out.text(stats.origin.key);
-  out.varint(elements.length);
-  for (const { name, value, isNew } of elements) {
-    out.text(name);
-    if (value === null) out.byte(DELETE);
-    else {
-      out.byte(isNew ? INSERT : UPDATE);
-      out.bytes(value);
-    }
+function writeTree(out: ByteWriter, own: KeyRef, tree: TreeWrite): void {
+  const { base } = tree;
+  if (base.kind === 'new') {
+    out.byte(NEW_TREE);
+    out.latin1(base.id);
+    out.varint(base.leafBytes);
+  } else if (base.ref.key === own.key) {
+    out.byte(SAME_KEY);
+    out.byte(base.ref.database);
+  } else {
+    out.byte(OTHER_KEY);
+    out.byte(base.ref.database);
+    out.text(base.ref.key);
+  }
+  out.optionalVarint(tree.nextElementExpiry);
+  out.optionalVarint(tree.stringLength);
+  writeEdits(out, tree.edits);
+}
+
+function readBase(reader: ByteReader, { bucket, key }: KeyRef): TreeWrite['base'] {
+  const kind = reader.byte();
+  if (kind > NEW_TREE) throw new MalformedRecord(`tree base ${kind}`);
+  if (kind === NEW_TREE)
+    return { kind: 'new', id: reader.latin1(TREE_ID_BYTES), leafBytes: reader.varint() };
+  const database = reader.byte();
+  return { kind: 'key', ref: { bucket, database, key: kind === SAME_KEY ? key : reader.text() } };
+}
+
+const readTree = (reader: ByteReader, own: KeyRef): TreeWrite => ({
+  base: readBase(reader, own),
+  nextElementExpiry: readTime(reader),
+  stringLength: reader.optionalVarint(),
+  edits: reader.list(readEdit),
+});
+
+function writeEdits(out: ByteWriter, edits: readonly TreeEdit[]): void {
+  out.varint(edits.length);
+  for (const { index, deleteCount, element } of edits) {
+    out.varint(index);
+    out.varint(deleteCount);
+    out.flag(element !== null);
+    if (element === null) continue;
+    out.text(element.name);
+    out.bytes(element.value);
   }
 }
 
-function readCollection(reader: ByteReader): CollectionWrite {
-  const generation = reader.varint();
-  const totals = {
-    records: reader.varint(),
-    bytes: reader.varint(),
-    digest: reader.varint(),
-    nextElementExpiry: readTime(reader),
-  };
-  const stats = reader.flag()
-    ? { ...totals, origin: { database: reader.varint(), key: reader.text() } }
-    : totals;
-  return { generation, stats, elements: reader.list(readElement) };
-}
-
-function readElement(reader: ByteReader): CollectionWrite['elements'][number] {
-  const name = reader.text();
-  const operation = reader.byte();
-  if (operation > INSERT) throw new MalformedRecord(`element operation ${operation}`);
-  return { name, value: operation === DELETE ? null : reader.bytes(), isNew: operation === INSERT };
-}
+const readEdit = (reader: ByteReader): TreeEdit => ({
+  index: reader.varint(),
+  deleteCount: reader.varint(),
+  element: reader.flag() ? { name: reader.text(), value: reader.bytes() } : null,
+});

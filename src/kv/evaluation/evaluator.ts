@@ -9,7 +9,7 @@
 
 import { unreachable } from '../../common/assert.js';
 import type { ErrorCode } from '../../common/errors.js';
-import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
+import type { EpochMs, Revision } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import { NameSet } from '../../common/map-key.js';
 import {
@@ -204,27 +204,23 @@ export class Evaluator {
   evaluate(
     { work, requestId }: WriteRequest,
     time: AttemptTime,
-    deadline: MonoMs | null = null,
     waiters: readonly Blocked[] = NOTHING,
   ): Evaluation {
-    if (this.#suspended?.work !== work) this.release();
     const source =
-      this.#suspended ??
+      (this.#suspended?.work === work ? this.#suspended : null) ??
       new ShardSource(
         this.#state,
         this.#proposed,
         work,
         requestSeed(time.now, this.#requestCount++),
-        deadline,
       );
-    this.#suspended = source;
     // A merge can raise the revision.
     this.#revision = Math.max(this.#revision, this.#state.descriptor.revision);
     // Operations check the locks themselves.
     const locks = isRequest(work) ? this.#locks : null;
     source.begin(time, locks, this.#revision + 1, this.#stateMachine.watches);
     const evaluation = this.#evaluate(source, requestId, waiters);
-    if (evaluation.kind !== 'loading') this.release();
+    this.#suspended = evaluation.kind === 'loading' ? source : null;
     return evaluation;
   }
 
@@ -233,9 +229,8 @@ export class Evaluator {
     this.#proposed.remove(batch);
   }
 
-  /** Unpins the data loaded for a request that will not be evaluated again. */
-  release(): void {
-    this.#suspended?.release();
+  /** Call if the request that returned `loading` will not be evaluated again. */
+  abandonSuspended(): void {
     this.#suspended = null;
   }
 

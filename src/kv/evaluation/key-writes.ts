@@ -1,15 +1,13 @@
 /** Turns a transaction's logical mutations into the key writes of one shard. */
 import { EMPTY_BYTES } from '../../common/bytes.js';
-import { digestMinus, digestPlus } from '../../common/integers.js';
 import { mapKey } from '../../common/map-key.js';
-import { collectionRef, elementChecksummer } from '../../storage/store/encoding/elements.js';
+import { newTreeId } from '../../storage/store/encoding/pages.js';
 import type { KeyRef } from '../../storage/store/types.js';
-import type { CollectionWrite, KeyWrite } from '../entry/types.js';
+import type { KeyWrite, TreeWrite } from '../entry/types.js';
+import { leafBytesFor, toTreeResult } from '../tree-write.js';
 import type { Mutation } from '../txn/source.js';
 import { NONE, STRING } from '../txn/txn.js';
 import type { ShardSource } from './shard-source.js';
-
-const EMPTY_TOTALS = { records: 0, bytes: 0, digest: 0 };
 
 const keyId = ({ database, key }: KeyRef): string => mapKey(`${database}:${key}`);
 const isSameKey = (a: KeyRef, b: KeyRef): boolean => a.key === b.key && a.database === b.database;
@@ -19,7 +17,7 @@ export function toKeyWrites(mutations: readonly Mutation[], source: ShardSource)
   let renamed: Set<string> | undefined;
   for (const mutation of mutations) {
     if (
-      mutation.kind !== 'collection' ||
+      mutation.kind !== 'tree' ||
       mutation.base === null ||
       isSameKey(mutation.base, mutation.ref)
     )
@@ -27,12 +25,17 @@ export function toKeyWrites(mutations: readonly Mutation[], source: ShardSource)
     renamed ??= new Set();
     renamed.add(keyId(mutation.base));
   }
-  return mutations.map((mutation) =>
-    toKeyWrite(mutation, source, renamed?.has(keyId(mutation.ref)) ?? false),
+  return mutations.map((mutation, index) =>
+    toKeyWrite(mutation, index, source, renamed?.has(keyId(mutation.ref)) ?? false),
   );
 }
 
-function toKeyWrite(mutation: Mutation, source: ShardSource, elementsMoved: boolean): KeyWrite {
+function toKeyWrite(
+  mutation: Mutation,
+  index: number,
+  source: ShardSource,
+  treeMoved: boolean,
+): KeyWrite {
   const { bucket, database, key } = mutation.ref;
   const previous = source.appliedMeta(mutation.ref);
   if (mutation.kind === 'delete') {
@@ -44,8 +47,8 @@ function toKeyWrite(mutation: Mutation, source: ShardSource, elementsMoved: bool
       expiresAt: null,
       value: EMPTY_BYTES,
       patches: null,
-      collection: null,
-      elementsMoved,
+      tree: null,
+      treeMoved,
       previous,
     };
   }
@@ -59,13 +62,13 @@ function toKeyWrite(mutation: Mutation, source: ShardSource, elementsMoved: bool
       expiresAt,
       value,
       patches,
-      collection: null,
-      elementsMoved,
+      tree: null,
+      treeMoved,
       previous,
     };
   }
   const { type, expiresAt, header: value } = mutation;
-  const collection = toCollectionWrite(mutation, source);
+  const tree = toTreeWrite(mutation, index, source);
   return {
     bucket,
     database,
@@ -74,37 +77,27 @@ function toKeyWrite(mutation: Mutation, source: ShardSource, elementsMoved: bool
     expiresAt,
     value,
     patches: null,
-    collection,
-    elementsMoved,
+    tree,
+    treeMoved,
     previous,
   };
 }
 
-function toCollectionWrite(
-  { ref, base, changes, nextElementExpiry }: Extract<Mutation, { kind: 'collection' }>,
+function toTreeWrite(
+  mutation: Extract<Mutation, { kind: 'tree' }>,
+  index: number,
   source: ShardSource,
-): CollectionWrite {
-  const collection =
-    base === null
-      ? collectionRef(ref, { generation: source.revision, stats: null })
-      : source.collection(base);
-  const checksum = elementChecksummer(collection);
-  let { records, bytes, digest } = (base && source.meta(base)?.stats) ?? EMPTY_TOTALS;
-  const elements = changes.map(({ name, value, previous }) => {
-    if (previous !== null) {
-      records--;
-      bytes -= name.length + previous.length;
-      digest = digestMinus(digest, checksum(name, previous));
-    }
-    if (value !== null) {
-      records++;
-      bytes += name.length + value.length;
-      digest = digestPlus(digest, checksum(name, value));
-    }
-    return { name, value, isNew: previous === null };
-  });
-  const { generation, database, key } = collection;
-  const totals = { records, bytes, digest, nextElementExpiry };
-  const stats = isSameKey(collection, ref) ? totals : { ...totals, origin: { database, key } };
-  return { generation, stats, elements };
+): TreeWrite {
+  const { type, header, nextElementExpiry, stringLength, edits, change } = mutation;
+  const base: TreeWrite['base'] =
+    mutation.base === null
+      ? {
+          kind: 'new',
+          id: newTreeId(source.revision, index),
+          leafBytes: leafBytesFor(type, source.pageBytes),
+        }
+      : { kind: 'key', ref: mutation.base };
+  const write = { base, nextElementExpiry, stringLength, edits };
+  const result = toTreeResult(source, write, header, change);
+  return { base, nextElementExpiry, stringLength, edits, result };
 }

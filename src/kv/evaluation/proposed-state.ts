@@ -7,10 +7,10 @@ import type { Revision } from '../../common/ids.js';
 import { NameMap } from '../../common/map-key.js';
 import type { RecordedResult } from '../../common/reply.js';
 import type { RequestId } from '../../common/request.js';
-import { SortedMap } from '../../common/sorted-map.js';
-import { collectionRef } from '../../storage/store/encoding/elements.js';
-import type { CollectionRef, ElementWrite, KeyRecord, KeyRef } from '../../storage/store/types.js';
-import type { BucketReply, CollectionWrite, KeyWrite, WriteBatch } from '../entry/types.js';
+import { pageName } from '../../storage/store/encoding/pages.js';
+import type { KeyRecord, KeyRef, TreeRef } from '../../storage/store/types.js';
+import type { Page } from '../../storage/tree/page.js';
+import type { BucketReply, KeyWrite, WriteBatch } from '../entry/types.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/session.js';
 import { NONE } from '../txn/txn.js';
@@ -28,12 +28,24 @@ interface ProposedSession {
 
 const bucketId = ({ bucket, database }: KeyRef): number => (bucket << 8) | database;
 
+const pageId = ({ bucket, id }: TreeRef, page: number): string =>
+  pageName(String.fromCharCode(bucket) + id, page);
+
+/** Visits the pages that a write creates or changes. */
+function forEachPage({ bucket, tree }: KeyWrite, visit: (id: string, page: Page) => void): void {
+  if (tree?.result === undefined) return;
+  const { stats, change } = tree.result;
+  const ref = { bucket, id: stats.id };
+  for (const [id, page] of change.pages) if (page !== null) visit(pageId(ref, id), page);
+}
+
 export class ProposedState {
   /** By owner. */
   readonly #replyBytes = new Map<string, number>();
   /** Indexed by database. */
   readonly #keys: (NameMap<ProposedKey> | undefined)[] = [];
-  readonly #elements = new Map<string, SortedMap<ElementWrite>>();
+  /** By `pageId`. A deleted page needs no entry, since no proposed root leads to it. */
+  readonly #pages = new Map<string, Page>();
   readonly #deletionRevisions = new Map<number, Revision>();
   readonly #sessions = new Map<string, ProposedSession>();
   readonly #selectors = new Set<SelectorId>();
@@ -51,8 +63,8 @@ export class ProposedState {
     return this.#keys[database]?.get(key);
   }
 
-  elements({ id }: CollectionRef): SortedMap<ElementWrite> | undefined {
-    return this.#elements.get(id);
+  page(tree: TreeRef, id: number): Page | undefined {
+    return this.#pages.size === 0 ? undefined : this.#pages.get(pageId(tree, id));
   }
 
   lastDeletionRevision(ref: KeyRef): Revision | undefined {
@@ -83,21 +95,20 @@ export class ProposedState {
       }
     }
     for (const write of writes) {
-      const { database, type, expiresAt, value, collection } = write;
-      const generation = collection?.generation ?? 0;
-      const stats = collection?.stats ?? null;
+      const { database, type, expiresAt } = write;
+      const result = write.tree?.result;
+      const { value } = result ?? write;
       this.#keys[database] ??= new NameMap();
       this.#keys[database].set(write.key, {
         type,
         revision: step?.keyRevision ?? revision,
         expiresAt,
-        generation,
         size: value.length,
-        stats,
+        tree: result?.stats ?? null,
         value,
       });
       if (type === NONE) this.#deletionRevisions.set(bucketId(write), revision);
-      if (collection !== null) this.#addElements(write, collection);
+      forEachPage(write, this.#addPage);
     }
     if (requestId === null) return;
     let session = this.#sessions.get(requestId.session);
@@ -131,7 +142,7 @@ export class ProposedState {
         this.#keys[write.database]?.delete(write.key);
       if (write.type === NONE && this.lastDeletionRevision(write) === revision)
         this.#deletionRevisions.delete(bucketId(write));
-      if (write.collection !== null) this.#removeElements(write, write.collection);
+      forEachPage(write, this.#removePage);
     }
     if (requestId === null) return;
     const session = this.#sessions.get(requestId.session) as ProposedSession;
@@ -148,20 +159,11 @@ export class ProposedState {
     else this.#replyBytes.set(owner, bytes);
   }
 
-  #addElements(write: KeyWrite, collection: CollectionWrite): void {
-    const { id } = collectionRef(write, collection);
-    const elements = this.#elements.get(id) ?? new SortedMap();
-    for (const element of collection.elements) elements.set(element);
-    this.#elements.set(id, elements);
-  }
+  readonly #addPage = (id: string, page: Page): void => {
+    this.#pages.set(id, page);
+  };
 
-  #removeElements(write: KeyWrite, collection: CollectionWrite): void {
-    const { id } = collectionRef(write, collection);
-    const elements = this.#elements.get(id);
-    if (elements === undefined) return;
-    for (const element of collection.elements) {
-      if (elements.get(element.name) === element) elements.delete(element.name);
-    }
-    if (elements.size === 0) this.#elements.delete(id);
-  }
+  readonly #removePage = (id: string, page: Page): void => {
+    if (this.#pages.get(id) === page) this.#pages.delete(id);
+  };
 }

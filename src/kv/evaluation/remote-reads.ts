@@ -1,17 +1,17 @@
-/** Reads keys and elements on behalf of a transaction's coordinator. */
+/** Reads keys and pages on behalf of a transaction's coordinator. */
 
 import type { Revision } from '../../common/ids.js';
 import { ITEM_OVERHEAD_BYTES } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
+import {
+  decodeTreeValue,
+  encodePage,
+  type PageVersion,
+  references,
+} from '../../storage/tree/page.js';
 import { fromKeyId } from '../locks/lock-table.js';
-import type {
-  ElementPage,
-  ElementQuery,
-  KeySnapshot,
-  ReadItem,
-  ReadItemResult,
-} from '../operation.js';
-import { type Element, NONE } from '../txn/txn.js';
+import type { KeySnapshot, ReadItem, ReadItemResult } from '../operation.js';
+import { NONE } from '../txn/txn.js';
 import type { ShardSource } from './shard-source.js';
 
 /** Values up to this size accompany a key's metadata, which usually saves a round trip. */
@@ -33,52 +33,33 @@ export class RemoteReads {
     const meta = source.meta(ref);
     if (meta === null) {
       const revision = source.lastDeletionRevision(ref) as Revision;
-      return { type: NONE, revision, expiresAt: null, size: 0, stats: null, value: null };
+      return { type: NONE, revision, expiresAt: null, size: 0, tree: null, value: null };
     }
-    const { type, revision, expiresAt, size, stats } = meta;
+    const { type, revision, expiresAt, size, tree } = meta;
     const value = size <= maxValueBytes && this.#freeBytes > 0 ? source.value(ref) : null;
     this.#freeBytes -= value?.length ?? 0;
-    if (stats === null) return { type, revision, expiresAt, size, stats, value };
-    const { records, bytes, nextElementExpiry, origin } = stats;
-    // For a collection, the coordinator needs only the length of the key that it was renamed from.
-    const length = origin?.key.length ?? 0;
-    const totals = {
-      records,
-      bytes,
-      nextElementExpiry,
-      ...(length > 0 && { origin: { key: { length } } }),
-    };
-    return { type, revision, expiresAt, size: length, stats: totals, value };
+    return { type, revision, expiresAt, size, tree, value };
   }
 
-  read({ bucket, key, maxValueBytes, names, queries }: ReadItem): ReadItemResult {
+  read({ bucket, key, maxValueBytes, pages: request }: ReadItem): ReadItemResult {
+    const source = this.#source;
     const ref = fromKeyId(bucket, key);
     const snapshot = this.snapshot(ref, maxValueBytes);
-    const { stats } = snapshot;
-    if (stats === null) return { snapshot, values: [], pages: [] };
-    const values: (Uint8Array | null)[] = [];
-    for (const name of names) {
+    const pages: ReadItemResult['pages'][number][] = [];
+    if (snapshot.tree === null || request?.revision !== snapshot.revision)
+      return { snapshot, pages };
+    const { wanted } = request;
+    const queue: PageVersion[] = [
+      ...(wanted === 'all' ? references(decodeTreeValue(source.value(ref)).root.page) : wanted),
+    ];
+    for (const version of queue) {
       if (this.#freeBytes <= 0) break;
-      const value = this.#source.element(ref, name);
-      this.#freeBytes -= ITEM_OVERHEAD_BYTES + (value?.length ?? 0);
-      values.push(value);
+      const page = source.page({ bucket, id: snapshot.tree.id }, version);
+      if (wanted === 'all') queue.push(...references(page));
+      const encoded = encodePage(page);
+      this.#freeBytes -= ITEM_OVERHEAD_BYTES + encoded.length;
+      pages.push({ id: version.id, encoded });
     }
-    const pages: ElementPage[] = [];
-    for (const query of queries)
-      if (this.#freeBytes > 0) pages.push(this.#page(ref, query, stats.records));
-    return { snapshot, values, pages };
-  }
-
-  #page(ref: KeyRef, query: ElementQuery, elementCount: number): ElementPage {
-    const elements: Element[] = [];
-    for (const { name, value } of this.#source.elements(ref, query)) {
-      if (value === null) continue;
-      elements.push({ name, value });
-      this.#freeBytes -= 3 * ITEM_OVERHEAD_BYTES + name.length + value.length;
-      if (elements.length === elementCount) break;
-      if (elements.length >= query.limit || this.#freeBytes <= 0)
-        return { elements, isComplete: false };
-    }
-    return { elements, isComplete: true };
+    return { snapshot, pages };
   }
 }

@@ -12,8 +12,9 @@ import type { KeyRef, ShardState } from '../../storage/store/types.js';
 import { clampTime } from '../commands/expiry.js';
 import { type LockTable, putRestoreMarker } from '../locks/lock-table.js';
 import type { OperationOf } from '../operation.js';
+import { leafBytesFor, newTree, openTree } from '../tree-write.js';
 import type { Mutation } from '../txn/source.js';
-import { type Element, STRING } from '../txn/txn.js';
+import { LIST, STRING } from '../txn/txn.js';
 import { valueType } from '../types/registry.js';
 import { toKeyWrites } from './key-writes.js';
 import { effects, type StepEffects } from './participant.js';
@@ -96,25 +97,32 @@ export class RestoreSteps {
   }
 
   #toMutation(ref: KeyRef, key: BackupKey, shiftMs: number): Mutation | null {
-    const { type, value } = key;
+    const { type, value, stringLength } = key;
     const shift = (time: number) => clampTime(time + shiftMs);
     const expiresAt = key.expiresAt === null ? null : shift(key.expiresAt);
     if (!this.#shouldLoad(ref, key, expiresAt)) return null;
-    if (type === STRING) return { kind: 'string', ref, expiresAt, value, patches: null };
+    if (type === STRING && stringLength === null)
+      return { kind: 'string', ref, expiresAt, value, patches: null };
     const mapTimes = shiftMs === 0 ? undefined : valueType(type).mapElementTimes;
-    const toChange = (element: Element) => {
-      const { name, value } = mapTimes?.(element, shift) ?? element;
-      return { name, value, previous: null };
-    };
+    const tree = key.isContinuation
+      ? openTree(this.#source, ref).tree
+      : newTree(leafBytesFor(type, this.#source.pageBytes));
+    for (const stored of key.elements) {
+      const element = mapTimes?.(stored, shift) ?? stored;
+      if (type === LIST) tree.edit({ index: tree.count, deleteCount: 0, element });
+      else tree.set(element.name, element.value);
+    }
     return {
-      kind: 'collection',
+      kind: 'tree',
       ref,
       expiresAt,
       type,
       header: value,
       nextElementExpiry: key.nextElementExpiry === null ? null : shift(key.nextElementExpiry),
       base: key.isContinuation ? ref : null,
-      changes: key.elements.map(toChange),
+      stringLength,
+      edits: tree.edits,
+      change: tree.finish(),
     };
   }
 
@@ -122,7 +130,10 @@ export class RestoreSteps {
     // Scripts are restored with SCRIPT LOAD.
     if (ref.database === PROBE_DATABASE) return false;
     // A collection is loaded or skipped as a whole, even if it expires in between.
-    if (key.isContinuation) return this.#source.meta(ref)?.type === key.type;
+    if (key.isContinuation) {
+      const loaded = this.#source.meta(ref);
+      return loaded?.type === key.type && loaded.tree !== null;
+    }
     if (expiresAt !== null && expiresAt <= this.#source.now) return false;
     // Even an empty cluster can have idempotency records.
     return ref.database !== IDEMPOTENCY_DATABASE || this.#source.meta(ref) === null;

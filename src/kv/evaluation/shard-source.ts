@@ -1,33 +1,27 @@
 /**
  * Runs one request against a shard. Reads go through the proposed batches (for writes only), the
- * applied overlay and the store. If data must be loaded first, the attempt is discarded, and what
- * is loaded stays pinned for the next attempt.
- *
- * An uncached range first appears to be empty, and the attempt continues, although it will be
- * discarded. It thus finds the misses of many collections at once. One rerun for each of them would
- * take quadratic time.
+ * applied overlay and the store. Pages are read synchronously. If reading keys blocks for too long,
+ * the attempt is discarded, and repeated once the request's keys have been loaded in the background.
  */
 
 import { must } from '../../common/assert.js';
-import type { ByteKey } from '../../common/bytes.js';
 import { yieldToEventLoop } from '../../common/clock.js';
-import { RkvError, toRkvError } from '../../common/errors.js';
-import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
+import { toRkvError } from '../../common/errors.js';
+import type { EpochMs, Revision } from '../../common/ids.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
 import { type Result, replyError } from '../../common/reply.js';
 import { contains } from '../../common/shard/descriptor.js';
-import { mergeSorted, type NameRange } from '../../common/sorted-map.js';
 import { SLICE_MS } from '../../common/steps.js';
-import { collectionRef } from '../../storage/store/encoding/elements.js';
-import type { CollectionRef, KeyRef, ShardState } from '../../storage/store/types.js';
+import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
+import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { KeyWrite } from '../entry/types.js';
 import type { Lock, LockTable } from '../locks/lock-table.js';
 import { isRequest, type ShardWork } from '../operation.js';
 import { declaredKeys, type Request } from '../request.js';
 import { BufferedTxn, internalError } from '../txn/buffered-txn.js';
-import { OVER_BUDGET, RESTORING } from '../txn/errors.js';
-import type { ElementVersion, TxnSource } from '../txn/source.js';
-import { type ElementRange, NONE } from '../txn/txn.js';
+import { RESTORING } from '../txn/errors.js';
+import type { TxnSource } from '../txn/source.js';
+import { NONE } from '../txn/txn.js';
 import type { WatchHistory } from '../watch/history.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
 
@@ -51,30 +45,12 @@ export type HandlerOutcome =
 /** The value is present if it came with the metadata. */
 type KeyVersion = Omit<ProposedKey, 'value'> & { readonly value?: Uint8Array };
 
-/** A range that an attempt did not find in the cache. */
-interface RangeMiss {
-  readonly collection: CollectionRef;
-  readonly range: NameRange;
-  /** Number of elements to load. */
-  readonly count: number;
-}
-
 /** Unwinds the handler. */
 const INTERRUPTED = new Error('the attempt was interrupted');
-/** Ends an attempt that has range misses. They are loaded afterwards. */
-const MISSED: Interruption = { kind: 'loading', loaded: Promise.resolve() };
 
-/** Limit on the elements or values that one request loads into memory. */
+/** Limit on the values that one request loads in advance. It reads any others synchronously. */
 const MAX_LOADED_BYTES = 96 * 1024 * 1024;
-const MIN_READ_AHEAD = 32;
-/** Read-ahead where a cached range ends, which suggests sequential access. */
-const SEQUENTIAL_READ_AHEAD = 512;
-const MAX_MISSES_PER_ATTEMPT = 256;
-/** Only an attempt's first miss is sure to be needed, so loading stops at this size. */
-const MAX_SPECULATIVE_BYTES = 4 * 1024 * 1024;
 const READS_PER_CLOCK_CHECK = 16;
-/** After this long, blocking key reads fail the request. Declared keys are loaded beforehand. */
-const MAX_KEY_READ_MS = 400;
 
 /** The clocks and settings that an attempt runs with. */
 export interface AttemptTime {
@@ -103,38 +79,26 @@ export class ShardSource implements TxnSource {
   readonly #state: ShardState;
   readonly #proposed: ProposedState | null;
   readonly #seed: number;
-  readonly #deadline: MonoMs | null;
   #interruption: Interruption | null = null;
-  /** The attempt's first key and its latest collection, which most commands use repeatedly. */
+  /** The attempt's first key, which most commands use repeatedly. */
   #firstRef: KeyRef | null = null;
   #firstVersion: KeyVersion | null = null;
-  #collectionKey: KeyRef | null = null;
-  #collection: CollectionRef | null = null;
   #blockingReads = 0;
   #blockingSince = 0;
   #hasLoadedKeys = false;
-  #sequentialMisses = 0;
-  /** The current attempt's misses, by collection ID. */
-  #misses: Map<string, RangeMiss> | null = null;
-  #maxMisses = 1;
-  #loadedBytes = 0;
-  #unpins: Map<string, () => void> | null = null;
   /** Whether keys were pinned in the store's key cache. */
   hasPinnedKeys = false;
 
   /** @param proposed - Null for a read. */
-  constructor(
-    state: ShardState,
-    proposed: ProposedState | null,
-    work: ShardWork,
-    seed: number,
-    deadline: MonoMs | null,
-  ) {
+  constructor(state: ShardState, proposed: ProposedState | null, work: ShardWork, seed: number) {
     this.#state = state;
     this.#proposed = proposed;
     this.work = work;
     this.#seed = seed;
-    this.#deadline = deadline;
+  }
+
+  get pageBytes(): number {
+    return this.#state.pageBytes;
   }
 
   /**
@@ -157,6 +121,8 @@ export class ShardSource implements TxnSource {
     this.#logTimeSynced = time.logTimeSynced === true;
     this.#locks = locks;
     this.#watches = watches;
+    this.#firstRef = null;
+    this.#blockingReads = 0;
   }
 
   /**
@@ -165,18 +131,6 @@ export class ShardSource implements TxnSource {
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
   attempt(request: Request): HandlerOutcome {
-    this.#reset(MAX_MISSES_PER_ATTEMPT);
-    return this.#discardIfMissed(this.#runRequest(request));
-  }
-
-  /** Like `attempt`, for an operation, which reads this source directly. */
-  attemptStep<T extends { readonly kind: string }>(step: () => T): T | Interruption {
-    // A step that writes changes the proposed state itself, so it must not continue past a miss.
-    this.#reset(this.#proposed === null ? MAX_MISSES_PER_ATTEMPT : 1);
-    return this.#discardIfMissed(this.#runStep(step));
-  }
-
-  #runRequest(request: Request): HandlerOutcome {
     const txn = new BufferedTxn(this, this.#seed);
     try {
       return { kind: 'ran', result: txn.run(request), txn };
@@ -189,32 +143,15 @@ export class ShardSource implements TxnSource {
     }
   }
 
-  #runStep<T>(step: () => T): T | Interruption {
+  /** Like `attempt`, for an operation, which reads this source directly. */
+  attemptStep<T>(step: () => T): T | Interruption {
     try {
       return step();
     } catch (thrown) {
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
-      if (thrown === RESTORING)
-        return { kind: 'loading', loaded: Promise.reject(replyError(RESTORING.reply)) };
-      if (thrown !== OVER_BUDGET) throw thrown;
-      const error = new RkvError('OVERLOADED', 'the data of the transaction could not be loaded');
-      return { kind: 'loading', loaded: Promise.reject(error) };
+      if (thrown !== RESTORING) throw thrown;
+      return { kind: 'loading', loaded: Promise.reject(replyError(RESTORING.reply)) };
     }
-  }
-
-  #reset(maxMisses: number): void {
-    this.#maxMisses = maxMisses;
-    this.#misses = null;
-    this.#firstRef = null;
-    this.#collectionKey = null;
-    this.#blockingReads = 0;
-  }
-
-  /** Unpins what the attempts have loaded. */
-  release(): void {
-    if (this.#unpins === null) return;
-    for (const unpin of this.#unpins.values()) unpin();
-    this.#unpins = null;
   }
 
   isExpired(expiresAt: EpochMs): boolean {
@@ -242,7 +179,7 @@ export class ShardSource implements TxnSource {
   /** See `KeyWrite.previous`. Reads nothing from the store. */
   appliedMeta(ref: KeyRef): KeyWrite['previous'] {
     const meta = this.#proposed?.key(ref) === undefined ? this.#state.meta(ref) : undefined;
-    return meta?.stats ? undefined : meta;
+    return meta?.tree ? undefined : meta;
   }
 
   value(ref: KeyRef): Uint8Array {
@@ -256,50 +193,12 @@ export class ShardSource implements TxnSource {
     return this.#proposed?.lastDeletionRevision(ref) ?? this.#state.lastDeletionRevision(ref);
   }
 
-  element(ref: KeyRef, name: ByteKey): Uint8Array | null {
-    const collection = this.collection(ref);
-    const proposed = this.#proposed?.elements(collection)?.get(name);
-    if (proposed !== undefined) return proposed.value;
-    if (!this.#isApplied(collection)) return null;
-    const { elements, clock } = this.#state;
-    const cached = elements.peek(collection, name);
-    if (cached !== undefined) return cached;
-    if (this.#blockingReads >= READS_PER_CLOCK_CHECK) this.#pin(collection);
-    if (this.#hasBlockedFor(SLICE_MS.elementReads))
-      this.#interrupt({ kind: 'loading', loaded: yieldToEventLoop(clock) });
-    const value = elements.read(collection, name);
-    this.#loadedBytes += value?.length ?? 0;
-    return value;
-  }
-
-  elements(ref: KeyRef, range: ElementRange): Iterable<ElementVersion> {
-    const collection = this.collection(ref);
-    const applied = this.#isApplied(collection)
-      ? this.#state.elements.range(collection, range, (rest, yielded) =>
-          this.#onRangeMiss(collection, range, rest, yielded),
-        )
-      : [];
-    const proposed = this.#proposed?.elements(collection);
-    return proposed === undefined
-      ? applied
-      : mergeSorted<ElementVersion>(proposed.range(range), applied, range.reverse);
+  page(tree: TreeRef, page: PageVersion): Page {
+    return this.#proposed?.page(tree, page.id) ?? this.#state.readPage(tree, page);
   }
 
   scanKeys(): never {
     return this.#interrupt({ kind: 'needs-coordinator' });
-  }
-
-  /** Returns the collection that an existing key held before the transaction. */
-  collection(ref: KeyRef): CollectionRef {
-    if (ref !== this.#collectionKey) {
-      this.#collection = collectionRef(ref, must(this.meta(ref), 'the key of a collection'));
-      this.#collectionKey = ref;
-    }
-    return this.#collection as CollectionRef;
-  }
-
-  #isApplied({ generation }: CollectionRef): boolean {
-    return generation <= this.#state.descriptor.revision;
   }
 
   #lookup(ref: KeyRef): KeyVersion | null {
@@ -336,18 +235,12 @@ export class ShardSource implements TxnSource {
     return isRequest(this.work) ? declaredKeys(this.work) : this.keysToLoad;
   }
 
-  #beforeKeyRead(): void {
-    if (!this.#hasBlockedFor(this.#hasLoadedKeys ? MAX_KEY_READ_MS : SLICE_MS.elementReads)) return;
-    if (this.#hasLoadedKeys) throw OVER_BUDGET;
-    this.#loadKeys();
-  }
-
   /** Counts a blocking read. The first few of an attempt are not timed. */
-  #hasBlockedFor(limitMs: number): boolean {
-    if (++this.#blockingReads % READS_PER_CLOCK_CHECK !== 0) return false;
+  #beforeKeyRead(): void {
+    if (this.#hasLoadedKeys || ++this.#blockingReads % READS_PER_CLOCK_CHECK !== 0) return;
     const now = this.#state.clock.monotonic();
     if (this.#blockingReads === READS_PER_CLOCK_CHECK) this.#blockingSince = now;
-    return now - this.#blockingSince > limitMs;
+    if (now - this.#blockingSince > SLICE_MS.keyReads) this.#loadKeys();
   }
 
   /** Loads all declared keys in the background. */
@@ -360,64 +253,6 @@ export class ShardSource implements TxnSource {
     const loaded =
       this.#state.load(requests, MAX_LOADED_BYTES) ?? yieldToEventLoop(this.#state.clock);
     return this.#interrupt({ kind: 'loading', loaded });
-  }
-
-  /** @param rest - The uncached part of `range`, which follows the `yielded` elements. */
-  #onRangeMiss(
-    collection: CollectionRef,
-    range: ElementRange,
-    rest: NameRange,
-    yielded: number,
-  ): void {
-    // The handler may be waiting for this collection to yield an element.
-    if (this.#misses?.has(collection.id)) this.#interrupt(MISSED);
-    const isSequential = rest !== range;
-    // Growing geometrically keeps the total cost of the reruns linear.
-    const readAhead = isSequential
-      ? SEQUENTIAL_READ_AHEAD * (1 + this.#sequentialMisses++)
-      : MIN_READ_AHEAD;
-    const wanted =
-      range.limit === undefined ? SEQUENTIAL_READ_AHEAD + 7 * yielded : range.limit - yielded;
-    this.#pin(collection);
-    this.#misses ??= new Map();
-    const count = Math.max(wanted, 0) + readAhead;
-    this.#misses.set(collection.id, { collection, range: rest, count });
-    if (isSequential || this.#misses.size >= this.#maxMisses) this.#interrupt(MISSED);
-  }
-
-  /** After a miss, any result may be wrong, including an error or another interruption. */
-  #discardIfMissed<T extends { readonly kind: string }>(
-    result: T | Interruption,
-  ): T | Interruption {
-    if (this.#misses === null) return result;
-    const maxLoadedBytes = this.#loadedBytes + MAX_SPECULATIVE_BYTES;
-    const ranges = this.#loadRanges(this.#misses.values(), maxLoadedBytes);
-    const other = 'loaded' in result ? result.loaded : null;
-    return { kind: 'loading', loaded: Promise.all([ranges, other]).then(() => undefined) };
-  }
-
-  /** Loads one range at a time, so that a request cannot fill the store's queue of scans. */
-  #loadRanges(
-    misses: Iterator<RangeMiss, undefined>,
-    maxLoadedBytes: number,
-  ): Promise<void> | undefined {
-    const { descriptor, detached, elements } = this.#state;
-    const { value: miss } = misses.next();
-    const isReleased = this.#unpins === null;
-    if (miss === undefined || isReleased || detached) return undefined;
-    if (!contains(descriptor.range, miss.collection.bucket)) return undefined;
-    return elements.load(miss.collection, miss.range, miss.count, this.#deadline).then((bytes) => {
-      this.#loadedBytes += bytes;
-      if (this.#loadedBytes > maxLoadedBytes) return undefined;
-      return this.#loadRanges(misses, maxLoadedBytes);
-    });
-  }
-
-  #pin(collection: CollectionRef): void {
-    if (this.#loadedBytes > MAX_LOADED_BYTES) throw OVER_BUDGET;
-    this.#unpins ??= new Map();
-    if (!this.#unpins.has(collection.id))
-      this.#unpins.set(collection.id, this.#state.elements.pin(collection));
   }
 
   #interrupt(interruption: Interruption): never {

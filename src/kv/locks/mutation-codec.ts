@@ -5,7 +5,9 @@ import { decodeReply, encodeReply } from '../entry/reply.js';
 import type { Mutation } from '../txn/source.js';
 import { fromKeyId, type KeyId, toKeyId } from './lock-table.js';
 
-type Change = readonly [name: ByteKey, value: Uint8Array | null, previous: Uint8Array | null];
+type Edit =
+  | readonly [index: number, deleteCount: number]
+  | readonly [index: number, deleteCount: number, name: ByteKey, value: Uint8Array];
 
 type MutationTuple =
   | readonly [key: KeyId]
@@ -16,19 +18,22 @@ type MutationTuple =
       header: Uint8Array,
       type: number,
       nextElementExpiry: EpochMs | null,
+      stringLength: number | null,
       base: KeyId | null,
-      changes: readonly Change[],
+      edits: readonly Edit[],
     ];
 
 function toTuple(mutation: Mutation): MutationTuple {
   const key = toKeyId(mutation.ref);
   if (mutation.kind === 'delete') return [key];
   if (mutation.kind === 'string') return [key, mutation.expiresAt, mutation.value];
-  const { expiresAt, header, type, nextElementExpiry, base } = mutation;
-  const changes = mutation.changes.map(
-    ({ name, value, previous }): Change => [name, value, previous],
+  const { expiresAt, header, type, nextElementExpiry, stringLength, base } = mutation;
+  const edits = mutation.edits.map(
+    ({ index, deleteCount, element }): Edit =>
+      element === null ? [index, deleteCount] : [index, deleteCount, element.name, element.value],
   );
-  return [key, expiresAt, header, type, nextElementExpiry, base && toKeyId(base), changes];
+  const baseId = base && toKeyId(base);
+  return [key, expiresAt, header, type, nextElementExpiry, stringLength, baseId, edits];
 }
 
 function fromTuple(bucket: number, tuple: MutationTuple): Mutation {
@@ -36,16 +41,21 @@ function fromTuple(bucket: number, tuple: MutationTuple): Mutation {
   if (tuple.length === 1) return { kind: 'delete', ref };
   if (tuple.length === 3)
     return { kind: 'string', ref, expiresAt: tuple[1], value: tuple[2], patches: null };
-  const [, expiresAt, header, type, nextElementExpiry, base, changes] = tuple;
+  const [, expiresAt, header, type, nextElementExpiry, stringLength, base, edits] = tuple;
   return {
-    kind: 'collection',
+    kind: 'tree',
     ref,
     expiresAt,
     header,
     type,
     nextElementExpiry,
     base: base === null ? null : fromKeyId(bucket, base),
-    changes: changes.map(([name, value, previous]) => ({ name, value, previous })),
+    stringLength,
+    edits: edits.map(([index, deleteCount, name, value]) => ({
+      index,
+      deleteCount,
+      element: name === undefined || value === undefined ? null : { name, value },
+    })),
   };
 }
 

@@ -63,7 +63,6 @@ export class ScriptStore {
     return numberAt(this.#key.value(), 0);
   }
 
-  /** Uses only point lookups, whose cache misses are loaded together. */
   get(sha: string): Uint8Array | null {
     const [owner = ''] = this.#owners(sha);
     return this.#key.element(`s${sha}${owner}`)?.subarray(NUMBER_BYTES) ?? null;
@@ -86,12 +85,9 @@ export class ScriptStore {
     const usage = key.element(`u${owner}`);
     let count = numberAt(usage, 0) + 1;
     let bytes = numberAt(usage, 1) + record.length;
-    for (
-      let from = `o${owner}\0`;
-      count > MAX_STORED_SCRIPTS || bytes > MAX_STORED_BYTES;
-      count--
-    ) {
-      const oldest = must(key.range({ from, to: `o${owner}\x01`, limit: 1 })[0], 'oldest script');
+    for (; count > MAX_STORED_SCRIPTS || bytes > MAX_STORED_BYTES; count--) {
+      const [first] = key.range({ from: `o${owner}\0`, to: `o${owner}\x01`, limit: 1 });
+      const oldest = must(first, 'oldest script');
       key.deleteElement(oldest.name);
       const evicted = toByteKey(oldest.value);
       bytes -= key.deleteElement(`s${evicted}${owner}`)?.length ?? 0;
@@ -99,7 +95,6 @@ export class ScriptStore {
         evicted,
         this.#owners(evicted).filter((other) => other !== owner),
       );
-      from = oldest.name;
     }
     key.putElement(`u${owner}`, encodeNumbers(count, Math.max(bytes, 0)));
   }

@@ -5,7 +5,7 @@
 
 /** CPU limit of one transaction, in steps of about 10 ns. */
 export const MAX_STEPS = 24 * 1024 * 1024;
-/** Limit on the strings and element key prefixes that one transaction leaves in memory. */
+/** Limit on the strings that one transaction leaves in memory. */
 export const MAX_WRITTEN_BYTES = 64 * 1024 * 1024;
 
 /** Bytes that can be copied and checksummed in one step. */
@@ -13,8 +13,12 @@ export const BYTES_PER_STEP = 16;
 export const KEY_STEPS = 100;
 export const ELEMENT_LOOKUP_STEPS = 60;
 export const ELEMENT_SCAN_STEPS = 40;
-/** Covers evaluating, encoding and applying a write. Allows about 50,000 per transaction. */
+/** Covers evaluating, encoding and applying a key's write. Allows about 50,000 per transaction. */
 export const WRITE_STEPS = 420;
+/** The same for one edit of a tree. */
+export const EDIT_STEPS = 140;
+/** Reading a page from the store, in addition to its bytes. */
+export const PAGE_STEPS = 200;
 
 /** Covers creating, catching and encoding an error. */
 export const FAILURE_STEPS = 200;

@@ -1,21 +1,32 @@
 /** Implements `Key` by buffering changes on top of a `TxnSource`. */
-import { assert } from '../../common/assert.js';
+import { assert, must } from '../../common/assert.js';
 import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import { MAX_ELEMENT_BYTES, MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
-import { mergeSorted, SortedMap } from '../../common/sorted-map.js';
+import {
+  MAX_ELEMENT_BYTES,
+  MAX_KEY_BYTES,
+  MAX_REPLY_BYTES,
+  MAX_VALUE_BYTES,
+} from '../../common/limits.js';
 import type { KeyRef } from '../../storage/store/types.js';
+import { CELL_OVERHEAD_BYTES } from '../../storage/tree/cells.js';
+import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
+import { type Page, pageMemory } from '../../storage/tree/page.js';
+import type { Tree, TreeEdit } from '../../storage/tree/tree.js';
+import { leafBytesFor, newTree, openTree } from '../tree-write.js';
 import {
   BYTES_PER_STEP,
+  EDIT_STEPS,
   ELEMENT_LOOKUP_STEPS,
   ELEMENT_SCAN_STEPS,
   nameSteps,
+  PAGE_STEPS,
   WRITE_STEPS,
 } from './budget.js';
-import { CommandError, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
+import { CommandError, REPLY_TOO_LARGE, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
 import type { KeyspaceEvent } from './events.js';
 import type { Notifier } from './notifier.js';
-import type { ElementChange, ElementVersion, Mutation, SourceKey, TxnSource } from './source.js';
+import type { Mutation, SourceKey, TxnSource } from './source.js';
 import { type Element, type ElementRange, type Key, NONE, STRING } from './txn.js';
 
 /** The part of a transaction that its keys use. */
@@ -34,8 +45,14 @@ export interface KeyOwner {
 const ELEMENT_FRAMING_BYTES = 64;
 /** Shorter strings are replicated whole, which saves the followers a read. */
 const MIN_PATCHED_BYTES = 256;
+/** Patching a longer string stores it in chunks. A dense HyperLogLog stays below this. */
+const MAX_UNCHUNKED_BYTES = 16 * 1024;
 const MAX_PATCHES = 1024;
 const NO_PATCHES: readonly Patch[] = [];
+/** A range deletion visits the cells of two leaves at most. */
+const MAX_VISITED_CELLS = 2048;
+/** Larger values are out of line, so searching a leaf does not pass over them. */
+const MAX_CELL_BYTES = 2048;
 
 const KEY_TOO_LARGE = new CommandError(
   `ERR key exceeds the limit of ${MAX_KEY_BYTES} bytes`,
@@ -46,20 +63,23 @@ const NAME_TOO_LARGE = new CommandError(
   'LIMIT',
 );
 
+/** A shallow copy of it is a savepoint. */
 interface KeyState {
   type: number;
   expiresAt: EpochMs | null;
-  /** Null until it is loaded or written. */
+  /** The string, or the header if the key has a tree. Null until it is loaded or written. */
   value: Uint8Array | null;
   /** The changes to the stored string, or null if it was replaced. */
   patches: readonly Patch[] | null;
+  /** Loaded together with `value`. */
+  tree: Tree | null;
+  /** The key that had the tree before the transaction, or null if the tree is new. */
   base: KeyRef | null;
-  /** Length of the key that the elements of `base` are stored under. */
-  baseKeyBytes: number;
-  changes: SortedMap<ElementChange> | null;
-  elementCount: number;
-  elementBytes: number;
+  /** Any further edits of the tree belong to a command that failed. */
+  editCount: number;
   nextElementExpiry: EpochMs | null;
+  /** Set for a chunked string. */
+  stringLength: number | null;
 }
 
 const newState = (type: number, value: Uint8Array | null, expiresAt: EpochMs | null): KeyState => ({
@@ -67,31 +87,34 @@ const newState = (type: number, value: Uint8Array | null, expiresAt: EpochMs | n
   expiresAt,
   value,
   patches: null,
+  tree: null,
   base: null,
-  baseKeyBytes: 0,
-  changes: null,
-  elementCount: 0,
-  elementBytes: 0,
+  editCount: 0,
   nextElementExpiry: null,
+  stringLength: null,
 });
 
 const MISSING = newState(NONE, EMPTY_BYTES, null);
 
-function storedState(ref: KeyRef, { type, expiresAt, stats }: SourceKey): KeyState {
+function storedState(ref: KeyRef, { type, expiresAt, tree }: SourceKey): KeyState {
   const state = newState(type, null, expiresAt);
-  if (stats === null) state.patches = NO_PATCHES;
+  if (tree === null) state.patches = NO_PATCHES;
   else {
     state.base = ref;
-    state.baseKeyBytes = (stats.origin ?? ref).key.length;
-    state.elementCount = stats.records;
-    state.elementBytes = stats.bytes;
-    state.nextElementExpiry = stats.nextElementExpiry;
+    state.nextElementExpiry = tree.nextElementExpiry;
+    state.stringLength = tree.stringLength;
   }
   return state;
 }
 
 const isStorableTime = (time: number | null): boolean =>
   time === null || (Number.isSafeInteger(time) && time >= 0);
+
+const elementSteps = ({ name, value }: Element): number =>
+  (name.length + value.length) / BYTES_PER_STEP;
+
+const editSteps = ({ deleteCount, element }: TreeEdit): number =>
+  EDIT_STEPS + Math.min(deleteCount, MAX_VISITED_CELLS) + (element ? 2 * elementSteps(element) : 0);
 
 export class BufferedKey implements Key {
   readonly ref: KeyRef;
@@ -139,16 +162,23 @@ export class BufferedKey implements Key {
   }
 
   get size(): number {
-    const isUnloadedString = this.#state.value === null && this.type === STRING;
-    return isUnloadedString ? (this.#stored as SourceKey).size : this.value().length;
+    const { value, base, stringLength } = this.#state;
+    if (stringLength !== null) return stringLength;
+    return value === null && base === null ? (this.#stored as SourceKey).size : this.#load().length;
+  }
+
+  get dataBytes(): number {
+    const tree = this.#tree();
+    if (tree === null) return this.size;
+    return this.#load().length + tree.bytes + CELL_OVERHEAD_BYTES * tree.count;
   }
 
   get elementCount(): number {
-    return this.#state.elementCount;
+    return this.#tree()?.count ?? 0;
   }
 
   get elementBytes(): number {
-    return this.#state.elementBytes;
+    return this.#tree()?.bytes ?? 0;
   }
 
   get nextElementExpiry(): EpochMs | null {
@@ -161,11 +191,28 @@ export class BufferedKey implements Key {
   }
 
   value(): Uint8Array {
-    if (this.#state.value === null) {
-      this.#state.value = this.#txn.source.value(this.ref);
-      this.#txn.charge(this.#state.value.length / BYTES_PER_STEP);
+    const { stringLength } = this.#state;
+    return stringLength === null ? this.#load() : this.substring(0, stringLength);
+  }
+
+  substring(start: number, rangeEnd: number): Uint8Array {
+    const { stringLength } = this.#state;
+    if (stringLength === null) return this.#load().subarray(start, rangeEnd);
+    const end = Math.max(start, Math.min(rangeEnd, stringLength));
+    if (end - start > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
+    this.#txn.charge((end - start) / BYTES_PER_STEP);
+    return joinSegments(this.segments(start, end), start, end);
+  }
+
+  *segments(start: number, end: number): Generator<Patch, void> {
+    if (start >= end) return;
+    const tree = this.#tree();
+    const stored = tree ? readSegments(tree, start, end) : [{ offset: 0, bytes: this.#load() }];
+    for (const segment of stored) {
+      this.#txn.charge(ELEMENT_LOOKUP_STEPS);
+      const clipped = clipSegment(segment, start, end);
+      if (clipped.bytes.length > 0) yield clipped;
     }
-    return this.#state.value;
   }
 
   setString(value: Uint8Array, expiresAt: EpochMs | null): void {
@@ -175,18 +222,28 @@ export class BufferedKey implements Key {
 
   patchString(offset: number, bytes: Uint8Array): void {
     this.holds(STRING);
-    if (offset + bytes.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
-    const { patches } = this.#state;
+    const { patches, stringLength, expiresAt } = this.#state;
     const patch = { offset, bytes };
-    this.setString(applyPatches(this.value(), [patch]), this.expiresAt);
-    if (patches !== null && patches.length < MAX_PATCHES) this.#state.patches = [...patches, patch];
+    const length = Math.max(this.size, offset + bytes.length);
+    if (length <= MAX_UNCHUNKED_BYTES && stringLength === null) {
+      this.setString(applyPatches(this.#load(), [patch]), expiresAt);
+      if (patches !== null && patches.length < MAX_PATCHES)
+        this.#state.patches = [...patches, patch];
+      return;
+    }
+    if (stringLength === null) {
+      const old = this.#load();
+      this.#replaceWithTree(STRING, EMPTY_BYTES, expiresAt);
+      this.#writeChunks({ offset: 0, bytes: old });
+    }
+    this.#updateTree().stringLength = length;
+    this.#writeChunks(patch);
   }
 
   setExpiry(expiresAt: EpochMs | null): void {
     assert(this.exists, 'only an existing key can expire');
-    this.#replace(
-      this.#isPast(expiresAt) ? MISSING : { ...this.#state, value: this.value(), expiresAt },
-    );
+    this.#load();
+    this.#replace(this.#isPast(expiresAt) ? MISSING : { ...this.#state, expiresAt });
   }
 
   delete(): boolean {
@@ -196,20 +253,26 @@ export class BufferedKey implements Key {
   }
 
   copyFrom(source: Key): void {
-    assert(source.exists && source !== this, 'the source must be another, existing key');
-    this.#replace(newState(source.type, source.value(), source.expiresAt));
-    if (source.type === STRING) return;
-    this.#state.nextElementExpiry = source.nextElementExpiry;
-    for (const { name, value } of source.range({ from: '', to: null, limit: source.elementCount }))
-      this.putElement(name, value);
+    const from = this.#otherKey(source);
+    const value = from.#load();
+    const { type, expiresAt, tree, nextElementExpiry, stringLength } = from.#state;
+    if (tree === null) {
+      this.#replace(newState(type, value, expiresAt));
+      return;
+    }
+    this.#replaceWithTree(type, value, expiresAt);
+    Object.assign(this.#state, { nextElementExpiry, stringLength });
+    for (const element of from.select(0, from.elementCount))
+      this.#edit({ index: this.elementCount, deleteCount: 0, element });
   }
 
   moveFrom(source: Key): void {
-    assert(source.exists && source !== this, 'the source must be another, existing key');
-    if (source instanceof BufferedKey && source.ref.bucket === this.ref.bucket) {
-      this.#replace({ ...source.#state, value: source.value(), patches: null });
-    } else this.copyFrom(source);
-    source.delete();
+    const from = this.#otherKey(source);
+    if (from.ref.bucket === this.ref.bucket) {
+      from.#load();
+      this.#replace({ ...from.#state, patches: null });
+    } else this.copyFrom(from);
+    from.delete();
   }
 
   notify(event: KeyspaceEvent): void {
@@ -217,70 +280,86 @@ export class BufferedKey implements Key {
   }
 
   createCollection(type: number, header = EMPTY_BYTES): void {
-    this.#replace(newState(type, header, null));
+    this.#replaceWithTree(type, header, null);
   }
 
   setHeader(header: Uint8Array): void {
-    this.#updateCollection().value = header;
+    this.#updateTree().value = header;
   }
 
   setNextElementExpiry(time: EpochMs | null): void {
-    if (time !== this.nextElementExpiry) this.#updateCollection().nextElementExpiry = time;
+    if (time !== this.nextElementExpiry) this.#updateTree().nextElementExpiry = time;
   }
 
   element(name: ByteKey): Uint8Array | null {
-    const value = this.#lookup(name);
+    const value = this.#tree()?.get(name) ?? null;
     this.#txn.charge(
       ELEMENT_LOOKUP_STEPS + nameSteps(name) + (value?.length ?? 0) / BYTES_PER_STEP,
     );
     return value;
   }
 
+  rank(name: ByteKey): number {
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS + nameSteps(name));
+    return this.#tree()?.rank(name) ?? 0;
+  }
+
+  *select(start: number, end: number, reverse = false): Generator<Element, void> {
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS);
+    for (const element of this.#tree()?.select(start, end, reverse) ?? []) {
+      this.#txn.charge(ELEMENT_SCAN_STEPS + elementSteps(element));
+      yield element;
+    }
+  }
+
+  range({ from, to, reverse = false, limit = Infinity }: ElementRange): Iterable<Element> {
+    const start = this.rank(from);
+    const end = to === null ? this.elementCount : this.rank(to);
+    return reverse
+      ? this.select(Math.max(start, end - limit), end, true)
+      : this.select(start, Math.min(end, start + limit));
+  }
+
+  indexesOf(value: Uint8Array, start: number, end: number): number[] {
+    const tree = this.#tree();
+    if (tree === null || start >= end) return [];
+    // An estimate of the leaves' size. Searching a string is faster than copying it.
+    const scannedBytes = (end - start) * Math.min(tree.bytes / tree.count, MAX_CELL_BYTES);
+    this.#txn.charge(end - start + (value.length + scannedBytes / 4) / BYTES_PER_STEP);
+    return tree.indexesOf(value, start, end);
+  }
+
   putElement(name: ByteKey, value: Uint8Array): Uint8Array | null {
     if (name.length > MAX_ELEMENT_BYTES + ELEMENT_FRAMING_BYTES) throw NAME_TOO_LARGE;
-    if (value.length > MAX_VALUE_BYTES + ELEMENT_FRAMING_BYTES) throw VALUE_TOO_LARGE;
-    return this.#writeElement(name, value);
+    const old = this.element(name);
+    this.#editByName(name, old !== null, value);
+    return old;
   }
 
   deleteElement(name: ByteKey): Uint8Array | null {
-    return this.#writeElement(name, null);
+    const old = this.element(name);
+    if (old !== null) this.#editByName(name, true, null);
+    return old;
   }
 
-  range(range: ElementRange): Element[] {
-    return [...this.iterate(range)];
+  deleteRange(start: number, end: number): void {
+    if (start < end) this.#edit({ index: start, deleteCount: end - start, element: null });
   }
 
-  *iterate(range: ElementRange): Generator<Element, void> {
-    const { base, changes, elementCount } = this.#state;
-    // Stopping at the last element avoids reading the tombstones behind it.
-    let remaining = Math.min(range.limit ?? elementCount, elementCount);
-    if (remaining <= 0 || (range.to !== null && range.from >= range.to)) return;
-    this.#txn.charge(ELEMENT_LOOKUP_STEPS);
-    let versions = base === null ? [] : this.#txn.source.elements(base, range);
-    if (changes !== null)
-      versions = mergeSorted<ElementVersion>(changes.range(range), versions, range.reverse);
-    for (const version of versions) {
-      if (version.value === null) {
-        this.#txn.charge(ELEMENT_SCAN_STEPS / 4);
-        continue;
-      }
-      this.#txn.charge(
-        ELEMENT_SCAN_STEPS + (version.name.length + version.value.length) / BYTES_PER_STEP,
-      );
-      yield version as Element;
-      if (--remaining === 0) return;
-    }
+  splice(index: number, deleteCount: number, value: Uint8Array): void {
+    this.#edit({ index, deleteCount, element: { name: '', value } });
   }
 
   /** Returns the net change to this key, or null if it was only read. Call once. */
   mutation(): Mutation | null {
     if (!this.#isDirty) return null;
     const { ref } = this;
-    const { type, expiresAt, patches, base, nextElementExpiry } = this.#state;
+    const { type, expiresAt, patches, base, nextElementExpiry, stringLength } = this.#state;
     assert(isStorableTime(expiresAt) && isStorableTime(nextElementExpiry), 'invalid expiry time');
     if (type === NONE) return { kind: 'delete', ref };
-    const value = this.value();
-    if (type === STRING) {
+    const value = this.#load();
+    const tree = this.#tree();
+    if (tree === null) {
       return {
         kind: 'string',
         ref,
@@ -289,19 +368,17 @@ export class BufferedKey implements Key {
         patches: value.length < MIN_PATCHED_BYTES ? null : patches,
       };
     }
-    const changes = [...(this.#state.changes?.values() ?? [])];
-    // A batch names the key once, but the store repeats it per element, and escaping can double it.
-    const keyBytes = base === null ? ref.key.length : this.#state.baseKeyBytes;
-    this.#txn.retain(2 * keyBytes * changes.length);
     return {
-      kind: 'collection',
+      kind: 'tree',
       ref,
       expiresAt,
       type,
       header: value,
       nextElementExpiry,
+      stringLength,
       base,
-      changes,
+      edits: tree.edits,
+      change: tree.finish(),
     };
   }
 
@@ -309,41 +386,69 @@ export class BufferedKey implements Key {
     return time !== null && this.#txn.source.isExpired(time);
   }
 
-  #lookup(name: ByteKey): Uint8Array | null {
-    const { base, changes } = this.#state;
-    const change = changes?.get(name);
-    if (change !== undefined) return change.value;
-    return base === null ? null : this.#txn.source.element(base, name);
+  #otherKey(key: Key): BufferedKey {
+    assert(key.exists && key !== this, 'the source must be another, existing key');
+    return key as BufferedKey;
   }
 
-  #writeElement(name: ByteKey, value: Uint8Array | null): Uint8Array | null {
-    const old = this.#lookup(name);
-    const oldBytes = old === null ? 0 : name.length + old.length;
-    const newBytes = value === null ? 0 : name.length + value.length;
-    this.#txn.charge(WRITE_STEPS + (oldBytes + newBytes) / BYTES_PER_STEP);
-    if (old === null && value === null) {
-      this.#txn.charge(nameSteps(name));
-      return null;
+  /** Loads the key's record. Returns the string, or the header if it has a tree. */
+  #load(): Uint8Array {
+    const state = this.#state;
+    if (state.value !== null) return state.value;
+    const txn = this.#txn;
+    txn.charge((this.#stored as SourceKey).size / BYTES_PER_STEP);
+    if (state.base === null) state.value = txn.source.value(this.ref);
+    else {
+      // A page costs the same whether or not it was cached, so the outcome never depends on that.
+      const chargePage = (page: Page) => txn.charge(PAGE_STEPS + pageMemory(page) / BYTES_PER_STEP);
+      const { tree, header } = openTree(txn.source, this.ref, chargePage);
+      state.tree = tree;
+      state.value = header;
     }
-    const state = this.#updateCollection();
-    state.elementCount += Number(value !== null) - Number(old !== null);
-    state.elementBytes += newBytes - oldBytes;
-    state.changes ??= new SortedMap();
-    const { changes } = state;
-    const earlier = changes.get(name);
-    const previous = earlier === undefined ? old : earlier.previous;
-    if (value === null && previous === null) changes.delete(name);
-    else changes.set({ name, value, previous });
-    this.#txn.undoLog?.push(() =>
-      earlier === undefined ? changes.delete(name) : changes.set(earlier),
-    );
-    return old;
+    return state.value;
   }
 
-  #updateCollection(): KeyState {
-    assert(this.type > STRING, 'the key must hold a collection');
+  /** Returns null if the key has no tree. */
+  #tree(): Tree | null {
+    if (this.#state.base !== null) this.#load();
+    const { tree, editCount } = this.#state;
+    if (tree !== null && tree.edits.length > editCount) {
+      tree.rollBack(editCount);
+      for (const edit of tree.edits) this.#txn.charge(editSteps(edit));
+    }
+    return tree;
+  }
+
+  #writeChunks(patch: Patch): void {
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS + patch.bytes.length / BYTES_PER_STEP);
+    for (const chunk of patchChunks(this.#tree() as Tree, patch))
+      this.#editByName(chunk.name, chunk.exists, chunk.value);
+  }
+
+  #editByName(name: ByteKey, exists: boolean, value: Uint8Array | null): void {
+    const index = must(this.#tree(), 'the tree of the key').rank(name);
+    this.#edit({ index, deleteCount: Number(exists), element: value && { name, value } });
+  }
+
+  #edit(edit: TreeEdit): void {
+    if ((edit.element?.value.length ?? 0) > MAX_VALUE_BYTES + ELEMENT_FRAMING_BYTES)
+      throw VALUE_TOO_LARGE;
+    this.#txn.charge(editSteps(edit));
+    const state = this.#updateTree();
+    (state.tree as Tree).edit(edit);
+    state.editCount++;
+  }
+
+  #updateTree(): KeyState {
+    assert(this.#tree() !== null, 'the key must have a tree');
     this.#markDirty();
     return this.#state;
+  }
+
+  #replaceWithTree(type: number, header: Uint8Array, expiresAt: EpochMs | null): void {
+    const state = newState(type, header, expiresAt);
+    state.tree = newTree(leafBytesFor(type, this.#txn.source.pageBytes));
+    this.#replace(state);
   }
 
   #replace(state: KeyState): void {

@@ -2,6 +2,7 @@
 
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
+import type { NameRange } from '../../common/key-range.js';
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import { mapKey, NameSet } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
@@ -16,7 +17,6 @@ import {
 } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
-import type { NameRange } from '../../common/sorted-map.js';
 import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { runOnce } from '../commands/transaction.js';

@@ -1,7 +1,6 @@
 /** The exceptions that end a command or a transaction, with Redis's error texts. */
 import { ERRORS, type ErrorCode } from '../../common/errors.js';
 import { type ErrorReply, errorReply } from '../../common/reply.js';
-import { MAX_STEPS, WRITE_STEPS } from './budget.js';
 
 /**
  * Fails one command and rolls back its writes. An enclosing transaction continues. This is the only
@@ -58,11 +57,6 @@ export const OVER_BUDGET = new TxnAbortedError(
   'ERR the command reads or writes too much data at once; split it into smaller commands',
   'TOO_LARGE',
 );
-
-/** Fails early if this many element writes cannot fit the budget, before their data is loaded. */
-export function checkWriteCount(count: number): void {
-  if (count * WRITE_STEPS > MAX_STEPS) throw OVER_BUDGET;
-}
 
 export const BATCH_HAS_WATCHER = new TxnAbortedError(
   'ERR the batch writes a key that has a watcher; send its commands separately',

@@ -2,18 +2,19 @@
  * The interface between command handlers and the data. Handlers are synchronous and know nothing
  * about shards, Raft or sockets.
  *
- * A handler may run several times for one request: a read of data that is not in memory throws, and
- * the attempt is discarded and repeated after loading. Handlers must therefore have no effects
+ * A handler may run several times for one request: opening a key that is locked, remote or slow to
+ * load discards the attempt, which is repeated later. Handlers must therefore have no effects
  * outside the `Txn`, and must let every exception other than `CommandError` propagate.
  *
  * Byte arrays are shared, not copied. Never modify one that was passed to or returned by a `Txn`.
  */
-import type { ByteKey } from '../../common/bytes.js';
+import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
+import type { NameRange } from '../../common/key-range.js';
 import type { Prng } from '../../common/prng.js';
 import type { ChannelMessage, Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
-import type { NameRange } from '../../common/sorted-map.js';
+import type { Element } from '../../storage/tree/page.js';
 import type { KeyspaceEvent } from './events.js';
 
 // Type codes are stored in key metadata and must never change.
@@ -68,7 +69,7 @@ export interface Txn {
    *
    * @throws {TxnAbortedError} If the range has more than `MAX_SCANNED_KEYS` keys.
    */
-  scanKeys(range: Omit<NameRange, 'reverse'>, database?: number): readonly ByteKey[];
+  scanKeys(range: NameRange, database?: number): readonly ByteKey[];
 
   /**
    * Whether a stored expiry time has passed. Use this instead of comparing with `now`: a read may
@@ -91,20 +92,21 @@ export interface Txn {
   call(command: Command): Reply;
 }
 
-/** One record of a collection. Each type defines its own names and values. */
-export interface Element {
-  readonly name: ByteKey;
-  readonly value: Uint8Array;
-}
+export type { Element };
 
 export interface ElementRange extends NameRange {
-  /** Maximum number of elements. Pass it whenever it is known, since it also sizes disk reads. */
+  /** Visit the same names in descending order. */
+  readonly reverse?: boolean;
+  /** Maximum number of elements. */
   readonly limit?: number;
 }
 
 /**
  * A key within a transaction. It holds nothing, a string, or a collection: a small header plus
- * elements ordered by name. An expired key does not exist.
+ * elements that are ordered by name, and numbered from 0 by their rank. An expired key does not exist.
+ *
+ * Every operation on elements takes O(log n), plus O(1) for each element that it visits. The key must
+ * not be modified while one of its iterators is in use.
  */
 export interface Key {
   readonly exists: boolean;
@@ -120,7 +122,8 @@ export interface Key {
   readonly expiresAt: EpochMs | null;
   /** Length of `value()`, known without loading it. */
   readonly size: number;
-  /** Number of element records. */
+  /** Approximate size of the stored string or elements. */
+  readonly dataBytes: number;
   readonly elementCount: number;
   /** Total size of the elements' names and values. */
   readonly elementBytes: number;
@@ -133,14 +136,22 @@ export interface Key {
    * @throws {CommandError} `WRONG_TYPE` if it has another type.
    */
   holds(type: number): boolean;
-  /** The string, or the collection's header. Empty if the key does not exist. */
+  /**
+   * The string, or the collection's header. Empty if the key does not exist.
+   *
+   * @throws {CommandError} `REPLY_TOO_LARGE` if patches have grown the string beyond `MAX_REPLY_BYTES`.
+   */
   value(): Uint8Array;
+  /** The bytes `start <= offset < end` of a string, as far as it goes. Throws like `value`. */
+  substring(start: number, end: number): Uint8Array;
+  /** Iterates over the parts of a substring that may be nonzero, in order. */
+  segments(start: number, end: number): Iterable<Patch>;
 
   /** Replaces a value of any type. Throws `VALUE_TOO_LARGE`. */
   setString(value: Uint8Array, expiresAt: EpochMs | null): void;
   /**
    * Overwrites part of a string, creating it and padding it with zeros as needed. Keeps the expiry.
-   * Only the patch is replicated. Throws `VALUE_TOO_LARGE`.
+   * The first patch of a long string stores it in chunks. Later ones cost the same at any length.
    */
   patchString(offset: number, bytes: Uint8Array): void;
   /** Changes the expiry of an existing key. A time that has passed deletes it. */
@@ -171,8 +182,17 @@ export interface Key {
   putElement(name: ByteKey, value: Uint8Array): Uint8Array | null;
   /** Returns the previous value, or null if there was nothing to delete. */
   deleteElement(name: ByteKey): Uint8Array | null;
-  /** Reads elements in order. Empty if the key does not exist. */
-  range(range: ElementRange): Element[];
-  /** Like `range`, but lazy. This key must not be modified until the iteration ends. */
-  iterate(range: ElementRange): Iterable<Element>;
+  /** Counts the elements whose names are below `name`. */
+  rank(name: ByteKey): number;
+  /** Iterates lazily over the ranks `start <= rank < end`. Empty if the key does not exist. */
+  select(start: number, end: number, reverse?: boolean): Iterable<Element>;
+  /** Like `select`, for a range of names. */
+  range(range: ElementRange): Iterable<Element>;
+  /** Deletes the elements with `start <= rank < end`, in O(log n) however many they are. */
+  deleteRange(start: number, end: number): void;
+
+  /** For a list, whose elements have no names: replaces `deleteCount` elements with one value. */
+  splice(index: number, deleteCount: number, value: Uint8Array): void;
+  /** Returns the ascending ranks in `start <= rank < end` whose elements have this value. */
+  indexesOf(value: Uint8Array, start: number, end: number): number[];
 }

@@ -1,61 +1,47 @@
 /**
- * Names of element records. Members (hash fields) are ordered by a 32-bit hash code, then by their
- * bytes. A position therefore fits in an HSCAN cursor, and seeking to a random number finds a
- * random member.
+ * Names of elements. Members (hash fields) are ordered by a 40-bit position, then by their bytes, so
+ * that a position fits in an HSCAN cursor.
+ *
+ * The position is a 24-bit hash of all but the member's last two bytes, followed by those two.
+ * Members that are numbered consecutively are therefore neighbors, and adding them touches few pages.
  */
-import type { ByteKey } from '../../common/bytes.js';
-import { toByteKey } from '../../common/bytes.js';
-import { crc32 } from '../../common/checksum.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
+import { decodeUint, encodeUint, mix32 } from '../../common/integers.js';
 
-/** One type byte and a 4-byte hash code. */
-const MEMBER_PREFIX = 5;
-/** One type byte and an 8-byte expiry. */
-const EXPIRY_PREFIX = 9;
-const TWO_32 = 2 ** 32;
+const POSITION_BYTES = 5;
+const SUFFIX_BYTES = 2;
+const EXPIRY_BYTES = 8;
 
-export const MEMBERS_FROM: ByteKey = '\0';
+/** Members come first, so their ranks in the tree start at 0. */
+const MEMBERS_FROM: ByteKey = '\0';
 export const MEMBERS_TO: ByteKey = '\x01';
 export const EXPIRY_INDEX_FROM: ByteKey = '\x01';
-export const EXPIRY_INDEX_TO: ByteKey = '\x02';
 
-const char = (byte: number): string => String.fromCharCode(byte & 0xff);
-const uint32 = (n: number): string => char(n >>> 24) + char(n >>> 16) + char(n >>> 8) + char(n);
+/** The lower bound of members at this position. 2^40 and above map to the end of the range. */
+export const positionName = (position: number): ByteKey =>
+  position >= 256 ** POSITION_BYTES
+    ? MEMBERS_TO
+    : MEMBERS_FROM + encodeUint(position, POSITION_BYTES);
 
-/** CRC-32 followed by the MurmurHash3 finalizer (A. Appleby), which scatters similar CRCs. */
-export function memberHash(member: Uint8Array): number {
-  let h = crc32(member);
-  h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
-  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
-  return (h ^ (h >>> 16)) >>> 0;
+export function memberName(member: Uint8Array): ByteKey {
+  const suffixAt = member.length - SUFFIX_BYTES;
+  // FNV-1a.
+  let hash = 0x811c9dc5 | 0;
+  for (let i = 0; i < suffixAt; i++) hash = Math.imul(hash ^ (member[i] as number), 0x01000193);
+  const suffix = ((member[suffixAt] ?? 0) << 8) | (member[suffixAt + 1] ?? 0);
+  return positionName((mix32(hash) >>> 8) * 256 ** SUFFIX_BYTES + suffix) + toByteKey(member);
 }
 
-/** The lower bound of members with this hash code. 2^32 and above map to the end of the range. */
-export const memberPosition = (hash: number): ByteKey =>
-  hash >= TWO_32 ? MEMBERS_TO : MEMBERS_FROM + uint32(hash);
+export const decodeMember = (name: ByteKey): Buffer => fromByteKey(name.slice(1 + POSITION_BYTES));
 
-export const memberName = (member: Uint8Array): ByteKey =>
-  memberPosition(memberHash(member)) + toByteKey(member);
+export const decodePosition = (name: ByteKey): number => decodeUint(name, 1, POSITION_BYTES);
 
-export const decodeMember = (name: ByteKey): Buffer =>
-  Buffer.from(name.slice(MEMBER_PREFIX), 'latin1');
-
-export function decodeHashCode(name: ByteKey): number {
-  let hash = 0;
-  for (let offset = 1; offset < MEMBER_PREFIX; offset++)
-    hash = hash * 256 + name.charCodeAt(offset);
-  return hash;
-}
-
-/** The name of a member's expiry index record, which has no payload and sorts by expiry. */
+/** The name of a member's expiry index element, which has no value and sorts by expiry. */
 export const expiryIndexName = (expiresAt: EpochMs, member: ByteKey): ByteKey =>
-  EXPIRY_INDEX_FROM + uint32(Math.floor(expiresAt / TWO_32)) + uint32(expiresAt >>> 0) + member;
+  EXPIRY_INDEX_FROM + encodeUint(expiresAt, EXPIRY_BYTES) + member;
 
-export const expiryIndexMember = (name: ByteKey): ByteKey => name.slice(EXPIRY_PREFIX);
+export const expiryIndexMember = (name: ByteKey): ByteKey => name.slice(1 + EXPIRY_BYTES);
 
-export function expiryIndexTime(name: ByteKey): EpochMs {
-  let expiresAt = 0;
-  for (let offset = 1; offset < EXPIRY_PREFIX; offset++)
-    expiresAt = expiresAt * 256 + name.charCodeAt(offset);
-  return expiresAt as EpochMs;
-}
+export const expiryIndexTime = (name: ByteKey): EpochMs =>
+  decodeUint(name, 1, EXPIRY_BYTES) as EpochMs;

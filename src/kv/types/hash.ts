@@ -1,11 +1,13 @@
 /**
- * The hash type. A field's record holds a flags byte, a 7-byte expiry if it has one, and the value.
- * Each expiring field also has an empty index record, ordered by expiry. The header counts the index
- * records, and is empty if there are none.
+ * The hash type. A field's value is preceded by a varint of its sequence number × 2, plus 1 if a
+ * 7-byte expiry follows. Sequence numbers give a small hash the insertion order that it has in Redis.
+ * Each expiring field also has an empty index element, ordered by expiry. The header counts the index
+ * elements, and holds the last sequence number.
  *
  * An expired field is invisible, but counts toward the length until it is purged or overwritten.
  */
-import { asBuffer, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { ByteReader, ByteWriter, sizeOfVarint } from '../../common/byte-codec.js';
+import { EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { MAX_ELEMENT_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
@@ -17,18 +19,15 @@ import { decodeHash, encodeHash, HASH_RDB_TYPES } from '../values/dump-hash.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
-  EXPIRY_INDEX_TO,
   expiryIndexMember,
   expiryIndexName,
   expiryIndexTime,
-  MEMBERS_FROM,
-  MEMBERS_TO,
   memberName,
 } from './element-names.js';
 import { readListpack } from './rdb-items.js';
 import type { ValueType } from './value-type.js';
 
-const HAS_EXPIRY = 1;
+/** Redis's default `hash-max-listpack-entries`. Only this many fields are kept in insertion order. */
 const MAX_LISTPACK_FIELDS = 512;
 /** Redis 7.4, which introduced field expiry. */
 const FIELD_EXPIRY_RDB_VERSION = 12;
@@ -37,30 +36,58 @@ const DECODE_STEPS = 50;
 export interface Field {
   readonly value: Uint8Array;
   readonly expiresAt: EpochMs | null;
+  /** 0 if the hash was too large to keep its order when the field was added. */
+  readonly sequence: number;
 }
 
-function encodeField(value: Uint8Array, expiresAt: EpochMs | null): Buffer {
-  const offset = expiresAt === null ? 1 : 1 + UINT56_BYTES;
-  const record = Buffer.allocUnsafe(offset + value.length);
-  record[0] = expiresAt === null ? 0 : HAS_EXPIRY;
-  if (expiresAt !== null) putUint56(record, 1, expiresAt);
-  record.set(value, offset);
-  return record;
+function encodeField({ value, expiresAt, sequence }: Field): Buffer {
+  const tag = 2 * sequence + Number(expiresAt !== null);
+  const offset = sizeOfVarint(tag) + (expiresAt === null ? 0 : UINT56_BYTES);
+  const out = new ByteWriter(Buffer.allocUnsafe(offset + value.length));
+  out.varint(tag);
+  if (expiresAt !== null) putUint56(out.buffer, out.offset, expiresAt);
+  out.buffer.set(value, offset);
+  return out.buffer;
 }
-
-const decodeExpiry = (record: Uint8Array | null): EpochMs | null =>
-  record?.[0] === HAS_EXPIRY ? (getUint56(asBuffer(record), 1) as EpochMs) : null;
 
 export function decodeField(record: Uint8Array): Field {
-  const expiresAt = decodeExpiry(record);
-  return { value: record.subarray(expiresAt === null ? 1 : 1 + UINT56_BYTES), expiresAt };
+  const reader = new ByteReader(record);
+  const tag = reader.varint();
+  const expiresAt =
+    tag % 2 === 0 ? null : (getUint56(record, reader.advance(UINT56_BYTES)) as EpochMs);
+  return { value: record.subarray(reader.offset), expiresAt, sequence: Math.floor(tag / 2) };
 }
 
-export const isLiveField = (txn: Txn, { value }: Element): boolean =>
-  !txn.isExpired(decodeExpiry(value));
+/** A field with its name. */
+export interface NamedField extends Field {
+  readonly name: Uint8Array;
+}
 
-const expiringCount = (key: Key): number =>
-  key.size === 0 ? 0 : getUint56(asBuffer(key.value()), 0);
+export function toNamedField({ name, value: record }: Element): NamedField {
+  const { value, expiresAt, sequence } = decodeField(record);
+  return { name: decodeMember(name), value, expiresAt, sequence };
+}
+
+/** Sorts fields into insertion order, if they are few enough to have one. */
+export const inInsertionOrder = (fields: NamedField[]): NamedField[] =>
+  fields.length > MAX_LISTPACK_FIELDS ? fields : fields.sort((a, b) => a.sequence - b.sequence);
+
+const EXPIRING_COUNT_AT = 0;
+const LAST_SEQUENCE_AT = UINT56_BYTES;
+const EMPTY_HEADER = Buffer.alloc(2 * UINT56_BYTES);
+
+/** A missing key has an empty header. */
+const headerField = (key: Key, offset: number): number =>
+  key.size === 0 ? 0 : getUint56(key.value(), offset);
+
+function setHeaderField(key: Key, offset: number, value: number): number {
+  const header = Buffer.from(key.value());
+  putUint56(header, offset, value);
+  key.setHeader(header);
+  return value;
+}
+
+const expiringCount = (key: Key): number => headerField(key, EXPIRING_COUNT_AT);
 const fieldCount = (key: Key): number => key.elementCount - expiringCount(key);
 
 /** A view of a key as a hash. The first field creates the key, and deleting the last removes it. */
@@ -80,7 +107,8 @@ export class Hash {
   }
 
   get(field: Uint8Array): Field | null {
-    return this.#decodeIfLive(this.key.element(memberName(field)));
+    const record = this.key.element(memberName(field));
+    return this.#ifLive(record && decodeField(record));
   }
 
   /** Returns whether a field was added. An expiry in the past deletes the field. */
@@ -92,36 +120,46 @@ export class Hash {
       this.delete(field);
       return false;
     }
-    if (!this.key.exists) this.key.createCollection(HASH);
-    const old = this.key.putElement(memberName(field), encodeField(value, expiresAt));
-    const oldExpiry = decodeExpiry(old);
-    this.#updateExpiryIndex(field, oldExpiry, expiresAt);
-    return old === null || this.#txn.isExpired(oldExpiry);
+    const { key } = this;
+    if (!key.exists) key.createCollection(HASH, EMPTY_HEADER);
+    const name = memberName(field);
+    const record = key.element(name);
+    const old = record && decodeField(record);
+    const live = this.#ifLive(old);
+    const sequence = live?.sequence ?? this.#nextSequence();
+    key.putElement(name, encodeField({ value, expiresAt, sequence }));
+    this.#updateExpiryIndex(field, old?.expiresAt ?? null, expiresAt);
+    return live === null;
   }
 
   /** Returns the deleted field, or null if it was missing or expired. */
   delete(field: Uint8Array): Field | null {
-    const old = this.key.deleteElement(memberName(field));
-    if (old === null) return null;
-    this.#updateExpiryIndex(field, decodeExpiry(old), null);
+    const record = this.key.deleteElement(memberName(field));
+    if (record === null) return null;
+    const old = decodeField(record);
+    this.#updateExpiryIndex(field, old.expiresAt, null);
     if (this.key.elementCount === 0) this.key.delete();
-    return this.#decodeIfLive(old);
+    return this.#ifLive(old);
   }
 
-  /** Returns the records of all fields, including expired ones. */
-  records(): Element[] {
-    this.#txn.charge(this.length * DECODE_STEPS);
-    return this.key.range({ from: MEMBERS_FROM, to: MEMBERS_TO, limit: this.length });
+  /** Returns all fields, including expired ones. */
+  fields(): NamedField[] {
+    const { length } = this;
+    this.#txn.charge(length * DECODE_STEPS);
+    return inInsertionOrder([...this.key.select(0, length)].map(toNamedField));
   }
 
-  liveRecords(): Element[] {
-    return this.records().filter((element) => isLiveField(this.#txn, element));
+  liveFields(): NamedField[] {
+    return this.fields().filter(({ expiresAt }) => !this.#txn.isExpired(expiresAt));
   }
 
-  #decodeIfLive(record: Uint8Array | null): Field | null {
-    return record === null || this.#txn.isExpired(decodeExpiry(record))
-      ? null
-      : decodeField(record);
+  #ifLive(field: Field | null): Field | null {
+    return field === null || this.#txn.isExpired(field.expiresAt) ? null : field;
+  }
+
+  #nextSequence(): number {
+    if (this.length >= MAX_LISTPACK_FIELDS) return 0;
+    return setHeaderField(this.key, LAST_SEQUENCE_AT, headerField(this.key, LAST_SEQUENCE_AT) + 1);
   }
 
   #updateExpiryIndex(
@@ -141,10 +179,8 @@ export class Hash {
       count++;
       if (newExpiry < (key.nextElementExpiry ?? Infinity)) key.setNextElementExpiry(newExpiry);
     }
-    const header = Buffer.allocUnsafe(count === 0 ? 0 : UINT56_BYTES);
     if (count === 0) key.setNextElementExpiry(null);
-    else putUint56(header, 0, count);
-    key.setHeader(header);
+    setHeaderField(key, EXPIRING_COUNT_AT, count);
   }
 }
 
@@ -155,14 +191,11 @@ export const HASH_TYPE: ValueType = {
 
   /** Includes expired fields, since an empty hash is not a valid object. RESTORE drops them. */
   dump(txn, key) {
-    const fields = new Hash(txn, key).records().map((element) => {
-      const { value, expiresAt } = decodeField(element.value);
-      return {
-        field: decodeMember(element.name),
-        value,
-        expiresAt: expiresAt === null ? null : toUnixTime(txn, expiresAt),
-      };
-    });
+    const fields = new Hash(txn, key).fields().map(({ name, value, expiresAt }) => ({
+      field: name,
+      value,
+      expiresAt: expiresAt === null ? null : toUnixTime(txn, expiresAt),
+    }));
     const chunks = encodeHash(fields);
     return expiringCount(key) === 0 ? { chunks } : { chunks, rdbVersion: FIELD_EXPIRY_RDB_VERSION };
   },
@@ -189,20 +222,16 @@ export const HASH_TYPE: ValueType = {
     const field = decodeField(value);
     return {
       name,
-      value: field.expiresAt === null ? value : encodeField(field.value, convert(field.expiresAt)),
+      value:
+        field.expiresAt === null
+          ? value
+          : encodeField({ ...field, expiresAt: convert(field.expiresAt) }),
     };
   },
 
   expireElements(txn, key, limit) {
     const hash = new Hash(txn, key);
-    const { nextElementExpiry } = key;
-    const from =
-      nextElementExpiry === null ? EXPIRY_INDEX_FROM : expiryIndexName(nextElementExpiry, '');
-    const earliest = key.range({
-      from,
-      to: EXPIRY_INDEX_TO,
-      limit: Math.min(limit + 1, expiringCount(key)),
-    });
+    const earliest = [...key.select(hash.length, hash.length + limit + 1)];
     for (const [i, { name }] of earliest.entries()) {
       const expiresAt = expiryIndexTime(name);
       if (i === limit || !txn.isExpired(expiresAt)) {

@@ -1,50 +1,40 @@
 /** Random sampling of a collection's members. */
 import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../../common/limits.js';
-import type { Prng } from '../../common/prng.js';
 import { BYTES_PER_STEP } from '../txn/budget.js';
 import { REPLY_TOO_LARGE } from '../txn/errors.js';
 import type { Element, Key, Txn } from '../txn/txn.js';
-import { MEMBERS_FROM, MEMBERS_TO, memberPosition } from './element-names.js';
 
-/** Extra candidates, which even out the gaps between hash codes. */
-const EXTRA_CANDIDATES = 32;
 /** Includes decoding the member for the reply. */
-const SAMPLE_STEPS = 180;
-
-/** Returns up to `count` distinct items in random order (partial Fisher-Yates shuffle). */
-function sampleWithoutReplacement<T>(items: readonly T[], count: number, prng: Prng): T[] {
-  const pool = [...items];
-  const size = Math.min(count, pool.length);
-  for (let i = 0; i < size; i++) {
-    const other = i + prng.below(pool.length - i);
-    const swapped = pool[i] as T;
-    pool[i] = pool[other] as T;
-    pool[other] = swapped;
-  }
-  return pool.slice(0, size);
-}
+const SAMPLE_STEPS = 120;
+/** To draw more than this share of the members, reading all of them is cheaper. */
+const READ_ALL_SHARE = 1 / 4;
 
 type Filter = (element: Element) => boolean;
 
-/** Reads up to `limit` members from a random position in hash order, wrapping around at the end. */
-function readCandidates(txn: Txn, key: Key, limit: number, isLive?: Filter): Element[] {
-  const start = memberPosition(txn.random.below(2 ** 32));
-  const candidates: Element[] = [];
-  for (const range of [
-    { from: start, to: MEMBERS_TO },
-    { from: MEMBERS_FROM, to: start },
-  ]) {
-    for (const element of key.iterate(isLive === undefined ? { ...range, limit } : range)) {
-      if (isLive === undefined || isLive(element)) candidates.push(element);
-      if (candidates.length === limit) return candidates;
-    }
+/** Draws up to `size` distinct members in random order: a partial Fisher-Yates shuffle of the ranks. */
+function drawDistinct(
+  txn: Txn,
+  key: Key,
+  memberCount: number,
+  size: number,
+  isLive?: Filter,
+): Element[] {
+  const all = size > READ_ALL_SHARE * memberCount ? [...key.select(0, memberCount)] : null;
+  /** The ranks that the shuffle has moved, by their current index. */
+  const moved = new Map<number, number>();
+  const drawn: Element[] = [];
+  for (let i = 0; i < memberCount && drawn.length < size; i++) {
+    const other = i + txn.random.below(memberCount - i);
+    const rank = moved.get(other) ?? other;
+    moved.set(other, moved.get(i) ?? i);
+    for (const element of all?.slice(rank, rank + 1) ?? key.select(rank, rank + 1))
+      if (isLive?.(element) ?? true) drawn.push(element);
   }
-  return candidates;
+  return drawn;
 }
 
 /**
- * Samples records named by `memberName` in O(count). The sample is uniform for a small collection.
- * In a large one it comes from one stretch of the hash order, which takes a single seek.
+ * Samples uniformly among the elements named by `memberName`, in O(count × log n).
  *
  * @param count - As in SRANDMEMBER, a negative count allows repeats.
  * @throws {CommandError} `REPLY_TOO_LARGE`.
@@ -60,13 +50,12 @@ export function randomMembers(
   const size = count < 0 ? -count : Math.min(count, memberCount);
   if (size > MAX_REPLY_ELEMENTS) throw REPLY_TOO_LARGE;
   txn.charge(size * SAMPLE_STEPS);
-  const limit = Math.min(size + EXTRA_CANDIDATES, memberCount);
-  const candidates = readCandidates(txn, key, limit, isLive);
-  const distinct = sampleWithoutReplacement(candidates, size, txn.random);
+  const wanted = Math.min(size, memberCount);
+  const distinct = drawDistinct(txn, key, memberCount, wanted, isLive);
   if (count > 0 || distinct.length === 0) return distinct;
 
   // Each draw repeats an earlier one as often as it would when drawing from the whole collection.
-  const population = candidates.length < limit ? candidates.length : memberCount;
+  const population = distinct.length < wanted ? distinct.length : memberCount;
   let used = 0;
   const sample = Array.from({ length: size }, () => {
     const index = txn.random.below(population);

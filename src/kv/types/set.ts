@@ -8,7 +8,7 @@ import { mapKey } from '../../common/map-key.js';
 import { BAD_FORMAT } from '../txn/errors.js';
 import { type Element, type Key, SET, type Txn } from '../txn/txn.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
-import { decodeMember, MEMBERS_FROM, MEMBERS_TO, memberName } from './element-names.js';
+import { decodeMember, memberName } from './element-names.js';
 import { readListpack, readSequence, wellFormed } from './rdb-items.js';
 import type { ValueType } from './value-type.js';
 
@@ -37,8 +37,7 @@ export const memberCount = (key: Key): number =>
   key.type === SET ? key.elementCount : key.elementCount / 2;
 
 /** Reads all member records of a set or sorted set. */
-export const memberRecords = (key: Key): Element[] =>
-  key.range({ from: MEMBERS_FROM, to: MEMBERS_TO, limit: memberCount(key) });
+export const memberRecords = (key: Key): Element[] => [...key.select(0, memberCount(key))];
 
 /** Whether Redis would store this set or sorted set as a listpack. */
 export const fitsListpack = (key: Key): boolean =>
@@ -118,17 +117,24 @@ export function union(keys: readonly Key[]): Element[] {
 
 /** Scans only the smallest set, and stops after `limit` members. */
 export function intersection(keys: readonly Key[], limit = Infinity): Element[] {
-  const [smallest, ...others] = [...keys].sort((a, b) => memberCount(a) - memberCount(b));
+  const [smallest, ...others] = keys.toSorted((a, b) => memberCount(a) - memberCount(b));
   const records: Element[] = [];
-  for (const record of (smallest as Key).iterate({ from: MEMBERS_FROM, to: MEMBERS_TO })) {
+  for (const record of (smallest as Key).select(0, memberCount(smallest as Key))) {
     if (others.some((key) => key.element(record.name) === null)) continue;
     if (records.push(record) === limit) break;
   }
   return records;
 }
 
-/** Scans only the first set, and returns its records. */
-export const difference: SetOperation = ([first, ...others]) =>
-  memberRecords(first as Key).filter(({ name }) =>
-    others.every((key) => key.element(name) === null),
+/** Returns records of the first set. Each subtraction scans the smaller of its two operands. */
+export function difference([first, ...others]: readonly Key[]): Element[] {
+  const records = new Map(
+    memberRecords(first as Key).map((record) => [mapKey(record.name), record]),
   );
+  for (const key of others) {
+    if (memberCount(key) < records.size)
+      for (const { name } of memberRecords(key)) records.delete(mapKey(name));
+    else for (const [id, { name }] of records) if (key.element(name) !== null) records.delete(id);
+  }
+  return [...records.values()];
+}

@@ -1,10 +1,10 @@
 /**
  * Sorted sets. Each member has two records: one named by `memberName` that holds the score, and an
- * empty index record named by the score and the member. Ranks are not stored, so that a write
- * changes a constant number of records; they are found by counting index records.
+ * empty index record named by the score and the member. The index follows the members,
+ * so a member's rank is that of its index record, minus the number of members.
  */
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
-import { BAD_FORMAT, checkWriteCount } from '../txn/errors.js';
+import { BAD_FORMAT } from '../txn/errors.js';
 import { type Element, type Key, type Txn, ZSET } from '../txn/txn.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { parseDouble } from '../values/strtod.js';
@@ -28,7 +28,7 @@ export const WHOLE_INDEX: IndexRange = { from: '\x01', to: '\x02' };
 
 const SCORE_BYTES = 8;
 const SIGN_BIT = 0x80;
-/** Ranges up to this size are counted or removed without considering the rest of the index. */
+/** Ranges up to this size are removed member by member, however few remain. */
 const SHORT_RANGE = 128;
 
 /** Little-endian, as in RDB. */
@@ -112,72 +112,48 @@ export class SortedSet {
     return true;
   }
 
+  /** Counts the members below an index position. */
+  rank(position: ByteKey): number {
+    return this.key.rank(position) - this.size;
+  }
+
+  /** Returns the ranks `start <= rank < end` of the members in a range. */
+  ranks({ from, to }: IndexRange): [start: number, end: number] {
+    const start = this.rank(from);
+    return [start, Math.max(start, this.rank(to))];
+  }
+
   /** Reads up to `count` entries of a range, after skipping `offset`. */
-  range({ from, to }: IndexRange, reverse = false, offset = 0, count = Infinity): ScoredMember[] {
-    if (offset >= this.size || count <= 0) return [];
-    const range = { from, to, reverse };
-    const records = this.key.range(
-      count === Infinity ? range : { ...range, limit: Math.min(offset + count, this.size) },
-    );
-    return records.slice(offset).map(decodeIndexRecord);
+  range(range: IndexRange, reverse = false, offset = 0, count = Infinity): ScoredMember[] {
+    const { size } = this;
+    const [low, high] = this.ranks(range);
+    const [start, end] = reverse ? [size - high, size - low] : [low, high];
+    return this.slice(start + offset, Math.min(end, start + offset + count), reverse);
   }
 
-  /** Reads the entries with `start <= rank < end <= size`, from whichever end is nearer. */
+  /** Reads the entries with `start <= rank < end`. If `reverse`, ranks count from the highest. */
   slice(start: number, end: number, reverse = false): ScoredMember[] {
-    const behind = this.size - end;
-    return start <= behind
-      ? this.range(WHOLE_INDEX, reverse, start, end - start)
-      : this.range(WHOLE_INDEX, !reverse, behind, end - start).reverse();
-  }
-
-  /** Counts the members in a range. Reads inside and outside it in step until one side ends. */
-  count(range: IndexRange): number {
-    const outside = this.#outside(range);
-    let insideCount = 0;
-    let outsideCount = 0;
-    for (const _ of this.key.iterate(range)) {
-      if (++insideCount <= SHORT_RANGE) continue;
-      if (outside.next().done) return this.size - outsideCount;
-      outsideCount++;
-    }
-    return insideCount;
-  }
-
-  /** Removes a range and returns its size. */
-  removeRange(range: IndexRange): number {
-    const count = this.count(range);
-    this.#checkRemovalCost(count);
-    if (this.#isCheaperToRebuild(count))
-      this.#rebuild(Array.from(this.#outside(range), decodeIndexRecord));
-    else for (const { member } of this.range(range, false, 0, count)) this.remove(member);
-    return count;
+    const { size, key } = this;
+    const records = reverse
+      ? key.select(Math.max(2 * size - end, size), 2 * size - start, true)
+      : key.select(size + start, size + end);
+    return Array.from(records, decodeIndexRecord);
   }
 
   /** Removes the entries with `start <= rank < end <= size`. */
   removeSlice(start: number, end: number): void {
-    this.#checkRemovalCost(end - start);
-    if (this.#isCheaperToRebuild(end - start))
-      this.#rebuild([...this.slice(0, start), ...this.slice(end, this.size)]);
-    else for (const { member } of this.slice(start, end)) this.remove(member);
-  }
-
-  #checkRemovalCost(removedCount: number): void {
-    checkWriteCount(2 * Math.min(removedCount, this.size - removedCount));
-  }
-
-  #isCheaperToRebuild(removedCount: number): boolean {
-    return removedCount > SHORT_RANGE && 2 * removedCount > this.size;
-  }
-
-  /** Leaves the old records to background garbage collection. */
-  #rebuild(kept: readonly ScoredMember[]): void {
-    const { expiresAt } = this.key;
-    if (SortedSet.store(this.key, kept) > 0) this.key.setExpiry(expiresAt);
-  }
-
-  *#outside({ from, to }: IndexRange): Generator<Element, void> {
-    yield* this.key.iterate({ from: WHOLE_INDEX.from, to: from });
-    yield* this.key.iterate({ from: to, to: WHOLE_INDEX.to });
+    const { size, key } = this;
+    if (end - start > SHORT_RANGE && 2 * (end - start) > size) {
+      // Rewriting the smaller part leaves the rest to background garbage collection.
+      const { expiresAt } = key;
+      const kept = [...this.slice(0, start), ...this.slice(end, size)];
+      if (SortedSet.store(key, kept) > 0) key.setExpiry(expiresAt);
+    } else if (start < end) {
+      const removed = this.slice(start, end);
+      key.deleteRange(size + start, size + end);
+      for (const { member } of removed) key.deleteElement(memberName(member));
+      if (key.elementCount === 0) key.delete();
+    }
   }
 }
 

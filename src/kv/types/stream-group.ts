@@ -8,9 +8,10 @@
  */
 import { must } from '../../common/assert.js';
 import { asBuffer, type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
+import type { NameRange } from '../../common/key-range.js';
 import { NameMap } from '../../common/map-key.js';
 import { CommandError } from '../txn/errors.js';
-import type { Element, ElementRange, Key } from '../txn/txn.js';
+import type { Element, Key } from '../txn/txn.js';
 import { idRange, type Stream } from './stream.js';
 import { idInName, MAX_ID, nameWithId, readId, type StreamId, writeId } from './stream-id.js';
 
@@ -53,10 +54,9 @@ const PENDING_HEADER_BYTES = 16;
 
 /** Ends with a colon, for `prefixRange`. */
 const scope = (name: ByteKey): ByteKey => `${name.length}:${name}:`;
-const prefixRange = (prefix: ByteKey, limit: number): ElementRange => ({
+const prefixRange = (prefix: ByteKey): NameRange & { to: ByteKey } => ({
   from: prefix,
   to: `${prefix.slice(0, -1)};`,
-  limit,
 });
 
 function encodeConsumer({ seenAt, activeAt, pendingCount }: Consumer): Buffer {
@@ -152,9 +152,10 @@ export class ConsumerGroup {
   }
 
   static all(stream: Stream): ConsumerGroup[] {
-    return stream.key
-      .range({ from: 'g', to: 'h' })
-      .map(({ name, value }) => new ConsumerGroup(stream, name.slice(1), value));
+    return Array.from(
+      stream.key.range({ from: 'g', to: 'h' }),
+      ({ name, value }) => new ConsumerGroup(stream, name.slice(1), value),
+    );
   }
 
   /** The number of entries still to be delivered, or null if it is unknown. */
@@ -190,8 +191,10 @@ export class ConsumerGroup {
   }
 
   destroy(): void {
-    for (const { id } of [...this.pendingEntries({})]) this.acknowledge(id);
-    for (const { name } of this.consumers()) this.#key.deleteElement(this.#consumerPrefix + name);
+    for (const prefix of [this.#consumerPrefix, this.#pendingPrefix, `q${scope(this.name)}`]) {
+      const { from, to } = prefixRange(prefix);
+      this.#key.deleteRange(this.#key.rank(from), this.#key.rank(to));
+    }
     this.#key.deleteElement(`g${this.name}`);
   }
 
@@ -216,9 +219,9 @@ export class ConsumerGroup {
 
   /** Returns the saved consumers, ordered by name. */
   consumers(): readonly Readonly<Consumer>[] {
-    return this.#key
-      .range(prefixRange(this.#consumerPrefix, this.consumerCount))
-      .map(({ name, value }) => decodeConsumer(name.slice(this.#consumerPrefix.length), value));
+    return Array.from(this.#key.range(prefixRange(this.#consumerPrefix)), ({ name, value }) =>
+      decodeConsumer(name.slice(this.#consumerPrefix.length), value),
+    );
   }
 
   /** Returns the number of pending entries that were deleted with the consumer. */
@@ -241,10 +244,8 @@ export class ConsumerGroup {
   *pendingEntries(query: PendingQuery): Generator<PendingEntry, void> {
     const { start = 0n, end = MAX_ID, limit = Infinity, reverse = false, consumer } = query;
     const isWholeGroup = consumer === undefined;
-    let remaining = isWholeGroup ? this.pendingCount : (this.consumer(consumer)?.pendingCount ?? 0);
-    if (remaining === 0) return;
     const prefix = isWholeGroup ? this.#pendingPrefix : this.#indexPrefix(consumer);
-    for (const { name, value } of this.#key.iterate({
+    for (const { name, value } of this.#key.range({
       ...idRange(prefix, start, end, limit),
       reverse,
     })) {
@@ -253,7 +254,6 @@ export class ConsumerGroup {
       yield isWholeGroup
         ? decodePending(id, value)
         : must(this.pendingEntry(id), 'indexed pending entry');
-      if (--remaining === 0) return;
     }
   }
 

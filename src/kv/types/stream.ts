@@ -1,5 +1,5 @@
 /**
- * Streams. Each entry is an element named `e` + ID, whose value holds the length-prefixed fields and
+ * Streams. Each entry is an element named `s` + ID, whose value holds the length-prefixed fields and
  * values. Consumer groups are further elements of the same key (see stream-group.ts).
  */
 import { asBuffer, type ByteKey } from '../../common/bytes.js';
@@ -15,7 +15,8 @@ export interface StreamEntry {
 /** Redis stores entries in nodes of this size (stream-node-max-entries). */
 export const NODE_ENTRIES = 100;
 
-const ENTRY_PREFIX = 'e';
+/** Sorts after the groups' elements, so that entries are appended at the end of the tree. */
+const ENTRY_PREFIX = 's';
 const HEADER_BYTES = 64;
 const LENGTH_BYTES = 4;
 /** Execution budget for decoding an entry and each of its fields. */
@@ -30,8 +31,7 @@ export function idRange(
   limit: number,
 ): ElementRange {
   if (start > end) return { from: prefix, to: prefix };
-  const range = { from: nameWithId(prefix, start), to: `${nameWithId(prefix, end)}\0` };
-  return limit === Infinity ? range : { ...range, limit };
+  return { from: nameWithId(prefix, start), to: `${nameWithId(prefix, end)}\0`, limit };
 }
 
 function encodeFields(fields: readonly Uint8Array[]): Buffer {
@@ -51,7 +51,7 @@ function encodeFields(fields: readonly Uint8Array[]): Buffer {
 export class Stream {
   readonly key: Key;
   length: number;
-  /** The first remaining entry, or 0. Reads start here to skip the tombstones of trimmed entries. */
+  /** The first remaining entry, or 0. */
   firstId: StreamId;
   /** The highest ID ever added. */
   lastId: StreamId;
@@ -106,25 +106,17 @@ export class Stream {
 
   /** Returns the entries from `start` to `end` inclusive. */
   entries(start = 0n, end = MAX_ID, limit = Infinity, reverse = false): StreamEntry[] {
-    return this.key
-      .range({ ...this.#liveRange(start, end, limit), reverse })
-      .map(({ name, value }) => this.#decode(idInName(name), value));
+    const elements = [...this.key.range({ ...idRange(ENTRY_PREFIX, start, end, limit), reverse })];
+    return elements.map(({ name, value }) => this.#decode(idInName(name), value));
   }
 
   lastEntry(): StreamEntry | null {
     return this.entries(0n, MAX_ID, 1, true)[0] ?? null;
   }
 
-  /** Measures the entries up to `end` inclusive, until `limit` entries or `maxBytes` are reached. */
-  measureOldest(end: StreamId, limit: number, maxBytes: number): { count: number; bytes: number } {
-    let count = 0;
-    let bytes = 0;
-    for (const { value } of this.key.iterate(this.#liveRange(0n, end, limit))) {
-      count++;
-      bytes += value.length;
-      if (bytes >= maxBytes) break;
-    }
-    return { count, bytes };
+  /** Counts the entries whose IDs are below `id`. */
+  countBelow(id: StreamId): number {
+    return this.key.rank(nameWithId(ENTRY_PREFIX, id)) - this.#firstRank;
   }
 
   /** Returns the number of entries that existed. */
@@ -134,17 +126,15 @@ export class Stream {
     );
     this.length -= deleted.length;
     for (const id of deleted) if (id > this.maxDeletedId) this.maxDeletedId = id;
-    if (deleted.includes(this.firstId)) this.firstId = this.entries(0n, MAX_ID, 1)[0]?.id ?? 0n;
+    if (deleted.includes(this.firstId)) this.#updateFirstId();
     return deleted.length;
   }
 
   /** `count` must not exceed `length`. */
   deleteOldest(count: number): void {
-    const elements = this.key.range(this.#liveRange(0n, MAX_ID, count + 1));
-    const [survivor] = elements.splice(count);
-    for (const { name } of elements) this.key.deleteElement(name);
+    this.key.deleteRange(this.#firstRank, this.#firstRank + count);
     this.length -= count;
-    this.firstId = survivor === undefined ? 0n : idInName(survivor.name);
+    this.#updateFirstId();
   }
 
   /** Whether XDEL has left a gap at or after `id`. */
@@ -161,10 +151,13 @@ export class Stream {
     return this.entriesAdded - BigInt(this.length) + (id === this.firstId ? 1n : 0n);
   }
 
-  #liveRange(start: StreamId, end: StreamId, limit: number): ElementRange {
-    const from = start > this.firstId ? start : this.firstId;
-    const to = end < this.lastId ? end : this.lastId;
-    return idRange(ENTRY_PREFIX, from, to, Math.min(limit, this.length));
+  get #firstRank(): number {
+    return this.key.elementCount - this.length;
+  }
+
+  #updateFirstId(): void {
+    const [first] = this.key.select(this.#firstRank, this.#firstRank + 1);
+    this.firstId = first === undefined ? 0n : idInName(first.name);
   }
 
   #decode(id: StreamId, value: Uint8Array): StreamEntry {

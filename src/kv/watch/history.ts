@@ -8,13 +8,13 @@
  * @see docs/internals/watch.md
  */
 
+import { partitionPoint } from '../../common/binary-search.js';
 import { ByteReader } from '../../common/byte-codec.js';
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import { partitionPoint } from '../../common/sorted-map.js';
 import {
   MAX_NESTED_WATCH_PREFIXES,
   MAX_WATCH_SELECTORS,
@@ -74,8 +74,8 @@ export const changeBytes = ({ key, value }: Change): number =>
   EVENT_OVERHEAD_BYTES + key.length + (value?.length ?? 0);
 
 /** The value to report: that of a string within the size limit. */
-export const reportedValue = (type: number, value: Uint8Array): ByteKey | null =>
-  type === STRING && value.length <= MAX_WATCH_VALUE_BYTES ? toByteKey(value) : null;
+export const reportedValue = (type: number, value: Uint8Array | null): ByteKey | null =>
+  type === STRING && value && value.length <= MAX_WATCH_VALUE_BYTES ? toByteKey(value) : null;
 
 /** The events that the same users watch, oldest first. Compacted ones are removed in bulk. */
 interface EventQueue {
@@ -239,8 +239,12 @@ export class WatchHistory {
     }
   }
 
-  /** Call before the write is applied. `value` is the key's new value, after any patches. */
-  recordWrite({ revision, requestId, step }: WriteBatch, write: KeyWrite, value: Uint8Array): void {
+  /** Call before the write is applied. `value` is the key's new value, or null if it is not reported. */
+  recordWrite(
+    { revision, requestId, step }: WriteBatch,
+    write: KeyWrite,
+    value: Uint8Array | null,
+  ): void {
     if (this.#registrations.size === 0) return;
     const { bucket, database, key, type: valueType } = write;
     const selectors = this.#index.match(database, key);

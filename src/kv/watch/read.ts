@@ -1,5 +1,5 @@
 /** Serves a watcher's reads from one replica's history and keys. */
-import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { maxKey, prefixEnd } from '../../common/key-range.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import type { ShardState } from '../../storage/store/types.js';
@@ -146,7 +146,7 @@ export async function readInitialState(
         key: toByteKey(key),
         keyRevision: meta.revision,
         valueType: meta.type,
-        value: reportedValue(meta.type, value ?? EMPTY_BYTES),
+        value: reportedValue(meta.type, value),
       }),
     );
   const lastKey = nextCursor(scanned);

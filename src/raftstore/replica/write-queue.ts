@@ -12,7 +12,12 @@ import { RkvError } from '../../common/errors.js';
 import type { EpochMs, LogIndex, MonoMs, Term } from '../../common/ids.js';
 import { SLICE_MS, TimeSlice } from '../../common/steps.js';
 import { encodeEntry } from '../../kv/entry/codec.js';
-import { ENTRY_VERSION, type EntryPayload, type WriteBatch } from '../../kv/entry/types.js';
+import {
+  ENTRY_VERSION,
+  type EntryPayload,
+  type KeyWrite,
+  type WriteBatch,
+} from '../../kv/entry/types.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import {
   type Evaluated,
@@ -25,6 +30,7 @@ import type { AttemptTime } from '../../kv/evaluation/shard-source.js';
 import { isRequest } from '../../kv/operation.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
+import { pageMemory } from '../../storage/tree/page.js';
 import type { PendingWrite, ReplicaContext, ReplicaHandle, ShardResult } from './types.js';
 
 /** Receives the payload of an entry that was just appended. */
@@ -56,8 +62,10 @@ interface WriteEntry {
   /** Null once that request has timed out. */
   readonly requests: (PendingWrite | null)[];
   readonly outcomes: Outcome[];
-  /** Encoded size, plus the full size of patched values. */
+  /** Encoded size. */
   bytes: number;
+  /** Also counts patched values and changed pages. */
+  memory: number;
   encoded: Uint8Array | null;
   id: EntryId | null;
 }
@@ -73,6 +81,15 @@ interface ParkedWrite extends Blocked {
 
 const releasesLocks = ({ batch }: Evaluated): boolean =>
   batch?.step?.lockWrites.some(({ value }) => value === null) === true;
+
+/** The memory that a proposed write holds beyond what it logs. */
+function unloggedBytes({ patches, value, tree }: KeyWrite): number {
+  if (tree?.result === undefined) return patches === null ? 0 : value.length;
+  let bytes = tree.result.value.length;
+  for (const page of tree.result.change.pages.values())
+    if (page !== null && page.kind !== 'value') bytes += pageMemory(page);
+  return bytes;
+}
 
 const QUEUED_OVERHEAD_BYTES = 48;
 
@@ -175,11 +192,11 @@ export class WriteQueue {
           return;
         }
       }
-      const { deadline, blocked } = pending;
+      const { blocked } = pending;
       const evaluation =
         blocked !== undefined && this.#evaluator.isStillBlocked(blocked)
           ? blocked
-          : this.#evaluator.evaluate(pending, time, deadline, this.#parked);
+          : this.#evaluator.evaluate(pending, time, this.#parked);
       if (evaluation.kind === 'loading') {
         this.#awaitLoad(pending, evaluation.loaded);
         return;
@@ -223,7 +240,7 @@ export class WriteQueue {
     assert(entry.id.term === term, "a leader's entries cannot be overwritten during its term");
     this.#inFlight.shift();
     this.#context.scheduler.writeBatcher.onEnded(entry.requests.length);
-    this.#proposedBytes -= entry.bytes;
+    this.#proposedBytes -= entry.memory;
     for (const batch of entry.batches) this.#evaluator.onApplied(batch);
     entry.requests.forEach((pending, i) => {
       pending?.done(entry.outcomes[i] as Outcome);
@@ -233,7 +250,6 @@ export class WriteQueue {
   /** Fails all writes. Those that never reached the log are safe to retry; the rest may commit. */
   close(): void {
     this.#isClosed = true;
-    this.#evaluator.release();
     const unproposed = [
       ...this.#unproposed.splice(0).flatMap(({ requests }) => requests),
       ...this.#parked.splice(0).map(({ pending }) => pending),
@@ -307,22 +323,17 @@ export class WriteQueue {
     const writes = this.#parked
       .splice(0)
       .map(({ pending, ...blocked }) => ({ ...pending, blocked }));
-    // A write that is being loaded stays first, or it would lose its pinned data.
+    // A write that is being loaded stays first, or it would have to load its keys again.
     const loading = this.#waiting.splice(0, this.#evaluator.isSuspended ? 1 : 0);
     this.#waiting = loading.concat(writes, this.#waiting);
     this.#waitingBytes += this.#parkedBytes;
     this.#parkedBytes = 0;
   }
 
-  #hold(
-    pending: PendingWrite,
-    { outcome, batch, bytes: encodedBytes }: Evaluated,
-    timestamp: EpochMs,
-  ): void {
+  #hold(pending: PendingWrite, { outcome, batch, bytes }: Evaluated, timestamp: EpochMs): void {
     const { maxBatchCommands, maxBatchBytes } = this.#context.limits;
-    let bytes = encodedBytes;
-    for (const { patches, value } of batch?.writes ?? [])
-      if (patches !== null) bytes += value.length;
+    let memory = bytes;
+    for (const write of batch?.writes ?? []) memory += unloggedBytes(write);
     let entry = this.#unproposed.at(-1);
     if (
       entry === undefined ||
@@ -335,6 +346,7 @@ export class WriteQueue {
         requests: [],
         outcomes: [],
         bytes: 0,
+        memory: 0,
         encoded: null,
         id: null,
       };
@@ -344,7 +356,8 @@ export class WriteQueue {
     entry.requests.push(pending);
     entry.outcomes.push(outcome);
     entry.bytes += bytes;
-    this.#proposedBytes += bytes;
+    entry.memory += memory;
+    this.#proposedBytes += memory;
   }
 
   /** Later writes wait too, which keeps them in arrival order. */
@@ -365,7 +378,7 @@ export class WriteQueue {
   #rejectWaiting(shouldReject: (pending: QueuedWrite) => boolean, result: ShardResult): void {
     const rejected = this.#waiting.filter(shouldReject);
     if (rejected.length === 0) return;
-    if (rejected[0] === this.#waiting[0]) this.#evaluator.release();
+    if (rejected[0] === this.#waiting[0]) this.#evaluator.abandonSuspended();
     this.#waiting = this.#waiting.filter((pending) => !shouldReject(pending));
     for (const pending of rejected) {
       this.#waitingBytes -= requestBytes(pending);

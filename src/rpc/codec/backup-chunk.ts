@@ -7,6 +7,7 @@ import type { EpochMs } from '../../common/ids.js';
 import {
   MAX_ELEMENT_BYTES,
   MAX_KEY_BYTES,
+  MAX_PATCHED_STRING_BYTES,
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
 } from '../../common/limits.js';
@@ -19,6 +20,8 @@ export interface BackupKey {
   readonly type: number;
   readonly expiresAt: EpochMs | null;
   readonly nextElementExpiry: EpochMs | null;
+  /** Set for a chunked string, whose elements are its chunks. */
+  readonly stringLength: number | null;
   /** The string or the collection's header. */
   readonly value: Uint8Array;
   /** The previous chunk holds earlier elements of this collection. */
@@ -60,6 +63,7 @@ export function encodeChunk({ bucket, sequence, keys }: BackupChunk): Buffer {
     out.byte(key.type);
     out.optionalVarint(key.expiresAt);
     out.optionalVarint(key.nextElementExpiry);
+    out.optionalVarint(key.stringLength);
     out.bytes(key.value);
     out.flag(key.isContinuation);
     out.varint(key.elements.length);
@@ -79,6 +83,7 @@ const readKey = (reader: ByteReader): BackupKey => ({
   type: reader.byte(),
   expiresAt: reader.optionalVarint() as EpochMs | null,
   nextElementExpiry: reader.optionalVarint() as EpochMs | null,
+  stringLength: reader.optionalVarint(),
   value: reader.bytes(),
   isContinuation: reader.flag(),
   elements: reader.list(readElement),
@@ -105,17 +110,19 @@ export function decodeChunk(bytes: Uint8Array): BackupChunk {
 const precedes = (a: BackupKey | undefined, b: BackupKey): boolean =>
   a === undefined || (a.database === b.database ? a.key < b.key : a.database < b.database);
 
+/** Names must ascend, except that those of a list are all empty. */
 const hasValidElements = ({ elements }: BackupKey): boolean =>
-  elements.every(
-    ({ name }, i) =>
-      name.length <= MAX_NAME_BYTES && (i === 0 || (elements[i - 1]?.name ?? '') < name),
-  );
+  elements.every(({ name }, i) => {
+    const previous = elements[i - 1]?.name ?? '';
+    return name.length <= MAX_NAME_BYTES && (previous < name || previous + name === '');
+  });
 
 const isWellFormed = ({ bucket, keys }: BackupChunk): boolean =>
   keys.reduce((sum, { elements }) => sum + 1 + elements.length, 0) <= MAX_CHUNK_RECORDS &&
   keys.every(
     (key, i) =>
       key.key.length <= MAX_KEY_BYTES &&
+      (key.stringLength ?? 0) <= 2 * MAX_PATCHED_STRING_BYTES &&
       keyBucket(fromByteKey(key.key)) === bucket &&
       precedes(keys[i - 1], key) &&
       hasValidElements(key),

@@ -387,12 +387,12 @@ export const METRICS: readonly MetricDefinition[] = [
     'rkv_memory_used_bytes',
     'Memory held by the caches and the write buffer, excluding those inside LevelDB.',
     perComponent(({ memoryPlan, storeStats, wal }) => {
-      const { activeBytes, flushingBytes, elementCacheBytes } = storeStats();
+      const { activeBytes, flushingBytes, pageCacheBytes } = storeStats();
       return {
         writeBuffer: activeBytes + flushingBytes,
         // Allocated in full at startup.
         keyCache: memoryPlan.keyCache,
-        elementCache: elementCacheBytes,
+        pageCache: pageCacheBytes,
         walCache: wal.stats().cachedBytes,
       };
     }),

@@ -141,7 +141,8 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     flushAgeMs: options.flushAgeMs,
     writeStallBytes: options.writeStallBytes,
     keyCacheBytes: memory.keyCache,
-    elementCacheBytes: memory.elementCache,
+    pageCacheBytes: memory.pageCache,
+    pageBytes: options.pageBytes,
     largeStoreKeys: environment.largeStoreKeys,
     hashSeed: environment.random(MAX_SEED),
     ...(environment.cleanupBatchRecords === undefined

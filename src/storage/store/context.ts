@@ -5,9 +5,8 @@ import { RkvError } from '../../common/errors.js';
 import type { GroupId, StoragePrefix } from '../../common/ids.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
 import type { BucketCounters } from './counters.js';
-import type { ElementCache } from './elements/element-cache.js';
-import type { TombstoneTracker } from './elements/tombstones.js';
 import type { CachedKey } from './overlay/cached-records.js';
+import type { PageStore } from './pages/page-store.js';
 import type { KeyFilter } from './read/key-filter.js';
 import type { KeyMetaCache } from './read/key-meta-cache.js';
 import type { ReadBudget } from './read/read-budget.js';
@@ -33,8 +32,7 @@ export interface StoreContext {
   readonly metaCache: KeyMetaCache;
   /** Avoids store reads for most absent keys. */
   readonly keyFilter: KeyFilter;
-  readonly elementCache: ElementCache;
-  readonly tombstones: TombstoneTracker;
+  readonly pages: PageStore;
   readonly budget: ReadBudget;
   readonly scans: ScanLimiter;
   readonly overlay: Overlay;

@@ -20,16 +20,15 @@ import {
 import type { Descriptor, Span } from '../../common/shard/descriptor.js';
 import { SLICE_MS } from '../../common/steps.js';
 import type { OrderedStore } from '../engine/ordered-store.js';
+import { DEFAULT_PAGE_BYTES } from '../tree/page.js';
 import { BatchWriter, type PrefixCounter } from './batch-writer.js';
 import { type Overlay, reportCorruption } from './context.js';
 import { BucketCounters } from './counters.js';
-import { ElementCache } from './elements/element-cache.js';
-import { TombstoneTracker } from './elements/tombstones.js';
 import { decodeDescriptor, encodeDescriptor } from './encoding/descriptor.js';
 import { NODE_RECORDS, nodeKey } from './encoding/keys.js';
 import { ClearedKeyGc } from './gc/cleared-key-gc.js';
-import { CollectionGc } from './gc/collection-gc.js';
 import { BackgroundTasks, type GcContext } from './gc/context.js';
+import { PageGc } from './gc/page-gc.js';
 import { ReaderTracker, Reclaimer } from './gc/reclaimer.js';
 import { SpanGc } from './gc/span-gc.js';
 import {
@@ -40,6 +39,7 @@ import {
   readNodeRecords,
 } from './node-records.js';
 import { Flusher, flushedPositions, type SealedShard } from './overlay/flusher.js';
+import { PageStore } from './pages/page-store.js';
 import { createKeyCaches } from './read/key-filter.js';
 import { ReadBudget } from './read/read-budget.js';
 import { ReplicaRegistry } from './replica-registry.js';
@@ -64,6 +64,7 @@ import type {
  * cause are small.
  */
 const LARGE_STORE_KEYS = 250_000;
+const DEFAULT_PAGE_CACHE_BYTES = 16 * 1024 * 1024;
 
 export interface NodeStateOptions {
   readonly store: OrderedStore;
@@ -76,12 +77,13 @@ export interface NodeStateOptions {
   /** Pause apply when this many bytes are pending while a flush is running. Default: 16 MiB. */
   readonly writeStallBytes?: number;
   /**
-   * Memory shared by the key metadata cache and the key filter. The element cache may use as much
-   * again. Default: 16 MiB.
+   * Memory shared by the key metadata cache and the key filter. Default: 16 MiB.
    */
   readonly keyCacheBytes?: number;
-  /** Size of the cache of collection elements. Default: `keyCacheBytes`. */
-  readonly elementCacheBytes?: number;
+  /** Size of the cache of tree pages. Default: 16 MiB. */
+  readonly pageCacheBytes?: number;
+  /** The leaf size of new trees. Default: `DEFAULT_PAGE_BYTES`. */
+  readonly pageBytes?: number;
   /** Seed for the key metadata cache, below 2^53. Random, so that nodes do not share collisions. */
   readonly hashSeed: number;
   /** Time allowed for blocking reads per event-loop iteration. Default: 3 ms. */
@@ -130,7 +132,7 @@ class StoreBackedState implements OpenedNodeState {
   readonly #writer: BatchWriter;
   readonly #flusher: Flusher;
   readonly #spanGc: SpanGc;
-  readonly #collectionGc: CollectionGc;
+  readonly #pageGc: PageGc;
   readonly #clearedKeyGc: ClearedKeyGc;
   readonly #reclaimer: Reclaimer;
   readonly #gc: GcContext;
@@ -151,6 +153,7 @@ class StoreBackedState implements OpenedNodeState {
     this.#prefixes = { next: opened.nextPrefix, durable: opened.nextPrefix };
     const overlay: Overlay = { nextFlush: 1, activeBytes: 0, flushingBytes: 0 };
     const caches = createKeyCaches(options, opened.nextPrefix);
+    const pages = new PageStore(store.getSync, options.pageCacheBytes ?? DEFAULT_PAGE_CACHE_BYTES);
     this.#writer = new BatchWriter({
       store,
       keyFilter: caches.keyFilter,
@@ -161,7 +164,7 @@ class StoreBackedState implements OpenedNodeState {
     });
     this.#flusher = new Flusher(
       options,
-      { clock, hooks, overlay },
+      { clock, hooks, overlay, pages },
       this.#writer,
       this.#replicas,
       (sealedShards) => this.#onFlushed(sealedShards),
@@ -173,12 +176,12 @@ class StoreBackedState implements OpenedNodeState {
       overlay,
       loadsMetaInBackground: false,
       ...caches,
-      elementCache: new ElementCache(options.elementCacheBytes ?? options.keyCacheBytes),
-      tombstones: new TombstoneTracker((range) => this.#reclaimer.compactRange(range)),
+      pages,
+      pageBytes: options.pageBytes ?? DEFAULT_PAGE_BYTES,
       budget: new ReadBudget(clock, options.syncReadBudgetMs ?? SLICE_MS.storeReads),
       scans: new ScanLimiter(clock),
       onDirty: () => this.#flusher.onDirty(),
-      onSpansChanged: (shard) => this.#collectionGc.loadMarkers(shard),
+      onSpansChanged: (shard) => this.#pageGc.loadMarkers(shard),
       onCleared: (shard) => this.#clearedKeyGc.schedule(shard),
       createSplitChild: (child, salt) => this.#createSplitChild(child, salt),
       onSplit: (child, spans) => this.#onSplit(child, spans),
@@ -194,9 +197,9 @@ class StoreBackedState implements OpenedNodeState {
       tasks: this.#tasks,
       sliceRecords: options.gcBatchSize,
     };
-    this.#collectionGc = new CollectionGc(this.#gc, () => this.#reclaimer.maybeCompact());
+    this.#pageGc = new PageGc(this.#gc, () => this.#reclaimer.maybeCompact());
     this.#clearedKeyGc = new ClearedKeyGc(this.#gc);
-    this.#reclaimer = new Reclaimer(this.#gc, readers, this.#collectionGc);
+    this.#reclaimer = new Reclaimer(this.#gc, readers, this.#pageGc);
     this.#spanGc = new SpanGc(this.#gc, this.#reclaimer);
   }
 
@@ -370,9 +373,9 @@ class StoreBackedState implements OpenedNodeState {
         0,
       ),
       flushingBytes: this.#context.overlay.flushingBytes,
-      elementCacheBytes: this.#context.elementCache.bytes,
+      pageCacheBytes: this.#context.pages.cachedBytes,
       metaCacheEntries: this.#context.metaCache.size,
-      pendingGcMarkers: this.#collectionGc.size,
+      pendingGcMarkers: this.#pageGc.size,
     };
   }
 
@@ -388,7 +391,7 @@ class StoreBackedState implements OpenedNodeState {
   }
 
   #onFlushed(sealedShards: readonly SealedShard[]): void {
-    for (const { gcMarkers } of sealedShards) this.#collectionGc.add(gcMarkers);
+    for (const { gcMarkers } of sealedShards) this.#pageGc.add(gcMarkers);
     const groups = flushedPositions(sealedShards);
     for (const { group, ...position } of groups)
       this.#replicas.flushedPositions.set(group, position);
@@ -412,7 +415,7 @@ class StoreBackedState implements OpenedNodeState {
         shard.aux.trackStoredMetadata(record);
     }
     this.#replicas.register(shard);
-    this.#collectionGc.loadMarkers(shard);
+    this.#pageGc.loadMarkers(shard);
     this.#clearedKeyGc.schedule(shard);
   }
 
@@ -438,7 +441,7 @@ class StoreBackedState implements OpenedNodeState {
       return;
     }
     child.markChanged(0);
-    this.#collectionGc.loadMarkers(child);
+    this.#pageGc.loadMarkers(child);
     this.#clearedKeyGc.schedule(child);
   }
 }
@@ -475,8 +478,8 @@ export interface StoreStats {
   /** Number of dirty or pinned keys. */
   readonly recordsInMemory: number;
   readonly metaCacheEntries: number;
-  /** Generations of collections whose elements are still to be deleted. */
+  /** GC markers whose pages are still to be deleted. */
   readonly pendingGcMarkers: number;
   readonly flushingBytes: number;
-  readonly elementCacheBytes: number;
+  readonly pageCacheBytes: number;
 }

@@ -1,6 +1,6 @@
 /**
  * Implements `ShardState` for one replica. Owns the descriptor and connects the components that hold
- * keys, elements, auxiliary records and counters. Writes are synchronous and in memory; the next
+ * keys, pages, auxiliary records and counters. Writes are synchronous and in memory; the next
  * flush persists them atomically with the descriptor.
  */
 import { assert, must } from '../../common/assert.js';
@@ -16,14 +16,23 @@ import {
 } from '../../common/ids.js';
 import { putUint56, UINT56_BYTES } from '../../common/integers.js';
 import type { BucketRange, Descriptor, Span } from '../../common/shard/descriptor.js';
-import type { ShardAccess, StoreContext } from './context.js';
+import type { Page, PageRef, PageVersion } from '../tree/page.js';
+import type { TreeChange } from '../tree/tree.js';
+import {
+  reportCorruption,
+  type ShardAccess,
+  type StoreContext,
+  toCorruptionError,
+} from './context.js';
 import type { BucketCounters } from './counters.js';
-import { ShardElements } from './elements/element-store.js';
 import { mergeStateFields } from './encoding/descriptor.js';
+import { pageName } from './encoding/pages.js';
 import { ExpiryIndex } from './expiry-index.js';
 import { AuxOverlay } from './overlay/aux-overlay.js';
+import type { GcMarker } from './overlay/cached-records.js';
 import { KeyOverlay } from './overlay/key-overlay.js';
 import { Pins } from './overlay/pins.js';
+import { describeDamage, encodeMarker, type StoredTree } from './pages/page-store.js';
 import { Prefetcher } from './read/prefetcher.js';
 import { ReadValidator } from './read/read-validator.js';
 import { scanShard } from './scan/key-scan.js';
@@ -41,6 +50,7 @@ import type {
   ShardState,
   Table,
   TableRecord,
+  TreeRef,
 } from './types.js';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -49,6 +59,8 @@ const DESCRIPTOR_BYTES = 512;
 
 /** Adds the callbacks through which a shard reaches the node-wide components. */
 export interface ShardStoreContext extends StoreContext {
+  /** See `ShardState.pageBytes`. */
+  readonly pageBytes: number;
   /** Notifies the flusher of a change. */
   readonly onDirty: () => void;
   /** Called when the set of buckets owned by a shard changes. */
@@ -72,7 +84,7 @@ export class ShardStore implements ShardState, ShardAccess {
   readonly counters: BucketCounters;
   readonly aux: AuxOverlay;
   readonly expiryIndex: ExpiryIndex;
-  readonly elements: ShardElements;
+  readonly pageBytes: number;
   readonly clock: Clock;
   readonly prefetcher: Prefetcher;
   readonly pins = new Pins(this);
@@ -93,6 +105,8 @@ export class ShardStore implements ShardState, ShardAccess {
   prefixes: Uint32Array;
   /** Replicas merged in since the last flush began. The next flush deletes their descriptors. */
   mergedSources: GroupId[] = [];
+  /** GC markers created since the last flush began. */
+  gcMarkers: GcMarker[] = [];
 
   /** @param salt - A split child passes its parent's salt to inherit the cached key metadata. */
   constructor(
@@ -109,7 +123,7 @@ export class ShardStore implements ShardState, ShardAccess {
     this.unwritten = unwritten;
     this.aux = new AuxOverlay(context.overlay, counts);
     this.expiryIndex = new ExpiryIndex(this);
-    this.elements = new ShardElements(this, this.aux);
+    this.pageBytes = context.pageBytes;
     this.clock = context.clock;
     this.prefetcher = new Prefetcher(this);
     this.prefixes = prefixesByBucket(this.#current.spans);
@@ -199,14 +213,35 @@ export class ShardStore implements ShardState, ShardAccess {
     this.pins.advanceEpoch(after);
   }
 
-  putKey(ref: KeyRef, input: NewKeyRecord, elementsMoved = false): KeyMeta {
+  putKey(ref: KeyRef, input: NewKeyRecord, treeMoved = false): KeyMeta {
     this.#assertAlive();
-    return this.keys.put(ref, input, elementsMoved);
+    return this.keys.put(ref, input, treeMoved);
   }
 
-  deleteKey(ref: KeyRef, revision: Revision, elementsMoved = false): void {
+  deleteKey(ref: KeyRef, revision: Revision, treeMoved = false): void {
     this.#assertAlive();
-    this.keys.delete(ref, revision, elementsMoved);
+    this.keys.delete(ref, revision, treeMoved);
+  }
+
+  readPage(tree: TreeRef, version: PageVersion): Page {
+    const page = this.findPage(tree, version);
+    if (page !== null) return page;
+    throw reportCorruption(this.context, this.#current.shard, describeDamage(tree, version));
+  }
+
+  findPage(tree: TreeRef, version: PageVersion): Page | null {
+    try {
+      return this.context.pages.find(this.#storedTree(tree), version);
+    } catch (error) {
+      throw toCorruptionError(this, error);
+    }
+  }
+
+  writePages(tree: TreeRef, change: TreeChange): void {
+    this.#assertAlive();
+    if (change.pages.size > 0)
+      this.markChanged(this.context.pages.write(this.#storedTree(tree), change));
+    if (change.unlinked.length > 0) this.unlinkPages(tree, change.unlinked);
   }
 
   clearDatabase(database: number | null, revision: Revision, buckets = this.#current.range): void {
@@ -288,6 +323,23 @@ export class ShardStore implements ShardState, ShardAccess {
     this.context.onDirty();
   }
 
+  /** Schedules the deletion of subtrees that no root or page refers to any longer. */
+  unlinkPages(tree: TreeRef, subtrees: readonly PageRef[]): void {
+    const stored = this.#storedTree(tree);
+    const { garbage, bytes } = this.context.pages.discard(stored, subtrees);
+    if (garbage[0] !== undefined) {
+      const { storagePrefix, bucket } = stored;
+      const name = pageName(tree.id, garbage[0].id);
+      this.aux.put('gcMarkers', bucket, name, encodeMarker(garbage), true);
+      this.gcMarkers.push({ storagePrefix, bucket, name });
+    }
+    this.markChanged(bytes);
+  }
+
+  #storedTree({ bucket, id }: TreeRef): StoredTree {
+    return { storagePrefix: this.prefixForBucket(bucket), bucket, id };
+  }
+
   #assertAlive(): void {
     assert(!this.detached, 'cannot write to a replica that was replaced or dropped');
   }
@@ -305,7 +357,11 @@ function transferBuckets(from: ShardStore, to: ShardStore | null, firstBucket: n
   to?.readValidator.inheritFrom(from.readValidator);
   from.keys.transferTo(to?.keys ?? null, firstBucket);
   from.aux.transferTo(to?.aux ?? null, firstBucket);
-  from.elements.transferTo(to?.elements ?? null, firstBucket);
+  if (to !== null)
+    to.gcMarkers = to.gcMarkers.concat(
+      from.gcMarkers.filter(({ bucket }) => bucket >= firstBucket),
+    );
+  from.gcMarkers = from.gcMarkers.filter(({ bucket }) => bucket < firstBucket);
   from.expiryIndex.transferTo(to?.expiryIndex ?? null, firstBucket);
   from.counters.transferTo(to?.counters ?? null, firstBucket);
 }

@@ -11,12 +11,13 @@ import type {
   Term,
 } from '../../common/ids.js';
 import type { BucketRange, Descriptor } from '../../common/shard/descriptor.js';
-import type { NameRange } from '../../common/sorted-map.js';
+import type { Element, Page, PageVersion, TreeRoot } from '../tree/page.js';
+import type { TreeChange } from '../tree/tree.js';
 
 /** The tables within a bucket. */
 export type Table =
   | 'gcMarkers'
-  | 'elements'
+  | 'pages'
   | 'keys'
   | 'history'
   | 'locks'
@@ -31,14 +32,32 @@ export interface KeyMeta {
   readonly revision: Revision;
   readonly created: Revision;
   readonly expiresAt: EpochMs | null;
-  /** Element generation of a collection; 0 for strings. */
-  readonly generation: number;
   /** Bytes of the value. */
   readonly size: number;
   /** CRC-32 of the record. A bucket's digest is the sum of these. */
   readonly crc: number;
-  /** Null for strings. */
-  readonly stats: CollectionStats | null;
+  /** Set for a collection or a chunked string. The value is then that of `encodeTreeValue`. */
+  readonly tree: TreeStats | null;
+}
+
+/** What is known about a key's tree without reading its root. */
+export interface TreeStats {
+  /** See `newTreeId`. A rename within the bucket keeps it. */
+  readonly id: ByteKey;
+  /** Approximate size of the root and all pages. */
+  readonly bytes: number;
+  /** Lower bound on the elements' expiry times, or null if none expires. */
+  readonly nextElementExpiry: EpochMs | null;
+  /** The length of a chunked string, or null for a collection. */
+  readonly stringLength: number | null;
+  /** False if the whole tree is certain to be in the key's record. */
+  readonly hasPages: boolean;
+}
+
+/** Identifies a tree within a cluster. */
+export interface TreeRef {
+  readonly bucket: number;
+  readonly id: ByteKey;
 }
 
 export interface KeyRecord extends KeyMeta {
@@ -46,9 +65,8 @@ export interface KeyRecord extends KeyMeta {
 }
 
 /** Input to `putKey`. The store computes the size and CRC. */
-export interface NewKeyRecord extends Omit<KeyRecord, 'size' | 'crc' | 'stats'> {
-  /** Required for a collection. The scrubber checks them against the stored elements. */
-  readonly stats?: CollectionStats | null;
+export interface NewKeyRecord extends Omit<KeyRecord, 'size' | 'crc' | 'tree'> {
+  readonly tree?: TreeStats | null;
 }
 
 /** Identifies a key, along with the bucket that its hash slot maps to. */
@@ -66,62 +84,14 @@ export interface PrefetchRequest extends KeyRef {
   readonly previous?: Cached<KeyMeta>;
 }
 
-/** Identifies a collection's elements by the key and revision that it was created with. */
-export interface CollectionRef extends KeyRef {
-  readonly generation: number;
-  /** Unique within a shard. */
-  readonly id: string;
-}
-
-export interface ElementWrite {
-  readonly name: ByteKey;
-  /** Null deletes the element. */
-  readonly value: Uint8Array | null;
-  /** The element did not exist, so deleting it before the next flush leaves no tombstone. */
-  readonly isNew: boolean;
-}
-
-/** A replica's collection elements. Reads throw `CORRUPT` if a record fails verification. */
-export interface ElementStore {
-  /** Applies writes without reading. The key must be put, with new stats, in the same log entry. */
-  write(ref: CollectionRef, writes: readonly ElementWrite[], isNewCollection: boolean): void;
-  /** Looks an element up in memory. */
-  peek(ref: CollectionRef, name: ByteKey): Cached<Uint8Array>;
-  /** Reads and caches an element for which `peek` returned undefined. Blocks the event loop. */
-  read(ref: CollectionRef, name: ByteKey): Uint8Array | null;
-  /**
-   * Iterates over a range as far as it is cached.
-   *
-   * @param onMiss - Called on reaching the uncached rest, with the number of elements yielded.
-   */
-  range(
-    ref: CollectionRef,
-    range: NameRange,
-    onMiss: (rest: NameRange, yielded: number) => void,
-  ): Iterable<{ readonly name: ByteKey; readonly value: Uint8Array }>;
-  /**
-   * Caches about `count` elements from the start of a range. The collection must be pinned.
-   *
-   * @returns The memory used, in bytes.
-   * @throws {RkvError} `OVERLOADED` or `TIMEOUT` if too many reads are queued.
-   */
-  load(
-    ref: CollectionRef,
-    range: NameRange,
-    count: number,
-    deadline: MonoMs | null,
-  ): Promise<number>;
-  /** Keeps the collection's cached elements in memory until the returned function is called. */
-  pin(ref: CollectionRef): () => void;
-}
-
 /** Result of an in-memory lookup: undefined if not loaded, null if known not to exist. */
 export type Cached<T> = T | null | undefined;
 
 /** One replica's data: an in-memory overlay on top of the store. */
 export interface ShardState {
   readonly descriptor: Descriptor;
-  readonly elements: ElementStore;
+  /** The leaf size that this node chooses for new trees, in bytes. */
+  readonly pageBytes: number;
   readonly clock: Clock;
   /** True once the replica is dropped, merged away or replaced by a snapshot. */
   readonly detached: boolean;
@@ -180,11 +150,23 @@ export interface ShardState {
 
   /**
    * `putKey` and `deleteKey` require the key's metadata to be loaded. They maintain the digest,
-   * counters and expiry index. The elements of a collection that the key no longer refers to are
-   * garbage-collected, unless `elementsMoved` says that another key has taken them.
+   * counters and expiry index. A tree that the key no longer refers to is garbage-collected, unless
+   * `treeMoved` says that another key has taken it.
    */
-  putKey(ref: KeyRef, keyRecord: NewKeyRecord, elementsMoved?: boolean): KeyMeta;
-  deleteKey(ref: KeyRef, revision: Revision, elementsMoved?: boolean): void;
+  putKey(ref: KeyRef, keyRecord: NewKeyRecord, treeMoved?: boolean): KeyMeta;
+  deleteKey(ref: KeyRef, revision: Revision, treeMoved?: boolean): void;
+
+  /**
+   * Reads a page of a tree's applied state. Blocks the event loop on a cache miss.
+   *
+   * @throws {RkvError} `CORRUPT` if the page is damaged or missing, or has another version.
+   */
+  readPage(tree: TreeRef, page: PageVersion): Page;
+  /** Like `readPage`, for a state that this replica may be behind or ahead of. Null if it is. */
+  findPage(tree: TreeRef, page: PageVersion): Page | null;
+  /** Applies a change to a tree's pages. Its root must be put in the same log entry. */
+  writePages(tree: TreeRef, change: TreeChange): void;
+
   /** Revision of the last key removal in a bucket and database, or 0 if there was none. */
   lastDeletionRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number;
   /**
@@ -270,6 +252,7 @@ export interface ScanPage {
   readonly items: readonly {
     readonly key: Uint8Array;
     readonly meta: KeyMeta;
+    /** Null for a keys-only scan, a collection, or a string beyond `MAX_VALUE_BYTES`. */
     readonly value: Uint8Array | null;
   }[];
   readonly done: boolean;
@@ -325,25 +308,6 @@ export interface NodeStateHooks {
   onCorrupt(group: GroupId, reason: string): void;
 }
 
-/** Totals over a collection's elements, computed by the leader. */
-export interface CollectionStats {
-  readonly records: number;
-  /** Total size of element names and payloads. */
-  readonly bytes: number;
-  /** Sum of the elements' CRCs modulo 2^52. */
-  readonly digest: number;
-  /** Lower bound on the elements' expiry times, or null if none expires. */
-  readonly nextElementExpiry: EpochMs | null;
-  /** Set after a rename: the key under which the elements are still stored. */
-  readonly origin?: OriginKey;
-}
-
-/** The key that a renamed collection was created under. Always in the same bucket. */
-export interface OriginKey {
-  readonly database: number;
-  readonly key: ByteKey;
-}
-
 /** Sent after the last chunk so that the receiver can verify the snapshot. */
 export interface SnapshotSummary {
   readonly chunks: number;
@@ -373,8 +337,9 @@ export interface IncomingSnapshot {
 
 export interface StoredKey extends KeyRef {
   readonly meta: KeyMeta;
-  /** The string or the collection's header. */
+  /** The string, or the header if the key has a tree. */
   readonly value: Uint8Array;
+  readonly root: TreeRoot | null;
 }
 
 /**
@@ -383,9 +348,6 @@ export interface StoredKey extends KeyRef {
  */
 export interface KeyView {
   keys(group: GroupId, bucket: number): AsyncIterable<readonly StoredKey[]>;
-  elements(
-    group: GroupId,
-    key: StoredKey,
-  ): AsyncIterable<readonly { readonly name: ByteKey; readonly value: Uint8Array }[]>;
+  elements(group: GroupId, key: StoredKey): AsyncIterable<readonly Element[]>;
   close(): Promise<void>;
 }

@@ -4,26 +4,35 @@
  * records.
  */
 
-import { DIGEST_MODULUS, digestMinus, digestPlus } from '../../common/integers.js';
+import { MalformedRecord } from '../../common/byte-codec.js';
+import type { ByteKey } from '../../common/bytes.js';
+import { DIGEST_MODULUS, digestPlus, mix32 } from '../../common/integers.js';
 import type { BucketRange } from '../../common/shard/descriptor.js';
+import {
+  decodePage,
+  decodeTreeValue,
+  type Page,
+  type PageVersion,
+  references,
+  type Summary,
+  summarize,
+} from '../tree/page.js';
 import { BucketCounters } from './counters.js';
-import { elementNameOffset } from './encoding/elements.js';
 import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
   decodeExpiryKey,
   TABLE_CODES,
-  TABLE_PREFIX_BYTES,
   tableOfKey,
 } from './encoding/keys.js';
+import { decodePageKey } from './encoding/pages.js';
 import {
-  checkedCrc,
   crcOfStored,
   decodeKeyMeta,
+  decodeRecord,
   earliestExpiry,
-  recordLength,
+  keyRecordValue,
   totalBytes,
-  totalDigest,
 } from './encoding/records.js';
 
 const KNOWN_TABLES: ReadonlySet<number> = new Set(Object.values(TABLE_CODES));
@@ -37,39 +46,49 @@ export class RecordVerifier {
   /** Expiring keys minus expiry index records. The count and the sum must both end at zero. */
   #expiryRecords = 0;
   #expirySum = 0;
-  /** Live elements minus the totals in their collections' stats. All three must end at zero. */
-  #elementRecords = 0;
-  #elementBytes = 0;
-  #elementSum = 0;
-  /** Generations in the current bucket that have a GC marker. Markers sort before elements. */
-  readonly #garbageGenerations = new Set<string>();
-  #bucket = -1;
+  /**
+   * References to pages minus pages. Each page has exactly one reference, from a root, another page or
+   * a GC marker, so the count and the sum of their hashes must both end at zero.
+   */
+  #pageCount = 0;
+  #pageSum = 0;
 
   /**
    * Adds the next record in key order. Returns a description of the problem, or null if it is
    * valid.
    */
   add(key: Buffer, stored: Buffer): string | null {
+    try {
+      return this.#add(key, stored);
+    } catch (error) {
+      if (error instanceof MalformedRecord) return `${error.message} in bucket ${bucketOfKey(key)}`;
+      throw error;
+    }
+  }
+
+  #add(key: Buffer, stored: Buffer): string | null {
     const bucket = bucketOfKey(key);
     const table = tableOfKey(key);
     this.records++;
     this.bytes += key.length + stored.length;
-    if (bucket !== this.#bucket) {
-      this.#bucket = bucket;
-      this.#garbageGenerations.clear();
-    }
     if (!KNOWN_TABLES.has(table)) return `record in bucket ${bucket} belongs to an unknown table`;
     if (table === TABLE_CODES.keys) return this.#addKeyRecord(bucket, key, stored);
-    if (checkedCrc(key, stored) === null) {
+    const payload = decodeRecord(key, stored);
+    if (payload === null) {
       return `checksum mismatch in table ${String.fromCharCode(table)} of bucket ${bucket}`;
     }
     const crc = crcOfStored(stored);
     this.digest = digestPlus(this.digest, crc);
     if (table === TABLE_CODES.clusterMetadata) this.counts.addDigest(bucket, crc);
     if (table === TABLE_CODES.expiryIndex) this.#addExpiry(-1, decodeExpiryKey(key).expiresAt);
-    if (table === TABLE_CODES.gcMarkers)
-      this.#garbageGenerations.add(key.toString('latin1', TABLE_PREFIX_BYTES));
-    return table === TABLE_CODES.elements ? this.#addElement(key, stored, crc) : null;
+    if (table === TABLE_CODES.pages || table === TABLE_CODES.gcMarkers) {
+      const { treeId, pageId: id } = decodePageKey(key);
+      const page = decodePage(payload);
+      this.#addReferences(treeId, page);
+      if (table === TABLE_CODES.pages)
+        this.#addPage(-1, treeId, { id, version: page.version, ...summarize(page) });
+    }
+    return null;
   }
 
   /**
@@ -84,12 +103,8 @@ export class RecordVerifier {
         `${Math.abs(this.#expiryRecords)})`
       );
     }
-    if (this.#elementRecords !== 0 || this.#elementBytes !== 0 || this.#elementSum !== 0) {
-      return (
-        "elements do not match their collections' stats (count differs by " +
-        `${Math.abs(this.#elementRecords)})`
-      );
-    }
+    if (this.#pageCount !== 0 || this.#pageSum !== 0)
+      return `pages do not match their references (count differs by ${Math.abs(this.#pageCount)})`;
     return null;
   }
 
@@ -100,28 +115,24 @@ export class RecordVerifier {
     const keyBytes = key.length - DATA_KEY_HEADER_BYTES;
     const database = key[DATA_KEY_HEADER_BYTES - 1] as number;
     const expires = meta.expiresAt !== null;
-    this.counts.add(bucket, database, keyBytes + totalBytes(meta), totalDigest(meta), expires);
+    this.counts.add(bucket, database, keyBytes + totalBytes(meta), meta.crc, expires);
     const expiresAt = earliestExpiry(meta);
     if (expiresAt !== null) this.#addExpiry(1, expiresAt);
-    if (meta.stats !== null) {
-      this.#elementRecords -= meta.stats.records;
-      this.#elementBytes -= meta.stats.bytes;
-      this.#elementSum = digestMinus(this.#elementSum, meta.stats.digest);
-    }
+    if (meta.tree?.hasPages)
+      this.#addReferences(meta.tree.id, decodeTreeValue(keyRecordValue(stored)).root.page);
     return null;
   }
 
-  #addElement(key: Buffer, stored: Buffer, crc: number): string | null {
-    const start = elementNameOffset(key);
-    if (start < 0) return `malformed element key in bucket ${this.#bucket}`;
-    const isGarbage =
-      this.#garbageGenerations.size > 0 &&
-      this.#garbageGenerations.has(key.toString('latin1', TABLE_PREFIX_BYTES, start));
-    if (isGarbage) return null;
-    this.#elementRecords++;
-    this.#elementBytes += key.length - start + stored.length - recordLength(0);
-    this.#elementSum = digestPlus(this.#elementSum, crc);
-    return null;
+  #addReferences(treeId: ByteKey, page: Page): void {
+    for (const ref of references(page)) this.#addPage(1, treeId, ref);
+  }
+
+  #addPage(sign: 1 | -1, treeId: ByteKey, page: PageVersion & Summary): void {
+    let hash = page.checksum;
+    for (const field of [page.id, page.version, page.count, page.bytes]) hash = mix32(hash ^ field);
+    for (let i = 0; i < treeId.length; i++) hash = mix32(hash ^ treeId.charCodeAt(i));
+    this.#pageCount += sign;
+    this.#pageSum = (this.#pageSum + sign * hash) | 0;
   }
 
   #addExpiry(sign: 1 | -1, expiresAt: number): void {

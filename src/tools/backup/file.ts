@@ -13,7 +13,7 @@ import { createOutputFile, fileError } from '../output-file.js';
 
 const MAGIC = Buffer.from('rkv.backup\n');
 /** Also covers the encoding of each type's header and elements, which chunks carry as stored. */
-const FORMAT_VERSION = 1;
+const FORMAT_VERSION = 2;
 const LENGTH_BYTES = 4;
 /** Compression can expand data slightly. */
 const MAX_FRAME_BYTES = 2 * MAX_CHUNK_BYTES;

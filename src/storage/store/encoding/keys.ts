@@ -11,7 +11,7 @@ import type { Table } from '../types.js';
 /** Table codes are ASCII letters, to keep key dumps readable. See `Table`. */
 export const TABLE_CODES = {
   gcMarkers: 0x62,
-  elements: 0x63,
+  pages: 0x63,
   keys: 0x64,
   history: 0x68,
   locks: 0x6c,

@@ -8,49 +8,43 @@
  */
 import { Arena } from '../../../common/arena.js';
 import { assert } from '../../../common/assert.js';
-import { asBuffer } from '../../../common/bytes.js';
+import { asBuffer, putLatin1 } from '../../../common/bytes.js';
 import { crc32 } from '../../../common/checksum.js';
 import type { EpochMs, Revision, StoragePrefix } from '../../../common/ids.js';
 import {
-  DIGEST_MODULUS,
-  digestPlus,
   getUint32,
   getUint56,
   putUint32,
   putUint56,
   UINT56_BYTES,
 } from '../../../common/integers.js';
-import type {
-  CollectionStats,
-  KeyMeta,
-  KeyRecord,
-  KeyRef,
-  NewKeyRecord,
-  OriginKey,
-} from '../types.js';
+import type { KeyMeta, KeyRecord, KeyRef, NewKeyRecord, TreeStats } from '../types.js';
 import { DATA_KEY_HEADER_BYTES, putDataKey, STORAGE_PREFIX_BYTES } from './keys.js';
+import { TREE_ID_BYTES } from './pages.js';
 
 export const RECORD_VERSION = 1;
-/** Version of a key record that includes `CollectionStats.origin`. */
-const ORIGIN_VERSION = 2;
+/** Version of a key record that includes `TreeStats`. */
+const TREE_VERSION = 2;
 
 /** Records live from apply until flush, so those in one arena chunk are freed together. */
 const arena = new Arena(64 * 1024);
 
-/** version, type, flags, then revision, created, expiry and generation of 7 bytes each */
-export const KEY_META_BYTES = 3 + 4 * UINT56_BYTES;
+/** version, type, flags, then revision, created and expiry of 7 bytes each */
+export const KEY_META_BYTES = 3 + 3 * UINT56_BYTES;
 export const CRC_BYTES = 4;
 
 const REVISION_AT = 3;
 const CREATED_AT = REVISION_AT + UINT56_BYTES;
 const EXPIRY_AT = CREATED_AT + UINT56_BYTES;
-const GENERATION_AT = EXPIRY_AT + UINT56_BYTES;
-/** Precedes a collection's value: count, bytes, digest and next expiry of 7 bytes each. */
-export const STATS_BYTES = 4 * UINT56_BYTES;
-/** Follows the stats and precedes the origin key: database u8, key length u16. */
-const ORIGIN_BYTES = 3;
-/** One above the largest safe integer. */
-const NO_EXPIRY = 2 ** 53;
+/** One above the largest safe integer. Stands for null. */
+const ABSENT = 2 ** 53;
+
+/** Offsets within the tree stats, which precede the value. */
+const TREE_BYTES_AT = TREE_ID_BYTES;
+const ELEMENT_EXPIRY_AT = TREE_BYTES_AT + UINT56_BYTES;
+const STRING_LENGTH_AT = ELEMENT_EXPIRY_AT + UINT56_BYTES;
+const HAS_PAGES_AT = STRING_LENGTH_AT + UINT56_BYTES;
+export const TREE_STATS_BYTES = HAS_PAGES_AT + 1;
 
 /** A key record as held in the overlay. */
 export interface EncodedKeyRecord {
@@ -61,88 +55,61 @@ export interface EncodedKeyRecord {
 
 export const dataKeyLength = (keyLength: number): number => DATA_KEY_HEADER_BYTES + keyLength;
 
-/** A key's contribution to its bucket's digest, including its elements. */
-export const totalDigest = ({ crc, stats }: KeyMeta): number =>
-  stats === null ? crc : digestPlus(stats.digest, crc);
-export const totalBytes = ({ size, stats }: KeyMeta): number =>
-  stats === null ? size : size + stats.bytes;
+/** The size of a key's data, including any pages. */
+export const totalBytes = ({ size, tree }: KeyMeta): number => (tree === null ? size : tree.bytes);
 
 /** The earliest time at which the key or one of its elements may expire, or null. */
 export function earliestExpiry(meta: KeyMeta | null): EpochMs | null {
   if (meta === null) return null;
-  const nextElementExpiry = meta.stats === null ? null : meta.stats.nextElementExpiry;
+  const nextElementExpiry = meta.tree === null ? null : meta.tree.nextElementExpiry;
   if (nextElementExpiry === null || meta.expiresAt === null)
     return nextElementExpiry ?? meta.expiresAt;
   return nextElementExpiry < meta.expiresAt ? nextElementExpiry : meta.expiresAt;
 }
 
-/** Encoded size of the stats, including any origin key. */
-export const statsLength = ({ origin }: CollectionStats): number =>
-  STATS_BYTES + (origin === undefined ? 0 : ORIGIN_BYTES + origin.key.length);
-
-function putStats(to: Buffer, offset: number, stats: CollectionStats): void {
-  putUint56(to, offset, stats.records);
-  putUint56(to, offset + UINT56_BYTES, stats.bytes);
-  putUint56(to, offset + 2 * UINT56_BYTES, stats.digest);
-  putUint56(to, offset + 3 * UINT56_BYTES, stats.nextElementExpiry ?? NO_EXPIRY);
-  const { origin } = stats;
-  if (origin === undefined) return;
-  to[offset + STATS_BYTES] = origin.database;
-  to.writeUInt16BE(origin.key.length, offset + STATS_BYTES + 1);
-  to.write(origin.key, offset + STATS_BYTES + ORIGIN_BYTES, 'latin1');
+function putTreeStats(to: Buffer, offset: number, tree: TreeStats): void {
+  putLatin1(to, offset, tree.id);
+  putUint56(to, offset + TREE_BYTES_AT, tree.bytes);
+  putUint56(to, offset + ELEMENT_EXPIRY_AT, tree.nextElementExpiry ?? ABSENT);
+  putUint56(to, offset + STRING_LENGTH_AT, tree.stringLength ?? ABSENT);
+  to[offset + HAS_PAGES_AT] = Number(tree.hasPages);
 }
 
-/** Encoded size of a stored record's origin key, or 0 if it has none. */
-const originLength = (stored: Buffer): number =>
-  stored[0] === ORIGIN_VERSION
-    ? ORIGIN_BYTES + stored.readUInt16BE(KEY_META_BYTES + STATS_BYTES + 1)
-    : 0;
-
-function getOrigin(stored: Buffer): OriginKey {
-  const offset = KEY_META_BYTES + STATS_BYTES;
-  const key = stored.toString('latin1', offset + ORIGIN_BYTES, offset + originLength(stored));
-  return { database: stored[offset] as number, key };
+function getOptional<T extends number>(stored: Uint8Array, offset: number): T | null {
+  const number = getUint56(stored, offset);
+  return number === ABSENT ? null : (number as T);
 }
 
-/** Returns null if the stats are malformed. */
-function getStats(stored: Buffer): CollectionStats | null {
-  const offset = KEY_META_BYTES;
-  const hasNoOrigin = stored[0] === RECORD_VERSION;
-  if (stored.length < offset + STATS_BYTES + (hasNoOrigin ? 0 : ORIGIN_BYTES) + CRC_BYTES)
-    return null;
-  const nextElementExpiry = getUint56(stored, offset + 3 * UINT56_BYTES);
-  const stats: CollectionStats = {
-    records: getUint56(stored, offset),
-    bytes: getUint56(stored, offset + UINT56_BYTES),
-    digest: getUint56(stored, offset + 2 * UINT56_BYTES),
-    nextElementExpiry: nextElementExpiry === NO_EXPIRY ? null : (nextElementExpiry as EpochMs),
-    ...(hasNoOrigin ? {} : { origin: getOrigin(stored) }),
-  };
-  if (stats.digest >= DIGEST_MODULUS || nextElementExpiry > NO_EXPIRY) return null;
-  return Number.isSafeInteger(stats.records) && Number.isSafeInteger(stats.bytes) ? stats : null;
-}
+const getTreeStats = (stored: Buffer, offset: number): TreeStats => ({
+  id: stored.toString('latin1', offset, offset + TREE_ID_BYTES),
+  bytes: getUint56(stored, offset + TREE_BYTES_AT),
+  nextElementExpiry: getOptional<EpochMs>(stored, offset + ELEMENT_EXPIRY_AT),
+  stringLength: getOptional(stored, offset + STRING_LENGTH_AT),
+  hasPages: stored[offset + HAS_PAGES_AT] === 1,
+});
 
-/** Encodes a key record, copying the value. Pass `stats` exactly when the key is a collection. */
+const valueOffset = (hasTree: boolean): number =>
+  hasTree ? KEY_META_BYTES + TREE_STATS_BYTES : KEY_META_BYTES;
+
+/** Encodes a key record, copying the value. */
 export function encodeKeyRecord(
   storagePrefix: StoragePrefix,
   ref: KeyRef,
   input: NewKeyRecord,
-  stats: CollectionStats | null = null,
 ): EncodedKeyRecord {
   const keyLength = dataKeyLength(ref.key.length);
-  const { value } = input;
-  const size = value.length + (stats === null ? 0 : statsLength(stats));
-  const record = arena.allocate(keyLength + KEY_META_BYTES + size + CRC_BYTES);
+  const { value, tree = null } = input;
+  const valueAt = keyLength + valueOffset(tree !== null);
+  const record = arena.allocate(valueAt + value.length + CRC_BYTES);
   putDataKey(record, storagePrefix, ref.bucket, ref.database, ref.key);
-  record[keyLength] = stats?.origin === undefined ? RECORD_VERSION : ORIGIN_VERSION;
+  record[keyLength] = tree === null ? RECORD_VERSION : TREE_VERSION;
   record[keyLength + 1] = input.type;
   record[keyLength + 2] = input.flags;
   putUint56(record, keyLength + REVISION_AT, input.revision);
   putUint56(record, keyLength + CREATED_AT, input.created);
-  putUint56(record, keyLength + EXPIRY_AT, input.expiresAt ?? NO_EXPIRY);
-  putUint56(record, keyLength + GENERATION_AT, input.generation);
-  if (stats !== null) putStats(record, keyLength + KEY_META_BYTES, stats);
-  record.set(value, keyLength + KEY_META_BYTES + size - value.length);
+  putUint56(record, keyLength + EXPIRY_AT, input.expiresAt ?? ABSENT);
+  if (tree !== null) putTreeStats(record, keyLength + KEY_META_BYTES, tree);
+  record.set(value, valueAt);
   const end = record.length - CRC_BYTES;
   const crc = crc32(record.subarray(STORAGE_PREFIX_BYTES, end));
   putUint32(record, end, crc);
@@ -154,27 +121,21 @@ export function encodeKeyRecord(
       revision: input.revision,
       created: input.created,
       expiresAt: input.expiresAt,
-      generation: input.generation,
-      size,
+      size: value.length,
       crc,
-      stats,
+      tree,
     },
   };
 }
 
 export function toKeyRecord(meta: KeyMeta, value: Uint8Array): KeyRecord {
-  const { type, flags, revision, created, expiresAt, generation, size, crc, stats } = meta;
-  return { type, flags, revision, created, expiresAt, generation, size, crc, stats, value };
+  const { type, flags, revision, created, expiresAt, size, crc, tree } = meta;
+  return { type, flags, revision, created, expiresAt, size, crc, tree, value };
 }
 
-/** Extracts the value, without metadata or collection stats. */
-export function keyRecordValue(stored: Buffer): Buffer {
-  const isString = getUint56(stored, GENERATION_AT) === 0;
-  return stored.subarray(
-    isString ? KEY_META_BYTES : KEY_META_BYTES + STATS_BYTES + originLength(stored),
-    stored.length - CRC_BYTES,
-  );
-}
+/** Extracts the value, without metadata or tree stats. */
+export const keyRecordValue = (stored: Buffer): Buffer =>
+  stored.subarray(valueOffset(stored[0] === TREE_VERSION), stored.length - CRC_BYTES);
 
 /** Returns the record's CRC, or null on a mismatch. */
 export function checkedCrc(key: Uint8Array, value: Uint8Array): number | null {
@@ -187,30 +148,22 @@ export function checkedCrc(key: Uint8Array, value: Uint8Array): number | null {
 
 /** Returns null if the CRC, the version or a numeric field is invalid. */
 export function decodeKeyMeta(key: Uint8Array, stored: Uint8Array): KeyMeta | null {
-  if (stored.length < KEY_META_BYTES + CRC_BYTES) return null;
-  if (stored[0] !== RECORD_VERSION && stored[0] !== ORIGIN_VERSION) return null;
+  const hasTree = stored[0] === TREE_VERSION;
+  const size = stored.length - valueOffset(hasTree) - CRC_BYTES;
+  if (size < 0 || (!hasTree && stored[0] !== RECORD_VERSION)) return null;
   const crc = checkedCrc(key, stored);
   if (crc === null) return null;
-  const expiresAt = getUint56(stored, EXPIRY_AT);
-  const generation = getUint56(stored, GENERATION_AT);
-  const size = stored.length - KEY_META_BYTES - CRC_BYTES;
-  let stats: CollectionStats | null = null;
-  if (generation !== 0) {
-    stats = getStats(asBuffer(stored));
-    if (stats === null) return null;
-  }
   const meta: KeyMeta = {
     type: stored[1] as number,
     flags: stored[2] as number,
     revision: getUint56(stored, REVISION_AT) as Revision,
     created: getUint56(stored, CREATED_AT) as Revision,
-    expiresAt: expiresAt === NO_EXPIRY ? null : (expiresAt as EpochMs),
-    generation,
+    expiresAt: getOptional<EpochMs>(stored, EXPIRY_AT),
     size,
     crc,
-    stats,
+    tree: hasTree ? getTreeStats(asBuffer(stored), KEY_META_BYTES) : null,
   };
-  const numbers = [meta.revision, meta.created, meta.expiresAt ?? 0, meta.generation];
+  const numbers = [meta.revision, meta.created, meta.expiresAt ?? 0, totalBytes(meta)];
   return numbers.every(Number.isSafeInteger) ? meta : null;
 }
 

@@ -3,7 +3,7 @@
  *
  * Applying the command only records a revision watermark per bucket and database
  * (`BucketCounters.cleared`). This module deletes the stored keys at or below it through the
- * overlay, one slice per flush, which also removes their expiry records and elements. The watermark
+ * overlay, one slice per flush, which also removes their expiry records and pages. The watermark
  * is dropped last, so GC resumes after a crash.
  */
 
@@ -14,7 +14,7 @@ import type { GroupId } from '../../../common/ids.js';
 import { readFirstPage } from '../../engine/ordered-store.js';
 import { reportCorruption } from '../context.js';
 import { DATA_KEY_HEADER_BYTES, dataKey } from '../encoding/keys.js';
-import { decodeKeyMeta } from '../encoding/records.js';
+import { decodeKeyMeta, keyRecordValue } from '../encoding/records.js';
 import { CachedKey } from '../overlay/cached-records.js';
 import type { ShardStore } from '../shard-store.js';
 import type { GcContext } from './context.js';
@@ -144,6 +144,7 @@ export class ClearedKeyGc {
     if (!shard.counters.isCleared(bucket, database, meta.revision)) return;
     const cachedKey = new CachedKey(ref);
     cachedKey.initFromStore(meta);
+    cachedKey.value = keyRecordValue(asBuffer(stored));
     shard.keys.cache(cachedKey);
     shard.keys.deleteCleared(cachedKey);
   }

@@ -14,8 +14,8 @@ import { CRC_BYTES, KEY_META_BYTES } from '../encoding/records.js';
 import type { ReplicaRegistry } from '../replica-registry.js';
 import type { ShardStore } from '../shard-store.js';
 import { spansOverlap } from '../spans.js';
-import type { CollectionGc } from './collection-gc.js';
 import type { GcContext } from './context.js';
+import type { PageGc } from './page-gc.js';
 
 const MIB = 1024 * 1024;
 /** Smaller amounts are left to LevelDB's automatic compaction. */
@@ -42,7 +42,7 @@ interface Job {
 export class Reclaimer {
   readonly #context: GcContext;
   readonly #readers: ReaderTracker;
-  readonly #collectionGc: CollectionGc;
+  readonly #pageGc: PageGc;
   readonly #peaks = new WeakMap<ShardStore, PeakSize>();
   readonly #queue: Job[] = [];
   #running = false;
@@ -52,10 +52,10 @@ export class Reclaimer {
   #bloatCheckEnd = 0;
   diskLow = false;
 
-  constructor(context: GcContext, readers: ReaderTracker, collectionGc: CollectionGc) {
+  constructor(context: GcContext, readers: ReaderTracker, pageGc: PageGc) {
     this.#context = context;
     this.#readers = readers;
-    this.#collectionGc = collectionGc;
+    this.#pageGc = pageGc;
   }
 
   setDiskLow(low: boolean): void {
@@ -77,7 +77,7 @@ export class Reclaimer {
    * after deletes are written and when the last reader closes.
    */
   maybeCompact(): void {
-    if (this.#collectionGc.size > 0) return;
+    if (this.#pageGc.size > 0) return;
     this.#runNext();
     for (const shard of this.#context.replicas.shards.values()) {
       if (shard.counters.cleared.size > 0) continue;
@@ -105,14 +105,6 @@ export class Reclaimer {
       }
     }
     this.#queue.push({ ranges, flushed: false });
-    this.#runNext();
-  }
-
-  /** Queues compaction of a key range, unless it is already queued. */
-  compactRange(range: StoreRange): void {
-    const isSame = ({ gte }: StoreRange): boolean => Buffer.compare(gte, range.gte) === 0;
-    if (this.#queue.some(({ ranges }) => ranges.some(isSame))) return;
-    this.#queue.push({ ranges: [range], flushed: false });
     this.#runNext();
   }
 
@@ -160,7 +152,7 @@ export class Reclaimer {
   /** True if no GC is running and no reader is open. */
   #isIdle(): boolean {
     const { replicas, tasks } = this.#context;
-    if (tasks.stopped || this.#collectionGc.size > 0 || !this.#readers.isIdle) return false;
+    if (tasks.stopped || this.#pageGc.size > 0 || !this.#readers.isIdle) return false;
     for (const shard of replicas.shards.values()) if (shard.counters.cleared.size > 0) return false;
     return true;
   }

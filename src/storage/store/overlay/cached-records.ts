@@ -113,7 +113,7 @@ export class AuxRecord {
 /** `dirtyFlushNumber` of a record that was put and deleted between flushes. The flusher skips it. */
 export const CANCELED = -1;
 
-/** Identifies a collection generation to delete. `name` comes from `generationName`. */
+/** Identifies a record of table `gcMarkers`. `name` comes from `pageName`. */
 export interface GcMarker {
   readonly storagePrefix: StoragePrefix;
   readonly bucket: number;

@@ -20,11 +20,11 @@ import type { GroupId, LogIndex, StoragePrefix, Term } from '../../../common/ids
 import { forEachYielding, SLICE_MS } from '../../../common/steps.js';
 import type { BatchWriter, CountingBatch } from '../batch-writer.js';
 import type { Overlay, StoreContext } from '../context.js';
-import type { DirtyElement } from '../elements/open-collection.js';
 import { encodeDescriptor } from '../encoding/descriptor.js';
 import { dataKey, expiryKey, NODE_RECORDS } from '../encoding/keys.js';
 import { dataKeyLength, earliestExpiry, encodeRecord } from '../encoding/records.js';
 import { deleteReplica, putNodeRecord } from '../node-records.js';
+import { type DirtyPage, type PageStore, writePage } from '../pages/page-store.js';
 import type { ReplicaRegistry } from '../replica-registry.js';
 import type { ShardStore } from '../shard-store.js';
 import type { AuxRecord, CachedKey, GcMarker } from './cached-records.js';
@@ -35,7 +35,7 @@ interface FlusherOptions {
   readonly writeStallBytes: number;
 }
 
-type FlusherContext = Pick<StoreContext, 'clock' | 'hooks' | 'overlay'>;
+type FlusherContext = Pick<StoreContext, 'clock' | 'hooks' | 'overlay' | 'pages'>;
 
 const MIB = 1024 * 1024;
 
@@ -138,15 +138,24 @@ export class Flusher {
 
   async #run(): Promise<void> {
     let sealedShards: SealedShard[] = [];
+    let sealedPages: DirtyPage[] = [];
     let flush = 0;
+    const { clock, pages } = this.#context;
     await this.#writer.write(async (batch) => {
       flush = this.#overlay.nextFlush;
       sealedShards = this.#seal();
+      sealedPages = pages.seal(
+        ({ storagePrefix, bucket }) =>
+          this.#replicas.findOwner(storagePrefix, bucket) !== undefined,
+      );
       await this.#fill(sealedShards, flush, batch);
+      await forEachYielding(clock, SLICE_MS.storeWrites, sealedPages, batch, writePage);
     });
     for (const shard of this.#replicas.shards.values()) shard.readValidator.onWritten(flush);
     this.#onFlushed(sealedShards);
     await this.#release(sealedShards, flush);
+    await forEachYielding(clock, SLICE_MS.storeWrites, sealedPages, pages, releasePage);
+    pages.endFlush();
     this.#overlay.flushingBytes = 0;
     this.#finishRun();
   }
@@ -177,7 +186,6 @@ export class Flusher {
       const job = { shard, flush, batch, prefixes: sealed.prefixes };
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.keys, job, writeKey);
       await forEachYielding(clock, SLICE_MS.storeWrites, sealed.aux, job, writeAux);
-      await forEachYielding(clock, SLICE_MS.storeWrites, sealed.elements, job, writeElement);
       const group = shard.descriptor.shard;
       putNodeRecord(batch, NODE_RECORDS.replica, group, sealed.descriptor);
       if (sealed.counts !== null) putNodeRecord(batch, NODE_RECORDS.counts, group, sealed.counts);
@@ -187,11 +195,10 @@ export class Flusher {
 
   async #release(sealedShards: readonly SealedShard[], flush: number): Promise<void> {
     const { clock } = this.#context;
-    for (const { shard, prefixes, keys, aux, elements } of sealedShards) {
+    for (const { shard, prefixes, keys, aux } of sealedShards) {
       const job = { shard, flush, prefixes };
       await forEachYielding(clock, SLICE_MS.storeWrites, keys, job, releaseKey);
       await forEachYielding(clock, SLICE_MS.storeWrites, aux, job, releaseAux);
-      await forEachYielding(clock, SLICE_MS.storeWrites, elements, job, releaseElement);
       shard.keys.flushing = [];
     }
   }
@@ -227,14 +234,11 @@ function findOwner({ shard, prefixes }: ReleaseJob, bucket: number): ShardStore 
 const writeAux = ({ shard, flush, batch, prefixes }: WriteJob, item: AuxRecord): void => {
   shard.aux.writeTo(item, flush, prefixes[item.bucket] as StoragePrefix, batch);
 };
-function writeElement({ shard, flush, batch }: WriteJob, item: DirtyElement): void {
-  if (item.writeTo(batch, flush)) shard.context.tombstones.onTombstone(item.collection.prefix);
-}
 const releaseKey = (job: ReleaseJob, item: CachedKey): void =>
   findOwner(job, item.bucket).keys.release(item, job.flush);
 const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
   findOwner(job, item.bucket).aux.release(item, job.flush);
-const releaseElement = (job: ReleaseJob, item: DirtyElement): void => item.release(job.flush);
+const releasePage = (pages: PageStore, item: DirtyPage): void => pages.release(item);
 
 /** Writes a key's state as of the start of the flush, and updates the expiry index. */
 function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {
@@ -278,7 +282,6 @@ export interface SealedShard {
   readonly prefixes: Uint32Array;
   readonly keys: readonly CachedKey[];
   readonly aux: readonly AuxRecord[];
-  readonly elements: readonly DirtyElement[];
   /** GC markers that this flush makes durable. */
   readonly gcMarkers: readonly GcMarker[];
   readonly descriptor: Buffer;
@@ -306,7 +309,7 @@ function sealShard(shard: ShardStore): SealedShard {
     prefixes: shard.prefixes,
     keys: shard.keys.flushing,
     aux: shard.aux.seal(),
-    ...shard.elements.seal(),
+    gcMarkers: shard.gcMarkers.splice(0),
     descriptor: encodeDescriptor(descriptor),
     counts: writeCounts ? counters.encode() : null,
     mergedSources,

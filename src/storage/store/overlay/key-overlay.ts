@@ -5,18 +5,17 @@
 import { assert, must } from '../../../common/assert.js';
 import type { Revision } from '../../../common/ids.js';
 import { type BucketRange, contains } from '../../../common/shard/descriptor.js';
+import { decodeTreeValue, type PageRef, references } from '../../tree/page.js';
 import type { CachedKeys, ShardAccess } from '../context.js';
-import type { ShardElements } from '../elements/element-store.js';
-import { collectionRef } from '../encoding/elements.js';
 import {
   assertValidKeyRecord,
   earliestExpiry,
   encodeKeyRecord,
   totalBytes,
-  totalDigest,
 } from '../encoding/records.js';
 import type { ExpiryIndex } from '../expiry-index.js';
-import type { KeyMeta, KeyRef, NewKeyRecord } from '../types.js';
+import type { Prefetcher } from '../read/prefetcher.js';
+import type { KeyMeta, KeyRef, NewKeyRecord, TreeRef } from '../types.js';
 import { CachedKey, KeyMap } from './cached-records.js';
 import type { Pins } from './pins.js';
 
@@ -25,7 +24,8 @@ const KEY_OVERHEAD_BYTES = 200;
 interface KeyShard extends ShardAccess {
   readonly pins: Pins;
   readonly expiryIndex: ExpiryIndex;
-  readonly elements: ShardElements;
+  readonly prefetcher: Prefetcher;
+  unlinkPages(tree: TreeRef, subtrees: readonly PageRef[]): void;
 }
 
 export class KeyOverlay implements CachedKeys {
@@ -60,25 +60,19 @@ export class KeyOverlay implements CachedKeys {
   evict(cachedKey: CachedKey): void {
     if (!this.#map.delete(cachedKey)) return;
     assert(cachedKey.dirtyFlushNumber === 0, 'a dirty key must not be evicted');
-    if (this.#shard.detached || cachedKey.meta?.stats || !cachedKey.isWorthCaching) return;
+    if (this.#shard.detached || cachedKey.meta?.tree || !cachedKey.isWorthCaching) return;
     this.#shard.context.metaCache.put(this.salt, cachedKey, cachedKey.meta);
   }
 
-  put(ref: KeyRef, input: NewKeyRecord, elementsMoved = false): KeyMeta {
+  put(ref: KeyRef, input: NewKeyRecord, treeMoved = false): KeyMeta {
     assertValidKeyRecord(input);
     const cachedKey = this.#getForUpdate(ref);
-    const stats = input.stats ?? null;
-    const { meta, record } = encodeKeyRecord(
-      this.#shard.prefixForBucket(ref.bucket),
-      ref,
-      input,
-      stats,
-    );
+    const { meta, record } = encodeKeyRecord(this.#shard.prefixForBucket(ref.bucket), ref, input);
+    if (!treeMoved && cachedKey.meta?.tree?.id !== meta.tree?.id) this.#dropTree(cachedKey);
     const before = this.#beginKeyChange(cachedKey);
-    if (!elementsMoved) this.#dropElements(cachedKey, meta);
     const { bucket, database, key } = cachedKey;
     const bytes = key.length + totalBytes(meta);
-    this.#shard.counters.add(bucket, database, bytes, totalDigest(meta), meta.expiresAt !== null);
+    this.#shard.counters.add(bucket, database, bytes, meta.crc, meta.expiresAt !== null);
     cachedKey.meta = meta;
     cachedKey.record = record;
     cachedKey.value = null;
@@ -87,13 +81,13 @@ export class KeyOverlay implements CachedKeys {
     return meta;
   }
 
-  delete(ref: KeyRef, revision: Revision, elementsMoved = false): void {
+  delete(ref: KeyRef, revision: Revision, treeMoved = false): void {
     const cachedKey = this.#getForUpdate(ref);
     // WATCH must also notice a key that one transaction created and deleted.
     this.#shard.counters.markRemoved(cachedKey.bucket, cachedKey.database, revision);
     if (cachedKey.meta === null) return;
+    if (!treeMoved) this.#dropTree(cachedKey);
     const before = this.#beginKeyChange(cachedKey);
-    if (!elementsMoved) this.#dropElements(cachedKey, null);
     cachedKey.meta = null;
     cachedKey.record = null;
     cachedKey.value = null;
@@ -103,8 +97,8 @@ export class KeyOverlay implements CachedKeys {
 
   /** Deletes a stored key that FLUSHDB removed. The counters already exclude it. */
   deleteCleared(cachedKey: CachedKey): void {
+    this.#dropTree(cachedKey);
     if (cachedKey.beginChange(this.#shard.context.overlay.nextFlush)) this.dirty.push(cachedKey);
-    this.#dropElements(cachedKey, null);
     cachedKey.meta = null;
     cachedKey.record = null;
     cachedKey.value = null;
@@ -158,12 +152,13 @@ export class KeyOverlay implements CachedKeys {
     this.flushing = this.flushing.filter(stays);
   }
 
-  /** Marks the key's collection for GC, unless its next version still refers to it. */
-  #dropElements(cachedKey: CachedKey, next: KeyMeta | null): void {
-    if (!cachedKey.meta?.stats) return;
-    const collection = collectionRef(cachedKey, cachedKey.meta);
-    if (next === null || collectionRef(cachedKey, next).id !== collection.id)
-      this.#shard.elements.markForGc(collection);
+  /** Hands the pages of the key's tree, if it has any, to garbage collection. */
+  #dropTree(cachedKey: CachedKey): void {
+    const tree = cachedKey.meta?.tree;
+    if (!tree?.hasPages) return;
+    const { value } = must(this.#shard.prefetcher.readValue(cachedKey), 'the root of a tree');
+    const subtrees = references(decodeTreeValue(value).root.page);
+    this.#shard.unlinkPages({ bucket: cachedKey.bucket, id: tree.id }, subtrees);
   }
 
   #getForUpdate(ref: KeyRef): CachedKey {
@@ -189,13 +184,7 @@ export class KeyOverlay implements CachedKeys {
     if (old !== null) {
       const { bucket, database, key } = cachedKey;
       const bytes = key.length + totalBytes(old);
-      this.#shard.counters.remove(
-        bucket,
-        database,
-        bytes,
-        totalDigest(old),
-        old.expiresAt !== null,
-      );
+      this.#shard.counters.remove(bucket, database, bytes, old.crc, old.expiresAt !== null);
     }
     const before = cachedKey.record?.length ?? 0;
     if (!cachedKey.beginChange(this.#shard.context.overlay.nextFlush)) return before;

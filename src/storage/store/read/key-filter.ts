@@ -10,6 +10,7 @@
  * 2. buckets that `load` has read to the end with one iterator. Any stored key that the iterator
  *   did not see was written later, by this process.
  */
+import { mix32 } from '../../../common/integers.js';
 import type { Span } from '../../../common/shard/descriptor.js';
 import { BUCKETS } from '../../../common/shard/slot.js';
 import { type OrderedStore, readPages, StoreFailed } from '../../engine/ordered-store.js';
@@ -21,11 +22,11 @@ import {
   tableOfKey,
   tableStart,
 } from '../encoding/keys.js';
-import { KeyMetaCache, mix } from './key-meta-cache.js';
+import { KeyMetaCache } from './key-meta-cache.js';
 
 /**
- * The filter's share of the cache budget. A key needs 16 bits here and 448 in the metadata cache, so
- * the default covers three million keys, and caches 190,000.
+ * The filter's share of the cache budget. A key needs 16 bits here and 384 in the metadata cache, so
+ * the default covers three million keys, and caches 220,000.
  */
 const FILTER_SHARE = 3 / 8;
 const DEFAULT_BYTES = 16 * 1024 * 1024;
@@ -122,8 +123,8 @@ export class KeyFilter {
       a = Math.imul(a ^ (key[i] as number), 0x9e3779b1);
       b = Math.imul((b << 5) | (b >>> 27), 0x85ebca77) + (key[i] as number);
     }
-    this.#wordIndex = Math.floor(((mix(a ^ (b >>> 16)) >>> 0) / TWO_32) * this.#words.length);
-    const bits = mix(b ^ (a >>> 16));
+    this.#wordIndex = Math.floor(((mix32(a ^ (b >>> 16)) >>> 0) / TWO_32) * this.#words.length);
+    const bits = mix32(b ^ (a >>> 16));
     return (1 << bits) | (1 << (bits >>> 5)) | (1 << (bits >>> 10)) | (1 << (bits >>> 15));
   }
 }

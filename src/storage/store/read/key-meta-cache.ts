@@ -1,6 +1,6 @@
 /**
  * A compact cache of the metadata of clean, unpinned keys, so that most overwrites need no store
- * read. An entry takes 56 bytes, compared with 360 for an object. The cache is a fixed-size, 8-way
+ * read. An entry takes 48 bytes, compared with 360 for an object. The cache is a fixed-size, 8-way
  * set-associative table with round-robin eviction. It also caches absent keys.
  *
  * Keys are identified only by a seeded 96-bit hash. With 2^18 entries, a lookup has a false match
@@ -11,9 +11,10 @@
  * returns. A shard invalidates all its entries by switching to a new salt.
  */
 import type { EpochMs, Revision } from '../../../common/ids.js';
+import { mix32 } from '../../../common/integers.js';
 import type { KeyMeta, KeyRef } from '../types.js';
 
-const SLOT_WORDS = 14;
+const SLOT_WORDS = 12;
 export const SLOT_BYTES = 4 * SLOT_WORDS;
 const SET_SLOTS = 8;
 const TWO_32 = 2 ** 32;
@@ -24,23 +25,13 @@ const SIZE = 4;
 const REVISION = 5;
 const CREATED = 7;
 const EXPIRY = 9;
-const GENERATION = 11;
 /** Type, flags, and a bit that says the slot is in use. */
-const KIND = 13;
+const KIND = 11;
 
 const USED = 1 << 16;
 const ABSENT = 0xffffffff;
 /** Same sentinel as on disk: one above the largest safe integer. */
 const NO_EXPIRY = 2 ** 53;
-
-/** The MurmurHash3 32-bit finalizer (A. Appleby). */
-export function mix(word: number): number {
-  let h = word ^ (word >>> 16);
-  h = Math.imul(h, 0x85ebca6b);
-  h ^= h >>> 13;
-  h = Math.imul(h, 0xc2b2ae35);
-  return h ^ (h >>> 16);
-}
 
 export class KeyMetaCache {
   readonly #words: Uint32Array;
@@ -59,9 +50,13 @@ export class KeyMetaCache {
   constructor(limitBytes: number, seed: number) {
     this.#sets = Math.floor(limitBytes / (SET_SLOTS * SLOT_BYTES));
     this.#words = new Uint32Array(this.#sets * SET_SLOTS * SLOT_WORDS);
-    const low = mix(seed >>> 0);
-    const high = mix(Math.floor(seed / TWO_32) ^ 0x9e3779b9);
-    this.#seeds = [mix(low ^ high), mix(Math.imul(low, 5) + high), mix(low + Math.imul(high, 7))];
+    const low = mix32(seed >>> 0);
+    const high = mix32(Math.floor(seed / TWO_32) ^ 0x9e3779b9);
+    this.#seeds = [
+      mix32(low ^ high),
+      mix32(Math.imul(low, 5) + high),
+      mix32(low + Math.imul(high, 7)),
+    ];
   }
 
   /** Returns a salt that has not been used before. */
@@ -87,10 +82,9 @@ export class KeyMetaCache {
       revision: this.#getNumber(slot + REVISION) as Revision,
       created: this.#getNumber(slot + CREATED) as Revision,
       expiresAt: expiresAt === NO_EXPIRY ? null : (expiresAt as EpochMs),
-      generation: this.#getNumber(slot + GENERATION),
       size,
       crc: words[slot + CRC] as number,
-      stats: null,
+      tree: null,
     };
   }
 
@@ -102,7 +96,7 @@ export class KeyMetaCache {
     return this.#words[slot + SIZE] === ABSENT ? null : this.#words[slot + CRC];
   }
 
-  /** Caches a key's stored state. Not for collections, whose stats do not fit in a slot. */
+  /** Caches a key's stored state. Not for a key with a tree, whose stats do not fit in a slot. */
   put(salt: number, ref: KeyRef, meta: KeyMeta | null): void {
     if (this.#sets === 0) return;
     const words = this.#words;
@@ -122,7 +116,6 @@ export class KeyMetaCache {
     this.#putNumber(slot + REVISION, meta.revision);
     this.#putNumber(slot + CREATED, meta.created);
     this.#putNumber(slot + EXPIRY, meta.expiresAt ?? NO_EXPIRY);
-    this.#putNumber(slot + GENERATION, meta.generation);
     words[slot + KIND] = USED | (meta.flags << 8) | meta.type;
   }
 
@@ -130,9 +123,9 @@ export class KeyMetaCache {
   #hash(salt: number, { bucket, database, key }: KeyRef): number {
     const location = (bucket << 8) | database;
     let [a, b, c] = this.#seeds;
-    a = mix(a ^ salt) ^ location;
-    b = mix(b + salt) ^ location;
-    c = mix(c ^ Math.imul(salt, 3)) ^ location;
+    a = mix32(a ^ salt) ^ location;
+    b = mix32(b + salt) ^ location;
+    c = mix32(c ^ Math.imul(salt, 3)) ^ location;
     for (let at = 0; at < key.length; at++) {
       const byte = key.charCodeAt(at);
       a = Math.imul(a ^ byte, 0x9e3779b1);
@@ -140,9 +133,9 @@ export class KeyMetaCache {
       c = Math.imul((c << 5) | (c >>> 27), 0x85ebca77) + byte;
     }
     // Mix each lane with its neighbor so that no bit depends on a single multiplier.
-    this.#hash0 = mix(a ^ (b >>> 16) ^ key.length) >>> 0;
-    this.#hash1 = mix(b ^ (c >>> 16)) >>> 0;
-    this.#hash2 = mix(c ^ (a >>> 16)) >>> 0;
+    this.#hash0 = mix32(a ^ (b >>> 16) ^ key.length) >>> 0;
+    this.#hash1 = mix32(b ^ (c >>> 16)) >>> 0;
+    this.#hash2 = mix32(c ^ (a >>> 16)) >>> 0;
     return Math.floor((this.#hash0 / TWO_32) * this.#sets) * SET_SLOTS * SLOT_WORDS;
   }
 

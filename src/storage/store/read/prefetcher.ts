@@ -20,7 +20,7 @@ const MAX_SYNC_ABSENT_KEYS = 1000;
 const MAX_SYNC_REQUESTS = 4000;
 
 /** A value up to this size is kept when its metadata is read, since it is often needed next. */
-const MAX_INCIDENTAL_VALUE_BYTES = 4096;
+const MAX_INCIDENTAL_VALUE_BYTES = 8192;
 
 /** Bytes of values that a prefetch may still load. Beyond that it loads only key metadata. */
 interface ValueBudget {

@@ -5,31 +5,47 @@
  */
 
 import TinyQueue from 'tinyqueue';
-import { asBuffer, type ByteKey, fromByteKey, toByteKey } from '../../../common/bytes.js';
+import {
+  asBuffer,
+  type ByteKey,
+  fromByteKey,
+  type Patch,
+  toByteKey,
+} from '../../../common/bytes.js';
 import { RkvError } from '../../../common/errors.js';
 import type { StoragePrefix } from '../../../common/ids.js';
+import { MAX_VALUE_BYTES } from '../../../common/limits.js';
 import { contains } from '../../../common/shard/descriptor.js';
 import type { StoreIterator, StorePage, StoreSnapshot } from '../../engine/ordered-store.js';
+import { joinSegments, toSegment } from '../../tree/chunks.js';
+import { decodeTreeValue } from '../../tree/page.js';
 import { reportCorruption, type ShardAccess } from '../context.js';
 import { countIndex } from '../counters.js';
 import { DATA_KEY_HEADER_BYTES, dataKey, TABLE_CODES, tableStart } from '../encoding/keys.js';
 import { dataKeyLength, decodeKeyMeta, keyRecordValue } from '../encoding/records.js';
 import type { CachedKey } from '../overlay/cached-records.js';
+import { type PageView, readElements } from '../pages/page-view.js';
 import { commonIndexedPrefix } from '../read/key-filter.js';
-import { ownedBuckets, withShardIterator } from '../spans.js';
+import { ownedBuckets, prefixesByBucket, withShardIterator } from '../spans.js';
 import type { KeyMeta, ScanPage, ScanRange } from '../types.js';
 
 const MIN_PAGE = 2;
 const MAX_PAGE = 1000;
 
 interface OverlayKey {
+  readonly bucket: number;
   readonly key: ByteKey;
   readonly meta: KeyMeta | null;
   /** Null if the key was deleted. The value is extracted only when the key is emitted. */
   readonly record: Buffer | null;
 }
 
-type Item = ScanPage['items'][number];
+interface Item {
+  readonly bucket: number;
+  readonly key: Uint8Array;
+  readonly meta: KeyMeta;
+  value: Uint8Array | null;
+}
 
 export function scanShard(shard: ShardAccess, range: ScanRange): Promise<ScanPage> {
   return shard.context.scans.run(range.deadline ?? null, () => readPage(shard, range));
@@ -43,9 +59,47 @@ async function readPage(shard: ShardAccess, range: ScanRange): Promise<ScanPage>
   if (buckets && !(isOwned(buckets.first) && isOwned(buckets.last))) throw replicaReplacedError();
   range.onSnapshot?.();
   const overlay = overlayKeys(shard, range);
-  return withShardIterator(shard, { reverse: range.reverse }, (iterator, snapshot) =>
-    new ScanPageBuilder(shard, range, overlay, snapshot, iterator).read(),
-  );
+  // The snapshot lacks only those pages whose keys are in the overlay.
+  const needsPages = !range.keysOnly && overlay.some(({ meta }) => chunkedLength(meta) !== null);
+  const unflushed = needsPages ? shard.context.pages.unflushed() : undefined;
+  const { descriptor } = shard;
+  const prefixes = prefixesByBucket(descriptor.spans);
+  const fail = (reason: string): never => {
+    throw reportCorruption(shard.context, descriptor.shard, reason);
+  };
+  return withShardIterator(shard, { reverse: range.reverse }, async (iterator, snapshot) => {
+    const page = await new ScanPageBuilder(shard, range, overlay, snapshot, iterator).read();
+    for (const item of page.items) {
+      if (item.meta.tree === null || item.value === null) continue;
+      const storagePrefix = prefixes[item.bucket] as StoragePrefix;
+      item.value = await readChunked({ snapshot, unflushed, fail }, storagePrefix, item);
+    }
+    return {
+      items: page.items.map(({ key, meta, value }) => ({ key, meta, value })),
+      done: page.done,
+    };
+  });
+}
+
+/** The length of a chunked string that a scan returns, or null for any other key. */
+function chunkedLength(meta: KeyMeta | null): number | null {
+  const length = meta?.tree?.stringLength ?? Infinity;
+  return length <= MAX_VALUE_BYTES ? length : null;
+}
+
+/** Turns the stored value of a key with a tree into the value that a scan returns. */
+async function readChunked(
+  view: PageView,
+  storagePrefix: StoragePrefix,
+  { bucket, meta, value }: Item,
+): Promise<Buffer | null> {
+  const length = chunkedLength(meta);
+  if (length === null || meta.tree === null || value === null) return null;
+  const tree = { storagePrefix, bucket, id: meta.tree.id };
+  const segments: Patch[] = [];
+  for await (const chunks of readElements(view, tree, decodeTreeValue(value).root.page))
+    segments.push(...chunks.map(toSegment));
+  return joinSegments(segments, 0, length);
 }
 
 const replicaReplacedError = (): RkvError =>
@@ -60,7 +114,8 @@ function overlayKeys(shard: ShardAccess, range: ScanRange): OverlayKey[] {
     if (cachedKey.database !== range.database || cachedKey.key < from) return;
     if (range.buckets !== undefined && !contains(range.buckets, cachedKey.bucket)) return;
     if (to !== null && cachedKey.key >= to) return;
-    found.push({ key: cachedKey.key, meta: cachedKey.meta, record: cachedKey.record });
+    const { bucket, key, meta, record } = cachedKey;
+    found.push({ bucket, key, meta, record });
   };
   const { nextFlush } = shard.context.overlay;
   for (const cachedKey of shard.keys.dirty) collect(cachedKey);
@@ -102,7 +157,7 @@ class ScanPageBuilder {
     );
   }
 
-  async read(): Promise<ScanPage> {
+  async read(): Promise<{ items: Item[]; done: boolean }> {
     const shard = this.#shard;
     const range = this.#range;
     const { clock } = shard.context;
@@ -169,7 +224,7 @@ class ScanPageBuilder {
           this.#refillLater = blockedOn;
           return stored;
         }
-        this.#emit(stored.key, stored.meta, stored.value);
+        this.#emit(stored, stored.meta, stored.value);
       }
       if (blockedOn !== null) return blockedOn;
     }
@@ -185,12 +240,13 @@ class ScanPageBuilder {
     return isDirty ? dirty : stored;
   }
 
-  #emitDirty({ key, meta, record }: OverlayKey): void {
+  #emitDirty(dirty: OverlayKey): void {
+    const { key, meta, record } = dirty;
     if (meta === null || record === null) return;
     const value = this.#range.keysOnly
       ? null
       : keyRecordValue(record.subarray(dataKeyLength(key.length)));
-    this.#emit(key, meta, value);
+    this.#emit(dirty, meta, value);
   }
 
   #refillLater: BucketCursor | null = null;
@@ -206,7 +262,7 @@ class ScanPageBuilder {
       const reason = `key ${JSON.stringify(record.key)} changed under a snapshot`;
       throw reportCorruption(shard.context, shard.descriptor.shard, reason);
     }
-    this.#emit(record.key, record.meta, keyRecordValue(asBuffer(stored)));
+    this.#emit(record, record.meta, keyRecordValue(asBuffer(stored)));
     const refill = this.#refillLater;
     this.#refillLater = null;
     if (refill !== null) await this.#refillCursor(refill);
@@ -239,12 +295,12 @@ class ScanPageBuilder {
   }
 
   #sizeOf(key: ByteKey, meta: KeyMeta): number {
-    return key.length + (this.#range.keysOnly ? 0 : meta.size);
+    return key.length + (this.#range.keysOnly ? 0 : (chunkedLength(meta) ?? meta.size));
   }
 
-  #emit(key: ByteKey, meta: KeyMeta, value: Buffer | null): void {
+  #emit({ bucket, key }: OverlayKey | StoredKey, meta: KeyMeta, value: Buffer | null): void {
     this.#bytes += this.#sizeOf(key, meta);
-    this.#items.push({ key: fromByteKey(key), meta, value });
+    this.#items.push({ bucket, key: fromByteKey(key), meta, value });
   }
 }
 

@@ -15,11 +15,8 @@ export const CHUNK_VERSION = 1;
 const CHUNK_HEADER_BYTES = 4 + 1 + 4;
 /** key length u32, value length u32 */
 const RECORD_HEADER_BYTES = 8;
-/**
- * An element key holds the user key (doubled at worst by escaping) and the element name. The
- * constant terms allow for key prefixes, key metadata and the CRC.
- */
-const MAX_RECORD_KEY = 3 * MAX_KEY_BYTES + 1024;
+/** The constant allows for the table prefix, and the time in an expiry index key. */
+const MAX_RECORD_KEY = MAX_KEY_BYTES + 1024;
 /** A stored reply, a lock or a commit record can fill a whole write batch. */
 const MAX_RECORD_VALUE = MAX_BATCH_BYTES + 64 * 1024;
 

@@ -1,25 +1,13 @@
 /** Reads live keys and their elements from a point-in-time view of the store, for a backup. */
 import { asBuffer } from '../../../common/bytes.js';
 import type { GroupId, StoragePrefix } from '../../../common/ids.js';
-import { digestPlus } from '../../../common/integers.js';
 import { readPages, type StoreSnapshot } from '../../engine/ordered-store.js';
+import { decodeTreeValue } from '../../tree/page.js';
 import { reportCorruption, type StoreContext } from '../context.js';
 import { BucketCounters } from '../counters.js';
-import {
-  collectionRef,
-  generationEnd,
-  generationName,
-  generationPrefix,
-} from '../encoding/elements.js';
 import { DATA_KEY_HEADER_BYTES, TABLE_CODES, tableStart } from '../encoding/keys.js';
-import {
-  crcOfStored,
-  decodeKeyMeta,
-  decodeRecord,
-  keyRecordValue,
-  totalBytes,
-  totalDigest,
-} from '../encoding/records.js';
+import { decodeKeyMeta, keyRecordValue, totalBytes } from '../encoding/records.js';
+import { readElements } from '../pages/page-view.js';
 import { prefixesByBucket } from '../spans.js';
 import type { KeyView, StoredKey } from '../types.js';
 import { readReplica } from './outgoing.js';
@@ -60,8 +48,10 @@ export class StoreKeyView implements KeyView {
         if (counts.isCleared(bucket, database, meta.revision)) continue;
         const key = asBuffer(storeKey).toString('latin1', DATA_KEY_HEADER_BYTES);
         const bytes = key.length + totalBytes(meta);
-        found.add(bucket, database, bytes, totalDigest(meta), meta.expiresAt !== null);
-        page.push({ bucket, database, key, meta, value: keyRecordValue(asBuffer(stored)) });
+        found.add(bucket, database, bytes, meta.crc, meta.expiresAt !== null);
+        const value = keyRecordValue(asBuffer(stored));
+        const { root = null, header = value } = meta.tree === null ? {} : decodeTreeValue(value);
+        page.push({ bucket, database, key, meta, value: header, root });
       }
       yield page;
     }
@@ -69,23 +59,11 @@ export class StoreKeyView implements KeyView {
     if (mismatch !== null) this.#fail(group, mismatch);
   }
 
-  async *elements(group: GroupId, key: StoredKey) {
-    const { bucket, meta } = key;
-    if (meta.stats === null) return;
-    const { prefixes } = await this.#layout(group);
-    const name = generationName(collectionRef(key, meta), meta.generation);
-    const prefix = generationPrefix(prefixes[bucket] as StoragePrefix, bucket, name);
-    const problem = `the elements of a collection in bucket ${bucket} do not match their checksums`;
-    const range = { gte: prefix, lt: generationEnd(prefix) };
-    let digest = 0;
-    for await (const pairs of readPages(this.#snapshot, range, PAGE_SIZE, meta.stats.records)) {
-      yield pairs.map(([storeKey, stored]) => {
-        const value = decodeRecord(storeKey, stored) ?? this.#fail(group, problem);
-        digest = digestPlus(digest, crcOfStored(stored));
-        return { name: asBuffer(storeKey).toString('latin1', prefix.length), value };
-      });
-    }
-    if (digest !== meta.stats.digest) this.#fail(group, problem);
+  async *elements(group: GroupId, { bucket, meta, root }: StoredKey) {
+    if (meta.tree === null || root === null) return;
+    const storagePrefix = (await this.#layout(group)).prefixes[bucket] as StoragePrefix;
+    const view = { snapshot: this.#snapshot, fail: (reason: string) => this.#fail(group, reason) };
+    yield* readElements(view, { storagePrefix, bucket, id: meta.tree.id }, root.page);
   }
 
   close(): Promise<void> {

@@ -1,0 +1,89 @@
+/**
+ * Turns the edits of a `TreeWrite` into a key's new record and pages. The leader usually has the
+ * result from evaluating the command. Followers, and the participants of a cross-shard transaction,
+ * repeat the edits.
+ */
+import { must } from '../common/assert.js';
+import { TREE_STATS_BYTES } from '../storage/store/encoding/records.js';
+import type { KeyRef, TreeRef, TreeStats } from '../storage/store/types.js';
+import { CELL_OVERHEAD_BYTES } from '../storage/tree/cells.js';
+import {
+  decodeTreeValue,
+  emptyRoot,
+  encodeTreeValue,
+  type Page,
+  type PageRef,
+} from '../storage/tree/page.js';
+import { Tree, type TreeChange } from '../storage/tree/tree.js';
+import type { TreeResult, TreeWrite } from './entry/types.js';
+import { LIST, STREAM } from './txn/txn.js';
+
+/** Where trees are read from. */
+export interface TreeSource {
+  meta(ref: KeyRef): { readonly tree: TreeStats | null } | null;
+  /** The stored value of an existing key: a string, or that of `encodeTreeValue`. */
+  value(ref: KeyRef): Uint8Array;
+  page(tree: TreeRef, ref: PageRef): Page;
+}
+
+/** Lists and streams are mostly written and read in order, which larger pages make cheaper. */
+const SEQUENTIAL_PAGE_FACTOR = 4;
+
+/** The leaf size of a new tree of a data type, given the `pageBytes` option. */
+export const leafBytesFor = (type: number, pageBytes: number): number =>
+  type === LIST || type === STREAM ? SEQUENTIAL_PAGE_FACTOR * pageBytes : pageBytes;
+
+export const newTree = (leafBytes: number): Tree =>
+  new Tree(emptyRoot(leafBytes), () => must<Page>(undefined, 'a stored page of a new tree'));
+
+const treeIdOf = (source: TreeSource, ref: KeyRef): string =>
+  must(source.meta(ref)?.tree, 'the tree of a key').id;
+
+/**
+ * Opens the tree of an existing key.
+ *
+ * @param onRead - Called for each page that the tree reads from the source.
+ */
+export function openTree(
+  source: TreeSource,
+  ref: KeyRef,
+  onRead?: (page: Page) => void,
+): { readonly tree: Tree; readonly header: Uint8Array } {
+  const treeRef = { bucket: ref.bucket, id: treeIdOf(source, ref) };
+  const { root, header } = decodeTreeValue(source.value(ref));
+  const tree = new Tree(root, (pageRef) => {
+    const page = source.page(treeRef, pageRef);
+    onRead?.(page);
+    return page;
+  });
+  return { tree, header };
+}
+
+/**
+ * @param source - Must show the state before the write's batch.
+ * @param known - The outcome of the edits, if they have been made on this state already.
+ */
+export function toTreeResult(
+  source: TreeSource,
+  write: TreeWrite,
+  header: Uint8Array,
+  known?: TreeChange,
+): TreeResult {
+  const { base, nextElementExpiry, stringLength } = write;
+  const change = known ?? repeatEdits(source, write);
+  const { root } = change;
+  const stats = {
+    id: base.kind === 'new' ? base.id : treeIdOf(source, base.ref),
+    bytes: TREE_STATS_BYTES + header.length + root.bytes + CELL_OVERHEAD_BYTES * root.count,
+    nextElementExpiry,
+    stringLength,
+    hasPages: root.nextPageId > 0,
+  };
+  return { stats, value: encodeTreeValue(root, header), change };
+}
+
+function repeatEdits(source: TreeSource, { base, edits }: TreeWrite): TreeChange {
+  const tree = base.kind === 'new' ? newTree(base.leafBytes) : openTree(source, base.ref).tree;
+  for (const edit of edits) tree.edit(edit);
+  return tree.finish();
+}
