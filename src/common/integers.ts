@@ -53,12 +53,15 @@ export function getUint64(source: Uint8Array, offset: number): number {
   return getUint32(source, offset) * TWO_POW_32 + getUint32(source, offset + 4);
 }
 
-/** Encodes an unsigned integer as `width` Latin-1 characters, whose order is that of the numbers. */
+/** Encodes an unsigned integer as up to eight Latin-1 characters, which sort like the numbers. */
 export function encodeUint(value: number, width: number): string {
-  const codes = new Array<number>(width);
-  for (let i = width - 1, rest = value; i >= 0; i--, rest = Math.floor(rest / 256))
-    codes[i] = rest & 0xff;
-  return String.fromCharCode(...codes);
+  const high = Math.floor(value / TWO_POW_32);
+  const low = value >>> 0;
+  // biome-ignore format: one word per row.
+  return String.fromCharCode(
+    high >>> 24, (high >>> 16) & 0xff, (high >>> 8) & 0xff, high & 0xff,
+    low >>> 24, (low >>> 16) & 0xff, (low >>> 8) & 0xff, low & 0xff,
+  ).slice(8 - width);
 }
 
 /** Decodes the output of `encodeUint` at an offset of `text`. */

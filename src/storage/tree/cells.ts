@@ -1,13 +1,13 @@
 /**
- * The contents of a leaf page: a Latin-1 string of cells, one for each element.
+ * The contents of a tree page: a Latin-1 string of cells, one for each element or child.
  *
  *     name length | value length × 2 + 1 if out of line | name | value
  *
  * The lengths are LEB128 varints. An out-of-line value has a page of its own, and the cell holds its
  * size (4 bytes), CRC-32 (4) and page ID (6) instead.
  *
- * Leaves are searched and edited in this form, like Redis's listpacks. One string takes a quarter of
- * the memory of an object per element, and reading a leaf from the store needs no decoding.
+ * Pages are searched and edited in this form, like Redis's listpacks. One string takes a quarter of
+ * the memory of an object per cell, and needs no decoding or encoding on its way to and from the store.
  */
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
@@ -36,18 +36,24 @@ export function outOfLineCell(name: ByteKey, value: Uint8Array, pageId: number):
   return varint(name.length) + varint(2 * reference.length + 1) + name + reference;
 }
 
-/** Visits a leaf's cells in order. The fields are offsets of the current cell in `cells`. */
+/** Replaces a part of a page's cells. Unlike `+`, `join` does not keep the old string alive. */
+export const replaceCells = (cells: string, start: number, end: number, inserted: string): string =>
+  [cells.slice(0, start), inserted, cells.slice(end)].join('');
+
+/** Visits a page's cells in order. The fields are offsets of the current cell in `cells`. */
 export class CellCursor {
   readonly cells: string;
   start = 0;
   nameStart = 0;
   valueStart = 0;
   /** Where `next` continues. May be set to the start of any cell. */
-  end = 0;
+  end: number;
   isOutOfLine = false;
 
-  constructor(cells: string) {
+  /** The first call of `next` moves to the cell at `offset`. */
+  constructor(cells: string, offset = 0) {
     this.cells = cells;
+    this.end = offset;
   }
 
   /** Moves to the next cell, or returns false after the last. */

@@ -1,13 +1,13 @@
 /**
- * The pages of a counted B+tree, and their encoding. A page is immutable once the `Tree` that wrote
- * it has finished.
+ * The pages of a counted B+tree, and their encoding. Pages are immutable.
  *
  * @see docs/internals/collections.md
  */
 import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
-import { CellCursor } from './cells.js';
+import { decodeUint, encodeUint } from '../../common/integers.js';
+import { CellCursor, inlineCell, PAGE_ID_BYTES, replaceCells } from './cells.js';
 
 /** Each data type defines its own names and values. The elements of a list have empty names. */
 export interface Element {
@@ -37,17 +37,11 @@ export interface PageRef extends PageVersion, Summary {
   readonly lowerBound: ByteKey;
 }
 
-export interface LeafPage {
-  readonly kind: 'leaf';
+export interface TreePage {
+  readonly kind: 'leaf' | 'inner';
   readonly version: number;
-  /** See `cells.ts`. */
+  /** Elements, or references to children as encoded by `childCell`. See `cells.ts`. */
   readonly cells: string;
-}
-
-export interface InnerPage {
-  readonly kind: 'inner';
-  readonly version: number;
-  readonly children: readonly PageRef[];
 }
 
 export interface ValuePage {
@@ -56,7 +50,6 @@ export interface ValuePage {
   readonly value: Uint8Array;
 }
 
-export type TreePage = LeafPage | InnerPage;
 export type Page = TreePage | ValuePage;
 
 /** The part of a tree that is stored in its key's record. */
@@ -73,7 +66,7 @@ export interface TreeRoot {
 }
 
 export const DEFAULT_PAGE_BYTES = 1024;
-export const EMPTY_LEAF: LeafPage = { kind: 'leaf', version: 0, cells: '' };
+export const EMPTY_LEAF: TreePage = { kind: 'leaf', version: 0, cells: '' };
 
 export const emptyRoot = (pageBytes: number): TreeRoot => ({
   page: EMPTY_LEAF,
@@ -96,12 +89,55 @@ export const valueRef = (cell: CellCursor): PageRef => ({
   lowerBound: '',
 });
 
+// The fields of a child's cell, which is named by the child's lower bound.
+const NUMBER_BYTES = 6;
+const BYTES_AT = NUMBER_BYTES;
+const VERSION_AT = BYTES_AT + NUMBER_BYTES;
+const ID_AT = VERSION_AT + NUMBER_BYTES;
+const CHECKSUM_AT = ID_AT + PAGE_ID_BYTES;
+const CHECKSUM_BYTES = 4;
+
+const childCell = ({ lowerBound, count, bytes, version, id, checksum }: PageRef): string =>
+  inlineCell(
+    lowerBound,
+    encodeUint(count, NUMBER_BYTES) +
+      encodeUint(bytes, NUMBER_BYTES) +
+      encodeUint(version, NUMBER_BYTES) +
+      encodeUint(id, PAGE_ID_BYTES) +
+      encodeUint(checksum >>> 0, CHECKSUM_BYTES),
+  );
+
+/** The cells of an inner page with these children. */
+export function childCells(refs: readonly PageRef[]): string {
+  let cells = '';
+  for (const ref of refs) cells += childCell(ref);
+  return cells;
+}
+
+/** The element count in a cell of an inner page. */
+export const childCount = ({ cells, valueStart }: CellCursor): number =>
+  decodeUint(cells, valueStart, NUMBER_BYTES);
+
+/** The reference in a cell of an inner page. */
+export function childRef(cell: CellCursor): PageRef {
+  const { cells, valueStart } = cell;
+  return {
+    id: decodeUint(cells, valueStart + ID_AT, PAGE_ID_BYTES),
+    version: decodeUint(cells, valueStart + VERSION_AT, NUMBER_BYTES),
+    count: childCount(cell),
+    bytes: decodeUint(cells, valueStart + BYTES_AT, NUMBER_BYTES),
+    checksum: decodeUint(cells, valueStart + CHECKSUM_AT, CHECKSUM_BYTES) | 0,
+    lowerBound: cell.name,
+  };
+}
+
 /** An inner page's children, or a leaf's out-of-line values. */
-export function references(page: Page): readonly PageRef[] {
-  if (page.kind !== 'leaf') return page.kind === 'inner' ? page.children : [];
+export function references(page: Page): PageRef[] {
   const refs: PageRef[] = [];
-  for (const cell = new CellCursor(page.cells); cell.next(); )
-    if (cell.isOutOfLine) refs.push(valueRef(cell));
+  for (const cell = new CellCursor(page.kind === 'value' ? '' : page.cells); cell.next(); ) {
+    if (page.kind === 'inner') refs.push(childRef(cell));
+    else if (cell.isOutOfLine) refs.push(valueRef(cell));
+  }
   return refs;
 }
 
@@ -111,7 +147,7 @@ export function summarize(page: Page): Summary {
     return { count: 0, bytes: page.value.length, checksum: crc32(page.value) | 0 };
   let [count, bytes, checksum] = [0, 0, 0];
   if (page.kind === 'inner') {
-    for (const child of page.children) {
+    for (const child of references(page)) {
       count += child.count;
       bytes += child.bytes;
       checksum = (checksum + child.checksum) | 0;
@@ -127,34 +163,19 @@ export function summarize(page: Page): Summary {
 
 /** Includes the page's entry in a map. */
 const PAGE_MEMORY_BYTES = 200;
-const REF_MEMORY_BYTES = 104;
 
 /** Approximate memory use, in bytes. */
-export function pageMemory(page: Page): number {
-  if (page.kind !== 'inner')
-    return PAGE_MEMORY_BYTES + (page.kind === 'leaf' ? page.cells : page.value).length;
-  let bytes = PAGE_MEMORY_BYTES;
-  for (const { lowerBound } of page.children) bytes += REF_MEMORY_BYTES + lowerBound.length;
-  return bytes;
-}
+export const pageMemory = (page: Page): number =>
+  PAGE_MEMORY_BYTES + (page.kind === 'value' ? page.value : page.cells).length;
 
 /** Where to split a page: in half, or next to a new first or last element of the tree. */
 export type SplitPoint = 'middle' | 'first' | 'last';
 
-/** Splits a page that has at least two cells or children. `separator` bounds the right half. */
+/** Splits a page that has at least two cells. `separator` bounds the right half. */
 export function splitPage(
   page: TreePage,
   point: SplitPoint,
 ): [left: TreePage, separator: ByteKey, right: TreePage] {
-  if (page.kind === 'inner') {
-    const { children } = page;
-    const at = { first: 1, middle: children.length >>> 1, last: children.length - 1 }[point];
-    return [
-      { ...page, children: children.slice(0, at) },
-      (children[at] as PageRef).lowerBound,
-      { ...page, children: children.slice(at) },
-    ];
-  }
   const { cells } = page;
   const target = { first: 0, middle: cells.length / 2, last: cells.length }[point];
   const cell = new CellCursor(cells);
@@ -166,7 +187,7 @@ export function splitPage(
   } while (cell.start < target && cell.end < cells.length);
   return [
     { ...page, cells: detach(cells.slice(0, cell.start)) },
-    detach(shortestSeparator(previous, cell.name)),
+    page.kind === 'leaf' ? shortestSeparator(previous, cell.name) : cell.name,
     { ...page, cells: detach(cells.slice(cell.start)) },
   ];
 }
@@ -188,55 +209,35 @@ export function joinPages(
   right: TreePage,
   version: number,
 ): TreePage {
-  if (left.kind === 'leaf')
-    return { kind: 'leaf', version, cells: left.cells + (right as LeafPage).cells };
-  const [first, ...others] = (right as InnerPage).children;
-  const children = [...left.children, { ...(first as PageRef), lowerBound: separator }, ...others];
-  return { kind: 'inner', version, children };
+  const { kind } = left;
+  let { cells } = right;
+  if (kind === 'inner') {
+    const first = new CellCursor(cells);
+    first.next();
+    cells = replaceCells(cells, 0, first.end, inlineCell(separator, first.inlineValue));
+  }
+  return { kind, version, cells: left.cells + cells };
 }
 
-/** Persisted kind codes. */
-const LEAF = 0;
-const INNER = 1;
-const VALUE = 2;
+/** The array index is the persisted code. */
+const KINDS: readonly Page['kind'][] = ['leaf', 'inner', 'value'];
 
 const out = new ByteWriter();
 
 function writePage(page: Page): void {
-  out.byte(page.kind === 'leaf' ? LEAF : page.kind === 'inner' ? INNER : VALUE);
+  out.byte(KINDS.indexOf(page.kind));
   out.varint(page.version);
-  if (page.kind === 'leaf') out.text(page.cells);
-  else if (page.kind === 'value') out.bytes(page.value);
-  else {
-    out.varint(page.children.length);
-    for (const { id, version, count, bytes, checksum, lowerBound } of page.children) {
-      out.varint(id);
-      out.varint(version);
-      out.varint(count);
-      out.varint(bytes);
-      const at = out.advance(4);
-      out.buffer.writeInt32BE(checksum, at);
-      out.text(lowerBound);
-    }
-  }
+  if (page.kind === 'value') out.bytes(page.value);
+  else out.text(page.cells);
 }
 
-const readRef = (reader: ByteReader): PageRef => ({
-  id: reader.varint(),
-  version: reader.varint(),
-  count: reader.varint(),
-  bytes: reader.varint(),
-  checksum: reader.buffer.readInt32BE(reader.advance(4)),
-  lowerBound: reader.text(),
-});
-
 function readPage(reader: ByteReader): Page {
-  const kind = reader.byte();
+  const kind = KINDS[reader.byte()];
+  if (kind === undefined) throw new MalformedRecord('unknown page kind');
   const version = reader.varint();
-  if (kind === LEAF) return { kind: 'leaf', version, cells: reader.text() };
-  if (kind === INNER) return { kind: 'inner', version, children: reader.list(readRef) };
-  if (kind === VALUE) return { kind: 'value', version: 0, value: reader.bytes() };
-  throw new MalformedRecord(`page kind ${kind}`);
+  return kind === 'value'
+    ? { kind, version: 0, value: reader.bytes() }
+    : { kind, version, cells: reader.text() };
 }
 
 export function encodePage(page: Page): Buffer {

@@ -13,15 +13,15 @@
  * @see docs/internals/collections.md
  */
 import { assert } from '../../common/assert.js';
-import { partitionPoint } from '../../common/binary-search.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
-import { CellCursor, inlineCell, outOfLineCell, valueFingerprint } from './cells.js';
+import { CellCursor, inlineCell, outOfLineCell, replaceCells, valueFingerprint } from './cells.js';
 import {
+  childCells,
+  childCount,
+  childRef,
   type Element,
   EMPTY_LEAF,
-  type InnerPage,
   joinPages,
-  type LeafPage,
   type Page,
   type PageRef,
   type SplitPoint,
@@ -68,13 +68,14 @@ interface Insertion {
   readonly splitPoint: SplitPoint;
 }
 
-interface PageLimits {
-  readonly leafBytes: number;
-  readonly children: number;
-}
+/** The size in bytes above which each kind of page is split. */
+type PageLimits = Readonly<Record<TreePage['kind'], number>>;
 
-const MIN_CHILDREN = 4;
-const MAX_CHILDREN = 64;
+/** Inner pages hold from 4 to about 60 children with short names. */
+const MIN_INNER_BYTES = 160;
+const MAX_INNER_BYTES = 2048;
+/** However large its cells are, a page with this many is not split. */
+const UNSPLITTABLE_CELLS = { leaf: 1, inner: 3 };
 /** A root leaf may be larger than other leaves, so that more collections are a single record. */
 const MAX_ROOT_BYTES = 4096;
 /** Bounds the memory of a command that reads a whole tree. Changed pages are always kept. */
@@ -83,22 +84,23 @@ const MAX_RETAINED_PAGES = 4096;
 /** A page below this share of its limit is merged with a sibling if they fit together. */
 const MIN_FILL = 1 / 4;
 
-const fill = (page: TreePage, limits: PageLimits): number =>
-  page.kind === 'leaf'
-    ? page.cells.length / limits.leafBytes
-    : page.children.length / limits.children;
+const isOverfull = ({ kind, cells }: TreePage, limits: PageLimits): boolean =>
+  cells.length > limits[kind] &&
+  new CellCursor(cells).skip(UNSPLITTABLE_CELLS[kind]) < cells.length;
 
-/** A leaf with one cell cannot be split, however large it is. */
-const isOverfull = (page: TreePage, limits: PageLimits): boolean =>
-  fill(page, limits) > 1 &&
-  (page.kind === 'inner' || new CellCursor(page.cells).skip(1) < page.cells.length);
+/** Returns a cursor on the cell that starts at an offset. */
+function cellAt(cells: string, offset: number): CellCursor {
+  const cell = new CellCursor(cells, offset);
+  cell.next();
+  return cell;
+}
 
 export class Tree {
   /** The changes so far, in order. */
   readonly edits: TreeEdit[] = [];
   readonly #base: TreeRoot;
   readonly #readPage: PageReader;
-  /** The version of the pages that this tree has written, and may therefore change in place. */
+  /** The version of the pages that this tree writes. */
   readonly #version: number;
   readonly #limits: PageLimits;
   readonly #rootLimits: PageLimits;
@@ -122,14 +124,10 @@ export class Tree {
     this.#nextPageId = root.nextPageId;
     this.#count = root.count;
     this.#bytes = root.bytes;
-    const leafBytes = root.pageBytes;
-    const children = Math.min(Math.max(leafBytes >>> 4, MIN_CHILDREN), MAX_CHILDREN);
-    this.#limits = { leafBytes, children };
-    this.#rootLimits = {
-      leafBytes: Math.max(leafBytes, Math.min(4 * leafBytes, MAX_ROOT_BYTES)),
-      // Every command decodes the root, whereas other pages are cached in decoded form.
-      children: Math.max(children >>> 2, MIN_CHILDREN),
-    };
+    const leaf = root.pageBytes;
+    const inner = Math.min(Math.max(2 * leaf, MIN_INNER_BYTES), MAX_INNER_BYTES);
+    this.#limits = { leaf, inner };
+    this.#rootLimits = { leaf: Math.max(leaf, Math.min(4 * leaf, MAX_ROOT_BYTES)), inner };
   }
 
   get count(): number {
@@ -206,9 +204,8 @@ export class Tree {
     };
     let root = this.#splice(this.#root, this.#count, index, deleteCount, insertion);
     while (isOverfull(root, this.#rootLimits)) {
-      const [left, separator, right] = splitPage(root, splitPoint);
-      const children = [...this.#store(left, ''), ...this.#store(right, separator)];
-      root = { kind: 'inner', version: this.#version, children };
+      const children = this.#store(root, '', this.#nextPageId++, splitPoint);
+      root = { kind: 'inner', version: this.#version, cells: childCells(children) };
     }
     this.#root = deleteCount === 0 ? root : this.#collapse(root);
   }
@@ -254,6 +251,10 @@ export class Tree {
     return page;
   }
 
+  #loadChild(cell: CellCursor): TreePage {
+    return this.#load(childRef(cell)) as TreePage;
+  }
+
   #value(cell: CellCursor): Uint8Array {
     if (cell.isOutOfLine) return (this.#load(valueRef(cell)) as ValuePage).value;
     return cell.valueStart === cell.end ? EMPTY_BYTES : fromByteKey(cell.inlineValue);
@@ -264,13 +265,14 @@ export class Tree {
     let page = this.#root;
     let index = 0;
     while (page.kind === 'inner') {
-      const { children } = page;
-      const at = partitionPoint(
-        children.length - 1,
-        (i) => (children[i + 1] as PageRef).lowerBound <= name,
-      );
-      for (let i = 0; i < at; i++) index += (children[i] as PageRef).count;
-      page = this.#load(children[at] as PageRef) as TreePage;
+      const cell = cellAt(page.cells, 0);
+      let { start } = cell;
+      for (let count = childCount(cell); cell.next() && cell.compareName(name) <= 0; ) {
+        index += count;
+        count = childCount(cell);
+        start = cell.start;
+      }
+      page = this.#loadChild(cellAt(page.cells, start));
     }
     const cell = new CellCursor(page.cells);
     let order = -1;
@@ -292,13 +294,13 @@ export class Tree {
       const target = reverse ? end - 1 : start;
       let [page, leafStart, leafCount] = [this.#root, 0, this.#count];
       while (page.kind === 'inner') {
-        let child = page.children[0] as PageRef;
-        for (let at = 1; leafStart + child.count <= target; at++) {
-          leafStart += child.count;
-          child = page.children[at] as PageRef;
+        const child = cellAt(page.cells, 0);
+        for (leafCount = childCount(child); leafStart + leafCount <= target; ) {
+          assert(child.next(), 'the counts of a page must add up');
+          leafStart += leafCount;
+          leafCount = childCount(child);
         }
-        leafCount = child.count;
-        page = this.#load(child) as TreePage;
+        page = this.#loadChild(child);
       }
       const index = Math.max(start, leafStart);
       const count = Math.min(end, leafStart + leafCount) - index;
@@ -311,7 +313,7 @@ export class Tree {
   }
 
   #isOutOfLine(value: Uint8Array): boolean {
-    return 2 * value.length > this.#rootLimits.leafBytes;
+    return 2 * value.length > this.#rootLimits.leaf;
   }
 
   #toCell({ name, value }: Element): string {
@@ -330,106 +332,95 @@ export class Tree {
     deleteCount: number,
     insertion: Insertion | null,
   ): TreePage {
-    return page.kind === 'leaf'
-      ? this.#spliceLeaf(page, count, index, deleteCount, insertion?.cell ?? '')
-      : this.#spliceInner(page, index, deleteCount, insertion);
+    const cells =
+      page.kind === 'leaf'
+        ? this.#spliceLeaf(page.cells, count, index, deleteCount, insertion?.cell ?? '')
+        : this.#spliceInner(page.cells, index, deleteCount, insertion);
+    return { kind: page.kind, version: this.#version, cells };
   }
 
   #spliceLeaf(
-    { cells }: LeafPage,
+    cells: string,
     count: number,
     index: number,
     deleteCount: number,
     inserted: string,
-  ): LeafPage {
-    const cell = new CellCursor(cells);
-    if (index === count) cell.end = cells.length;
-    else cell.skip(index);
-    const before = cells.slice(0, cell.end);
+  ): string {
+    const cell = new CellCursor(cells, index === count ? cells.length : 0);
+    const start = cell.skip(index);
     for (let i = 0; i < deleteCount && cell.next(); i++) {
       this.#addToTotals(-1, -cell.elementBytes, -cell.checksum);
       if (cell.isOutOfLine) this.#free(cell.valuePageId);
     }
     const added = new CellCursor(inserted);
     if (added.next()) this.#addToTotals(1, added.elementBytes, added.checksum);
-    return {
-      kind: 'leaf',
-      version: this.#version,
-      cells: before + inserted + cells.slice(cell.end),
-    };
+    return replaceCells(cells, start, cell.end, inserted);
   }
 
   #spliceInner(
-    page: InnerPage,
+    cells: string,
     index: number,
     deleteCount: number,
     insertion: Insertion | null,
-  ): InnerPage {
-    const isOwned = page.version === this.#version;
-    const children = isOwned ? (page.children as PageRef[]) : page.children.slice();
-    let [at, offset] = [0, index];
-    for (; at < children.length - 1; at++) {
-      const { count } = children[at] as PageRef;
+  ): string {
+    const cell = cellAt(cells, 0);
+    let offset = index;
+    let previousStart: number | null = null;
+    for (; cell.end < cells.length; cell.next()) {
+      const count = childCount(cell);
       if (offset < count) break;
       // A new element between two children goes where a search for its name will look.
       const isBetween = offset === count && deleteCount === 0;
-      if (isBetween && (insertion as Insertion).name < (children[at + 1] as PageRef).lowerBound)
-        break;
+      if (isBetween && cellAt(cells, cell.end).compareName(insertion?.name ?? '') > 0) break;
       offset -= count;
+      previousStart = cell.start;
     }
-    const first = at;
-    let [remaining, pending] = [deleteCount, insertion];
+    const { start } = cell;
+    let [remaining, pending, replacement] = [deleteCount, insertion, ''];
     do {
-      const child = children[at] as PageRef;
+      const child = childRef(cell);
       const removed = Math.min(remaining, child.count - offset);
       // Reading the pages above a single element is cheaper than collecting them later.
       if (removed === child.count && removed > 1 && pending === null) {
         this.#unlinked.push(child);
         this.#addToTotals(-child.count, -child.bytes, -child.checksum);
-        children.splice(at, 1);
-      } else at += this.#spliceChild(children, at, offset, removed, pending);
+      } else replacement += childCells(this.#spliceChild(child, offset, removed, pending));
       remaining -= removed;
       offset = 0;
       pending = null;
-    } while (remaining > 0);
-    if (deleteCount > 0 && children.length > 1)
-      this.#mergeIfUnderfull(children, Math.min(first, children.length - 1));
-    return isOwned ? page : { kind: 'inner', version: this.#version, children };
+    } while (remaining > 0 && cell.next());
+    const edited = replaceCells(cells, start, cell.end, replacement);
+    return deleteCount === 0 ? edited : this.#mergeIfUnderfull(edited, start, previousStart);
   }
 
-  /** Edits one child, and returns the number of children that replace it. */
+  /** Edits one child, and returns the children that replace it. */
   #spliceChild(
-    children: PageRef[],
-    at: number,
+    child: PageRef,
     index: number,
     deleteCount: number,
     insertion: Insertion | null,
-  ): number {
-    const child = children[at] as PageRef;
+  ): PageRef[] {
     const { id, lowerBound } = child;
     const [count, bytes, checksum] = [this.#count, this.#bytes, this.#checksum];
     const old = this.#load(child) as TreePage;
     const page = this.#splice(old, child.count, index, deleteCount, insertion);
-    if (fill(page, this.#limits) === 0) {
+    if (page.cells === '') {
       this.#free(id);
-      children.splice(at, 1);
-      return 0;
+      return [];
     }
-    if (isOverfull(page, this.#limits)) {
-      const parts = this.#store(page, lowerBound, id, insertion?.splitPoint);
-      children.splice(at, 1, ...parts);
-      return parts.length;
-    }
-    if (page !== old) this.#written.set(id, page);
-    children[at] = {
-      id,
-      version: this.#version,
-      count: child.count + this.#count - count,
-      bytes: child.bytes + this.#bytes - bytes,
-      checksum: (child.checksum + this.#checksum - checksum) | 0,
-      lowerBound,
-    };
-    return 1;
+    if (isOverfull(page, this.#limits))
+      return this.#store(page, lowerBound, id, insertion?.splitPoint);
+    this.#written.set(id, page);
+    return [
+      {
+        id,
+        version: this.#version,
+        count: child.count + this.#count - count,
+        bytes: child.bytes + this.#bytes - bytes,
+        checksum: (child.checksum + this.#checksum - checksum) | 0,
+        lowerBound,
+      },
+    ];
   }
 
   /** Writes a page, split into as many as its size requires. The first of them gets `id`. */
@@ -448,26 +439,39 @@ export class Tree {
     return [{ id, version: this.#version, count, bytes, checksum, lowerBound }];
   }
 
-  #mergeIfUnderfull(children: PageRef[], at: number): void {
-    if (fill(this.#load(children[at] as PageRef) as TreePage, this.#limits) > MIN_FILL) return;
-    const prefersLeft =
-      (children[at - 1]?.bytes ?? Infinity) < (children[at + 1]?.bytes ?? Infinity);
-    const start = prefersLeft ? at - 1 : at;
-    const [left, right] = [children[start] as PageRef, children[start + 1] as PageRef];
+  /** Merges the child whose cell is at `start` with the next or previous one, if it is underfull. */
+  #mergeIfUnderfull(cells: string, start: number, previousStart: number | null): string {
+    if (start === cells.length) return cells;
+    const child = this.#loadChild(cellAt(cells, start));
+    if (child.cells.length > MIN_FILL * this.#limits[child.kind]) return cells;
+    return (
+      this.#mergeWithNext(cells, start) ??
+      (previousStart === null ? null : this.#mergeWithNext(cells, previousStart)) ??
+      cells
+    );
+  }
+
+  /** Returns null if the child is the last, or the two do not fit in one page. */
+  #mergeWithNext(cells: string, start: number): string | null {
+    const cell = cellAt(cells, start);
+    const left = childRef(cell);
+    if (!cell.next()) return null;
+    const right = childRef(cell);
     const [leftPage, rightPage] = [this.#load(left) as TreePage, this.#load(right) as TreePage];
-    if (fill(leftPage, this.#limits) + fill(rightPage, this.#limits) > 1) return;
+    if (leftPage.cells.length + rightPage.cells.length > this.#limits[leftPage.kind]) return null;
     const joined = joinPages(leftPage, right.lowerBound, rightPage, this.#version);
     this.#free(right.id);
-    children.splice(start, 2, ...this.#store(joined, left.lowerBound, left.id));
+    const merged = this.#store(joined, left.lowerBound, left.id);
+    return replaceCells(cells, start, cell.end, childCells(merged));
   }
 
   /** Replaces a root that has a single child with that child, as often as possible. */
   #collapse(root: TreePage): TreePage {
-    if (root.kind === 'leaf' || root.children.length > 1) return root;
-    const [child] = root.children;
-    if (child === undefined) return EMPTY_LEAF;
+    if (root.cells === '') return EMPTY_LEAF;
+    const first = cellAt(root.cells, 0);
+    if (root.kind === 'leaf' || first.end < root.cells.length) return root;
+    const child = childRef(first);
     const page = this.#load(child) as TreePage;
-    if (isOverfull(page, this.#rootLimits)) return root;
     this.#free(child.id);
     return this.#collapse(page);
   }

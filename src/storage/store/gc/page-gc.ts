@@ -121,7 +121,7 @@ export class PageGc {
     const tree = { storagePrefix, bucket, id: name.slice(0, TREE_ID_BYTES) };
     const keyOf = ({ id }: PageRef): Buffer => fromByteKey(pageKey(tree, id));
     // Depth first, which keeps the marker small.
-    const stack = [...references(marker)];
+    const stack = references(marker);
     const deleted: PageRef[] = [];
     let cost = 0;
     for (; stack.length > 0 && cost < budget; cost += PAGES_PER_READ) {

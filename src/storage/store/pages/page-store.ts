@@ -9,6 +9,7 @@ import { type ByteKey, fromByteKey } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../common/ids.js';
 import type { StoreBatch } from '../../engine/ordered-store.js';
 import {
+  childCells,
   decodePage,
   encodePage,
   type Page,
@@ -53,7 +54,7 @@ export function decodeStoredPage(key: Uint8Array, stored: Uint8Array | undefined
 
 /** The value of a GC marker. `decodeStoredPage` and `references` read it back. */
 export const encodeMarker = (subtrees: readonly PageRef[]): Buffer =>
-  encodePage({ kind: 'inner', version: 0, children: subtrees });
+  encodePage({ kind: 'inner', version: 0, cells: childCells(subtrees) });
 
 export const describeDamage = ({ bucket }: TreeRef, { id }: PageVersion): string =>
   `page ${id} of a tree in bucket ${bucket} is damaged, missing or stale`;

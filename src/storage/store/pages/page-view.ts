@@ -6,6 +6,7 @@ import {
   type Element,
   type Page,
   type PageRef,
+  references,
   type TreePage,
   type ValuePage,
   valueRef,
@@ -49,7 +50,7 @@ export async function* readElements(
   page: TreePage,
 ): AsyncGenerator<Element[], void> {
   if (page.kind === 'inner') {
-    for (const child of await readPages(view, tree, page.children))
+    for (const child of await readPages(view, tree, references(page)))
       yield* readElements(view, tree, child as TreePage);
     return;
   }
