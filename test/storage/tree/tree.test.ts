@@ -1,0 +1,256 @@
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { fromByteKey, toByteKey } from '../../../src/common/bytes.js';
+import { createPrng } from '../../../src/common/prng.js';
+import { DEFAULT_PAGE_BYTES, type Element } from '../../../src/storage/tree/page.js';
+import type { Tree } from '../../../src/storage/tree/tree.js';
+import { StoredTree } from './harness.js';
+
+type Entry = readonly [name: string, value: string];
+type Random = ReturnType<typeof createPrng>;
+
+const toEntries = (elements: Iterable<Element>): Entry[] =>
+  Array.from(elements, ({ name, value }) => [name, toByteKey(value)]);
+
+const padded = (n: number): string => String(n).padStart(6, '0');
+
+const NAMINGS = {
+  list: () => '',
+  short: padded,
+  /** Includes the empty name, and names that are prefixes of each other. */
+  binary: (n: number) => n.toString(3).slice(1).replaceAll('0', '\0').replaceAll('2', '\xff'),
+  longPrefix: (n: number) => 'p'.repeat(n % 3 === 0 ? 150 : 20) + n,
+};
+type Naming = keyof typeof NAMINGS;
+
+const ACTIONS = ['insert', 'prepend', 'append', 'replace', 'delete', 'cut', 'undo'] as const;
+type Action = (typeof ACTIONS)[number];
+
+/** Makes the same random edits to a tree and to an array. */
+class Model {
+  entries: Entry[] = [];
+  readonly #random: Random;
+  readonly #naming: Naming;
+  readonly #pageBytes: number;
+
+  constructor(seed: number, naming: Naming, pageBytes: number) {
+    this.#random = createPrng(seed);
+    this.#naming = naming;
+    this.#pageBytes = pageBytes;
+  }
+
+  run(tree: Tree, action: Action, size: number): void {
+    if (action === 'cut') this.#cut(tree);
+    else if (action === 'undo') {
+      const [entries, editCount] = [this.entries.slice(), tree.edits.length];
+      for (const undone of ['insert', 'cut', 'replace'] as const) this.run(tree, undone, size);
+      tree.rollBack(editCount);
+      this.entries = entries;
+    } else for (let i = 0; i < size; i++) this.#editOne(tree, action);
+  }
+
+  compare(tree: Tree): void {
+    const { entries } = this;
+    const bytes = entries.reduce((sum, [name, value]) => sum + name.length + value.length, 0);
+    assert.deepEqual([tree.count, tree.bytes], [entries.length, bytes]);
+    const start = this.#random.below(entries.length + 1);
+    const end = start + this.#random.below(entries.length + 2);
+    const range = entries.slice(start, end);
+    assert.deepEqual(toEntries(tree.select(start, end)), range);
+    assert.deepEqual(toEntries(tree.select(start, end, true)), range.toReversed());
+    for (const wanted of [this.#value(), range.at(-1)?.[1] ?? '']) {
+      const indexes = range.flatMap(([, value], i) => (value === wanted ? [start + i] : []));
+      assert.deepEqual(tree.indexesOf(fromByteKey(wanted), start, end), indexes);
+    }
+    if (this.#naming === 'list') return;
+    for (const name of [this.#name(), ...range.slice(0, 5).map(([name]) => name)]) {
+      const index = this.#rank(name);
+      const value = tree.get(name);
+      assert.equal(tree.rank(name), index);
+      assert.equal(
+        value && toByteKey(value),
+        entries[index]?.[0] === name ? entries[index][1] : null,
+      );
+    }
+  }
+
+  #editOne(tree: Tree, action: Action): void {
+    const { length } = this.entries;
+    const isExisting = action === 'replace' || action === 'delete';
+    if (isExisting && length === 0) return;
+    const value = action === 'delete' ? null : this.#value();
+    const anywhere = this.#random.below(isExisting ? length : length + 1);
+    if (this.#naming === 'list') {
+      const index = action === 'prepend' ? 0 : action === 'append' ? length : anywhere;
+      this.#splice(tree, index, Number(isExisting), value === null ? null : ['', value]);
+      return;
+    }
+    const name = isExisting ? this.entries[anywhere]![0] : this.#name();
+    const index = this.#rank(name);
+    const added: Entry[] = value === null ? [] : [[name, value]];
+    this.entries.splice(index, Number(this.entries[index]?.[0] === name), ...added);
+    tree.set(name, value === null ? null : fromByteKey(value));
+  }
+
+  /** Removes a head, a tail or a middle part, and sometimes puts its first element back. */
+  #cut(tree: Tree): void {
+    const { length } = this.entries;
+    const index = this.#random.below(3) === 0 ? 0 : this.#random.below(length + 1);
+    const rest = length - index;
+    const count = this.#random.below(4) === 0 ? rest : this.#random.below(rest + 1);
+    const isReplaced = count > 0 && this.#random.below(3) === 0;
+    this.#splice(tree, index, count, isReplaced ? [this.entries[index]![0], this.#value()] : null);
+  }
+
+  #splice(tree: Tree, index: number, deleteCount: number, entry: Entry | null): void {
+    const element = entry && { name: entry[0], value: fromByteKey(entry[1]) };
+    tree.edit({ index, deleteCount, element });
+    this.entries.splice(index, deleteCount, ...(entry === null ? [] : [entry]));
+  }
+
+  #rank(name: string): number {
+    const index = this.entries.findIndex(([other]) => other >= name);
+    return index === -1 ? this.entries.length : index;
+  }
+
+  #name(): string {
+    return NAMINGS[this.#naming](this.#random.below(2000));
+  }
+
+  /** Mostly small, but some fill a leaf and some are stored out of line. */
+  #value(): string {
+    const isLarge = this.#random.below(12) === 0;
+    const length = this.#random.below(isLarge ? 5 * this.#pageBytes : this.#pageBytes >>> 3);
+    return '\0a\xff'.charAt(this.#random.below(3)).repeat(length);
+  }
+}
+
+describe('against an array', () => {
+  const step = fc.tuple(
+    fc.constantFrom(...ACTIONS, 'insert'),
+    fc.constantFrom<number>(1, 2, 10, 80),
+  );
+  const writes = fc.array(fc.array(step, { maxLength: 4 }), { minLength: 3, maxLength: 12 });
+  const pageBytes = fc.constantFrom<number>(32, 48, 64, 128, DEFAULT_PAGE_BYTES);
+
+  it.each(Object.keys(NAMINGS) as Naming[])('a tree with %s names agrees', (naming) => {
+    let deepest = 0;
+    let unlinked = 0;
+    const grow: [Action, number] = ['insert', 80];
+    const cuts = Array.from({ length: 5 }, (): [Action, number][] => [grow, ['cut', 1]]);
+    fc.assert(
+      fc.property(pageBytes, fc.nat(), writes, (pageBytes, seed, writes) => {
+        const stored = new StoredTree(pageBytes);
+        const model = new Model(seed, naming, pageBytes);
+        for (const steps of writes) {
+          unlinked += stored.write((tree) => {
+            for (const [action, size] of steps) {
+              model.run(tree, action, size);
+              model.compare(tree);
+            }
+          }).unlinked.length;
+          assert.deepEqual(toEntries(stored.open().select(0, Infinity)), model.entries);
+          model.compare(stored.open());
+          deepest = Math.max(deepest, stored.depth);
+        }
+      }),
+      { numRuns: 25, examples: [[32, 1, [[grow], ...cuts]]] },
+    );
+    expect(deepest).toBeGreaterThan(2);
+    expect(unlinked).toBeGreaterThan(0);
+  });
+});
+
+const VALUE = Buffer.from('12345678');
+
+function filled(pageBytes: number, count: number, order = (i: number) => i): StoredTree {
+  const stored = new StoredTree(pageBytes);
+  stored.write((tree) => {
+    for (let i = 0; i < count; i++) tree.set(padded(order(i)), VALUE);
+  });
+  return stored;
+}
+
+const meanFill = ({ leafSizes, root }: StoredTree): number =>
+  leafSizes.reduce((sum, size) => sum + size) / leafSizes.length / root.pageBytes;
+
+describe.each([
+  { pageBytes: 64, count: 2000 },
+  { pageBytes: DEFAULT_PAGE_BYTES, count: 10_000 },
+])('with $count elements in $pageBytes-byte pages', ({ pageBytes, count }) => {
+  const shuffled = (i: number): number => (i * 7919) % count;
+
+  it('reads one path for a lookup, and a few paths to remove any range', () => {
+    const stored = filled(pageBytes, count, shuffled);
+    const { depth } = stored;
+    expect(depth).toBeGreaterThan(1);
+    expect(depth).toBeLessThanOrEqual(Math.log2(stored.leafSizes.length));
+    expect(meanFill(stored)).toBeGreaterThan(0.5);
+    for (const index of [0, 1, count >>> 2, count >>> 1, count - 1]) {
+      expect(stored.countReads((tree) => tree.rank(padded(index)))).toBe(depth);
+      expect(stored.countReads((tree) => tree.select(index, count).next())).toBe(depth);
+      expect(stored.countReads((tree) => tree.select(0, index + 1, true).next())).toBe(depth);
+      for (const share of [0.001, 0.1, 0.5, 0.99, 1]) {
+        const tree = stored.open();
+        stored.reads = 0;
+        tree.edit({ index, deleteCount: Math.ceil(share * (count - index)), element: null });
+        // Both edges of the range, and a sibling of each to merge with.
+        expect(stored.reads).toBeLessThanOrEqual(4 * depth);
+        expect(tree.finish().pages.size).toBeLessThanOrEqual(4 * depth);
+      }
+    }
+    expect(stored.countReads((tree) => [...tree.select(0, count)])).toBe(stored.pages.size);
+    expect(stored.write((tree) => tree.set(padded(7), VALUE)).pages.size).toBe(depth);
+  });
+
+  it.each(['head', 'tail'])('leaves full pages behind a growing %s', (end) => {
+    const list = new StoredTree(pageBytes);
+    list.write((tree) => {
+      for (let i = 0; i < count; i++) {
+        const element = { name: '', value: VALUE };
+        tree.edit({ index: end === 'head' ? 0 : i, deleteCount: 0, element });
+      }
+    });
+    expect(meanFill(list)).toBeGreaterThan(0.9);
+    const named = filled(pageBytes, count, (i) => (end === 'head' ? count - i : i));
+    expect(meanFill(named)).toBeGreaterThan(0.9);
+  });
+
+  it('merges sparse pages, and ends up as one record', () => {
+    const stored = filled(pageBytes, count);
+    const leaves = stored.leafSizes.length;
+    const deleteUnless = (keep: (n: number) => boolean) =>
+      stored.write((tree) => {
+        for (let i = 0; i < count; i++) if (!keep(shuffled(i))) tree.set(padded(shuffled(i)), null);
+      });
+    deleteUnless((n) => n % 20 === 0);
+    expect(stored.leafSizes.length).toBeLessThan(leaves / 4);
+    deleteUnless((n) => n === 0);
+    expect(stored.root.count).toBe(1);
+    expect(stored.pages.size).toBe(0);
+  });
+});
+
+it('does not read an out-of-line value to rank, replace or remove it', () => {
+  const stored = new StoredTree(DEFAULT_PAGE_BYTES);
+  const large = Buffer.alloc(100_000, 1);
+  stored.write((tree) => tree.set('a', large));
+  expect(stored.pages.size).toBe(1);
+  expect(stored.countReads((tree) => tree.get('a'))).toBe(1);
+  expect(stored.countReads((tree) => tree.rank('a'))).toBe(0);
+  expect(stored.countReads((tree) => tree.set('a', VALUE))).toBe(0);
+  expect(stored.countReads((tree) => tree.set('a', null))).toBe(0);
+  expect(stored.countReads((tree) => tree.indexesOf(Buffer.alloc(large.length, 2), 0, 1))).toBe(0);
+});
+
+it('rejects an edit outside the tree, and ignores an empty one', () => {
+  const stored = filled(64, 10);
+  const { pages } = stored.write((tree) => {
+    expect(() => tree.edit({ index: 5, deleteCount: 6, element: null })).toThrow(/within/);
+    expect(() => tree.edit({ index: -1, deleteCount: 1, element: null })).toThrow(/within/);
+    tree.set('absent', null);
+    expect(tree.edits).toEqual([]);
+  });
+  expect(pages.size).toBe(0);
+});
