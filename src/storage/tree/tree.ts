@@ -459,8 +459,14 @@ export class Tree {
     const right = childRef(cell);
     const [leftPage, rightPage] = [this.#load(left) as TreePage, this.#load(right) as TreePage];
     if (leftPage.cells.length + rightPage.cells.length > this.#limits[leftPage.kind]) return null;
-    const joined = joinPages(leftPage, right.lowerBound, rightPage, this.#version);
+    let joined = joinPages(leftPage, right.lowerBound, rightPage, this.#version);
     this.#free(right.id);
+    if (joined.kind === 'inner') {
+      // The two edges of a removed range may only now have become siblings.
+      const last = new CellCursor(leftPage.cells);
+      while (last.end < leftPage.cells.length) last.next();
+      joined = { ...joined, cells: this.#mergeWithNext(joined.cells, last.start) ?? joined.cells };
+    }
     const merged = this.#store(joined, left.lowerBound, left.id);
     return replaceCells(cells, start, cell.end, childCells(merged));
   }

@@ -230,6 +230,16 @@ describe.each([
     expect(stored.root.count).toBe(1);
     expect(stored.pages.size).toBe(0);
   });
+
+  it('becomes one record when a trim leaves a few elements', () => {
+    const stored = filled(pageBytes, count);
+    stored.write((tree) => tree.edit({ index: 1, deleteCount: count - 2, element: null }));
+    expect(toEntries(stored.open().select(0, 2)).map(([name]) => name)).toEqual([
+      padded(0),
+      padded(count - 1),
+    ]);
+    expect(stored.pages.size).toBe(0);
+  });
 });
 
 it('does not read an out-of-line value to rank, replace or remove it', () => {
