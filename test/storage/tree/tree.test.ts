@@ -1,9 +1,15 @@
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { fromByteKey, toByteKey } from '../../../src/common/bytes.js';
 import { createPrng } from '../../../src/common/prng.js';
-import { DEFAULT_PAGE_BYTES, type Element } from '../../../src/storage/tree/page.js';
+import {
+  DEFAULT_PAGE_BYTES,
+  type Element,
+  encodePage,
+  encodeTreeValue,
+} from '../../../src/storage/tree/page.js';
 import type { Tree } from '../../../src/storage/tree/tree.js';
 import { StoredTree } from './harness.js';
 
@@ -263,4 +269,24 @@ it('rejects an edit outside the tree, and ignores an empty one', () => {
     expect(tree.edits).toEqual([]);
   });
   expect(pages.size).toBe(0);
+});
+
+// Replicas repeat logged edits, so a different digest means a new version of the log entry format.
+it('turns a fixed sequence of edits into the same pages as ever', () => {
+  const digest = createHash('sha256');
+  for (const naming of ['list', 'short', 'longPrefix'] as const) {
+    for (const pageBytes of [32, 1024]) {
+      const stored = new StoredTree(pageBytes);
+      const model = new Model(1, naming, pageBytes);
+      for (const action of ['insert', 'append', 'prepend', ...ACTIONS, 'cut', 'delete'] as const) {
+        stored.write((tree) => model.run(tree, action, 150));
+        digest.update(encodeTreeValue(stored.root));
+        for (const [id, page] of [...stored.pages].sort(([a], [b]) => a - b))
+          digest.update(`${id}`).update(encodePage(page));
+      }
+    }
+  }
+  expect(digest.digest('hex')).toMatchInlineSnapshot(
+    `"38a7799d3cda73d24ca7feb50c5a9fe6bc9baae0729b7e030d05d6113cb40cb0"`,
+  );
 });
