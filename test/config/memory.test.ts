@@ -24,6 +24,6 @@ test('a small container lowers the default, but not an explicit budget', () => {
   expect(plannedMib(220, 240 * MIB)).toBeCloseTo(220);
 });
 
-test("a huge budget keeps the element cache within V8's heap", () => {
-  expect(planMemory(defaultOptions({ memory: 2 ** 40 }), 0).elementCache).toBe(512 * MIB);
+test("a huge budget keeps the page cache within V8's heap", () => {
+  expect(planMemory(defaultOptions({ memory: 2 ** 40 }), 0).pageCache).toBe(512 * MIB);
 });

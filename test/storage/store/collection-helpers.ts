@@ -1,112 +1,136 @@
-/** Helpers for collections of a dummy type with an empty value. */
+/** Helpers for collections of a dummy type. Their leaves are tiny, so a few elements need pages. */
 
-import { fromByteKey } from '../../../src/common/bytes.js';
+import { expect } from 'vitest';
+import { must } from '../../../src/common/assert.js';
+import { fromByteKey, toByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
-import { logIndex, revision, term } from '../../../src/common/ids.js';
-import { digestMinus, digestPlus } from '../../../src/common/integers.js';
-import type { NameRange } from '../../../src/common/sorted-map.js';
+import { logIndex, replicaId, revision, term } from '../../../src/common/ids.js';
+import type { TreeWrite } from '../../../src/kv/entry/types.js';
+import { newTree, openTree, type TreeSource, toTreeResult } from '../../../src/kv/tree-write.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { collectionRef, elementChecksummer } from '../../../src/storage/store/encoding/elements.js';
-import { storagePrefixOf, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
+import {
+  storagePrefixOf,
+  TABLE_CODES,
+  tableOfKey,
+} from '../../../src/storage/store/encoding/keys.js';
+import { newTreeId } from '../../../src/storage/store/encoding/pages.js';
+import type { OpenedNodeState } from '../../../src/storage/store/node-state.js';
 import type {
-  CollectionRef,
-  CollectionStats,
+  KeyView,
+  NodeState,
+  OutgoingSnapshot,
   ShardState,
 } from '../../../src/storage/store/types.js';
-import { refFor } from './helpers.js';
+import { decodeTreeValue, type Page, references } from '../../../src/storage/tree/page.js';
+import type { Tree } from '../../../src/storage/tree/tree.js';
+import { GROUP, refFor } from './helpers.js';
 
-export const COLLECTION = 2;
+const COLLECTION = 2;
+const LEAF_BYTES = 32;
 
-export function readElement(
-  { elements }: ShardState,
-  collection: CollectionRef,
-  name: string,
-): Uint8Array | null {
-  const cached = elements.peek(collection, name);
-  return cached === undefined ? elements.read(collection, name) : cached;
+/** A value of this length has a page of its own. */
+export const OUT_OF_LINE_BYTES = 4 * LEAF_BYTES;
+
+interface TreeOptions {
+  readonly leafBytes?: number;
+  readonly header?: string;
+  readonly nextElementExpiry?: number | null;
+  readonly stringLength?: number;
 }
 
-/** Writes elements of a loaded key and returns its new stats, computed as a leader does. */
-export function writeElements(
-  shard: ShardState,
-  key: string,
-  generation: number,
-  changes: Readonly<Record<string, string | null>>,
-): CollectionStats {
-  const old = shard.meta(refFor(key))?.stats ?? null;
-  const collection = collectionRef(refFor(key), { generation, stats: old });
-  const checksum = elementChecksummer(collection);
-  const stats = { records: 0, bytes: 0, digest: 0, nextElementExpiry: null, ...old };
-  const count = (sign: 1 | -1, name: string, value: Uint8Array | null): void => {
-    if (value === null) return;
-    stats.records += sign;
-    stats.bytes += sign * (name.length + value.length);
-    stats.digest = (sign === 1 ? digestPlus : digestMinus)(stats.digest, checksum(name, value));
+/** Every tenth value is stored out of line. */
+export const fields = (count: number, value = 'v'): Record<string, string> =>
+  Object.fromEntries(
+    Array.from({ length: count }, (_, i) => [
+      `f${i}`,
+      `${value}${i}`.padEnd(i % 10 === 9 ? OUT_OF_LINE_BYTES : 0),
+    ]),
+  );
+
+const treeSource = (shard: ShardState): TreeSource => ({
+  meta: (ref) => shard.meta(ref) ?? null,
+  value: (ref) => must(shard.readValue(ref), 'the root of a tree').value,
+  page: (tree, ref) => shard.readPage(tree, ref),
+});
+
+/** Opens the tree of a loaded key. */
+export const readTree = (shard: ShardState, key: string) =>
+  openTree(treeSource(shard), refFor(key));
+
+/** An edit that puts elements, and deletes those set to null. */
+export const setElements =
+  (changes: Readonly<Record<string, string | null>>) =>
+  (tree: Tree): void => {
+    for (const [name, text] of Object.entries(changes))
+      tree.set(name, text === null ? null : fromByteKey(text));
   };
-  const writes = Object.entries(changes).map(([name, text]) => {
-    const previous = old && readElement(shard, collection, name);
-    const value = text === null ? null : fromByteKey(text);
-    count(-1, name, previous);
-    count(1, name, value);
-    return { name, value, isNew: previous === null };
-  });
-  shard.elements.write(collection, writes, old === null);
-  return stats;
-}
 
-/** Reads a range, loading three elements at a time. */
-export async function readRange(
-  { elements }: ShardState,
-  collection: CollectionRef,
-  range: NameRange,
-): Promise<[string, string][]> {
-  const unpin = elements.pin(collection);
-  for (;;) {
-    let loading: Promise<number> | undefined;
-    try {
-      const found = [
-        ...elements.range(collection, range, (rest) => {
-          loading = elements.load(collection, rest, 3, null);
-          throw new Error('not cached');
-        }),
-      ];
-      unpin();
-      return found.map(({ name, value }) => [name, Buffer.from(value).toString('latin1')]);
-    } catch (error) {
-      if (loading === undefined) throw error;
-      await loading;
-    }
-  }
-}
-
-/** Puts elements, or deletes those set to null. Deleting the last element deletes the key. */
-export async function updateCollection(
+/** Edits the tree of a loaded key, or gives it a new one. Returns the number of elements. */
+export function writeTree(
   shard: ShardState,
   key: string,
-  changes: Readonly<Record<string, string | null>>,
-  nextElementExpiry?: number | null,
-): Promise<void> {
+  next: Revision,
+  edit: (tree: Tree) => void,
+  options: TreeOptions = {},
+): number {
+  const { leafBytes = LEAF_BYTES, header = '', stringLength = null } = options;
   const ref = refFor(key);
-  await shard.load([ref]);
-  const next = (shard.descriptor.revision + 1) as Revision;
-  const old = shard.meta(ref) ?? null;
-  const same = old !== null && old.generation !== 0;
-  const generation = same ? old.generation : next;
-  const stats = writeElements(shard, key, generation, changes);
-  const meta = shard.putKey(ref, {
+  const meta = shard.meta(ref);
+  const old = meta?.tree ? meta : null;
+  const tree = old ? readTree(shard, key).tree : newTree(leafBytes);
+  edit(tree);
+  const write: TreeWrite = {
+    base: old ? { kind: 'key', ref } : { kind: 'new', id: newTreeId(next, 0), leafBytes },
+    nextElementExpiry: (options.nextElementExpiry ?? null) as EpochMs | null,
+    stringLength,
+    edits: tree.edits,
+  };
+  const { stats, value, change } = toTreeResult(
+    treeSource(shard),
+    write,
+    fromByteKey(header),
+    tree.finish(),
+  );
+  shard.writePages({ bucket: ref.bucket, id: stats.id }, change);
+  shard.putKey(ref, {
     type: COLLECTION,
     flags: 0,
     revision: next,
-    created: same ? old.created : next,
-    expiresAt: same ? old.expiresAt : null,
-    generation,
-    value: Buffer.alloc(0),
-    stats:
-      nextElementExpiry === undefined
-        ? stats
-        : { ...stats, nextElementExpiry: nextElementExpiry as EpochMs | null },
+    created: old?.created ?? next,
+    expiresAt: old?.expiresAt ?? null,
+    value,
+    tree: stats,
   });
-  if (meta.stats?.records === 0) shard.deleteKey(ref, next);
+  return tree.count;
+}
+
+/** Applies an edit as one log entry. Deleting the last element deletes the key. */
+export async function updateTree(
+  shard: ShardState,
+  key: string,
+  edit: (tree: Tree) => void,
+  options?: TreeOptions,
+): Promise<void> {
+  await shard.load([refFor(key)]);
+  const next = revision(shard.descriptor.revision + 1);
+  if (writeTree(shard, key, next, edit, options) === 0) shard.deleteKey(refFor(key), next);
+  advanceApplied(shard, next);
+}
+
+export const updateCollection = (
+  shard: ShardState,
+  key: string,
+  changes: Readonly<Record<string, string | null>>,
+  nextElementExpiry: number | null = null,
+): Promise<void> => updateTree(shard, key, setElements(changes), { nextElementExpiry });
+
+/** Moves a key's tree to another key of the same bucket. */
+export async function rename(shard: ShardState, from: string, to: string): Promise<void> {
+  await shard.load([refFor(from), refFor(to)]);
+  const next = revision(shard.descriptor.revision + 1);
+  const record = must(shard.readValue(refFor(from)), 'the key to rename');
+  shard.deleteKey(refFor(from), next, true);
+  shard.putKey(refFor(to), { ...record, revision: next });
   advanceApplied(shard, next);
 }
 
@@ -117,32 +141,63 @@ export function advanceApplied(shard: ShardState, next: number): void {
   });
 }
 
-/** Reads the named elements, or pages through all of them. Null if there is no such collection. */
+/** Reads all elements. Null if there is no such collection. */
 export async function readCollection(
   shard: ShardState,
   key: string,
-  names?: readonly string[],
 ): Promise<Record<string, string> | null> {
+  await shard.load([refFor(key)]);
+  if (!shard.meta(refFor(key))?.tree) return null;
+  const elements = readTree(shard, key).tree.select(0, Infinity);
+  return Object.fromEntries(Array.from(elements, ({ name, value }) => [name, toByteKey(value)]));
+}
+
+/** Counts the pages that a key's root leads to. */
+export async function countPages(shard: ShardState, key: string): Promise<number> {
   const ref = refFor(key);
   await shard.load([ref]);
-  const meta = shard.meta(ref) ?? null;
-  if (meta === null || meta.generation === 0) return null;
-  const found: Record<string, string> = Object.create(null);
-  if (names !== undefined) {
-    for (const name of names) {
-      const value = readElement(shard, collectionRef(ref, meta), name);
-      if (value) found[name] = Buffer.from(value).toString('latin1');
+  const record = shard.readValue(ref);
+  if (!record?.tree) return 0;
+  const tree = { bucket: ref.bucket, id: record.tree.id };
+  const below = (page: Page): number =>
+    references(page).reduce((sum, child) => sum + 1 + below(shard.readPage(tree, child)), 0);
+  return below(decodeTreeValue(record.value).root.page);
+}
+
+export const scrubProblem = async (state: OpenedNodeState, group = GROUP): Promise<string | null> =>
+  (await state.scrub(group, { bytesPerSecond: 1e9 })).problem;
+
+/** Waits for GC, and expects the store to be intact and to hold only the pages of these keys. */
+export async function expectCollected(
+  { state, store }: { state: OpenedNodeState; store: OrderedStore },
+  keys: readonly string[],
+): Promise<void> {
+  await state.flush();
+  await until(async () => (await countRecords(store, TABLE_CODES.gcMarkers)) === 0);
+  let pages = 0;
+  for (const [group, { range }] of state.descriptors) {
+    expect(await scrubProblem(state, group)).toBeNull();
+    for (const key of keys) {
+      const { bucket } = refFor(key);
+      if (range.first <= bucket && bucket <= range.last)
+        pages += await countPages(state.shard(group), key);
     }
-    return found;
   }
-  for (const [name, value] of await readRange(shard, collectionRef(ref, meta), {
-    from: '',
-    to: null,
-  })) {
-    if (name in found) throw new Error(`duplicate element ${name}`);
-    found[name] = value;
+  expect(await countRecords(store, TABLE_CODES.pages)).toBe(pages);
+}
+
+/** Transfers a snapshot to a node, installs it there, and closes it. */
+export async function installSnapshot(
+  snapshot: OutgoingSnapshot,
+  to: NodeState,
+): Promise<ShardState> {
+  const incoming = to.receive(GROUP, replicaId(9), to.encodeDescriptor(snapshot.descriptor));
+  try {
+    for await (const chunk of snapshot.chunks) await incoming.chunk(Buffer.from(chunk));
+    return await to.install(GROUP, await incoming.finish(snapshot.summary()));
+  } finally {
+    await snapshot.close();
   }
-  return found;
 }
 
 /** Counts the stored records of a table. */
@@ -160,4 +215,17 @@ export async function countRecords(store: OrderedStore, table: number): Promise<
 
 export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await condition())) await new Promise((resolve) => setImmediate(resolve));
+}
+
+/** Reads a key as a backup does. Null if the view has no such key. */
+export async function readFromView(view: KeyView, key: string) {
+  for await (const page of view.keys(GROUP, refFor(key).bucket)) {
+    const stored = page.find((other) => other.key === key);
+    if (stored === undefined) continue;
+    const elements: [string, string][] = [];
+    for await (const part of view.elements(GROUP, stored))
+      for (const { name, value } of part) elements.push([name, toByteKey(value)]);
+    return { value: toByteKey(stored.value), elements };
+  }
+  return null;
 }

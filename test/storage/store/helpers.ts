@@ -58,7 +58,6 @@ export const newKeyRecord = (
   revision: atRevision as Revision,
   created: atRevision as Revision,
   expiresAt: deadline === undefined ? null : (deadline as EpochMs),
-  generation: 0,
   value: typeof value === 'string' ? Buffer.from(value, 'latin1') : value,
 });
 
@@ -277,4 +276,33 @@ export function gated(store: OrderedStore): { store: OrderedStore; open: () => v
     };
   };
   return { store: { ...store, batch: createBatch }, open };
+}
+
+/** Simulates a crash after the given number of batches. */
+export function crashAfter(
+  store: OrderedStore,
+  batches: number,
+): { store: OrderedStore; dead: Promise<void> } {
+  let left = batches;
+  let die = (): void => undefined;
+  const dead = new Promise<void>((resolve) => {
+    die = resolve;
+  });
+  const createBatch: OrderedStore['batch'] = () => {
+    const batch = store.batch();
+    return {
+      put: (key, value) => batch.put(key, value),
+      del: (key) => batch.del(key),
+      get length() {
+        return batch.length;
+      },
+      write() {
+        if (left-- > 0) return batch.write();
+        die();
+        return new Promise<void>(() => undefined);
+      },
+      abandon: () => batch.abandon(),
+    };
+  };
+  return { store: { ...store, batch: createBatch }, dead };
 }

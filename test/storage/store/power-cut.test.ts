@@ -9,13 +9,17 @@ import { groupId, replicaId } from '../../../src/common/ids.js';
 import { createPrng } from '../../../src/common/prng.js';
 import type { Descriptor } from '../../../src/common/shard/descriptor.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
-import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { TABLE_CODES } from '../../../src/storage/store/encoding/keys.js';
 import type { NodeState, ShardState } from '../../../src/storage/store/types.js';
 import { createModelDisk, type ModelDisk } from '../../sim/model-store/model-disk.js';
-import { countRecords, readCollection, until, updateCollection } from './collection-helpers.js';
+import {
+  expectCollected,
+  readCollection,
+  updateCollection,
+  updateTree,
+} from './collection-helpers.js';
 import {
   countByPrefix,
+  crashAfter,
   del,
   descriptorAt,
   GROUP,
@@ -130,35 +134,6 @@ const installed = (state: NodeState, descriptor: Descriptor): Promise<ShardState
     return null;
   });
 
-/** Simulates a crash after the given number of batches. */
-function crashAfter(
-  store: OrderedStore,
-  batches: number,
-): { store: OrderedStore; dead: Promise<void> } {
-  let left = batches;
-  let die = (): void => undefined;
-  const dead = new Promise<void>((resolve) => {
-    die = resolve;
-  });
-  const createBatch: OrderedStore['batch'] = () => {
-    const batch = store.batch();
-    return {
-      put: (key, value) => batch.put(key, value),
-      del: (key) => batch.del(key),
-      get length() {
-        return batch.length;
-      },
-      write() {
-        if (left-- > 0) return batch.write();
-        die();
-        return new Promise<void>(() => undefined);
-      },
-      abandon: () => batch.abandon(),
-    };
-  };
-  return { store: { ...store, batch: createBatch }, dead };
-}
-
 it('keeps data consistent with the applied index after a crash at any batch', async () => {
   for (let batches = 2; batches <= 8; batches++) {
     const whole = await openMemoryStore();
@@ -187,7 +162,7 @@ it('keeps collections consistent and resumes GC after a power failure', async ()
     const disk = createModelDisk(createPrng(seed), (run) => setImmediate(run), {
       batchesPerLog: 2,
     });
-    const { state, shard } = await openShard({ store: disk.open() });
+    const { state, shard } = await openShard({ store: disk.open(), gcBatchSize: 4 });
     type Model = Record<string, Record<string, string>>;
     let model: Model = {};
     const history = new Map<number, Model>();
@@ -197,9 +172,15 @@ it('keeps collections consistent and resumes GC after a power failure', async ()
         await del(shard, key);
         const { [key]: _, ...rest } = model;
         model = rest;
+      } else if (model[key] !== undefined && random.below(3) === 0) {
+        const entries = Object.entries(model[key]).sort(([a], [b]) => (a < b ? -1 : 1));
+        const deleteCount = entries.length >>> 1;
+        await updateTree(shard, key, (tree) => tree.edit({ index: 0, deleteCount, element: null }));
+        model = { ...model, [key]: Object.fromEntries(entries.slice(deleteCount)) };
       } else {
         const fields: Record<string, string> = {};
-        for (let i = 0; i < 20; i++) fields[`f${random.below(100)}`] = `${step}`;
+        for (let i = 0; i < 20; i++)
+          fields[`f${random.below(100)}`] = `${step}`.repeat(i === 0 ? 100 : 1);
         await updateCollection(shard, key, fields);
         model = { ...model, [key]: { ...model[key], ...fields } };
       }
@@ -216,10 +197,7 @@ it('keeps collections consistent and resumes GC after a power failure', async ()
     for (const key of ['h0', 'h1', 'h2']) {
       expect(await readCollection(found, key), `seed ${seed}`).toEqual(expected[key] ?? null);
     }
-    expect((await again.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
-    await until(async () => (await countRecords(store, TABLE_CODES.gcMarkers)) === 0);
-    const alive = Object.values(expected).reduce((n, of) => n + Object.keys(of).length, 0);
-    expect(await countRecords(store, TABLE_CODES.elements), `seed ${seed}`).toBe(alive);
+    await expectCollected({ state: again, store }, Object.keys(expected));
     await again.close();
   }
 });

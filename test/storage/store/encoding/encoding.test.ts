@@ -15,6 +15,7 @@ import {
   decodeExpiryKey,
   expiryKey,
 } from '../../../../src/storage/store/encoding/keys.js';
+import { TREE_ID_BYTES } from '../../../../src/storage/store/encoding/pages.js';
 import {
   dataKeyLength,
   decodeKeyMeta,
@@ -22,9 +23,8 @@ import {
   encodeKeyRecord,
   encodeRecord,
   keyRecordValue,
-  statsLength,
 } from '../../../../src/storage/store/encoding/records.js';
-import type { CollectionStats } from '../../../../src/storage/store/types.js';
+import type { TreeStats } from '../../../../src/storage/store/types.js';
 import { descriptorAt } from '../helpers.js';
 
 const prefix = (n: number): StoragePrefix => n as StoragePrefix;
@@ -35,32 +35,30 @@ const ref = fc.record({
   database: fc.nat(255),
   key: bytes.map((key) => toByteKey(key)),
 });
-const stats: fc.Arbitrary<CollectionStats> = fc.record(
-  {
-    records: safe,
-    bytes: safe,
-    digest: fc.maxSafeNat().map((n) => n % 2 ** 52),
-    nextElementExpiry: fc.option(safe.map((n) => n as EpochMs)),
-    origin: fc.record({ database: fc.nat(255), key: bytes.map((key) => toByteKey(key)) }),
-  },
-  { requiredKeys: ['records', 'bytes', 'digest', 'nextElementExpiry'] },
-);
+const treeStats: fc.Arbitrary<TreeStats> = fc.record({
+  id: fc
+    .uint8Array({ minLength: TREE_ID_BYTES, maxLength: TREE_ID_BYTES })
+    .map((id) => toByteKey(id)),
+  bytes: safe,
+  nextElementExpiry: fc.option(safe.map((n) => n as EpochMs)),
+  stringLength: fc.option(safe),
+  hasPages: fc.boolean(),
+});
 const keyRecord = fc.record({
   type: fc.nat(255),
   flags: fc.nat(255),
   revision: safe.map((n) => n as Revision),
   created: safe.map((n) => n as Revision),
   expiresAt: fc.option(safe.map((n) => n as EpochMs)),
-  generation: safe,
+  tree: fc.option(treeStats, { freq: 2 }),
   value: bytes.map((value) => Buffer.from(value)),
 });
 
 describe('key records', () => {
   it('round-trip under any storage prefix', () => {
     fc.assert(
-      fc.property(ref, keyRecord, stats, fc.nat(1000), (keyRef, put, anyStats, prefixId) => {
-        const keyStats = put.generation === 0 ? null : anyStats;
-        const { record, meta } = encodeKeyRecord(prefix(prefixId), keyRef, put, keyStats);
+      fc.property(ref, keyRecord, fc.nat(1000), (keyRef, put, prefixId) => {
+        const { record, meta } = encodeKeyRecord(prefix(prefixId), keyRef, put);
         const keyLength = dataKeyLength(keyRef.key.length);
         const stored = record.subarray(keyLength);
         expect(record.subarray(0, keyLength)).toEqual(
@@ -70,21 +68,15 @@ describe('key records', () => {
         expect(decodeKeyMeta(elsewhere, stored)).toEqual(meta);
         expect(keyRecordValue(stored)).toEqual(put.value);
         const { value, ...fields } = put;
-        const size = value.length + (keyStats === null ? 0 : statsLength(keyStats));
-        expect(meta).toEqual({ ...fields, size, crc: meta.crc, stats: keyStats });
+        expect(meta).toEqual({ ...fields, size: value.length, crc: meta.crc });
       }),
     );
   });
 
   it('are rejected if any bit after the storage prefix is flipped', () => {
     fc.assert(
-      fc.property(ref, keyRecord, stats, fc.nat(), (keyRef, put, anyStats, where) => {
-        const { record } = encodeKeyRecord(
-          prefix(1),
-          keyRef,
-          put,
-          put.generation === 0 ? null : anyStats,
-        );
+      fc.property(ref, keyRecord, fc.nat(), (keyRef, put, where) => {
+        const { record } = encodeKeyRecord(prefix(1), keyRef, put);
         const bit = 32 + (where % ((record.length - 4) * 8));
         record[bit >> 3] = (record[bit >> 3] as number) ^ (1 << (bit & 7));
         const keyLength = dataKeyLength(keyRef.key.length);
@@ -102,7 +94,6 @@ describe('key records', () => {
       revision: 1 as Revision,
       created: 1 as Revision,
       expiresAt: null,
-      generation: 0,
       value: Buffer.from('value'),
     });
     const key = record.subarray(0, dataKeyLength(3));

@@ -1,15 +1,17 @@
-/** MEMORY USAGE must equal the actual size of a key's records. */
+/** MEMORY USAGE must be the size of a string's records, and close to that of a collection's. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { totalBytes } from '../../../../src/storage/store/encoding/records.js';
 import { storedBytes } from '../../../../src/storage/store/encoding/stored-bytes.js';
 import type { KeyMeta } from '../../../../src/storage/store/types.js';
-import { updateCollection } from '../collection-helpers.js';
+import { DEFAULT_PAGE_BYTES } from '../../../../src/storage/tree/page.js';
+import { fields, setElements, updateTree } from '../collection-helpers.js';
 import { openShard, put, refFor } from '../helpers.js';
 
 const text = fc.string({ unit: 'binary-ascii', maxLength: 20 });
 const deadline = fc.option(fc.nat({ max: 2 ** 40 }), { nil: undefined });
 
-async function check(make: (shard: Shard) => Promise<void>, key: string): Promise<void> {
+async function measure(make: (shard: Shard) => Promise<void>, key: string) {
   const { state, shard, store } = await openShard();
   await make(shard);
   await state.flush();
@@ -19,35 +21,34 @@ async function check(make: (shard: Shard) => Promise<void>, key: string): Promis
   await records.close();
   const ref = refFor(key);
   await shard.load([{ ...ref, need: 'meta' }]);
-  const { size, expiresAt, stats } = shard.meta(ref) as KeyMeta;
-  const sizes = {
-    size,
-    expiresAt,
-    elementCount: stats?.records ?? 0,
-    elementBytes: stats?.bytes ?? 0,
-    nextElementExpiry: stats?.nextElementExpiry ?? null,
-  };
-  expect(storedBytes(Buffer.from(key), sizes)).toBe(bytes);
+  const meta = shard.meta(ref) as KeyMeta;
+  const reported = storedBytes(Buffer.from(key), {
+    dataBytes: totalBytes(meta),
+    expiresAt: meta.expiresAt,
+    nextElementExpiry: meta.tree?.nextElementExpiry ?? null,
+  });
   await state.close();
+  return { reported, bytes };
 }
 
 type Shard = Awaited<ReturnType<typeof openShard>>['shard'];
 
 it('counts a string and its expiry record', async () => {
   await fc.assert(
-    fc.asyncProperty(text, text, deadline, (key, value, at) =>
-      check((shard) => put(shard, key, value, at), key),
-    ),
+    fc.asyncProperty(text, text, deadline, async (key, value, at) => {
+      const { reported, bytes } = await measure((shard) => put(shard, key, value, at), key);
+      expect(reported).toBe(bytes);
+    }),
     { numRuns: 50 },
   );
 });
 
-it('counts a collection with all elements', async () => {
-  const elements = fc.dictionary(text, text, { minKeys: 1, maxKeys: 8, noNullPrototype: true });
-  await fc.assert(
-    fc.asyncProperty(text, elements, deadline, (key, changes, nextElementExpiry) =>
-      check((shard) => updateCollection(shard, key, changes, nextElementExpiry ?? null), key),
-    ),
-    { numRuns: 50 },
+it.each([1, 30, 3000])('estimates a collection of %i elements', async (count) => {
+  const options = { leafBytes: DEFAULT_PAGE_BYTES, nextElementExpiry: 44 };
+  const { reported, bytes } = await measure(
+    (shard) => updateTree(shard, 'h', setElements(fields(count)), options),
+    'h',
   );
+  expect(reported).toBeLessThanOrEqual(bytes);
+  expect(reported).toBeGreaterThan(0.85 * bytes);
 });

@@ -9,7 +9,13 @@ import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js'
 import { BucketCounters, decodeCounts } from '../../../../src/storage/store/counters.js';
 import { TABLE_CODES, tableOfKey } from '../../../../src/storage/store/encoding/keys.js';
 import type { ShardState } from '../../../../src/storage/store/types.js';
-import { countRecords, readCollection, updateCollection } from '../collection-helpers.js';
+import {
+  countRecords,
+  expectCollected,
+  fields,
+  readCollection,
+  updateCollection,
+} from '../collection-helpers.js';
 import {
   countByPrefix,
   damage,
@@ -20,6 +26,7 @@ import {
   openShard,
   openState,
   put,
+  refFor,
   scanAll,
 } from '../helpers.js';
 
@@ -106,24 +113,24 @@ describe('clearDatabase', () => {
     }
   });
 
-  it('deletes collection elements', async () => {
-    const { state, shard, store } = await openShard();
-    await updateCollection(shard, 'stored', { a: '1', b: '2' });
-    await updateCollection(shard, 'again', { a: '1' });
-    await state.flush();
-    await updateCollection(shard, 'dirty', { a: '1' });
-    clearDatabase(shard);
-    expect(await readCollection(shard, 'stored')).toBeNull();
-    await updateCollection(shard, 'again', { c: '3' });
-    expect(await readCollection(shard, 'again')).toEqual({ c: '3' });
-    await until(async () => {
-      await state.flush();
-      const elements = await countRecords(store, TABLE_CODES.elements);
-      return elements === 1 && (await countRecords(store, TABLE_CODES.gcMarkers)) === 0;
-    });
-    expect(await readCollection(shard, 'again')).toEqual({ c: '3' });
-    expect((await state.scrub(GROUP, { bytesPerSecond: 1e9 })).problem).toBeNull();
+  it.each([0, 3])('deletes pages, with a read budget of %i ms', async (syncReadBudgetMs) => {
+    const { state, shard, store } = await openShard({ syncReadBudgetMs });
+    for (const key of ['stored', 'again', 'loaded']) await updateCollection(shard, key, fields(50));
     await state.close();
+    const again = await openState({ store, syncReadBudgetMs });
+    const reopened = again.state.shard(GROUP);
+    await reopened.load([refFor('loaded')]);
+    await updateCollection(reopened, 'dirty', fields(50));
+    clearDatabase(reopened);
+    await updateCollection(reopened, 'again', fields(30, 'new'));
+    await until(async () => {
+      await again.state.flush();
+      return (await countRecords(store, TABLE_CODES.keys)) === 1;
+    });
+    expect(await readCollection(reopened, 'stored')).toBeNull();
+    expect(await readCollection(reopened, 'again')).toEqual(fields(30, 'new'));
+    await expectCollected(again, ['again']);
+    await again.state.close();
   });
 
   it('reports a corrupt record instead of skipping it', async () => {

@@ -8,10 +8,9 @@ import { type GroupId, groupId, type Revision, revision } from '../../../../src/
 import { createSplitRequest, planSplit } from '../../../../src/common/shard/split.js';
 import { openMemoryStore } from '../../../../src/storage/engine/memory-store.js';
 import type { OrderedStore, StoreIterator } from '../../../../src/storage/engine/ordered-store.js';
-import { collectionRef } from '../../../../src/storage/store/encoding/elements.js';
 import { ReadValidator } from '../../../../src/storage/store/read/read-validator.js';
 import type { PrefetchRequest, ShardState } from '../../../../src/storage/store/types.js';
-import { advanceApplied, COLLECTION, readElement, writeElements } from '../collection-helpers.js';
+import { advanceApplied, readTree, setElements, writeTree } from '../collection-helpers.js';
 import { descriptorAt, GROUP, newKeyRecord, openState, put, refFor } from '../helpers.js';
 
 const nextIteration = () => new Promise((next) => setImmediate(next));
@@ -68,7 +67,6 @@ const step = fc.oneof(
     weight: 6,
     arbitrary: fc.record({
       kind: fc.constant('load' as const),
-      of: fc.constantFrom('keys', 'elements'),
       /** Event-loop iterations to wait before the next step. */
       turns: fc.constantFrom(0, 0, 10),
     }),
@@ -119,7 +117,7 @@ class Harness {
       case 'delete':
         return this.write(action.key, null);
       case 'load':
-        for (const shard of this.shards) this.loads.push(this.load(shard, action.of));
+        for (const shard of this.shards) this.loads.push(this.load(shard));
         for (let left = action.turns; left > 0; left--) await nextIteration();
         return;
       case 'flush':
@@ -162,7 +160,6 @@ class Harness {
     this.skipDelays = false;
     // No await from here on, so the shard and the model change atomically.
     const next = (shard.descriptor.revision + 1) as Revision;
-    const old = shard.meta(ref) ?? null;
     const value = `${++this.writes}`;
     if (names === null) {
       shard.deleteKey(ref, next);
@@ -171,19 +168,14 @@ class Harness {
       shard.putKey(ref, newKeyRecord(value, next));
       this.model.set(key, { '': value });
     } else {
-      const generation = old?.generation ?? next;
       const fields: Record<string, string> = { ...this.model.get(key), '': value };
       for (const name of names) {
         if (gone) delete fields[name];
         else fields[name] = value;
       }
-      const stats = writeElements(
-        shard,
-        key,
-        generation,
-        Object.fromEntries(names.map((name) => [name, gone ? null : value])),
-      );
-      shard.putKey(ref, { ...newKeyRecord(value, next), type: COLLECTION, generation, stats });
+      const changes = Object.fromEntries(names.map((name) => [name, gone ? null : value]));
+      // The smallest leaves give even these few fields pages of their own.
+      writeTree(shard, key, next, setElements(changes), { header: value, leafBytes: 1 });
       this.model.set(key, fields);
     }
     advanceApplied(shard, next);
@@ -196,18 +188,12 @@ class Harness {
     for (const key of KEYS) if (this.ownerOf(key) === shard) this.model.delete(key);
   }
 
-  private async load(shard: ShardState, of: string): Promise<void> {
+  private async load(shard: ShardState): Promise<void> {
     const requests = KEYS.filter((key) => this.ownerOf(key) === shard).map(
       (key): PrefetchRequest => ({ ...refFor(key), need: 'value' }),
     );
     try {
       await shard.load(requests);
-      for (const request of of === 'elements' ? requests : []) {
-        const meta = shard.meta(request);
-        if (meta?.stats)
-          await shard.elements.load(collectionRef(request, meta), { from: '', to: null }, 9, null);
-        await shard.load(requests);
-      }
     } catch (error) {
       // The shard was merged away during the load.
       expect(error).toMatchObject({ code: 'NOT_READY' });
@@ -221,11 +207,13 @@ class Harness {
     if (this.ownerOf(request.key) !== shard) return;
     const keyRecord = shard.keyRecord(request);
     const applied = this.model.get(request.key);
-    expect(keyRecord && Buffer.from(keyRecord.value).toString()).toBe(applied?.[''] ?? null);
+    const opened = keyRecord?.tree ? readTree(shard, request.key) : null;
+    const stored = keyRecord && (opened?.header ?? keyRecord.value);
+    expect(stored && Buffer.from(stored).toString()).toBe(applied?.[''] ?? null);
     this.checked++;
-    if (!keyRecord || keyRecord.generation === 0) return;
+    if (opened === null) return;
     for (const name of FIELDS) {
-      const value = readElement(shard, collectionRef(request, keyRecord), name);
+      const value = opened.tree.get(name);
       expect(value && Buffer.from(value).toString()).toBe(applied?.[name] ?? null);
     }
   }

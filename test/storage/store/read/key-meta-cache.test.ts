@@ -16,10 +16,9 @@ const anyMeta: fc.Arbitrary<KeyMeta | null> = fc.option(
     revision: number53,
     created: number53,
     expiresAt: fc.option(number53),
-    generation: number53,
     size: fc.nat(8 * 1024 * 1024),
     crc: fc.nat(0xffffffff),
-    stats: fc.constant(null),
+    tree: fc.constant(null),
   }),
 ) as never;
 const anyRef: fc.Arbitrary<KeyRef> = fc.record({
@@ -70,7 +69,7 @@ describe('KeyMetaCache', () => {
 
   it('evicts only from full sets and reaches nearly full occupancy', () => {
     const cache = new KeyMetaCache(1000 * SET_BYTES, 7);
-    const meta: KeyMeta = { type: 1, flags: 0, size: 5, crc: 9, generation: 0 } as never;
+    const meta: KeyMeta = { type: 1, flags: 0, size: 5, crc: 9, tree: null } as never;
     const full = { ...meta, revision: 3, created: 2, expiresAt: null } as KeyMeta;
     for (let i = 0; i < 2000; i++) cache.put(1, { bucket: 0, database: 0, key: `key${i}` }, full);
     // Two of eight slots taken on average: a set with nine keys is about one in five thousand.
