@@ -12,6 +12,7 @@ import {
   TABLE_CODES,
   tableOfKey,
 } from '../../../src/storage/store/encoding/keys.js';
+import { CRC_BYTES, KEY_META_BYTES } from '../../../src/storage/store/encoding/records.js';
 import {
   damage,
   GROUP,
@@ -46,7 +47,8 @@ describe('a flipped bit in a stored record', () => {
     const store = await populatedStore();
     const { bucket } = refFor('a');
     const pick = (key: Buffer) => isKeyRecord(key) && bucketOfKey(key) === bucket;
-    for (let bit = 0; bit < 8 * 40; bit += 7) {
+    const recordBytes = KEY_META_BYTES + 'value of a'.length + CRC_BYTES;
+    for (let bit = 0; bit < 8 * recordBytes; bit += 7) {
       await damage(store, pick, flip(bit));
       const { state, hooks } = await openState({ store });
       await expect(get(state.shard(GROUP), 'a')).rejects.toMatchObject({ code: 'CORRUPT' });
