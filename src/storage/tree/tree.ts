@@ -187,7 +187,8 @@ export class Tree {
 
   /**
    * Takes O(log n) page reads, however many elements it removes. The edit must keep the names in
-   * ascending order, unless they are all empty.
+   * ascending order, unless they are all empty. An element that replaces others must have the name
+   * of the first, since another name could lie beyond the separators of its leaf.
    */
   edit(edit: TreeEdit): void {
     const { index, deleteCount, element } = edit;
