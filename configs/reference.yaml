@@ -196,6 +196,10 @@ logBytesPerGroup: 16 MiB
 # a size from 16 MiB to 64 GiB · --snapshot-log-bytes · RKV_SNAPSHOT_LOG_BYTES
 snapshotLogBytes: 1 GiB
 
+# Leaf page size of new hashes, sets and sorted sets. Lists and streams use four times this.
+# a size from 32 to 16 KiB · --page-bytes · RKV_PAGE_BYTES
+pageBytes: 1 KiB
+
 # Flush applied changes to the store when they reach this size.
 # a size from 64 KiB to 256 MiB · --flush-bytes · RKV_FLUSH_BYTES
 flushBytes: 4 MiB
