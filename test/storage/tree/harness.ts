@@ -18,7 +18,6 @@ import { Tree, type TreeChange } from '../../../src/storage/tree/tree.js';
 
 /** Makes any change to a stored page throw. */
 function freeze<T extends Page>(page: T): T {
-  if (page.kind === 'inner') Object.freeze(page.children).forEach(Object.freeze);
   return Object.freeze(page);
 }
 

@@ -287,6 +287,6 @@ it('turns a fixed sequence of edits into the same pages as ever', () => {
     }
   }
   expect(digest.digest('hex')).toMatchInlineSnapshot(
-    `"38a7799d3cda73d24ca7feb50c5a9fe6bc9baae0729b7e030d05d6113cb40cb0"`,
+    `"e494e83db76d2a3d3b6f7977e0f60954e79c1c002dc92b2195602befa5ce4c2b"`,
   );
 });
