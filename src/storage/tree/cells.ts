@@ -36,9 +36,14 @@ export function outOfLineCell(name: ByteKey, value: Uint8Array, pageId: number):
   return varint(name.length) + varint(2 * reference.length + 1) + name + reference;
 }
 
-/** Replaces a part of a page's cells. Unlike `+`, `join` does not keep the old string alive. */
-export const replaceCells = (cells: string, start: number, end: number, inserted: string): string =>
-  [cells.slice(0, start), inserted, cells.slice(end)].join('');
+/** Replaces a part of a page's cells. */
+export function replaceCells(cells: string, start: number, end: number, inserted: string): string {
+  // At either end, V8 can put off the copy until the page is read.
+  if (start === cells.length) return cells + inserted;
+  if (end === 0) return inserted + cells;
+  // Unlike `+`, this does not keep the old string alive.
+  return [cells.slice(0, start), inserted, cells.slice(end)].join('');
+}
 
 /** Visits a page's cells in order. The fields are offsets of the current cell in `cells`. */
 export class CellCursor {

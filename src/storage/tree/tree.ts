@@ -6,6 +6,10 @@
  * edit. Only the edits are replicated: the same edits on the same root always yield the same pages.
  * The algorithm is therefore part of the log format, and changing it needs a new entry version.
  *
+ * All operations work on one open leaf. Its ancestors are updated only when it is closed, so a run of
+ * operations on neighboring elements descends once. Splits and merges are never put off, which keeps
+ * the result independent of what was read between the edits.
+ *
  * Pages are merged only when the result fits, and never share elements with a sibling. The height
  * stays logarithmic in the number of insertions (Sen and Tarjan, "Deletion Without Rebalancing in
  * Multiway Search Trees"), and a queue's first page is not refilled at every pop.
@@ -25,6 +29,7 @@ import {
   type Page,
   type PageRef,
   type SplitPoint,
+  type Summary,
   splitPage,
   summarize,
   type TreePage,
@@ -61,11 +66,47 @@ interface Position {
   readonly cell: CellCursor | null;
 }
 
-/** An edit on its way down the tree. */
-interface Insertion {
-  readonly name: ByteKey;
-  readonly cell: string;
-  readonly splitPoint: SplitPoint;
+/** An inner page on the way to the open leaf. */
+interface Step {
+  readonly cells: string;
+  /** The child that leads to the leaf, and the rank of its first element. */
+  readonly child: PageRef;
+  readonly rank: number;
+  /** Offsets of the child's cell, and of the cell before it. */
+  readonly start: number;
+  readonly end: number;
+  readonly previousStart: number | null;
+}
+
+interface OpenLeaf {
+  /** From the root down. Empty if the leaf is the root. */
+  readonly path: readonly Step[];
+  /** The rank of its first element. */
+  readonly rank: number;
+  /** It takes the names with `lowerBound <= name < upperBound`. */
+  readonly lowerBound: ByteKey;
+  readonly upperBound: ByteKey | null;
+  /** The tree's totals when the leaf was opened. */
+  readonly totals: Summary;
+  cells: string;
+  count: number;
+  isChanged: boolean;
+  /** The most recently used cell, from which a search can continue. */
+  hintIndex: number;
+  hintOffset: number;
+}
+
+const takesName = ({ lowerBound, upperBound }: OpenLeaf, name: ByteKey): boolean =>
+  lowerBound <= name && (upperBound === null || name < upperBound);
+
+/** Returns a cursor whose next cell is the leaf's element at `index`. */
+function cursorBefore(leaf: OpenLeaf, index: number): CellCursor {
+  const { cells, count, hintIndex, hintOffset } = leaf;
+  if (index === count) return new CellCursor(cells, cells.length);
+  const usesHint = hintIndex <= index;
+  const cell = new CellCursor(cells, usesHint ? hintOffset : 0);
+  cell.skip(usesHint ? index - hintIndex : index);
+  return cell;
 }
 
 /** The size in bytes above which each kind of page is split. */
@@ -113,6 +154,7 @@ export class Tree {
   readonly #read = new Map<number, Page>();
   readonly #written = new Map<number, Page | null>();
   readonly #unlinked: PageRef[] = [];
+  #leaf: OpenLeaf | null = null;
   /** Most writes look their element up first. */
   #lastPosition: Position | null = null;
 
@@ -196,24 +238,15 @@ export class Tree {
     assert(index >= 0 && index + deleteCount <= this.#count, 'an edit must lie within the tree');
     this.edits.push(edit);
     this.#lastPosition = null;
-    // Splitting next to a new end of the tree leaves full pages behind a growing list or stream.
-    const splitPoint = index === this.#count ? 'last' : index === 0 ? 'first' : 'middle';
-    const insertion: Insertion | null = element && {
-      name: element.name,
-      cell: this.#toCell(element),
-      splitPoint,
-    };
-    let root = this.#splice(this.#root, this.#count, index, deleteCount, insertion);
-    while (isOverfull(root, this.#rootLimits)) {
-      const children = this.#store(root, '', this.#nextPageId++, splitPoint);
-      root = { kind: 'inner', version: this.#version, cells: childCells(children) };
-    }
-    this.#root = deleteCount === 0 ? root : this.#collapse(root);
+    const replaced = element === null ? 0 : Math.min(deleteCount, 1);
+    if (deleteCount > replaced) this.#deleteRange(index + replaced, deleteCount - replaced);
+    if (element !== null) this.#editLeaf(index, replaced, element);
   }
 
   /** Undoes all but the first `editCount` edits, by starting over and repeating those. */
   rollBack(editCount: number): void {
     const kept = this.edits.splice(0).slice(0, editCount);
+    this.#leaf = null;
     this.#root = this.#base.page;
     this.#nextPageId = this.#base.nextPageId;
     this.#count = this.#base.count;
@@ -226,6 +259,7 @@ export class Tree {
 
   /** Returns the result of the edits. The tree must not be edited afterwards. */
   finish(): TreeChange {
+    this.#closeLeaf();
     const base = this.#base;
     const root: TreeRoot = {
       page: this.#root,
@@ -252,10 +286,6 @@ export class Tree {
     return page;
   }
 
-  #loadChild(cell: CellCursor): TreePage {
-    return this.#load(childRef(cell)) as TreePage;
-  }
-
   #value(cell: CellCursor): Uint8Array {
     if (cell.isOutOfLine) return (this.#load(valueRef(cell)) as ValuePage).value;
     return cell.valueStart === cell.end ? EMPTY_BYTES : fromByteKey(cell.inlineValue);
@@ -263,26 +293,86 @@ export class Tree {
 
   #locate(name: ByteKey): Position {
     if (this.#lastPosition?.name === name) return this.#lastPosition;
-    let page = this.#root;
-    let index = 0;
-    while (page.kind === 'inner') {
-      const cell = cellAt(page.cells, 0);
-      let { start } = cell;
-      for (let count = childCount(cell); cell.next() && cell.compareName(name) <= 0; ) {
-        index += count;
-        count = childCount(cell);
-        start = cell.start;
-      }
-      page = this.#loadChild(cellAt(page.cells, start));
-    }
-    const cell = new CellCursor(page.cells);
+    const leaf =
+      this.#leaf !== null && takesName(this.#leaf, name) ? this.#leaf : this.#openLeaf(null, name);
+    const cell = new CellCursor(leaf.cells, leaf.hintOffset);
+    const usesHint = leaf.hintIndex > 0 && cell.next() && cell.compareName(name) <= 0;
+    let index = usesHint ? leaf.hintIndex : 0;
+    cell.end = usesHint ? leaf.hintOffset : 0;
     let order = -1;
     while (order < 0 && cell.next()) {
       order = cell.compareName(name);
       if (order < 0) index++;
     }
-    this.#lastPosition = { name, index, cell: order === 0 ? cell : null };
+    leaf.hintIndex = index;
+    leaf.hintOffset = cell.start;
+    this.#lastPosition = { name, index: leaf.rank + index, cell: order === 0 ? cell : null };
     return this.#lastPosition;
+  }
+
+  /**
+   * Opens the leaf that has the element at `index`. With a name, opens the leaf where that name is
+   * inserted at `index` instead: between two leaves, the one where a search will look for it.
+   */
+  #seek(index: number, name: ByteKey | null): OpenLeaf {
+    const leaf = this.#leaf;
+    if (leaf === null || index < leaf.rank) return this.#openLeaf(index, name);
+    const end = leaf.rank + leaf.count;
+    const isInside =
+      name === null
+        ? index < end
+        : (index > leaf.rank || leaf.lowerBound <= name) &&
+          (index < end || (index === end && takesName(leaf, name)));
+    return isInside ? leaf : this.#openLeaf(index, name);
+  }
+
+  /** Descends by name alone if `index` is null, and otherwise as described for `#seek`. */
+  #openLeaf(index: number | null, name: ByteKey | null): OpenLeaf {
+    this.#closeLeaf();
+    const path: Step[] = [];
+    let page = this.#root;
+    let [rank, count, lowerBound] = [0, this.#count, ''];
+    let upperBound: ByteKey | null = null;
+    while (page.kind === 'inner') {
+      const { cells } = page;
+      const cell = cellAt(cells, 0);
+      let start = 0;
+      let previousStart: number | null = null;
+      for (count = childCount(cell); cell.next(); count = childCount(cell)) {
+        const isByName = name !== null && (index === null || index === rank + count);
+        if (isByName ? cell.compareName(name) > 0 : (index as number) < rank + count) {
+          upperBound = cell.name;
+          break;
+        }
+        rank += count;
+        previousStart = start;
+        start = cell.start;
+      }
+      const child = childRef(cellAt(cells, start));
+      if (start > 0) lowerBound = child.lowerBound;
+      path.push({ cells, child, rank, start, end: cell.start, previousStart });
+      page = this.#load(child) as TreePage;
+    }
+    this.#leaf = {
+      path,
+      rank,
+      lowerBound,
+      upperBound,
+      totals: { count: this.#count, bytes: this.#bytes, checksum: this.#checksum },
+      cells: page.cells,
+      count,
+      isChanged: false,
+      hintIndex: 0,
+      hintOffset: 0,
+    };
+    return this.#leaf;
+  }
+
+  #closeLeaf(hasShrunk = false, splitPoint: SplitPoint = 'middle'): void {
+    const leaf = this.#leaf;
+    this.#leaf = null;
+    if (leaf?.isChanged)
+      this.#ascend(leaf.path, this.#page('leaf', leaf.cells), leaf.totals, hasShrunk, splitPoint);
   }
 
   /**
@@ -292,22 +382,11 @@ export class Tree {
   *#leaves(rangeStart: number, rangeEnd: number, reverse: boolean) {
     let [start, end] = [Math.max(rangeStart, 0), Math.min(rangeEnd, this.#count)];
     while (start < end) {
-      const target = reverse ? end - 1 : start;
-      let [page, leafStart, leafCount] = [this.#root, 0, this.#count];
-      while (page.kind === 'inner') {
-        const child = cellAt(page.cells, 0);
-        for (leafCount = childCount(child); leafStart + leafCount <= target; ) {
-          assert(child.next(), 'the counts of a page must add up');
-          leafStart += leafCount;
-          leafCount = childCount(child);
-        }
-        page = this.#loadChild(child);
-      }
-      const index = Math.max(start, leafStart);
-      const count = Math.min(end, leafStart + leafCount) - index;
-      const cell = new CellCursor(page.cells);
-      cell.skip(index - leafStart);
-      yield { cell, index, count };
+      const leaf = this.#seek(reverse ? end - 1 : start, null);
+      const index = Math.max(start, leaf.rank);
+      const count = Math.min(end, leaf.rank + leaf.count) - index;
+      assert(count > 0, 'the counts of a tree must add up');
+      yield { cell: cursorBefore(leaf, index - leaf.rank), index, count };
       if (reverse) end -= count;
       else start += count;
     }
@@ -325,100 +404,117 @@ export class Tree {
     return outOfLineCell(name, value, id);
   }
 
-  /** Edits a subtree of `count` elements. Its new top page may be empty or overfull. */
-  #splice(
-    page: TreePage,
-    count: number,
-    index: number,
-    deleteCount: number,
-    insertion: Insertion | null,
-  ): TreePage {
-    const cells =
-      page.kind === 'leaf'
-        ? this.#spliceLeaf(page.cells, count, index, deleteCount, insertion?.cell ?? '')
-        : this.#spliceInner(page.cells, index, deleteCount, insertion);
-    return { kind: page.kind, version: this.#version, cells };
+  #page(kind: TreePage['kind'], cells: string): TreePage {
+    return { kind, version: this.#version, cells };
   }
 
-  #spliceLeaf(
-    cells: string,
-    count: number,
-    index: number,
-    deleteCount: number,
-    inserted: string,
-  ): string {
-    const cell = new CellCursor(cells, index === count ? cells.length : 0);
-    const start = cell.skip(index);
+  /** Makes an edit that lies within one leaf. */
+  #editLeaf(index: number, deleteCount: number, element: Element | null): void {
+    // Splitting next to a new end of the tree leaves full pages behind a growing list or stream.
+    const splitPoint = index === this.#count ? 'last' : index === 0 ? 'first' : 'middle';
+    const leaf = this.#seek(index, deleteCount === 0 ? (element as Element).name : null);
+    const cell = cursorBefore(leaf, index - leaf.rank);
+    const start = cell.end;
     for (let i = 0; i < deleteCount && cell.next(); i++) {
       this.#addToTotals(-1, -cell.elementBytes, -cell.checksum);
       if (cell.isOutOfLine) this.#free(cell.valuePageId);
     }
-    const added = new CellCursor(inserted);
+    const added = new CellCursor(element === null ? '' : this.#toCell(element));
     if (added.next()) this.#addToTotals(1, added.elementBytes, added.checksum);
-    return replaceCells(cells, start, cell.end, inserted);
+    const cells = replaceCells(leaf.cells, start, cell.end, added.cells);
+    const hasShrunk = cells.length < leaf.cells.length;
+    leaf.cells = cells;
+    leaf.count += Number(element !== null) - deleteCount;
+    leaf.isChanged = true;
+    leaf.hintIndex = index - leaf.rank;
+    leaf.hintOffset = start;
+    const limit = (leaf.path.length === 0 ? this.#rootLimits : this.#limits).leaf;
+    if (cells.length > limit || (hasShrunk && cells.length <= MIN_FILL * limit))
+      this.#closeLeaf(hasShrunk, splitPoint);
   }
 
-  #spliceInner(
-    cells: string,
-    index: number,
-    deleteCount: number,
-    insertion: Insertion | null,
-  ): string {
-    const cell = cellAt(cells, 0);
-    let offset = index;
-    let previousStart: number | null = null;
-    for (; cell.end < cells.length; cell.next()) {
-      const count = childCount(cell);
-      if (offset < count) break;
-      // A new element between two children goes where a search for its name will look.
-      const isBetween = offset === count && deleteCount === 0;
-      if (isBetween && cellAt(cells, cell.end).compareName(insertion?.name ?? '') > 0) break;
-      offset -= count;
-      previousStart = cell.start;
+  #deleteRange(index: number, count: number): void {
+    const { rank, count: leafCount } = this.#seek(index, null);
+    const inFirstLeaf = Math.min(count, rank + leafCount - index);
+    // The first leaf comes last. Otherwise it could merge with the rest of the range, leaf by leaf.
+    let remaining = count - inFirstLeaf;
+    while (remaining > 0) {
+      const unlinked = this.#unlinkAt(index + inFirstLeaf, remaining);
+      if (unlinked === 0) {
+        this.#editLeaf(index + inFirstLeaf, remaining, null);
+        this.#closeLeaf(true);
+        break;
+      }
+      remaining -= unlinked;
     }
-    const { start } = cell;
-    let [remaining, pending, replacement] = [deleteCount, insertion, ''];
-    do {
-      const child = childRef(cell);
-      const removed = Math.min(remaining, child.count - offset);
-      // Reading the pages above a single element is cheaper than collecting them later.
-      if (removed === child.count && removed > 1 && pending === null) {
-        this.#unlinked.push(child);
-        this.#addToTotals(-child.count, -child.bytes, -child.checksum);
-      } else replacement += childCells(this.#spliceChild(child, offset, removed, pending));
-      remaining -= removed;
-      offset = 0;
-      pending = null;
-    } while (remaining > 0 && cell.next());
-    const edited = replaceCells(cells, start, cell.end, replacement);
-    return deleteCount === 0 ? edited : this.#mergeIfUnderfull(edited, start, previousStart);
+    this.#editLeaf(index, inFirstLeaf, null);
+    if (count > inFirstLeaf) this.#closeLeaf(true);
   }
 
-  /** Edits one child, and returns the children that replace it. */
-  #spliceChild(
-    child: PageRef,
-    index: number,
-    deleteCount: number,
-    insertion: Insertion | null,
+  /** Unlinks the largest whole subtrees from `index` on. Returns their number of elements. */
+  #unlinkAt(index: number, maxCount: number): number {
+    const { path, totals } = this.#openLeaf(index, null);
+    const level = path.findIndex(({ rank, child }) => rank === index && child.count <= maxCount);
+    const step = path[level];
+    if (step === undefined) return 0;
+    const cell = new CellCursor(step.cells, step.start);
+    let count = 0;
+    while (cell.next() && count + childCount(cell) <= maxCount) {
+      const child = childRef(cell);
+      this.#unlinked.push(child);
+      this.#addToTotals(-child.count, -child.bytes, -child.checksum);
+      count += child.count;
+    }
+    this.#leaf = null;
+    const cells = replaceCells(step.cells, step.start, cell.start, '');
+    this.#ascend(path.slice(0, level), this.#page('inner', cells), totals, false, 'middle');
+    return count;
+  }
+
+  /**
+   * Stores a changed page and its ancestors, splitting, merging and freeing them as needed.
+   *
+   * @param before - The tree's totals before the page was changed.
+   */
+  #ascend(
+    path: readonly Step[],
+    changed: TreePage,
+    before: Summary,
+    hasShrunk: boolean,
+    splitPoint: SplitPoint,
+  ): void {
+    let page = changed;
+    for (let level = path.length - 1; level >= 0; level--) {
+      const step = path[level] as Step;
+      const children = this.#replaceChild(step.child, page, before, splitPoint);
+      const cells = replaceCells(step.cells, step.start, step.end, childCells(children));
+      page = this.#page('inner', hasShrunk ? this.#mergeIfUnderfull(cells, step) : cells);
+    }
+    while (isOverfull(page, this.#rootLimits))
+      page = this.#page('inner', childCells(this.#store(page, '', undefined, splitPoint)));
+    this.#root = hasShrunk ? this.#collapse(page) : page;
+  }
+
+  /** Returns the children that take the place of a changed one. */
+  #replaceChild(
+    { id, count, bytes, checksum, lowerBound }: PageRef,
+    page: TreePage,
+    before: Summary,
+    splitPoint: SplitPoint,
   ): PageRef[] {
-    const { id, lowerBound } = child;
-    const [count, bytes, checksum] = [this.#count, this.#bytes, this.#checksum];
-    const old = this.#load(child) as TreePage;
-    const page = this.#splice(old, child.count, index, deleteCount, insertion);
     if (page.cells === '') {
       this.#free(id);
       return [];
     }
-    if (isOverfull(page, this.#limits))
-      return this.#store(page, lowerBound, id, insertion?.splitPoint);
+    if (isOverfull(page, this.#limits)) return this.#store(page, lowerBound, id, splitPoint);
     this.#written.set(id, page);
     return [
       {
         id,
         version: this.#version,
-        count: child.count + this.#count - count,
-        bytes: child.bytes + this.#bytes - bytes,
-        checksum: (child.checksum + this.#checksum - checksum) | 0,
+        count: count + this.#count - before.count,
+        bytes: bytes + this.#bytes - before.bytes,
+        checksum: (checksum + this.#checksum - before.checksum) | 0,
         lowerBound,
       },
     ];
@@ -440,10 +536,10 @@ export class Tree {
     return [{ id, version: this.#version, count, bytes, checksum, lowerBound }];
   }
 
-  /** Merges the child whose cell is at `start` with the next or previous one, if it is underfull. */
-  #mergeIfUnderfull(cells: string, start: number, previousStart: number | null): string {
+  /** Merges the child that is now in a step's place with the next or previous one, if it is underfull. */
+  #mergeIfUnderfull(cells: string, { start, previousStart }: Step): string {
     if (start === cells.length) return cells;
-    const child = this.#loadChild(cellAt(cells, start));
+    const child = this.#load(childRef(cellAt(cells, start))) as TreePage;
     if (child.cells.length > MIN_FILL * this.#limits[child.kind]) return cells;
     return (
       this.#mergeWithNext(cells, start) ??

@@ -287,6 +287,6 @@ it('turns a fixed sequence of edits into the same pages as ever', () => {
     }
   }
   expect(digest.digest('hex')).toMatchInlineSnapshot(
-    `"e494e83db76d2a3d3b6f7977e0f60954e79c1c002dc92b2195602befa5ce4c2b"`,
+    `"4ef05ea4b5be96413c3ea84efce4774bb3c2ca3762c77b61dcc76ea372719a47"`,
   );
 });
