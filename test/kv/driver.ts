@@ -29,7 +29,7 @@ import type { NodeStateOptions, OpenedNodeState } from '../../src/storage/store/
 import type { ShardState } from '../../src/storage/store/types.js';
 import { descriptorAt, GROUP, killable, openState } from '../storage/store/helpers.js';
 import { descriptorWith } from '../support/descriptor.js';
-import { command, plain, type Token } from './support/memory-keyspace.js';
+import { command, plain, TINY_PAGE_BYTES, type Token } from './support/memory-keyspace.js';
 
 export { command };
 export type Arg = Token;
@@ -142,6 +142,7 @@ export class Driver {
       store,
       keyCacheBytes: 256 * 1024,
       syncReadBudgetMs: Infinity,
+      pageBytes: TINY_PAGE_BYTES,
       ...options.node,
     });
     const { applied } = descriptorWith();

@@ -1,17 +1,24 @@
 /** Runs commands through the real transaction code against plain in-memory data. */
 
-import { must } from '../../../src/common/assert.js';
+import { assert, must } from '../../../src/common/assert.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
+import type { NameRange } from '../../../src/common/key-range.js';
 import { isArrayReply, type Reply, type Result } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
-import { type NameRange, SortedMap } from '../../../src/common/sorted-map.js';
 import { fitsArity } from '../../../src/kv/commands/spec.js';
 import { findSpec } from '../../../src/kv/commands/table.js';
+import type { TreeWrite } from '../../../src/kv/entry/types.js';
 import { namedKeys, type Request, toRequest } from '../../../src/kv/request.js';
+import { leafBytesFor, toTreeResult } from '../../../src/kv/tree-write.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
 import type { Mutation, SourceKey, TxnSource } from '../../../src/kv/txn/source.js';
-import { type Element, type ElementRange, STRING } from '../../../src/kv/txn/txn.js';
-import type { KeyRef } from '../../../src/storage/store/types.js';
+import { STRING } from '../../../src/kv/txn/txn.js';
+import { newTreeId } from '../../../src/storage/store/encoding/pages.js';
+import type { KeyRef, TreeRef } from '../../../src/storage/store/types.js';
+import type { Page, PageVersion } from '../../../src/storage/tree/page.js';
+
+/** So small that a collection of a few dozen elements has several levels. */
+export const TINY_PAGE_BYTES = 64;
 
 export type Token = string | number | bigint | Uint8Array;
 
@@ -37,7 +44,6 @@ export function plain(reply: Reply): unknown {
 
 interface MemoryKey extends SourceKey {
   readonly value: Uint8Array;
-  readonly elements: SortedMap<Element>;
 }
 
 function isCallable({ name, args }: Command): boolean {
@@ -52,13 +58,24 @@ export class MemoryKeyspace implements TxnSource {
   wallOffsetMs = 0;
   keyspaceEvents = 0;
   revision = 1 as Revision;
-  /** Number of elements that the last command read. */
-  elementsRead = 0;
+  readonly pageBytes: number;
+  /** Number of pages that the last command read. */
+  pagesRead = 0;
+  /** Number of pages that the last command wrote or deleted. */
+  pagesWritten = 0;
+  /** The execution budget that the last command used. */
+  steps = 0;
   /** The writes of the last command. */
   mutations: readonly Mutation[] = [];
   readonly #keys = new Map<string, MemoryKey>();
   readonly #deletionRevisions = new Map<string, number>();
+  /** By tree ID and page ID. */
+  readonly #trees = new Map<string, Map<number, Page>>();
   #seed = 0;
+
+  constructor(pageBytes = TINY_PAGE_BYTES) {
+    this.pageBytes = pageBytes;
+  }
 
   /** Runs a command and returns its `plain` reply. */
   run(name: string, ...args: Token[]): unknown {
@@ -70,7 +87,8 @@ export class MemoryKeyspace implements TxnSource {
   }
 
   resultOf(request: Command | Request): Result {
-    this.elementsRead = 0;
+    this.pagesRead = 0;
+    this.pagesWritten = 0;
     const txn = new BufferedTxn(this, this.#seed++);
     // `call` reports a bad name or arity as a reply, as it does to a script.
     const result =
@@ -80,7 +98,12 @@ export class MemoryKeyspace implements TxnSource {
           ? txn.run(toRequest(request))
           : { reply: txn.call(request) };
     this.mutations = txn.mutations;
-    const results = txn.mutations.map((mutation) => [mutation.ref, this.#build(mutation)] as const);
+    this.steps = txn.steps;
+    const { pagesRead } = this;
+    const results = txn.mutations.map(
+      (mutation, i) => [mutation.ref, this.#build(mutation, i)] as const,
+    );
+    this.pagesRead = pagesRead;
     for (const [ref, key] of results) {
       if (key === null) {
         this.#keys.delete(keyId(ref));
@@ -123,16 +146,11 @@ export class MemoryKeyspace implements TxnSource {
     return this.#deletionRevisions.get(`${database}:${bucket}`) ?? 0;
   }
 
-  element(ref: KeyRef, name: string): Uint8Array | null {
-    this.elementsRead++;
-    return must(this.meta(ref), 'key').elements.get(name)?.value ?? null;
-  }
-
-  *elements(ref: KeyRef, range: ElementRange): Iterable<Element> {
-    for (const element of must(this.meta(ref), 'key').elements.range(range)) {
-      this.elementsRead++;
-      yield element;
-    }
+  page(tree: TreeRef, { id, version }: PageVersion): Page {
+    this.pagesRead++;
+    const page = must(this.#trees.get(tree.id)?.get(id), 'page');
+    assert(page.version === version, 'a page must have the version that its parent names');
+    return page;
   }
 
   scanKeys(database: number, { from, to }: NameRange): string[] {
@@ -146,33 +164,31 @@ export class MemoryKeyspace implements TxnSource {
       .map(([id]) => id.slice(prefix.length));
   }
 
-  #build(mutation: Mutation): MemoryKey | null {
+  /** Repeats a tree's edits, as a follower does. */
+  #build(mutation: Mutation, index: number): MemoryKey | null {
     if (mutation.kind === 'delete') return null;
     const common = { revision: this.revision, expiresAt: mutation.expiresAt };
     if (mutation.kind === 'string') {
       const value = Buffer.from(mutation.value);
-      return {
-        ...common,
-        type: STRING,
-        value,
-        size: value.length,
-        stats: null,
-        elements: new SortedMap(),
-      };
+      return { ...common, type: STRING, value, size: value.length, tree: null };
     }
-    const { type, header, nextElementExpiry } = mutation;
-    const base = mutation.base && this.meta(mutation.base);
-    const elements = base?.elements ?? new SortedMap();
-    let bytes = base?.stats?.bytes ?? 0;
-    for (const { name, value, previous } of mutation.changes) {
-      if (previous !== null) bytes -= name.length + previous.length;
-      if (value === null) elements.delete(name);
-      else {
-        elements.set({ name, value: Buffer.from(value) });
-        bytes += name.length + value.length;
-      }
+    const { type, header } = mutation;
+    const base: TreeWrite['base'] =
+      mutation.base === null
+        ? {
+            kind: 'new',
+            id: newTreeId(this.revision, index),
+            leafBytes: leafBytesFor(type, this.pageBytes),
+          }
+        : { kind: 'key', ref: mutation.base };
+    const { stats, value, change } = toTreeResult(this, { ...mutation, base }, header);
+    const pages = this.#trees.get(stats.id) ?? new Map<number, Page>();
+    this.#trees.set(stats.id, pages);
+    for (const [id, page] of change.pages) {
+      if (page === null) pages.delete(id);
+      else pages.set(id, page);
     }
-    const stats = { records: elements.size, bytes, nextElementExpiry };
-    return { ...common, type, value: header, size: header.length, stats, elements };
+    this.pagesWritten += change.pages.size;
+    return { ...common, type, value, size: value.length, tree: stats };
   }
 }
