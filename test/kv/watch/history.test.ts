@@ -1,6 +1,10 @@
 /** What one user's watches can take from those of the others. */
 import { expect, it } from 'vitest';
-import { MAX_NESTED_WATCH_PREFIXES, MAX_WATCH_SELECTORS } from '../../../src/common/watch.js';
+import {
+  MAX_NESTED_WATCH_PREFIXES,
+  MAX_WATCH_SELECTORS,
+  MAX_WATCH_VALUE_BYTES,
+} from '../../../src/common/watch.js';
 import { MAX_VISITED_EVENTS, readHistory } from '../../../src/kv/watch/read.js';
 import { endOfRevision, type Position } from '../../../src/kv/watch/records.js';
 import { Driver } from '../driver.js';
@@ -76,4 +80,18 @@ it('skips a bounded number of unrelated events in one read', async () => {
   expect(first).toMatchObject({ events: [], hasMore: true });
   const second = read(driver, '\0pquiet', first.position);
   expect(second).toMatchObject({ events: [{ key: 'quiet' }], hasMore: false });
+});
+
+it('reports the whole value of a chunked string, unless it is too large', async () => {
+  const driver = await Driver.open();
+  await register(driver, 'ann', '\0pk');
+  const start = endOfRevision(driver.state.descriptor.revision);
+  await driver.write('setrange', 'k', 20_000, 'end');
+  await driver.write('setrange', 'k', 0, 'start');
+  await driver.write('setrange', 'k', MAX_WATCH_VALUE_BYTES, 'x');
+  expect(read(driver, '\0pk', start)?.events.map(({ value }) => value)).toEqual([
+    `${''.padEnd(20_000, '\0')}end`,
+    `${'start'.padEnd(20_000, '\0')}end`,
+    null,
+  ]);
 });

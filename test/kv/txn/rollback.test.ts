@@ -1,0 +1,75 @@
+/** A nested command that fails after editing a tree must leave no trace of its edits. */
+
+import { expect, it } from 'vitest';
+import { MAX_ELEMENT_BYTES } from '../../../src/common/limits.js';
+import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { command, MemoryKeyspace, plain, type Token } from '../support/memory-keyspace.js';
+
+type Line = [string, ...Token[]];
+
+const numbers = (from: number): number[] => Array.from({ length: 200 }, (_, i) => from + i);
+const TOO_LONG = 'x'.repeat(2 * MAX_ELEMENT_BYTES);
+const CALL_ALL = `
+  local replies, at = {}, 1
+  while at <= #ARGV do
+    local count = tonumber(ARGV[at])
+    local reply = redis.pcall(unpack(ARGV, at + 1, at + count))
+    replies[#replies + 1] = type(reply) == 'table' and reply.err and '-' .. reply.err or 0
+    at = at + count + 1
+  end
+  return replies`;
+
+const inMulti = (lines: Line[]) =>
+  encodeExec({ watched: [], commands: lines.map((line) => command(...line)) }, 0);
+const inScript = (lines: Line[]) =>
+  command('eval', CALL_ALL, 0, ...lines.flatMap((line) => [line.length, ...line]));
+
+it.each(
+  ['sadd', 'hset', 'zadd'].flatMap((add) => [
+    [add, 'MULTI', inMulti] as const,
+    [add, 'a script', inScript] as const,
+  ]),
+)('rolls back a failed %s in %s, and keeps the commands around it', (add, _, combine) => {
+  const failing = (key: string): Line => [
+    add,
+    key,
+    ...numbers(5000),
+    ...(add === 'hset' ? [TOO_LONG, 1] : [1, TOO_LONG]),
+  ];
+  const lines: Line[] = [
+    failing('{k}a'),
+    [add, '{k}a', ...numbers(1000)],
+    failing('{k}a'),
+    ['rename', '{k}a', '{k}b'],
+    failing('{k}a'),
+    failing('{k}b'),
+    [add, '{k}b', ...numbers(2000)],
+    failing('{k}b'),
+  ];
+  const [actual, expected] = [new MemoryKeyspace(), new MemoryKeyspace()];
+  for (const keyspace of [actual, expected]) keyspace.run(add, '{k}a', ...numbers(0));
+  const replies = plain(actual.execute(combine(lines))) as unknown[];
+  expect(replies.map((reply) => String(reply).includes('exceeds the limit'))).toEqual(
+    lines.map((line) => line.includes(TOO_LONG)),
+  );
+  for (const line of lines) if (!line.includes(TOO_LONG)) expected.run(...line);
+  expect(actual.keys()).toEqual(['{k}b']);
+  expect(actual.run('dump', '{k}b')).toBe(expected.run('dump', '{k}b'));
+});
+
+it('gets back the edited trees that a failed command had replaced', () => {
+  const keyspace = new MemoryKeyspace();
+  keyspace.run('rpush', 'list', ...numbers(0));
+  keyspace.run('setrange', 'chunked', 20_000, 'a');
+  const replies = keyspace.execute(
+    inMulti([
+      ['lpop', 'list'],
+      ['append', 'chunked', 'b'],
+      ['mset', 'list', 1, 'chunked', 2, TOO_LONG, 3],
+      ['append', 'chunked', 'c'],
+    ]),
+  );
+  expect(plain(replies)).toEqual(['0', 20_002, expect.stringContaining('exceeds'), 20_003]);
+  expect(keyspace.run('lrange', 'list', 0, -1)).toEqual(numbers(0).slice(1).map(String));
+  expect(keyspace.run('getrange', 'chunked', 19_999, -1)).toBe('\0abc');
+});
