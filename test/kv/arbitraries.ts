@@ -9,7 +9,7 @@ const key = fc.oneof(fc.constantFrom(...KEYS), fc.constantFrom('a', '{a}1'));
 const value = fc.constantFrom('', '1', 'x', 'y'.repeat(300));
 const member = fc.constantFrom('f', 'g', 'h', '', '\x00\xff');
 const small = fc.integer({ min: 1, max: 5 });
-/** Enough pairs to need several range loads. */
+/** Enough pairs to fill several pages. */
 const manyPairs = small.map((step) => Array.from({ length: 80 }, (_, i) => [i, i * step]).flat());
 
 const make = (name: string, ...parts: (Arg | fc.Arbitrary<Arg | readonly Arg[]>)[]) =>
@@ -32,6 +32,7 @@ const simpleWrite = fc.oneof(
   make('set', key, value),
   make('append', key, value),
   make('setrange', key, small, value),
+  make('setrange', key, fc.constantFrom(17_000, 20_400), value),
   make('mset', key, value, key, value),
   make('del', key, key),
   make('pexpire', key, small),
@@ -43,6 +44,9 @@ const simpleWrite = fc.oneof(
   make('hdel', key, member, small),
   make('hpexpire', key, small, 'FIELDS', 2, member, small),
   make('rpush', key, value, value),
+  make('rpush', key, manyPairs),
+  make('ltrim', key, fc.constantFrom(1, 100), -2),
+  make('linsert', key, 'AFTER', 40, value),
   make('lpop', key),
   make('lmove', key, key, 'LEFT', 'RIGHT'),
   make('zadd', key, small, member),

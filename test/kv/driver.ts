@@ -199,7 +199,8 @@ export class Driver {
     const step = { time: this.time, writes: [{ command: request, requestId }] };
     const { payload, outcomes, loads } = await evaluateStep(this.machine, step, this.evaluator);
     const commit = async (): Promise<void> => {
-      await this.apply(payload);
+      // A leader applies the payload that it evaluated. A follower, like `apply`, decodes it.
+      await this.applyEntry({ ...this.entry(payload), payload });
       for (const batch of payload.batches) this.evaluator.onApplied(batch);
     };
     return { reply: outcomes[0]!, payload, loads, commit };

@@ -52,10 +52,8 @@ describe('expiry', () => {
     for (; purges < 5 && (await driver.state.findExpired(at(driver.time), 1)).length > 0; purges++)
       await driver.write('rkv.purge', 'h');
     expect(purges).toBe(2);
-    expect(driver.state.meta(refFor('h'))?.stats).toMatchObject({
-      records: 1,
-      nextElementExpiry: null,
-    });
+    expect(driver.state.meta(refFor('h'))?.tree).toMatchObject({ nextElementExpiry: null });
+    expect(await driver.read('hlen', 'h')).toBe('1');
   });
 });
 

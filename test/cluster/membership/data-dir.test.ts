@@ -225,7 +225,8 @@ describe('openDataDir rejects', () => {
     [{ format: 2 }, 'has data format 2'],
     [{ format: 3 }, 'has data format 3'],
     [{ format: 4 }, 'has data format 4'],
-    [{ format: 5, clusterVersion: 4 }, 'a cluster at version 4'],
+    [{ format: 5 }, 'has data format 5'],
+    [{ format: 6, clusterVersion: 5 }, 'a cluster at version 5'],
   ])('an older directory (%j) and leaves it untouched', async (fields, message) => {
     const text = JSON.stringify({ ...fields, crc: crc32(Buffer.from(JSON.stringify(fields))) });
     await mkdir(dir, { mode: 0o755 });

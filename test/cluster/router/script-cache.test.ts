@@ -179,7 +179,7 @@ it('tells a restore the owner of each stored script', () => {
   const txn = new BufferedTxn(keyspace, 0);
   for (const owner of ['', 'app']) new ScriptStore(txn).add(owner, SHA, bulk(SCRIPT));
   const elements = txn.key(bulk('{06S}scripts'), PROBE_DATABASE).range({ from: '', to: null });
-  expect(storedScripts(elements)).toEqual(
+  expect(storedScripts([...elements])).toEqual(
     ['', 'app'].map((owner) => ({ owner, source: bulk(SCRIPT) })),
   );
 });

@@ -89,6 +89,7 @@ export function setup() {
         : {
             isLeader: state.localLeads,
             readable: state.localReadable,
+            findPage: () => null,
             write: ({ work, requestId, done }) =>
               void state.local.push({ requestId, work, argText: formatArgs(work), done }),
             read: ({ work, done }) =>

@@ -1,7 +1,6 @@
 /** Bitmap commands. test/server/resp/commands/differential.test.ts compares them with Redis. */
 
 import { describe, expect, it } from 'vitest';
-import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import { Driver } from '../driver.js';
 import { MemoryKeyspace } from '../support/memory-keyspace.js';
 
@@ -16,7 +15,7 @@ describe('bitmap commands', () => {
     expect(await driver.read('getbit', 'k', 4_000_000_000)).toBe('0');
     expect(await driver.write('setbit', 'k', -1, 1)).toBe('OUT_OF_RANGE');
     expect(await driver.write('setbit', 'k', 1, 2)).toBe('OUT_OF_RANGE');
-    expect(await driver.write('setbit', 'k', MAX_VALUE_BYTES * 8, 1)).toBe('TOO_LARGE');
+    expect(await driver.write('setbit', 'k', 2 ** 32, 1)).toBe('OUT_OF_RANGE');
     expect(await driver.read('getbit', 'k', 2 ** 32)).toBe('OUT_OF_RANGE');
   });
 
@@ -97,8 +96,8 @@ describe('bitmap commands', () => {
     );
     expect(await driver.read('bitfield_ro', 'k', ...tokens('SET u8 0 1'))).toBe('SYNTAX');
     expect(await driver.write('bitfield', 'k', ...tokens('SET u64 0 1'))).toBe('SYNTAX');
-    const far = `SET u8 ${MAX_VALUE_BYTES * 8} 1`;
-    expect(await driver.write('bitfield', 'k', ...tokens(far))).toBe('TOO_LARGE');
+    const far = `SET u8 ${2 ** 32} 1`;
+    expect(await driver.write('bitfield', 'k', ...tokens(far))).toBe('OUT_OF_RANGE');
     expect(await driver.write('bitfield', 'none')).toBe('[]');
     expect(await driver.read('exists', 'none')).toBe('0');
   });

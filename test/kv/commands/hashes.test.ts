@@ -98,7 +98,7 @@ describe('multi-field reads', () => {
 
   it('return each field once during HSCAN', async () => {
     const driver = await Driver.open();
-    const names = Array.from({ length: 300 }, (_, i) => `field${i}`);
+    const names = Array.from({ length: 600 }, (_, i) => `field${i}`);
     await driver.write('hset', 'h', ...names.flatMap((name) => [name, 'v']));
     const found: string[] = [];
     let cursor = '0';
@@ -110,7 +110,7 @@ describe('multi-field reads', () => {
       found.push(...fields);
       pages++;
     } while (cursor !== '0');
-    expect(pages).toBeGreaterThan(40);
+    expect(pages).toBeGreaterThan(80);
     expect(found.sort()).toEqual(names.sort());
     expect(await driver.read('hscan', 'no', 77)).toBe('[0, []]');
     const first = await driver.read('hscan', 'h', 0);
@@ -122,12 +122,50 @@ describe('multi-field reads', () => {
     keyspace.run('hset', 'h', ...Array.from({ length: 400 }, (_, i) => i));
     const drawn = new Set(Array.from({ length: 3000 }, () => keyspace.run('hrandfield', 'h')));
     expect(drawn.size).toBe(200);
-    expect(keyspace.elementsRead).toBeLessThan(50);
+    expect(keyspace.pagesRead).toBeLessThan(6);
     const distinct = (count: number) =>
       new Set(keyspace.run('hrandfield', 'h', count) as string[]).size;
     expect([distinct(150), distinct(999), distinct(-5000)]).toEqual([150, 200, 200]);
     expect(distinct(-150)).toBeLessThan(130);
     expect(keyspace.run('hrandfield', 'h', -1e9)).toMatch(/size limit/);
+  });
+});
+
+describe('a small hash', () => {
+  const names = Array.from({ length: 512 }, (_, i) => `${(i * 211) % 512}:field`);
+  const pairs = names.flatMap((name) => [name, `${name}:value`]);
+
+  it('is read in insertion order, also after DUMP, RESTORE, COPY and RENAME', () => {
+    const keyspace = new MemoryKeyspace();
+    keyspace.run('hset', 'h', ...pairs.slice(0, 100));
+    keyspace.run('hset', 'h', ...pairs);
+    keyspace.run('restore', 'restored', 0, keyspace.run('dump', 'h') as string);
+    keyspace.run('copy', 'h', 'other');
+    keyspace.run('rename', 'other', 'renamed');
+    for (const key of ['h', 'restored', 'renamed']) {
+      expect(keyspace.run('hgetall', key)).toEqual(pairs);
+      expect(keyspace.run('hkeys', key)).toEqual(names);
+      expect(keyspace.run('hvals', key)).toEqual(names.map((name) => `${name}:value`));
+      expect(keyspace.run('hscan', key, 0, 'COUNT', 1)).toEqual(['0', pairs]);
+    }
+  });
+
+  it('keeps an overwritten field in place, and appends one that was deleted or had expired', () => {
+    const keyspace = new MemoryKeyspace();
+    const order = () => (keyspace.run('hkeys', 'h') as string[]).join('');
+    keyspace.run('hset', 'h', ...[...'zaybx'].flatMap((name) => [name, 1]));
+    keyspace.run('hset', 'h', 'a', 2);
+    keyspace.run('hincrby', 'h', 'z', 1);
+    keyspace.run('hpexpire', 'h', 10, 'FIELDS', 2, 'y', 'b');
+    keyspace.run('hpersist', 'h', 'FIELDS', 1, 'b');
+    expect(order()).toBe('zaybx');
+    keyspace.run('hdel', 'h', 'z');
+    keyspace.run('hset', 'h', 'z', 1);
+    expect(order()).toBe('aybxz');
+    keyspace.advance(10);
+    expect(order()).toBe('abxz');
+    keyspace.run('hset', 'h', 'y', 1);
+    expect(order()).toBe('abxzy');
   });
 });
 

@@ -77,7 +77,7 @@ describe('key commands', () => {
     await driver.write('hset', 'listpack', 'f', 'v');
     for (const key of ['null', 'int', 'embstr', 'raw', 'listpack'])
       expect(await driver.read('object|encoding', key)).toBe(key);
-    expect(await driver.read('memory|usage', 'int')).toBe('48');
+    expect(await driver.read('memory|usage', 'int')).toBe('41');
   });
 
   it('move', async () => {

@@ -71,8 +71,8 @@ describe('commands behind the typed APIs', () => {
     expect(await driver.write('append', 'k', new Uint8Array(MAX_VALUE_BYTES - 5))).toBe(
       String(MAX_VALUE_BYTES),
     );
-    expect(await driver.write('append', 'k', 'x')).toBe('TOO_LARGE');
-    expect(await driver.read('strlen', 'k')).toBe(String(MAX_VALUE_BYTES));
+    expect(await driver.write('append', 'k', 'x')).toBe(String(MAX_VALUE_BYTES + 1));
+    expect(await driver.read('getrange', 'k', -2, -1)).toBe('\0x');
   });
 
   it('cas and cad', async () => {

@@ -17,11 +17,12 @@ beforeEach(() => {
 });
 
 describe('streams', () => {
-  it.each(['MAXLEN ~ 5', 'MINID ~ 101'])('trims large entries in portions with %s', (option) => {
-    const value = Buffer.alloc(256 * 1024);
-    for (let id = 1; id <= 105; id++) keyspace.run('xadd', 's', id, 'f', value);
-    expect(run(`xtrim s ${option}`)).toBe(16);
-    expect(run(`xtrim s ${option.replace('~', '=')}`)).toBe(84);
+  it.each(['MAXLEN ~ 5', 'MINID ~ 106'])('trims whole nodes, unread, with %s', (option) => {
+    const value = Buffer.alloc(4096);
+    for (let id = 1; id <= 110; id++) keyspace.run('xadd', 's', id, 'f', value);
+    expect(run(`xtrim s ${option}`)).toBe(100);
+    expect(keyspace.pagesRead).toBeLessThan(10);
+    expect(run(`xtrim s ${option.replace('~', '=')}`)).toBe(5);
   });
 
   it('derives IDs from the wall clock, but never goes backwards', () => {
@@ -55,11 +56,11 @@ describe('streams', () => {
     'xpending s g',
     'xautoclaim s g d 0 250 COUNT 1',
     'xinfo|stream s',
-  ])('reads few elements of a long stream: %s', (line) => {
+  ])('reads few pages of a long stream: %s', (line) => {
     for (let i = 1; i <= 1000; i++) run(`xadd s ${i} f v`);
     run('xreadgroup GROUP g c COUNT 500 STREAMS s >');
     expect(String(run(line))).not.toMatch(/^-/);
-    expect(keyspace.elementsRead).toBeLessThan(30);
+    expect(keyspace.pagesRead).toBeLessThan(30);
   });
 
   it('rejects a damaged dump or restores a usable stream', () => {

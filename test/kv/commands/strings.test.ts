@@ -1,7 +1,7 @@
 /** String commands. See also rkv.test.ts. */
 
 import { describe, expect, it } from 'vitest';
-import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import { MAX_PATCHED_STRING_BYTES } from '../../../src/common/limits.js';
 import { Driver } from '../driver.js';
 
 describe('string commands', () => {
@@ -104,7 +104,7 @@ describe('string commands', () => {
       expect(await driver.read('getrange', 'k', start, end)).toBe(found);
     }
     expect(await driver.write('setrange', 'k', -1, 'x')).toBe('OUT_OF_RANGE');
-    expect(await driver.write('setrange', 'k', MAX_VALUE_BYTES, 'x')).toBe('TOO_LARGE');
+    expect(await driver.write('setrange', 'k', MAX_PATCHED_STRING_BYTES, 'x')).toBe('TOO_LARGE');
     expect(await driver.write('setrange', 'k', '9223372036854775807', 'x')).toBe('TOO_LARGE');
   });
 

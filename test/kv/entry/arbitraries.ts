@@ -14,8 +14,9 @@ import type {
 import type { Reply } from '../../../src/common/reply.js';
 import type { RequestId } from '../../../src/common/request.js';
 import type { MergeStepRequest } from '../../../src/common/shard/merge.js';
-import type { EntryPayload, KeyWrite, WriteBatch } from '../../../src/kv/entry/types.js';
+import type { EntryPayload, KeyWrite, TreeWrite, WriteBatch } from '../../../src/kv/entry/types.js';
 import type { ConfChange } from '../../../src/raft/types.js';
+import { TREE_ID_BYTES } from '../../../src/storage/store/encoding/pages.js';
 
 const safeInteger = <T extends number>(min = 0) =>
   fc.integer({ min, max: Number.MAX_SAFE_INTEGER }) as unknown as fc.Arbitrary<T>;
@@ -73,24 +74,33 @@ const change: fc.Arbitrary<ConfChange> = fc.oneof(
 
 const byteKey = bytes().map((key) => Buffer.from(key).toString('latin1'));
 
-const collection = fc.record({
-  generation: safeInteger(),
-  stats: fc.record(
-    {
-      records: safeInteger(),
-      bytes: safeInteger(),
-      digest: safeInteger(),
-      nextElementExpiry: maybe(time),
-      origin: fc.record({ database, key: byteKey }),
-    },
-    { requiredKeys: ['records', 'bytes', 'digest', 'nextElementExpiry'] },
-  ),
-  elements: few(
-    fc
-      .tuple(byteKey, maybe(bytes()), fc.boolean())
-      .map(([name, value, isNew]) => ({ name, value, isNew: isNew && value !== null })),
-  ),
-});
+const treeWrite = (bucket: number, key: string): fc.Arbitrary<TreeWrite> =>
+  fc.record({
+    base: fc.oneof(
+      fc.record({
+        kind: fc.constant('new' as const),
+        id: fc.string({ minLength: TREE_ID_BYTES, maxLength: TREE_ID_BYTES }),
+        leafBytes: fc.nat(1 << 20),
+      }),
+      fc.record({
+        kind: fc.constant('key' as const),
+        ref: fc.record({
+          bucket: fc.constant(bucket),
+          database,
+          key: fc.oneof(fc.constant(key), byteKey),
+        }),
+      }),
+    ),
+    nextElementExpiry: maybe(time),
+    stringLength: maybe(fc.nat(1 << 30)),
+    edits: few(
+      fc.record({
+        index: fc.nat(),
+        deleteCount: fc.nat(),
+        element: maybe(fc.record({ name: byteKey, value: bytes() })),
+      }),
+    ),
+  });
 
 const stringMeta = fc.record({
   type: fc.nat(255),
@@ -98,10 +108,9 @@ const stringMeta = fc.record({
   revision: safeInteger<Revision>(),
   created: safeInteger<Revision>(),
   expiresAt: maybe(time),
-  generation: fc.constant(0),
   size: fc.nat(1 << 24),
   crc: fc.nat(2 ** 32 - 1),
-  stats: fc.constant(null),
+  tree: fc.constant(null),
 });
 
 const keyWrite: fc.Arbitrary<KeyWrite> = fc
@@ -113,10 +122,10 @@ const keyWrite: fc.Arbitrary<KeyWrite> = fc
     expiresAt: maybe(time),
     value: bytes(),
     patches: maybe(few(fc.record({ offset: fc.nat(1 << 23), bytes: bytes() }))),
-    collection: maybe(collection),
-    elementsMoved: fc.boolean(),
+    treeMoved: fc.boolean(),
     previous: fc.oneof(fc.constant(undefined), maybe(stringMeta)),
   })
+  .chain((write) => maybe(treeWrite(write.bucket, write.key)).map((tree) => ({ ...write, tree })))
   .map((write) => (write.patches === null ? write : { ...write, value: new Uint8Array() }));
 
 export const batch = (sessionIds: readonly string[]): fc.Arbitrary<WriteBatch> =>

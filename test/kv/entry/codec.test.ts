@@ -37,8 +37,8 @@ const setBatch = (sequence: number): EntryPayload => ({
         expiresAt: null,
         value: Buffer.alloc(100, 2),
         patches: null,
-        collection: null,
-        elementsMoved: false,
+        tree: null,
+        treeMoved: false,
       },
     ],
     requestId: {

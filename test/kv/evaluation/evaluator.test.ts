@@ -1,13 +1,17 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { assert } from '../../../src/common/assert.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
+import { ShardSource } from '../../../src/kv/evaluation/shard-source.js';
+import { toRequest } from '../../../src/kv/request.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { damage, GROUP, refFor } from '../../storage/store/helpers.js';
+import { DEFAULT_PAGE_BYTES } from '../../../src/storage/tree/page.js';
+import { damage, GROUP, recordingHooks, refFor } from '../../storage/store/helpers.js';
 import { KEYS, readCommand, writeCommand } from '../arbitraries.js';
 import { at, bytes, command, Driver, outcome, show } from '../driver.js';
 import { MemoryKeyspace } from '../support/memory-keyspace.js';
@@ -25,6 +29,7 @@ it('matches an in-memory keyspace, however apply, flushes and crashes interleave
   });
   const caches = fc.record({
     keyCacheBytes: fc.constantFrom(0, 16_000, 256_000),
+    pageCacheBytes: fc.constantFrom(1, 2000, 256_000),
     syncReadBudgetMs: fc.constantFrom(0, 1000),
   });
   await fc.assert(
@@ -87,6 +92,25 @@ describe('a proposed batch', () => {
     expect(await (await driver.restart()).read('dbsize')).toBe('0');
   });
 
+  it('keeps its pages from reads, also while earlier batches are applied', async () => {
+    const driver = await Driver.open();
+    await driver.write('rpush', 'l', ...times(500, (i) => i));
+    const first = await driver.propose(command('lset', 'l', 250, 'first'));
+    const second = await driver.propose(command('lset', 'l', 251, 'second'));
+    expect(await driver.read('lrange', 'l', 250, 251)).toBe('[250, 251]');
+    await first.commit();
+    expect(await driver.read('lrange', 'l', 250, 251)).toBe('[first, 251]');
+    const { reply } = await driver.propose(
+      exec(command('lrange', 'l', 250, 251), command('del', 'l')),
+    );
+    expect(reply).toBe('[[first, second], 1]');
+    await driver.node.flush();
+    const restarted = await driver.crash();
+    expect(await restarted.read('lrange', 'l', 250, 251)).toBe('[first, 251]');
+    await restarted.apply(second.payload);
+    expect(await restarted.read('lrange', 'l', 250, 251)).toBe('[first, second]');
+  });
+
   it('deduplicates a retry and rejects requests that it acknowledges', async () => {
     const driver = await Driver.open();
     const [abandoned, requestId] = [driver.nextRequestId(), driver.nextRequestId()];
@@ -145,56 +169,77 @@ describe('a pop', () => {
   });
 });
 
-it.each([
-  ['append', 'tail'],
-  ['setrange', 500_000, 'x'],
-  ['setbit', 9_000_000, 1],
-  ['expire', 100],
-])('%s on a large value replicates a patch', async (name, ...args) => {
-  const [driver, model] = [await Driver.open(), new MemoryKeyspace()];
-  model.run('set', 'k', 'v'.repeat(1_000_000));
-  model.run(name, 'k', ...args);
-  await driver.write('set', 'k', 'v'.repeat(1_000_000));
-  const { payload } = await driver.propose(command(name, 'k', ...args));
-  expect(encodeEntry(payload).length).toBeLessThan(100);
-  const follower = await driver.restart();
-  await follower.apply(payload);
-  expect((await follower.read('get', 'k')) === model.run('get', 'k')).toBe(true);
+describe.each([
+  ['plain', 'set', 16_000, 100],
+  ['chunked', 'append', 1_000_000, 1200],
+])('a %s string', (_, create, length, maxEntryBytes) => {
+  it.each([
+    ['append', 'tail'],
+    ['setrange', 5000, 'x'],
+    ['setbit', 9000, 1],
+    ['expire', 100],
+  ])('is not replicated whole by %s', async (name, ...args) => {
+    const [driver, model] = [await Driver.open(), new MemoryKeyspace()];
+    model.run(create, 'k', 'v'.repeat(length));
+    model.run(name, 'k', ...args);
+    await driver.write(create, 'k', 'v'.repeat(length));
+    const { payload } = await driver.propose(command(name, 'k', ...args));
+    expect(encodeEntry(payload).length).toBeLessThan(maxEntryBytes);
+    const follower = await driver.restart();
+    await follower.apply(payload);
+    expect((await follower.read('get', 'k')) === model.run('get', 'k')).toBe(true);
+  });
 });
 
-it('leaves a lost element to the scrubber, since the digests still agree', async () => {
+it.each([
+  ['lost', () => null],
+  ['damaged', (value: Buffer) => value.reverse()],
+])('reports corruption when a follower must edit a %s page', async (_, change) => {
   const store = await openMemoryStore();
-  const [leader, follower] = [await Driver.open(), await Driver.open({ store })];
-  for (const field of ['lost', 'kept']) {
-    const { payload, commit } = await leader.propose(command('hset', 'h', field, 1));
+  const hooks = recordingHooks();
+  const leader = await Driver.open();
+  let follower = await Driver.open({ store, node: { hooks } });
+  const push = await leader.propose(command('rpush', 'l', 'head', ...times(500, (i) => i)));
+  await push.commit();
+  await follower.apply(push.payload);
+  await follower.node.flush();
+  const isHead = (key: Buffer, value: Buffer) =>
+    tableOfKey(key) === TABLE_CODES.pages && value.includes('head');
+  expect(await damage(store, isHead, change)).toBe(1);
+  follower = await follower.crash();
+  const { payload } = await leader.propose(command('lpop', 'l'));
+  await expect(follower.apply(payload)).rejects.toMatchObject({ code: 'CORRUPT' });
+  expect(hooks.corrupt).toMatchObject([{ group: GROUP }]);
+});
+
+it('swaps and edits two collections of one bucket without copying them', async () => {
+  let [leader, follower] = [await Driver.open(), await Driver.open()];
+  for (const key of ['{t}a', '{t}b']) {
+    const { payload, commit } = await leader.propose(
+      command('rpush', key, ...times(300, () => `was ${key}`)),
+    );
     await commit();
     await follower.apply(payload);
-    await follower.node.flush();
-    await damage(
-      store,
-      (key) => tableOfKey(key) === TABLE_CODES.elements && key.includes('lost'),
-      () => null,
-    );
   }
-  expect(follower.state.digest()).toBe(leader.state.digest());
-  expect(await follower.scrub()).toContain('elements do not match');
-});
-
-it('swaps two collections of one bucket without copying them', async () => {
-  let driver = await Driver.open();
-  for (const key of ['{t}a', '{t}b']) await driver.write('hset', key, 'was', key);
-  driver = await driver.restart();
-  const swap = await driver.propose(
+  [leader, follower] = [await leader.restart(), await follower.restart()];
+  const { payload, commit } = await leader.propose(
     exec(
+      command('lset', '{t}a', 150, 'before'),
       command('rename', '{t}a', '{t}c'),
       command('rename', '{t}b', '{t}a'),
       command('rename', '{t}c', '{t}b'),
+      command('lset', '{t}a', 150, 'after'),
     ),
   );
-  expect(encodeEntry(swap.payload).includes('was')).toBe(false);
-  await swap.commit();
-  expect(await driver.scrub()).toBeNull();
-  expect(await driver.read('hgetall', '{t}a')).toBe('[was, {t}b]');
+  expect(encodeEntry(payload).includes('was')).toBe(false);
+  await commit();
+  await follower.apply(payload);
+  expect(follower.state.digest()).toBe(leader.state.digest());
+  for (const replica of [await leader.restart(), await follower.restart()]) {
+    expect(await replica.scrub()).toBeNull();
+    expect(await replica.read('lrange', '{t}a', 149, 150)).toBe('[was {t}b, after]');
+    expect(await replica.read('lrange', '{t}b', 149, 150)).toBe('[was {t}a, before]');
+  }
 });
 
 it('redirects a declared key of another shard, but rejects an undeclared one', async () => {
@@ -206,40 +251,60 @@ it('redirects a declared key of another shard, but rejects an undeclared one', a
 });
 
 it.each([
-  ['batch', () => exec(...times(3, (i) => command('setrange', i, MAX_VALUE_BYTES - 1, 'x')))],
-  ['memory', () => exec(...times(9, (i) => command('setrange', i, MAX_VALUE_BYTES - 1, 'x')))],
+  ['batch', () => exec(...times(3, (i) => command('copy', 'large', i)))],
+  ['memory', () => exec(...times(9, (i) => command('copy', 'large', i)))],
   ['CPU', () => ({ ...command('rpush'), args: times(300_000, () => bytes('k')) })],
 ])('rejects the whole request beyond the %s limit', async (_, build) => {
   const driver = await Driver.open();
+  await driver.write('set', 'large', Buffer.alloc(MAX_VALUE_BYTES));
   expect(await driver.send(build())).toBe('TOO_LARGE');
-  expect(driver.state.descriptor.revision).toBe(0);
+  expect(driver.state.descriptor.revision).toBe(1);
 });
 
-it('rejects an oversized removal before loading its elements', async () => {
-  const driver = await Driver.open();
-  for (let batch = 0; batch < 4; batch++) {
-    const numbers = times(16_000, (i) => 16_000 * batch + i);
-    await driver.write('zadd', 'z', ...numbers.flatMap((number) => [number, number]));
-    await driver.write('rpush', 'l', ...numbers, ...numbers);
-  }
-  const restarted = await driver.restart();
-  for (const removal of [
-    command('zremrangebyrank', 'z', 0, 32_000),
-    command('ltrim', 'l', 0, 63_000),
-  ])
-    expect(await restarted.propose(removal)).toMatchObject({ reply: 'TOO_LARGE', loads: 0 });
-  expect(await restarted.write('zremrangebyrank', 'z', 0, 63_000)).toBe('63001');
+it('trims a long list with a small entry, and without reading it', async () => {
+  let driver = await Driver.open({ node: { pageBytes: DEFAULT_PAGE_BYTES } });
+  for (let batch = 0; batch < 4; batch++)
+    await driver.write('rpush', 'l', ...times(32_000, (i) => i));
+  driver = await driver.restart();
+  const readPage = vi.spyOn(driver.state, 'readPage');
+  const { reply, payload, commit } = await driver.propose(command('ltrim', 'l', 1000, 63_000));
+  expect(reply).toBe('OK');
+  expect(readPage.mock.calls.length).toBeLessThan(10);
+  expect(encodeEntry(payload).length).toBeLessThan(100);
+  await commit();
+  expect(await driver.read('llen', 'l')).toBe('62001');
+  expect(await driver.read('lindex', 'l', -1)).toBe('31000');
 });
 
-it('counts the key that every stored element repeats, also after a rename', async () => {
+it('does not repeat a long key for each element, also after a rename', async () => {
   const driver = await Driver.open();
   const long = '{t}'.padEnd(32_000, 'k');
   const push = (key: string): Command => command('rpush', key, ...times(2000, (i) => i));
-  expect(await driver.send(push(long))).toBe('TOO_LARGE');
-  expect(await driver.send(exec(push('{t}'), command('rename', '{t}', long)))).toBe('TOO_LARGE');
-  expect(await driver.write('rpush', long, 'x')).toBe('1');
+  expect(await driver.send(push(long))).toBe('2000');
   await driver.write('rename', long, '{t}');
-  expect(await driver.send(push('{t}'))).toBe('TOO_LARGE');
+  expect(await driver.send(push('{t}'))).toBe('4000');
+  expect(driver.state.counts().bytes).toBeLessThan(long.length);
+});
+
+it.each([
+  'zrange z 0 -1',
+  'zremrangebyscore z 100 400',
+  'zunionstore other 2 z z',
+  'zrandmember z 20',
+])('gives %s the same reply and cost with a cold and a warm cache', async (line) => {
+  const request = toRequest(command(...(line.split(' ') as [string])));
+  const attempt = ({ state, time }: Driver) => {
+    const source = new ShardSource(state, null, request, 1);
+    source.begin({ now: at(time), wallOffsetMs: 0 }, null);
+    const ran = source.attempt(request);
+    assert(ran.kind === 'ran', 'the first attempt must complete');
+    return { reply: show(ran.result.reply), steps: ran.txn.steps };
+  };
+  const driver = await Driver.open();
+  await driver.write('zadd', 'z', ...times(1000, (i) => [i, i]).flat());
+  const unflushed = attempt(driver);
+  const restarted = await driver.restart();
+  expect([attempt(restarted), attempt(restarted)]).toEqual([unflushed, unflushed]);
 });
 
 it('does not rerun a command once for each uncached collection', async () => {
@@ -261,7 +326,7 @@ describe('a script that reads many uncached collections without declaring them',
     ['zadd 1 a 2 b', 'zrange 0 -1', 2],
     ['zadd 1 a 2 b', 'zpopmin', 2],
     ['xadd 1 f v', 'xrange - +', 1],
-  ])('is rerun only a few times: %s, then %s', async (write, read, itemsPerKey) => {
+  ])('is rerun once at most: %s, then %s', async (write, read, itemsPerKey) => {
     const call = (line: string): string => {
       const [name, ...args] = line.split(' ').map((token) => `'${token}'`);
       return `redis.call(${[name, 'i', ...args].join(', ')})`;
@@ -272,33 +337,6 @@ describe('a script that reads many uncached collections without declaring them',
       run(`local n = 0 for i = 1, 1000 do n = n + #${call(read)} end return n`),
     );
     expect(reply).toBe(String(1000 * itemsPerKey));
-    expect(loads).toBeLessThan(10);
+    expect(loads).toBeLessThanOrEqual(1);
   });
-
-  it.each([
-    ['writes', "redis.call('set', 'misled', 1)"],
-    ['fails', "error('misled')"],
-    ['exceeds its time limit', 'while true do end'],
-    ['keeps reading', "while true do redis.call('smembers', 's') end"],
-  ])('has no effect in an attempt that %s after a miss', async (_, action) => {
-    const driver = await Driver.open();
-    await driver.write('sadd', 's', 'a');
-    const restarted = await driver.restart();
-    const { reply, loads } = await restarted.propose(
-      run(`if #redis.call('smembers', 's') == 0 then ${action} end
-           return redis.call('exists', 'misled')`),
-    );
-    expect([reply, loads]).toEqual(['0', 1]);
-  });
-});
-
-it('reruns a long range read only a few times', async () => {
-  const driver = await Driver.open();
-  await driver.write('zadd', 'z', ...times(10_000, (i) => [i, i]).flat());
-  const { reply, loads } = await (await driver.restart()).propose(
-    command('zremrangebyscore', 'z', 1, 9000),
-  );
-  expect(reply).toBe('9000');
-  expect(loads).toBeGreaterThan(0);
-  expect(loads).toBeLessThanOrEqual(6);
 });

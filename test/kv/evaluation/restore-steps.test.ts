@@ -66,6 +66,35 @@ it('copies large, renamed and empty collections, but not flushed keys', async ()
     expect(await target.read('dump', key)).toBe(await source.read('dump', key));
 });
 
+it('copies every type, and chunked strings, over several chunks', async () => {
+  const text = Buffer.alloc(400_000, 'text');
+  await source.write('hset', 'hash', ...NUMBERS.slice(0, 1200));
+  await source.write('hset', 'ordered', ...NUMBERS.slice(0, 200).reverse());
+  await source.write('sadd', 'set', ...NUMBERS.slice(0, 2100));
+  await source.write('rpush', 'list', 'a', text, '', text, 'a');
+  await source.write(
+    'eval',
+    "for i = 1, 2100 do redis.call('xadd', KEYS[1], i, 'f', i) end",
+    1,
+    'stream',
+  );
+  await source.write('xgroup|create', 'stream', 'g', 0);
+  await source.write('xreadgroup', 'GROUP', 'g', 'c', 'COUNT', 500, 'STREAMS', 'stream', '>');
+  await source.write('append', 'text', text);
+  await source.write('setbit', 'zeros', 1_000_000, 0);
+  await source.write('setbit', 'sparse', 2 ** 32 - 1, 1);
+  const pieces = (await backUp()).flatMap((chunk) => parseChunk(chunk).keys);
+  for (const name of ['text', 'list', 'set', 'stream'])
+    expect(pieces.filter(({ key }) => key === name).length, name).toBeGreaterThan(1);
+  await copy();
+  for (const key of ['hash', 'ordered', 'set', 'list', 'stream', 'text', 'zeros'])
+    expect((await target.read('dump', key)) === (await source.read('dump', key)), key).toBe(true);
+  expect(await target.read('strlen', 'zeros')).toBe('125001');
+  expect(await target.read('bitpos', 'sparse', 1)).toBe(`${2 ** 32 - 1}`);
+  await target.write('hset', 'ordered', 'last', 1);
+  expect(await target.read('hkeys', 'ordered')).toMatch(/^\[199, 197, .* 1, last]$/);
+});
+
 it('copies the largest key, field and value', async () => {
   const name = Buffer.alloc(MAX_KEY_BYTES);
   await source.write('hset', name, name, Buffer.alloc(MAX_VALUE_BYTES));
@@ -164,10 +193,10 @@ it('does not start over a locked, proposed or applied write', async () => {
   expect(await target.read('get', 'a')).toBe('mine');
 });
 
-it.each(['keys', 'elements'] as const)('fails a backup if the store has lost %s', async (table) => {
+it.each(['keys', 'pages'] as const)('fails a backup if the store has lost %s', async (table) => {
   const store = await openMemoryStore();
   source = await Driver.open({ store });
-  await source.write('sadd', 'a', 1, 2);
+  await source.write('sadd', 'a', ...NUMBERS.slice(0, 100));
   await source.node.flush();
   const records = await store.iterate(ALL_PREFIXES).next(100);
   const batch = store.batch();

@@ -314,9 +314,9 @@ describe('the server', () => {
     expect(await tester.call('DEBUG', 'OBJECT', 'a')).toBe('-ERR no such key');
     await tester.call('SET', 'a', 'value');
     expect(await tester.call('DEBUG', 'OBJECT', 'a')).toMatch(
-      /encoding:embstr serializedlength:49 /,
+      /encoding:embstr serializedlength:42 /,
     );
-    expect(await tester.call('MEMORY', 'USAGE', 'a', 'SAMPLES', '5')).toBe(49);
+    expect(await tester.call('MEMORY', 'USAGE', 'a', 'SAMPLES', '5')).toBe(42);
     expect(await tester.call('MEMORY', 'USAGE', 'none')).toBeNull();
     expect(await tester.call('MEMORY', 'USAGE', 'a', 'SAMPLES')).toBe('-ERR syntax error');
     const stars = `${'a*'.repeat(30)}b`;
