@@ -23,12 +23,16 @@ function drawDistinct(
   /** The ranks that the shuffle has moved, by their current index. */
   const moved = new Map<number, number>();
   const drawn: Element[] = [];
-  for (let i = 0; i < memberCount && drawn.length < size; i++) {
+  // Only an expired member is drawn again. A page that a coordinator has yet to fetch appears empty,
+  // and drawing again for it would make the coordinator fetch the whole collection.
+  for (let i = 0, draws = size; i < Math.min(draws, memberCount); i++) {
     const other = i + txn.random.below(memberCount - i);
     const rank = moved.get(other) ?? other;
     moved.set(other, moved.get(i) ?? i);
-    for (const element of all?.slice(rank, rank + 1) ?? key.select(rank, rank + 1))
+    for (const element of all?.slice(rank, rank + 1) ?? key.select(rank, rank + 1)) {
       if (isLive?.(element) ?? true) drawn.push(element);
+      else draws++;
+    }
   }
   return drawn;
 }
