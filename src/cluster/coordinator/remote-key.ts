@@ -10,6 +10,7 @@ import { NONE } from '../../kv/txn/txn.js';
 import {
   DEFAULT_PAGE_BYTES,
   decodePage,
+  decodeTreeValue,
   EMPTY_LEAF,
   emptyRoot,
   encodeTreeValue,
@@ -17,6 +18,7 @@ import {
   type Page,
   type PageRef,
   type PageVersion,
+  references,
 } from '../../storage/tree/page.js';
 
 /** A tree up to this size is fetched whole. The size doubles with each round trip for the key. */
@@ -97,9 +99,10 @@ export class RemoteKey {
     const maxValueBytes = this.#isValueMissed ? MAX_BATCH_BYTES : 0;
     this.#isValueMissed = false;
     const item = { bucket: this.bucket, key: this.id, maxValueBytes };
+    if (this.#missedPages.size === 0) return item;
+    this.#readAhead();
     const missed = [...this.#missedPages.values()];
     this.#missedPages.clear();
-    if (missed.length === 0) return item;
     const maxBytes = SMALL_TREE_BYTES * 2 ** Math.min(this.#pageFetches++, MAX_DOUBLINGS);
     const wantsAll = !this.#hasAskedForAllPages && (this.meta?.tree?.bytes ?? 0) <= maxBytes;
     this.#hasAskedForAllPages ||= wantsAll;
@@ -109,5 +112,23 @@ export class RemoteKey {
   add({ snapshot, pages }: ReadItemResult): void {
     this.#value ??= snapshot.value;
     for (const { id, encoded } of pages) this.#pages.set(id, decodePage(encoded));
+  }
+
+  /**
+   * Also requests the siblings of a missed page if its neighbor has been fetched. A script that walks
+   * through a collection, for example by popping, would otherwise take a round trip for each leaf.
+   */
+  #readAhead(): void {
+    const isFetched = (ref?: PageRef): boolean => ref !== undefined && this.#pages.has(ref.id);
+    for (const parent of [decodeTreeValue(this.value()).root.page, ...this.#pages.values()]) {
+      const refs = references(parent);
+      const isSequential = refs.some(
+        ({ id }, i) =>
+          this.#missedPages.has(id) && (isFetched(refs[i - 1]) || isFetched(refs[i + 1])),
+      );
+      if (!isSequential) continue;
+      for (const { id, version } of refs)
+        if (!this.#pages.has(id)) this.#missedPages.set(id, { id, version });
+    }
   }
 }

@@ -89,6 +89,11 @@ async function commit(shard: Driver, mutations: readonly Mutation[]): Promise<vo
 }
 
 const script = (body: string): Command => command('eval', body, 0);
+const popLoop = (name: string): Command =>
+  script(`
+    local n = 0
+    while n < 2000 and redis.call('${name}', 'list') do n = n + 1 end
+    return n`);
 
 describe('a large collection', () => {
   let shard: Driver;
@@ -118,6 +123,8 @@ describe('a large collection', () => {
     ['LRANGE', command('lrange', 'list', 1000, 5000), 5],
     ['LREM', command('lrem', 'list', 0, member(3000)), 5],
     ['GET', command('get', 'string'), 5],
+    ['an LPOP loop', popLoop('lpop'), 16],
+    ['an RPOP loop', popLoop('rpop'), 16],
   ])('serves %s in a few round trips, or in one with a local replica', async (_, request, max) => {
     const [remote, local] = [
       await coordinate(request, shard, null),
