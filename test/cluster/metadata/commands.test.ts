@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { findNode, findShard } from '../../../src/cluster/metadata/cluster-metadata.js';
+import {
+  findNode,
+  findShard,
+  SUPPORTED_VERSIONS,
+} from '../../../src/cluster/metadata/cluster-metadata.js';
 import { applyMetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { decodeMetadata, encodeMetadata } from '../../../src/cluster/metadata/metadata-state.js';
 import { commonVersion, nextVersion } from '../../../src/cluster/metadata/nodes.js';
@@ -94,17 +98,20 @@ describe('shard records', () => {
 
 describe('the cluster version', () => {
   it('is raised only when every node supports it', () => {
+    const next = SUPPORTED_VERSIONS.max + 1;
     const op = 'register-node' as const;
     const oneUpgraded = applyMetaCommand(newMetadata(), {
       op: 'register-node',
-      node: nodeInfo(1, 'a', 6),
+      node: nodeInfo(1, 'a', next),
     }).metadata;
-    expect(applyMetaCommand(oneUpgraded, { op: 'raise-version', version: 6 }).reply).toMatchObject({
+    expect(
+      applyMetaCommand(oneUpgraded, { op: 'raise-version', version: next }).reply,
+    ).toMatchObject({
       code: 'CONFLICT',
     });
     const all = [2, 3].reduce(
       (metadata, id) =>
-        applyMetaCommand(metadata, { op: 'register-node', node: nodeInfo(id, `d${id}`, 6) })
+        applyMetaCommand(metadata, { op: 'register-node', node: nodeInfo(id, `d${id}`, next) })
           .metadata,
       oneUpgraded,
     );
@@ -113,14 +120,14 @@ describe('the cluster version', () => {
       oneUpgraded.clusterVersion,
     ]);
     // The data directories do not record the version yet, so an older build could open them.
-    expect([nextVersion(all), commonVersion(all)]).toEqual([null, 6]);
-    const marked = [1, 2, 3].map((id) => nodeInfo(id, id === 1 ? 'a' : `d${id}`, 6, 6));
+    expect([nextVersion(all), commonVersion(all)]).toEqual([null, next]);
+    const marked = [1, 2, 3].map((id) => nodeInfo(id, id === 1 ? 'a' : `d${id}`, next, next));
     const two = applyAll(all, ...marked.slice(1).map((node) => ({ op, node })));
     const ready = applyAll(all, ...marked.map((node) => ({ op, node })));
-    expect([nextVersion(two), nextVersion(ready)]).toEqual([null, 6]);
-    const raised = applyMetaCommand(all, { op: 'raise-version', version: 6 });
+    expect([nextVersion(two), nextVersion(ready)]).toEqual([null, next]);
+    const raised = applyMetaCommand(all, { op: 'raise-version', version: next });
     expect(nextVersion(raised.metadata)).toBeNull();
-    expect(raised.metadata.clusterVersion).toBe(6);
+    expect(raised.metadata.clusterVersion).toBe(next);
     const old = applyMetaCommand(raised.metadata, {
       op: 'register-node',
       node: nodeInfo(3, 'd3', 1),

@@ -187,8 +187,10 @@ describe('a leader', () => {
   });
 
   it('limits the memory of unapplied batches', async () => {
-    const { submit, drain } = await openLeader();
-    const patches = Array(6).fill(command('setrange', 'k', MAX_VALUE_BYTES - 1, 'x'));
+    const { driver, submit, drain } = await openLeader();
+    await driver.write('set', 'k', Buffer.alloc(MAX_VALUE_BYTES));
+    // Each of these logs a few bytes, but its batch holds the whole value.
+    const patches = Array.from({ length: 6 }, (_, i) => command('expire', 'k', 100 + i));
     expect([submit(...patches), submit()]).toEqual([MAX_PROPOSED_BYTES / MAX_VALUE_BYTES, 0]);
     expect(await drain()).toHaveLength(6);
   });
