@@ -3,6 +3,7 @@
  * al. 2012): omitting some features lets a run explore the others more deeply.
  */
 import { defaultOptions, type Options } from '../../src/config/options.js';
+import { DEFAULT_PAGE_BYTES } from '../../src/storage/tree/page.js';
 import { Rng } from './world/rng.js';
 
 /** The area that a seed's faults and workload are biased toward. */
@@ -52,11 +53,14 @@ export interface Plan {
   readonly cpuMsPerWrite: number;
   /** When the victim's disk is replaced, in milliseconds, or null for never. */
   readonly diskLostAt: number | null;
-  /** `keyCacheBytes` makes the key and element caches smaller than `memory` can. */
+  /** The `pageBytes` option of each node, by zero-based index. Overrides `options`. */
+  readonly pageBytes: readonly number[];
+  /** `keyCacheBytes` makes the key and page caches smaller than `memory` can. */
   readonly options: Partial<Options> & { readonly keyCacheBytes: number };
 }
 
 const KIB = 1024;
+const MAX_NODES = 5;
 /** Makes watchers lose their history and registrations during a run. */
 const SHORT_WATCH_HISTORY = { watchHistoryBytes: KIB, watchRetentionMs: 8_000 };
 
@@ -87,6 +91,7 @@ export function randomPlan(rng: Rng): Plan {
     spreadLeaders: true,
     cpuMsPerWrite: 0,
     diskLostAt: null,
+    pageBytes: [],
     options: {
       shards: 4,
       leaseReads,
@@ -120,12 +125,18 @@ export function randomPlan(rng: Rng): Plan {
   };
 }
 
+/** Tiny pages in five seeds of six. In two of those, nodes differ. */
+function randomPageBytes(rng: Rng): number[] {
+  const sizes = rng.pick([[32], [32], [64], [32, 48, 128], [32, 32, KIB], [KIB]]);
+  return Array.from({ length: MAX_NODES }, () => rng.pick(sizes));
+}
+
 /**
  * Enables the balancer for one seed in eight, using a separate random stream so that other seeds
  * are unaffected. Leaders start together in those seeds and in another quarter.
  */
 export function planForSeed(seed: number, rng: Rng): Plan {
-  const plan = randomPlan(rng);
+  const plan = { ...randomPlan(rng), pageBytes: randomPageBytes(rng) };
   if (seed % 4 === 3) return { ...plan, options: { ...plan.options, ...SHORT_WATCH_HISTORY } };
   if (seed % 4 === 2) return { ...plan, spreadLeaders: false };
   if (seed % 8 !== 5) return plan;
@@ -156,6 +167,7 @@ export function planForSeed(seed: number, rng: Rng): Plan {
 export const nodeOptions = (plan: Plan, node: number): Options =>
   defaultOptions({
     ...plan.options,
+    pageBytes: plan.pageBytes[node - 1] ?? plan.options.pageBytes ?? DEFAULT_PAGE_BYTES,
     nodeId: node,
     replicas: plan.replicas,
     dataDir: `sim-${node}`,

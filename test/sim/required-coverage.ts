@@ -102,6 +102,7 @@ const OPERATIONS = [
   'zrem',
   'zrange',
   'del of a collection',
+  ...['list', 'zset', 'stream', 'bitmap'].map((type) => `step on a large ${type}`),
 ];
 
 const SCANS = ['scan by pages', 'walk', 'hscan by pages'];
@@ -207,6 +208,16 @@ export const REQUIRED_COVERAGE: readonly string[] = [
   'batch: expired elements',
   'batch: reply only',
   'batch: cross-shard commit',
+  'tree: leaf split',
+  'tree: inner page split',
+  'tree: page freed',
+  'tree: subtree unlinked',
+  'tree: out-of-line value',
+  'tree: moved to another key',
+  'tree: chunked string',
+  'tree: page corrupted',
+  'tree: damaged page detected',
+  'tree: pages fetched',
   'gc: marker written',
   'gc: batch deleted',
   'gc: collection partially deleted',

@@ -4,6 +4,7 @@
  * the next start and keeps the node down permanently. A misread is transient: the stored bytes are
  * intact.
  */
+import { TABLE_CODES, TABLE_PREFIX_BYTES } from '../../../src/storage/store/encoding/keys.js';
 import type { Cluster } from '../cluster.js';
 import type { SimNode } from '../node/sim-node.js';
 import type { Rng } from '../world/rng.js';
@@ -19,6 +20,9 @@ const corruptedNodes = new WeakSet<SimNode>();
 
 /** Storage prefix 0 holds node-local records; all others belong to replicas. */
 const isReplicaKey = (key: string): boolean => key.slice(0, 4) !== '\0\0\0\0';
+
+export const isPageKey = (key: string): boolean =>
+  isReplicaKey(key) && key.charCodeAt(TABLE_PREFIX_BYTES - 1) === TABLE_CODES.pages;
 
 /** Flips a bit early in a closed segment, where it cannot be mistaken for a torn tail. */
 function corruptSegment(node: SimNode, rng: Rng): string | null {
@@ -38,12 +42,13 @@ export const CORRUPTION_FAULTS: readonly Fault[] = [
     kind: 'corrupt store record',
     weight: 3,
     durationMs: [10, 20],
-    inject(cluster) {
+    inject(cluster, rng) {
       const victim = liveVictim(cluster);
-      const key = victim?.store.corruptRandom(isReplicaKey) ?? null;
+      const key = victim?.store.corruptRandom(rng.pick([isReplicaKey, isPageKey])) ?? null;
       if (victim === null || key === null) return null;
       corruptedNodes.add(victim);
       victim.expectedFatalErrors.add('CORRUPT');
+      if (isPageKey(key)) cluster.coverage.hit('tree: page corrupted');
       cluster.timeline.log(`corrupted a record in the store of node ${victim.id}`);
       return () => undefined;
     },

@@ -1,14 +1,15 @@
 /**
  * After healing and garbage collection, every store is consistent and holds no garbage, even if GC
  * was interrupted by crashes:
- * - each hash has as many fields as its key metadata says;
- * - each element belongs to the generation of a live key;
+ * - each page is reachable from exactly one live key, and no GC marker is left;
+ * - each reference has its page's version, element count and size;
+ * - names ascend within a tree and respect its separators;
  * - each expiry has exactly one index record;
  * - nothing remains of deleted, overwritten, flushed or replaced data.
  */
-import type { ByteKey } from '../../../src/common/bytes.js';
+import { type ByteKey, fromByteKey } from '../../../src/common/bytes.js';
 import { getUint56 } from '../../../src/common/integers.js';
-import { HASH } from '../../../src/kv/txn/txn.js';
+import { HASH, LIST } from '../../../src/kv/txn/txn.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
@@ -16,7 +17,6 @@ import {
   expiryIndexTime,
 } from '../../../src/kv/types/element-names.js';
 import { decodeField } from '../../../src/kv/types/hash.js';
-import { elementNameOffset, generationName } from '../../../src/storage/store/encoding/elements.js';
 import {
   bucketOfKey,
   DATA_KEY_HEADER_BYTES,
@@ -26,12 +26,22 @@ import {
   TABLE_PREFIX_BYTES,
   tableOfKey,
 } from '../../../src/storage/store/encoding/keys.js';
+import { decodePageKey } from '../../../src/storage/store/encoding/pages.js';
 import {
   decodeKeyMeta,
   decodeRecord,
   earliestExpiry,
   keyRecordValue,
 } from '../../../src/storage/store/encoding/records.js';
+import { CellCursor } from '../../../src/storage/tree/cells.js';
+import {
+  decodePage,
+  decodeTreeValue,
+  type Element,
+  type Page,
+  type TreePage,
+  type TreeRoot,
+} from '../../../src/storage/tree/page.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
 /** GC must finish within this time once the load stops. */
@@ -68,17 +78,24 @@ export class CleanStores implements Invariant {
   }
 }
 
-/** A collection's stored elements, and the counts in its key metadata. */
-interface Collection {
-  readonly records: number;
-  storedRecords: number;
-  /** Number of fields, or null if the collection is not a hash. */
-  readonly count: number | null;
-  readonly members: Map<string, number | null>;
-  readonly expiryIndex: Map<string, number>;
+/** A live key's tree. */
+interface StoredTree {
+  readonly key: ByteKey;
+  readonly type: number;
+  /** Completed by a page ID, it indexes `StoreAudit.#pages`. */
+  readonly pagePrefix: string;
+  readonly root: TreeRoot;
+  readonly header: Uint8Array;
 }
 
-const expiringFields = (header: Buffer): number => (header.length === 0 ? 0 : getUint56(header, 0));
+class Inconsistency extends Error {}
+
+function check(condition: boolean, problem: string): asserts condition {
+  if (!condition) throw new Inconsistency(problem);
+}
+
+const sizeOf = (elements: readonly Element[]): number =>
+  elements.reduce((sum, { name, value }) => sum + name.length + value.length, 0);
 
 const userKey = (key: Buffer): ByteKey => key.toString('latin1', DATA_KEY_HEADER_BYTES);
 
@@ -87,11 +104,12 @@ const bucketName = (key: Buffer): string => `${storagePrefixOf(key)}/${bucketOfK
 
 /** Groups a store's records by owner and cross-checks them. */
 class StoreAudit {
-  readonly collections = new Map<string, Collection>();
+  readonly trees: StoredTree[] = [];
   readonly #expiries = new Map<string, number>();
   readonly #expiryIndex = new Map<string, number>();
   readonly #prefixes: ReadonlySet<number>;
-  readonly #elements: (readonly [Buffer, Buffer])[] = [];
+  /** The pages that no tree has claimed yet. */
+  readonly #pages = new Map<string, Page>();
 
   constructor(prefixes: ReadonlySet<number>) {
     this.#prefixes = prefixes;
@@ -105,9 +123,13 @@ class StoreAudit {
     switch (tableOfKey(key)) {
       case TABLE_CODES.gcMarkers:
         return `GC marker in bucket ${bucketOfKey(key)}`;
-      case TABLE_CODES.elements:
-        this.#elements.push([key, value]);
+      case TABLE_CODES.pages: {
+        const { treeId, pageId } = decodePageKey(key);
+        const payload = decodeRecord(key, value);
+        if (payload === null) return `page ${pageId} in bucket ${bucketOfKey(key)} is corrupt`;
+        this.#pages.set(`${bucketName(key)}${treeId}/${pageId}`, decodePage(payload));
         return null;
+      }
       case TABLE_CODES.keys:
         return this.#addKeyMeta(key, value);
       case TABLE_CODES.expiryIndex: {
@@ -129,28 +151,28 @@ class StoreAudit {
     const database = key[TABLE_PREFIX_BYTES] as number;
     const expiresAt = earliestExpiry(meta);
     if (expiresAt !== null) this.#expiries.set(`${bucketName(key)}${database}/${name}`, expiresAt);
-    if (meta.stats === null) return null;
-    const origin = meta.stats.origin ?? { database, key: name };
-    this.collections.set(bucketName(key) + generationName(origin, meta.generation), {
-      records: meta.stats.records,
-      storedRecords: 0,
-      count: meta.type === HASH ? meta.stats.records - expiringFields(keyRecordValue(value)) : null,
-      members: new Map(),
-      expiryIndex: new Map(),
+    if (meta.tree === null) return null;
+    const pagePrefix = `${bucketName(key)}${meta.tree.id}/`;
+    this.trees.push({
+      key: name,
+      type: meta.type,
+      pagePrefix,
+      ...decodeTreeValue(keyRecordValue(value)),
     });
     return null;
   }
 
-  /** Returns the first inconsistency between records, or null. */
+  /** Returns the first inconsistency between records, or null. Call once. */
   problem(): string | null {
-    for (const [key, value] of this.#elements) {
-      const problem = this.#addElement(key, value);
-      if (problem !== null) return problem;
+    for (const tree of this.trees) {
+      try {
+        this.#checkTree(tree);
+      } catch (error) {
+        if (!(error instanceof Inconsistency)) throw error;
+        return `${JSON.stringify(tree.key)}: ${error.message}`;
+      }
     }
-    for (const [name, collection] of this.collections) {
-      const problem = checkCollection(collection);
-      if (problem !== null) return `${JSON.stringify(name)}: ${problem}`;
-    }
+    for (const name of this.#pages.keys()) return `orphaned page ${JSON.stringify(name)}`;
     for (const name of new Set([...this.#expiries.keys(), ...this.#expiryIndex.keys()])) {
       const [expiresAt, indexed] = [this.#expiries.get(name), this.#expiryIndex.get(name)];
       if (expiresAt !== indexed)
@@ -159,43 +181,92 @@ class StoreAudit {
     return null;
   }
 
-  #addElement(key: Buffer, value: Buffer): string | null {
-    const start = elementNameOffset(key);
-    const name = key.toString('latin1', start);
-    const owner = bucketName(key) + key.toString('latin1', TABLE_PREFIX_BYTES, start);
-    const collection = this.collections.get(owner);
-    if (collection === undefined) return `orphaned element of ${JSON.stringify(owner)}`;
-    collection.storedRecords++;
-    if (collection.count === null) return null;
-    if (name >= EXPIRY_INDEX_FROM) {
-      collection.expiryIndex.set(expiryIndexMember(name), expiryIndexTime(name));
-      return null;
+  #checkTree(tree: StoredTree): void {
+    const { root, type, header } = tree;
+    const elements = this.#elements(tree, root.page);
+    check(
+      elements.length === root.count && sizeOf(elements) === root.bytes,
+      'the totals of the root are wrong',
+    );
+    if (type !== LIST)
+      check(
+        elements.every(({ name }, i) => i === 0 || (elements[i - 1] as Element).name < name),
+        'names are out of order',
+      );
+    if (type === HASH) checkHash(elements, header);
+  }
+
+  /** Claims the pages below `page`, and returns their elements. */
+  #elements(tree: StoredTree, page: TreePage): Element[] {
+    const elements: Element[] = [];
+    if (page.kind === 'leaf') {
+      for (const cell = new CellCursor(page.cells); cell.next(); ) {
+        let value: Uint8Array;
+        if (cell.isOutOfLine) {
+          const stored = this.#claim(tree, cell.valuePageId);
+          check(stored.kind === 'value', 'a cell refers to a tree page');
+          value = stored.value;
+        } else value = fromByteKey(cell.inlineValue);
+        elements.push({ name: cell.name, value });
+      }
+      return elements;
     }
-    const element = decodeRecord(key, value);
-    if (element === null) return `a field of ${JSON.stringify(owner)} is corrupt`;
-    const member = decodeMember(name).toString('latin1');
-    collection.members.set(member, decodeField(element).expiresAt);
-    return null;
+    for (const { id, version, count, bytes, lowerBound } of page.children) {
+      const child = this.#claim(tree, id);
+      check(child.kind !== 'value' && child.version === version, `page ${id} is stale`);
+      const below = this.#elements(tree, child);
+      check(
+        count > 0 && below.length === count && sizeOf(below) === bytes,
+        `the totals of page ${id} are wrong`,
+      );
+      const [before, first] = [elements.at(-1), below[0] as Element];
+      if (before !== undefined && tree.type !== LIST)
+        check(
+          before.name < lowerBound && lowerBound <= first.name,
+          `the separator of page ${id} is wrong`,
+        );
+      elements.push(...below);
+    }
+    return elements;
+  }
+
+  #claim({ pagePrefix, root }: StoredTree, id: number): Page {
+    const page = this.#pages.get(pagePrefix + id);
+    check(page !== undefined, `page ${id} is missing or has two references`);
+    check(id < root.nextPageId, `page ID ${id} would be reused`);
+    this.#pages.delete(pagePrefix + id);
+    return page;
   }
 }
 
-function checkCollection({
-  records,
-  storedRecords,
-  count,
-  members,
-  expiryIndex,
-}: Collection): string | null {
-  if (storedRecords !== records)
-    return `key metadata counts ${records} records, found ${storedRecords}`;
-  if (count === null) return null;
-  if (members.size !== count) return `key metadata counts ${count} fields, found ${members.size}`;
-  for (const [member, expiresAt] of members) {
-    const indexed = expiryIndex.get(member) ?? null;
-    if (indexed !== expiresAt)
-      return `field ${member} expires at ${expiresAt}, but the expiry index has ${indexed}`;
+/** The index elements must match the fields' expiry times, and the header must count them. */
+function checkHash(elements: readonly Element[], header: Uint8Array): void {
+  const index = elements.filter(({ name }) => name >= EXPIRY_INDEX_FROM);
+  const times = new Map(index.map(({ name }) => [expiryIndexMember(name), expiryIndexTime(name)]));
+  let expiring = 0;
+  for (const { name, value } of elements.slice(0, elements.length - index.length)) {
+    const member = decodeMember(name).toString('latin1');
+    const [{ expiresAt }, indexed] = [decodeField(value), times.get(member) ?? null];
+    check(
+      indexed === expiresAt,
+      `field ${member} expires at ${expiresAt}, but the expiry index has ${indexed}`,
+    );
+    if (expiresAt !== null) expiring++;
   }
-  return null;
+  check(
+    index.length === expiring && getUint56(header, 0) === expiring,
+    `${expiring} fields expire, but the header or the expiry index disagrees`,
+  );
+}
+
+/** Whether a record of a replica fails its checksum. */
+export function hasDamagedRecord(records: Iterable<readonly [ByteKey, Buffer]>): boolean {
+  for (const [name, value] of records) {
+    const key = fromByteKey(name);
+    const decode = tableOfKey(key) === TABLE_CODES.keys ? decodeKeyMeta : decodeRecord;
+    if (storagePrefixOf(key) !== 0 && decode(key, value) === null) return true;
+  }
+  return false;
 }
 
 /**
@@ -211,5 +282,5 @@ export function auditRecords(
     const problem = audit.add(Buffer.from(name, 'latin1'), value);
     if (problem !== null) return { problem, collections: 0 };
   }
-  return { problem: audit.problem(), collections: audit.collections.size };
+  return { problem: audit.problem(), collections: audit.trees.length };
 }

@@ -15,6 +15,8 @@ import type {
 } from '../../../src/common/watch.js';
 import type { DatabaseClear, KeyWrite, WriteBatch } from '../../../src/kv/entry/types.js';
 import { NONE, STRING, TYPE_NAMES } from '../../../src/kv/txn/txn.js';
+import { toSegment } from '../../../src/storage/tree/chunks.js';
+import type { Element } from '../../../src/storage/tree/page.js';
 import type { Applied } from '../node/observer.js';
 import type { Invariant } from './invariant.js';
 
@@ -25,6 +27,8 @@ interface Expected {
   readonly sequence: number;
   /** Set for a put. Has the whole value. */
   readonly write?: KeyWrite;
+  /** Set for a put of a chunked string, whose value is not in `write`. */
+  readonly chunks?: readonly Element[] | undefined;
 }
 
 interface KeyModel {
@@ -52,6 +56,13 @@ const isCleared = (
   { database, bucket }: Omit<KeyModel, 'changes'>,
 ): boolean => (clear.database ?? database) === database && contains(clear, bucket);
 
+function wholeValue({ value, tree }: KeyWrite, chunks: Expected['chunks']): Uint8Array {
+  if (chunks === undefined) return value;
+  const whole = Buffer.alloc(tree?.stringLength ?? 0);
+  for (const { offset, bytes } of chunks.map(toSegment)) whole.set(bytes, offset);
+  return whole;
+}
+
 function isSame(event: Received, expected: Expected | undefined): boolean {
   if (event.type !== expected?.type || event.revision !== expected.revision) return false;
   const { write } = expected;
@@ -59,7 +70,7 @@ function isSame(event: Received, expected: Expected | undefined): boolean {
   if (event.valueType !== TYPE_NAMES[write.type]) return false;
   return event.value === null
     ? write.type !== STRING || event.isValueOmitted
-    : Buffer.compare(event.value, write.value) === 0;
+    : Buffer.compare(event.value, wholeValue(write, expected.chunks)) === 0;
 }
 
 function withoutLeadingFlushes<T extends Received | Expected>(events: readonly T[]): T[] {
@@ -142,7 +153,10 @@ export class Watches implements Invariant {
     this.logTime.min = Math.min(this.logTime.min, payload.timestamp);
     for (const batch of payload.batches) {
       this.sequence++;
-      for (const write of batch.writes) this.#onWrite(batch, write, payload.timestamp);
+      // A rename reads a key that another write of the batch replaces.
+      const chunks = batch.writes.map((write) => this.#chunksAfter(write));
+      for (const [i, write] of batch.writes.entries())
+        this.#onWrite(batch, write, chunks[i], payload.timestamp);
       for (const clear of batch.clears) this.#onClear(clear, batch.revision);
     }
   }
@@ -194,7 +208,18 @@ export class Watches implements Invariant {
     for (const model of this.#keys.values()) if (isCleared(clear, model)) model.changes.push(flush);
   }
 
-  #onWrite(batch: WriteBatch, write: KeyWrite, now: number): void {
+  #chunksAfter({ tree }: KeyWrite): Expected['chunks'] {
+    if (tree === null || tree.stringLength === null) return undefined;
+    const { base, edits } = tree;
+    const model =
+      base.kind === 'key' ? this.#keys.get(`${base.ref.database}/${base.ref.key}`) : undefined;
+    const chunks = [...(model?.changes.at(-1)?.chunks ?? [])];
+    for (const { index, deleteCount, element } of edits)
+      chunks.splice(index, deleteCount, ...(element === null ? [] : [element]));
+    return chunks;
+  }
+
+  #onWrite(batch: WriteBatch, write: KeyWrite, chunks: Expected['chunks'], now: number): void {
     const { database, bucket, key, patches } = write;
     const id = `${database}/${key}`;
     const model: KeyModel = this.#keys.get(id) ?? {
@@ -214,6 +239,6 @@ export class Watches implements Invariant {
     if (write.type === NONE) return;
     const value =
       patches === null || old === undefined ? write.value : applyPatches(old.value, patches);
-    changes.push({ type: 'put', ...at, write: { ...write, value } });
+    changes.push({ type: 'put', ...at, write: { ...write, value }, chunks });
   }
 }

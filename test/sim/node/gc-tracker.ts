@@ -1,6 +1,6 @@
 /**
- * Infers collection GC progress from a store's write batches: a flush writes a GC marker, GC
- * batches delete the elements, and the last one deletes the marker.
+ * Infers page GC progress from a store's write batches: a flush writes a GC marker, each GC batch
+ * deletes pages and rewrites the marker, and the last one deletes the marker.
  */
 import type { ByteKey } from '../../../src/common/bytes.js';
 import { TABLE_CODES, TABLE_PREFIX_BYTES } from '../../../src/storage/store/encoding/keys.js';
@@ -47,30 +47,30 @@ export class GcTracker {
 
   onBatch(changes: readonly Change[]): void {
     let marked = 0;
-    let elements = 0;
+    let rewritten = 0;
+    let pages = 0;
     let others = 0;
     const before = this.#markers.size;
     for (const [key, value] of changes) {
       const table = key.charCodeAt(TABLE_OFFSET);
       if (table === TABLE_CODES.gcMarkers && !key.startsWith(NODE_LOCAL_PREFIX)) {
         if (value === null) this.#markers.delete(key);
+        else if (this.#markers.has(key)) rewritten++;
         else {
           this.#markers.add(key);
           marked++;
         }
       } else if (key.startsWith(NODE_LOCAL_PREFIX)) continue;
-      else if (table === TABLE_CODES.elements && value === null) elements++;
+      else if (table === TABLE_CODES.pages && value === null) pages++;
       else others++;
     }
     if (marked > 0) {
       this.#coverage.hit('gc: marker written', marked);
       this.#onStep('gc-marker-written');
-    } else if (others === 0 && elements > 0) {
-      // Only GC writes batches with nothing but element and marker deletes.
+    } else if (others === 0 && pages > 0) {
+      // Only GC writes batches with nothing but page deletes and markers.
       this.#coverage.hit('gc: batch deleted');
-      if (before > 0 && this.#markers.size === before) {
-        this.#coverage.hit('gc: collection partially deleted');
-      }
+      if (rewritten > 0) this.#coverage.hit('gc: collection partially deleted');
       this.#onStep('gc-batch-deleted');
     }
     if (this.#markers.size < before && marked === 0) this.#coverage.hit('gc: marker removed');

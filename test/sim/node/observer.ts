@@ -3,9 +3,11 @@
  * without changing behavior.
  */
 
+import { ShardRouter } from '../../../src/cluster/router/router.js';
+import type { Router } from '../../../src/cluster/router/types.js';
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
 import type { WatchSource } from '../../../src/common/watch.js';
-import type { WriteBatch } from '../../../src/kv/entry/types.js';
+import type { KeyWrite, WriteBatch } from '../../../src/kv/entry/types.js';
 import type {
   AppliedEntry,
   CommittedEntry,
@@ -96,6 +98,8 @@ export class Observer {
     this.#deps.coverage.hit(`logged: ${text.split(/[:,]/)[0]}`);
     if (text === 'disk space level changed')
       this.#deps.coverage.hit(`disk space: ${String(fields.level)}`);
+    if (String(fields.reason).includes('of a tree in bucket'))
+      this.#deps.coverage.hit('tree: damaged page detected');
     if (text === 'balancing') this.#deps.coverage.hit(`balancer: ${String(fields.do)}`);
   }
 
@@ -114,6 +118,22 @@ export class Observer {
       },
       log: (log) => this.#wrapWal(node, running, log),
       machine: (group, machine) => this.#wrapStateMachine(node, group, machine, running),
+    };
+  }
+
+  /** Counts the requests for pages that the node's coordinator has no local copy of. */
+  instrumentRouter(router: Router): void {
+    if (!(router instanceof ShardRouter)) throw new TypeError('expected a ShardRouter');
+    const { operations } = router;
+    const send = operations.send.bind(operations);
+    operations.send = (operation, options) => {
+      if (
+        operation.items.some(
+          (item) => typeof item === 'object' && 'pages' in item && item.pages !== undefined,
+        )
+      )
+        this.#deps.coverage.hit('tree: pages fetched');
+      return send(operation, options);
     };
   }
 
@@ -208,12 +228,29 @@ export class Observer {
 function countBatches(coverage: Coverage, batches: readonly WriteBatch[]): void {
   if (batches.length === 0) coverage.hitKind('batch', 'none, for a duplicate or late request');
   for (const { requestId, writes, clears, step } of batches) {
+    for (const write of writes) countTreeWrite(coverage, write);
     if (step !== undefined)
       coverage.hitKind('batch', requestId === null ? 'transaction step' : 'cross-shard commit');
     else if (requestId === null) {
-      for (const { collection } of writes)
-        coverage.hitKind('batch', collection ? 'expired elements' : 'expired key');
+      for (const { tree } of writes)
+        coverage.hitKind('batch', tree ? 'expired elements' : 'expired key');
     } else if (writes.length + clears.length === 0) coverage.hitKind('batch', 'reply only');
+  }
+}
+
+function countTreeWrite(coverage: Coverage, { tree, treeMoved }: KeyWrite): void {
+  if (treeMoved) coverage.hitKind('tree', 'moved to another key');
+  if (tree === null) return;
+  if (tree.stringLength !== null) coverage.hitKind('tree', 'chunked string');
+  // Only the leader's copy of a write has the resulting pages.
+  if (tree.result === undefined) return;
+  const { pages, firstNewPageId, unlinked } = tree.result.change;
+  if (unlinked.length > 0) coverage.hitKind('tree', 'subtree unlinked');
+  for (const [id, page] of pages) {
+    if (page === null) coverage.hitKind('tree', 'page freed');
+    else if (page.kind === 'value') coverage.hitKind('tree', 'out-of-line value');
+    else if (id >= firstNewPageId)
+      coverage.hitKind('tree', page.kind === 'leaf' ? 'leaf split' : 'inner page split');
   }
 }
 

@@ -16,7 +16,7 @@ import type { ShardState } from '../../../src/storage/store/types.js';
 import type { Coverage } from '../coverage.js';
 import { SimDataDir } from '../disk/data-dir.js';
 import { Disk } from '../disk/disk.js';
-import { auditRecords } from '../invariants/clean-stores.js';
+import { auditRecords, hasDamagedRecord } from '../invariants/clean-stores.js';
 import { createModelDisk, type ModelDisk } from '../model-store/model-disk.js';
 import type { Network } from '../network/network.js';
 import { createPreJoinClient } from '../network/pre-join.js';
@@ -114,13 +114,14 @@ export class SimNode {
     const states = this.states();
     if (states.some(hasFlushedRecords))
       return { problem: 'records of a flushed database remain', collections: 0 };
+    // Injected corruption in records that are never read is not repaired.
+    if (this.store.counts.corruptRecords > 0 && hasDamagedRecord(this.store.records()))
+      return { problem: null, collections: 0 };
     const spans = states.flatMap(({ descriptor }) => descriptor.spans);
-    const found = auditRecords(
+    return auditRecords(
       this.store.records(),
       new Set(spans.map(({ storagePrefix }) => storagePrefix)),
     );
-    // Injected corruption in records that are never read is not repaired.
-    return this.store.counts.corruptRecords > 0 ? { problem: null, collections: 0 } : found;
   }
 
   get paused(): boolean {
@@ -283,7 +284,7 @@ export class SimNode {
       planMemory: (options) => ({
         ...planMemory(options, undefined),
         keyCache: this.deps.keyCacheBytes,
-        elementCache: this.deps.keyCacheBytes,
+        pageCache: this.deps.keyCacheBytes,
       }),
       cleanupBatchRecords: this.deps.gcBatchSize,
       largeStoreKeys: this.deps.largeStoreKeys,
@@ -295,6 +296,7 @@ export class SimNode {
       preJoin: createPreJoinClient(this.deps.network, process, this.id),
       startGrpcServer: async (options) => {
         running.grpc = options;
+        this.deps.observer.instrumentRouter(options.router);
         return { address: `sim-${this.id}:2`, close: async () => undefined };
       },
       observer: this.deps.observer.instrument(this.id, running),

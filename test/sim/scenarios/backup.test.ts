@@ -19,7 +19,7 @@ const RESTORE = { backupId: 'ab', revision: 1000, wallOffsetMs: 0 };
 
 /** Node 2 leads shard 1, and node 3 the others. */
 async function open(): Promise<Scenario> {
-  const scenario = await Scenario.open({ options: { shards: 4, balanceMs: 0 } });
+  const scenario = await Scenario.open({ options: { shards: 4, balanceMs: 0, pageBytes: 32 } });
   for (const shard of [1, 2, 3, 4])
     await call(scenario, (admin) => admin.transferLeader(shard, shard === 1 ? 2 : 3, TIMEOUT_MS));
   await scenario.execute(INCR_ALL);
@@ -179,6 +179,50 @@ it('keeps an unfinished restore closed across a merge and a power cut, and resum
   await call(scenario, ({ restore }) => restore.finish(id, async () => undefined, TIMEOUT_MS));
   expect(await scenario.execute(INCR_ALL)).toBe('2,2,2,2');
   await scenario.converge();
+});
+
+it('restores trees as they were at the backup, although their pages were collected since', async () => {
+  const scenario = await open();
+  const items = Array.from({ length: 120 }, (_, i) => `item${i}`.padEnd(i % 10 ? 20 : 300, '.'));
+  await scenario.execute(command('rpush', 'list', ...items));
+  await scenario.execute(command('zadd', 'zset', ...items.flatMap((item, i) => [`${i}`, item])));
+  await scenario.execute(command('hset', 'hash', ...items));
+  await scenario.execute(command('setrange', 'bitmap', '100000000', 'far'));
+  for (const item of items.slice(0, 30))
+    await scenario.execute(command('xadd', 'stream', '1-*', 'f', item));
+  await scenario.advance(3000);
+  // The backup must combine stored and unflushed pages.
+  await scenario.execute(command('ltrim', 'list', '30', '-30'));
+  await scenario.execute(command('setrange', 'bitmap', '1023', 'near'));
+  const readAll = buildExec([
+    command('lrange', 'list', '0', '-1'),
+    command('zrange', 'zset', '0', '-1'),
+    command('hvals', 'hash'),
+    command('xrange', 'stream', '-', '+'),
+    command('getrange', 'bitmap', '1020', '1030'),
+    command('getrange', 'bitmap', '-5', '-1'),
+    command('strlen', 'bitmap'),
+  ]);
+  const expected = await scenario.execute(readAll);
+  const backup = await call(scenario, openBackup);
+  await scenario.execute(command('flushall'));
+  await scenario.advance(5000);
+  const chunks = await readChunks(scenario, backup);
+  await call(scenario, async ({ restore }) => {
+    const { id } = await restore.start(RESTORE, TIMEOUT_MS);
+    // A restore that is resumed loads chunks again.
+    for (const chunk of [...chunks, ...chunks]) await restore.load(id, chunk, TIMEOUT_MS);
+    await restore.finish(id, async () => undefined, TIMEOUT_MS);
+  });
+  for (const id of [1, 2, 3]) scenario.cutPower(id);
+  await scenario.start(1, 2, 3);
+  expect(await scenario.execute(readAll)).toBe(expected);
+  await scenario.until('the stores are clean', () =>
+    scenario.cluster.nodes.every((node) => {
+      const { problem, collections } = node.auditStore();
+      return problem === null && collections === 5;
+    }),
+  );
 });
 
 it('gives up a restore if a client writes between the check and the start', async () => {

@@ -7,7 +7,9 @@ import { forEachSeed, SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
 
 vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
 
-const FIELDS = 12;
+const options = { pageBytes: 32 };
+/** Enough for a tree of three levels. */
+const FIELDS = 40;
 const fields = Array.from({ length: FIELDS }, (_, at) => [`f${at}`, `v${at}`]).flat();
 
 const waitForGc = (scenario: Scenario, id: number): Promise<void> =>
@@ -20,7 +22,7 @@ describe('a node that crashes during GC', () => {
       const onGc = (_: number, step: GcStep): void => {
         if (step === 'gc-batch-deleted') batches++;
       };
-      const scenario = await Scenario.open({ nodes: 1, seed, watcher: { onGc } });
+      const scenario = await Scenario.open({ nodes: 1, seed, options, watcher: { onGc } });
       await scenario.execute(
         command('hset', 'h', ...fields),
         scenario.node(1),
@@ -43,7 +45,7 @@ describe('a node that crashes during GC', () => {
       const onGc = (_: number, step: GcStep): void => {
         if (step === 'gc-batch-deleted') batches++;
       };
-      const scenario = await Scenario.open({ nodes: 1, seed, watcher: { onGc } });
+      const scenario = await Scenario.open({ nodes: 1, seed, options, watcher: { onGc } });
       const hset = command('hset', 'h', ...fields);
       for (const database of [0, 1, 2]) {
         await scenario.execute({ ...hset, database }, scenario.node(1), scenario.nextRequestId());
@@ -69,14 +71,14 @@ describe('a node that crashes during GC', () => {
       const onGc = (_: number, step: GcStep): void => {
         if (step === 'gc-batch-deleted') batches++;
       };
-      const scenario = await Scenario.open({ nodes: 1, seed, watcher: { onGc } });
+      const scenario = await Scenario.open({ nodes: 1, seed, options, watcher: { onGc } });
       await scenario.execute(
         command('hset', 'h', ...fields),
         scenario.node(1),
         scenario.nextRequestId(),
       );
       await scenario.advance(2_000);
-      // One transaction, so that the new generation is on disk before GC of the old one starts.
+      // One transaction, so that the new tree is on disk before GC of the old one starts.
       const commands = [command('del', 'h'), command('hset', 'h', ...fields)];
       await scenario.execute(
         encodeExec({ watched: [], commands }, 0),

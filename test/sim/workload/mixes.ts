@@ -28,6 +28,7 @@ import {
   writeToEveryShard,
 } from './strings.js';
 import { readAllTransactionKeys, transactions } from './transactions.js';
+import { readAllTrees, trees } from './trees.js';
 import type { Mix, Workload } from './workload.js';
 
 const READ_ONLY_MIX: Mix = [
@@ -61,8 +62,9 @@ const HASH_MIX: Mix = [
   [8, get],
   [18, set],
   [22, incr],
-  [48, hashes],
-  [70, collections],
+  [46, hashes],
+  [62, collections],
+  [70, trees],
   [78, renames],
   [90, expiringHashes],
   [100, transactions],
@@ -74,6 +76,7 @@ const TRANSACTION_MIX: Mix = [
   [22, mset],
   [30, hashes],
   [36, renames],
+  [40, trees],
   [100, transactions],
 ];
 
@@ -92,8 +95,9 @@ const DEFAULT_MIX: Mix = [
   [56, conditions],
   [61, expiringStrings],
   [64, scans],
-  [73, hashes],
-  [83, collections],
+  [72, hashes],
+  [79, collections],
+  [83, trees],
   [86, renames],
   [90, expiringHashes],
   [100, transactions],
@@ -128,6 +132,7 @@ export function finalOperations(
   const others = [
     ...readAllHashes(),
     ...readAllCollections(),
+    ...readAllTrees(),
     ...readAllTransactionKeys(),
     ...locateAllRenamed(),
     ...readAllPairs(),
