@@ -316,6 +316,9 @@ export class SimTransport implements GrpcTransport {
   }
 }
 
+/** The field of a `ReadItem` that asks for pages, as it appears in a call. */
+const PAGE_REQUEST = Buffer.from('wanted');
+
 type Frame = ControlFrame | AppendFrame | CallFrame;
 type Lanes = NonNullable<ReturnType<SimTransport['lanesTo']>>;
 
@@ -368,7 +371,9 @@ export class Link {
   }
 
   calls(from: SimTransport, frame: CallFrame): void {
-    this.#transmit(from, 'call', encodeCalls(frame), decodeCalls, (to, lanes, received) => {
+    const encoded = encodeCalls(frame);
+    if (encoded.includes(PAGE_REQUEST)) from.network.coverage.hit('tree: pages fetched');
+    this.#transmit(from, 'call', encoded, decodeCalls, (to, lanes, received) => {
       const wire = from.network.wire(from.self, to.self);
       const keep = (): boolean => !this.#shouldDrop(from, wire, 'call');
       lanes.onCall({

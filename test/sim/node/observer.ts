@@ -3,8 +3,6 @@
  * without changing behavior.
  */
 
-import { ShardRouter } from '../../../src/cluster/router/router.js';
-import type { Router } from '../../../src/cluster/router/types.js';
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
 import type { WatchSource } from '../../../src/common/watch.js';
 import type { KeyWrite, WriteBatch } from '../../../src/kv/entry/types.js';
@@ -118,22 +116,6 @@ export class Observer {
       },
       log: (log) => this.#wrapWal(node, running, log),
       machine: (group, machine) => this.#wrapStateMachine(node, group, machine, running),
-    };
-  }
-
-  /** Counts the requests for pages that the node's coordinator has no local copy of. */
-  instrumentRouter(router: Router): void {
-    if (!(router instanceof ShardRouter)) throw new TypeError('expected a ShardRouter');
-    const { operations } = router;
-    const send = operations.send.bind(operations);
-    operations.send = (operation, options) => {
-      if (
-        operation.items.some(
-          (item) => typeof item === 'object' && 'pages' in item && item.pages !== undefined,
-        )
-      )
-        this.#deps.coverage.hit('tree: pages fetched');
-      return send(operation, options);
     };
   }
 

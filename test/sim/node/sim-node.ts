@@ -296,7 +296,6 @@ export class SimNode {
       preJoin: createPreJoinClient(this.deps.network, process, this.id),
       startGrpcServer: async (options) => {
         running.grpc = options;
-        this.deps.observer.instrumentRouter(options.router);
         return { address: `sim-${this.id}:2`, close: async () => undefined };
       },
       observer: this.deps.observer.instrument(this.id, running),
