@@ -76,51 +76,6 @@ export const KV_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'kv: recreated hash reuses its generation',
-    edits: [
-      {
-        file: 'src/kv/evaluation/key-writes.ts',
-        find: 'generation: source.revision',
-        replace: 'generation: 1',
-      },
-    ],
-    caughtBy: [{ seeds: 8 }],
-  },
-  {
-    name: 'kv: GC deletes later generations',
-    edits: [
-      {
-        file: 'src/storage/store/gc/collection-gc.ts',
-        find: 'const prefix = generationPrefix(storagePrefix, bucket, name);',
-        replace: 'const prefix = generationPrefix(storagePrefix, bucket, name.slice(0, -7));',
-      },
-    ],
-    caughtBy: [
-      {
-        file: 'test/sim/scenarios/collections.test.ts',
-        test: 'keeps a hash recreated under the same key',
-      },
-      { seeds: 8 },
-    ],
-  },
-  {
-    name: 'kv: GC marker deleted before the last element',
-    edits: [
-      {
-        file: 'src/storage/store/gc/collection-gc.ts',
-        find: 'marker.from = Buffer.concat([last, ZERO]);',
-        replace:
-          "marker.from = Buffer.concat([last, ZERO]); batch.del(recordKey(storagePrefix, bucket, 'gcMarkers', name));",
-      },
-    ],
-    caughtBy: [
-      {
-        file: 'test/sim/scenarios/collections.test.ts',
-        test: 'finishes deleting the hash after restart',
-      },
-    ],
-  },
-  {
     name: 'kv: transaction starts before WATCH is checked',
     edits: [
       {
@@ -137,12 +92,12 @@ export const KV_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/kv/txn/buffered-key.ts',
-        find: 'source.delete();',
+        find: 'from.delete();',
         replace: '',
       },
       {
         file: 'src/kv/txn/buffered-key.ts',
-        find: 'source.ref.bucket === this.ref.bucket',
+        find: 'from.ref.bucket === this.ref.bucket',
         replace: 'false',
       },
     ],

@@ -6,6 +6,7 @@ import { REGRESSION_MUTANTS } from './regressions.js';
 import { SHARD_MUTANTS } from './shards.js';
 import { STORE_MUTANTS } from './store.js';
 import { TRANSACTION_MUTANTS } from './transactions.js';
+import { TREE_MUTANTS } from './trees.js';
 import { WAL_MUTANTS } from './wal.js';
 import { WATCH_MUTANTS } from './watch.js';
 
@@ -14,6 +15,7 @@ export const MUTANTS = [
   ...WAL_MUTANTS,
   ...STORE_MUTANTS,
   ...KV_MUTANTS,
+  ...TREE_MUTANTS,
   ...EVALUATION_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...WATCH_MUTANTS,
