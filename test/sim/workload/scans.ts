@@ -21,6 +21,9 @@ import type { Mix, OperationGenerator, Workload } from './workload.js';
 
 const PERMANENT_KEYS = 24;
 const HASH = 'j';
+/** HSCAN returns up to 512 fields in one page. So many are costly, so most seeds never write them. */
+const MANY_FIELDS = Array.from({ length: 520 }, (_, i) => `f${i}`);
+const MANY_FIELDS_ONE_IN = 40;
 
 interface Page {
   /** Keys, or fields as `hash/field`. */
@@ -49,7 +52,8 @@ const writeKeys: OperationGenerator = (workload) => {
 };
 
 const writeFields: OperationGenerator = (workload) => {
-  const fields = randomNames(workload, 'f');
+  const fields =
+    workload.below(MANY_FIELDS_ONE_IN) === 0 ? MANY_FIELDS : randomNames(workload, 'f');
   const command = buildCommand('hset', [
     HASH,
     ...fields.flatMap((field) => [field, workload.uniqueValue()]),
@@ -133,7 +137,7 @@ const BUCKET_SCAN: Scan = {
 const FIELD_SCAN: Scan = {
   name: 'hscan by pages',
   family: `${HASH}/`,
-  command: (cursor) => buildCommand('hscan', [HASH, cursor ?? '0', 'COUNT', '7', 'NOVALUES']),
+  command: (cursor) => buildCommand('hscan', [HASH, cursor ?? '0', 'COUNT', '150', 'NOVALUES']),
   nameOf: (item) => `${HASH}/${replyValue(item)}`,
 };
 
