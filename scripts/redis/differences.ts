@@ -58,7 +58,12 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: ['hgetall', 'hkeys', 'hvals', 'hscan'],
-    description: 'Field order is unspecified; Redis keeps insertion order for small hashes.',
+    description: 'Up to 512 fields keep insertion order, even with values over 64 bytes.',
+  },
+  {
+    commands: ['lcs'],
+    description: 'Long strings fail with a "too much data" error.',
+    covers: ({ ours }) => ours.includes('too much data'),
   },
   {
     commands: ['hello'],
@@ -186,11 +191,9 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: ['hscan', 'sscan', 'zscan'],
-    description: 'The cursor and COUNT also apply to small collections, which Redis returns whole.',
+    description: 'A nonzero cursor also applies to small collections, which Redis returns whole.',
     covers: ({ tokens, ours, theirs }) =>
-      ours.startsWith('*2') &&
-      theirs.startsWith('*2') &&
-      (tokens[2] !== '0' || !ours.startsWith('*2\r\n$1\r\n0\r\n')),
+      ours.startsWith('*2') && theirs.startsWith('*2') && tokens[2] !== '0',
   },
   {
     commands: ['wait'],

@@ -8,7 +8,11 @@ import { createPrng } from '../../src/common/prng.js';
 import { isArrayReply, type Reply } from '../../src/common/reply.js';
 import { command, MemoryKeyspace } from '../kv/support/memory-keyspace.js';
 import { mismatch } from '../server/resp/differential/compare.js';
-import { startSingleNode } from '../server/resp/differential/differential.js';
+import {
+  ORDERED_HASHES,
+  startSingleNode,
+  TINY_PAGES,
+} from '../server/resp/differential/differential.js';
 import { RawClient, type Tokens } from '../server/resp/differential/raw-client.js';
 import { parseTree } from '../server/resp/differential/reply.js';
 import {
@@ -38,8 +42,8 @@ function encodeResp2(reply: Reply): string {
   );
 }
 
-function inMemory(): Server {
-  const keyspace = new MemoryKeyspace();
+function inMemory(pageBytes?: number): Server {
+  const keyspace = new MemoryKeyspace(pageBytes);
   keyspace.advance(Date.now() - keyspace.now);
   return {
     pipeline: async (commands) =>
@@ -52,7 +56,9 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'data commands' : SKIP_REASONS.ser
   let server: RedisServer;
   let redis: Record<2 | 3, RawClient>;
   beforeAll(async () => {
-    server = await RedisServer.start(['--proto-max-bulk-len', '8mb', '--locale-collate', 'C']);
+    // Like rkv, a listpack stores a score of -0 as 0. A skiplist does not.
+    const listpacks = [...ORDERED_HASHES, '--zset-max-listpack-value', '1mb'];
+    server = await RedisServer.start([...listpacks, '--locale-collate', 'C']);
     redis = { 2: await RawClient.connect(server.port), 3: await RawClient.connect(server.port, 3) };
   });
   beforeEach(() => redis[2].call(['flushall']));
@@ -91,14 +97,15 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'data commands' : SKIP_REASONS.ser
     return Array.from({ length: count }, () => randomSequence(prng, 80));
   }
 
-  it('match in random sequences', async () => {
-    expect(await compare(inMemory(), randomSequences(400, SEED))).toEqual([]);
+  it.each([32, 1024])('match in random sequences with pages of %i bytes', async (pageBytes) => {
+    expect(await compare(inMemory(pageBytes), randomSequences(200, SEED + pageBytes))).toEqual([]);
   });
 
   it('match in random sequences on a node, in RESP2 and RESP3', async () => {
-    const ports = await startSingleNode(sandbox);
     for (const protocol of [2, 3] as const) {
+      const ports = await startSingleNode(sandbox, protocol === 2 ? TINY_PAGES : {});
       const rkv = await RawClient.connect(ports.redis, protocol);
+      await redis[2].call(['flushall']);
       for (const sequence of randomSequences(25, SEED + protocol))
         expect(await compare(rkv, [sequence], protocol)).toEqual([]);
       rkv.close();

@@ -9,10 +9,12 @@ import { mismatch } from '../server/resp/differential/compare.js';
 import {
   CLUSTER_SCENARIOS,
   expectSameReplies,
+  ORDERED_HASHES,
   type Ports,
   SCENARIOS,
   startRedisCluster,
   startSingleNode,
+  TINY_PAGES,
 } from '../server/resp/differential/differential.js';
 import { NEWER } from '../server/resp/differential/newer.js';
 import { RawClient, type Tokens } from '../server/resp/differential/raw-client.js';
@@ -38,13 +40,26 @@ describe.skipIf(!REDIS_SERVER)(
   () => {
     let redis: RedisServer;
     beforeAll(async () => {
-      redis = await RedisServer.start();
+      redis = await RedisServer.start(ORDERED_HASHES);
     });
     afterAll(() => redis?.stop());
 
     it.each(Object.entries(SCENARIOS))('matches for %s', async (_title, scenarios) => {
       const sides = { ours: singleNode.redis, theirs: redis.port };
       await expectSameReplies(scenarios, sides, { numRuns: RUNS, seed: SEED });
+    });
+
+    it('matches with tiny pages', async () => {
+      const sides = {
+        ours: (await startSingleNode(sandbox, TINY_PAGES)).redis,
+        theirs: redis.port,
+      };
+      for (const topic of [
+        'bits and HyperLogLogs',
+        'hashes among other types',
+        'transactions',
+      ] as const)
+        await expectSameReplies(SCENARIOS[topic], sides, { numRuns: RUNS / 2, seed: SEED + 1 });
     });
 
     it('matches Redis in cluster mode', async () => {
@@ -57,13 +72,19 @@ describe.skipIf(!REDIS_SERVER)(
       }
     });
 
-    it('matches on a three-node cluster', async () => {
+    it('matches on a three-node cluster with tiny pages', async () => {
+      Object.assign(sandbox.env, TINY_PAGES);
       const cluster = await sandbox.up(['-n', '3']);
       await spreadLeaders(cluster);
       const ports = cluster.nodes.map(({ addresses }) => Number(addresses.redis?.split(':')[1]));
-      const some = [SCENARIOS.strings, SCENARIOS.keys, SCENARIOS.transactions];
+      const some = [
+        SCENARIOS.strings,
+        SCENARIOS.keys,
+        SCENARIOS.transactions,
+        SCENARIOS['hashes among other types'],
+      ];
       for (const [i, scenarios] of some.entries()) {
-        const sides = { ours: ports[i] as number, theirs: redis.port };
+        const sides = { ours: ports[i % 3] as number, theirs: redis.port };
         await expectSameReplies(scenarios, sides, { numRuns: 6, seed: SEED });
       }
       await sandbox.rkv(['cluster', 'down', '--name', cluster.name]);
@@ -111,7 +132,7 @@ describe.skipIf(!REDIS_SERVER)(
         ['set', 'r:b', '12345'],
         ['set', 'r:c', 'again and '.repeat(100)],
         ['set', 'r:d', '\x00\xff\r\n'],
-        // Hash encodings: listpack with all integer widths, compressed listpack, hash table, large.
+        // Hash encodings: listpack with all integer widths, compressed listpack, long values, hash table.
         [
           'hset',
           'r:e',
@@ -135,6 +156,7 @@ describe.skipIf(!REDIS_SERVER)(
         [
           'hset',
           'r:h',
+          ...['long', 'y'.repeat(20_000)],
           ...Array.from({ length: 3000 }, (_, i) => [`${i}`, `${i * 100_003}`]).flat(),
         ],
       ];
@@ -149,7 +171,8 @@ describe.skipIf(!REDIS_SERVER)(
             continue;
           }
           const all = await Promise.all([to, from].map((side) => side.call(['hgetall', key])));
-          expect(sorted(all[0] as string, 2)).toBe(sorted(all[1] as string, 2));
+          const [restored, original] = key === 'r:h' ? all.map((reply) => sorted(reply, 2)) : all;
+          expect(restored).toBe(original);
           expect(await to.call(['hlen', key])).toBe(`:${(args.length - 2) / 2}\r\n`);
         }
       }

@@ -3,8 +3,10 @@ import { afterAll, beforeAll, describe, it } from 'vitest';
 import { useSandbox } from '../integration/support.js';
 import {
   expectSameReplies,
+  ORDERED_HASHES,
   SCENARIOS,
   startSingleNode,
+  TINY_PAGES,
 } from '../server/resp/differential/differential.js';
 import { REDIS_SERVER, RedisServer, SKIP_REASONS } from '../server/resp/differential/server.js';
 
@@ -17,8 +19,9 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? `seed ${SEED}` : SKIP_REASONS.serv
 
   beforeAll(async () => {
     process.stdout.write(`RKV_SEED=${SEED}\n`);
-    redis = await RedisServer.start();
+    redis = await RedisServer.start(ORDERED_HASHES);
     ours['one node'] = (await startSingleNode(sandbox)).redis;
+    Object.assign(sandbox.env, TINY_PAGES);
     const { nodes } = await sandbox.up(['-n', '3']);
     ours['three nodes'] = Number(nodes[1]?.addresses.redis?.split(':')[1]);
   });

@@ -31,6 +31,9 @@ const integer = fc.oneof(
   fc.constantFrom<Token>('01', '+1', ' 1', '', '-0', '1.5', 'x'),
 );
 const small = fc.integer({ min: -10, max: 30 });
+/** Near the length beyond which a patched string is stored in chunks, and a later chunk border. */
+const far = fc.constantFrom(16_380, 16_384, 17_406, 17_408);
+const farBit = fc.tuple(far, fc.nat(7)).map(([byte, index]) => 8 * byte + index);
 const float = fc.oneof(
   fc.double({ min: -1e6, max: 1e6, noNaN: true }),
   fc.constantFrom<Token>('1e10', '3.0', '0x1p-3', 'inf', '-inf', 'nan', '1e5000', '.5', '5.', ''),
@@ -67,6 +70,8 @@ const strings = fc.oneof(
   tokens(fc.constantFrom('incrby', 'decrby'), key, integer),
   tokens(name('incrbyfloat'), key, float),
   tokens(fc.constantFrom('getrange', 'substr'), key, integer, integer),
+  tokens(name('setrange'), key, far, value),
+  tokens(name('getrange'), key, far, fc.oneof(far, small)),
   tokens(name('setrange'), key, integer, value).filter((list) => Number(list[2]) < 2000),
   tokens(fc.constantFrom('mset', 'msetnx'), many(fc.oneof(key, value), 1, 5)),
   tokens(name('mget'), many(key, 1, 4)),
@@ -100,16 +105,17 @@ const field = fc.oneof(
 function offset(): fc.Arbitrary<Token> {
   return fc.oneof(
     fc.integer({ min: 0, max: 40 }),
+    farBit,
     fc.integer({ min: 0, max: 4 }).map((index) => `#${index}`),
     fc.constantFrom<Token>('-1', 'x', '#-1'),
   );
 }
 const bit = fc.constantFrom<Token>(0, 1, 2, 'x');
 const bits = fc.oneof(
-  tokens(name('setbit'), key, fc.oneof(small, integer), bit).filter(
+  tokens(name('setbit'), key, fc.oneof(small, integer, farBit), bit).filter(
     (list) => !(Number(list[2]) > 1e6),
   ),
-  tokens(name('getbit'), key, fc.oneof(small, integer)),
+  tokens(name('getbit'), key, fc.oneof(small, integer, farBit)),
   tokens(name('bitcount'), key),
   tokens(name('bitcount'), key, small, small, many(fc.constantFrom('BIT', 'byte', 'x'), 0, 1)),
   tokens(name('bitpos'), key, bit, many(small, 0, 2)),

@@ -1,6 +1,6 @@
 /**
  * Compares hash commands with a real Redis, or with the Redis documentation for newer commands.
- * Unordered replies are sorted, and HSCAN uses a single page.
+ * The hashes are small, so both sides return their fields in insertion order.
  */
 
 import fc from 'fast-check';
@@ -90,14 +90,12 @@ const command = fc.oneof(
   tokens(name(...HASH_COMMANDS.map((spec) => spec.name)), many(key, 0, 2)),
 );
 
-const UNORDERED = new Set(['hgetall', 'hkeys', 'hvals', 'hscan']);
-
 /** Random samples are compared by content if they include every field, and otherwise by type. */
 function comparable([first, , count]: readonly Token[], reply: string): string {
   const of = String(first);
   if (of === 'hrandfield' && count === undefined)
     return reply.startsWith('$-1') ? reply : (reply[0] ?? '');
-  if (UNORDERED.has(of) || of === 'hrandfield') return reply.split('\r\n').sort().join('\r\n');
+  if (of === 'hrandfield') return reply.split('\r\n').sort().join('\r\n');
   return reply;
 }
 

@@ -48,9 +48,25 @@ export const float = fc.oneof(
 export const bytes = fc
   .uint8Array({ maxLength: 6 })
   .map((found) => Buffer.from(found).toString('latin1'));
+/** A collection stores a value of this size out of line, and a string spans several chunks. */
+export const LONG_VALUE = ALL_BYTES.repeat(12);
+/** Offsets around the length at which a patched string is chunked, and around later chunk borders. */
+export const chunkOffset = fc
+  .tuple(fc.constantFrom(16, 17, 40), fc.integer({ min: -9, max: 2 }))
+  .map(([chunk, step]) => chunk * 1024 + step);
 export const value = fc.oneof(
   bytes,
-  fc.constantFrom('', '1', '10', '-7', '9223372036854775807', '10.5', 'abcabc', ALL_BYTES),
+  fc.constantFrom(
+    '',
+    '1',
+    '10',
+    '-7',
+    '9223372036854775807',
+    '10.5',
+    'abcabc',
+    ALL_BYTES,
+    LONG_VALUE,
+  ),
 );
 /** Distant, past or invalid times, so that nothing expires during a scenario. */
 export const seconds = fc.constantFrom(

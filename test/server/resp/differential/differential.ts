@@ -1,4 +1,5 @@
 /** Differential properties shared by the integration and soak tests. */
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import fc from 'fast-check';
 import { expect } from 'vitest';
@@ -34,8 +35,7 @@ const IN_TRANSACTIONS = [
     // These depend on timing, and replies inside EXEC are compared exactly.
     ...['ttl', 'pttl', 'expiretime', 'pexpiretime'],
   ),
-  // Field order is unspecified.
-  without(HASHES, 'hgetall', 'hkeys', 'hvals', 'hscan', 'hrandfield'),
+  without(HASHES, 'hrandfield'),
 ];
 
 /** Scenario generators by topic. */
@@ -63,13 +63,22 @@ interface Bound {
 
 const parsePort = (address: string): number => Number(address.split(':').at(-1));
 
-/** Starts a single-node cluster with four shards. */
-export async function startSingleNode(sandbox: Sandbox): Promise<Ports> {
+/** Makes Redis keep the order of a small hash whatever the size of its values, as rkv does. */
+export const ORDERED_HASHES = ['--hash-max-listpack-value', '1mb'];
+
+/** The smallest `pageBytes`, with which a few elements span several pages. */
+export const TINY_PAGES = { RKV_PAGE_BYTES: '32' };
+
+/** Starts a single-node cluster with four shards. `env` holds node options. */
+export async function startSingleNode(sandbox: Sandbox, env = {}): Promise<Ports> {
   const listeners = ['grpc', 'peer', 'redis', 'redis-cluster', 'http'];
-  const child = sandbox.start([
-    ...['serve', '--data-dir', sandbox.path('alone'), '--engine', 'memory'],
-    ...listeners.flatMap((listener) => [`--listen-${listener}`, '127.0.0.1:0']),
-  ]);
+  const child = sandbox.start(
+    [
+      ...['serve', '--data-dir', sandbox.path(`alone-${randomUUID()}`), '--engine', 'memory'],
+      ...listeners.flatMap((listener) => [`--listen-${listener}`, '127.0.0.1:0']),
+    ],
+    { env },
+  );
   child.stdout?.resume();
   child.stderr?.resume();
   const [{ addresses }] = (await once(child, 'message')) as [Bound];

@@ -72,12 +72,13 @@ function boundarySequence(command: Tokens, kind: string, value: string): Tokens[
   const number = Number(value);
   // Redis would try to build a reply with this many items.
   if (kind === 'sample' && number < -1000 && !/^-(92\d+80[89]|18\d+)$/.test(value)) return [];
-  // These offsets lie between the size limits of the two servers.
-  if (kind === 'bitOffset' && number >= 2 ** 26 && number < 2 ** 32) return [];
   // Redis truncates this index to 32 bits, and overwrites another element.
   if (command[0] === 'lset' && Math.abs(number) > 2 ** 31 + 1) return [];
   const isUnpredictable = (kind === 'ttl' || kind === 'sample') && number > 0 && number < 1000;
   const keys = ALL_KEYS.filter((key) => command.includes(key));
+  // Such a string is too long for one reply.
+  if (kind === 'bitOffset' && number >= 2 ** 26)
+    return [...setUp(keys), command, ...keys.map((key) => ['strlen', key])];
   return [...setUp(keys), command, ...(isUnpredictable ? [] : keys.flatMap(readBack))];
 }
 

@@ -2,20 +2,32 @@
  * Templates of data commands, from which random sequences and boundary cases are generated.
  * `<name>` is a placeholder, `A|B` a choice, and `[...]` an optional part.
  */
+import { LONG_VALUE } from './arbitraries.js';
+
 const words = (text: string): string[] => text.split(' ');
 const lines = (text: string): string[] => text.trim().split(/\s*\n\s*/);
+
+const repeated = (count: number, item: (i: number) => string): string =>
+  Array.from({ length: count }, (_, i) => item(i)).join(' ');
+/** Long enough that 100 of them fill several pages of the default size. */
+const filler = (i: number): string => `${(i * 37) % 101}`.padEnd(40, '.');
 
 /** Each key's initial contents. The keys share a hash tag, so any command can combine them. */
 export const FIXTURES: readonly string[][] = lines(`
   set {t}string1 abcdefgh
   set {t}string2 10
+  setrange {t}string3 17404 abcdefgh
   hset {t}hash1 a 1 b 2.5 c x
+  hset {t}hash2 b 1 ${repeated(100, (i) => `${filler(i)} ${i}`)} a 2
   rpush {t}list1 a b c a 1 b a 2 c d a b c a 1 b a 2 c d
   rpush {t}list2 2 1 10
+  rpush {t}list3 ${repeated(100, (i) => `${filler(i)} ${'abc12'[i % 5]}`)}
   sadd {t}set1 a b c 1
   sadd {t}set2 1 2 10
+  sadd {t}set3 a 2 ${repeated(100, filler)}
   zadd {t}zset1 -inf d -1.5 c 0 1 1 a 1 b inf 2
   zadd {t}zset2 2 1 3 2 0.5 10
+  zadd {t}zset3 1 a 0 2 ${repeated(100, (i) => `${(i % 20) / 4 - 2} ${filler(i)}`)}
   zadd {t}lex 5 a 5 ab 5 b 5 c 5 \xff
 `).map(words);
 
@@ -26,7 +38,8 @@ export const INTERCHANGEABLE_KEYS = [...FIXTURES.slice(0, -1).map(([, key]) => k
 export const NUMBERS: Readonly<Record<string, readonly string[]>> = {
   int: words('1 0 2 3 5 18 100 -1 -2 -3 -18 -100'),
   end: words('-1 -1 -2 0 1 3 100'),
-  bitOffset: words('1 0 7 8 100 -1 #1'),
+  bitOffset: words('1 0 7 8 100 -1 #1 131071 131072 139260 139265 300000'),
+  offset: words('1 0 3 100 -1 -100 16383 16384 17405 17408 30000'),
   bit: words('1 0'),
   two: words('2'),
   zero: words('0'),
@@ -42,13 +55,13 @@ export const NUMBERS: Readonly<Record<string, readonly string[]>> = {
 export const PLACEHOLDERS: Readonly<Record<string, readonly string[]>> = {
   ...NUMBERS,
   key: INTERCHANGEABLE_KEYS,
-  string: words('{t}string1 {t}string2'),
+  string: words('{t}string1 {t}string2 {t}string3'),
   counter: words('{t}string2'),
-  hash: words('{t}hash1'),
-  list: words('{t}list1 {t}list2'),
-  set: words('{t}set1 {t}set2'),
-  zset: words('{t}zset1 {t}zset2'),
-  item: ['a', 'b', 'c', '1', '2', '10', '', 'e\0', '\xff'],
+  hash: words('{t}hash1 {t}hash2'),
+  list: words('{t}list1 {t}list2 {t}list3'),
+  set: words('{t}set1 {t}set2 {t}set3'),
+  zset: words('{t}zset1 {t}zset2 {t}zset3'),
+  item: ['a', 'b', 'c', '1', '2', '10', '', 'e\0', '\xff', LONG_VALUE],
   lex: ['-', '+', '[a', '(a', '[b', '(b', '(\xff', '[', '(', 'a', '-a', ''],
   pattern: words('{t}string* {t}hash*->a {t}hash*-> # nosort'),
   // DUMP of the string "10", with RDB version 9.
@@ -137,18 +150,21 @@ export const TEMPLATES: readonly string[] = lines(`
   append|getset|setnx <string> <item>
   incrby|decrby <counter> <int>
   incrbyfloat <counter> <float>
-  getrange|substr <string> <int> <end>
-  setrange <string> <int> <item>
+  getrange|substr <string> <offset> <end>|<offset>
+  setrange <string> <offset> <item>
   lcs <string> <string> IDX [MINMATCHLEN <int>]
   getbit <string> <bitOffset>
   setbit <string> <bitOffset> <bit>
-  bitcount <string> <int> <end> [BIT|BYTE]
-  bitpos <string> <bit> <int> [<end> BIT|BYTE]
+  bitcount <string> <offset> <end>|<offset> [BIT|BYTE]
+  bitpos <string> <bit> <offset> [<end> BIT|BYTE]
+  bitop AND|OR|XOR <string> <string> <string>
+  bitop NOT <string> <string>
   bitfield|bitfield_ro <string> GET i8|u63 <bitOffset>
   bitfield <string> [OVERFLOW WRAP|SAT|FAIL] SET|INCRBY i64|u8 <bitOffset> <int>
 
   hset|hsetnx <hash> <item> <item>
   hget|hdel|hexists <hash> <item>
+  hgetall|hkeys|hvals <hash>
   hincrby <hash> <item> <int>
   hincrbyfloat <hash> <item> <float>
   hrandfield <hash> <sample> [WITHVALUES]

@@ -1,6 +1,7 @@
 /** Commands on the bits of strings, and HyperLogLogs. */
 import fc from 'fast-check';
 import {
+  chunkOffset,
   type Family,
   integer,
   key,
@@ -12,11 +13,17 @@ import {
 } from '../arbitraries.js';
 
 const bit = fc.constantFrom('0', '1', '2', 'x');
+const farBit = fc
+  .tuple(chunkOffset, fc.nat(7))
+  .map(([offset, index]) => String(8 * offset + index));
+const bound = fc.oneof({ weight: 2, arbitrary: small }, chunkOffset.map(String), farBit);
 const position = fc.oneof(
+  farBit,
   fc.integer({ min: -2, max: 90 }).map(String),
   fc.constantFrom('4294967296', '9223372036854775807', 'x', '', '1.5'),
 );
 const fieldOffset = fc.oneof(
+  farBit,
   fc.integer({ min: 0, max: 40 }).map(String),
   fc.integer({ min: 0, max: 4 }).map((index) => `#${index}`),
   fc.constantFrom('-1', 'x', '#-1', '#x', '4294967295'),
@@ -35,7 +42,7 @@ const field = fc.oneof(
   tail(token('FOO')),
 );
 
-/** A large offset would exceed rkv's value size limit. */
+/** A large offset would create a string that is too long for one reply. */
 function isLow(found: string): boolean {
   return !(Number(found.replace('#', '')) > 1e6);
 }
@@ -46,12 +53,12 @@ export const BITS: Family = {
   bitcount: fc.oneof(
     tail(key),
     tail(key, small),
-    tail(key, small, small, many(token('BIT', 'BYTE', 'FOO'), 0, 2)),
+    tail(key, bound, bound, many(token('BIT', 'BYTE', 'FOO'), 0, 2)),
     tail(key, integer, integer),
   ),
   bitpos: fc.oneof(
-    tail(key, bit, many(small, 0, 2)),
-    tail(key, bit, small, small, token('BIT', 'BYTE', 'FOO')),
+    tail(key, bit, many(bound, 0, 2)),
+    tail(key, bit, bound, bound, token('BIT', 'BYTE', 'FOO')),
     tail(key, bit, small, token('BIT'), small),
     tail(key, integer, integer),
   ),

@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import {
   bytes,
+  chunkOffset,
   epochMilliseconds,
   epochSeconds,
   type Family,
@@ -33,6 +34,8 @@ const offset = fc.oneof(
   fc.constantFrom('9223372036854775807', '536870912', 'x', '', '-1'),
 );
 
+const far = chunkOffset.map(String);
+
 export const STRINGS: Family = {
   get: key.map((item) => [item]),
   getdel: key.map((item) => [item]),
@@ -55,9 +58,9 @@ export const STRINGS: Family = {
   incrby: tail(key, integer),
   decrby: tail(key, integer),
   incrbyfloat: tail(key, float),
-  getrange: tail(key, integer, integer),
+  getrange: tail(key, fc.oneof(integer, far), fc.oneof(integer, far)),
   substr: tail(key, small, small),
-  setrange: tail(key, offset, value),
+  setrange: tail(key, fc.oneof(offset, far), value),
   mget: many(key, 1, 5),
   mset: fc.oneof(
     fc.array(fc.tuple(key, value), { minLength: 1, maxLength: 4 }).map((pairs) => pairs.flat()),
