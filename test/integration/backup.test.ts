@@ -86,11 +86,19 @@ it('restores the exact total from backups taken during transfers and splits', as
   }
 });
 
-it('rejects a damaged file and a cluster with keys, and writes nothing', async () => {
+it('rejects a damaged or older file and a cluster with keys, and writes nothing', async () => {
   await writeFile(sandbox.path('cut'), (await readFile(sandbox.path('split-1'))).subarray(0, -1));
   const truncated = { code: 8, stderr: expect.stringContaining('truncated') };
   expect(await sandbox.rkv(['backup', 'verify', 'cut'])).toMatchObject(truncated);
   expect(await target.rkv('backup', 'restore', 'cut')).toMatchObject(truncated);
+  const older = await readFile(sandbox.path('split-1'));
+  older['rkv.backup\n'.length] = 1;
+  await writeFile(sandbox.path('older'), older);
+  expect(await target.rkv('backup', 'restore', 'older')).toMatchObject({
+    code: 8,
+    stderr: expect.stringContaining('it has format 1, and this rkv reads format 2'),
+  });
+  expect(older.equals(await readFile(sandbox.path('older')))).toBe(true);
   const redis = redisOf(target, 9);
   await redis.set('mine', 1);
   expect(await target.rkv('backup', 'restore', 'split-1')).toMatchObject({
@@ -118,19 +126,27 @@ it('reports an unfinished restore, and discards it on request', async () => {
 it('restores all types, TTLs and scripts when it is rerun after a crash', async () => {
   const from = redisOf(source, 15);
   await from.set('string', Buffer.from([0, 255]), 'EX', 3600);
-  await from.hset('hash', 'a', 1, 'b', 2);
+  await from.hset('hash', 'z', 0, 'a', 1, 'b', 2);
   await from.call('hexpire', 'hash', 3600, 'FIELDS', 1, 'a');
   await from.sadd('set', 1, 2);
-  await from.zadd('zset', 1.5, 'a');
+  await from.zadd('zset', ...Array.from({ length: 6000 }, (_, i) => i / 2));
   await from.xadd('stream', '*', 'f', 'v');
   await from.xgroup('CREATE', 'stream', 'g', 0);
   await from.xreadgroup('GROUP', 'g', 'c', 'STREAMS', 'stream', '>');
   // Larger than any request or reply.
   for (const letter of 'abc') await from.rpush('list', Buffer.alloc(6 << 20, letter));
+  for (const letter of 'abc') await from.append('long', Buffer.alloc(4 << 20, letter));
+  // The zeros at the end are not stored.
+  await from
+    .multi()
+    .setbit('bitmap', 4e8, 1)
+    .setbit('bitmap', 8e8, 0)
+    .expire('bitmap', 3600)
+    .exec();
   const sha = await from.script('LOAD', 'return 42');
   const create = ['backup', 'create', 'all', '--cluster', source.name];
   const { keys, revision } = await sandbox.json<{ keys: number; revision: number }>(create);
-  expect(keys).toBe(ACCOUNTS.length + DUMPED_KEYS.length + 1);
+  expect(keys).toBe(ACCOUNTS.length + DUMPED_KEYS.length + 3);
 
   await interruptRestore('all');
   kill(target.nodes[0]!.pid!);
@@ -145,9 +161,12 @@ it('restores all types, TTLs and scripts when it is rerun after a crash', async 
   }
   for (const letter of 'abc')
     expect((await to.lpopBuffer('list'))?.equals(Buffer.alloc(6 << 20, letter))).toBe(true);
+  expect((await to.getBuffer('long'))?.equals((await from.getBuffer('long'))!)).toBe(true);
+  expect([await to.strlen('bitmap'), await to.bitpos('bitmap', 1)]).toEqual([1e8 + 1, 4e8]);
+  expect(await to.pexpiretime('bitmap')).toBe(await from.pexpiretime('bitmap'));
   expect(await to.evalsha(String(sha), 0)).toBe(42);
   expect(((await to.call('rkv.get', 'string')) as number[])[1]).toBeGreaterThan(revision);
-  await from.del('list');
+  await from.del('list', 'long');
 });
 
 it('leaves no file when it is interrupted', async () => {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect } from 'vitest';
 import { openLevelStore } from '../../src/storage/engine/level-store.js';
+import { TABLE_CODES, tableOfKey } from '../../src/storage/store/encoding/keys.js';
 import {
   decodeSegmentHeader,
   type FoundFrame,
@@ -100,8 +101,12 @@ export async function storeFilesWith(
 const PREFIX_BYTES = 4;
 const CRC_BYTES = 4;
 
-/** Changes one byte of a stored value and recomputes its checksum. */
-export async function tamperWithRecord(dataDir: string, key: string, value: Buffer): Promise<void> {
+/** Replaces the first matching record with the result of `change`. Null deletes it. */
+async function rewriteRecord(
+  dataDir: string,
+  matches: (name: Buffer, record: Buffer) => boolean,
+  change: (name: Buffer, record: Buffer) => Buffer | null,
+): Promise<void> {
   // Use the node's umask, since files that LevelDB creates here outlive this call.
   const before = process.umask(0o077);
   const store = await openLevelStore(join(dataDir, 'db'));
@@ -109,21 +114,17 @@ export async function tamperWithRecord(dataDir: string, key: string, value: Buff
     const all = store.iterate({ gte: Buffer.alloc(0), lt: Buffer.alloc(12, 0xff) });
     for (;;) {
       const records = await all.next(500);
-      if (records.length === 0) expect.fail(`${dataDir} has no row of ${key} with its value`);
-      const found = records.find(([name, record]) => {
-        return Buffer.from(name).includes(key) && Buffer.from(record).includes(value);
-      });
+      if (records.length === 0) expect.fail(`${dataDir} has no matching record`);
+      const found = records.find(([name, record]) =>
+        matches(Buffer.from(name), Buffer.from(record)),
+      );
       if (found === undefined) continue;
       await all.close();
       const [name, record] = found.map((bytes) => Buffer.from(bytes)) as [Buffer, Buffer];
-      const end = record.length - CRC_BYTES;
-      record[end - 1] = (record[end - 1] ?? 0) ^ 1;
-      record.writeUInt32BE(
-        crc32(Buffer.concat([name.subarray(PREFIX_BYTES), record.subarray(0, end)])),
-        end,
-      );
+      const changed = change(name, record);
       const batch = store.batch();
-      batch.put(name, record);
+      if (changed === null) batch.del(name);
+      else batch.put(name, changed);
       await batch.write();
       return;
     }
@@ -132,6 +133,34 @@ export async function tamperWithRecord(dataDir: string, key: string, value: Buff
     process.umask(before);
   }
 }
+
+/** Flips a bit, by default in the last byte before the checksum, and recomputes the checksum. */
+function forge(name: Buffer, record: Buffer, at = record.length - CRC_BYTES - 1): Buffer {
+  const end = record.length - CRC_BYTES;
+  flipBit(at)(record);
+  record.writeUInt32BE(crc32(record.subarray(0, end), crc32(name.subarray(PREFIX_BYTES))), end);
+  return record;
+}
+
+/** Changes one byte of a stored value and recomputes its checksum. */
+export const tamperWithRecord = (dataDir: string, key: string, value: Buffer): Promise<void> =>
+  rewriteRecord(dataDir, (name, record) => name.includes(key) && record.includes(value), forge);
+
+/** Damages the tree page that holds `value`. A forged page has a valid record checksum. */
+export const damagePage = (
+  dataDir: string,
+  value: string,
+  damage: 'corrupt' | 'forged' | 'missing',
+): Promise<void> =>
+  rewriteRecord(
+    dataDir,
+    (name, record) => tableOfKey(name) === TABLE_CODES.pages && record.includes(value),
+    (name, record) => {
+      if (damage === 'missing') return null;
+      const at = record.indexOf(value);
+      return damage === 'forged' ? forge(name, record, at) : flipBit(at)(record);
+    },
+  );
 
 /** Replaces `dir` with a copy of `other` and returns a function that undoes it. */
 export async function replaceDirectory(dir: string, other: string): Promise<() => Promise<void>> {

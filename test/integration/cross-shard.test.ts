@@ -80,7 +80,8 @@ it('runs MSET, MGET and DEL on 20,000 keys', async () => {
 it('writes nothing if a transaction is too large', async () => {
   const redis = connectTo(0);
   const keys = ACCOUNTS.map((tag) => `{${tag}}large`);
-  const commands = keys.map((key) => ['setrange', key, 5_000_000, 'x']);
+  await redis.set('large', Buffer.alloc(5_000_000, 'x'));
+  const commands = keys.map((key) => ['copy', 'large', key]);
   await expect(redis.multi(commands).exec()).rejects.toThrow('too much data');
   expect(await redis.exists(keys)).toBe(0);
 });

@@ -3,12 +3,14 @@
  * wrong value, and the cluster stays available.
  */
 import { randomBytes } from 'node:crypto';
-import { cp, mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import {
   corruptFile,
+  damagePage,
   flipBit,
   frameEnd,
   innerFrame,
@@ -181,6 +183,34 @@ describe("a stopped node's store", () => {
     expect(await findLostWrites(client, acknowledged)).toEqual([]);
   });
 
+  it.each(['corrupt', 'forged', 'missing'] as const)(
+    'detects a %s page, and rebuilds the replica',
+    async (damage) => {
+      const node = victim(2);
+      const key = `list:${damage}`;
+      const elements = Array.from({ length: 500 }, () => randomBytes(30).toString('hex'));
+      const target = elements[250]!;
+      await client.call('RPUSH', [key, ...elements]);
+      await waitFor('the flush', async () => {
+        const found = elements.slice(-8).map((text) => storeFilesWith(node.dir, Buffer.from(text)));
+        return (await Promise.all(found)).flat().length > 0;
+      });
+      await node.kill();
+      await damagePage(node.dir, target, damage);
+      // The follower needs the damaged page to apply this write.
+      elements[251] = 'changed';
+      await client.call('LSET', [key, 251, 'changed']);
+      const before = (await node.logs()).length;
+      await node.start();
+      await waitFor('the alarm', async () =>
+        (await node.logs()).slice(before).includes('replica quarantined'),
+      );
+      await waitUntilCaughtUp();
+      await client.admin.transferLeader(client.shardOf(key)!, node.id);
+      expect(String(await client.call('LRANGE', [key, 0, -1]))).toBe(String(elements));
+    },
+  );
+
   it('is rebuilt when LevelDB drops a corrupt log record', async () => {
     const node = victim(2);
     // A value can straddle two log blocks, but at least one of eight will not.
@@ -300,6 +330,30 @@ describe('a data directory', () => {
     await rename(file, `${file}.aside`);
     expect(await node.expectStartupFailure(8)).toContain('has lost node.json');
     await rename(`${file}.aside`, file);
+    await node.start();
+    await waitUntilCaughtUp();
+  });
+
+  it('of the previous format is rejected with exit 7, and left untouched', async () => {
+    const node = victim(3);
+    await node.kill();
+    const undo = await corruptFile(join(node.dir, 'node.json'), (bytes) => {
+      const { crc: _, ...current } = JSON.parse(bytes.toString());
+      const fields = { ...current, format: 5, clusterVersion: 5 };
+      return Buffer.from(JSON.stringify({ ...fields, crc: crc32(JSON.stringify(fields)) }));
+    });
+    const checksums = async () => {
+      const entries = await readdir(node.dir, { recursive: true, withFileTypes: true });
+      const paths = entries
+        .filter((entry) => entry.isFile())
+        .map(({ parentPath, name }) => join(parentPath, name));
+      return Promise.all(paths.sort().map(async (path) => [path, crc32(await readFile(path))]));
+    };
+    const before = await checksums();
+    const output = await node.expectStartupFailure(7);
+    expect(output).toContain('has data format 5, but this rkv only reads format 6');
+    expect(await checksums()).toEqual(before);
+    await undo();
     await node.start();
     await waitUntilCaughtUp();
   });

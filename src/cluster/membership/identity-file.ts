@@ -8,7 +8,7 @@ import { type GroupId, groupId, type NodeId, nodeId, type ReplicaId } from '../.
 import type { ImmutableOptions } from '../../config/options.js';
 import { SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
 
-/** Format of the data directory. Unreleased builds wrote 1 to 3, which cannot be migrated. */
+/** Format of the data directory. Unreleased builds wrote 1 to 5, which cannot be migrated. */
 const FORMAT = 6;
 
 export interface Identity {
