@@ -364,7 +364,11 @@ export class Client {
     return runTransaction(this, callback, options);
   }
 
-  /** Returns one page of a key range, in byte order unless `unordered` is set. */
+  /**
+   * Returns one page of a key range, in byte order unless `unordered` is set.
+   *
+   * @throws {RkvError} `REPLY_TOO_LARGE` if the page has a string over 8 MiB, unless `keysOnly` is set.
+   */
   async scanPage(range: ScanOptions = {}): Promise<Page> {
     const options = fitPageToLimit(range);
     const fetchPage = async (page: ScanOptions, buckets?: BucketRange): Promise<Page> =>

@@ -73,15 +73,17 @@ export const fromRecorded = (recorded: RecordedResult): Result =>
 export type ItemReply = readonly [value: Uint8Array, revision: number, expiresAt: number | null];
 /** The reply of RKV.SET and RKV.DEL. `applied` is 0 or 1. */
 export type WriteReply = readonly [applied: number, revision: number, previous: Uint8Array | null];
-export type ScanItem = readonly [
+export type ScanItem<Value = Uint8Array> = readonly [
   key: Uint8Array,
-  value: Uint8Array,
+  value: Value,
   revision: number,
   expiresAt: number | null,
   type: string,
 ];
 /** The reply of RKV.SCAN. */
 export type ScanReply = readonly [next: Uint8Array | null, items: readonly ScanItem[]];
+/** An item of one shard's page. The value is null for a string that is too long for a scan. */
+export type ShardScanItem = ScanItem<Uint8Array | null>;
 /** The reply of RKV.WALK. */
 export type WalkReply = readonly [next: Uint8Array | null, keys: readonly Uint8Array[]];
 

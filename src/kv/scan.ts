@@ -7,12 +7,12 @@ import { must } from '../common/assert.js';
 import { asBuffer, EMPTY_BYTES } from '../common/bytes.js';
 import type { MonoMs } from '../common/ids.js';
 import { keyRange, maxKey, minEnd } from '../common/key-range.js';
-import type { ScanItem } from '../common/reply.js';
+import type { ShardScanItem } from '../common/reply.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { KeyMeta, ScanPage, ScanRange, ShardState } from '../storage/store/types.js';
 import type { ScanOptions } from './commands/keyspace.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
-import { TYPE_NAMES } from './txn/txn.js';
+import { STRING, TYPE_NAMES } from './txn/txn.js';
 
 /** Limits on a single page from one shard. */
 export interface ScanLimits {
@@ -68,13 +68,13 @@ export async function scan(
 ): Promise<ReadResult> {
   if (range === null) return { kind: 'reply', reply: [null, []] };
   const page = await state.scan(range);
-  const items: ScanItem[] = [];
+  const items: ShardScanItem[] = [];
   for (const { key, meta, value } of page.items) {
     if (hasExpired(state, meta)) continue;
     const { expiresAt, revision, type } = meta;
     if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now)
       return { kind: 'needs-time' };
-    const found = value ?? EMPTY_BYTES;
+    const found = type === STRING && !range.keysOnly ? value : EMPTY_BYTES;
     const wallExpiry =
       expiresAt === null ? null : Math.min(expiresAt + time.wallOffsetMs, Number.MAX_SAFE_INTEGER);
     items.push([key, found, revision, wallExpiry, TYPE_NAMES[type] as string]);

@@ -2,16 +2,16 @@
  * Keyspace-wide commands: their arguments, and how the shards' replies are merged. They work on
  * buckets instead of keys, so the reader and the evaluator execute them without a `Txn`.
  */
-import { EMPTY_BYTES } from '../../common/bytes.js';
+import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
 import { keyRange } from '../../common/key-range.js';
-import { MAX_KEY_BYTES, MAX_REPLY_BYTES } from '../../common/limits.js';
+import { MAX_KEY_BYTES, MAX_REPLY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
 import {
+  errorReply,
   ITEM_OVERHEAD_BYTES,
   OK,
   type Reply,
   replyBytes,
-  type ScanItem,
-  type ScanReply,
+  type ShardScanItem,
 } from '../../common/reply.js';
 import { prefixSlot, slotToBucket } from '../../common/shard/slot.js';
 import { SCAN_ALL, scanPrefix } from '../access/access.js';
@@ -110,8 +110,17 @@ export function parseWalk(args: Args): WalkOptions {
 /** One shard's candidate for RANDOMKEY. `draw` is a random integer. */
 export type RandomKeyReply = readonly [keyCount: number, key: Uint8Array | null, draw: number];
 
+type ShardPage = readonly [next: Uint8Array | null, items: readonly ShardScanItem[]];
+
+const valueTooLarge = ([key]: ShardScanItem): Reply =>
+  errorReply(
+    'REPLY_TOO_LARGE',
+    `ERR the value of key ${JSON.stringify(toByteKey(key.subarray(0, 200)))} exceeds the ` +
+      `${MAX_VALUE_BYTES} bytes that a scan returns; scan only the keys, and read it with GETRANGE`,
+  );
+
 /** Returns how many items fit in one reply: at least one, if there are any. */
-function countFitting(items: readonly ScanItem[]): number {
+function countFitting(items: readonly ShardScanItem[]): number {
   let bytes = 0;
   const firstExcess = items.findIndex((item, i) => {
     bytes += ITEM_OVERHEAD_BYTES + replyBytes(item);
@@ -123,7 +132,7 @@ function countFitting(items: readonly ScanItem[]): number {
 /** Nothing is known beyond a shard's cursor, so the merged page ends at the nearest one. */
 export function mergePages(
   { reverse, limit, output }: ScanOptions,
-  pages: readonly ScanReply[],
+  pages: readonly ShardPage[],
 ): Reply {
   const order = (a: Uint8Array, b: Uint8Array): number => (reverse ? -1 : 1) * Buffer.compare(a, b);
   const [end = null] = pages
@@ -135,13 +144,16 @@ export function mergePages(
     .filter((item) => end === null || order(item[0], end) <= 0)
     .sort((a, b) => order(a[0], b[0]));
   const count = Math.min(limit, output === 'COUNTONLY' ? items.length : countFitting(items));
-  const next = count < items.length ? (items[count - 1] as ScanItem)[0] : end;
-  return [next, output === 'COUNTONLY' ? count : items.slice(0, count)];
+  const next = count < items.length ? (items[count - 1] as ShardScanItem)[0] : end;
+  if (output === 'COUNTONLY') return [next, count];
+  const page = items.slice(0, count);
+  const tooLarge = page.find(([, value]) => value === null);
+  return tooLarge === undefined ? [next, page] : valueTooLarge(tooLarge);
 }
 
 function planScan(args: Args): KeyspacePlan {
   const options = parseScan(args);
-  const merge = (pages: readonly Reply[]): Reply => mergePages(options, pages as ScanReply[]);
+  const merge = (pages: readonly Reply[]): Reply => mergePages(options, pages as ShardPage[]);
   const slot = prefixSlot(options.prefix);
   if (slot === null) return { kind: 'all-shards', isScan: true, merge };
   // A prefix that contains a complete hash tag can only match keys in one bucket.
