@@ -74,7 +74,7 @@ export interface ScanPage {
   readonly cursor: Uint8Array | null;
 }
 
-/** One page of a key's contents. See `KeyDetails` for the meaning of the fields. */
+/** One page of a key's contents. See `KeyDetails`. Holds only the start of a long string. */
 interface ContentsPage {
   readonly length: number;
   readonly elements: readonly (readonly Uint8Array[])[];
@@ -82,6 +82,7 @@ interface ContentsPage {
 }
 
 const ELEMENTS_PER_PAGE = 100;
+const STRING_PREVIEW_BYTES = 128 * 1024;
 
 type Argument = Uint8Array | string | number | bigint;
 
@@ -235,8 +236,10 @@ export class KvService {
   ): Promise<ContentsPage | null> {
     switch (type) {
       case 'string': {
-        const { value } = await this.get(context, key);
-        return { length: value.length, elements: [[value]], cursor: null };
+        const length = await this.#call<number>(context, 'strlen', [key]);
+        const args = [key, 0, STRING_PREVIEW_BYTES - 1];
+        const start = await this.#call<Uint8Array>(context, 'getrange', args);
+        return { length, elements: [[start]], cursor: null };
       }
       case 'hash':
       case 'set': {

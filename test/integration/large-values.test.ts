@@ -130,4 +130,8 @@ it('returns a string beyond 8 MiB whole, or fails clearly, in every API', async 
   expect((await cluster.rkv('scan', '{s}', '--keys-only')).stdout).toBe(
     '{s}first\n{s}huge\n{s}long\n',
   );
+
+  expect(await (await get('inspect?key={s}huge&database=0&cursor=0')).json()).toMatchObject({
+    contents: { length: 100_000_001, elements: [[{ totalBytes: 100_000_001 }]] },
+  });
 });

@@ -10,7 +10,6 @@ import { PACKAGE_ROOT } from '../node/release.js';
 import { type App, strict } from './schema.js';
 import type { HttpServerOptions } from './types.js';
 
-const STRING_PREVIEW_BYTES = 128 * 1024;
 const ELEMENT_PREVIEW_BYTES = 1024;
 
 const CONTENT_TYPES: Readonly<Record<string, string>> = {
@@ -73,10 +72,11 @@ export function addDashboardRoutes(app: App, { kv, limits }: HttpServerOptions):
         Buffer.from(key, 'latin1'),
         cursor,
       );
-      const maxBytes = type === 'string' ? STRING_PREVIEW_BYTES : ELEMENT_PREVIEW_BYTES;
+      const stringLength = type === 'string' ? contents?.length : undefined;
+      const maxBytes = stringLength === undefined ? ELEMENT_PREVIEW_BYTES : undefined;
       const preview = (bytes: Uint8Array): BytesPreview => ({
         base64: asBuffer(bytes).toString('base64', 0, maxBytes),
-        totalBytes: bytes.length,
+        totalBytes: stringLength ?? bytes.length,
       });
       return {
         type,
