@@ -1,4 +1,5 @@
 /** `rkv import` and `rkv export`, with real Redis servers as sources. */
+import { createHash, randomBytes } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -7,6 +8,7 @@ import { createCa, issueCertificate } from '../../src/launcher/certificates.js';
 import { freePort, REDIS_SERVER, RedisServer } from '../server/resp/differential/server.js';
 import { type LocalCluster, type RunOptions, useSandbox, waitFor } from './support.js';
 
+const MIB = 1024 * 1024;
 const BINARY = Buffer.from('\xff\x00}{\n', 'latin1');
 const sandbox = useSandbox('all');
 const cleanups: (() => unknown)[] = [];
@@ -51,18 +53,30 @@ const toText = (reply: unknown): unknown =>
       ? reply.toString('latin1')
       : reply;
 
+/** Reads a string of any length, and abbreviates a long one to its hash. */
+async function readString(redis: Redis, key: Buffer): Promise<unknown> {
+  const length = await redis.strlen(key);
+  if (length <= MIB) return toText(await redis.getBuffer(key));
+  const hash = createHash('sha1');
+  for (let start = 0; start < length; start += 4 * MIB)
+    hash.update(await redis.getrangeBuffer(key, start, start + 4 * MIB - 1));
+  return [length, hash.digest('hex')];
+}
+
 async function readValue(redis: Redis, key: Buffer): Promise<unknown> {
   const call = async (name: string, ...args: (string | Buffer | number)[]) =>
     toText(await redis.callBuffer(name, args)) as unknown[][];
   switch (await redis.type(key)) {
     case 'string':
-      return call('GET', key);
+      return readString(redis, key);
     case 'list':
       return call('LRANGE', key, 0, -1);
     case 'set':
       return (await call('SMEMBERS', key)).sort();
-    case 'hash':
-      return toPairs(await call('HGETALL', key)).sort();
+    case 'hash': {
+      const fields = toPairs(await call('HGETALL', key));
+      return fields.length > 512 ? fields.sort() : fields;
+    }
     case 'zset':
       return call('ZRANGE', key, 0, -1, 'WITHSCORES');
     default:
@@ -107,6 +121,7 @@ async function fill(redis: Redis): Promise<void> {
     .expire('list', 9999)
     .zadd('zset', '-inf', 'a', 'inf', BINARY, 0.1, 'c', 1e300, 'd')
     .hset('hash', BINARY, BINARY, '__proto__', '')
+    .call('HSET', ['ordered-hash', ...numbers(1000).reverse()])
     .call('RPUSH', ['big-list', ...numbers(60_000)])
     .expire('big-list', 9999)
     .sadd('big-set', many)
@@ -138,13 +153,31 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
       .rpush('big-list', 'old')
       .set('stream', 'old', 'EX', 999)
       .exec();
-    expect(await rkv(['import', '--from', url])).toMatchObject(succeeded('imported 14 keys'));
+    expect(await rkv(['import', '--from', url])).toMatchObject(succeeded('imported 15 keys'));
     expect(await contents(target)).toEqual(expected);
 
     const file = sandbox.path('all.ndjson');
-    expect(await rkv(['export', file])).toMatchObject(succeeded('exported 14 keys'));
+    expect(await rkv(['export', file])).toMatchObject(succeeded('exported 15 keys'));
     await target.flushall();
-    expect(await rkv(['import', file])).toMatchObject(succeeded('imported 14 keys'));
+    expect(await rkv(['import', file])).toMatchObject(succeeded('imported 15 keys'));
+    expect(await contents(target)).toEqual(expected);
+  });
+
+  it('copies strings that exceed one request, and they survive an export and import', async () => {
+    const { redis, url } = await startRedis();
+    await redis.set('dense', randomBytes(12 * MIB), 'EX', 9999);
+    await redis.setrange('sparse', 50 * MIB - 1, 'ab');
+    await redis.setbit('sparse', 800_000_000, 0);
+    await redis.mset(numbers(40));
+    const expected = await contents(redis);
+    await target.set('sparse', 'old', 'EX', 999);
+    expect(await rkv(['import', '--from', url])).toMatchObject(succeeded('imported 22 keys'));
+    expect(await contents(target)).toEqual(expected);
+
+    const file = sandbox.path('long.ndjson');
+    expect(await rkv(['export', file])).toMatchObject(succeeded('exported 22 keys'));
+    await target.flushall();
+    expect(await rkv(['import', file])).toMatchObject(succeeded('imported 22 keys'));
     expect(await contents(target)).toEqual(expected);
   });
 
@@ -203,7 +236,7 @@ describe.skipIf(!REDIS_SERVER)('from Redis', () => {
     await redis
       .pipeline()
       .select(20)
-      .setrange('huge', 9_000_000, 'x')
+      .rpush('huge', Buffer.alloc(9_000_000))
       .sadd('k', 'v')
       .expire('k', 9999)
       .exec();

@@ -1,5 +1,7 @@
 /** Reads a cluster's keys as NDJSON. */
 import type { Client } from '../../client/client.js';
+import type { ScanOptions } from '../../client/types.js';
+import { RkvError } from '../../common/errors.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import { type Call, type KeyInfo, readKeys } from './key-reader.js';
 import type { KeyRecord, Totals } from './records.js';
@@ -20,15 +22,25 @@ async function* readDatabase(
   prefix: string,
 ): AsyncGenerator<KeyRecord> {
   const call = ((name, ...args) => client.call(name, args, { database })) as Call;
-  for await (const { items } of client.scan({ database, prefix, unordered: true })) {
-    const keys = items.map(
-      async (item): Promise<KeyInfo> => ({
-        ...item,
-        bytes: item.type === 'string' ? 0 : Number(await call('MEMORY', 'USAGE', item.key)),
-      }),
-    );
+  let cursor: Buffer | null = null;
+  do {
+    const range: ScanOptions = { database, prefix, unordered: true, ...(cursor && { cursor }) };
+    let hasValues = true;
+    const page = await client.scanPage(range).catch((error) => {
+      // The page has a string that must be read in parts.
+      if (!(error instanceof RkvError && error.code === 'REPLY_TOO_LARGE')) throw error;
+      hasValues = false;
+      return client.scanPage({ ...range, keysOnly: true });
+    });
+    const keys = page.items.map(async ({ value, ...item }): Promise<KeyInfo> => {
+      if (item.type !== 'string')
+        return { ...item, bytes: Number(await call('MEMORY', 'USAGE', item.key)) };
+      if (hasValues) return { ...item, value, bytes: 0 };
+      return { ...item, bytes: Number(await call('STRLEN', item.key)) };
+    });
     yield* readKeys({ database, call, hasFieldExpiry: true }, await Promise.all(keys));
-  }
+    cursor = page.cursor;
+  } while (cursor !== null);
 }
 
 /** The result is not a snapshot: each key, and each part of a large one, is read separately. */

@@ -1,6 +1,7 @@
 /** Reads keys of any size as records, with commands that both Redis and rkv understand. */
 import { RkvError } from '../../common/errors.js';
 import { bytesField, formatTimestamp } from '../../common/kv-json.js';
+import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import { toPairs } from '../../common/reply.js';
 import { formatId, MAX_ID, parseId } from '../../kv/types/stream-id.js';
 import {
@@ -31,7 +32,7 @@ export interface KeyInfo {
   readonly type: string;
   /** Unix milliseconds. */
   readonly expiresAt: number | null;
-  /** Estimated size of the value. */
+  /** The length of a string whose `value` is unknown, or the estimated size of a collection. */
   readonly bytes: number;
   /** The value of a string, if it is already known. */
   readonly value?: Buffer;
@@ -84,7 +85,7 @@ class KeyReader {
 
   async *records(): AsyncGenerator<KeyRecord, void> {
     const { database, call } = this.#source;
-    const { key, type, expiresAt } = this.#info;
+    const { key, type, expiresAt, bytes } = this.#info;
     const header = {
       database,
       ...bytesField('key', key),
@@ -92,6 +93,21 @@ class KeyReader {
       expiresAt: formatTimestamp(expiresAt),
     };
     try {
+      if (type === 'string' && bytes > MAX_VALUE_BYTES) {
+        for (let part = 0, start = 0; start < bytes; part++, start += CHUNK_BYTES) {
+          const end = Math.min(start + CHUNK_BYTES, bytes);
+          const piece = await call<Buffer>('GETRANGE', key, start, end - 1);
+          if (part === 0 && piece.length === 0) return;
+          if (piece.length < end - start)
+            throw new RkvError(
+              'CONFLICT',
+              'it was deleted or shortened while being read; try again',
+            );
+          // As text, each zero byte of a bitmap would take six characters.
+          yield { ...header, type, part, more: end < bytes, valueBase64: piece.toString('base64') };
+        }
+        return;
+      }
       if (type === 'string') {
         const value = this.#info.value ?? (await call<Buffer | null>('GET', key));
         if (value !== null) yield { ...header, type, ...bytesField('value', value) };

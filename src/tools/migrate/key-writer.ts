@@ -24,7 +24,7 @@ import type { KeyRecord } from './records.js';
 import { type Operation, operation, type WritePlan } from './write-plan.js';
 
 const STAGING_TTL_MS = 60 * 60 * 1000;
-/** The store repeats the key for each element, so a batch under a longer key might not fit. */
+/** Each command of a batch repeats the key, so a batch under a longer key might not fit. */
 const MAX_DIRECT_KEY_BYTES = 1024;
 const DELETE = operation('del');
 
@@ -65,7 +65,7 @@ export class KeyWriter {
   async write({ type, part, more }: KeyRecord, plan: WritePlan): Promise<void> {
     const { key, batches } = plan;
     const [batch = []] = batches;
-    if (type === 'string') {
+    if (type === 'string' && !part && !more) {
       for (const command of this.#commands(key, batch))
         unwrapReply(await this.#client.execute(command));
       return;

@@ -1,5 +1,5 @@
 /**
- * The records that export and import exchange. Each holds a key, or one part of a large collection.
+ * The records that export and import exchange. Each holds a key, or one part of a large value.
  *
  * @see docs/guide/migration.md
  */
@@ -60,10 +60,9 @@ const KEY_PROPERTIES = {
   key: Type.Optional(Type.String()),
   keyBase64: Type.Optional(Type.String()),
   expiresAt: Type.Optional(Time),
-};
-const COLLECTION_PROPERTIES = {
-  ...KEY_PROPERTIES,
+  /** Counts from 0. */
   part: Type.Optional(Count),
+  /** Whether the next record continues this key. */
   more: Type.Optional(Type.Boolean()),
 };
 
@@ -75,27 +74,27 @@ export const RECORD_SCHEMAS = {
     valueBase64: Type.Optional(Type.String()),
   }),
   list: strict({
-    ...COLLECTION_PROPERTIES,
+    ...KEY_PROPERTIES,
     type: Type.Literal('list'),
     value: Type.Array(JsonBytes),
   }),
   set: strict({
-    ...COLLECTION_PROPERTIES,
+    ...KEY_PROPERTIES,
     type: Type.Literal('set'),
     value: Type.Array(JsonBytes),
   }),
   hash: strict({
-    ...COLLECTION_PROPERTIES,
+    ...KEY_PROPERTIES,
     type: Type.Literal('hash'),
     value: Type.Array(HashField),
   }),
   zset: strict({
-    ...COLLECTION_PROPERTIES,
+    ...KEY_PROPERTIES,
     type: Type.Literal('zset'),
     value: Type.Array(ScoredMember),
   }),
   stream: strict({
-    ...COLLECTION_PROPERTIES,
+    ...KEY_PROPERTIES,
     type: Type.Literal('stream'),
     value: Type.Array(StreamItem),
   }),
@@ -104,12 +103,7 @@ export const RECORD_SCHEMAS = {
 export type JsonBytes = Static<typeof JsonBytes>;
 export type HashField = Static<typeof HashField>;
 export type StreamItem = Static<typeof StreamItem>;
-export type KeyRecord = Static<(typeof RECORD_SCHEMAS)[keyof typeof RECORD_SCHEMAS]> & {
-  /** Counts from 0. */
-  part?: number;
-  /** Whether the next record continues this key. */
-  more?: boolean;
-};
+export type KeyRecord = Static<(typeof RECORD_SCHEMAS)[keyof typeof RECORD_SCHEMAS]>;
 export type CollectionRecord = Exclude<KeyRecord, { type: 'string' }>;
 export type Element = CollectionRecord['value'][number];
 

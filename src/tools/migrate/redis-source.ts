@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { Redis, ReplyError } from 'ioredis';
 import { RkvError } from '../../common/errors.js';
 import { bytesField } from '../../common/kv-json.js';
-import { MAX_USER_DATABASE, MAX_VALUE_BYTES } from '../../common/limits.js';
+import { MAX_PATCHED_STRING_BYTES, MAX_USER_DATABASE } from '../../common/limits.js';
 import { SLOTS } from '../../common/shard/slot.js';
 import { type Call, type KeyInfo, readKeys } from './key-reader.js';
 import {
@@ -217,8 +217,8 @@ async function inspectKey(
 
 function unsupportedReason({ type, bytes }: KeyInfo): string | null {
   if (!Object.hasOwn(RECORD_SCHEMAS, type)) return `the type ${type} is not supported`;
-  return type === 'string' && bytes > MAX_VALUE_BYTES
-    ? `the value has ${bytes} bytes, the limit is ${MAX_VALUE_BYTES}`
+  return type === 'string' && bytes > MAX_PATCHED_STRING_BYTES
+    ? `the value has ${bytes} bytes, the limit is ${MAX_PATCHED_STRING_BYTES}`
     : null;
 }
 

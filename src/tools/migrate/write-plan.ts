@@ -141,6 +141,8 @@ export function planWrite(record: KeyRecord): WritePlan {
     decodeBytesField('value', record.value, record.valueBase64),
     MAX_VALUE_BYTES,
   );
+  if (record.part || record.more)
+    return { key, expiresAt, batches: [[operation('append', value)]] };
   const set = operation('set', value, ...(expiresAt === null ? [] : ['PXAT', expiresAt]));
   return { key, expiresAt, batches: [[set]] };
 }
