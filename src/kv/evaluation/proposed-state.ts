@@ -7,10 +7,9 @@ import type { Revision } from '../../common/ids.js';
 import { NameMap } from '../../common/map-key.js';
 import type { RecordedResult } from '../../common/reply.js';
 import type { RequestId } from '../../common/request.js';
-import { pageName } from '../../storage/store/encoding/pages.js';
 import type { KeyRecord, KeyRef, TreeRef } from '../../storage/store/types.js';
 import type { Page } from '../../storage/tree/page.js';
-import type { BucketReply, KeyWrite, WriteBatch } from '../entry/types.js';
+import type { BucketReply, TreeResult, WriteBatch } from '../entry/types.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/session.js';
 import { NONE } from '../txn/txn.js';
@@ -28,24 +27,15 @@ interface ProposedSession {
 
 const bucketId = ({ bucket, database }: KeyRef): number => (bucket << 8) | database;
 
-const pageId = ({ bucket, id }: TreeRef, page: number): string =>
-  pageName(String.fromCharCode(bucket) + id, page);
-
-/** Visits the pages that a write creates or changes. */
-function forEachPage({ bucket, tree }: KeyWrite, visit: (id: string, page: Page) => void): void {
-  if (tree?.result === undefined) return;
-  const { stats, change } = tree.result;
-  const ref = { bucket, id: stats.id };
-  for (const [id, page] of change.pages) if (page !== null) visit(pageId(ref, id), page);
-}
+const treeKey = (bucket: number, id: string): string => String.fromCharCode(bucket) + id;
 
 export class ProposedState {
   /** By owner. */
   readonly #replyBytes = new Map<string, number>();
   /** Indexed by database. */
   readonly #keys: (NameMap<ProposedKey> | undefined)[] = [];
-  /** By `pageId`. A deleted page needs no entry, since no proposed root leads to it. */
-  readonly #pages = new Map<string, Page>();
+  /** By `treeKey` and page ID. A deleted page needs no entry, since no proposed root leads to it. */
+  readonly #pages = new Map<string, Map<number, Page>>();
   readonly #deletionRevisions = new Map<number, Revision>();
   readonly #sessions = new Map<string, ProposedSession>();
   readonly #selectors = new Set<SelectorId>();
@@ -63,8 +53,9 @@ export class ProposedState {
     return this.#keys[database]?.get(key);
   }
 
-  page(tree: TreeRef, id: number): Page | undefined {
-    return this.#pages.size === 0 ? undefined : this.#pages.get(pageId(tree, id));
+  /** The proposed pages of a tree, by ID. */
+  pages({ bucket, id }: TreeRef): ReadonlyMap<number, Page> | undefined {
+    return this.#pages.get(treeKey(bucket, id));
   }
 
   lastDeletionRevision(ref: KeyRef): Revision | undefined {
@@ -108,7 +99,7 @@ export class ProposedState {
         value,
       });
       if (type === NONE) this.#deletionRevisions.set(bucketId(write), revision);
-      forEachPage(write, this.#addPage);
+      if (result !== undefined) this.#addPages(write.bucket, result);
     }
     if (requestId === null) return;
     let session = this.#sessions.get(requestId.session);
@@ -142,7 +133,7 @@ export class ProposedState {
         this.#keys[write.database]?.delete(write.key);
       if (write.type === NONE && this.lastDeletionRevision(write) === revision)
         this.#deletionRevisions.delete(bucketId(write));
-      forEachPage(write, this.#removePage);
+      if (write.tree?.result !== undefined) this.#removePages(write.bucket, write.tree.result);
     }
     if (requestId === null) return;
     const session = this.#sessions.get(requestId.session) as ProposedSession;
@@ -159,11 +150,19 @@ export class ProposedState {
     else this.#replyBytes.set(owner, bytes);
   }
 
-  readonly #addPage = (id: string, page: Page): void => {
-    this.#pages.set(id, page);
-  };
+  #addPages(bucket: number, { stats, change }: TreeResult): void {
+    if (change.pages.size === 0) return;
+    const key = treeKey(bucket, stats.id);
+    const pages = this.#pages.get(key) ?? new Map<number, Page>();
+    for (const [id, page] of change.pages) if (page !== null) pages.set(id, page);
+    if (pages.size > 0) this.#pages.set(key, pages);
+  }
 
-  readonly #removePage = (id: string, page: Page): void => {
-    if (this.#pages.get(id) === page) this.#pages.delete(id);
-  };
+  #removePages(bucket: number, { stats, change }: TreeResult): void {
+    if (change.pages.size === 0) return;
+    const key = treeKey(bucket, stats.id);
+    const pages = this.#pages.get(key);
+    for (const [id, page] of change.pages) if (pages?.get(id) === page) pages.delete(id);
+    if (pages?.size === 0) this.#pages.delete(key);
+  }
 }

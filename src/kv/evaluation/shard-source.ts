@@ -194,7 +194,7 @@ export class ShardSource implements TxnSource {
   }
 
   page(tree: TreeRef, page: PageVersion): Page {
-    return this.#proposed?.page(tree, page.id) ?? this.#state.readPage(tree, page);
+    return this.#proposed?.pages(tree)?.get(page.id) ?? this.#state.readPage(tree, page);
   }
 
   scanKeys(): never {

@@ -326,8 +326,13 @@ export class Tree {
     return isInside ? leaf : this.#openLeaf(index, name);
   }
 
-  /** Descends by name alone if `index` is null, and otherwise as described for `#seek`. */
-  #openLeaf(index: number | null, name: ByteKey | null): OpenLeaf {
+  /**
+   * Descends by name alone if `index` is null, and otherwise as described for `#seek`.
+   *
+   * @param maxUnread - The path ends at a subtree of up to this many elements that starts at `index`.
+   *   The result then has no cells.
+   */
+  #openLeaf(index: number | null, name: ByteKey | null, maxUnread = 0): OpenLeaf {
     this.#closeLeaf();
     const path: Step[] = [];
     let page = this.#root;
@@ -351,7 +356,7 @@ export class Tree {
       const child = childRef(cellAt(cells, start));
       if (start > 0) lowerBound = child.lowerBound;
       path.push({ cells, child, rank, start, end: cell.start, previousStart });
-      page = this.#load(child) as TreePage;
+      page = rank === index && count <= maxUnread ? EMPTY_LEAF : (this.#load(child) as TreePage);
     }
     this.#leaf = {
       path,
@@ -453,10 +458,9 @@ export class Tree {
 
   /** Unlinks the largest whole subtrees from `index` on. Returns their number of elements. */
   #unlinkAt(index: number, maxCount: number): number {
-    const { path, totals } = this.#openLeaf(index, null);
-    const level = path.findIndex(({ rank, child }) => rank === index && child.count <= maxCount);
-    const step = path[level];
-    if (step === undefined) return 0;
+    const { path, totals, count: first } = this.#openLeaf(index, null, maxCount);
+    const step = path.at(-1);
+    if (step === undefined || first > maxCount) return 0;
     const cell = new CellCursor(step.cells, step.start);
     let count = 0;
     while (cell.next() && count + childCount(cell) <= maxCount) {
@@ -467,7 +471,7 @@ export class Tree {
     }
     this.#leaf = null;
     const cells = replaceCells(step.cells, step.start, cell.start, '');
-    this.#ascend(path.slice(0, level), this.#page('inner', cells), totals, false, 'middle');
+    this.#ascend(path.slice(0, -1), this.#page('inner', cells), totals, false, 'middle');
     return count;
   }
 

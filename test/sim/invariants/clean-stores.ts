@@ -39,6 +39,7 @@ import {
   decodeTreeValue,
   type Element,
   type Page,
+  references,
   type TreePage,
   type TreeRoot,
 } from '../../../src/storage/tree/page.js';
@@ -211,7 +212,7 @@ class StoreAudit {
       }
       return elements;
     }
-    for (const { id, version, count, bytes, lowerBound } of page.children) {
+    for (const { id, version, count, bytes, lowerBound } of references(page)) {
       const child = this.#claim(tree, id);
       check(child.kind !== 'value' && child.version === version, `page ${id} is stale`);
       const below = this.#elements(tree, child);
