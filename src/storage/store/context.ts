@@ -18,7 +18,7 @@ import type { KeyRef, NodeStateHooks, ShardState } from './types.js';
 export interface Overlay {
   /** Sequence number of the flush that will write changes made now. */
   nextFlush: number;
-  /** Bytes waiting for the next flush. */
+  /** Bytes waiting for the next flush, besides `PageStore.dirtyBytes`. */
   activeBytes: number;
   /** Bytes being written by the running flush. */
   flushingBytes: number;

@@ -367,7 +367,7 @@ class StoreBackedState implements OpenedNodeState {
       batches: this.#writer.written,
       batchBytes: this.#writer.writtenBytes,
       tableBytes: this.#context.store.tableBytesWritten?.() ?? null,
-      activeBytes: this.#context.overlay.activeBytes,
+      activeBytes: this.#context.overlay.activeBytes + this.#context.pages.dirtyBytes,
       recordsInMemory: [...this.#replicas.shards.values()].reduce(
         (sum, { keys }) => sum + keys.size,
         0,

@@ -239,9 +239,9 @@ export class ShardStore implements ShardState, ShardAccess {
 
   writePages(tree: TreeRef, change: TreeChange): void {
     this.#assertAlive();
-    if (change.pages.size > 0)
-      this.markChanged(this.context.pages.write(this.#storedTree(tree), change));
+    if (change.pages.size > 0) this.context.pages.write(this.#storedTree(tree), change);
     if (change.unlinked.length > 0) this.unlinkPages(tree, change.unlinked);
+    this.markChanged(0);
   }
 
   clearDatabase(database: number | null, revision: Revision, buckets = this.#current.range): void {
@@ -326,14 +326,13 @@ export class ShardStore implements ShardState, ShardAccess {
   /** Schedules the deletion of subtrees that no root or page refers to any longer. */
   unlinkPages(tree: TreeRef, subtrees: readonly PageRef[]): void {
     const stored = this.#storedTree(tree);
-    const { garbage, bytes } = this.context.pages.discard(stored, subtrees);
+    const garbage = this.context.pages.discard(stored, subtrees);
     if (garbage[0] !== undefined) {
       const { storagePrefix, bucket } = stored;
       const name = pageName(tree.id, garbage[0].id);
       this.aux.put('gcMarkers', bucket, name, encodeMarker(garbage), true);
       this.gcMarkers.push({ storagePrefix, bucket, name });
     }
-    this.markChanged(bytes);
   }
 
   #storedTree({ bucket, id }: TreeRef): StoredTree {

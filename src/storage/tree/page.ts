@@ -91,7 +91,8 @@ export const valueRef = (cell: CellCursor): PageRef => ({
 
 // The fields of a child's cell, which is named by the child's lower bound.
 const NUMBER_BYTES = 6;
-const BYTES_AT = NUMBER_BYTES;
+const COUNT_BYTES = 5;
+const BYTES_AT = COUNT_BYTES;
 const VERSION_AT = BYTES_AT + NUMBER_BYTES;
 const ID_AT = VERSION_AT + NUMBER_BYTES;
 const CHECKSUM_AT = ID_AT + PAGE_ID_BYTES;
@@ -100,7 +101,7 @@ const CHECKSUM_BYTES = 4;
 const childCell = ({ lowerBound, count, bytes, version, id, checksum }: PageRef): string =>
   inlineCell(
     lowerBound,
-    encodeUint(count, NUMBER_BYTES) +
+    encodeUint(count, COUNT_BYTES) +
       encodeUint(bytes, NUMBER_BYTES) +
       encodeUint(version, NUMBER_BYTES) +
       encodeUint(id, PAGE_ID_BYTES) +
@@ -114,9 +115,13 @@ export function childCells(refs: readonly PageRef[]): string {
   return cells;
 }
 
-/** The element count in a cell of an inner page. */
-export const childCount = ({ cells, valueStart }: CellCursor): number =>
-  decodeUint(cells, valueStart, NUMBER_BYTES);
+/** The element count in a cell of an inner page. Unrolled, since a descent reads dozens of them. */
+export function childCount({ cells, valueStart: at }: CellCursor): number {
+  const high = (cells.charCodeAt(at) << 8) | cells.charCodeAt(at + 1);
+  const low =
+    (cells.charCodeAt(at + 2) << 16) | (cells.charCodeAt(at + 3) << 8) | cells.charCodeAt(at + 4);
+  return high === 0 ? low : high * 2 ** 24 + low;
+}
 
 /** The reference in a cell of an inner page. */
 export function childRef(cell: CellCursor): PageRef {

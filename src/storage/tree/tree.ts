@@ -112,9 +112,9 @@ function cursorBefore(leaf: OpenLeaf, index: number): CellCursor {
 /** The size in bytes above which each kind of page is split. */
 type PageLimits = Readonly<Record<TreePage['kind'], number>>;
 
-/** Inner pages hold from 4 to about 60 children with short names. */
+/** Inner pages hold from 4 to about 30 children with short names. */
 const MIN_INNER_BYTES = 160;
-const MAX_INNER_BYTES = 2048;
+const MAX_INNER_BYTES = 1024;
 /** However large its cells are, a page with this many is not split. */
 const UNSPLITTABLE_CELLS = { leaf: 1, inner: 3 };
 /** A root leaf may be larger than other leaves, so that more collections are a single record. */

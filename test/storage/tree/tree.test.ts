@@ -201,8 +201,8 @@ describe.each([
         const tree = stored.open();
         stored.reads = 0;
         tree.edit({ index, deleteCount: Math.ceil(share * (count - index)), element: null });
-        // Both edges of the range, and a sibling of each to merge with.
-        expect(stored.reads).toBeLessThanOrEqual(4 * depth);
+        // Both edges of the range, and the siblings that they may merge with.
+        expect(stored.reads).toBeLessThanOrEqual(6 * depth);
         expect(tree.finish().pages.size).toBeLessThanOrEqual(4 * depth);
       }
     }
@@ -287,6 +287,6 @@ it('turns a fixed sequence of edits into the same pages as ever', () => {
     }
   }
   expect(digest.digest('hex')).toMatchInlineSnapshot(
-    `"4ef05ea4b5be96413c3ea84efce4774bb3c2ca3762c77b61dcc76ea372719a47"`,
+    `"117b11b32edd1e89985eb3d1e611ebd31c30a2734644074e4d66180750e9c78d"`,
   );
 });

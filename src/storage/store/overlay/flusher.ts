@@ -24,7 +24,7 @@ import { encodeDescriptor } from '../encoding/descriptor.js';
 import { dataKey, expiryKey, NODE_RECORDS } from '../encoding/keys.js';
 import { dataKeyLength, earliestExpiry, encodeRecord } from '../encoding/records.js';
 import { deleteReplica, putNodeRecord } from '../node-records.js';
-import { type DirtyPage, type PageStore, writePage } from '../pages/page-store.js';
+import { writePage } from '../pages/page-store.js';
 import type { ReplicaRegistry } from '../replica-registry.js';
 import type { ShardStore } from '../shard-store.js';
 import type { AuxRecord, CachedKey, GcMarker } from './cached-records.js';
@@ -38,6 +38,12 @@ interface FlusherOptions {
 type FlusherContext = Pick<StoreContext, 'clock' | 'hooks' | 'overlay' | 'pages'>;
 
 const MIB = 1024 * 1024;
+
+/**
+ * How much a dirty page counts toward `flushBytes`. Random edits share pages, especially inner ones,
+ * so fewer and larger flushes write much less. The page cache gives up memory for them.
+ */
+const PAGE_FLUSH_WEIGHT = 1 / 3;
 
 const EMPTY_PAYLOAD = Buffer.alloc(0);
 
@@ -76,8 +82,8 @@ export class Flusher {
 
   /** Back-pressure: while true, apply must wait for `onDrained`. */
   get saturated(): boolean {
-    const full =
-      this.#running !== null && this.#overlay.activeBytes >= this.#options.writeStallBytes;
+    const pending = this.#overlay.activeBytes + this.#context.pages.dirtyBytes;
+    const full = this.#running !== null && pending >= this.#options.writeStallBytes;
     if (full) this.#wasSaturated = true;
     return full;
   }
@@ -85,8 +91,9 @@ export class Flusher {
   /** Schedules a flush. Called on every change, so it must be cheap. */
   onDirty(): void {
     if (this.#scheduled || this.#closed) return;
-    const { clock } = this.#context;
-    if (this.#overlay.activeBytes >= this.#options.flushBytes) {
+    const { clock, pages } = this.#context;
+    const pending = this.#overlay.activeBytes + PAGE_FLUSH_WEIGHT * pages.dirtyBytes;
+    if (pending >= this.#options.flushBytes) {
       this.#scheduled = true;
       // Defer, because a log entry is being applied.
       clock.defer(() => this.#flushInBackground());
@@ -138,13 +145,12 @@ export class Flusher {
 
   async #run(): Promise<void> {
     let sealedShards: SealedShard[] = [];
-    let sealedPages: DirtyPage[] = [];
     let flush = 0;
     const { clock, pages } = this.#context;
     await this.#writer.write(async (batch) => {
       flush = this.#overlay.nextFlush;
       sealedShards = this.#seal();
-      sealedPages = pages.seal(
+      const sealedPages = pages.seal(
         ({ storagePrefix, bucket }) =>
           this.#replicas.findOwner(storagePrefix, bucket) !== undefined,
       );
@@ -154,8 +160,7 @@ export class Flusher {
     for (const shard of this.#replicas.shards.values()) shard.readValidator.onWritten(flush);
     this.#onFlushed(sealedShards);
     await this.#release(sealedShards, flush);
-    await forEachYielding(clock, SLICE_MS.storeWrites, sealedPages, pages, releasePage);
-    pages.endFlush();
+    pages.release();
     this.#overlay.flushingBytes = 0;
     this.#finishRun();
   }
@@ -166,7 +171,7 @@ export class Flusher {
     for (const shard of this.#replicas.shards.values())
       if (shard.needsFlush) sealedShards.push(sealShard(shard));
     this.#overlay.nextFlush++;
-    this.#overlay.flushingBytes = this.#overlay.activeBytes;
+    this.#overlay.flushingBytes = this.#overlay.activeBytes + this.#context.pages.dirtyBytes;
     this.#overlay.activeBytes = 0;
     this.#timer?.cancel();
     this.#timer = null;
@@ -238,7 +243,6 @@ const releaseKey = (job: ReleaseJob, item: CachedKey): void =>
   findOwner(job, item.bucket).keys.release(item, job.flush);
 const releaseAux = (job: ReleaseJob, item: AuxRecord): void =>
   findOwner(job, item.bucket).aux.release(item, job.flush);
-const releasePage = (pages: PageStore, item: DirtyPage): void => pages.release(item);
 
 /** Writes a key's state as of the start of the flush, and updates the expiry index. */
 function writeKey({ prefixes, flush, batch }: WriteJob, item: CachedKey): void {

@@ -1,11 +1,11 @@
 /**
- * The tree pages of all replicas on a node: unflushed pages and a cache, layered over the store.
+ * The tree pages of all replicas on a node that are in memory: unflushed pages, and a cache of others
+ * with CLOCK eviction. The cache shrinks as unflushed pages grow.
  *
- * Pages are indexed by their store key, which a split or merge does not change. Every read names the
+ * Trees are indexed by their store key, which a split or merge does not change. Every read names the
  * version that it expects, so a page that the store has lost or rolled back is noticed at once.
  */
-import { LRUCache } from 'lru-cache';
-import { type ByteKey, fromByteKey } from '../../../common/bytes.js';
+import { type ByteKey, fromByteKey, putLatin1 } from '../../../common/bytes.js';
 import type { StoragePrefix } from '../../../common/ids.js';
 import type { StoreBatch } from '../../engine/ordered-store.js';
 import {
@@ -20,7 +20,7 @@ import {
 } from '../../tree/page.js';
 import type { TreeChange } from '../../tree/tree.js';
 import { pageKeyPrefix, pageName } from '../encoding/pages.js';
-import { decodeRecord, encodeRecord } from '../encoding/records.js';
+import { decodeRecord, fillRecord, recordLength } from '../encoding/records.js';
 import type { TreeRef } from '../types.js';
 
 /** A tree on this node. */
@@ -28,20 +28,42 @@ export interface StoredTree extends TreeRef {
   readonly storagePrefix: StoragePrefix;
 }
 
-export interface DirtyPage {
-  readonly tree: StoredTree;
-  /** The store key. */
-  readonly key: ByteKey;
-  /** Null if the page was deleted. */
+/** A page as a flush writes it. */
+export interface SealedPage {
+  readonly slot: Slot;
+  /** Null deletes the page. */
   readonly page: Page | null;
-  /** The page was created after the last flush began, so deleting it needs no write. */
-  readonly isNew: boolean;
+}
+
+interface OpenTree extends StoredTree {
+  readonly keyPrefix: ByteKey;
+  /** By page ID. */
+  readonly slots: Map<number, Slot>;
+}
+
+/** A page in memory. */
+interface Slot {
+  readonly tree: OpenTree;
+  readonly id: number;
+  /** Null if the page was deleted. */
+  page: Page | null;
+  bytes: number;
+  /** `flushing` if the running flush writes its latest state, and `dirty` if the next one does. */
+  state: 'clean' | 'flushing' | 'dirty' | 'gone';
+  /** Created after the last flush began, so that deleting it needs no write. */
+  isNew: boolean;
+  isInClock: boolean;
+  wasUsed: boolean;
 }
 
 const DELETED_PAGE_BYTES = 100;
+/** The cache keeps this share of its budget however many pages are unflushed. */
+const MIN_CLEAN_SHARE = 1 / 2;
+/** Eviction frees this share of the cache, so that it runs rarely. */
+const EVICTED_SHARE = 1 / 8;
 
-const dirtyBytes = (dirty: DirtyPage | undefined): number =>
-  dirty === undefined ? 0 : dirty.page === null ? DELETED_PAGE_BYTES : pageMemory(dirty.page);
+/** Out-of-line values are not cached, as strings are not. */
+const isCacheable = (page: Page | null): boolean => page !== null && page.kind !== 'value';
 
 export const pageKey = (tree: StoredTree, pageId: number): ByteKey =>
   pageName(pageKeyPrefix(tree.storagePrefix, tree), pageId);
@@ -61,63 +83,73 @@ export const describeDamage = ({ bucket }: TreeRef, { id }: PageVersion): string
 
 export class PageStore {
   readonly #getSync: (key: Uint8Array) => Uint8Array | undefined;
-  /** Clean leaves and inner pages. Out-of-line values are not cached, as strings are not. */
-  readonly #cache: LRUCache<ByteKey, Page>;
-  #dirty = new Map<ByteKey, DirtyPage>();
-  /** The pages of the running flush. */
-  #flushing = new Map<ByteKey, DirtyPage>();
+  readonly #maxBytes: number;
+  /** By key prefix. Has no tree without slots. */
+  readonly #trees = new Map<ByteKey, OpenTree>();
+  /** A command reads many pages of one tree. */
+  #lastTree: OpenTree | null = null;
+  /** Eviction order. Includes all clean slots, and some that have changed since. */
+  #clock: Slot[] = [];
+  /** The slots that have become dirty since the last flush began, and those that it writes. */
+  #dirty: Slot[] = [];
+  #flushing: readonly Slot[] = [];
+  #cleanBytes = 0;
+  #unflushedBytes = 0;
+  /** Size of the pages that the next flush will write. */
+  dirtyBytes = 0;
 
   constructor(getSync: (key: Uint8Array) => Uint8Array | undefined, cacheBytes: number) {
     this.#getSync = getSync;
-    this.#cache = new LRUCache({ maxSize: Math.max(1, cacheBytes), sizeCalculation: pageMemory });
+    this.#maxBytes = cacheBytes;
   }
 
-  /** Memory used by the cache. */
+  /** Memory used by clean pages. */
   get cachedBytes(): number {
-    return this.#cache.calculatedSize;
+    return this.#cleanBytes;
   }
 
   /** Returns a page, or null unless this version of it is here and intact. Blocks on a cache miss. */
-  find(tree: StoredTree, { id, version }: PageVersion): Page | null {
-    const key = pageKey(tree, id);
-    const dirty = this.#dirty.get(key) ?? this.#flushing.get(key);
-    const page = dirty === undefined ? (this.#cache.get(key) ?? this.#read(key)) : dirty.page;
+  find(stored: StoredTree, { id, version }: PageVersion): Page | null {
+    const tree = this.#open(stored);
+    const slot = tree.slots.get(id);
+    if (slot !== undefined) slot.wasUsed = true;
+    const page = slot === undefined ? this.#read(tree, id) : slot.page;
     return page?.version === version ? page : null;
   }
 
-  /** Applies a change's pages, but not its `unlinked`. Returns the growth of the overlay in bytes. */
-  write(tree: StoredTree, { pages, firstNewPageId }: TreeChange): number {
-    const prefix = pageKeyPrefix(tree.storagePrefix, tree);
-    let bytes = 0;
-    for (const [id, page] of pages)
-      bytes += this.#put(tree, pageName(prefix, id), page, id >= firstNewPageId);
-    return bytes;
+  /** Applies a change's pages, but not its `unlinked`. */
+  write(stored: StoredTree, { pages, firstNewPageId }: TreeChange): void {
+    for (const [id, page] of pages) {
+      const tree = this.#open(stored);
+      this.#change(tree.slots.get(id) ?? this.#add(tree, id, id >= firstNewPageId), page);
+    }
+    this.#evict();
   }
 
   /**
    * Deletes the unflushed top pages of unlinked subtrees, so that a capped stream or a short-lived
    * collection need not reach the store.
    *
-   * @returns The subtrees that are left for garbage collection, and the growth of the overlay.
+   * @returns The subtrees that are left for garbage collection.
    */
-  discard(tree: StoredTree, unlinked: readonly PageRef[]): { garbage: PageRef[]; bytes: number } {
+  discard(stored: StoredTree, unlinked: readonly PageRef[]): PageRef[] {
+    const { slots } = this.#open(stored);
     const garbage: PageRef[] = [];
-    let bytes = 0;
     const stack = [...unlinked];
     for (let ref = stack.pop(); ref !== undefined; ref = stack.pop()) {
-      const key = pageKey(tree, ref.id);
-      const page = this.#dirty.get(key)?.page;
-      if (page) {
-        stack.push(...references(page));
-        bytes += this.#put(tree, key, null, false);
+      const slot = slots.get(ref.id);
+      if (slot?.state === 'dirty' && slot.page !== null) {
+        stack.push(...references(slot.page));
+        this.#change(slot, null);
       } else garbage.push(ref);
     }
-    return { garbage, bytes };
+    return garbage;
   }
 
   /** Captures the pages that a store snapshot taken now may lack, by store key. */
-  unflushed(): ReadonlyMap<ByteKey, DirtyPage> {
-    return new Map([...this.#flushing, ...this.#dirty]);
+  unflushed(): ReadonlyMap<ByteKey, Page | null> {
+    const slots = [...this.#flushing, ...this.#dirty];
+    return new Map(slots.map(({ tree, id, page }) => [pageName(tree.keyPrefix, id), page]));
   }
 
   /**
@@ -126,45 +158,142 @@ export class PageStore {
    * @param isLive - False for a tree whose replica was dropped or replaced. The flush skips that
    *   replica's keys, and a crash must not find their pages ahead of them.
    */
-  seal(isLive: (tree: StoredTree) => boolean): DirtyPage[] {
+  seal(isLive: (tree: StoredTree) => boolean): SealedPage[] {
+    const sealed: SealedPage[] = [];
+    for (const slot of this.#dirty) {
+      if (slot.state === 'gone') continue;
+      slot.state = 'flushing';
+      slot.isNew = false;
+      if (isLive(slot.tree)) sealed.push({ slot, page: slot.page });
+      else this.#remove(slot);
+    }
+    this.dirtyBytes = 0;
     this.#flushing = this.#dirty;
-    this.#dirty = new Map();
-    return [...this.#flushing.values()].filter(({ tree }) => isLive(tree));
+    this.#dirty = [];
+    return sealed;
   }
 
-  /** Moves a page to the cache once its flush is durable. */
-  release({ key, page }: DirtyPage): void {
-    if (page !== null && page.kind !== 'value' && !this.#dirty.has(key)) this.#cache.set(key, page);
+  /** Marks the sealed pages clean once their flush is durable, unless they have changed again. */
+  release(): void {
+    for (const slot of this.#flushing) {
+      if (slot.state !== 'flushing') continue;
+      if (isCacheable(slot.page)) this.#cache(slot);
+      else this.#remove(slot);
+    }
+    this.#flushing = [];
+    // Deleted pages would otherwise stay in the clock for as long as the cache has room.
+    if (this.#clock.length * DELETED_PAGE_BYTES > this.#maxBytes)
+      this.#clock = this.#clock.filter(({ state }) => state !== 'gone');
+    this.#evict();
   }
 
-  /** Call after releasing all sealed pages. */
-  endFlush(): void {
-    this.#flushing = new Map();
+  #open({ storagePrefix, bucket, id }: StoredTree): OpenTree {
+    const last = this.#lastTree;
+    if (last?.id === id && last.bucket === bucket && last.storagePrefix === storagePrefix)
+      return last;
+    const keyPrefix = pageKeyPrefix(storagePrefix, { bucket, id });
+    const tree = this.#trees.get(keyPrefix);
+    this.#lastTree = tree ?? { storagePrefix, bucket, id, keyPrefix, slots: new Map() };
+    return this.#lastTree;
   }
 
-  #read(key: ByteKey): Page | null {
-    const storeKey = fromByteKey(key);
-    const page = decodeStoredPage(storeKey, this.#getSync(storeKey));
-    if (page !== null && page.kind !== 'value') this.#cache.set(key, page);
+  #read(tree: OpenTree, id: number): Page | null {
+    const key = fromByteKey(pageName(tree.keyPrefix, id));
+    const page = decodeStoredPage(key, this.#getSync(key));
+    if (isCacheable(page)) {
+      const slot = this.#add(tree, id, false);
+      this.#setPage(slot, page);
+      this.#cache(slot);
+      this.#evict();
+    }
     return page;
   }
 
-  #put(tree: StoredTree, key: ByteKey, page: Page | null, isCreated: boolean): number {
-    const previous = this.#dirty.get(key);
-    if (previous === undefined && !isCreated) this.#cache.delete(key);
-    const isNew = previous?.isNew ?? isCreated;
-    if (page === null && isNew) {
-      this.#dirty.delete(key);
-      return -dirtyBytes(previous);
+  /** Adds an empty slot, which counts as unflushed. */
+  #add(tree: OpenTree, id: number, isNew: boolean): Slot {
+    const slot: Slot = {
+      tree,
+      id,
+      page: null,
+      bytes: 0,
+      state: 'flushing',
+      isNew,
+      isInClock: false,
+      wasUsed: false,
+    };
+    if (tree.slots.size === 0) this.#trees.set(tree.keyPrefix, tree);
+    tree.slots.set(id, slot);
+    return slot;
+  }
+
+  /** The slot must not be clean. */
+  #setPage(slot: Slot, page: Page | null): void {
+    const bytes = page === null ? DELETED_PAGE_BYTES : pageMemory(page);
+    this.#unflushedBytes += bytes - slot.bytes;
+    slot.bytes = bytes;
+    slot.page = page;
+  }
+
+  #change(slot: Slot, page: Page | null): void {
+    const pending = slot.state === 'dirty' ? slot.bytes : 0;
+    if (page === null && slot.isNew) {
+      this.#remove(slot);
+      this.dirtyBytes -= pending;
+      return;
     }
-    const dirty = { tree, key, page, isNew };
-    this.#dirty.set(key, dirty);
-    return dirtyBytes(dirty) - dirtyBytes(previous);
+    if (slot.state === 'clean') {
+      this.#cleanBytes -= slot.bytes;
+      this.#unflushedBytes += slot.bytes;
+    }
+    if (slot.state !== 'dirty') this.#dirty.push(slot);
+    slot.state = 'dirty';
+    this.#setPage(slot, page);
+    this.dirtyBytes += slot.bytes - pending;
+  }
+
+  #cache(slot: Slot): void {
+    slot.state = 'clean';
+    this.#unflushedBytes -= slot.bytes;
+    this.#cleanBytes += slot.bytes;
+    if (!slot.isInClock) this.#clock.push(slot);
+    slot.isInClock = true;
+  }
+
+  #remove(slot: Slot): void {
+    const { slots, keyPrefix } = slot.tree;
+    if (slot.state === 'clean') this.#cleanBytes -= slot.bytes;
+    else this.#unflushedBytes -= slot.bytes;
+    slot.state = 'gone';
+    slot.page = null;
+    slots.delete(slot.id);
+    if (slots.size === 0) this.#trees.delete(keyPrefix);
+  }
+
+  #evict(): void {
+    const limit = Math.max(this.#maxBytes - this.#unflushedBytes, MIN_CLEAN_SHARE * this.#maxBytes);
+    if (this.#cleanBytes <= limit) return;
+    const clock = this.#clock;
+    let hand = 0;
+    for (; this.#cleanBytes > (1 - EVICTED_SHARE) * limit; hand++) {
+      const slot = clock[hand] as Slot;
+      if (slot.state !== 'clean') slot.isInClock = false;
+      else if (slot.wasUsed) clock.push(slot);
+      else this.#remove(slot);
+      slot.wasUsed = false;
+    }
+    this.#clock = clock.slice(hand);
   }
 }
 
-export function writePage(batch: StoreBatch, { key, page }: DirtyPage): void {
-  const storeKey = fromByteKey(key);
-  if (page === null) batch.del(storeKey);
-  else batch.put(storeKey, encodeRecord(storeKey, encodePage(page)));
+export function writePage(batch: StoreBatch, { slot: { tree, id }, page }: SealedPage): void {
+  const key = pageName(tree.keyPrefix, id);
+  if (page === null) {
+    batch.del(fromByteKey(key));
+    return;
+  }
+  const payload = encodePage(page);
+  const record = Buffer.allocUnsafe(key.length + recordLength(payload.length));
+  putLatin1(record, 0, key);
+  fillRecord(record, key.length, payload);
+  batch.put(record.subarray(0, key.length), record.subarray(key.length));
 }

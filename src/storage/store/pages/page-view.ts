@@ -11,18 +11,12 @@ import {
   type ValuePage,
   valueRef,
 } from '../../tree/page.js';
-import {
-  type DirtyPage,
-  decodeStoredPage,
-  describeDamage,
-  pageKey,
-  type StoredTree,
-} from './page-store.js';
+import { decodeStoredPage, describeDamage, pageKey, type StoredTree } from './page-store.js';
 
 export interface PageView {
   readonly snapshot: StoreSnapshot;
   /** From `PageStore.unflushed`, at the instant of the snapshot. */
-  readonly unflushed?: ReadonlyMap<ByteKey, DirtyPage> | undefined;
+  readonly unflushed?: ReadonlyMap<ByteKey, Page | null> | undefined;
   /** Reports corruption and throws. */
   readonly fail: (reason: string) => never;
 }
@@ -37,7 +31,7 @@ async function readPages(
   const stored = await view.snapshot.getMany(storeKeys);
   return refs.map((ref, i) => {
     const page =
-      view.unflushed?.get(keys[i] as ByteKey)?.page ??
+      view.unflushed?.get(keys[i] as ByteKey) ??
       decodeStoredPage(storeKeys[i] as Buffer, stored[i]);
     return page?.version === ref.version ? page : view.fail(describeDamage(tree, ref));
   });
