@@ -282,7 +282,7 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the sources',
     summary: 'Combines strings bitwise and stores the result.',
-    differs: 'The nonzero parts of the sources are limited to about 24 MiB in total.',
+    differs: 'Nonzero data is limited to about 20 MiB in the sources, and 16 MiB in the result.',
     handler(txn, args) {
       const operation = parseOperation(args);
       const sources = args.slice(2).map((name) => openString(txn, name));

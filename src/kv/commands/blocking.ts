@@ -115,7 +115,7 @@ function blockingSpecFields(
     group,
     flags: blockingFlags,
     acl: [...acl, '@blocking'],
-    complexity: 'O(1) per key and element',
+    complexity: 'O(log N) per key and element',
   };
 }
 

@@ -101,7 +101,7 @@ const expireCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
   keys: UPDATE,
   since: '7.4.0',
-  complexity: 'O(N) with N fields given',
+  complexity: 'O(log N) per field',
   summary: `Sets each field's ${UNIT_DESCRIPTIONS[unit]}.`,
   handler(txn, args) {
     const expiresAt = fieldExpiry(txn, int64Arg(args, 1), unit, name);
@@ -125,7 +125,7 @@ const ttlCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   ...flagsAndAcl('hash', 'read', 'fast'),
   keys: READ,
   since: '7.4.0',
-  complexity: 'O(N) with N fields given',
+  complexity: 'O(log N) per field',
   summary: `Returns each field's ${UNIT_DESCRIPTIONS[unit]}.`,
   handler: (txn, args) =>
     mapFields(openHash(txn, args), parseFields(args, 1), ({ expiresAt }) =>
@@ -148,7 +148,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write', 'fast'),
     keys: UPDATE,
     since: '7.4.0',
-    complexity: 'O(N) with N fields given',
+    complexity: 'O(log N) per field',
     summary: 'Removes the expiry of fields.',
     handler(txn, args) {
       const hash = openHash(txn, args);
@@ -167,7 +167,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write', 'fast'),
     keys: { ...ONE_KEY, flags: ['RW', 'ACCESS', 'DELETE'] },
     since: '8.0.0',
-    complexity: 'O(N) with N fields given',
+    complexity: 'O(log N) per field',
     summary: 'Deletes fields and returns their values.',
     handler(txn, args) {
       const hash = openHash(txn, args);
@@ -180,7 +180,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write', 'fast'),
     keys: READ_AND_UPDATE,
     since: '8.0.0',
-    complexity: 'O(N) with N fields given',
+    complexity: 'O(log N) per field',
     summary: 'Returns the values of fields and sets or removes their expiry.',
     handler(txn, args) {
       const { expiry, fields } = parseOptions(txn, args, 'hgetex');
@@ -205,7 +205,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     ...flagsAndAcl('hash', 'write-denyoom', 'fast'),
     keys: UPDATE,
     since: '8.0.0',
-    complexity: 'O(N) with N fields given',
+    complexity: 'O(log N) per field',
     summary: 'Sets fields and their expiry.',
     handler(txn, args) {
       const { condition, expiry, fields } = parseOptions(txn, args, 'hsetex');

@@ -43,7 +43,7 @@ const DEFAULT_CLAIM_COUNT = 100;
 const MAX_CLAIM_COUNT = 2n ** 59n - 1n;
 /** XAUTOCLAIM examines this many pending entries for each one requested. */
 const CLAIM_SCAN_FACTOR = 10;
-const PENDING_LIMIT = 'Fails with more than about 25,000 pending entries; acknowledge them first.';
+const PENDING_LIMIT = 'Fails with more than about 40,000 pending entries; acknowledge them first.';
 
 const textArg = (args: Args, index: number): ByteKey => toByteKey(arg(args, index));
 
@@ -345,7 +345,7 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     arity: -5,
     flags: ['write', 'denyoom'],
     keys: subcommandKey('RW', 'INSERT'),
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Creates a consumer group.',
     usage: 'key group id | $ [MKSTREAM] [ENTRIESREAD count]',
     handler: createGroup,
@@ -355,7 +355,7 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     name: 'xgroup|setid',
     arity: -5,
     keys: subcommandKey('RW', 'UPDATE'),
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Sets the ID after which a group continues reading.',
     usage: 'key group id | $ [ENTRIESREAD count]',
     handler: setGroupId,
@@ -365,10 +365,9 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     name: 'xgroup|destroy',
     arity: 4,
     keys: subcommandKey('RW', 'DELETE'),
-    complexity: 'O(N) with N consumers and pending entries',
+    complexity: 'O(log N)',
     summary: 'Deletes a consumer group.',
     usage: 'key group',
-    differs: PENDING_LIMIT,
     handler: destroyGroup,
   },
   {
@@ -378,7 +377,7 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     flags: ['write', 'denyoom'],
     keys: subcommandKey('RW', 'INSERT'),
     since: '6.2.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Adds a consumer to a group.',
     usage: 'key group consumer',
     handler: createConsumer,
@@ -399,7 +398,7 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     name: 'xack',
     arity: -4,
     keys: UPDATE,
-    complexity: 'O(1) for each ID',
+    complexity: 'O(log N) for each ID',
     summary: 'Acknowledges entries, so that they are no longer pending.',
     usage: 'key group id [id ...]',
     handler: xack,
@@ -419,7 +418,7 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     name: 'xclaim',
     arity: -6,
     keys: UPDATE,
-    complexity: 'O(1) for each ID',
+    complexity: 'O(log N) for each ID',
     summary: 'Assigns pending entries to another consumer.',
     usage:
       'key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]',
@@ -444,7 +443,7 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     keys: UPDATE,
     group: 'rkv',
     since: '1.0.0',
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Sets a pending entry of a consumer group. Used by `rkv import`.',
     usage: 'key group consumer id delivered-unix-ms delivery-count',
     handler: setPending,

@@ -303,7 +303,7 @@ export const STREAM_COMMANDS: readonly CommandSpec[] = [
     arity: -3,
     flags: ['write', 'denyoom', 'fast'],
     keys: UPDATE,
-    complexity: 'O(1)',
+    complexity: 'O(log N)',
     summary: 'Sets the last ID and the counters of a stream.',
     usage: 'key last-id [ENTRIESADDED count] [MAXDELETEDID id]',
     handler: xsetid,

@@ -1,6 +1,6 @@
 /**
  * Sets. Each member is a record with an empty value, named by `memberName`. Sorted sets have the
- * same member records, so they share union, intersection and difference.
+ * same member elements, so they share union, intersection and difference.
  */
 import { type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
@@ -36,7 +36,7 @@ export function removeFromSet(key: Key, name: ByteKey): boolean {
 export const memberCount = (key: Key): number =>
   key.type === SET ? key.elementCount : key.elementCount / 2;
 
-/** Reads all member records of a set or sorted set. */
+/** Reads all member elements of a set or sorted set. */
 export const memberRecords = (key: Key): Element[] => [...key.select(0, memberCount(key))];
 
 /** Whether Redis would store this set or sorted set as a listpack. */

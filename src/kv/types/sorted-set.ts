@@ -1,7 +1,7 @@
 /**
- * Sorted sets. Each member has two records: one named by `memberName` that holds the score, and an
- * empty index record named by the score and the member. The index follows the members,
- * so a member's rank is that of its index record, minus the number of members.
+ * Sorted sets. Each member has two elements: one named by `memberName` that holds the score, and an
+ * empty index element named by the score and the member. The index follows the members,
+ * so a member's rank is that of its index element, minus the number of members.
  */
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { BAD_FORMAT } from '../txn/errors.js';
@@ -18,7 +18,7 @@ export interface ScoredMember {
   readonly score: number;
 }
 
-/** The index records with `from <= name < to`. */
+/** The index elements with `from <= name < to`. */
 export interface IndexRange {
   readonly from: ByteKey;
   readonly to: ByteKey;
@@ -38,7 +38,7 @@ function encodeScore(score: number): Buffer {
   return bytes;
 }
 
-/** Decodes the value of a member record. */
+/** Decodes the value of a member element. */
 export const decodeScore = (value: Uint8Array): number => asBuffer(value).readDoubleLE();
 
 const scratch = Buffer.alloc(SCORE_BYTES);
