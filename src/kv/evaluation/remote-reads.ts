@@ -49,12 +49,15 @@ export class RemoteReads {
     if (snapshot.tree === null || request?.revision !== snapshot.revision)
       return { snapshot, pages };
     const { wanted } = request;
+    const tree = { bucket, id: snapshot.tree.id };
     const queue: PageVersion[] = [
       ...(wanted === 'all' ? references(decodeTreeValue(source.value(ref)).root.page) : wanted),
     ];
     for (const version of queue) {
       if (this.#freeBytes <= 0) break;
-      const page = source.page({ bucket, id: snapshot.tree.id }, version);
+      // A wrong reference from another node must not quarantine this replica.
+      const page = wanted === 'all' ? source.page(tree, version) : source.findPage(tree, version);
+      if (page === null) continue;
       if (wanted === 'all') queue.push(...references(page));
       const encoded = encodePage(page);
       this.#freeBytes -= ITEM_OVERHEAD_BYTES + encoded.length;

@@ -197,6 +197,11 @@ export class ShardSource implements TxnSource {
     return this.#proposed?.pages(tree)?.get(page.id) ?? this.#state.readPage(tree, page);
   }
 
+  /** For a read on behalf of another node. See `ShardState.findPage`. */
+  findPage(tree: TreeRef, page: PageVersion): Page | null {
+    return this.#state.findPage(tree, page);
+  }
+
   scanKeys(): never {
     return this.#interrupt({ kind: 'needs-coordinator' });
   }

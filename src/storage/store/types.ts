@@ -162,7 +162,7 @@ export interface ShardState {
    * @throws {RkvError} `CORRUPT` if the page is damaged or missing, or has another version.
    */
   readPage(tree: TreeRef, page: PageVersion): Page;
-  /** Like `readPage`, for a state that this replica may be behind or ahead of. Null if it is. */
+  /** Like `readPage`, but returns null if the page is missing or has another version. */
   findPage(tree: TreeRef, page: PageVersion): Page | null;
   /** Applies a change to a tree's pages. Its root must be put in the same log entry. */
   writePages(tree: TreeRef, change: TreeChange): void;

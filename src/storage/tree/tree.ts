@@ -559,6 +559,8 @@ export class Tree {
     if (!cell.next()) return null;
     const right = childRef(cell);
     const [leftPage, rightPage] = [this.#load(left) as TreePage, this.#load(right) as TreePage];
+    // A coordinator reads a page that it has not fetched as an empty leaf, at any level.
+    if (leftPage.kind !== rightPage.kind) return null;
     if (leftPage.cells.length + rightPage.cells.length > this.#limits[leftPage.kind]) return null;
     let joined = joinPages(leftPage, right.lowerBound, rightPage, this.#version);
     this.#free(right.id);

@@ -12,7 +12,7 @@ import { type Command, LINEARIZABLE } from '../../../src/common/request.js';
 import { toKeyId } from '../../../src/kv/locks/lock-table.js';
 import { encodeMutations } from '../../../src/kv/locks/mutation-codec.js';
 import type { OperationOf, ReadItemResult } from '../../../src/kv/operation.js';
-import { toRequest } from '../../../src/kv/request.js';
+import { toKeyRef, toRequest } from '../../../src/kv/request.js';
 import type { Mutation } from '../../../src/kv/txn/source.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';
 import { DEFAULT_PAGE_BYTES } from '../../../src/storage/tree/page.js';
@@ -184,4 +184,19 @@ it('uses only the current pages of a replica that is behind, and commits its edi
   expect(await leader.read('lrange', 'copy', 0, 1)).toBe('[499, new]');
   expect(await leader.read('getrange', 'string', 50_000, -1)).toBe('499');
   expect(await leader.scrub()).toBeNull();
+});
+
+it('a shard ignores a request for a page that it does not have', async () => {
+  const shard = await Driver.open();
+  await shard.write('rpush', 'list', ...MEMBERS.slice(0, 20));
+  const ref = toKeyRef({ database: 0, key: Buffer.from('list') });
+  const wanted = [
+    { id: 1_000_000, version: 1 },
+    { id: 0, version: 99 },
+  ];
+  const pages = { revision: shard.state.descriptor.revision, wanted };
+  const items = [{ bucket: ref.bucket, key: toKeyId(ref), maxValueBytes: 0, pages }];
+  expect(await shard.readRaw({ kind: 'read-keys', onLocked: 'ignore', items })).toMatchObject({
+    result: { results: [{ snapshot: { revision: pages.revision }, pages: [] }] },
+  });
 });

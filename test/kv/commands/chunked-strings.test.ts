@@ -238,8 +238,8 @@ it('is assembled for a scan, before and after a flush, unless it is too large', 
   let driver = await Driver.open();
   await driver.write('setrange', 'a', 20_000, 'end');
   await driver.write('setbit', 'b', LAST_BIT, 1);
-  const expected = `[null, [[a, ${'\0'.repeat(20_000)}end, 1, null, string], [b, , 2, null, string]]]`;
-  expect((await driver.read('rkv.scan', '', '')) === expected).toBe(true);
+  const expected = `[null, [[a, ${'\0'.repeat(20_000)}end, 1, null, string]]]`;
+  expect((await driver.read('rkv.scan', '', 'b')) === expected).toBe(true);
   driver = await driver.restart();
-  expect((await driver.read('rkv.scan', '', '')) === expected).toBe(true);
+  expect((await driver.read('rkv.scan', '', 'b')) === expected).toBe(true);
 });

@@ -78,7 +78,7 @@ export function decodeStoredPage(key: Uint8Array, stored: Uint8Array | undefined
 export const encodeMarker = (subtrees: readonly PageRef[]): Buffer =>
   encodePage({ kind: 'inner', version: 0, cells: childCells(subtrees) });
 
-export const describeDamage = ({ bucket }: TreeRef, { id }: PageVersion): string =>
+export const describeDamage = ({ bucket }: TreeRef, { id }: Pick<PageVersion, 'id'>): string =>
   `page ${id} of a tree in bucket ${bucket} is damaged, missing or stale`;
 
 export class PageStore {
@@ -108,7 +108,11 @@ export class PageStore {
     return this.#cleanBytes;
   }
 
-  /** Returns a page, or null unless this version of it is here and intact. Blocks on a cache miss. */
+  /**
+   * Returns a page, or null unless this version of it is here. Blocks on a cache miss.
+   *
+   * @throws If the stored page is unreadable or fails its checksum.
+   */
   find(stored: StoredTree, { id, version }: PageVersion): Page | null {
     const tree = this.#open(stored);
     const slot = tree.slots.get(id);
@@ -199,7 +203,9 @@ export class PageStore {
 
   #read(tree: OpenTree, id: number): Page | null {
     const key = fromByteKey(pageName(tree.keyPrefix, id));
-    const page = decodeStoredPage(key, this.#getSync(key));
+    const stored = this.#getSync(key);
+    const page = decodeStoredPage(key, stored);
+    if (stored !== undefined && page === null) throw new Error(describeDamage(tree, { id }));
     if (isCacheable(page)) {
       const slot = this.#add(tree, id, false);
       this.#setPage(slot, page);
