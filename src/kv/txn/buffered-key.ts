@@ -206,6 +206,8 @@ export class BufferedKey implements Key {
 
   *segments(start: number, end: number): Generator<Patch, void> {
     if (start >= end) return;
+    // Searching a sparse range takes time even if it has no chunks.
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS);
     const tree = this.#tree();
     const stored = tree ? readSegments(tree, start, end) : [{ offset: 0, bytes: this.#load() }];
     for (const segment of stored) {

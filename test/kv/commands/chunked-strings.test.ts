@@ -191,6 +191,7 @@ describe('the largest bitmap', () => {
     ['getdel k', 'ERR the reply would exceed the size limit'],
     ['dump k', 'ERR the reply would exceed the size limit'],
     ['bitop NOT k k', 'ERR the command reads or writes too much data'],
+    [`bitop OR k${' k'.repeat(20)}`, 'ERR the command reads or writes too much data'],
   ])('rejects %s and changes nothing', (line, error) => {
     const keyspace = sparse();
     expect(keyspace.run(...(line.split(' ') as [string]))).toContain(`-${error}`);
