@@ -437,8 +437,10 @@ export class BufferedKey implements Key {
       throw VALUE_TOO_LARGE;
     this.#txn.charge(editSteps(edit));
     const state = this.#updateTree();
-    (state.tree as Tree).edit(edit);
+    const tree = state.tree as Tree;
+    tree.edit(edit);
     state.editCount++;
+    this.#txn.charge(tree.takeOversizeBytes() / BYTES_PER_STEP);
   }
 
   #updateTree(): KeyState {

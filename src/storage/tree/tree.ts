@@ -151,6 +151,7 @@ export class Tree {
   #count: number;
   #bytes: number;
   #checksum = 0;
+  #oversizeBytes = 0;
   readonly #read = new Map<number, Page>();
   readonly #written = new Map<number, Page | null>();
   readonly #unlinked: PageRef[] = [];
@@ -241,6 +242,16 @@ export class Tree {
     const replaced = element === null ? 0 : Math.min(deleteCount, 1);
     if (deleteCount > replaced) this.#deleteRange(index + replaced, deleteCount - replaced);
     if (element !== null) this.#editLeaf(index, replaced, element);
+  }
+
+  /**
+   * Returns the bytes that edits have copied beyond the usual size of a page since the last call.
+   * Long separators can make every page on a path that large, however short the edit is.
+   */
+  takeOversizeBytes(): number {
+    const bytes = this.#oversizeBytes;
+    this.#oversizeBytes = 0;
+    return bytes;
   }
 
   /** Undoes all but the first `editCount` edits, by starting over and repeating those. */
@@ -410,6 +421,7 @@ export class Tree {
   }
 
   #page(kind: TreePage['kind'], cells: string): TreePage {
+    this.#oversizeBytes += Math.max(cells.length - 2 * this.#rootLimits.leaf, 0);
     return { kind, version: this.#version, cells };
   }
 

@@ -71,6 +71,13 @@ it.each<[string, number, [string, ...Token[]]]>([
   expect(txn.steps).toBeGreaterThanOrEqual(100 * minStepsPerItem);
 });
 
+it('charges short edits for copying pages that hold long members', () => {
+  for (let i = 0; i < 30; i++) keyspace.run('zadd', 'long', 0, `${LONG}${i}`);
+  const members = Array.from({ length: 100 }, (_, i) => [0, i]).flat();
+  expect(keyspace.run('zadd', 'long', ...members)).toBe(100);
+  expect(keyspace.steps).toBeGreaterThanOrEqual(100 * 2000);
+});
+
 it('captures no stack trace for a failed command', () => {
   expect(new CommandError('ERR no').stack).not.toContain('\n');
   expect(new Error('other').stack).toContain('\n');
