@@ -359,7 +359,9 @@ class StoreBackedState implements OpenedNodeState {
     // Stop when disk space is low: an open reader keeps obsolete SSTables from being deleted.
     const stopped = () =>
       this.#tasks.stopped || this.#reclaimer.diskLow || options.stopped?.() === true;
-    return scrubReplica(this.#context, group, { ...options, stopped });
+    // At its usual rate, a bucket with a large collection would hold a compaction up for minutes.
+    const isUrgent = () => this.#reclaimer.isWaitingForReaders;
+    return scrubReplica(this.#context, group, { ...options, stopped, isUrgent });
   }
 
   stats(): StoreStats {

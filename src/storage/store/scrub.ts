@@ -1,7 +1,7 @@
 /**
  * The scrubber reads a replica's stored records at a limited rate and verifies their CRCs and the
- * bucket digests. Each step covers a few buckets under its own store snapshot, so no snapshot stays
- * open for long and a small replica needs few reads.
+ * bucket digests. Each step covers one large bucket or a few small ones under its own store snapshot, so
+ * that a small replica needs few reads.
  */
 import { type Clock, sleep, yieldToEventLoop } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
@@ -23,6 +23,8 @@ export interface ScrubOptions {
   readonly bytesPerSecond: number;
   /** Polled after every page. Return true to end the scrub early. */
   readonly stopped?: () => boolean;
+  /** Polled likewise. While it returns true, the rate limit does not apply. */
+  readonly isUrgent?: () => boolean;
 }
 
 export interface ScrubResult {
@@ -137,16 +139,17 @@ function nextSpan(descriptor: Descriptor, counts: BucketCounters, from: number):
 /** Waits as long as the bytes read so far should have taken, or until it is stopped. */
 function createThrottle(
   clock: Clock,
-  { bytesPerSecond, stopped }: ScrubOptions,
+  { bytesPerSecond, stopped, isUrgent }: ScrubOptions,
 ): (bytes: number) => Promise<void> {
   const start = clock.monotonic();
   let read = 0;
   return async (bytes) => {
+    if (isUrgent?.()) return yieldToEventLoop(clock);
     read += bytes;
     const until = start + (read / bytesPerSecond) * 1000;
     let remainingMs = until - clock.monotonic();
     if (remainingMs <= 1) return yieldToEventLoop(clock);
-    while (remainingMs > 1 && !stopped?.()) {
+    while (remainingMs > 1 && !stopped?.() && !isUrgent?.()) {
       await sleep(clock, Math.min(remainingMs, STOP_POLL_INTERVAL_MS));
       remainingMs = until - clock.monotonic();
     }

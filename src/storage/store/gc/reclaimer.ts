@@ -58,6 +58,11 @@ export class Reclaimer {
     this.#pageGc = pageGc;
   }
 
+  /** Whether a compaction is due, and only open snapshots or iterators delay it. */
+  get isWaitingForReaders(): boolean {
+    return this.#queue.length > 0 && !this.#running;
+  }
+
   setDiskLow(low: boolean): void {
     this.diskLow = low;
     if (!low) return;

@@ -144,6 +144,23 @@ describe('a deleted collection', () => {
     expect(pagesAtCompaction[0]).toBe(0);
     await state.close();
   });
+
+  it('does not wait for a slow scrub to be compacted', async () => {
+    let compactions = 0;
+    const compact = async () => void compactions++;
+    const { state, shard } = await openShard({ store: { ...(await openMemoryStore()), compact } });
+    await updateTree(shard, 'h', (tree) => {
+      for (let i = 0; i < 20; i++) tree.set(`f${i}`, Buffer.alloc(1024 * 1024));
+    });
+    // At this rate, the scrub would keep its snapshot open for hours.
+    const scrub = state.scrub(GROUP, { bytesPerSecond: 1000 });
+    await state.flush();
+    await del(shard, 'h');
+    await state.flush();
+    await until(() => compactions > 0);
+    await state.close();
+    expect(await scrub).toMatchObject({ problem: null });
+  });
 });
 
 it("a rename writes no page, and collects only the target's old tree", async () => {
