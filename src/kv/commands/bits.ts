@@ -282,7 +282,8 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the sources',
     summary: 'Combines strings bitwise and stores the result.',
-    differs: 'Nonzero data is limited to about 20 MiB in the sources, and 16 MiB in the result.',
+    differs:
+      'The sources are limited to about 6 GiB, of which 20 MiB may be nonzero, and the result to 16 MiB of nonzero data.',
     handler(txn, args) {
       const operation = parseOperation(args);
       const sources = args.slice(2).map((name) => openString(txn, name));

@@ -4,7 +4,7 @@
  * the attempt is discarded, and repeated once the request's keys have been loaded in the background.
  */
 
-import { must } from '../../common/assert.js';
+import { assert, must } from '../../common/assert.js';
 import { yieldToEventLoop } from '../../common/clock.js';
 import { toRkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
@@ -194,7 +194,9 @@ export class ShardSource implements TxnSource {
   }
 
   page(tree: TreeRef, page: PageVersion): Page {
-    return this.#proposed?.pages(tree)?.get(page.id) ?? this.#state.readPage(tree, page);
+    const found = this.#proposed?.pages(tree)?.get(page.id) ?? this.#state.readPage(tree, page);
+    assert(found.version === page.version, 'a proposed page must have the referenced version');
+    return found;
   }
 
   /** For a read on behalf of another node. See `ShardState.findPage`. */

@@ -3,6 +3,7 @@ import { assert, must } from '../../common/assert.js';
 import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import {
+  MAX_BATCH_BYTES,
   MAX_ELEMENT_BYTES,
   MAX_KEY_BYTES,
   MAX_REPLY_BYTES,
@@ -23,7 +24,13 @@ import {
   PAGE_STEPS,
   WRITE_STEPS,
 } from './budget.js';
-import { CommandError, REPLY_TOO_LARGE, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
+import {
+  CommandError,
+  OVER_BUDGET,
+  REPLY_TOO_LARGE,
+  VALUE_TOO_LARGE,
+  WRONG_TYPE,
+} from './errors.js';
 import type { KeyspaceEvent } from './events.js';
 import type { Notifier } from './notifier.js';
 import type { Mutation, SourceKey, TxnSource } from './source.js';
@@ -262,6 +269,8 @@ export class BufferedKey implements Key {
       this.#replace(newState(type, value, expiresAt));
       return;
     }
+    // The copy could not be logged, so do not read it first.
+    if (from.elementBytes > MAX_BATCH_BYTES) throw OVER_BUDGET;
     this.#replaceWithTree(type, value, expiresAt);
     Object.assign(this.#state, { nextElementExpiry, stringLength });
     for (const element of from.select(0, from.elementCount))
