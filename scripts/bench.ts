@@ -95,7 +95,12 @@ async function runScenario(
       );
       for await (const [system, sample] of interleave(runs)) {
         results.add(system, sample);
-        console.error(`[${scenario.name} ${round}/${rounds}] ${system}: ${sample.workload}`);
+        const figures = Object.entries(sample.metrics).map(
+          ([unit, n]) => `${Math.round(n)} ${unit}`,
+        );
+        console.error(
+          `[${scenario.name} ${round}/${rounds}] ${system}: ${sample.workload} (${figures.join(', ')})`,
+        );
       }
     });
     // Cancel out any advantage of running first.

@@ -135,12 +135,18 @@ async function* loadAndUpdate(load: Load, context: BenchContext): AsyncGenerator
   const score = () => randomInt(size);
   const loads: [string, CommandArgs, number, (id: number) => CommandArgs][] = [
     ['list', ['RPUSH', LIST], size, (id) => [numbered(id)]],
-    // Smaller to save time: a set is stored like a hash.
+    ['hash', ['HSET', HASH], size, (id) => [numbered(id), id]],
+    ['sorted set, random scores', ['ZADD', ZSET], size, (id) => [score(), numbered(id)]],
+    // These are smaller to save time.
     ['set', ['SADD', '{b}set'], size / 5, (id) => [numbered(id)]],
-    ['hash, numbered', ['HSET', `${HASH}:numbered`], size, (id) => [numbered(id), id]],
-    ['hash, random names', ['HSET', HASH], size, (id) => [scrambled(id), id]],
-    ['sorted set, numbered', ['ZADD', `${ZSET}:numbered`], size, (id) => [score(), numbered(id)]],
-    ['sorted set, random names', ['ZADD', ZSET], size, (id) => [score(), scrambled(id)]],
+    ['sorted set, rising scores', ['ZADD', `${ZSET}:1`], size / 5, (id) => [id, numbered(id)]],
+    ['hash, random names', ['HSET', `${HASH}:1`], size / 5, (id) => [scrambled(id), id]],
+    [
+      'sorted set, random names and scores',
+      ['ZADD', `${ZSET}:2`],
+      size / 5,
+      (id) => [score(), scrambled(id)],
+    ],
   ];
   // This also warms up the nodes.
   await load.sendMany(['MSET'], STRING_KEYS, (id) => [`{b}${id}`, numbered(id)]);
@@ -150,8 +156,8 @@ async function* loadAndUpdate(load: Load, context: BenchContext): AsyncGenerator
     yield { workload: `Load ${count}: ${name}`, metrics: { 'elements/s': (1000 * count) / ms } };
   }
   const [zadd, hset] = await load.rates(context.quick ? 2 : 2 * BURSTS, [
-    () => ['ZADD', ZSET, score(), scrambled(randomInt(size))],
-    () => ['HSET', HASH, scrambled(randomInt(size)), score()],
+    () => ['ZADD', ZSET, score(), numbered(randomInt(size))],
+    () => ['HSET', HASH, numbered(randomInt(size)), score()],
   ]);
   await load.cluster.waitUntilIdle();
   yield { workload: 'ZADD of a random member', metrics: { 'ops/s': zadd! } };
@@ -208,7 +214,7 @@ async function* atFullSize(context: BenchContext): AsyncGenerator<Sample> {
   const ten = (first = position()) => [first, first + 9];
   yield* load.compare(bursts, {
     GET: () => ['GET', stringKey()],
-    ZRANK: () => ['ZRANK', ZSET, scrambled(position())],
+    ZRANK: () => ['ZRANK', ZSET, numbered(position())],
     ZCOUNT: () => ['ZCOUNT', ZSET, ...[position(), position()].sort((a, b) => a - b)],
     'ZRANGE of ten': () => ['ZRANGE', ZSET, ...ten()],
     'ZRANGEBYSCORE LIMIT of ten': () => [
