@@ -129,14 +129,14 @@ const add =
     let count = 0;
     let hasChanged = false;
     let score: number | null = null;
-    for (const entry of entries) {
-      const old = set.score(entry.member);
-      score = nextScore(old, entry.score, options);
-      if (score === null || score === old) continue;
-      set.put(entry.member, score);
-      hasChanged = true;
-      if (old === null || options.has('CH')) count++;
-    }
+    set.putAll(entries, (old, given) => {
+      score = nextScore(old, given, options);
+      if (score !== null && score !== old) {
+        hasChanged = true;
+        if (old === null || options.has('CH')) count++;
+      }
+      return score;
+    });
     if (hasChanged) set.key.notify(options.has('INCR') ? 'zincr' : 'zadd');
     return options.has('INCR') ? scoreReply(score) : count;
   };

@@ -80,7 +80,7 @@ export class SortedSet {
   static store(key: Key, entries: readonly ScoredMember[]): number {
     key.delete();
     const set = new SortedSet(key);
-    for (const { member, score } of entries) set.put(member, score);
+    set.putAll(entries);
     return set.size;
   }
 
@@ -93,13 +93,34 @@ export class SortedSet {
     return value === null ? null : decodeScore(value);
   }
 
-  /** Adds a member or changes its score, which must not be NaN. Stores -0 as 0. */
-  put(member: Uint8Array, score: number): void {
+  /**
+   * Adds members or changes their scores, in order. Stores -0 as 0.
+   *
+   * @param choose - Given a member's current score and that of its entry, returns the score to store,
+   *   which must not be NaN, or null to leave the member alone.
+   */
+  putAll(
+    entries: Iterable<ScoredMember>,
+    choose: (old: number | null, given: number) => number | null = (_, given) => given,
+  ): void {
     const { key } = this;
-    if (!key.exists) key.createCollection(ZSET);
-    const old = key.putElement(memberName(member), encodeScore(score === 0 ? 0 : score));
-    if (old !== null) key.deleteElement(indexName({ member, score: decodeScore(old) }));
-    key.putElement(indexName({ member, score }), EMPTY_BYTES);
+    const changes: (ScoredMember & { readonly old: number | null })[] = [];
+    for (const { member, score: given } of entries) {
+      const name = memberName(member);
+      const stored = key.element(name);
+      const old = stored && decodeScore(stored);
+      const score = choose(old, given);
+      if (score === null || score === old) continue;
+      if (!key.exists) key.createCollection(ZSET);
+      key.putElement(name, encodeScore(score === 0 ? 0 : score));
+      changes.push({ member, score, old });
+    }
+    // Alternating between the members and the index would descend the tree for every edit.
+    for (const change of changes) {
+      const { member, old } = change;
+      if (old !== null) key.deleteElement(indexName({ member, score: old }));
+      key.putElement(indexName(change), EMPTY_BYTES);
+    }
   }
 
   /** Returns true if the member existed. Deletes the key with its last member. */
@@ -188,11 +209,10 @@ export const SORTED_SET_TYPE: ValueType = {
     return { chunks: [Buffer.of(RDB_ZSET_2), encodeLength(set.size), ...entries] };
   },
   restore(txn, key, rdbType, reader) {
-    const set = new SortedSet(key);
-    for (const { member, score } of readEntries(txn, rdbType, reader)) {
-      if (Number.isNaN(score) || set.score(member) !== null) throw BAD_FORMAT;
-      set.put(member, score);
-    }
+    new SortedSet(key).putAll(readEntries(txn, rdbType, reader), (old, score) => {
+      if (Number.isNaN(score) || old !== null) throw BAD_FORMAT;
+      return score;
+    });
     if (!key.exists) throw BAD_FORMAT;
   },
 };
