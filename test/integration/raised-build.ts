@@ -11,9 +11,10 @@ import { PROJECT } from './support.js';
 const PATCHES: readonly (readonly [from: string, occurrences: number, to: string])[] = [
   ['max: MAX_CLUSTER_VERSION }', 1, 'max: MAX_CLUSTER_VERSION + 1 }'],
   [
-    'out.byte(entryVersion(payload))',
+    // The bundler may rename the writer.
+    '.byte(entryVersion(payload))',
     1,
-    'out.byte(process.env.RKV_RAISED_ENTRIES ? ENTRY_VERSION + 1 : entryVersion(payload))',
+    '.byte(process.env.RKV_RAISED_ENTRIES ? ENTRY_VERSION + 1 : entryVersion(payload))',
   ],
   ['version > ENTRY_VERSION', 1, 'version > ENTRY_VERSION + 1'],
 ];
