@@ -206,10 +206,9 @@ it('commits queued requests together, each with its own reply', async () => {
 
 it('does not fail a group because one member is too large', async () => {
   const scenario = await open();
+  await scenario.execute(command('setrange', 'sparse', '5000000', 'x'));
   const attempts = [1, 2, 3].map(() => scenario.send(INCR_ALL));
-  const large = scenario.send(
-    buildExec(KEYS.map((key) => command('setrange', key, '5000000', 'x'))),
-  );
+  const large = scenario.send(buildExec(KEYS.map((key) => command('bitop', 'not', key, 'sparse'))));
   for (const attempt of attempts) await scenario.awaitReply(attempt);
   await expect(scenario.awaitReply(large)).rejects.toThrow('too much data');
   expect(await scenario.execute(READ_ALL)).toBe('4,4,4,4');
