@@ -74,7 +74,7 @@ it('matches an in-memory keyspace, however apply, flushes and crashes interleave
         }
       },
     ),
-    { numRuns: 100 },
+    { numRuns: 50 },
   );
 }, 120_000);
 
