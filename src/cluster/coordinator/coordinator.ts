@@ -248,8 +248,11 @@ export class Coordinator {
     const items = resolveItems(lockedBuckets, mutations);
     const commit = { kind: 'commit', owner, revision, result, items } as const;
     const response = await this.#deps.operations.commit(commit, txn).catch((thrown) => {
+      const { code, kind } = toRkvError(thrown);
+      // No try was applied. Keeping the locks would add a lease-long stall to the overload.
+      if (code === 'OVERLOADED') void this.#resolver.release(owner, lockedBuckets);
       // Without writes, it makes no difference whether the commit was applied.
-      throw mutations.length === 0 && toRkvError(thrown).kind === 'unknown' ? timedOut() : thrown;
+      throw mutations.length === 0 && kind === 'unknown' ? timedOut() : thrown;
     });
     if (response.outcome === 'committed') {
       const unresolved = items.filter(({ bucket }) => response.unresolvedBuckets.includes(bucket));
