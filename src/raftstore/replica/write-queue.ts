@@ -152,7 +152,9 @@ export class WriteQueue {
   add(pending: PendingWrite): boolean {
     const { maxWaitingBytes, maxWaitingRequests } = this.#context.limits;
     const bytes = this.#waitingBytes + requestBytes(pending);
-    if (this.#waiting.length >= maxWaitingRequests || bytes > maxWaitingBytes) return false;
+    // An empty queue takes a write of any size, which would otherwise be refused on every retry.
+    const isOverBytes = bytes > maxWaitingBytes && this.#waiting.length > 0;
+    if (this.#waiting.length >= maxWaitingRequests || isOverBytes) return false;
     this.#waiting.push(pending);
     this.#waitingBytes = bytes;
     return true;

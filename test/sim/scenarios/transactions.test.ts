@@ -1,6 +1,8 @@
 /** Cross-shard transactions under contention, crashes and resharding. */
 
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { OperationClient } from '../../../src/cluster/router/operation-client.js';
+import { RkvError } from '../../../src/common/errors.js';
 import { epochMs, groupId, type MonoMs, revision } from '../../../src/common/ids.js';
 import { unwrapReply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
@@ -202,6 +204,26 @@ it('commits queued requests together, each with its own reply', async () => {
   expect(replies).toEqual(new Set(attempts.map((_, i) => KEYS.map(() => i + 2).join())));
   await expect(scenario.awaitReply(failing)).rejects.toThrow('WRONGTYPE');
   expect(Number(await scenario.execute(command('rkv.revision', 'b')))).toBe(before + 2);
+});
+
+it('releases its locks without waiting for the lease if the commit is refused', async () => {
+  const scenario = await open();
+  const commit = vi.spyOn(OperationClient.prototype, 'commit');
+  onTestFinished(() => commit.mockRestore());
+  commit.mockRejectedValueOnce(new RkvError('OVERLOADED', 'the session table is full'));
+  await expect(scenario.awaitReply(scenario.send(INCR_ALL))).rejects.toThrow('table is full');
+  await scenario.advance(200);
+  expect(hasLocks(scenario)).toBe(false);
+  expect(await scenario.execute(READ_ALL)).toBe('1,1,1,1');
+});
+
+it("accepts a write that alone exceeds the write queue's capacity", async () => {
+  const options = { shards: 4, balanceMs: 0, maxUncommittedBytes: 16 * 1024 };
+  const scenario = await Scenario.open({ options });
+  const value = 'x'.repeat(20_000);
+  await scenario.awaitReply(scenario.send(command('set', 'e', value)));
+  await scenario.awaitReply(scenario.send(command('mset', 'a', value, 'b', value)));
+  expect(await scenario.execute(command('mget', 'a', 'b', 'e'))).toBe([value, value, value].join());
 });
 
 it('does not fail a group because one member is too large', async () => {
