@@ -19,6 +19,7 @@ const REGRESSION_SEEDS = [
   31, // A snapshot was corrupted before installation.
   123, // A lagging clock.
   148, // An installed snapshot was deleted.
+  1002, // A commit larger than the write queue was refused on every retry.
   1011, // An expiry time came from an untrusted clock.
   26_001_688, // A candidate needed the vote of a demoted replica and did not get it.
   86_005_415, // A split child created during node startup was opened twice.
