@@ -7,7 +7,7 @@
  * size (4 bytes), CRC-32 (4) and page ID (6) instead.
  *
  * Pages are searched and edited in this form, like Redis's listpacks. One string takes a quarter of
- * the memory of an object per cell, and needs no decoding or encoding on its way to and from the store.
+ * the memory of an object per cell, and is read and stored without conversion.
  */
 import type { ByteKey } from '../../common/bytes.js';
 import { crc32 } from '../../common/checksum.js';
