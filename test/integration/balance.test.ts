@@ -57,8 +57,11 @@ describe('the balancer', () => {
       await waitFor('node 2 to lead', async () =>
         (await client.admin.status()).shards.every(({ leader }) => leader === 2),
       );
-      const { stdout } = await cluster.rkv('balance', '--dry-run', '-o', 'table');
-      expect(stdout).toMatch(/^ *2 +4 +[1-9][\d,]* +[1-9]\d* % +(receives most|saturated)/m);
+      // The reason reflects the last second's rates, which drop while the leaders move.
+      await waitFor('the reason to be reported', async () => {
+        const { stdout } = await cluster.rkv('balance', '--dry-run', '-o', 'table');
+        return /^ *2 +4 +[1-9][\d,]* +[1-9]\d* % +(receives most|saturated)/m.test(stdout);
+      });
     } finally {
       isRunning = false;
       await Promise.all([load, writers.stop()]).finally(() => redis.disconnect());
