@@ -7,11 +7,12 @@ import { MAX_WATCH_VALUE_BYTES } from '../common/watch.js';
 import type { PrefetchRequest, ShardState } from '../storage/store/types.js';
 import { joinSegments, readSegments } from '../storage/tree/chunks.js';
 import { Tree } from '../storage/tree/tree.js';
-import type { KeyWrite, LockTableChange, TreeResult, WriteBatch } from './entry/types.js';
+import type { KeyWrite, TreeResult, WriteBatch } from './entry/types.js';
 import type { LockTable } from './locks/lock-table.js';
 import { hasExpired } from './scan.js';
 import type { Sessions } from './sessions/sessions.js';
-import { type TreeSource, toTreeResult } from './tree-write.js';
+import { toTreeResult } from './tree-write.js';
+import type { TreeSource } from './txn/source.js';
 import { NONE } from './txn/txn.js';
 import type { WatchHistory } from './watch/history.js';
 
@@ -56,7 +57,7 @@ export function applyBatches(
       watches.recordWrite(batch, write, tree ? watchedString(state, watches, write, tree) : value);
       applyWrite(state, write, value, tree, revision, step?.keyRevision ?? revision);
     }
-    if (step !== undefined) applyLockWrites(state, locks, step);
+    if (step !== undefined) for (const change of step.changes) locks.apply(change);
     for (const clear of clears) {
       state.clearDatabase(clear.database, revision, clear);
       watches.recordClear(clear, revision);
@@ -66,18 +67,6 @@ export function applyBatches(
   }
   sessions.enforceLimits();
   state.update({ revision });
-}
-
-function applyLockWrites(
-  state: ShardState,
-  locks: LockTable,
-  { lockWrites }: LockTableChange,
-): void {
-  for (const write of lockWrites) {
-    const existed = locks.apply(write);
-    if (write.value === null) state.deleteRecord('locks', write.bucket, write.key);
-    else state.putRecord('locks', write.bucket, write.key, write.value, !existed);
-  }
 }
 
 const treeSource = (state: ShardState): TreeSource => ({

@@ -3,16 +3,18 @@
  * watches. Like etcd's `InternalRaftRequest`, they form one union. They are routed, queued and retried
  * like requests, but are not in the command table, so no client can name them.
  *
- * Every operation is idempotent. Only `commit` needs a request ID for that.
+ * Every operation is idempotent.
  *
  * @see docs/internals/transactions.md, backup.md and watch.md
  */
+import type { ErrorCode } from '../common/errors.js';
 import type { EpochMs, Revision } from '../common/ids.js';
 import type { Result, ScanReply } from '../common/reply.js';
+import type { RequestId } from '../common/request.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions } from './commands/keyspace.js';
-import type { KeyId, KeyIdRange, LockOwner, ResolveItem } from './locks/lock-table.js';
+import type { IntentReply, IntentWrite, KeyId, KeyIdRange } from './locks/intent.js';
 import type { Request } from './request.js';
 import type { SourceKey } from './txn/source.js';
 import type { HistoryPage, HistoryQuery } from './watch/records.js';
@@ -22,12 +24,24 @@ export interface BucketItem {
   readonly bucket: number;
 }
 
-export interface LockItem extends BucketItem {
-  readonly keys: readonly KeyId[];
-  readonly ranges: readonly KeyIdRange[];
+/** Without a key, it makes the bucket a participant. */
+export type LockItem = ReadItem | BucketItem;
+
+export interface WeightedItem extends BucketItem {
+  /** Estimates the work for the item, in keys. Default: 1. */
+  readonly weight?: number;
 }
 
-/** A key's committed state. A missing key has type `NONE` and its bucket's last deletion revision. */
+export interface PrepareItem extends WeightedItem {
+  /** Of the grant under which the bucket was read. */
+  readonly token: string;
+  /** The earliest expiry among the keys that the handler saw alive, in cluster time. */
+  readonly validUntil: number;
+  readonly writes: readonly IntentWrite[];
+  readonly replies: readonly IntentReply[];
+}
+
+/** A key's state. A missing key has type `NONE` and its bucket's last deletion revision. */
 export interface KeySnapshot extends SourceKey {
   /** Null if it is too large to send unrequested. */
   readonly value: Uint8Array | null;
@@ -54,12 +68,17 @@ export type RestoreOutcome = 'ok' | 'ended' | 'not-empty' | 'busy' | 'out-of-ord
 
 /** An operation has either `items` or `buckets`, by which the sender divides it among the shards. */
 export type Operation =
-  /** Locks all items and returns their keys. On a conflict, waits or grants nothing. */
+  /** Locks all items and reads their keys. On a conflict, waits or grants nothing. */
   | {
       readonly kind: 'lock';
-      readonly owner: LockOwner;
-      readonly isShared: boolean;
+      /** Identifies one attempt at a transaction. */
+      readonly id: string;
+      readonly leaseMs: number;
+      /** `staged` locks are exclusive, and logged so that they also block reads. */
+      readonly mode: 'shared' | 'exclusive' | 'staged';
+      /** If false, waits only for intents. */
       readonly waits: boolean;
+      readonly ranges: readonly KeyIdRange[];
       /** Of the request that takes the locks. The later steps must succeed even on a full disk. */
       readonly growsData: boolean;
       readonly items: readonly LockItem[];
@@ -67,7 +86,7 @@ export type Operation =
   | {
       readonly kind: 'read-keys';
       /** What to do about a key that is locked for writing. */
-      readonly onLocked: 'wait' | 'fail' | 'ignore';
+      readonly onLocked: 'wait' | 'fail';
       readonly items: readonly ReadItem[];
     }
   /** RKV.SCAN without waiting for locks, for a transaction that has locked the range. */
@@ -77,28 +96,26 @@ export type Operation =
       readonly options: ScanOptions;
       readonly buckets: BucketRange;
     }
-  /** The commit point. Goes to the owner's primary bucket, with the items of all shards. */
+  /** Replaces the items' grant by an intent. */
   | {
-      readonly kind: 'commit';
-      readonly owner: LockOwner;
-      readonly revision: Revision;
-      readonly result: Result;
-      readonly items: readonly ResolveItem[];
+      readonly kind: 'prepare';
+      readonly id: string;
+      readonly leaseMs: number;
+      /** All of the attempt's buckets. Null for a read, which only checks that it holds the grant. */
+      readonly participants: Uint8Array | null;
+      readonly items: readonly PrepareItem[];
     }
-  /** Applies the mutations, if any, and releases the locks. */
+  /** Applies or drops the intents, and releases all locks. */
   | {
       readonly kind: 'resolve';
-      readonly ownerId: string;
-      readonly revision: Revision;
-      readonly items: readonly ResolveItem[];
+      readonly id: string;
+      readonly isCommit: boolean;
+      readonly items: readonly WeightedItem[];
     }
-  /** Asks the primary bucket whether the owner has no writes left to apply, and never will. */
-  | { readonly kind: 'check'; readonly owner: LockOwner; readonly items: readonly BucketItem[] }
-  /** Deletes commit records whose writes have all been applied. */
-  | {
-      readonly kind: 'forget';
-      readonly items: readonly (BucketItem & { readonly ownerId: string })[];
-    }
+  /** Reports whether the items are prepared. If not, they never will be. */
+  | { readonly kind: 'inquire'; readonly id: string; readonly items: readonly BucketItem[] }
+  /** Deletes the commit markers that the items' shard has of these attempts. */
+  | { readonly kind: 'forget'; readonly items: readonly (BucketItem & { readonly id: string })[] }
   /** Closes empty buckets to clients, and raises the shard's revision. */
   | {
       readonly kind: 'restore-start';
@@ -136,21 +153,24 @@ export interface OperationResults {
   lock: {
     readonly logTime: EpochMs;
     readonly grant: {
+      readonly token: string;
+      /** The shard's. */
       readonly revision: Revision;
-      /** By item, then by key. */
-      readonly snapshots: readonly (readonly KeySnapshot[])[];
-      readonly hasWatcher: boolean;
+      /** By item. Null for one without a key. */
+      readonly results: readonly (ReadItemResult | null)[];
     } | null;
   };
   /** Null if a key is locked. */
   'read-keys': { readonly logTime: EpochMs; readonly results: readonly ReadItemResult[] } | null;
   'scan-keys': ScanReply;
-  commit:
-    | { readonly outcome: 'committed'; readonly unresolvedBuckets: readonly number[] }
-    | { readonly outcome: 'duplicate'; readonly result: Result }
-    | { readonly outcome: 'expired' };
+  /** After any outcome but `prepared`, the grant is revoked. */
+  prepare:
+    | { readonly outcome: 'prepared' | 'conflict' | 'key-expired' }
+    /** An earlier try of the request with this ID has committed. */
+    | { readonly outcome: 'duplicate'; readonly requestId: RequestId; readonly result: Result }
+    | { readonly outcome: 'refused'; readonly code: ErrorCode; readonly message: string };
   resolve: null;
-  check: boolean;
+  inquire: 'committed' | 'prepared' | 'missing';
   forget: null;
   'restore-start': RestoreOutcome;
   'restore-load': RestoreOutcome;
@@ -164,14 +184,14 @@ export interface OperationResults {
 export type OperationKind = Operation['kind'];
 export type OperationOf<Kind extends OperationKind> = Extract<Operation, { kind: Kind }>;
 
-/** Whether each kind goes through the log. */
+/** Whether each kind is evaluated by the leader, like a write. */
 const IS_WRITE = {
   lock: true,
   'read-keys': false,
   'scan-keys': false,
-  commit: true,
+  prepare: true,
   resolve: true,
-  check: true,
+  inquire: true,
   forget: true,
   'restore-start': true,
   'restore-load': true,
@@ -186,7 +206,15 @@ export const isOperationKind = (kind: string): boolean => Object.hasOwn(IS_WRITE
 export type ShardWork = Request | Operation;
 
 export const isRequest = (work: ShardWork): work is Request =>
-  work.kind === 'command' || work.kind === 'batch' || work.kind === 'once';
+  work.kind === 'command' || work.kind === 'batch' || work.kind === 'once' || work.kind === 'group';
+
+/** Whether the work is a step of a cross-shard transaction. */
+export const isTransactionStep = ({ kind }: ShardWork): boolean =>
+  kind === 'lock' ||
+  kind === 'prepare' ||
+  kind === 'resolve' ||
+  kind === 'inquire' ||
+  kind === 'forget';
 
 export const isWriteWork = (work: ShardWork): boolean =>
   isRequest(work) ? work.isWrite : IS_WRITE[work.kind];

@@ -6,13 +6,14 @@
 import { RkvError } from '../common/errors.js';
 import { createPrng } from '../common/prng.js';
 import { replyError, type ScanReply } from '../common/reply.js';
-import { type BucketRange, contains } from '../common/shard/descriptor.js';
+import type { BucketRange } from '../common/shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
 import { parseBucketScan, randomKey, scanBuckets } from './bucket-scan.js';
 import { parseScan } from './commands/keyspace.js';
 import { RemoteReads } from './evaluation/remote-reads.js';
 import { type Interruption, requestSeed, ShardSource } from './evaluation/shard-source.js';
-import { fromKeyId, type LockTable } from './locks/lock-table.js';
+import { fromKeyId } from './locks/intent.js';
+import type { LockTable } from './locks/lock-table.js';
 import {
   bucketRange,
   completed,
@@ -69,8 +70,7 @@ export class Reader {
     const { work } = source;
     if (!isRequest(work) && work.kind !== 'read-keys')
       throw new RkvError('NOT_ALLOWED', `${work.kind} is not a read`);
-    const ignoresLocks = work.kind === 'read-keys' && work.onLocked === 'ignore';
-    source.begin(time, ignoresLocks ? null : this.#locks());
+    source.begin(time, this.#locks());
     const attempt = work.kind === 'read-keys' ? this.#readKeys(source, work) : source.attempt(work);
     if (attempt.kind === 'loading') return attempt;
     if (source.hasPinnedKeys) this.#unpinKeys();
@@ -116,9 +116,7 @@ export class Reader {
     if (waitsForLocks(read) && !time.hasWaitedForLocks) {
       const locks = this.#locks()
         .all()
-        .filter(
-          ({ bucket, isShared, keys }) => !isShared && keys.size > 0 && contains(buckets, bucket),
-        );
+        .filter(({ keys }) => keys.length > 0);
       if (locks.length > 0) return { kind: 'locked', locks };
     }
     if (read.kind === 'command') return this.#readKeyspace(read, buckets, time, seed);

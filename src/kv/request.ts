@@ -19,7 +19,8 @@ import { decodeExec, EXEC, type Watched } from './commands/transaction.js';
 import { CommandError, wrongArity } from './txn/errors.js';
 import type { ScriptIdentity } from './txn/txn.js';
 
-export type Request = CommandRequest | BatchRequest | OnceRequest;
+export type Request = GroupMember | GroupRequest;
+export type GroupMember = CommandRequest | BatchRequest | OnceRequest;
 
 /** What routing and admission need to know about a request without running it. */
 interface Summary {
@@ -50,12 +51,22 @@ export interface BatchRequest extends Summary {
   readonly kind: 'batch';
   readonly watched: readonly Watched[];
   readonly members: readonly BatchMember[];
-  /**
-   * The members are separate requests, combined only for speed. A watcher would miss all but their
-   * last write to a key, so the batch fails if it writes a key that has one. Run them singly then.
-   */
-  readonly isCombined: boolean;
 }
+
+/**
+ * Separate requests that run in order and commit together, only for speed. Each keeps its own reply,
+ * execution budget, revision and events. The router responds with the replies of a non-empty prefix
+ * of the members; the others have not run. A reply that is not an array means that none has.
+ */
+export interface GroupRequest extends Summary {
+  readonly kind: 'group';
+  /** No keyspace-wide or pub/sub commands. */
+  readonly members: readonly GroupMember[];
+}
+
+/** Limits on a group of pipelined commands. */
+export const MAX_GROUP_MEMBERS = 256;
+export const MAX_GROUP_BYTES = 256 * 1024;
 
 export type BatchMember = CommandRequest | OnceRequest;
 
@@ -127,7 +138,7 @@ export const onceRequest = (idempotencyKey: Uint8Array, command: CommandRequest)
 /** A batch counts as a write even if it only reads. */
 export function batchRequest(
   members: readonly BatchMember[],
-  { watched = [], isCombined = false }: Partial<Pick<BatchRequest, 'watched' | 'isCombined'>> = {},
+  { watched = [] }: Partial<Pick<BatchRequest, 'watched'>> = {},
 ): BatchRequest {
   const count = watched.length + members.length;
   let bytes = count * MEMBER_OVERHEAD_BYTES;
@@ -142,12 +153,30 @@ export function batchRequest(
     kind: 'batch',
     watched,
     members,
-    isCombined,
     isWrite: true,
     growsData: members.some(({ growsData }) => growsData),
     bytes,
     argumentCount,
     primaryBucket: watched[0] ? keyBucket(watched[0].key) : (firstWithKey?.primaryBucket ?? 0),
+  };
+}
+
+/** A group is a read if all of its members are. */
+export function groupRequest(members: readonly GroupMember[]): GroupRequest {
+  let bytes = 0;
+  let argumentCount = 0;
+  for (const member of members) {
+    bytes += member.bytes;
+    argumentCount += member.argumentCount;
+  }
+  return {
+    kind: 'group',
+    members,
+    isWrite: members.some(({ isWrite }) => isWrite),
+    growsData: members.some(({ growsData }) => growsData),
+    bytes,
+    argumentCount,
+    primaryBucket: members[0]?.primaryBucket ?? 0,
   };
 }
 
@@ -184,10 +213,10 @@ function toMember(command: Command): BatchMember {
  *
  * @throws {RkvError} If a command is unknown or malformed.
  */
-export const toRequest = (command: Command): Request =>
+export const toRequest = (command: Command): GroupMember =>
   command.name === EXEC ? runToEnd(toRequestInSteps(command)) : toMember(command);
 
-export function* toRequestInSteps(command: Command): Steps<Request> {
+export function* toRequestInSteps(command: Command): Steps<GroupMember> {
   if (command.name !== EXEC) return toMember(command);
   specOf(command);
   try {
@@ -200,8 +229,14 @@ export function* toRequestInSteps(command: Command): Steps<Request> {
 
 /** Lazily lists the commands that a request runs. */
 export function* commandsOf(request: Request): Generator<CommandRequest, void, undefined> {
-  for (const member of request.kind === 'batch' ? request.members : [request])
-    yield member.kind === 'once' ? member.command : member;
+  if (request.kind === 'command') yield request;
+  else if (request.kind === 'once') yield request.command;
+  else {
+    for (const member of request.members) {
+      if (member.kind === 'command') yield member;
+      else yield* commandsOf(member);
+    }
+  }
 }
 
 /** Lazily lists the keys that a request names, in order and including duplicates. */
@@ -213,7 +248,7 @@ export function* namedKeys(request: Request): Generator<NamedKey, void, undefine
     yield { database: IDEMPOTENCY_DATABASE, key: request.idempotencyKey };
     yield* namedKeys(request.command);
   } else {
-    yield* request.watched;
+    if (request.kind === 'batch') yield* request.watched;
     for (const member of request.members) yield* namedKeys(member);
   }
 }

@@ -82,6 +82,7 @@ export class ShardStateMachine implements StateMachine {
     this.sessions = sessions;
     this.#meta = options.meta ?? null;
     this.#mergeSource = options.mergeSource ?? (() => undefined);
+    options.state.beforeSeal(() => this.locks.store(options.state));
     this.#reader = new Reader(
       options.state,
       () => this.locks,
@@ -183,6 +184,7 @@ export class ShardStateMachine implements StateMachine {
     };
     sessions.beforeSplit(request.at);
     this.watches.beforeSplit(request.at);
+    this.locks.store(state);
     const childState = state.split(plan.parent, child);
     // Copy the sessions from memory; reloading them would delay the child's first requests.
     const stateMachine =
@@ -210,6 +212,8 @@ export class ShardStateMachine implements StateMachine {
     const source = { ...mergeSource.state.descriptor };
     const merged = must(planMerge(state.descriptor, source, request), 'merge plan');
     sessions.beforeMerge(mergeSource.sessions);
+    this.locks.store(state);
+    mergeSource.locks.store(mergeSource.state);
     state.merge(request.source, merged);
     sessions.afterMerge(mergeSource.sessions, this.clusterTime);
     this.locks = LockTable.copyOf([this.locks, mergeSource.locks], state.descriptor.range);

@@ -5,26 +5,13 @@
  */
 import { must } from '../common/assert.js';
 import { TREE_STATS_BYTES } from '../storage/store/encoding/records.js';
-import type { KeyRef, TreeRef, TreeStats } from '../storage/store/types.js';
+import type { KeyRef } from '../storage/store/types.js';
 import { CELL_OVERHEAD_BYTES } from '../storage/tree/cells.js';
-import {
-  decodeTreeValue,
-  emptyRoot,
-  encodeTreeValue,
-  type Page,
-  type PageRef,
-} from '../storage/tree/page.js';
+import { decodeTreeValue, emptyRoot, encodeTreeValue, type Page } from '../storage/tree/page.js';
 import { Tree, type TreeChange } from '../storage/tree/tree.js';
 import type { TreeResult, TreeWrite } from './entry/types.js';
+import type { TreeSource } from './txn/source.js';
 import { LIST, STREAM } from './txn/txn.js';
-
-/** Where trees are read from. */
-export interface TreeSource {
-  meta(ref: KeyRef): { readonly tree: TreeStats | null } | null;
-  /** The stored value of an existing key: a string, or that of `encodeTreeValue`. */
-  value(ref: KeyRef): Uint8Array;
-  page(tree: TreeRef, ref: PageRef): Page;
-}
 
 /** Lists and streams are mostly written and read in order, which larger pages make cheaper. */
 const SEQUENTIAL_PAGE_FACTOR = 4;

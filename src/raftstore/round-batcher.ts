@@ -5,10 +5,15 @@
  * similar size (see `AdaptiveBatcher`).
  */
 import { AdaptiveBatcher } from '../common/adaptive-batcher.js';
-import type { Clock } from '../common/clock.js';
+import type { Clock, Timer } from '../common/clock.js';
 import type { GroupId } from '../common/ids.js';
 
+/** How long `mayJoin` waits for a round that is needed anyway, while idle and while one is in flight. */
+const JOIN_DELAY_MS = { idle: 1, busy: 100 };
+
 export class RoundBatcher {
+  readonly #clock: Clock;
+  #joinTimer: Timer | null = null;
   readonly #batcher: AdaptiveBatcher;
   readonly #schedule: () => void;
   /** The number of requests that each waiting group has queued, and their sum. */
@@ -22,6 +27,7 @@ export class RoundBatcher {
   /** @param schedule - Called when a batch is due. Must lead to a call of `startIfDue`. */
   constructor(clock: Clock, schedule: () => void) {
     this.#batcher = new AdaptiveBatcher(clock, () => this.#check());
+    this.#clock = clock;
     this.#schedule = schedule;
   }
 
@@ -34,6 +40,28 @@ export class RoundBatcher {
     return false;
   }
 
+  /** Like `mayStart`, for work that no client is waiting for. It briefly waits for other rounds. */
+  mayJoin(group: GroupId): boolean {
+    if (this.#isOpen) return true;
+    if (!this.#waiting.has(group)) this.#waiting.set(group, 0);
+    if (this.#joinTimer === null) this.#restartJoinTimer();
+    return false;
+  }
+
+  /** The clients of a round in flight will probably start another, which a round now would delay. */
+  #restartJoinTimer(): void {
+    this.#joinTimer?.cancel();
+    const delayMs = this.#inFlight > 0 ? JOIN_DELAY_MS.busy : JOIN_DELAY_MS.idle;
+    this.#joinTimer = this.#queued > 0 ? null : this.#clock.after(delayMs, this.#onJoinDelay);
+  }
+
+  readonly #onJoinDelay = (): void => {
+    this.#joinTimer = null;
+    if (this.#queued > 0) return;
+    this.isDue = true;
+    this.#schedule();
+  };
+
   onStarted(requests: number): void {
     this.#inFlight += requests;
   }
@@ -41,6 +69,7 @@ export class RoundBatcher {
   /** Must follow every `onStarted`, also if the round was lost. */
   onEnded(requests: number): void {
     this.#inFlight -= requests;
+    if (this.#joinTimer !== null && requests > 0 && this.#inFlight === 0) this.#restartJoinTimer();
     this.#check();
   }
 
@@ -51,13 +80,15 @@ export class RoundBatcher {
     this.#waiting = new Map();
     this.#queued = 0;
     this.isDue = false;
+    this.#joinTimer?.cancel();
+    this.#joinTimer = null;
     this.#isOpen = true;
     for (const group of groups.keys()) start(group);
     this.#isOpen = false;
   }
 
   #check(): void {
-    if (this.isDue || this.#waiting.size === 0) return;
+    if (this.isDue || this.#queued === 0) return;
     this.isDue = this.#batcher.shouldFlush(this.#queued, this.#inFlight);
     if (this.isDue) this.#schedule();
   }

@@ -4,10 +4,11 @@ import type { EpochMs, LogIndex, Term } from '../../src/common/ids.js';
 import { isErrorReply, type Reply } from '../../src/common/reply.js';
 import type { Command, RequestId } from '../../src/common/request.js';
 import type { Descriptor } from '../../src/common/shard/descriptor.js';
+import { keyBucket } from '../../src/common/shard/slot.js';
 import { encodeEntry } from '../../src/kv/entry/codec.js';
 import type { EntryPayload, WriteBatch } from '../../src/kv/entry/types.js';
 import { Evaluator } from '../../src/kv/evaluation/evaluator.js';
-import type { ShardWork } from '../../src/kv/operation.js';
+import type { OperationOf, OperationResults, ShardWork } from '../../src/kv/operation.js';
 import { toRequest } from '../../src/kv/request.js';
 import type { RouteResult } from '../../src/kv/routing.js';
 import { OWNER_BYTES } from '../../src/kv/sessions/owner.js';
@@ -67,6 +68,27 @@ export function outcome(result: RouteResult | ReadResult): string {
   return result.kind === 'reply' ? show(result.reply) : result.kind;
 }
 
+export const bucketOf = (key: string): number => keyBucket(bytes(key));
+
+/** Locks keys of database 0. */
+export const lockOperation = (
+  id: string,
+  keys: readonly string[],
+  options: Partial<OperationOf<'lock'>> = {},
+): OperationOf<'lock'> => ({
+  kind: 'lock',
+  id,
+  leaseMs: 2000,
+  mode: 'exclusive',
+  waits: true,
+  ranges: [],
+  growsData: false,
+  items: keys.map((key) => ({ bucket: bucketOf(key), key: `\0${key}`, maxValueBytes: 1024 })),
+  ...options,
+});
+
+let evaluatorCount = 0;
+
 /** Requests that reach a leader together. */
 export interface WriteStep {
   readonly time: number;
@@ -80,7 +102,7 @@ export interface WriteStep {
 export async function evaluateStep(
   machine: StateMachine,
   { time, writes }: WriteStep,
-  evaluator = new Evaluator(machine),
+  evaluator = new Evaluator(machine, `leader${evaluatorCount++}`),
 ) {
   const now = at(Math.max(time, machine.clusterTime));
   const batches: WriteBatch[] = [];
@@ -92,10 +114,11 @@ export async function evaluateStep(
     if (evaluation.kind === 'loading') {
       loads++;
       await evaluation.loaded;
-    } else if (evaluation.kind !== 'evaluated') outcomes.push(evaluation.kind);
+    } else if (evaluation.kind === 'completed') outcomes.push(outcome(evaluation));
+    else if (evaluation.kind !== 'evaluated') outcomes.push(evaluation.kind);
     else {
       outcomes.push(outcome(evaluation.outcome));
-      if (evaluation.batch !== null) batches.push(evaluation.batch);
+      batches.push(...evaluation.batches);
     }
   }
   return { payload: { kind: 'writes' as const, timestamp: now, batches }, outcomes, loads };
@@ -129,7 +152,7 @@ export class Driver {
     this.node = node;
     this.state = machine.state;
     this.machine = machine;
-    this.evaluator = new Evaluator(machine);
+    this.evaluator = new Evaluator(machine, `leader${evaluatorCount++}`);
     this.time = options.time ?? 1_000_000;
     this.#options = options;
     this.#kill = kill;
@@ -210,6 +233,19 @@ export class Driver {
     const { reply, commit } = await this.propose(request, requestId);
     if (reply !== 'moved') await commit();
     return reply;
+  }
+
+  /** Takes locks that need no log entry. Returns the grant's token, or why there is none. */
+  lock(id: string, keys: readonly string[], options: Partial<OperationOf<'lock'>> = {}): string {
+    const request = { work: lockOperation(id, keys, options), requestId: null };
+    const evaluation = this.evaluator.evaluate(
+      request,
+      { now: at(this.time), wallOffsetMs: 0 },
+      [],
+      false,
+    );
+    if (evaluation.kind !== 'completed') return evaluation.kind;
+    return (evaluation.result as OperationResults['lock']).grant?.token ?? 'denied';
   }
 
   write(name: string, ...args: Arg[]): Promise<string> {

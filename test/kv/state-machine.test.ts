@@ -3,7 +3,8 @@ import { AssertionError } from '../../src/common/assert.js';
 import { RkvError } from '../../src/common/errors.js';
 import type { EpochMs, LogIndex, NodeId, ReplicaId, ShardId, Term } from '../../src/common/ids.js';
 import { createPrepareMergeRequest } from '../../src/common/shard/merge.js';
-import { ENTRY_VERSION, UnknownEntryError } from '../../src/kv/entry/types.js';
+import { UnknownEntryError } from '../../src/kv/entry/errors.js';
+import { ENTRY_VERSION } from '../../src/kv/entry/types.js';
 import type { MetadataApplier } from '../../src/kv/state-machine-types.js';
 import { at, bytes, command, Driver } from './driver.js';
 

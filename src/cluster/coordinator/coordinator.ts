@@ -1,39 +1,36 @@
 /**
- * Runs a command whose keys span shards, using two-phase locking: lock and read the keys, run the
- * handler here, then commit all writes with one log entry in the primary bucket. The coordinator
- * keeps no durable state, and retries conflicts until the request's deadline.
+ * Runs a request whose keys span shards: locks and reads the keys, runs the handler here, and then
+ * prepares all shards in parallel, which commits it. The coordinator keeps no durable state, and
+ * retries conflicts until the request's deadline.
  *
  * @see docs/internals/transactions.md
  */
 
+import { must } from '../../common/assert.js';
 import { sleep } from '../../common/clock.js';
 import { ERRORS, RkvError, toRkvError } from '../../common/errors.js';
-import type { EpochMs, MonoMs } from '../../common/ids.js';
+import type { MonoMs, Revision } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
-import { type Result, replyBytes, toRecorded } from '../../common/reply.js';
-import { LINEARIZABLE } from '../../common/request.js';
+import { isArrayReply, type Result, replyBytes, toRecorded } from '../../common/reply.js';
+import { LINEARIZABLE, type RequestId } from '../../common/request.js';
 import { forEachInSteps, runSliced, type Steps } from '../../common/steps.js';
-import { editBytes } from '../../kv/entry/write-batch.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';
-import {
-  type KeyId,
-  type LockOwner,
-  type ResolveItem,
-  toKeyId,
-} from '../../kv/locks/lock-table.js';
-import { encodeMutations } from '../../kv/locks/mutation-codec.js';
+import { type IntentReply, type IntentWrite, type KeyId, toKeyId } from '../../kv/locks/intent.js';
+import type { OperationResults, PrepareItem } from '../../kv/operation.js';
 import { namedKeys, toKeyRef } from '../../kv/request.js';
 import { OVER_BUDGET } from '../../kv/txn/errors.js';
-import type { Mutation } from '../../kv/txn/source.js';
+import { type Execution, splitResults } from '../../kv/txn/execute.js';
+import { mutationBytes } from '../../kv/txn/source.js';
+import { BYTES_PER_KEY } from '../router/operation-client.js';
 import type { Handover } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
-import { isGroupable, OpenGroups } from './group-commit.js';
+import { isGroupable, type MemberId, OpenGroups } from './group-commit.js';
 import { KeyQueue } from './key-queue.js';
 import { CONFLICT, MAX_KEYS, ReadPhase, type ReadPhaseDeps } from './read-phase.js';
-import { Footprint, type HandlerResult } from './remote-source.js';
+import { Footprint, type RemoteSource } from './remote-source.js';
 import type { Resolver } from './resolver.js';
 
-/** An attempt must commit within its lease. A crashed coordinator blocks its keys for this long. */
+/** An attempt must prepare within its lease. A crashed coordinator blocks its keys for this long. */
 const LEASE_MS = 2_000;
 /** For large requests, and after a lease has run out. */
 const LONG_LEASE_MS = 4_000;
@@ -43,16 +40,26 @@ const BACKOFF_STEP_MS = 2;
 /** Entering the key queue cannot be time-sliced. Locks alone order the keys beyond this many. */
 const MAX_QUEUED_KEYS = 8192;
 
+/** Covers the lists of buckets in an intent. */
+const INTENT_OVERHEAD_BYTES = 4 * 1024;
+
 /** The state of a request across its attempts. */
 interface CoordinatedRequest extends Routed {
-  readonly isReadOnly: boolean;
   readonly footprint: Footprint;
   readonly seed: number;
+  /** For a group: the members that have IDs of their own. */
+  readonly memberIds: readonly MemberId[];
+  /** Set if the request came without an ID. */
+  nodeId: { readonly requestId: RequestId; end(): void } | null;
   leaseMs: number;
-  /** The next lease starts no earlier than this, in case the local clock is behind a shard's. */
-  latestLogTime: number;
   isContended: boolean;
+  /** Set once a key has expired under a grant. */
+  stagesLocks: boolean;
+  /** Whether an earlier attempt may have committed. */
+  mayBeApplied: boolean;
 }
+
+type Refusal = Exclude<OperationResults['prepare'], { outcome: 'prepared' }>;
 
 export class Coordinator {
   readonly #deps: ReadPhaseDeps;
@@ -71,10 +78,7 @@ export class Coordinator {
   async execute(request: Routed, parent: Handover): Promise<Result | RkvError> {
     const isReadOnly = !request.work.isWrite;
     try {
-      const begun = this.#begin(
-        { ...request, requestId: isReadOnly ? null : parent.requestId },
-        isReadOnly,
-      );
+      const begun = this.#begin({ ...request, requestId: isReadOnly ? null : parent.requestId });
       const txn = begun instanceof Promise ? await begun : begun;
       if (isReadOnly) return await this.#read(txn);
       const result = await this.#enqueue(txn);
@@ -83,69 +87,84 @@ export class Coordinator {
     } catch (thrown) {
       const error = toRkvError(thrown);
       if (isReadOnly) return error.kind === 'unknown' ? timedOut() : error;
-      return parent.mayBeApplied
-        ? new RkvError('OUTCOME_UNKNOWN', ERRORS.OUTCOME_UNKNOWN.help, { cause: error })
-        : error;
+      return parent.mayBeApplied ? outcomeUnknown(error) : error;
     } finally {
       parent.end();
     }
   }
 
-  #begin(request: Routed, isReadOnly: boolean): CoordinatedRequest | Promise<CoordinatedRequest> {
-    const steps = this.#beginInSteps(request, isReadOnly);
+  #begin(
+    request: Routed,
+    memberIds: readonly MemberId[] = [],
+  ): CoordinatedRequest | Promise<CoordinatedRequest> {
+    const steps = this.#beginInSteps(request, memberIds);
     return runSliced(this.#deps.scheduler, request.work.argumentCount, steps);
   }
 
-  *#beginInSteps(request: Routed, isReadOnly: boolean): Steps<CoordinatedRequest> {
+  *#beginInSteps(request: Routed, memberIds: readonly MemberId[]): Steps<CoordinatedRequest> {
+    const { work, requestId, read, deadline, user } = request;
     const footprint = new Footprint();
-    yield* forEachInSteps(namedKeys(request.work), (key) => {
+    yield* forEachInSteps(namedKeys(work), (key) => {
       const ref = toKeyRef(key);
       // The attempt rejects a larger footprint.
       return footprint.keys.set(toKeyId(ref), ref.bucket).size <= MAX_KEYS;
     });
     return {
-      ...request,
-      isReadOnly,
+      work,
+      requestId,
+      read,
+      deadline,
+      user,
       footprint,
       seed: requestSeed(this.#deps.routing.clusterNow(), this.#sequence++),
-      leaseMs: request.work.bytes < LARGE_REQUEST_BYTES ? LEASE_MS : LONG_LEASE_MS,
-      latestLogTime: 0,
+      memberIds,
+      nodeId: null,
+      leaseMs: work.bytes < LARGE_REQUEST_BYTES ? LEASE_MS : LONG_LEASE_MS,
       isContended: false,
+      stagesLocks: false,
+      mayBeApplied: false,
     };
   }
 
   /** Tries without locks first, which writes nothing to any log. */
   async #read(txn: CoordinatedRequest): Promise<Result> {
-    const attempt = new ReadPhase(this.#deps, { ...txn, locking: null });
-    try {
-      const { result } = await attempt.run();
-      // WATCH needs no snapshot, since EXEC checks each key. Stale replicas cannot provide one.
-      const isWatch = txn.work.kind === 'command' && txn.work.name === 'rkv.revision';
-      const needsSnapshot = !isWatch && txn.read.kind !== 'stale';
-      if (needsSnapshot) await attempt.validate([...attempt.source.keys.values()]);
-      return result;
-    } catch (thrown) {
-      if (thrown === OVER_BUDGET) return { reply: OVER_BUDGET.reply };
-      if (thrown !== CONFLICT) throw thrown;
-      this.#deps.routing.metrics.conflicts++;
-      txn.isContended = true;
-      // Readers share their locks, so queueing only pays off if it lets them join a group.
-      return isGroupable(txn) ? this.#enqueue(txn) : this.#retryWithLocks(txn);
+    const { work, seed, footprint, read, deadline } = txn;
+    // WATCH needs no snapshot, since EXEC checks each key. Stale replicas cannot provide one.
+    const isWatch = work.kind === 'command' && work.name === 'rkv.revision';
+    const needsSnapshot = !isWatch && read.kind !== 'stale';
+    for (const readsLocally of needsSnapshot ? [true, false] : [false]) {
+      const options = { work, seed, footprint, read, deadline, locking: null, readsLocally };
+      const attempt = new ReadPhase(this.#deps, options);
+      try {
+        const { result } = await attempt.run();
+        if (needsSnapshot) await attempt.validate([...attempt.source.keys.values()]);
+        return result;
+      } catch (thrown) {
+        if (thrown === OVER_BUDGET && !readsLocally) return { reply: OVER_BUDGET.reply };
+        if (thrown !== CONFLICT && thrown !== OVER_BUDGET) throw thrown;
+      }
+      if (footprint.ranges.size > 0) break;
     }
+    this.#deps.routing.metrics.conflicts++;
+    txn.isContended = true;
+    // Readers share their locks, so queueing only pays off if it lets them join a group.
+    return isGroupable(txn) ? this.#enqueue(txn) : this.#retryWithLocks(txn);
   }
 
   async #enqueue(txn: CoordinatedRequest): Promise<Result> {
     const keys: KeyId[] = [];
     for (const id of txn.footprint.keys.keys()) if (keys.push(id) === MAX_QUEUED_KEYS) break;
-    const joined = this.#groups.join(txn, keys);
-    const groupResult = joined === null ? undefined : await joined;
-    if (groupResult !== undefined) return groupResult;
+    for (let joined = this.#groups.join(txn, keys); joined !== null; ) {
+      const outcome = await joined;
+      if (typeof outcome === 'object') return outcome;
+      joined = outcome === 'not-reached' ? this.#groups.join(txn, keys) : null;
+    }
     const { ready, leave } = this.#queue.enter(keys);
     try {
       const result = ready === null ? undefined : await this.#waitAndRunGroup(txn, keys, ready);
       return result ?? (await this.#retryWithLocks(txn));
     } finally {
-      leave(txn.isContended);
+      leave();
     }
   }
 
@@ -153,148 +172,220 @@ export class Coordinator {
   async #waitAndRunGroup(
     txn: CoordinatedRequest,
     keys: readonly KeyId[],
-    ready: Promise<boolean>,
+    ready: Promise<unknown>,
   ): Promise<Result | undefined> {
     const { routing } = this.#deps;
     const group = this.#groups.open(txn, keys);
-    txn.isContended = await new Promise<boolean>((resolve) => {
-      const timer = routing.clock.after(txn.deadline - routing.clock.monotonic(), () =>
-        resolve(true),
-      );
+    await new Promise<unknown>((resolve) => {
+      const timer = routing.clock.after(txn.deadline - routing.clock.monotonic(), () => resolve(0));
       void ready.then(resolve).then(() => timer.cancel());
     });
     if (group === null) return undefined;
     this.#groups.close(group);
-    return group.run(async (work) => {
-      const combined = await this.#begin(
-        { ...txn, work },
-        !work.members.some((each) => each.isWrite),
-      );
-      combined.isContended = txn.isContended;
-      const result = await this.#retryWithLocks(combined);
-      txn.isContended = combined.isContended;
-      return result;
-    });
+    const outcome = await group.run(async (work, memberIds) =>
+      this.#retryWithLocks(await this.#begin({ ...txn, work, requestId: null }, memberIds)),
+    );
+    return typeof outcome === 'object' ? outcome : undefined;
   }
 
   async #retryWithLocks(txn: CoordinatedRequest): Promise<Result> {
     const { routing } = this.#deps;
     let lastError: RkvError | null = null;
-    for (let retries = 0; routing.clock.monotonic() < txn.deadline; retries++) {
-      const leaseEnd = routing.clock.monotonic() + txn.leaseMs;
-      try {
-        return await this.#attemptWithLocks(txn, Math.min(leaseEnd, txn.deadline) as MonoMs);
-      } catch (thrown) {
-        const hasLeaseExpired = routing.clock.monotonic() >= leaseEnd;
-        if (thrown === CONFLICT) routing.metrics.conflicts++;
-        else if (hasLeaseExpired && thrown instanceof RkvError && thrown.retryable)
-          lastError = thrown;
-        else throw thrown;
-        if (hasLeaseExpired) txn.leaseMs = LONG_LEASE_MS;
-        txn.isContended = true;
+    try {
+      for (let retries = 0; routing.clock.monotonic() < txn.deadline; retries++) {
+        const leaseEnd = routing.clock.monotonic() + txn.leaseMs;
+        try {
+          return await this.#attemptWithLocks(txn, Math.min(leaseEnd, txn.deadline) as MonoMs);
+        } catch (thrown) {
+          const hasLeaseExpired = routing.clock.monotonic() >= leaseEnd;
+          if (thrown === CONFLICT) routing.metrics.conflicts++;
+          else if (hasLeaseExpired && thrown instanceof RkvError && thrown.retryable)
+            lastError = thrown;
+          else throw thrown;
+          if (hasLeaseExpired) txn.leaseMs = LONG_LEASE_MS;
+          txn.isContended = true;
+        }
+        if (retries > 0) await sleep(routing.clock, retries * BACKOFF_STEP_MS);
       }
-      if (retries > 0) await sleep(routing.clock, retries * BACKOFF_STEP_MS);
+      throw lastError ?? timedOut();
+    } catch (thrown) {
+      throw txn.mayBeApplied ? outcomeUnknown(toRkvError(thrown)) : thrown;
+    } finally {
+      txn.nodeId?.end();
     }
-    throw lastError ?? timedOut();
   }
 
   async #attemptWithLocks(txn: CoordinatedRequest, deadline: MonoMs): Promise<Result> {
-    const { routing } = this.#deps;
-    const { work, isReadOnly } = txn;
-    this.#idPrefix ??= routing.newSession();
-    const owner: LockOwner = {
-      id: this.#idPrefix + (this.#sequence++).toString(36),
-      primaryBucket: work.primaryBucket,
-      expiresAt: (Math.max(routing.clusterNow(), txn.latestLogTime) + txn.leaseMs) as EpochMs,
-    };
-    const locking = { owner, isShared: isReadOnly, waitsForLocks: txn.isContended };
-    const attempt = new ReadPhase(this.#deps, { ...txn, read: LINEARIZABLE, deadline, locking });
-    const { source } = attempt;
-    let ran: HandlerResult;
+    const { work, seed, footprint, leaseMs, isContended } = txn;
+    this.#idPrefix ??= this.#deps.routing.newSession();
+    const id = this.#idPrefix + (this.#sequence++).toString(36);
+    const plainMode = work.isWrite ? 'exclusive' : 'shared';
+    const mode = txn.stagesLocks ? 'staged' : plainMode;
+    const locking = { id, leaseMs, mode, waits: isContended } as const;
+    const options = { work, seed, footprint, read: LINEARIZABLE, deadline, locking };
+    const attempt = new ReadPhase(this.#deps, options);
+    let execution: Execution;
     try {
-      ran = await attempt.run();
-      // Shared locks do not stop other readers from seeing a key expire.
-      if (isReadOnly)
-        await attempt.validate(
-          [...source.keys.values()].filter((key) =>
-            key.mayExpireBetween(source.now, Number.MAX_SAFE_INTEGER),
-          ),
-        );
-      else if (commitBytes(ran) > MAX_BATCH_BYTES) throw OVER_BUDGET;
+      execution = await attempt.run();
+      if (work.isWrite && attempt.lockedBytes + intentBytes(execution) > MAX_BATCH_BYTES)
+        throw OVER_BUDGET;
     } catch (thrown) {
-      if (thrown !== OVER_BUDGET) {
-        void this.#resolver.release(owner, attempt.lockedBuckets);
-        throw thrown;
-      }
-      // An error is committed too, because an earlier try of the request may have succeeded.
-      ran = { result: { reply: OVER_BUDGET.reply }, mutations: [] };
-    } finally {
-      txn.latestLogTime = attempt.latestLogTime;
+      void this.#resolver.abort(id, attempt.lockedBuckets);
+      if (thrown !== OVER_BUDGET) throw thrown;
+      return this.#commitError(txn, deadline);
     }
-    if (!isReadOnly) return this.#commit(txn, owner, attempt, ran);
-    // Committing proves that no lock was released early.
-    await this.#commit(txn, owner, attempt, { result: { reply: null }, mutations: [] });
-    return ran.result;
+    return this.#prepare(txn, id, attempt.source, execution);
   }
 
-  /** If the primary's answer is lost, the locks stay until recovery learns the outcome. */
-  async #commit(
+  /** An error is committed too, because another try of the request may succeed, or already has. */
+  async #commitError(txn: CoordinatedRequest, deadline: MonoMs): Promise<Result> {
+    const result = { reply: OVER_BUDGET.reply };
+    if (!txn.work.isWrite) return result;
+    const id = `${this.#idPrefix}${(this.#sequence++).toString(36)}`;
+    const { work, seed, leaseMs } = txn;
+    const locking = { id, leaseMs, mode: 'exclusive', waits: true } as const;
+    const footprint = new Footprint();
+    const options = { work, seed, footprint, read: LINEARIZABLE, deadline, locking };
+    const attempt = new ReadPhase(this.#deps, options);
+    await attempt.acquire(footprint);
+    return this.#prepare(txn, id, attempt.source, { kind: 'ran', result, writes: [] });
+  }
+
+  /** Commits a write. For a read, checks that the locks were held and that what it saw has committed. */
+  async #prepare(
     txn: CoordinatedRequest,
-    owner: LockOwner,
-    { source, lockedBuckets }: ReadPhase,
-    { result, mutations }: HandlerResult,
+    id: string,
+    source: RemoteSource,
+    execution: Execution,
   ): Promise<Result> {
-    const { revision } = source;
-    const items = resolveItems(lockedBuckets, mutations);
-    const commit = { kind: 'commit', owner, revision, result, items } as const;
-    const response = await this.#deps.operations.commit(commit, txn).catch((thrown) => {
-      const { code, kind } = toRkvError(thrown);
-      // No try was applied. Keeping the locks would add a lease-long stall to the overload.
-      if (code === 'OVERLOADED') void this.#resolver.release(owner, lockedBuckets);
-      // Without writes, it makes no difference whether the commit was applied.
-      throw mutations.length === 0 && kind === 'unknown' ? timedOut() : thrown;
-    });
-    if (response.outcome === 'committed') {
-      const unresolved = items.filter(({ bucket }) => response.unresolvedBuckets.includes(bucket));
-      void this.#resolver.complete({ owner, revision, items: unresolved });
-      return result;
+    const { work, leaseMs, deadline } = txn;
+    const replies = work.isWrite ? this.#replies(txn, execution.result) : [];
+    const items = prepareItems(source, execution, replies, txn.stagesLocks);
+    const participants = work.isWrite ? Uint8Array.from(source.tokens.keys()) : null;
+    const refusals: Refusal[] = [];
+    let hasLostResponse = false;
+    let error: unknown = null;
+    try {
+      await this.#deps.operations.send(
+        { kind: 'prepare', id, leaseMs, participants, items },
+        {
+          deadline,
+          onLostResponse: () => {
+            hasLostResponse = true;
+          },
+          onResult: (result) => {
+            if (result.outcome !== 'prepared') refusals.push(result);
+          },
+        },
+      );
+    } catch (thrown) {
+      error = thrown;
     }
-    void this.#resolver.release(owner, lockedBuckets);
-    if (response.outcome === 'expired') throw CONFLICT;
-    return response.result;
+    const isPrepared = error === null && refusals.length === 0;
+    if (participants === null || refusals.length > 0)
+      void this.#resolver.abort(id, source.tokens.keys());
+    else if (isPrepared) void this.#resolver.commit(id, items);
+    else void this.#resolver.recover(id, participants);
+    if (isPrepared) return execution.result;
+    // Without writes, it makes no difference whether the attempt has committed.
+    const hasWrites = execution.writes.length > 0;
+    // Even after a refusal: recovery may have finished the attempt before the step was sent again.
+    txn.mayBeApplied ||= hasLostResponse && hasWrites;
+    if (refusals.length === 0)
+      throw !hasWrites && toRkvError(error).kind === 'unknown' ? timedOut() : error;
+    return onRefused(txn, refusals, replies[0]?.requestId);
+  }
+
+  /** The first is the request's own. */
+  #replies(txn: CoordinatedRequest, result: Result): IntentReply[] {
+    const { work, user, memberIds } = txn;
+    const bucket = work.primaryBucket;
+    if (txn.requestId === null && !txn.mayBeApplied) {
+      // A new ID is not at risk of being evicted from the deduplication table.
+      txn.nodeId?.end();
+      txn.nodeId = this.#deps.operations.beginRequest(bucket, user);
+    }
+    const requestId = txn.requestId ?? (txn.nodeId?.requestId as RequestId);
+    const replies = [{ requestId, bucket, result }];
+    if (memberIds.length === 0 || !isArrayReply(result.reply)) return replies;
+    const results = splitResults(result);
+    for (const { index, requestId, bucket } of memberIds) {
+      const own = results[index];
+      if (own !== undefined) replies.push({ requestId, bucket, result: own });
+    }
+    return replies;
   }
 }
+
+/** Returns the result of an earlier try if one has committed, and otherwise throws. */
+function onRefused(
+  txn: CoordinatedRequest,
+  refusals: readonly Refusal[],
+  ownId?: RequestId,
+): Result {
+  for (const refusal of refusals) {
+    if (refusal.outcome !== 'duplicate') continue;
+    const { session, sequence } = refusal.requestId;
+    if (session === ownId?.session && sequence === ownId.sequence) return refusal.result;
+  }
+  for (const refusal of refusals) {
+    if (refusal.outcome === 'key-expired') txn.stagesLocks = true;
+    else if (refusal.outcome === 'refused') throw new RkvError(refusal.code, refusal.message);
+    else if (refusal.outcome === 'duplicate')
+      throw new RkvError('ALREADY_COMPLETED', 'a member of the group has already been applied');
+  }
+  throw CONFLICT;
+}
+
+const outcomeUnknown = (cause: RkvError): RkvError =>
+  cause.code === 'OUTCOME_UNKNOWN'
+    ? cause
+    : new RkvError('OUTCOME_UNKNOWN', ERRORS.OUTCOME_UNKNOWN.help, { cause });
 
 const timedOut = (): RkvError =>
   new RkvError('TIMEOUT', 'the transaction did not finish before its deadline');
 
-function resolveItems(buckets: ReadonlySet<number>, mutations: readonly Mutation[]): ResolveItem[] {
-  const byBucket = new Map(Array.from(buckets, (bucket) => [bucket, [] as Mutation[]]));
-  for (const mutation of mutations)
-    (byBucket.get(mutation.ref.bucket) as Mutation[]).push(mutation);
-  return Array.from(byBucket, ([bucket, own]) => ({
-    bucket,
-    mutations: own.length === 0 ? null : encodeMutations(own),
-  }));
+function prepareItems(
+  source: RemoteSource,
+  { writes }: Execution,
+  replies: readonly IntentReply[],
+  areLocksStaged: boolean,
+): PrepareItem[] {
+  const items = new Map(
+    Array.from(source.tokens, ([bucket, token]) => [
+      bucket,
+      {
+        bucket,
+        token,
+        weight: 0,
+        validUntil: Infinity,
+        writes: [] as IntentWrite[],
+        replies: [] as IntentReply[],
+      },
+    ]),
+  );
+  const itemOf = (bucket: number) => must(items.get(bucket), 'a locked bucket');
+  for (const key of source.keys.values()) {
+    const item = itemOf(key.bucket);
+    item.weight++;
+    if (!areLocksStaged) item.validUntil = Math.min(item.validUntil, key.validUntil(source.now));
+  }
+  for (const [i, mutations] of writes.entries()) {
+    const revision = (source.revision + i) as Revision;
+    for (const mutation of mutations) {
+      const item = itemOf(mutation.ref.bucket);
+      item.weight += Math.floor(mutationBytes(mutation) / BYTES_PER_KEY);
+      item.writes.push({ revision, mutation });
+    }
+  }
+  for (const reply of replies) itemOf(reply.bucket).replies.push(reply);
+  return [...items.values()];
 }
 
-/** Covers the release of a lock in every bucket. */
-const COMMIT_OVERHEAD_BYTES = 16 * 1024;
-const KEY_OVERHEAD_BYTES = 24;
-const TREE_OVERHEAD_BYTES = 64;
-/** A commit record encodes an edit less compactly than a write batch does. */
-const EDIT_OVERHEAD_BYTES = 12;
-
-/** Bounds the commit's log entry and those that follow it, which no shard may reject. */
-function commitBytes({ result, mutations }: HandlerResult): number {
-  let bytes = COMMIT_OVERHEAD_BYTES + replyBytes(toRecorded(result));
-  for (const mutation of mutations) {
-    bytes += KEY_OVERHEAD_BYTES + mutation.ref.key.length;
-    if (mutation.kind === 'string') bytes += mutation.value.length;
-    if (mutation.kind !== 'tree') continue;
-    const { header, base, edits } = mutation;
-    bytes += TREE_OVERHEAD_BYTES + header.length + (base?.key.length ?? 0);
-    bytes += editBytes(edits) + EDIT_OVERHEAD_BYTES * edits.length;
-  }
+/** Bounds the log entries of the prepare, without its locks, and of the resolve. */
+function intentBytes({ result, writes }: Execution): number {
+  let bytes = INTENT_OVERHEAD_BYTES + replyBytes(toRecorded(result));
+  for (const mutations of writes)
+    for (const mutation of mutations) bytes += mutationBytes(mutation);
   return bytes;
 }

@@ -6,96 +6,122 @@
 import { RkvError } from '../../common/errors.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { isArrayReply, type Result } from '../../common/reply.js';
-import type { KeyId } from '../../kv/locks/lock-table.js';
+import type { RequestId } from '../../common/request.js';
+import type { KeyId } from '../../kv/locks/intent.js';
 import {
-  type BatchMember,
-  type BatchRequest,
-  batchRequest,
+  type GroupMember,
+  type GroupRequest,
+  groupRequest,
+  namedKeys,
   type Request,
 } from '../../kv/request.js';
+import { joinResults, splitResults } from '../../kv/txn/execute.js';
 import type { Routed } from '../router/types.js';
 
-const MAX_GROUP_BYTES = 64 * 1024;
+/** Generous, because every call of a script counts its source. */
+const MAX_BYTES = 4 * 1024 * 1024;
+const MAX_ARGUMENTS = 4096;
 
-/** Undefined if the group changed nothing, and the request must run alone. */
-type MemberResult = Promise<Result | undefined>;
-
-interface Member {
-  readonly request: Request;
-  readonly resolve: (result: Result | undefined) => void;
-  readonly reject: (error: unknown) => void;
+/** A member that is deduplicated in its own primary bucket. */
+export interface MemberId {
+  readonly index: number;
+  readonly requestId: RequestId;
+  readonly bucket: number;
 }
 
 /**
- * A group has one revision and one request ID, so its members must depend on neither. They must not
- * use PUBLISH either: its result comes from the messages, which only the group's leader receives.
+ * A request's result, or why it has not run: the group committed a prefix that ends before it, or the
+ * group has durably aborted and the request must run alone.
  */
+type MemberOutcome = Promise<Result | 'not-reached' | 'aborted'>;
+
+interface Member extends Pick<Routed, 'work' | 'requestId'> {
+  readonly resolve: (outcome: Awaited<MemberOutcome>) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** A request with an ID needs a key in its primary bucket, and a single result to store there. */
 export function isGroupable({ work, requestId }: Routed): boolean {
-  if (requestId !== null || work.bytes > MAX_GROUP_BYTES) return false;
-  return (work.kind !== 'batch' || work.watched.length === 0) && membersOf(work).every(isPlain);
+  if (work.bytes > MAX_BYTES / 2 || work.argumentCount > MAX_ARGUMENTS / 2) return false;
+  return requestId === null || (work.kind !== 'group' && !namedKeys(work).next().done);
 }
 
-const membersOf = (request: Request): readonly BatchMember[] =>
-  request.kind === 'batch' ? request.members : [request];
+const membersOf = (request: Request): readonly GroupMember[] =>
+  request.kind === 'group' ? request.members : [request];
 
-function isPlain(member: BatchMember): boolean {
-  if (member.kind === 'once') return false;
-  const { group, keys, movableKeys, hasUndeclaredKeys } = member.spec;
-  const hasKeys = (keys ?? movableKeys) !== undefined;
-  return hasKeys && !hasUndeclaredKeys && group !== 'rkv' && group !== 'pubsub';
-}
+const isSameRequest = (a: RequestId, b: RequestId | null): boolean =>
+  a.sequence === b?.sequence && a.session === b.session;
 
 export class Group {
   readonly keys = new NameSet();
   readonly #leader: Routed;
+  readonly #leaderOutcome: MemberOutcome;
   readonly #members: Member[] = [];
   #bytes = 0;
+  #argumentCount = 0;
 
   constructor(leader: Routed) {
     this.#leader = leader;
+    this.#leaderOutcome = this.add(leader);
   }
 
   /** The group runs until its leader's deadline, and its reply counts against the leader's user. */
-  accepts({ work, deadline, user }: Routed): boolean {
+  accepts({ work, requestId, deadline, user }: Routed): boolean {
     return (
       user === this.#leader.user &&
       deadline >= this.#leader.deadline &&
-      this.#bytes + work.bytes <= MAX_GROUP_BYTES
+      this.#bytes + work.bytes <= MAX_BYTES &&
+      this.#argumentCount + work.argumentCount <= MAX_ARGUMENTS &&
+      // A client's retry can arrive while its first try is still queued.
+      (requestId === null ||
+        !this.#members.some((member) => isSameRequest(requestId, member.requestId)))
     );
   }
 
-  add(request: Request): MemberResult {
-    this.#bytes += request.bytes;
-    return new Promise((resolve, reject) => this.#members.push({ request, resolve, reject }));
+  add({ work, requestId }: Routed): MemberOutcome {
+    this.#bytes += work.bytes;
+    this.#argumentCount += work.argumentCount;
+    return new Promise((resolve, reject) =>
+      this.#members.push({ work, requestId, resolve, reject }),
+    );
   }
 
-  /** Runs a closed group, and returns its leader's result with all keyspace notifications. */
-  async run(execute: (batch: BatchRequest) => Promise<Result>): MemberResult {
+  /** Runs a closed group, and returns its leader's outcome. A leader without company does not run. */
+  async run(
+    execute: (group: GroupRequest, memberIds: readonly MemberId[]) => Promise<Result>,
+  ): MemberOutcome {
     const members = this.#members;
-    if (members.length === 0) return undefined;
-    const leaderResult = this.add(this.#leader.work);
-    const all = members.flatMap(({ request }) => membersOf(request));
+    if (members.length === 1) return 'not-reached';
+    const all: GroupMember[] = [];
+    const memberIds: MemberId[] = [];
+    for (const { work, requestId } of members) {
+      if (requestId !== null)
+        memberIds.push({ index: all.length, requestId, bucket: work.primaryBucket });
+      all.push(...membersOf(work));
+    }
     try {
-      const { reply: replies, messages } = await execute(batchRequest(all, { isCombined: true }));
-      let offset = 0;
-      for (const [i, { request, resolve }] of members.entries()) {
-        const end = offset + membersOf(request).length;
-        const own = isArrayReply(replies) ? replies.slice(offset, end) : undefined;
-        const reply = request.kind === 'batch' ? own : own?.[0];
-        const isLeader = i === members.length - 1;
-        resolve(
-          reply === undefined ? undefined : { reply, messages: isLeader ? messages : undefined },
-        );
-        offset = end;
-      }
+      const result = await execute(groupRequest(all), memberIds);
+      if (!isArrayReply(result.reply)) for (const { resolve } of members) resolve('aborted');
+      else this.#distribute(splitResults(result));
     } catch (error) {
       const isRefused = error instanceof RkvError && error.kind === 'refused';
       for (const { resolve, reject } of members) {
-        if (isRefused) resolve(undefined);
+        if (isRefused) resolve('aborted');
         else reject(error);
       }
     }
-    return leaderResult;
+    return this.#leaderOutcome;
+  }
+
+  #distribute(results: readonly Result[]): void {
+    let end = 0;
+    for (const { work, resolve } of this.#members) {
+      const start = end;
+      end += membersOf(work).length;
+      const own = results.slice(start, end);
+      if (own[0] === undefined) resolve('not-reached');
+      else resolve(work.kind === 'group' ? joinResults(own) : own[0]);
+    }
   }
 }
 
@@ -104,11 +130,11 @@ export class OpenGroups {
   readonly #byKey = new NameMap<Group>();
 
   /** Returns null if no group can take the request. */
-  join(request: Routed, keys: readonly KeyId[]): MemberResult | null {
+  join(request: Routed, keys: readonly KeyId[]): MemberOutcome | null {
     const group = keys.map((key) => this.#byKey.get(key)).find((open) => open !== undefined);
     if (!group?.accepts(request) || !isGroupable(request)) return null;
     this.#index(group, keys);
-    return group.add(request.work);
+    return group.add(request);
   }
 
   open(leader: Routed, keys: readonly KeyId[]): Group | null {

@@ -4,36 +4,33 @@
  */
 
 import { NameMap } from '../../common/map-key.js';
-import type { KeyId } from '../../kv/locks/lock-table.js';
+import type { KeyId } from '../../kv/locks/intent.js';
 
 export interface QueueTicket {
-  /** Null if nothing is ahead. Otherwise resolves to whether a predecessor met contention. */
-  readonly ready: Promise<boolean> | null;
-  leave(wasContended: boolean): void;
+  /** Null if nothing is ahead. */
+  readonly ready: Promise<unknown> | null;
+  leave(): void;
 }
 
 export class KeyQueue {
-  readonly #last = new NameMap<Promise<boolean>>();
+  readonly #last = new NameMap<Promise<void>>();
 
   enter(keys: readonly KeyId[]): QueueTicket {
-    let onLeft: (wasContended: boolean) => void;
-    const left = new Promise<boolean>((resolve) => {
+    let onLeft: () => void;
+    const left = new Promise<void>((resolve) => {
       onLeft = resolve;
     });
-    const predecessors = new Set<Promise<boolean>>();
+    const predecessors = new Set<Promise<void>>();
     for (const key of keys) {
       const previous = this.#last.get(key);
       if (previous !== undefined) predecessors.add(previous);
       this.#last.set(key, left);
     }
     return {
-      ready:
-        predecessors.size === 0
-          ? null
-          : Promise.all(predecessors).then((all) => all.includes(true)),
-      leave: (wasContended) => {
+      ready: predecessors.size === 0 ? null : Promise.all(predecessors),
+      leave: () => {
         for (const key of keys) if (this.#last.get(key) === left) this.#last.delete(key);
-        onLeft(wasContended);
+        onLeft();
       },
     };
   }

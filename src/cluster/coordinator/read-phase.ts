@@ -4,49 +4,39 @@ import { must } from '../../common/assert.js';
 import { Backoff } from '../../common/backoff.js';
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { sleep, yieldToEventLoop } from '../../common/clock.js';
-import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
+import type { EpochMs, MonoMs } from '../../common/ids.js';
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
-import type { NameMap } from '../../common/map-key.js';
 import type { ScanReply } from '../../common/reply.js';
 import type { ReadMode } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import {
-  forEachInSteps,
-  mapInSteps,
-  type RunCommand,
-  runSliced,
-  type StepRunner,
-  type Steps,
-} from '../../common/steps.js';
+import { mapInSteps, type RunCommand, runSliced, type StepRunner } from '../../common/steps.js';
 import { mergePages, type ScanOptions } from '../../kv/commands/keyspace.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import { INLINE_VALUE_BYTES } from '../../kv/evaluation/remote-reads.js';
-import type { KeyId, KeyIdRange, LockOwner } from '../../kv/locks/lock-table.js';
+import { type KeyId, type KeyIdRange, LOCK_OVERHEAD_BYTES } from '../../kv/locks/intent.js';
 import type {
-  KeySnapshot,
   LockItem,
   OperationOf,
+  OperationResults,
   ReadItem,
   ReadItemResult,
 } from '../../kv/operation.js';
-import type { Request } from '../../kv/request.js';
+import { commandsOf, isBlindWrite, type Request } from '../../kv/request.js';
 import { OVER_BUDGET } from '../../kv/txn/errors.js';
+import type { Execution } from '../../kv/txn/execute.js';
 import { MAX_SCANNED_KEYS } from '../../kv/txn/txn.js';
 import type { OperationClient } from '../router/operation-client.js';
-import type { Routing } from '../router/types.js';
+import type { LocalShard, Routing } from '../router/types.js';
 import type { RemoteKey } from './remote-key.js';
-import { Footprint, type HandlerResult, RemoteSource } from './remote-source.js';
+import { type Footprint, RemoteSource } from './remote-source.js';
 
 /** Ends an attempt that must be retried. */
 export const CONFLICT = new Error('the transaction attempt met a conflict');
 
 const MAX_FETCHED_BYTES = 96 * 1024 * 1024;
-/** Keeps a shard's lock records within one log entry. */
+/** Keeps a shard's locks within one log entry. */
 const MAX_LOCKED_BYTES = MAX_REPLY_BYTES;
-const LOCK_OVERHEAD_BYTES = 48;
-export const MAX_KEYS = MAX_LOCKED_BYTES / LOCK_OVERHEAD_BYTES;
-/** The snapshots of a bucket's keys must fit in one reply. */
-const MAX_KEYS_PER_BUCKET = 100_000;
+export const MAX_KEYS = 256 * 1024;
 /** With more keys, the attempt yields to the event loop between its phases. */
 const MANY_KEYS = 4096;
 const CLOCK_BACKOFF = new Backoff(1, 100);
@@ -66,39 +56,38 @@ export interface ReadPhaseOptions {
   readonly read: ReadMode;
   readonly deadline: MonoMs;
   /** Null to read without locks. */
-  readonly locking: {
-    readonly owner: LockOwner;
-    readonly isShared: boolean;
-    /** Locks the footprint in bucket order, waiting for the current holders. */
-    readonly waitsForLocks: boolean;
-  } | null;
+  readonly locking: Pick<OperationOf<'lock'>, 'id' | 'leaseMs' | 'mode' | 'waits'> | null;
+  /** Without locks: reads local replicas at once, however stale. Only `validate` makes that safe. */
+  readonly readsLocally?: boolean;
 }
 
 export class ReadPhase {
   readonly source: RemoteSource;
   /** Includes the buckets whose lock request failed, since it may still have been applied. */
   readonly lockedBuckets = new Set<number>();
-  latestLogTime = 0;
+  /** The size of the acquired keys and ranges in an intent. */
+  lockedBytes = 0;
   readonly #deps: ReadPhaseDeps;
   readonly #options: ReadPhaseOptions;
   #fetchedBytes = 0;
-  #acquiredBytes = 0;
   #hasRun = false;
+  /** What `#acquireNow` could not throw into the handler. */
+  #failure: unknown = null;
 
   constructor(deps: ReadPhaseDeps, options: ReadPhaseOptions) {
     this.#deps = deps;
     this.#options = options;
-    this.source = new RemoteSource(deps.routing);
+    this.source = new RemoteSource(deps.routing, this.#acquireNow);
     if (options.locking === null) this.source.now = deps.routing.clusterNow();
   }
 
   /** @throws `CONFLICT`, `OVER_BUDGET`, or an `RkvError` if a shard is unavailable. */
-  async run(): Promise<HandlerResult> {
+  async run(): Promise<Execution> {
     const { source } = this;
     const { work, seed, footprint } = this.#options;
     const { routing } = this.#deps;
     if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing.clock);
-    await this.#acquire(footprint);
+    await this.acquire(footprint);
     for (;;) {
       this.#hasRun = true;
       const result = await this.#deps.runCommand(() => {
@@ -106,13 +95,17 @@ export class ReadPhase {
         return source.run(work, seed);
       });
       if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing.clock);
+      if (this.#failure !== null) throw this.#failure;
       if (result !== null) return result;
       const { discovered } = source;
       for (const [id, bucket] of discovered.keys) footprint.keys.set(id, bucket);
       for (const [id, range] of discovered.ranges) footprint.ranges.set(id, range);
-      // Fetching is cheaper than locking, and may show that the new keys are not needed.
-      if (source.incomplete.size > 0) await this.#fetch();
-      else await this.#acquire(discovered);
+      // The missing data may show that the new keys are not needed.
+      if (source.incomplete.size === 0) await this.acquire(discovered);
+      else {
+        await this.#request(Array.from(source.incomplete, (key) => key.takeMisses()));
+        await this.#syncLogTimes();
+      }
     }
   }
 
@@ -124,123 +117,162 @@ export class ReadPhase {
     const toItems = mapInSteps(keys, ({ bucket, id }): ReadItem => readItem(bucket, id, 0));
     const listing = runSliced(this.#deps.scheduler, keys.length, toItems);
     const items = listing instanceof Promise ? await listing : listing;
-    return this.#read('fail', items, ({ key: id }, { snapshot }, logTime) => {
-      const key = this.#key(id);
-      if (!key.isUnchanged(snapshot) || key.mayExpireBetween(this.source.now, logTime))
-        throw CONFLICT;
-    });
+    const { deadline, read } = this.#options;
+    const onResult = (
+      result: OperationResults['read-keys'],
+      checked: readonly ReadItem[],
+    ): void => {
+      if (result === null) throw CONFLICT;
+      for (const [i, { snapshot }] of result.results.entries()) {
+        const key = this.#key((checked[i] as ReadItem).key);
+        if (!key.isUnchanged(snapshot) || key.mayExpireBetween(this.source.now, result.logTime))
+          throw CONFLICT;
+      }
+    };
+    const operation = { kind: 'read-keys', onLocked: 'fail', items } as const;
+    return this.#deps.operations.send(operation, { deadline, read, onResult });
   }
 
-  async #acquire(footprint: Footprint): Promise<void> {
-    const { keys, ranges } = footprint;
-    for (const id of keys.keys()) this.#acquiredBytes += LOCK_OVERHEAD_BYTES + id.length;
-    for (const id of ranges.keys())
-      this.#acquiredBytes += BUCKETS * (LOCK_OVERHEAD_BYTES + id.length);
-    if (this.#acquiredBytes > MAX_LOCKED_BYTES) throw OVER_BUDGET;
-    if (this.#options.locking === null && ranges.size === 0) {
-      const toItems = mapInSteps(
-        keys,
-        ([id, bucket]): ReadItem => readItem(bucket, id, INLINE_VALUE_BYTES),
-      );
-      const listing = runSliced(this.#deps.scheduler, keys.size, toItems);
-      const items = listing instanceof Promise ? await listing : listing;
-      await this.#read('wait', items, ({ bucket, key }, { snapshot }, logTime) =>
-        this.#addKey(bucket, key, snapshot, logTime),
-      );
-    } else await this.#lock(footprint);
+  /** Reads or locks keys and ranges. The first call also locks the request's primary bucket. */
+  async acquire({ keys, ranges }: Footprint): Promise<void> {
+    const { work } = this.#options;
+    if (this.source.keys.size + keys.size > MAX_KEYS) throw OVER_BUDGET;
+    const maxValueBytes = this.#hasRun || readsValues(work) ? INLINE_VALUE_BYTES : 0;
+    const toItems = mapInSteps(keys, ([id, bucket]) => readItem(bucket, id, maxValueBytes));
+    const listing = runSliced(this.#deps.scheduler, keys.size, toItems);
+    await this.#request(listing instanceof Promise ? await listing : listing, [...ranges.values()]);
     await this.#syncLogTimes();
     for (const [id, range] of ranges) this.source.scans.set(id, await this.#scan(range));
   }
 
-  async #lock({ keys, ranges }: Footprint): Promise<void> {
-    const { locking, work, deadline } = this.#options;
-    if (locking === null) throw CONFLICT;
+  /** Reads the items, and locks them and the ranges if the attempt takes locks. */
+  #request(keys: readonly ReadItem[], ranges: readonly KeyIdRange[] = []): Promise<void> {
+    const { locking, work, deadline, read, readsLocally } = this.#options;
+    const { operations } = this.#deps;
+    if (locking === null) {
+      if (ranges.length > 0) throw CONFLICT;
+      const tryLocally = readsLocally ? this.#readNow : undefined;
+      const operation: OperationOf<'read-keys'> = {
+        kind: 'read-keys',
+        onLocked: 'wait',
+        items: keys,
+      };
+      return operations.send(operation, { deadline, read, tryLocally, onResult: this.#onRead });
+    }
+    const isFirst = this.lockedBuckets.size === 0;
+    const items: LockItem[] = [...keys];
+    for (const { bucket } of keys) this.lockedBuckets.add(bucket);
+    // Keys are hashed, so a range is locked in every bucket.
+    if (ranges.length > 0) for (let bucket = 0; bucket < BUCKETS; bucket++) items.push({ bucket });
+    else if (!this.lockedBuckets.has(work.primaryBucket))
+      items.push({ bucket: work.primaryBucket });
+    for (const { bucket } of items.slice(keys.length)) this.lockedBuckets.add(bucket);
+    for (const [from, to] of ranges) this.#countLocked(from.length + to.length);
     // Only the first acquisition is in bucket order. Waiting in a later one could deadlock.
-    const waitsForLocks = locking.waitsForLocks && this.lockedBuckets.size === 0;
-    const toItems = lockItems(keys, [...ranges.values()]);
-    const listing = runSliced(this.#deps.scheduler, keys.size, toItems);
-    const items = listing instanceof Promise ? await listing : listing;
-    for (const { bucket } of items) this.lockedBuckets.add(bucket);
-    const { owner, isShared } = locking;
-    return this.#deps.operations.send(
-      { kind: 'lock', owner, isShared, waits: waitsForLocks, growsData: work.growsData, items },
-      {
-        deadline,
-        isSequential: waitsForLocks,
-        onResult: ({ logTime, grant }, locked) => {
-          this.latestLogTime = Math.max(this.latestLogTime, logTime);
-          if (grant === null) throw CONFLICT;
-          const { revision, snapshots, hasWatcher } = grant;
-          this.source.hasWatcher ||= hasWatcher;
-          this.#countFetched(snapshots);
-          this.source.revision = Math.max(this.source.revision, revision + 1) as Revision;
-          for (const [i, { bucket, keys: ids }] of locked.entries()) {
-            for (const [j, id] of ids.entries())
-              this.#addKey(bucket, id, snapshots[i]?.[j] as KeySnapshot, logTime);
-          }
-        },
-      },
+    const waits = locking.waits && isFirst;
+    return operations.send(
+      { kind: 'lock', ...locking, waits, growsData: work.growsData, ranges, items },
+      { deadline, isSequential: waits, onResult: this.#onLocked },
     );
   }
 
-  #addKey(bucket: number, id: KeyId, snapshot: KeySnapshot, logTime: EpochMs): void {
+  /** Called while the handler runs. */
+  readonly #acquireNow = (item: ReadItem): void => {
+    const { locking, work, readsLocally, footprint } = this.#options;
+    const items = [item];
+    try {
+      if (locking === null) {
+        const result =
+          readsLocally && this.#readNow({ kind: 'read-keys', onLocked: 'wait', items });
+        if (result) this.#onRead(result, items);
+      } else if (locking.mode !== 'staged') {
+        const { growsData } = work;
+        const lock = {
+          kind: 'lock',
+          ...locking,
+          waits: false,
+          growsData,
+          ranges: [],
+          items,
+        } as const;
+        const result = this.#local(item.bucket)?.lockNow(lock);
+        if (!result?.grant) return;
+        this.lockedBuckets.add(item.bucket);
+        this.#onLocked(result, items);
+      }
+      footprint.keys.set(item.key, item.bucket);
+    } catch (thrown) {
+      this.#failure ??= thrown;
+      throw thrown;
+    }
+  };
+
+  readonly #readNow = (read: OperationOf<'read-keys'>): OperationResults['read-keys'] =>
+    this.#local(read.items[0]?.bucket ?? 0)?.readNow(read) ?? null;
+
+  #local(bucket: number): LocalShard | null {
+    const { routing } = this.#deps;
+    const route = routing.route(bucket);
+    return route && routing.local(route.group);
+  }
+
+  readonly #onRead = (result: OperationResults['read-keys'], items: readonly ReadItem[]): void => {
+    if (result === null) throw CONFLICT;
+    for (const [i, item] of items.entries())
+      this.#addResult(item, result.results[i] as ReadItemResult, result.logTime);
+  };
+
+  readonly #onLocked = (
+    { logTime, grant }: OperationResults['lock'],
+    items: readonly LockItem[],
+  ): void => {
+    if (grant === null) throw CONFLICT;
     const { source } = this;
+    source.raiseRevisionAbove(grant.revision);
+    for (const [i, item] of items.entries()) {
+      // With another token, the bucket's earlier locks have been lost.
+      if ((source.tokens.get(item.bucket) ?? grant.token) !== grant.token) throw CONFLICT;
+      source.tokens.set(item.bucket, grant.token);
+      if ('key' in item) this.#addResult(item, grant.results[i] as ReadItemResult, logTime);
+    }
+  };
+
+  #addResult({ bucket, key: id }: ReadItem, result: ReadItemResult, logTime: EpochMs): void {
+    const { source } = this;
+    const { snapshot, pages } = result;
+    let bytes = snapshot.value?.length ?? 0;
+    for (const { encoded } of pages) bytes += encoded.length;
+    this.#countFetched(bytes);
     const known = source.keys.get(id);
     if (known !== undefined) {
-      known.logTime = logTime;
+      if (!known.isUnchanged(snapshot)) throw CONFLICT;
+      known.logTime = Math.max(known.logTime, logTime) as EpochMs;
+      known.add(result);
       return;
     }
+    this.#countLocked(id.length);
     const key = source.addKey(bucket, id, snapshot, logTime);
     // Time stays fixed between runs where possible, because a script may derive key names from it.
     if (this.#hasRun ? key.mayExpireBetween(source.now, logTime) : logTime > source.now)
       source.now = logTime;
   }
 
-  /** An expiry may only be observed once the key's own shard has logged it. Locking again does that. */
+  /** An expiry may only be observed if the key's own shard will log it. Locking again ensures that. */
   async #syncLogTimes(): Promise<void> {
     const { source } = this;
     const { routing } = this.#deps;
+    const { locking, deadline } = this.#options;
     if (source.now === 0) source.now = routing.clusterNow();
     for (let waits = 0; ; waits++) {
-      const behind = new Footprint();
+      const behind: ReadItem[] = [];
       for (const key of source.keys.values())
-        if (key.mayExpireBetween(key.logTime, source.now)) behind.keys.set(key.id, key.bucket);
-      if (behind.keys.size === 0) return;
-      if (routing.clock.monotonic() >= this.#options.deadline) throw CONFLICT;
+        if (key.mayExpireBetween(key.logTime, source.now))
+          behind.push(readItem(key.bucket, key.id, 0));
+      if (behind.length === 0) return;
+      if (locking === null || routing.clock.monotonic() >= deadline) throw CONFLICT;
       await sleep(routing.clock, CLOCK_BACKOFF.delayMs(waits));
-      await this.#lock(behind);
+      await this.#request(behind);
     }
-  }
-
-  #fetch(): Promise<void> {
-    const items = Array.from(this.source.incomplete, (key) => key.takeMisses());
-    return this.#read('ignore', items, (item, result) => {
-      const key = this.#key(item.key);
-      if (!key.isUnchanged(result.snapshot)) throw CONFLICT;
-      key.add(result);
-    });
-  }
-
-  #read(
-    onLocked: OperationOf<'read-keys'>['onLocked'],
-    items: readonly ReadItem[],
-    onItem: (item: ReadItem, result: ReadItemResult, logTime: EpochMs) => void,
-  ): Promise<void> {
-    const { deadline, read } = this.#options;
-    return this.#deps.operations.send(
-      { kind: 'read-keys', onLocked, items },
-      {
-        deadline,
-        read,
-        onResult: (result, requested) => {
-          if (result === null) throw CONFLICT;
-          const { logTime, results } = result;
-          this.#countFetched(results);
-          for (const [i, item] of requested.entries())
-            onItem(item, results[i] as ReadItemResult, logTime);
-        },
-      },
-    );
   }
 
   async #scan([from, to]: KeyIdRange): Promise<ByteKey[]> {
@@ -259,7 +291,7 @@ export class ReadPhase {
     for (;;) {
       const pages = await this.#deps.operations.broadcast(scan, this.#options.deadline);
       const [cursor, items] = mergePages(options, pages) as ScanReply;
-      this.#countFetched(items);
+      this.#countFetched(valueBytes(items));
       for (const [key] of items) found.push(toByteKey(key));
       if (found.length > MAX_SCANNED_KEYS) throw OVER_BUDGET;
       if (cursor === null) return found;
@@ -271,8 +303,13 @@ export class ReadPhase {
     return must(this.source.keys.get(id), 'an acquired key');
   }
 
-  #countFetched(data: unknown): void {
-    this.#fetchedBytes += valueBytes(data);
+  #countLocked(nameBytes: number): void {
+    this.lockedBytes += LOCK_OVERHEAD_BYTES + nameBytes;
+    if (this.lockedBytes > MAX_LOCKED_BYTES) throw OVER_BUDGET;
+  }
+
+  #countFetched(bytes: number): void {
+    this.#fetchedBytes += bytes;
     if (this.#fetchedBytes > MAX_FETCHED_BYTES) throw OVER_BUDGET;
   }
 }
@@ -283,14 +320,7 @@ const readItem = (bucket: number, key: KeyId, maxValueBytes: number): ReadItem =
   maxValueBytes,
 });
 
-/** Keys are hashed, so a range is locked in every bucket. */
-function* lockItems(keys: NameMap<number>, ranges: readonly KeyIdRange[]): Steps<LockItem[]> {
-  const byBucket = new Map<number, KeyId[]>();
-  if (ranges.length > 0) for (let bucket = 0; bucket < BUCKETS; bucket++) byBucket.set(bucket, []);
-  yield* forEachInSteps(keys, ([id, bucket]) => {
-    const ids = byBucket.get(bucket);
-    if (ids === undefined) byBucket.set(bucket, [id]);
-    else if (ids.push(id) > MAX_KEYS_PER_BUCKET) throw OVER_BUDGET;
-  });
-  return Array.from(byBucket, ([bucket, ids]) => ({ bucket, keys: ids, ranges }));
+function readsValues(request: Request): boolean {
+  for (const command of commandsOf(request)) if (!isBlindWrite(command)) return true;
+  return false;
 }

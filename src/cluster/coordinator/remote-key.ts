@@ -3,7 +3,7 @@
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
-import type { KeyId } from '../../kv/locks/lock-table.js';
+import type { KeyId } from '../../kv/locks/intent.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../../kv/operation.js';
 import type { SourceKey } from '../../kv/txn/source.js';
 import { NONE } from '../../kv/txn/txn.js';
@@ -40,8 +40,8 @@ export class RemoteKey {
   #value: Uint8Array | null;
   #isValueMissed = false;
   /** By page ID. */
-  readonly #pages = new Map<number, Page>();
-  readonly #missedPages = new Map<number, PageVersion>();
+  #pages: Map<number, Page> | null = null;
+  #missedPages: Map<number, PageVersion> | null = null;
   #pageFetches = 0;
   #hasAskedForAllPages = false;
   readonly #onMiss: (key: RemoteKey, responseBytes: number) => void;
@@ -62,6 +62,10 @@ export class RemoteKey {
     this.#onMiss = onMiss;
   }
 
+  get hasValue(): boolean {
+    return this.#value !== null;
+  }
+
   value(): Uint8Array {
     if (this.#value !== null) return this.#value;
     this.#isValueMissed = true;
@@ -71,12 +75,13 @@ export class RemoteKey {
 
   /** Returns a page of the key's tree if it has been fetched. */
   page({ id }: PageRef): Page | undefined {
-    return this.#pages.get(id);
+    return this.#pages?.get(id);
   }
 
   /** Records that a page must be fetched, and returns a stand-in for it. */
   missPage(ref: PageRef): Page {
     const { id, version } = ref;
+    this.#missedPages ??= new Map();
     this.#missedPages.set(id, { id, version });
     this.#onMiss(this, DEFAULT_PAGE_BYTES);
     return isValueRef(ref) ? MISSED_VALUE : EMPTY_LEAF;
@@ -94,15 +99,22 @@ export class RemoteKey {
     return (tree?.nextElementExpiry ?? Infinity) <= to;
   }
 
+  /** The earliest time after `now` at which the key or one of its elements may expire. */
+  validUntil(now: number): number {
+    const expiresAt = this.meta?.expiresAt ?? Infinity;
+    if (expiresAt <= now) return Infinity;
+    return Math.min(expiresAt, Math.max(now + 1, this.meta?.tree?.nextElementExpiry ?? Infinity));
+  }
+
   /** Builds the request for what the last run missed. */
   takeMisses(): ReadItem {
     const maxValueBytes = this.#isValueMissed ? MAX_BATCH_BYTES : 0;
     this.#isValueMissed = false;
     const item = { bucket: this.bucket, key: this.id, maxValueBytes };
-    if (this.#missedPages.size === 0) return item;
-    this.#readAhead();
+    if (this.#missedPages === null) return item;
+    if (this.#pages !== null) this.#readAhead(this.#pages, this.#missedPages);
     const missed = [...this.#missedPages.values()];
-    this.#missedPages.clear();
+    this.#missedPages = null;
     const maxBytes = SMALL_TREE_BYTES * 2 ** Math.min(this.#pageFetches++, MAX_DOUBLINGS);
     const wantsAll = !this.#hasAskedForAllPages && (this.meta?.tree?.bytes ?? 0) <= maxBytes;
     this.#hasAskedForAllPages ||= wantsAll;
@@ -111,24 +123,23 @@ export class RemoteKey {
 
   add({ snapshot, pages }: ReadItemResult): void {
     this.#value ??= snapshot.value;
-    for (const { id, encoded } of pages) this.#pages.set(id, decodePage(encoded));
+    for (const { id, encoded } of pages)
+      this.#pages = (this.#pages ?? new Map()).set(id, decodePage(encoded));
   }
 
   /**
    * Also requests the siblings of a missed page if its neighbor has been fetched. A script that walks
    * through a collection, for example by popping, would otherwise take a round trip for each leaf.
    */
-  #readAhead(): void {
-    const isFetched = (ref?: PageRef): boolean => ref !== undefined && this.#pages.has(ref.id);
-    for (const parent of [decodeTreeValue(this.value()).root.page, ...this.#pages.values()]) {
+  #readAhead(pages: ReadonlyMap<number, Page>, missed: Map<number, PageVersion>): void {
+    const isFetched = (ref?: PageRef): boolean => ref !== undefined && pages.has(ref.id);
+    for (const parent of [decodeTreeValue(this.value()).root.page, ...pages.values()]) {
       const refs = references(parent);
       const isSequential = refs.some(
-        ({ id }, i) =>
-          this.#missedPages.has(id) && (isFetched(refs[i - 1]) || isFetched(refs[i + 1])),
+        ({ id }, i) => missed.has(id) && (isFetched(refs[i - 1]) || isFetched(refs[i + 1])),
       );
       if (!isSequential) continue;
-      for (const { id, version } of refs)
-        if (!this.#pages.has(id)) this.#missedPages.set(id, { id, version });
+      for (const { id, version } of refs) if (!pages.has(id)) missed.set(id, { id, version });
     }
   }
 }

@@ -1,29 +1,26 @@
 /**
- * Runs a handler on the coordinator, against the data fetched so far. A read of anything else is
- * recorded as a miss and finds nothing. Such a run is discarded, but letting it continue collects
- * many misses for one round trip.
+ * Runs a handler on the coordinator, against the data fetched so far and what the local replicas can
+ * provide at once. A read of anything else is recorded as a miss and finds nothing. Such a run is
+ * discarded, but letting it continue collects many misses for one round trip.
  */
 import { must } from '../../common/assert.js';
-import type { ByteKey } from '../../common/bytes.js';
+import { type ByteKey, fromByteKey } from '../../common/bytes.js';
 import { toRkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
+import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import { NameMap } from '../../common/map-key.js';
-import { ITEM_OVERHEAD_BYTES, type Result } from '../../common/reply.js';
-import { type KeyId, type KeyIdRange, toKeyId } from '../../kv/locks/lock-table.js';
-import type { KeySnapshot } from '../../kv/operation.js';
+import { ITEM_OVERHEAD_BYTES } from '../../common/reply.js';
+import { keyBucket } from '../../common/shard/slot.js';
+import { type KeyId, type KeyIdRange, toKeyId } from '../../kv/locks/intent.js';
+import type { KeySnapshot, ReadItem } from '../../kv/operation.js';
 import type { Request } from '../../kv/request.js';
-import { BufferedTxn, internalError } from '../../kv/txn/buffered-txn.js';
-import type { Mutation, SourceKey, TxnSource } from '../../kv/txn/source.js';
+import { type Execution, execute, failedExecution } from '../../kv/txn/execute.js';
+import type { SourceKey, TxnSource } from '../../kv/txn/source.js';
 import type { KeyRef, TreeRef } from '../../storage/store/types.js';
-import { DEFAULT_PAGE_BYTES, type Page, type PageRef } from '../../storage/tree/page.js';
+import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Routing } from '../router/types.js';
 import { RemoteKey } from './remote-key.js';
-
-export interface HandlerResult {
-  readonly result: Result;
-  readonly mutations: readonly Mutation[];
-}
 
 /** Keys, with their buckets, and key ranges. */
 export class Footprint {
@@ -42,15 +39,16 @@ const MAX_MISSED_BYTES = 2 * 1024 * 1024;
 /** A run that was misled by a miss could otherwise lock any number of useless keys. */
 const maxNewKeys = (knownKeys: number): number => 64 + 8 * knownKeys;
 
+/** How many more keys of a scan are fetched with one that a script has opened. */
+const readAheadKeys = (knownKeys: number): number => 64 + 4 * knownKeys;
+
 export class RemoteSource implements TxnSource {
   now = 0 as EpochMs;
-  revision = 0 as Revision;
-  /** Whether any locked key has a watcher. */
-  hasWatcher = false;
   readonly wallOffsetMs: number;
   readonly keyspaceEvents: number;
-  /** Only the edits of a new tree are kept. Its shard chooses the real page size. */
-  readonly pageBytes = DEFAULT_PAGE_BYTES;
+  readonly pageBytes: number;
+  /** The token of the grant in each locked bucket. */
+  readonly tokens = new Map<number, string>();
   readonly keys = new NameMap<RemoteKey>();
   /** Has the same keys as `Footprint.ranges`. */
   readonly scans = new NameMap<readonly ByteKey[]>();
@@ -61,27 +59,47 @@ export class RemoteSource implements TxnSource {
   readonly #routing: Routing;
   /** The keys that have a tree, by `treeKey`. */
   readonly #trees = new Map<string, RemoteKey>();
+  readonly #acquireNow: (item: ReadItem) => void;
   #missedBytes = 0;
+  #revision = 0;
+  /** Whether the current run has read `revision`. */
+  #isRevisionUsed = false;
 
-  constructor(routing: Routing) {
+  /** @param acquireNow - Adds the item to `keys` if a local replica can provide it without waiting. */
+  constructor(routing: Routing, acquireNow: (item: ReadItem) => void) {
     this.#routing = routing;
+    this.#acquireNow = acquireNow;
     this.wallOffsetMs = routing.wallOffsetMs();
     this.keyspaceEvents = routing.keyspaceEvents();
+    this.pageBytes = routing.pageBytes;
   }
 
-  /** Returns null if the run missed something. */
-  run(request: Request, seed: number): HandlerResult | null {
+  get revision(): Revision {
+    this.#isRevisionUsed = true;
+    return this.#revision as Revision;
+  }
+
+  /** Keeps the transaction's revision above a shard's. */
+  raiseRevisionAbove(shardRevision: Revision): void {
+    if (shardRevision < this.#revision) return;
+    this.#revision = shardRevision + 1;
+    if (this.#isRevisionUsed) this.#missedBytes++;
+  }
+
+  /** Returns null if the run missed something, or relied on a time or revision that has changed. */
+  run(request: Request, seed: number): Execution | null {
     this.discovered = new Footprint();
     this.incomplete.clear();
     this.#missedBytes = 0;
-    const txn = new BufferedTxn(this, seed);
-    let result: Result;
+    this.#isRevisionUsed = false;
+    const { now } = this;
+    let execution: Execution;
     try {
-      result = txn.run(request);
+      execution = execute(this, request, seed);
     } catch (thrown) {
-      result = internalError(request, toRkvError(thrown));
+      execution = failedExecution(request, toRkvError(thrown));
     }
-    return this.#missedBytes > 0 ? null : { result, mutations: txn.mutations };
+    return this.#missedBytes > 0 || this.now !== now ? null : execution;
   }
 
   addKey(bucket: number, id: KeyId, snapshot: KeySnapshot, logTime: EpochMs): RemoteKey {
@@ -97,32 +115,44 @@ export class RemoteSource implements TxnSource {
 
   meta(ref: KeyRef): SourceKey | null {
     const id = toKeyId(ref);
-    const key = this.keys.get(id);
+    const { bucket } = ref;
+    let key = this.keys.get(id);
+    // After a miss, the run may be opening keys that it does not need.
+    if (key === undefined && this.#missedBytes === 0) {
+      this.#acquireNow({ bucket, key: id, maxValueBytes: 0 });
+      key = this.keys.get(id);
+      if (key?.mayExpireBetween(key.logTime, this.now)) this.#onMiss(0);
+    }
     if (key !== undefined) return key.meta;
-    this.discovered.keys.set(id, ref.bucket);
+    if (this.discovered.keys.size === 0) this.#readAhead(ref);
+    this.discovered.keys.set(id, bucket);
     this.#onMiss(id.length);
     if (this.discovered.keys.size >= maxNewKeys(this.keys.size)) throw STOPPED;
     return null;
   }
 
   value(ref: KeyRef): Uint8Array {
-    return this.#key(ref).value();
+    const key = this.#key(ref);
+    if (!key.hasValue)
+      this.#acquireNow({ bucket: key.bucket, key: key.id, maxValueBytes: MAX_BATCH_BYTES });
+    return key.value();
   }
 
   lastDeletionRevision(ref: KeyRef): number {
     return this.keys.get(toKeyId(ref))?.revision ?? 0;
   }
 
-  mayHaveWatcher(): boolean {
-    return this.hasWatcher;
-  }
-
-  /** A committed version of a page is the same everywhere, so any local replica that has it will do. */
+  /**
+   * A committed version of a page is the same everywhere, so any local replica that has it will do.
+   * If the key was read from a proposed write that never commits, neither does this transaction.
+   */
   page(tree: TreeRef, ref: PageRef): Page {
     const key = must(this.#trees.get(treeKey(tree)), 'the key of an opened tree');
     const route = this.#routing.route(tree.bucket);
     const local = route && this.#routing.local(route.group);
-    return key.page(ref) ?? local?.findPage(tree, ref) ?? key.missPage(ref);
+    return (
+      key.page(ref) ?? local?.findPage(tree, ref, this.tokens.get(tree.bucket)) ?? key.missPage(ref)
+    );
   }
 
   scanKeys(database: number, { from, to }: NameRange): readonly ByteKey[] {
@@ -133,6 +163,18 @@ export class RemoteSource implements TxnSource {
     this.discovered.ranges.set(rangeId(range), range);
     this.#onMiss(from.length);
     return [];
+  }
+
+  /** A script that fails on a missing value would otherwise take a round trip for each scanned key. */
+  #readAhead({ database, key }: KeyRef): void {
+    for (const [id, scanned] of this.scans) {
+      if (id.charCodeAt(0) !== database || !scanned.includes(key)) continue;
+      const unknown = scanned.filter((name) => !this.keys.has(toKeyId({ database, key: name })));
+      const count = readAheadKeys(this.keys.size);
+      const start = Math.max(0, Math.min(unknown.indexOf(key), unknown.length - count));
+      for (const name of unknown.slice(start, start + count))
+        this.discovered.keys.set(toKeyId({ database, key: name }), keyBucket(fromByteKey(name)));
+    }
   }
 
   #key(ref: KeyRef): RemoteKey {

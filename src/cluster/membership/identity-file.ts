@@ -9,7 +9,7 @@ import type { ImmutableOptions } from '../../config/options.js';
 import { SUPPORTED_VERSIONS } from '../metadata/cluster-metadata.js';
 
 /** Format of the data directory. Unreleased builds wrote 1 to 5, which cannot be migrated. */
-const FORMAT = 6;
+const FORMAT = 7;
 
 export interface Identity {
   /**

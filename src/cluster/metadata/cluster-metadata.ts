@@ -312,7 +312,7 @@ export const changed = (metadata: ClusterMetadata, ids: CreatedIds = {}): MetaRe
  * at this version, so that different builds can bootstrap together. The version is raised once all
  * nodes support a higher one.
  */
-export const MIN_CLUSTER_VERSION = 6;
-const MAX_CLUSTER_VERSION = 6;
+export const MIN_CLUSTER_VERSION = 7;
+const MAX_CLUSTER_VERSION = 7;
 /** The range of cluster versions that this build supports. */
 export const SUPPORTED_VERSIONS = { min: MIN_CLUSTER_VERSION, max: MAX_CLUSTER_VERSION };

@@ -2,6 +2,7 @@
 
 import { unreachable } from '../../common/assert.js';
 import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec.js';
+import { EMPTY_BYTES } from '../../common/bytes.js';
 import { type ErrorCode, isErrorCode, RkvError } from '../../common/errors.js';
 import { epoch, type GroupId, groupId } from '../../common/ids.js';
 import { fromRecorded, toRecorded } from '../../common/reply.js';
@@ -11,12 +12,20 @@ import type { Watched } from '../../kv/commands/transaction.js';
 import { readRecorded, writeReply } from '../../kv/entry/reply.js';
 import { RequestIdReader, writeRequestId } from '../../kv/entry/request-ids.js';
 import { readValue, writeValue } from '../../kv/entry/value.js';
-import { isOperationKind, isRequest, type Operation, type ShardWork } from '../../kv/operation.js';
+import {
+  isOperationKind,
+  isRequest,
+  type Operation,
+  type OperationOf,
+  type ShardWork,
+} from '../../kv/operation.js';
 import {
   type BatchMember,
   type BatchRequest,
   batchRequest,
   commandRequest,
+  type GroupMember,
+  groupRequest,
   onceRequest,
 } from '../../kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../kv/routing.js';
@@ -43,21 +52,32 @@ const RESPONSE_KINDS = [
   'completed',
 ] as const;
 
-const WORK_TAGS = { command: 0, once: 1, batch: 2, operation: 3 } as const;
+const WORK_TAGS = { command: 0, once: 1, batch: 2, operation: 3, group: 4 } as const;
 
 const writer = new ByteWriter();
+
+/** Drops what only saves work on the coordinator's own node. */
+const withoutLocalState = (prepare: OperationOf<'prepare'>) => ({
+  ...prepare,
+  items: prepare.items.map((item) => ({
+    ...item,
+    writes: item.writes.map(({ revision, mutation }) => ({
+      revision,
+      mutation: mutation.kind === 'tree' ? { ...mutation, change: undefined } : mutation,
+    })),
+  })),
+});
 
 function writeWork(out: ByteWriter, work: ShardWork): void {
   if (!isRequest(work)) {
     out.byte(WORK_TAGS.operation);
-    writeValue(out, work);
-    return;
-  }
-  if (work.kind === 'batch') writeBatch(out, work);
-  else writeMember(out, work);
-  const { scriptIdentity } = work;
-  out.flag(scriptIdentity !== undefined);
-  if (scriptIdentity !== undefined) writeValue(out, scriptIdentity);
+    writeValue(out, work.kind === 'prepare' ? withoutLocalState(work) : work);
+  } else if (work.kind === 'group') {
+    out.byte(WORK_TAGS.group);
+    out.varint(work.members.length);
+    const scripts: Uint8Array[] = [];
+    for (const member of work.members) writeRequest(out, member, scripts);
+  } else writeRequest(out, work, []);
 }
 
 /** @throws {RkvError} `UNKNOWN_COMMAND` for a command or operation of a newer build. */
@@ -68,15 +88,46 @@ function* readWork(reader: ByteReader): Steps<ShardWork> {
     if (isOperationKind(operation.kind)) return operation;
     throw new RkvError('UNKNOWN_COMMAND', `unknown operation '${operation.kind}'`);
   }
-  const request = yield* tag === WORK_TAGS.batch ? readBatch(reader) : readMember(reader, tag);
+  const scripts: Uint8Array[] = [];
+  if (tag !== WORK_TAGS.group) return yield* readRequest(reader, tag, scripts);
+  const members: GroupMember[] = [];
+  for (let left = reader.count(); left > 0; left--)
+    members.push(yield* readRequest(reader, reader.byte(), scripts));
+  return groupRequest(members);
+}
+
+/** @param scripts - The sources written so far. A group often runs the same script many times. */
+function writeRequest(out: ByteWriter, request: GroupMember, scripts: Uint8Array[]): void {
+  if (request.kind === 'batch') writeBatch(out, request);
+  else if (request.kind === 'once' || request.name !== 'eval') writeMember(out, request);
+  else {
+    const source = request.args[0] as Uint8Array;
+    const index = scripts.indexOf(source);
+    if (index < 0) scripts.push(source);
+    writeMember(out, index < 0 ? request : { ...request, args: request.args.with(0, EMPTY_BYTES) });
+    out.varint(index + 1);
+  }
+  const { scriptIdentity } = request;
+  out.flag(scriptIdentity !== undefined);
+  if (scriptIdentity !== undefined) writeValue(out, scriptIdentity);
+}
+
+function* readRequest(reader: ByteReader, tag: number, scripts: Uint8Array[]): Steps<GroupMember> {
+  let request = yield* tag === WORK_TAGS.batch ? readBatch(reader) : readMember(reader, tag);
+  if (request.kind === 'command' && request.name === 'eval') {
+    const index = reader.varint() - 1;
+    const source = index < 0 ? request.args[0] : scripts[index];
+    if (source === undefined) throw new MalformedRecord(`script ${index} of ${scripts.length}`);
+    if (index < 0) scripts.push(source);
+    else request = commandRequest({ ...request, args: request.args.with(0, source) });
+  }
   return reader.flag()
     ? { ...request, scriptIdentity: readValue(reader) as ScriptIdentity }
     : request;
 }
 
-function writeBatch(out: ByteWriter, { watched, members, isCombined }: BatchRequest): void {
+function writeBatch(out: ByteWriter, { watched, members }: BatchRequest): void {
   out.byte(WORK_TAGS.batch);
-  out.flag(isCombined);
   out.varint(watched.length);
   for (const { database, key, revision } of watched) {
     out.byte(database);
@@ -88,7 +139,6 @@ function writeBatch(out: ByteWriter, { watched, members, isCombined }: BatchRequ
 }
 
 function* readBatch(reader: ByteReader): Steps<BatchRequest> {
-  const isCombined = reader.flag();
   const watched: Watched[] = [];
   for (let left = reader.count(); left > 0; left--) {
     watched.push({ database: reader.byte(), key: reader.bytes(), revision: reader.varint() });
@@ -99,7 +149,7 @@ function* readBatch(reader: ByteReader): Steps<BatchRequest> {
     members.push(yield* readMember(reader, reader.byte()));
     if (left % ITEMS_PER_STEP === 0) yield;
   }
-  return batchRequest(members, { watched, isCombined });
+  return batchRequest(members, { watched });
 }
 
 function writeMember(out: ByteWriter, member: BatchMember): void {

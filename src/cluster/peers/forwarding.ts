@@ -6,7 +6,7 @@ import type { MonoMs, NodeId } from '../../common/ids.js';
 import { MAX_FORWARDED_REPLY_BYTES } from '../../common/limits.js';
 import { replyBytes, toRecorded } from '../../common/reply.js';
 import type { StepRunner } from '../../common/steps.js';
-import { UnknownEntryError } from '../../kv/entry/types.js';
+import { UnknownEntryError } from '../../kv/entry/errors.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import type { Completed, ForwardRequest, Replied, RouteResult } from '../../kv/routing.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';

@@ -1,27 +1,23 @@
 /** Sends operations to the shards that currently own their buckets. */
 
 import { RkvError } from '../../common/errors.js';
-import type { MonoMs } from '../../common/ids.js';
-import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
+import { META_GROUP, type MonoMs } from '../../common/ids.js';
+import { LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
 import { Semaphore } from '../../common/semaphore.js';
 import { forEachInSteps, runSliced, type StepRunner, type Steps } from '../../common/steps.js';
-import type { Operation, OperationOf, OperationResults } from '../../kv/operation.js';
+import type { Operation, OperationResults } from '../../kv/operation.js';
 import type { Completed } from '../../kv/routing.js';
 import { SCAN_LIMITS, scatterGather } from './scatter-gather.js';
-import { type RoutingContext, ShardRequest } from './shard-request.js';
-import type { Routed } from './types.js';
+import { type RoutingContext, ShardRequest, type ShardResponse } from './shard-request.js';
 
 /** Larger steps are divided, so that a shard can do other work in between. */
 const MAX_STEP_KEYS = 2048;
 /** A step with more keys is encoded, and its result processed, within the shared time slice. */
 const MAX_UNSCHEDULED_KEYS = 256;
-const BYTES_PER_KEY = 128;
+/** This many bytes of values are about as much work as a key. */
+export const BYTES_PER_KEY = 128;
 
-const REGROUP = Symbol('regroup');
-/** A read kept finding its keys locked. */
-const CONTENDED = null;
-
-type ItemOperation = Exclude<Extract<Operation, { items: unknown }>, { kind: 'commit' }>;
+type ItemOperation = Extract<Operation, { items: unknown }>;
 type RangeOperation = Extract<Operation, { buckets: unknown }>;
 type Item = ItemOperation['items'][number];
 
@@ -30,16 +26,19 @@ export interface SendOptions<Op extends ItemOperation> {
   readonly read?: ReadMode;
   /** Visits the shards one at a time, in bucket order, and stops at the first error. */
   readonly isSequential?: boolean;
+  /** Tried before a shard's items are sent. Returns their result, or null to send them. */
+  readonly tryLocally?: ((operation: Op) => OperationResults[Op['kind']] | null) | undefined;
   /** Receives each shard's result and the items that it covers. May throw. */
   readonly onResult?: (result: OperationResults[Op['kind']], items: Op['items']) => void;
+  /** Called before `onResult` or an error, if a try got no answer and may still take effect. */
+  readonly onLostResponse?: () => void;
 }
 
 /** Estimates the work for an item, in keys. */
 function weight(item: Item): number {
-  if ('keys' in item) return item.keys.length;
   if ('key' in item) return 1 + item.key.length / BYTES_PER_KEY;
   if ('chunk' in item) return 1 + item.chunk.length / BYTES_PER_KEY;
-  return 1 + ('mutations' in item ? (item.mutations?.length ?? 0) / BYTES_PER_KEY : 0);
+  return ('weight' in item && item.weight) || 1;
 }
 
 const isCostly = (items: readonly Item[]): boolean =>
@@ -84,35 +83,34 @@ export class OperationClient {
    */
   async send<Op extends ItemOperation>(operation: Op, options: SendOptions<Op>): Promise<void> {
     const items: readonly Item[] = operation.items;
+    if (!options.isSequential && !isCostly(items)) {
+      const byShard = new Map<unknown, Item[]>();
+      for (const item of items) {
+        const shard = this.#context.routing.route(item.bucket)?.group;
+        byShard.get(shard)?.push(item) ?? byShard.set(shard, [item]);
+      }
+      const sent: Promise<void>[] = [];
+      for (const group of byShard.values())
+        sent.push(this.#sendGroup({ ...operation, items: group }, options));
+      return settleAll(sent);
+    }
     const grouping = runSliced(this.#scheduler, items.length, this.#groupByShard(items));
-    const groups = grouping instanceof Promise ? await grouping : grouping;
-    if (options.isSequential || groups.length === 1) {
-      for (const group of groups) await this.#sendGroup({ ...operation, items: group }, options);
-      return;
+    const sent: Promise<void>[] = [];
+    for (const group of grouping instanceof Promise ? await grouping : grouping) {
+      const send = () => this.#sendGroup({ ...operation, items: group }, options);
+      if (options.isSequential) await send();
+      else if (isCostly(group)) await this.#scheduler.runTimed(() => sent.push(handled(send())));
+      else sent.push(handled(send()));
     }
-    const errors: unknown[] = [];
-    const sent: Promise<unknown>[] = [];
-    for (const group of groups) {
-      const start = () =>
-        sent.push(
-          this.#sendGroup({ ...operation, items: group }, options).catch((error: unknown) =>
-            errors.push(error),
-          ),
-        );
-      if (isCostly(group)) await this.#scheduler.runTimed(start);
-      else start();
-    }
-    await Promise.all(sent);
-    if (errors.length > 0) throw errors[0];
+    return settleAll(sent);
   }
 
-  /** @throws {RkvError} `OUTCOME_UNKNOWN` if the transaction may have committed. */
-  async commit(
-    work: OperationOf<'commit'>,
-    { requestId, user, deadline }: Routed,
-  ): Promise<OperationResults['commit']> {
-    const routed = { work, requestId, user, deadline, read: LINEARIZABLE };
-    return (await this.#request(routed, [work.owner.primaryBucket])) as OperationResults['commit'];
+  /** Allocates an ID for a request whose primary is `bucket`. Call `end` once it has completed. */
+  beginRequest(bucket: number, user?: string): { requestId: RequestId; end(): void } {
+    const { routing, sessions } = this.#context;
+    const session = sessions.get(routing.route(bucket)?.group ?? META_GROUP, user);
+    const requestId = session.begin(routing.clusterNow());
+    return { requestId, end: () => session.end(requestId) };
   }
 
   *#groupByShard<T extends Item>(items: readonly T[]): Steps<T[][]> {
@@ -141,26 +139,51 @@ export class OperationClient {
     return groups;
   }
 
-  async #sendGroup<Op extends ItemOperation>(work: Op, options: SendOptions<Op>): Promise<void> {
-    const { deadline, read = LINEARIZABLE } = options;
-    const buckets = work.items.map(({ bucket }) => bucket);
-    const result = await this.#request({ work, requestId: null, read, deadline }, buckets);
-    const onResult = () => options.onResult?.(result as OperationResults[Op['kind']], work.items);
-    if (result === REGROUP) await this.send(work, options);
-    else if (isCostly(work.items)) await this.#scheduler.runTimed(onResult);
-    else onResult();
-  }
-
-  #request(routed: Routed<Operation>, buckets: readonly number[]): Promise<unknown> {
+  #sendGroup<Op extends ItemOperation>(work: Op, options: SendOptions<Op>): Promise<void> {
     return new Promise((resolve, reject) => {
-      new ShardRequest(this.#context, routed, buckets[0] ?? 0, buckets, null, (response) => {
-        if (response instanceof RkvError) reject(response);
-        else if (response.kind !== 'handover') resolve((response as Completed).result);
-        else {
-          response.end();
-          resolve(response.reason === 'spans-shards' ? REGROUP : CONTENDED);
+      const onResult = (result: unknown): void => {
+        try {
+          options.onResult?.(result as OperationResults[Op['kind']], work.items);
+          resolve();
+        } catch (thrown) {
+          reject(thrown);
         }
-      }).run();
+      };
+      const local = options.tryLocally?.(work) ?? null;
+      if (local !== null) return onResult(local);
+      const { deadline, read = LINEARIZABLE } = options;
+      const routed = { work, requestId: null, read, deadline };
+      const buckets = work.items.map(({ bucket }) => bucket);
+      const onResponse = (response: ShardResponse): void => {
+        if (request.mayBeApplied) options.onLostResponse?.();
+        if (response instanceof RkvError) reject(response);
+        else if (response.kind === 'handover') {
+          // Otherwise a read kept finding its keys locked.
+          if (response.reason === 'spans-shards') resolve(this.send(work, options));
+          else onResult(null);
+        } else if (!isCostly(work.items)) onResult((response as Completed).result);
+        else void this.#scheduler.runTimed(() => onResult((response as Completed).result));
+      };
+      const request = new ShardRequest(
+        this.#context,
+        routed,
+        buckets[0] ?? 0,
+        buckets,
+        null,
+        onResponse,
+      );
+      request.run();
     });
   }
+}
+
+/** Keeps a rejection from being reported as unhandled before `settleAll` sees it. */
+function handled(promise: Promise<void>): Promise<void> {
+  promise.catch(() => undefined);
+  return promise;
+}
+
+async function settleAll(promises: readonly Promise<void>[]): Promise<void> {
+  for (const outcome of await Promise.allSettled(promises))
+    if (outcome.status === 'rejected') throw outcome.reason;
 }

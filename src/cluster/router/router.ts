@@ -33,6 +33,7 @@ import type { KeyspacePlan } from '../../kv/commands/spec.js';
 import { type CommandRequest, namedKeys, type Request } from '../../kv/request.js';
 import type { Replied } from '../../kv/routing.js';
 import { CommandError } from '../../kv/txn/errors.js';
+import { splitResults } from '../../kv/txn/execute.js';
 import { Coordinator } from '../coordinator/coordinator.js';
 import { Resolver } from '../coordinator/resolver.js';
 import type { PubSub } from '../pubsub/pubsub.js';
@@ -104,7 +105,16 @@ export class ShardRouter implements Router {
 
   #finish(request: Request, result: Result | RkvError, done: Done): void {
     if (result instanceof RkvError) done(result);
-    else if (result.messages === undefined) done(result.reply);
+    else if (request.kind === 'group' && isArrayReply(result.reply)) {
+      const results = splitResults(result);
+      if (result.messages === undefined) done(results.map(({ reply }) => reply));
+      else {
+        const replies = results.map(({ reply, messages = [] }, i) =>
+          this.#publishCommitted(request.members[i] as Request, reply, messages),
+        );
+        void Promise.all(replies).then(done);
+      }
+    } else if (result.messages === undefined) done(result.reply);
     else void this.#publishCommitted(request, result.reply, result.messages).then(done);
   }
 

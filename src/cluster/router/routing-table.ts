@@ -15,6 +15,7 @@ import type { LocalShard, Routing, ShardRoute } from './types.js';
 interface RoutingDeps extends Pick<ClusterContext, 'node' | 'clock' | 'raftStore' | 'meta'> {
   readonly forwarder: Forwarder;
   readonly metrics: CommitMetrics;
+  readonly pageBytes: number;
   readonly randomBytes: (count: number) => Buffer;
 }
 
@@ -60,9 +61,11 @@ const localShard = (replica: Replica, { health }: RaftStore): LocalShard => ({
   },
   write: (pending) => replica.write(pending),
   read: (pending) => replica.read(pending),
-  findPage(tree, page) {
+  lockNow: (lock) => replica.lockNow(lock),
+  readNow: (read) => replica.readNow(read),
+  findPage(tree, page, token) {
     try {
-      return this.readable ? (replica.stateMachine?.state.findPage(tree, page) ?? null) : null;
+      return this.readable ? replica.findPage(tree, page, token) : null;
     } catch {
       // The failed read has quarantined the replica, and the shard's leader still has the page.
       return null;
@@ -114,6 +117,7 @@ export function createRouting(deps: RoutingDeps): Routing {
     node: deps.node,
     metrics: deps.metrics,
     clock,
+    pageBytes: deps.pageBytes,
     clusterNow: () => raftStore.clusterClock.now(),
     wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
     keyspaceEvents: raftStore.keyspaceEvents,

@@ -27,6 +27,10 @@ import {
   batchRequest,
   type CommandRequest,
   commandRequest,
+  commandsOf,
+  type GroupMember,
+  groupRequest,
+  type Request,
 } from '../../kv/request.js';
 import { MAX_STORED_BYTES, MAX_STORED_SCRIPTS } from '../../kv/scripting/script-store.js';
 import { MAX_SCRIPT_BYTES, parseSha, sha1Hex } from '../../kv/scripting/source.js';
@@ -49,8 +53,10 @@ const MAX_USER_BYTES = 3 * MAX_STORED_BYTES;
 const MAX_TOTAL_BYTES = 4 * MAX_USER_BYTES;
 const ENTRY_BYTES = Math.ceil(MAX_STORED_BYTES / MAX_STORED_SCRIPTS);
 
-const isScripting = (member: BatchMember): member is CommandRequest =>
+const isScripting = (member: Request): member is CommandRequest =>
   member.kind === 'command' && member.spec.group === 'scripting';
+const usesScripts = (request: Request): boolean =>
+  'members' in request ? request.members.some(usesScripts) : isScripting(request);
 const takesSha = ({ name }: Command): boolean => name === 'evalsha' || name === 'evalsha_ro';
 const hasCacheableSource = ({ name, args }: Command): boolean =>
   (name === 'eval' || name === 'eval_ro' || name === 'script|load') &&
@@ -67,34 +73,32 @@ export class ScriptCache implements Router {
   }
 
   execute(routed: Routed, done: Done): void {
-    const { work: request, user = '', scriptPermissions: permissions = null } = routed;
-    if (!(request.kind === 'batch' ? request.members.some(isScripting) : isScripting(request))) {
+    const { work, user = '', scriptPermissions: permissions = null } = routed;
+    if (!usesScripts(work)) {
       this.#router.execute(routed, done);
       return;
     }
-    const members = request.kind === 'batch' ? request.members : [request];
     const scripts = this.#cacheOf(user);
-    this.#refresh(scripts, members.filter(isScripting), routed.deadline, done, () => {
-      const expanded = this.#expand(scripts, members);
+    this.#refresh(scripts, [...commandsOf(work)].filter(isScripting), routed.deadline, done, () => {
+      const scriptIdentity =
+        user === '' && permissions === null ? undefined : { user, permissions };
+      const rewrite = (request: GroupMember): GroupMember => ({
+        ...(request.kind === 'batch'
+          ? batchRequest(this.#expand(scripts, request.members), request)
+          : (this.#expand(scripts, [request])[0] as BatchMember)),
+        scriptIdentity,
+      });
       const rewritten =
-        request.kind === 'batch' ? batchRequest(expanded, request) : (expanded[0] as BatchMember);
+        work.kind === 'group' ? groupRequest(work.members.map(rewrite)) : rewrite(work);
       if (rewritten.bytes + (permissions?.length ?? 0) > MAX_REQUEST_BYTES) {
         done(
           new RkvError('LIMIT', `the request and its scripts exceed ${MAX_REQUEST_BYTES} bytes`),
         );
         return;
       }
-      const scriptIdentity =
-        user === '' && permissions === null ? undefined : { user, permissions };
-      this.#router.execute({ ...routed, work: { ...rewritten, scriptIdentity } }, (response) => {
-        if (response instanceof RkvError) done(response);
-        else if (request.kind !== 'batch') done(this.#onReply(scripts, request, response));
-        else if (!isArrayReply(response)) done(response);
-        else
-          done(
-            response.map((reply, i) => this.#onReply(scripts, members[i] as BatchMember, reply)),
-          );
-      });
+      this.#router.execute({ ...routed, work: rewritten }, (response) =>
+        done(response instanceof RkvError ? response : this.#onReply(scripts, work, response)),
+      );
     });
   }
 
@@ -192,7 +196,9 @@ export class ScriptCache implements Router {
     });
   }
 
-  #onReply(scripts: UserCache, command: BatchMember, reply: Reply): Reply {
+  #onReply(scripts: UserCache, command: Request, reply: Reply): Reply {
+    if ('members' in command && isArrayReply(reply))
+      return reply.map((own, i) => this.#onReply(scripts, command.members[i] as Request, own));
     if (!isScripting(command)) return reply;
     const { name, args } = command;
     if (name === 'script|exists' && isArrayReply(reply))

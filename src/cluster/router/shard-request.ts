@@ -115,7 +115,12 @@ export class ShardRequest {
     this.#mayBeApplied = parent?.mayBeApplied === true;
     const { work } = routed;
     if (!isWriteWork(work)) this.#access = 'read';
-    else this.#access = isRequest(work) || work.kind === 'commit' ? 'write' : 'idempotent-write';
+    else this.#access = isRequest(work) || work.kind === 'prepare' ? 'write' : 'idempotent-write';
+  }
+
+  /** Whether a try of the write got no answer. */
+  get mayBeApplied(): boolean {
+    return this.#mayBeApplied;
   }
 
   run(): void {
@@ -209,8 +214,7 @@ export class ShardRequest {
   /** The client's request ID, or one allocated by this node that stays the same across retries. */
   #requestId(group: GroupId): RequestId | null {
     if (this.#givenRequestId !== null) return this.#givenRequestId;
-    // An ID would needlessly hold back an ack watermark.
-    if (this.#access === 'idempotent-write') return null;
+    if (!isRequest(this.#routed.work)) return null;
     if (
       this.#nodeRequestId === null ||
       (this.#nodeRequestId.group !== group && !this.#mayBeApplied)

@@ -61,11 +61,16 @@ export interface ShardRoute {
 }
 
 /** A replica on this node. */
-export interface LocalShard extends Pick<Replica, 'isLeader' | 'write' | 'read'> {
+export interface LocalShard
+  extends Pick<Replica, 'isLeader' | 'write' | 'read' | 'lockNow' | 'readNow'> {
   /** Whether the replica can serve linearizable reads using ReadIndex. */
   readonly readable: boolean;
-  /** Returns this version of a page if the replica has it. Does not throw. */
-  findPage(tree: TreeRef, page: PageVersion): Page | null;
+  /**
+   * Returns this version of a page if the replica has it. Does not throw.
+   *
+   * @param token - If this replica issued that grant, its proposed pages count too.
+   */
+  findPage(tree: TreeRef, page: PageVersion, token?: string): Page | null;
 }
 
 /** The router's access to the routing table, local replicas and other nodes. */
@@ -73,6 +78,8 @@ export interface Routing {
   readonly node: NodeId;
   readonly metrics: CommitMetrics;
   readonly clock: Clock;
+  /** The `pageBytes` option. */
+  readonly pageBytes: number;
   clusterNow(): EpochMs;
   wallOffsetMs(): number;
   /** The current `notify-keyspace-events` mask. */

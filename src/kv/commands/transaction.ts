@@ -19,7 +19,6 @@ import { arg, integerArg } from './args.js';
 import type { Args, CommandSpec } from './spec.js';
 
 export const EXEC = 'rkv.exec';
-const BATCH = 'BATCH';
 
 /** A key and the number that RKV.REVISION returned for it. */
 export interface Watched {
@@ -32,13 +31,10 @@ export interface Watched {
 interface ExecArgs {
   readonly watched: readonly Watched[];
   readonly commands: readonly Command[];
-  /** See `BatchRequest`. */
-  readonly isCombined?: boolean;
 }
 
-export function encodeExec({ watched, commands, isCombined }: ExecArgs, database: number): Command {
+export function encodeExec({ watched, commands }: ExecArgs, database: number): Command {
   const args: Uint8Array[] = [formatInteger(watched.length)];
-  if (isCombined) args.unshift(bulk(BATCH));
   for (const watch of watched)
     args.push(formatInteger(watch.database), watch.key, formatInteger(watch.revision));
   for (const command of commands) {
@@ -54,8 +50,7 @@ export function encodeExec({ watched, commands, isCombined }: ExecArgs, database
 
 /** @throws {CommandError} If the arguments are malformed or batches are nested. */
 export function* decodeExec(args: Args): Steps<ExecArgs> {
-  const isCombined = toByteKey(arg(args, 0)) === BATCH;
-  let at = isCombined ? 1 : 0;
+  let at = 0;
   const number = (max: number): number => {
     const value = integerArg(args, at++);
     if (value < 0 || value > max) throw SYNTAX_ERROR;
@@ -77,7 +72,7 @@ export function* decodeExec(args: Args): Steps<ExecArgs> {
     at += count;
     if (commands.length % ITEMS_PER_STEP === 0) yield;
   }
-  return { watched, commands, isCombined };
+  return { watched, commands };
 }
 
 const HASHED_BYTES_PER_STEP = 4;
@@ -125,7 +120,7 @@ export const TRANSACTION_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'The sum of its commands',
     summary: 'Runs commands atomically, unless a watched key has changed.',
-    usage: '[BATCH] numwatched [db key revision ...] [db command numargs [arg ...] ...]',
+    usage: 'numwatched [db key revision ...] [db command numargs [arg ...] ...]',
   },
   {
     name: ONCE,

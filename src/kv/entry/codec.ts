@@ -20,7 +20,8 @@ import type { ReplicaLocation } from '../../common/shard/members.js';
 import type { CommitMergeRequest, MergeStepRequest } from '../../common/shard/merge.js';
 import type { SplitRequest } from '../../common/shard/split.js';
 import type { ConfChange, ConfChangeSingle } from '../../raft/types.js';
-import { ENTRY_VERSION, type EntryPayload, MIN_ENTRY_VERSION, UnknownEntryError } from './types.js';
+import { UnknownEntryError } from './errors.js';
+import { ENTRY_VERSION, type EntryPayload, MIN_ENTRY_VERSION } from './types.js';
 import { readBatches, writeBatches } from './write-batch.js';
 
 type PayloadOf<K extends EntryPayload['kind']> = Extract<EntryPayload, { kind: K }>;

@@ -21,7 +21,7 @@ import {
   setReply,
   type TaggedReply,
 } from '../../common/reply.js';
-import { UnknownEntryError } from './types.js';
+import { UnknownEntryError } from './errors.js';
 
 const REPLY_VERSION = 2;
 

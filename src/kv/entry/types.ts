@@ -10,6 +10,7 @@ import type { SplitRequest } from '../../common/shard/split.js';
 import type { ConfChange } from '../../raft/types.js';
 import type { KeyMeta, KeyRef, TreeStats } from '../../storage/store/types.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
+import type { Intent } from '../locks/intent.js';
 
 /** The new state of one key. */
 export interface KeyWrite {
@@ -64,16 +65,27 @@ export interface DatabaseClear extends BucketRange {
   readonly database: number | null;
 }
 
-/** Stores or (null) deletes a lock or a commit record. */
-export interface LockTableWrite {
-  readonly bucket: number;
-  readonly key: ByteKey;
-  readonly value: Uint8Array | null;
+/** The latest restore that has reached a bucket. Until it ends, it locks the whole bucket. */
+export interface RestoreMarker {
+  readonly id: number;
+  readonly hasEnded: boolean;
+  readonly loadedChunks: number;
+  /** Converts the backup's cluster time to this cluster's. */
+  readonly timeShiftMs: number;
 }
 
-/** The additional effects of a step of a cross-shard transaction. */
-export interface LockTableChange {
-  readonly lockWrites: readonly LockTableWrite[];
+/** A change to the shard's lock table. */
+export type LockChange =
+  | { readonly kind: 'intent'; readonly intent: Intent }
+  /** Ends an attempt's intents whose first bucket is listed. A commit leaves markers. */
+  | { readonly kind: 'commit' | 'abort'; readonly id: string; readonly buckets: readonly number[] }
+  /** Deletes an attempt's commit markers. */
+  | { readonly kind: 'forget'; readonly id: string }
+  | { readonly kind: 'restore'; readonly bucket: number; readonly marker: RestoreMarker };
+
+/** The additional effects of a batch that is only a step of a transaction, a group or a restore. */
+export interface Step {
+  readonly changes: readonly LockChange[];
   /** The revision of the written keys, equal in all shards. The shard's rises to at least this. */
   readonly keyRevision: Revision;
 }
@@ -95,7 +107,7 @@ export interface WriteBatch {
   readonly revision: Revision;
   readonly writes: readonly KeyWrite[];
   readonly clears: readonly DatabaseClear[];
-  readonly step?: LockTableChange;
+  readonly step?: Step;
   readonly watch?: WatchRegistration;
 }
 
@@ -142,19 +154,7 @@ export type EntryPayload =
  * The highest entry version this build can apply. A replica stops at an entry with a higher one. A
  * version is written only once the cluster version shows that every node supports it.
  */
-export const ENTRY_VERSION = 6;
+export const ENTRY_VERSION = 7;
 
 /** The oldest apply version that this build supports. */
-export const MIN_ENTRY_VERSION = 6;
-
-/**
- * Thrown for an entry written by a newer version of rkv. The replica must stop: skipping the entry
- * would make it diverge from its peers.
- */
-export class UnknownEntryError extends Error {
-  override readonly name = 'UnknownEntryError';
-
-  constructor(detail: string) {
-    super(`log entry was written by a newer rkv (unknown ${detail}); upgrade this node`);
-  }
-}
+export const MIN_ENTRY_VERSION = 7;

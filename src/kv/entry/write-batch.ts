@@ -6,14 +6,16 @@ import { type EpochMs, epochMs, revision } from '../../common/ids.js';
 import { replyBytes } from '../../common/reply.js';
 import { TREE_ID_BYTES } from '../../storage/store/encoding/pages.js';
 import type { KeyMeta, KeyRef } from '../../storage/store/types.js';
-import type { TreeEdit } from '../../storage/tree/tree.js';
+import { intentBytes, readIntent, writeIntent } from '../locks/intent.js';
+import { editBytes, readEdit, writeEdits } from './edits.js';
 import { readRecorded, writeReply } from './reply.js';
 import { RequestIdReader, RequestIdWriter } from './request-ids.js';
 import type {
   BucketReply,
   DatabaseClear,
   KeyWrite,
-  LockTableChange,
+  LockChange,
+  Step,
   TreeWrite,
   WatchRegistration,
   WriteBatch,
@@ -37,19 +39,10 @@ const SAME_KEY = 0;
 const OTHER_KEY = 1;
 const NEW_TREE = 2;
 
-/** Returns an upper bound on the encoded size of some edits. */
-export function editBytes(edits: readonly TreeEdit[]): number {
-  let bytes = 0;
-  for (const { element } of edits)
-    bytes += element === null ? 12 : 16 + element.name.length + element.value.length;
-  return bytes;
-}
-
 /** Returns an upper bound on the encoded size of a batch. */
 export function batchBytes({ replies, writes, clears, step, watch }: WriteBatch): number {
   let bytes = 64 + 4 * clears.length;
-  if (step !== undefined)
-    for (const { key, value } of step.lockWrites) bytes += 16 + key.length + (value?.length ?? 0);
+  if (step !== undefined) for (const change of step.changes) bytes += changeBytes(change);
   if (watch !== undefined)
     bytes += watch.selectors.reduce((sum, { length }) => sum + 4 + length, 0);
   for (const { reply } of replies) bytes += 32 + replyBytes(reply);
@@ -113,25 +106,66 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
   });
 }
 
-function writeStep(out: ByteWriter, { keyRevision, lockWrites }: LockTableChange): void {
+const CHANGE_KINDS = ['intent', 'commit', 'abort', 'forget', 'restore'] as const;
+
+function changeBytes(change: LockChange): number {
+  if (change.kind === 'intent') return intentBytes(change.intent);
+  if (change.kind === 'restore') return 32;
+  return 8 + change.id.length + (change.kind === 'forget' ? 0 : change.buckets.length);
+}
+
+function writeStep(out: ByteWriter, { keyRevision, changes }: Step): void {
   out.varint(keyRevision);
-  out.varint(lockWrites.length);
-  for (const { bucket, key, value } of lockWrites) {
-    out.byte(bucket);
-    out.text(key);
-    out.flag(value !== null);
-    if (value !== null) out.bytes(value);
+  out.varint(changes.length);
+  for (const change of changes) {
+    out.byte(CHANGE_KINDS.indexOf(change.kind));
+    if (change.kind === 'intent') writeIntent(out, change.intent);
+    else if (change.kind === 'restore') {
+      const { id, hasEnded, loadedChunks, timeShiftMs } = change.marker;
+      out.byte(change.bucket);
+      out.varint(id);
+      out.flag(hasEnded);
+      out.varint(loadedChunks);
+      out.double(timeShiftMs);
+    } else {
+      out.text(change.id);
+      if (change.kind === 'forget') continue;
+      out.varint(change.buckets.length);
+      for (const bucket of change.buckets) out.byte(bucket);
+    }
   }
 }
 
-const readStep = (reader: ByteReader): LockTableChange => ({
+const readStep = (reader: ByteReader): Step => ({
   keyRevision: revision(reader.varint()),
-  lockWrites: reader.list(() => ({
-    bucket: reader.byte(),
-    key: reader.text(),
-    value: reader.flag() ? reader.bytes() : null,
-  })),
+  changes: reader.list(readChange),
 });
+
+function readChange(reader: ByteReader): LockChange {
+  const kind = CHANGE_KINDS[reader.byte()];
+  switch (kind) {
+    case 'intent':
+      return { kind, intent: readIntent(reader) };
+    case 'commit':
+    case 'abort':
+      return { kind, id: reader.text(), buckets: reader.list(() => reader.byte()) };
+    case 'forget':
+      return { kind, id: reader.text() };
+    case 'restore':
+      return {
+        kind,
+        bucket: reader.byte(),
+        marker: {
+          id: reader.varint(),
+          hasEnded: reader.flag(),
+          loadedChunks: reader.varint(),
+          timeShiftMs: reader.double(),
+        },
+      };
+    default:
+      throw new MalformedRecord('lock change kind');
+  }
+}
 
 function writeWatch(out: ByteWriter, { expiresAt, selectors, user }: WatchRegistration): void {
   out.varint(expiresAt);
@@ -267,22 +301,4 @@ const readTree = (reader: ByteReader, own: KeyRef): TreeWrite => ({
   nextElementExpiry: readTime(reader),
   stringLength: reader.optionalVarint(),
   edits: reader.list(readEdit),
-});
-
-function writeEdits(out: ByteWriter, edits: readonly TreeEdit[]): void {
-  out.varint(edits.length);
-  for (const { index, deleteCount, element } of edits) {
-    out.varint(index);
-    out.varint(deleteCount);
-    out.flag(element !== null);
-    if (element === null) continue;
-    out.text(element.name);
-    out.bytes(element.value);
-  }
-}
-
-const readEdit = (reader: ByteReader): TreeEdit => ({
-  index: reader.varint(),
-  deleteCount: reader.varint(),
-  element: reader.flag() ? { name: reader.text(), value: reader.bytes() } : null,
 });

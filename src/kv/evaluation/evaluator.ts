@@ -8,10 +8,9 @@
  */
 
 import { unreachable } from '../../common/assert.js';
-import type { ErrorCode } from '../../common/errors.js';
+import { ERRORS, type ErrorCode } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
-import { NameSet } from '../../common/map-key.js';
 import {
   fromRecorded,
   OK,
@@ -22,13 +21,16 @@ import {
 import type { RequestId } from '../../common/request.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { MAX_NESTED_WATCH_PREFIXES } from '../../common/watch.js';
-import type { KeyRef, ShardState } from '../../storage/store/types.js';
+import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
+import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { BucketReply, DatabaseClear, KeyWrite, WriteBatch } from '../entry/types.js';
 import { batchBytes } from '../entry/write-batch.js';
-import { conflicts, type Lock, type LockScope, LockTable, toKeyId } from '../locks/lock-table.js';
+import { fromKeyId, type IntentReply, toKeyId } from '../locks/intent.js';
+import { type Lock, LockTable } from '../locks/lock-table.js';
 import {
   completed,
   isRequest,
+  isTransactionStep,
   type Operation,
   type OperationOf,
   type ShardWork,
@@ -41,7 +43,7 @@ import {
   isBlindWrite,
   type Request,
 } from '../request.js';
-import type { RouteResult } from '../routing.js';
+import type { Completed, RouteResult } from '../routing.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/session.js';
 import type { Sessions } from '../sessions/sessions.js';
@@ -49,7 +51,14 @@ import type { StateMachine } from '../state-machine-types.js';
 import { OVER_BUDGET } from '../txn/errors.js';
 import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
 import { toKeyWrites } from './key-writes.js';
-import { type Blocked, Participant, type StepEffects } from './participant.js';
+import {
+  type Blocked,
+  effects,
+  hasKey,
+  Participant,
+  type Refusal,
+  type StepEffects,
+} from './participant.js';
 import { ProposedState } from './proposed-state.js';
 import { RestoreSteps } from './restore-steps.js';
 import { type AttemptTime, type Interruption, requestSeed, ShardSource } from './shard-source.js';
@@ -65,20 +74,26 @@ export type Outcome = Extract<RouteResult, { kind: 'reply' | 'completed' | 'refu
 export interface Evaluated {
   readonly kind: 'evaluated';
   readonly outcome: Outcome;
-  /** Null for a duplicate or a rejected request. */
-  readonly batch: WriteBatch | null;
-  /** Upper bound on the encoded size of the batch. */
+  /** Must share a log entry. Empty for a duplicate or a rejected request. */
+  readonly batches: readonly WriteBatch[];
+  /** Upper bound on the encoded size of the batches. */
   readonly bytes: number;
 }
 
 export type Evaluation =
   | Evaluated
+  /** Needs no log entry. */
+  | Completed
   | Blocked
   | Exclude<Interruption, { kind: 'needs-time' | 'locked' }>;
 
 const NOTHING: readonly never[] = [];
 const MOVED = { kind: 'moved' } as const;
-const PAUSED: Blocked = { kind: 'blocked', lock: null, isDelayedBy: () => false };
+const PAUSED: Blocked = {
+  kind: 'blocked',
+  lock: null,
+  wants: { isShared: true, keys: NOTHING, ranges: NOTHING },
+};
 /** A reply up to this size is accepted even if its owner's share of the session table is full. */
 const SMALL_RECORD_BYTES = 1024;
 /** Bounds the work of one `prefetch`. */
@@ -87,21 +102,12 @@ const MAX_PREFETCH_ARGUMENTS = 4000;
 const withoutBatch = (outcome: Outcome): Evaluated => ({
   kind: 'evaluated',
   outcome,
-  batch: null,
+  batches: NOTHING,
   bytes: 0,
 });
 const refused = (code: ErrorCode): Evaluated => withoutBatch({ kind: 'refused', code });
 const replied = ({ reply, messages }: Result): Outcome => ({ kind: 'reply', reply, messages });
 const FLUSHED: Result = { reply: OK };
-
-/** The steps that a transaction needs to finish. */
-const RUNS_WHILE_PAUSED: ReadonlySet<ShardWork['kind']> = new Set([
-  'lock',
-  'commit',
-  'resolve',
-  'check',
-  'forget',
-]);
 
 /** Omits `KeyWrite.previous` from an oversized batch, so that it does not count against the limit. */
 function fitBatch(full: WriteBatch): { readonly batch: WriteBatch; readonly bytes: number } {
@@ -114,14 +120,11 @@ function fitBatch(full: WriteBatch): { readonly batch: WriteBatch; readonly byte
   return { batch, bytes: batchBytes(batch) };
 }
 
-function blockedOnKey(lock: Lock, refs: readonly KeyRef[]): Blocked {
-  const keys = new NameSet(refs.map(toKeyId));
-  const buckets = new Set(refs.map(({ bucket }) => bucket));
-  const isDelayedBy = (scope: LockScope): boolean =>
-    buckets.has(scope.bucket) &&
-    conflicts({ bucket: scope.bucket, isShared: false, keys, ranges: NOTHING }, scope);
-  return { kind: 'blocked', lock, isDelayedBy };
-}
+const blockedOnKeys = (lock: Lock, refs: readonly KeyRef[]): Blocked => ({
+  kind: 'blocked',
+  lock,
+  wants: { isShared: false, keys: refs.map(toKeyId), ranges: NOTHING },
+});
 
 export class Evaluator {
   /** While set, writes are blocked, except those of transactions that already hold their locks. */
@@ -138,14 +141,23 @@ export class Evaluator {
   /** The source of the request that is waiting for a load. */
   #suspended: ShardSource | null = null;
 
-  /** Every entry in the log must have been applied before the first evaluation. */
-  constructor(stateMachine: StateMachine) {
+  readonly #tokenPrefix: string;
+  #tokenCount = 0;
+  readonly #newToken = (): string => this.#tokenPrefix + (this.#tokenCount++).toString(36);
+
+  /**
+   * Every entry in the log must have been applied before the first evaluation.
+   *
+   * @param id - Unique among the evaluators that any shard has ever had.
+   */
+  constructor(stateMachine: StateMachine, id: string) {
+    this.#tokenPrefix = `${id}:`;
     this.#stateMachine = stateMachine;
     this.#state = stateMachine.state;
     this.#sessions = stateMachine.sessions;
   }
 
-  /** A split or merge replaces the applied table. Both are barriers, so nothing is proposed then. */
+  /** A split or merge replaces the applied table. Both are barriers, so nothing is proposed then. Grants end. */
   get #locks(): LockTable {
     const applied = this.#stateMachine.locks;
     if (this.#lockTables?.applied !== applied)
@@ -167,6 +179,19 @@ export class Evaluator {
     return !hasLocks && this.#revision <= this.#state.descriptor.revision;
   }
 
+  /** Revokes the grants whose coordinators have not been heard from for a lease. */
+  expireGrants(now: EpochMs): void {
+    const locks = this.#lockTables?.proposed;
+    for (const { id, expiresAt } of locks?.grants.values() ?? NOTHING)
+      if (expiresAt <= now) locks?.revoke(id);
+  }
+
+  /** Returns a proposed page, but only to a transaction that has read its key from this evaluator. */
+  findPage(tree: TreeRef, { id, version }: PageVersion, token: string): Page | null {
+    const page = this.#proposed.pages(tree)?.get(id);
+    return page?.version === version && token.startsWith(this.#tokenPrefix) ? page : null;
+  }
+
   /** Whether evaluating a blocked write again would be pointless. */
   isStillBlocked({ lock }: Blocked): boolean {
     return lock !== null && this.#locks.isHeld(lock);
@@ -184,9 +209,16 @@ export class Evaluator {
     let count = 0;
     let remaining = MAX_PREFETCH_ARGUMENTS;
     for (const { work } of writes) {
-      remaining -= isRequest(work) ? work.argumentCount : 1;
+      remaining -= isRequest(work)
+        ? work.argumentCount
+        : work.kind === 'lock'
+          ? work.items.length
+          : 1;
       if (remaining < 0) break;
       count++;
+      if (work.kind === 'lock')
+        for (const { bucket, key } of work.items.filter(hasKey).filter(this.#owns))
+          refs.push(fromKeyId(bucket, key));
       if (!isRequest(work)) continue;
       for (const command of commandsOf(work))
         if (isBlindWrite(command)) refs.push(...declaredKeys(command));
@@ -199,12 +231,14 @@ export class Evaluator {
    *
    * @param time - Not before the timestamp of any earlier entry.
    * @param waiters - The earlier writes that are blocked. A lock request does not overtake them.
+   * @param mayLoad - If false, blocks on reads instead of returning `loading`.
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
   evaluate(
     { work, requestId }: WriteRequest,
     time: AttemptTime,
     waiters: readonly Blocked[] = NOTHING,
+    mayLoad = true,
   ): Evaluation {
     const source =
       (this.#suspended?.work === work ? this.#suspended : null) ??
@@ -218,7 +252,8 @@ export class Evaluator {
     this.#revision = Math.max(this.#revision, this.#state.descriptor.revision);
     // Operations check the locks themselves.
     const locks = isRequest(work) ? this.#locks : null;
-    source.begin(time, locks, this.#revision + 1, this.#stateMachine.watches);
+    source.begin(time, locks, this.#revision + 1);
+    if (!mayLoad) source.blockOnReads();
     const evaluation = this.#evaluate(source, requestId, waiters);
     this.#suspended = evaluation.kind === 'loading' ? source : null;
     return evaluation;
@@ -241,12 +276,12 @@ export class Evaluator {
   ): Evaluation {
     const { work } = source;
     if (this.#state.descriptor.mergeState.kind === 'frozen') return MOVED;
-    if (this.isPaused && !RUNS_WHILE_PAUSED.has(work.kind)) return PAUSED;
+    if (this.isPaused && !isTransactionStep(work)) return PAUSED;
     if (work.kind === 'command' && work.spec.plan !== undefined)
       return this.#flush(work, requestId, source.now);
     if (isRequest(work)) return this.#run(source, work, requestId);
-    if (work.kind !== 'commit' && 'items' in work && !work.items.every(this.#owns)) return MOVED;
-    return source.attemptStep(() => this.#step(source, work, requestId, waiters)) as Evaluation;
+    if ('items' in work && !work.items.every(this.#owns)) return MOVED;
+    return source.attemptStep(() => this.#step(source, work, waiters)) as Evaluation;
   }
 
   readonly #owns = ({ bucket }: { bucket: number }): boolean =>
@@ -259,15 +294,27 @@ export class Evaluator {
     if (rejection !== null) return rejection;
     const recorded = this.#recordedReply(requestId, bucket);
     if (recorded !== undefined) return withoutBatch(replied(fromRecorded(recorded)));
+    const pending = requestId === null ? undefined : this.#locks.findRequest(requestId);
+    if (pending !== undefined) return blockedOnKeys(pending, NOTHING);
     const attempt = source.attempt(request);
     if (attempt.kind === 'locked')
-      return blockedOnKey(attempt.locks[0], [attempt.ref, ...declaredKeys(request)]);
+      return blockedOnKeys(attempt.locks[0], [attempt.ref, ...declaredKeys(request)]);
     if (attempt.kind !== 'ran') return attempt as Evaluation;
-    const { result, txn } = attempt;
+    const { result, writes } = attempt;
     const reply = toRecorded(result);
     if (!this.#canRecord(requestId, reply, source.now)) return this.#sessionsFull();
     // The reply is recorded even if nothing changed: a delayed duplicate might find different data.
-    return this.#accept(requestId, result, [{ bucket, reply }], toKeyWrites(txn.mutations, source));
+    if (writes.length <= 1) {
+      const keyWrites = toKeyWrites(writes[0] ?? NOTHING, source);
+      return this.#accept(requestId, result, [{ bucket, reply }], keyWrites);
+    }
+    const { revision } = source;
+    const groupEffects = {
+      ...effects(null),
+      writes: writes.map((mutations, i) => ({ revision: (revision + i) as Revision, mutations })),
+      replies: requestId === null ? NOTHING : [{ requestId, bucket, result }],
+    };
+    return this.#acceptStep(source, groupEffects, replied(result));
   }
 
   #sessionsFull(): Evaluated {
@@ -286,39 +333,43 @@ export class Evaluator {
     return this.#proposed.replyBytes(owner) <= this.#sessions.freeBytes(owner);
   }
 
-  #step(
-    source: ShardSource,
-    operation: Operation,
-    requestId: RequestId | null,
-    waiters: readonly Blocked[],
-  ): Evaluation {
+  #step(source: ShardSource, operation: Operation, waiters: readonly Blocked[]): Evaluation {
     const participant = new Participant(source, this.#locks);
     const restore = new RestoreSteps(source, this.#locks, this.#state);
     switch (operation.kind) {
       case 'lock': {
-        const { items, isShared } = operation;
+        const { items, mode, ranges } = operation;
         if (items.some(({ bucket }) => this.#locks.isRestoring(bucket)))
           return refused('RESTORING');
         // Waiting would keep the transaction's other shards from draining, so report a conflict.
-        if (this.isPaused && !isShared)
-          return withoutBatch(completed(operation, { logTime: source.now, grant: null }));
-        const result = participant.lock(operation, waiters);
-        return result.kind === 'blocked' ? result : this.#acceptStep(result);
+        if (this.isPaused && mode !== 'shared')
+          return completed(operation, { logTime: source.now, grant: null });
+        const step = participant.lock(operation, waiters, this.#newToken);
+        if (step.kind === 'blocked') return step;
+        // A range is scanned in the applied state, which must first catch up with the proposed one.
+        const needsLog = step.result.grant !== null && (ranges.length > 0 || mode === 'staged');
+        return needsLog ? this.#acceptStep(source, step) : completed(operation, step.result);
       }
-      case 'commit':
-        return this.#commit(participant, operation, requestId, source.now);
-      case 'resolve':
-        return this.#acceptStep(participant.resolve(operation));
-      case 'check':
-        return this.#acceptStep(participant.check(operation));
+      case 'prepare':
+        return this.#acceptStep(
+          source,
+          participant.prepare(operation, (reply) => this.#checkReply(reply, source.now)),
+        );
+      case 'resolve': {
+        const step = participant.resolve(operation);
+        const needsLog = operation.isCommit || step.changes.length > 0;
+        return needsLog ? this.#acceptStep(source, step) : completed(operation, null);
+      }
+      case 'inquire':
+        return this.#acceptStep(source, participant.inquire(operation));
       case 'forget':
-        return this.#acceptStep(participant.forget(operation));
+        return this.#acceptStep(source, participant.forget(operation));
       case 'restore-start':
-        return this.#acceptStep(restore.start(operation));
+        return this.#acceptStep(source, restore.start(operation));
       case 'restore-load':
-        return this.#acceptStep(restore.load(operation));
+        return this.#acceptStep(source, restore.load(operation));
       case 'restore-end':
-        return this.#acceptStep(restore.end(operation));
+        return this.#acceptStep(source, restore.end(operation));
       case 'watch-register':
         return this.#registerWatch(operation, source.now);
       case 'read-keys':
@@ -331,52 +382,61 @@ export class Evaluator {
   }
 
   /** Deduplicates in the same bucket as a single-shard try of the request would. */
-  #commit(
-    participant: Participant,
-    commit: OperationOf<'commit'>,
-    requestId: RequestId | null,
-    now: EpochMs,
-  ): Evaluation {
-    const { id, primaryBucket: bucket, expiresAt } = commit.owner;
-    const { range } = this.#state.descriptor;
-    if (!contains(range, bucket)) return MOVED;
-    // This comes first: after any other reply, the coordinator releases its locks without writing.
-    const unresolvedBuckets = this.#locks.commitRecords.get(id)?.items.map((item) => item.bucket);
-    if (unresolvedBuckets !== undefined)
-      return withoutBatch(completed(commit, { outcome: 'committed', unresolvedBuckets }));
-    const rejection = this.#checkSession(requestId, now);
-    if (rejection !== null) return rejection;
-    const first = this.#recordedReply(requestId, bucket);
-    if (first !== undefined)
-      return withoutBatch(completed(commit, { outcome: 'duplicate', result: fromRecorded(first) }));
-    if (now >= expiresAt) return withoutBatch(completed(commit, { outcome: 'expired' }));
-    const reply = toRecorded(commit.result);
-    if (!this.#canRecord(requestId, reply, now)) return this.#sessionsFull();
-    return this.#acceptStep(participant.commit(commit, range), requestId, [{ bucket, reply }]);
+  #checkReply({ requestId, bucket, result }: IntentReply, now: EpochMs): Refusal | null {
+    let rejection = this.#checkSession(requestId, now);
+    if (rejection === null) {
+      const first = this.#recordedReply(requestId, bucket);
+      if (first !== undefined)
+        return { outcome: 'duplicate', requestId, result: fromRecorded(first) };
+      if (this.#locks.findRequest(requestId) !== undefined) return { outcome: 'conflict' };
+      if (this.#canRecord(requestId, toRecorded(result), now)) return null;
+      rejection = this.#sessionsFull();
+    }
+    const { code, message = ERRORS[code].help } = rejection.outcome as Extract<
+      Outcome,
+      { kind: 'refused' }
+    >;
+    return { outcome: 'refused', code, message };
   }
 
-  /** The coordinator has checked the size. */
+  /**
+   * Makes a batch for each request's writes, and for each reply. The first batch carries the other
+   * effects. The coordinator, or the limits of a group, have bounded the size.
+   */
   #acceptStep(
-    { result, writes, lockWrites, keyRevision, raisesRevision, clears = NOTHING }: StepEffects,
-    requestId: RequestId | null = null,
-    replies: readonly BucketReply[] = NOTHING,
+    source: ShardSource,
+    step: StepEffects,
+    outcome: Outcome = { kind: 'completed', result: step.result },
   ): Evaluated {
-    const outcome = { kind: 'completed', result } as const;
-    if (lockWrites.length === 0 && requestId === null) return withoutBatch(outcome);
-    if (writes.length + clears.length > 0 || raisesRevision)
-      this.#revision = Math.max(this.#revision + 1, keyRevision);
-    const revision = this.#revision as Revision;
-    const { batch, bytes } = fitBatch({
-      requestId,
-      replies,
-      revision,
-      writes,
-      clears,
-      step: { lockWrites, keyRevision },
-    });
-    for (const write of lockWrites) this.#locks.apply(write);
-    this.#proposed.add(batch);
-    return { kind: 'evaluated', outcome, batch, bytes };
+    const { changes, writes = NOTHING, replies = NOTHING, clears = NOTHING, minRevision } = step;
+    const batches: WriteBatch[] = [];
+    let bytes = 0;
+    const count = Math.max(writes.length, replies.length, Math.min(1, changes.length));
+    for (let i = 0; i < count; i++) {
+      const own = writes[i];
+      const reply = replies[i];
+      const keyRevision = own?.revision ?? minRevision ?? (0 as Revision);
+      if (keyRevision > 0 || clears.length > 0)
+        this.#revision = Math.max(this.#revision + 1, keyRevision);
+      const revision = this.#revision as Revision;
+      source.beginWrites(revision);
+      const fitted = fitBatch({
+        requestId: reply?.requestId ?? null,
+        replies:
+          reply === undefined
+            ? NOTHING
+            : [{ bucket: reply.bucket, reply: toRecorded(reply.result) }],
+        revision,
+        writes: own === undefined ? NOTHING : toKeyWrites(own.mutations, source),
+        clears,
+        step: { changes: i === 0 ? changes : NOTHING, keyRevision },
+      });
+      this.#proposed.add(fitted.batch);
+      batches.push(fitted.batch);
+      bytes += fitted.bytes;
+    }
+    for (const change of changes) this.#locks.propose(change);
+    return { kind: 'evaluated', outcome, batches, bytes };
   }
 
   #registerWatch(request: OperationOf<'watch-register'>, now: EpochMs): Evaluation {
@@ -405,7 +465,7 @@ export class Evaluator {
     };
     this.#proposed.add(batch);
     const outcome = completed(request, { ...buckets, revision, logTime: now });
-    return { kind: 'evaluated', outcome, batch, bytes: batchBytes(batch) };
+    return { kind: 'evaluated', outcome, batches: [batch], bytes: batchBytes(batch) };
   }
 
   /** FLUSHDB and FLUSHALL. Clears the buckets that have no record of this request. */
@@ -415,9 +475,8 @@ export class Evaluator {
     const rejection = this.#checkSession(requestId, now);
     if (rejection !== null) return rejection;
     if (this.#locks.isRestoringAny(buckets)) return refused('RESTORING');
-    const isDelayedBy = ({ bucket }: LockScope): boolean => contains(buckets, bucket);
-    const lock = this.#locks.all().find(isDelayedBy);
-    if (lock !== undefined) return { kind: 'blocked', lock, isDelayedBy };
+    const [lock] = this.#locks.all();
+    if (lock !== undefined) return { kind: 'blocked', lock, wants: 'everything' };
     const database = command.name === 'flushall' ? null : command.database;
     const replies: BucketReply[] = [];
     const clears: DatabaseClear[] = [];
@@ -469,6 +528,6 @@ export class Evaluator {
     }
     this.#revision = revision;
     this.#proposed.add(batch);
-    return { kind: 'evaluated', outcome: replied(result), batch, bytes };
+    return { kind: 'evaluated', outcome: replied(result), batches: [batch], bytes };
   }
 }

@@ -1,185 +1,260 @@
 /**
- * A shard's side of a cross-shard transaction. The leader evaluates each step like any other write,
- * and replies once its effects are in the log.
+ * A shard's side of a cross-shard transaction. The leader evaluates each step against its proposed
+ * state. Only a lock is answered at once; the others wait for their entry to be applied.
  *
  * @see docs/internals/transactions.md
  */
 
-import type { Revision } from '../../common/ids.js';
+import type { EpochMs, Revision } from '../../common/ids.js';
 import { NameSet } from '../../common/map-key.js';
-import { type BucketRange, contains } from '../../common/shard/descriptor.js';
-import type { DatabaseClear, KeyWrite, LockTableWrite } from '../entry/types.js';
+import type { DatabaseClear, LockChange } from '../entry/types.js';
 import {
-  conflicts,
-  deleteCommitRecord,
-  deleteLock,
   fromKeyId,
-  type Lock,
+  type Intent,
+  type IntentReply,
+  type KeyId,
   type LockScope,
+  writesOf,
+} from '../locks/intent.js';
+import {
+  type Grant,
+  inRanges,
+  isResolvedBy,
+  type Lock,
   type LockTable,
-  putCommitRecord,
-  putLock,
-  toKeyId,
 } from '../locks/lock-table.js';
-import { decodeMutations } from '../locks/mutation-codec.js';
-import type { OperationKind, OperationOf, OperationResults } from '../operation.js';
-import { toKeyWrites } from './key-writes.js';
-import { INLINE_VALUE_BYTES, RemoteReads } from './remote-reads.js';
+import type {
+  LockItem,
+  OperationKind,
+  OperationOf,
+  OperationResults,
+  ReadItem,
+} from '../operation.js';
+import type { Mutation } from '../txn/source.js';
+import { RemoteReads } from './remote-reads.js';
 import type { ShardSource } from './shard-source.js';
 
 /** A write that must wait. */
 export interface Blocked {
   readonly kind: 'blocked';
-  /** Null if it waits behind an earlier waiter. */
+  /** Null if it waits behind an earlier waiter, or for a pause to end. */
   readonly lock: Lock | null;
-  /** Whether granting a lock would prolong the wait. Such requests queue behind this one. */
-  readonly isDelayedBy: (scope: LockScope) => boolean;
+  /** Lock requests that conflict with this queue behind it. */
+  readonly wants: LockScope | 'everything';
+}
+
+/** The mutations of one request, which become one write batch. */
+export interface RequestWrites {
+  readonly revision: Revision;
+  readonly mutations: readonly Mutation[];
 }
 
 export interface StepEffects<Kind extends OperationKind = OperationKind> {
   readonly kind: 'effects';
   readonly result: OperationResults[Kind];
-  readonly lockWrites: readonly LockTableWrite[];
-  readonly writes: readonly KeyWrite[];
-  /** The revision of the written keys. */
-  readonly keyRevision: Revision;
-  /** Raises the shard's revision to `keyRevision` even if no key is written. */
-  readonly raisesRevision?: boolean;
+  readonly changes: readonly LockChange[];
+  /** In order of revision. */
+  readonly writes?: readonly RequestWrites[];
+  readonly replies?: readonly IntentReply[];
   readonly clears?: readonly DatabaseClear[];
+  /** Raises the shard's revision without writing a key. */
+  readonly minRevision?: Revision;
 }
 
-export const effects = <const Value>(
-  result: Value,
-  lockWrites: readonly LockTableWrite[] = [],
-) => ({
+const NONE: readonly never[] = [];
+
+export const effects = <const Value>(result: Value, changes: readonly LockChange[] = NONE) => ({
   kind: 'effects' as const,
   result,
-  lockWrites,
-  writes: [],
-  keyRevision: 0 as Revision,
+  changes,
 });
 
-/** Evaluates one step. Changes nothing itself, so an interrupted step can run again. */
+export type Refusal = Exclude<OperationResults['prepare'], { outcome: 'prepared' }>;
+
+export const hasKey = (item: LockItem): item is ReadItem => 'key' in item;
+
+/** Whether granting `scope` would make any of the waiters wait longer. */
+function delaysAny(scope: LockScope, waiters: readonly Blocked[]): boolean {
+  if (waiters.length === 0) return false;
+  const keys = new NameSet(scope.keys);
+  return waiters.some(
+    ({ wants }) =>
+      wants === 'everything' ||
+      (!(wants.isShared && scope.isShared) && wants.keys.some((key) => keys.has(key))) ||
+      (!wants.isShared && wants.keys.some((key) => inRanges(scope.ranges, key))) ||
+      (!scope.isShared &&
+        wants.ranges.length > 0 &&
+        scope.keys.some((key) => inRanges(wants.ranges, key))),
+  );
+}
+
+/** Evaluates one step. It changes the grants itself, but only after it can no longer be interrupted. */
 export class Participant {
   readonly #source: ShardSource;
   readonly #locks: LockTable;
 
-  /** @param locks - Must include the proposed batches. */
+  /** @param locks - The leader's table, with its grants and the proposed batches. */
   constructor(source: ShardSource, locks: LockTable) {
     this.#source = source;
     this.#locks = locks;
   }
 
+  /** @param newToken - Never returns a token twice, on any replica of any shard. */
   lock(
-    { owner, isShared, waits, items }: OperationOf<'lock'>,
+    { id, leaseMs, mode, waits, ranges, items }: OperationOf<'lock'>,
     waiters: readonly Blocked[],
+    newToken: () => string,
   ): StepEffects<'lock'> | Blocked {
     const source = this.#source;
-    const { id, expiresAt } = owner;
-    const denied = effects({ logTime: source.now, grant: null });
-    if (source.now >= expiresAt) return denied;
-    const revision = (source.revision - 1) as Revision;
-    const wanted = items.map(({ bucket, keys, ranges }): Lock => {
-      const held = this.#locks.get(bucket, id);
-      return {
-        bucket,
-        owner,
-        isShared,
-        revision: held?.revision ?? revision,
-        keys: new NameSet([...(held?.keys ?? []), ...keys]),
-        ranges: [...(held?.ranges ?? []), ...ranges],
-      };
-    });
-    const blocked = this.#checkAvailable(id, wanted, waiters);
-    if (blocked !== null) return waits ? blocked : denied;
-    const refs = items.map(({ bucket, keys }) => keys.map((key) => fromKeyId(bucket, key)));
-    source.keysToLoad = refs.flat();
+    const locks = this.#locks;
+    const keyItems = items.filter(hasKey);
+    const wants = { isShared: mode === 'shared', keys: keyItems.map(({ key }) => key), ranges };
+    const held = locks.grants.get(id);
+    const lock = locks.findConflict(id, wants) ?? null;
+    // A holder skips the queue, because the waiters may be waiting for it.
+    if (lock !== null || (held === undefined && delaysAny(wants, waiters))) {
+      if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants };
+      return effects({ logTime: source.now, grant: null });
+    }
+    source.keysToLoad = keyItems.map(({ bucket, key }) => fromKeyId(bucket, key));
     const reads = new RemoteReads(source);
-    const snapshots = refs.map((keys) =>
-      keys.map((ref) => reads.snapshot(ref, INLINE_VALUE_BYTES)),
-    );
-    const hasWatcher = source.keysToLoad.some((ref) => source.mayHaveWatcher(ref));
-    return effects(
-      { logTime: source.now, grant: { revision, snapshots, hasWatcher } },
-      wanted.map(putLock),
-    );
+    const results = items.map((item) => (hasKey(item) ? reads.read(item) : null));
+    const expiresAt = (source.now + leaseMs) as EpochMs;
+    const grant: Grant = held ?? {
+      id,
+      state: 'granted',
+      token: newToken(),
+      expiresAt,
+      isShared: wants.isShared,
+      keys: [],
+      ranges: [],
+      unprepared: new Map(),
+    };
+    if (held === undefined) locks.addGrant(grant);
+    grant.expiresAt = expiresAt;
+    const oldCount = grant.keys.length;
+    for (const item of items)
+      locks.extendGrant(grant, item.bucket, hasKey(item) ? item.key : undefined);
+    for (const range of ranges) locks.grantRange(grant, range);
+    const revision = (source.revision - 1) as Revision;
+    const result = { logTime: source.now, grant: { token: grant.token, revision, results } };
+    if (mode !== 'staged' || grant.keys.length === oldCount) return effects(result);
+    const intent: Intent = {
+      id,
+      state: 'staged',
+      isShared: false,
+      buckets: [...new Set(items.map(({ bucket }) => bucket))],
+      participants: new Uint8Array(),
+      expiresAt,
+      keys: grant.keys.slice(oldCount),
+      ranges: NONE,
+      writes: NONE,
+      replies: NONE,
+    };
+    return effects(result, [{ kind: 'intent', intent }]);
   }
 
-  /** Applies this shard's writes and records the others. The request must not be a duplicate. */
-  commit(
-    { owner, revision, items }: OperationOf<'commit'>,
-    owned: BucketRange,
-  ): StepEffects<'commit'> {
-    const remote = items.filter(({ bucket }) => !contains(owned, bucket));
-    const local = this.resolve({
-      ownerId: owner.id,
-      revision,
-      items: items.filter(({ bucket }) => contains(owned, bucket)),
-    });
-    const hasRemoteWrites = remote.some(({ mutations }) => mutations !== null);
+  /** @param checkReply - Returns null if the request is not a duplicate, and its reply can be stored. */
+  prepare(
+    { id, leaseMs, participants, items }: OperationOf<'prepare'>,
+    checkReply: (reply: IntentReply) => Refusal | null,
+  ): StepEffects<'prepare'> {
+    const { now } = this.#source;
+    const buckets = items.map(({ bucket }) => bucket);
+    if (this.#state(id, buckets) !== 'missing') return effects({ outcome: 'prepared' });
+    const grant = this.#locks.grants.get(id);
+    const isHeld = items.every(
+      ({ bucket, token }) => token === grant?.token && grant.unprepared.has(bucket),
+    );
+    if (grant === undefined || !isHeld) return this.#refuse(id, { outcome: 'conflict' });
+    const keys: KeyId[] = [];
+    const writes = [];
+    const replies: IntentReply[] = [];
+    for (const item of items) {
+      for (const key of grant.unprepared.get(item.bucket) as KeyId[]) keys.push(key);
+      for (const write of item.writes) writes.push(write);
+      for (const reply of item.replies) replies.push(reply);
+    }
+    for (const reply of replies) {
+      const refusal = checkReply(reply);
+      if (refusal !== null) return this.#refuse(id, refusal);
+    }
+    if (items.some(({ validUntil }) => validUntil <= now))
+      return this.#refuse(id, { outcome: 'key-expired' });
+    if (participants === null) return effects({ outcome: 'prepared' });
+    for (const bucket of buckets) grant.unprepared.delete(bucket);
+    if (grant.unprepared.size === 0) this.#locks.revoke(id);
+    const intent: Intent = {
+      id,
+      state: 'prepared',
+      isShared: false,
+      buckets,
+      participants,
+      expiresAt: (now + leaseMs) as EpochMs,
+      keys,
+      ranges: grant.ranges.length === 0 ? NONE : [...grant.ranges],
+      writes,
+      replies,
+    };
+    return effects({ outcome: 'prepared' }, [{ kind: 'intent', intent }]);
+  }
+
+  resolve({ id, isCommit, items }: OperationOf<'resolve'>): StepEffects<'resolve'> {
+    this.#locks.revoke(id);
+    const buckets = items.map(({ bucket }) => bucket);
+    const intents = (this.#locks.intents.get(id) ?? NONE).filter(
+      (intent) => intent.state !== 'committed' && isResolvedBy(intent, buckets),
+    );
+    if (intents.length === 0) return effects(null);
+    const firstBuckets = intents.map((intent) => intent.buckets[0] as number);
+    if (!isCommit) return effects(null, [{ kind: 'abort', id, buckets: firstBuckets }]);
+    const byRevision = new Map<Revision, Mutation[]>();
+    const replies: IntentReply[] = [];
+    for (const intent of intents) {
+      for (const { revision, mutation } of writesOf(intent))
+        byRevision.get(revision)?.push(mutation) ?? byRevision.set(revision, [mutation]);
+      replies.push(...intent.replies);
+    }
+    const writes = Array.from(byRevision, ([revision, mutations]) => ({ revision, mutations }));
     return {
-      ...local,
-      result: { outcome: 'committed', unresolvedBuckets: remote.map(({ bucket }) => bucket) },
-      lockWrites: local.lockWrites.concat(
-        hasRemoteWrites ? putCommitRecord({ owner, revision, items: remote }) : [],
-      ),
+      kind: 'effects',
+      result: null,
+      changes: [{ kind: 'commit', id, buckets: firstBuckets }],
+      writes: writes.sort((a, b) => a.revision - b.revision),
+      replies,
     };
   }
 
-  resolve({
-    ownerId: id,
-    revision,
-    items,
-  }: Omit<OperationOf<'resolve'>, 'kind'>): StepEffects<'resolve'> {
-    const source = this.#source;
-    const lockWrites: LockTableWrite[] = [];
-    const mutations = items.flatMap(({ bucket, mutations: encoded }) => {
-      const lock = this.#locks.get(bucket, id);
-      if (lock === undefined) return [];
-      lockWrites.push(deleteLock(bucket, id));
-      // A delayed duplicate can recreate a lock after its writes were applied. Applying them raised
-      // the shard's revision to at least the transaction's, which identifies such a lock.
-      if (encoded === null || lock.revision >= revision) return [];
-      const decoded = decodeMutations(bucket, encoded);
-      // A lock is incomplete only if `rkv recover` restored the shard from an outdated replica.
-      return decoded.every(({ ref }) => lock.keys.has(toKeyId(ref))) ? decoded : [];
-    });
-    source.revision = Math.max(source.revision, revision) as Revision;
-    source.keysToLoad = mutations.map(({ ref }) => ref);
-    return {
-      ...effects(null, lockWrites),
-      writes: toKeyWrites(mutations, source),
-      keyRevision: revision,
-    };
-  }
-
-  /** The answer is final: this step's entry advances log time, so any later commit is rejected. */
-  check({ owner: { id, expiresAt } }: OperationOf<'check'>): StepEffects<'check'> {
-    return effects(this.#source.now >= expiresAt && !this.#locks.commitRecords.has(id));
+  inquire({ id, items }: OperationOf<'inquire'>): StepEffects<'inquire'> {
+    const state = this.#state(
+      id,
+      items.map(({ bucket }) => bucket),
+    );
+    return state === 'missing' ? this.#refuse(id, state) : effects(state);
   }
 
   forget({ items }: OperationOf<'forget'>): StepEffects<'forget'> {
-    const stored = items.filter(({ ownerId }) => this.#locks.commitRecords.has(ownerId));
+    const known = items.filter(({ id }) => this.#locks.intents.has(id));
     return effects(
       null,
-      stored.map(({ bucket, ownerId }) => deleteCommitRecord(bucket, ownerId)),
+      known.map(({ id }) => ({ kind: 'forget', id })),
     );
   }
 
-  #checkAvailable(
-    id: string,
-    wanted: readonly Lock[],
-    waiters: readonly Blocked[],
-  ): Blocked | null {
-    const isDelayedBy = (scope: LockScope): boolean =>
-      wanted.some((lock) => conflicts(lock, scope));
-    for (const candidate of wanted) {
-      const lock = this.#locks.findConflict(candidate);
-      if (lock !== undefined) return { kind: 'blocked', lock, isDelayedBy };
-    }
-    if (!waiters.some((waiter) => wanted.some(waiter.isDelayedBy))) return null;
-    // A holder skips the queue, because the waiters may be waiting for it.
-    if (this.#locks.all().some(({ owner }) => owner.id === id)) return null;
-    return { kind: 'blocked', lock: null, isDelayedBy };
+  /** Each bucket is judged separately, since a merge can unite prepared and unprepared ones. */
+  #state(id: string, buckets: readonly number[]): OperationResults['inquire'] {
+    const intents = this.#locks.intents.get(id);
+    if (intents === undefined) return 'missing';
+    if (intents.some(({ state }) => state === 'committed')) return 'committed';
+    const prepared = new Set(
+      intents.flatMap((intent) => (intent.state === 'prepared' ? intent.buckets : NONE)),
+    );
+    return buckets.every((bucket) => prepared.has(bucket)) ? 'prepared' : 'missing';
+  }
+
+  /** Revoking the grant makes the answer final: no delayed prepare can succeed afterward. */
+  #refuse<const Result>(id: string, result: Result) {
+    this.#locks.revoke(id);
+    return effects(result);
   }
 }

@@ -2,7 +2,6 @@
  * The effects of write batches that the leader has evaluated but not yet applied. Only later
  * evaluations see them; reads, flushes and snapshots use the applied state.
  */
-import type { ByteKey } from '../../common/bytes.js';
 import type { Revision } from '../../common/ids.js';
 import { NameMap } from '../../common/map-key.js';
 import type { RecordedResult } from '../../common/reply.js';
@@ -40,10 +39,6 @@ export class ProposedState {
   readonly #sessions = new Map<string, ProposedSession>();
   readonly #selectors = new Set<SelectorId>();
   readonly #selectorIndex = new SelectorIndex();
-
-  isWatched(database: number, key: ByteKey): boolean {
-    return this.#selectorIndex.match(database, key).length > 0;
-  }
 
   watchNesting(id: SelectorId): number {
     return this.#selectorIndex.nesting(id);

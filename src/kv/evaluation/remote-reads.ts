@@ -9,7 +9,7 @@ import {
   type PageVersion,
   references,
 } from '../../storage/tree/page.js';
-import { fromKeyId } from '../locks/lock-table.js';
+import { fromKeyId } from '../locks/intent.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../operation.js';
 import { NONE } from '../txn/txn.js';
 import type { ShardSource } from './shard-source.js';

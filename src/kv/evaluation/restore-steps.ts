@@ -10,17 +10,23 @@ import { IDEMPOTENCY_DATABASE, PROBE_DATABASE } from '../../common/limits.js';
 import { type BackupKey, decodeChunk } from '../../rpc/codec/backup-chunk.js';
 import type { KeyRef, ShardState } from '../../storage/store/types.js';
 import { clampTime } from '../commands/expiry.js';
-import { type LockTable, putRestoreMarker } from '../locks/lock-table.js';
+import type { LockChange, RestoreMarker } from '../entry/types.js';
+import type { LockTable } from '../locks/lock-table.js';
 import type { OperationOf } from '../operation.js';
 import { leafBytesFor, newTree, openTree } from '../tree-write.js';
 import type { Mutation } from '../txn/source.js';
 import { LIST, STRING } from '../txn/txn.js';
 import { valueType } from '../types/registry.js';
-import { toKeyWrites } from './key-writes.js';
 import { effects, type StepEffects } from './participant.js';
 import type { ShardSource } from './shard-source.js';
 
 type RestoreEffects = StepEffects<'restore-start'>;
+
+const putRestoreMarker = (bucket: number, marker: RestoreMarker): LockChange => ({
+  kind: 'restore',
+  bucket,
+  marker,
+});
 
 /** Evaluates one step. Changes nothing itself, so an interrupted step can run again. */
 export class RestoreSteps {
@@ -52,8 +58,8 @@ export class RestoreSteps {
     if (hasProposedWrites || this.#locks.hasExclusiveLock) return effects('busy');
     const marker = { id, hasEnded: false, loadedChunks: 0, timeShiftMs };
     const markers = buckets.map((bucket) => putRestoreMarker(bucket, marker));
-    const keyRevision = Math.max(this.#source.revision, revision) as Revision;
-    return { ...effects('ok', markers), keyRevision, raisesRevision: true };
+    const minRevision = Math.max(this.#source.revision, revision) as Revision;
+    return { ...effects('ok', markers), minRevision };
   }
 
   load({ restoreId: id, items: [item] }: OperationOf<'restore-load'>): RestoreEffects {
@@ -70,8 +76,7 @@ export class RestoreSteps {
       .filter((mutation) => mutation !== null);
     return {
       ...effects('ok', [putRestoreMarker(bucket, { ...marker, loadedChunks: sequence + 1 })]),
-      writes: toKeyWrites(mutations, source),
-      keyRevision: source.revision,
+      writes: mutations.length === 0 ? [] : [{ revision: source.revision, mutations }],
     };
   }
 

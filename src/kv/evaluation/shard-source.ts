@@ -9,7 +9,7 @@ import { yieldToEventLoop } from '../../common/clock.js';
 import { toRkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import { PROBE_DATABASE } from '../../common/limits.js';
-import { type Result, replyError } from '../../common/reply.js';
+import { replyError } from '../../common/reply.js';
 import { contains } from '../../common/shard/descriptor.js';
 import { SLICE_MS } from '../../common/steps.js';
 import type { KeyRef, ShardState, TreeRef } from '../../storage/store/types.js';
@@ -18,11 +18,10 @@ import type { KeyWrite } from '../entry/types.js';
 import type { Lock, LockTable } from '../locks/lock-table.js';
 import { isRequest, type ShardWork } from '../operation.js';
 import { declaredKeys, type Request } from '../request.js';
-import { BufferedTxn, internalError } from '../txn/buffered-txn.js';
 import { RESTORING } from '../txn/errors.js';
+import { type Execution, execute, failedExecution } from '../txn/execute.js';
 import type { TxnSource } from '../txn/source.js';
 import { NONE } from '../txn/txn.js';
-import type { WatchHistory } from '../watch/history.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
 
 /** Why an attempt ended without a reply. */
@@ -38,9 +37,7 @@ export type Interruption =
   /** Try again when `loaded` resolves. */
   | { readonly kind: 'loading'; readonly loaded: Promise<void> };
 
-export type HandlerOutcome =
-  | Interruption
-  | { readonly kind: 'ran'; readonly result: Result; readonly txn: BufferedTxn };
+export type HandlerOutcome = Interruption | Execution;
 
 /** The value is present if it came with the metadata. */
 type KeyVersion = Omit<ProposedKey, 'value'> & { readonly value?: Uint8Array };
@@ -75,7 +72,6 @@ export class ShardSource implements TxnSource {
   readonly work: ShardWork;
   #logTimeSynced = false;
   #locks: LockTable | null = null;
-  #watches: WatchHistory | null = null;
   readonly #state: ShardState;
   readonly #proposed: ProposedState | null;
   readonly #seed: number;
@@ -106,23 +102,29 @@ export class ShardSource implements TxnSource {
    *
    * @param locks - The locks to respect, if any.
    * @param revision - For a write, the revision that its keys get.
-   * @param watches - For a write, the applied registrations.
    */
-  begin(
-    time: AttemptTime,
-    locks: LockTable | null,
-    revision = 0,
-    watches: WatchHistory | null = null,
-  ): void {
+  begin(time: AttemptTime, locks: LockTable | null, revision = 0): void {
     this.now = Math.max(time.now, this.#state.descriptor.clusterTime) as EpochMs;
     this.wallOffsetMs = time.wallOffsetMs;
     this.keyspaceEvents = time.keyspaceEvents ?? 0;
     this.revision = revision as Revision;
     this.#logTimeSynced = time.logTimeSynced === true;
     this.#locks = locks;
-    this.#watches = watches;
     this.#firstRef = null;
     this.#blockingReads = 0;
+  }
+
+  /** Prepares to turn mutations into the key writes of `revision`, which must not be interrupted. */
+  beginWrites(revision: Revision): void {
+    this.revision = revision;
+    this.#locks = null;
+    this.#firstRef = null;
+    this.blockOnReads();
+  }
+
+  /** From now on, a key that is not cached is read synchronously, however long that takes. */
+  blockOnReads(): void {
+    this.#hasLoadedKeys = true;
   }
 
   /**
@@ -131,15 +133,14 @@ export class ShardSource implements TxnSource {
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
   attempt(request: Request): HandlerOutcome {
-    const txn = new BufferedTxn(this, this.#seed);
     try {
-      return { kind: 'ran', result: txn.run(request), txn };
+      return execute(this, request, this.#seed);
     } catch (thrown) {
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
       const error = toRkvError(thrown);
       if (error.code !== 'INTERNAL') throw error;
       // Nothing was changed. Crashing instead would let the retries take down every replica.
-      return { kind: 'ran', result: internalError(request, error), txn };
+      return failedExecution(request, error);
     }
   }
 
@@ -159,11 +160,6 @@ export class ShardSource implements TxnSource {
     // A write's own entry advances log time to `now`.
     if (this.#proposed !== null || expiresAt <= this.#state.descriptor.clusterTime) return true;
     return this.#logTimeSynced ? false : this.#interrupt({ kind: 'needs-time' });
-  }
-
-  mayHaveWatcher({ database, key }: KeyRef): boolean {
-    if (this.#proposed === null) return false;
-    return this.#watches?.isWatched(database, key) || this.#proposed.isWatched(database, key);
   }
 
   meta(ref: KeyRef): KeyVersion | null {
@@ -199,9 +195,10 @@ export class ShardSource implements TxnSource {
     return found;
   }
 
-  /** For a read on behalf of another node. See `ShardState.findPage`. */
+  /** For a read on behalf of a coordinator. See `ShardState.findPage`. */
   findPage(tree: TreeRef, page: PageVersion): Page | null {
-    return this.#state.findPage(tree, page);
+    const proposed = this.#proposed?.pages(tree)?.get(page.id);
+    return proposed?.version === page.version ? proposed : this.#state.findPage(tree, page);
   }
 
   scanKeys(): never {

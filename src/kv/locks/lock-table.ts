@@ -1,202 +1,133 @@
 /**
- * A shard's locks, commit records and restore markers, indexed in memory. Each one is stored under a
- * single bucket, so it follows splits, merges and snapshots.
+ * A shard's intents and restore markers, indexed in memory. The leader's proposed copy also has its
+ * grants. Records are stored per bucket, so they follow splits, merges and snapshots.
+ *
+ * @see docs/internals/transactions.md
  */
-import type { EpochMs, Revision } from '../../common/ids.js';
-import { NameSet } from '../../common/map-key.js';
+import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
+import type { EpochMs } from '../../common/ids.js';
+import { NameMap } from '../../common/map-key.js';
+import type { RequestId } from '../../common/request.js';
 import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import type { KeyRef, ShardState } from '../../storage/store/types.js';
-import { decodeReply, encodeReply } from '../entry/reply.js';
-import type { LockTableWrite } from '../entry/types.js';
+import type { LockChange, RestoreMarker } from '../entry/types.js';
+import {
+  divideByBucket,
+  type Intent,
+  type KeyId,
+  type KeyIdRange,
+  type LockScope,
+  readIntent,
+  toKeyId,
+  writeIntent,
+} from './intent.js';
 
-/** One attempt at a transaction. It can commit only before `expiresAt` in the primary's log time. */
-export interface LockOwner {
+/** The locks that one attempt holds in a leader's memory. */
+export interface Grant extends LockScope {
   readonly id: string;
-  readonly primaryBucket: number;
-  readonly expiresAt: EpochMs;
+  readonly state: 'granted';
+  readonly token: string;
+  expiresAt: EpochMs;
+  readonly keys: KeyId[];
+  readonly ranges: KeyIdRange[];
+  /** The keys of each bucket that has not been prepared yet. */
+  readonly unprepared: Map<number, KeyId[]>;
 }
 
-/** The database as one character, followed by the key. Sorts by database, then by key. */
-export type KeyId = string;
-/** The keys with `from <= id < to`. */
-export type KeyIdRange = readonly [from: KeyId, to: KeyId];
+export type Lock = Grant | Intent;
 
-export const toKeyId = ({ database, key }: Omit<KeyRef, 'bucket'>): KeyId =>
-  String.fromCharCode(database) + key;
-
-export const fromKeyId = (bucket: number, id: KeyId): KeyRef => ({
-  bucket,
-  database: id.charCodeAt(0),
-  key: id.slice(1),
-});
-
-/** Keys and key ranges of one bucket. Ranges are always shared. */
-export interface LockScope {
-  readonly bucket: number;
-  readonly isShared: boolean;
-  readonly keys: NameSet;
-  readonly ranges: readonly KeyIdRange[];
-}
-
-/** Everything that one transaction has locked in one bucket. */
-export interface Lock extends LockScope {
-  readonly owner: LockOwner;
-  /** The shard's revision when the lock was created. */
-  readonly revision: Revision;
-}
-
-/** A locked bucket and its encoded mutations, or null to only release the lock. */
-export interface ResolveItem {
-  readonly bucket: number;
-  readonly mutations: Uint8Array | null;
-}
-
-/** Kept by the primary until all of a committed transaction's writes have been applied. */
-export interface CommitRecord {
-  readonly owner: LockOwner;
-  readonly revision: Revision;
-  readonly items: readonly ResolveItem[];
-}
-
-// The stored forms are tuples in the reply encoding.
-type StoredOwner = readonly [id: string, primaryBucket: number, expiresAt: EpochMs];
-type StoredLock = readonly [
-  StoredOwner,
-  Revision,
-  boolean,
-  readonly KeyId[],
-  readonly KeyIdRange[],
-];
-type StoredCommit = readonly [StoredOwner, Revision, readonly [number, Uint8Array | null][]];
-
-const storeOwner = ({ id, primaryBucket, expiresAt }: LockOwner): StoredOwner => [
-  id,
-  primaryBucket,
-  expiresAt,
-];
-const loadOwner = ([id, primaryBucket, expiresAt]: StoredOwner): LockOwner => ({
-  id,
-  primaryBucket,
-  expiresAt,
-});
-
-// A record's key is one of these, followed by the transaction ID.
-const LOCK = 'l';
-const COMMIT = 'c';
-/** The whole key of a bucket's restore marker. */
+/** Followed by the attempt's ID. */
+const INTENTS = 'i';
 const RESTORE = 'r';
+const NONE: readonly never[] = [];
 
-/** The latest restore that has reached a bucket. Until it ends, it locks the whole bucket. */
-export interface RestoreMarker {
-  readonly id: number;
-  readonly hasEnded: boolean;
-  readonly loadedChunks: number;
-  /** Converts the backup's cluster time to this cluster's. */
-  readonly timeShiftMs: number;
+export const inRanges = (ranges: readonly KeyIdRange[], key: KeyId): boolean =>
+  ranges.some(([from, to]) => from <= key && key < to);
+
+/** Removes an item from the list that a map has under `key`. */
+function removeFrom<Key, Item>(
+  map: { get(key: Key): Item[] | undefined; delete(key: Key): void },
+  key: Key,
+  item: Item,
+): void {
+  const items = map.get(key) as Item[];
+  if (items.length === 1) map.delete(key);
+  else items.splice(items.indexOf(item), 1);
 }
 
-export const putRestoreMarker = (bucket: number, marker: RestoreMarker): LockTableWrite => ({
-  bucket,
-  key: RESTORE,
-  value: Buffer.from(JSON.stringify(marker)),
-});
-
-export const putLock = ({
-  bucket,
-  owner,
-  revision,
-  isShared,
-  keys,
-  ranges,
-}: Lock): LockTableWrite => ({
-  bucket,
-  key: LOCK + owner.id,
-  value: encodeReply([
-    storeOwner(owner),
-    revision,
-    isShared,
-    [...keys],
-    ranges,
-  ] satisfies StoredLock),
-});
-
-export const deleteLock = (bucket: number, id: string): LockTableWrite => ({
-  bucket,
-  key: LOCK + id,
-  value: null,
-});
-
-export const putCommitRecord = ({ owner, revision, items }: CommitRecord): LockTableWrite => ({
-  bucket: owner.primaryBucket,
-  key: COMMIT + owner.id,
-  value: encodeReply([
-    storeOwner(owner),
-    revision,
-    items.map((item) => [item.bucket, item.mutations]),
-  ] satisfies StoredCommit),
-});
-
-function decodeCommitRecord(value: Uint8Array): CommitRecord {
-  const [owner, revision, stored] = decodeReply(value) as StoredCommit;
-  const items = stored.map(([bucket, mutations]) => ({ bucket, mutations }));
-  return { owner: loadOwner(owner), revision, items };
-}
-
-export const deleteCommitRecord = (bucket: number, id: string): LockTableWrite => ({
-  bucket,
-  key: COMMIT + id,
-  value: null,
-});
-
-const covers = ({ keys, ranges }: LockScope, key: KeyId): boolean =>
-  keys.has(key) || ranges.some(([from, to]) => from <= key && key < to);
-
-function writesInto(writer: LockScope, other: LockScope): boolean {
-  if (writer.isShared) return false;
-  for (const key of writer.keys) if (covers(other, key)) return true;
-  return false;
-}
-
-export const conflicts = (a: LockScope, b: LockScope): boolean =>
-  a.bucket === b.bucket && (writesInto(a, b) || writesInto(b, a));
+const writer = new ByteWriter();
 
 export class LockTable {
-  /** By bucket, then by transaction ID. Has no empty buckets. */
-  readonly #locks = new Map<number, Map<string, Lock>>();
-  readonly commitRecords = new Map<string, CommitRecord>();
+  /** By attempt ID. Includes commit markers. */
+  readonly intents = new Map<string, readonly Intent[]>();
+  /** By attempt ID. */
+  readonly grants = new Map<string, Grant>();
   /** By bucket. */
   readonly restores = new Map<number, RestoreMarker>();
+  readonly #locks = new Set<Lock>();
+  readonly #byKey = new NameMap<Lock[]>();
+  readonly #withRanges = new Set<Lock>();
+  /** The intents that hold a reply, by its sequence number. */
+  readonly #bySequence = new Map<number, Intent[]>();
+  /** The buckets in which the store has an attempt's intents, for those that have changed since. */
+  readonly #unstored = new Map<string, readonly number[]>();
+  readonly #unstoredRestores = new Set<number>();
 
   static async load(state: ShardState): Promise<LockTable> {
     const table = new LockTable();
-    for await (const record of state.records('locks')) table.apply(record);
+    for await (const { bucket, key, value } of state.records('locks')) {
+      if (key === RESTORE) table.restores.set(bucket, JSON.parse(Buffer.from(value).toString()));
+      else for (const intent of new ByteReader(value).list(readIntent)) table.#add(intent);
+    }
     return table;
   }
 
-  /** Copies the part of some tables that lies within `buckets`. */
-  static copyOf(tables: readonly LockTable[], buckets: BucketRange): LockTable {
+  /** Copies the part of some tables that lies within `range`, without grants or unstored changes. */
+  static copyOf(tables: readonly LockTable[], range: BucketRange): LockTable {
     const copy = new LockTable();
+    const isInside = ({ buckets }: Intent) => buckets.every((bucket) => contains(range, bucket));
     for (const table of tables) {
-      for (const [bucket, locks] of table.#locks)
-        if (contains(buckets, bucket)) copy.#locks.set(bucket, new Map(locks));
-      for (const [id, record] of table.commitRecords)
-        if (contains(buckets, record.owner.primaryBucket)) copy.commitRecords.set(id, record);
+      for (const intent of [...table.intents.values()].flat())
+        for (const part of isInside(intent) ? [intent] : divideByBucket(intent).filter(isInside))
+          copy.#add(part);
       for (const [bucket, marker] of table.restores)
-        if (contains(buckets, bucket)) copy.restores.set(bucket, marker);
+        if (contains(range, bucket)) copy.restores.set(bucket, marker);
     }
     return copy;
   }
 
-  get(bucket: number, id: string): Lock | undefined {
-    return this.#locks.get(bucket)?.get(id);
+  /** Hands the changes since the last call to the store. Most intents are gone by then. */
+  store(state: ShardState): void {
+    for (const [id, stored] of this.#unstored) {
+      const byBucket = new Map<number, Intent[]>();
+      for (const part of this.intents.get(id)?.flatMap(divideByBucket) ?? NONE) {
+        const bucket = part.buckets[0] as number;
+        byBucket.set(bucket, [...(byBucket.get(bucket) ?? NONE), part]);
+      }
+      for (const bucket of new Set(stored))
+        if (!byBucket.has(bucket)) state.deleteRecord('locks', bucket, INTENTS + id);
+      for (const [bucket, parts] of byBucket) {
+        writer.reset();
+        writer.varint(parts.length);
+        for (const part of parts) writeIntent(writer, part);
+        state.putRecord('locks', bucket, INTENTS + id, writer.finish(), !stored.includes(bucket));
+      }
+    }
+    for (const bucket of this.#unstoredRestores) {
+      const value = Buffer.from(JSON.stringify(this.restores.get(bucket)));
+      state.putRecord('locks', bucket, RESTORE, value, false);
+    }
+    this.#unstored.clear();
+    this.#unstoredRestores.clear();
   }
 
-  isHeld({ bucket, owner }: Lock): boolean {
-    return this.get(bucket, owner.id) !== undefined;
+  isHeld(lock: Lock): boolean {
+    return this.#locks.has(lock);
   }
 
+  /** The grants and the unresolved intents. */
   all(): Lock[] {
-    return [...this.#locks.values()].flatMap((locks) => [...locks.values()]);
+    return [...this.#locks];
   }
 
   /** Whether a transaction may still have writes to apply here. */
@@ -216,51 +147,153 @@ export class LockTable {
 
   /** Returns a lock that a single-shard command must wait for before it opens the key. */
   findBlocker(ref: KeyRef, access: 'read' | 'write'): Lock | undefined {
-    const locks = this.#locks.get(ref.bucket);
-    if (locks === undefined) return undefined;
-    const key = toKeyId(ref);
-    for (const lock of locks.values()) {
-      if (access === 'write' ? covers(lock, key) : !lock.isShared && lock.keys.has(key))
-        return lock;
+    if (this.#locks.size === 0) return undefined;
+    return this.#findHolder(toKeyId(ref), access === 'read', null);
+  }
+
+  /** Returns another attempt's lock that conflicts with `scope`. */
+  findConflict(id: string, { keys, ranges, isShared }: LockScope): Lock | undefined {
+    if (this.#locks.size === 0) return undefined;
+    for (const key of keys) {
+      const holder = this.#findHolder(key, isShared, id);
+      if (holder !== undefined) return holder;
     }
+    if (ranges.length === 0) return undefined;
+    return this.all().find(
+      (lock) => lock.id !== id && !lock.isShared && lock.keys.some((key) => inRanges(ranges, key)),
+    );
+  }
+
+  /** Returns the unresolved intent that holds a reply to this request. */
+  findRequest({ session, sequence }: RequestId): Intent | undefined {
+    if (this.#bySequence.size === 0) return undefined;
+    return this.#bySequence
+      .get(sequence)
+      ?.find(({ replies }) =>
+        replies.some(
+          ({ requestId: held }) => held.sequence === sequence && held.session === session,
+        ),
+      );
+  }
+
+  addGrant(grant: Grant): void {
+    this.grants.set(grant.id, grant);
+    this.#index(grant);
+  }
+
+  /** Adds a bucket to a grant, and one of its keys if given. */
+  extendGrant(grant: Grant, bucket: number, key?: KeyId): void {
+    let keys = grant.unprepared.get(bucket);
+    if (keys === undefined) {
+      keys = [];
+      grant.unprepared.set(bucket, keys);
+    }
+    if (key === undefined || this.#byKey.get(key)?.includes(grant)) return;
+    keys.push(key);
+    grant.keys.push(key);
+    this.#indexKey(key, grant);
+  }
+
+  grantRange(grant: Grant, range: KeyIdRange): void {
+    grant.ranges.push(range);
+    this.#withRanges.add(grant);
+  }
+
+  revoke(id: string): void {
+    const grant = this.grants.get(id);
+    if (grant === undefined) return;
+    this.grants.delete(id);
+    this.#unindex(grant);
+  }
+
+  /** Applies a change to the applied table, and notes it for `store`. */
+  apply(change: LockChange): void {
+    if (change.kind === 'restore') {
+      this.#unstoredRestores.add(change.bucket);
+      this.propose(change);
+      return;
+    }
+    const { id } = change.kind === 'intent' ? change.intent : change;
+    const stored =
+      this.#unstored.get(id) ?? this.intents.get(id)?.flatMap(({ buckets }) => buckets) ?? NONE;
+    this.propose(change);
+    if (stored.length === 0 && !this.intents.has(id)) this.#unstored.delete(id);
+    else this.#unstored.set(id, stored);
+  }
+
+  /** Applies a change to a leader's copy. */
+  propose(change: LockChange): void {
+    if (change.kind === 'restore') this.restores.set(change.bucket, change.marker);
+    else if (change.kind === 'intent') this.#add(change.intent);
+    else {
+      const kept: Intent[] = [];
+      for (const intent of this.intents.get(change.id) ?? NONE) {
+        if (intent.state === 'committed') {
+          if (change.kind !== 'forget') kept.push(intent);
+        } else if (change.kind === 'forget' || !isResolvedBy(intent, change.buckets))
+          kept.push(intent);
+        else {
+          this.#unindex(intent);
+          if (change.kind === 'commit' && intent.state === 'prepared') kept.push(toMarker(intent));
+        }
+      }
+      if (kept.length === 0) this.intents.delete(change.id);
+      else this.intents.set(change.id, kept);
+    }
+  }
+
+  #findHolder(key: KeyId, isShared: boolean, exceptId: string | null): Lock | undefined {
+    for (const lock of this.#byKey.get(key) ?? NONE)
+      if (lock.id !== exceptId && !(isShared && lock.isShared)) return lock;
+    if (isShared) return undefined;
+    for (const lock of this.#withRanges)
+      if (lock.id !== exceptId && inRanges(lock.ranges, key)) return lock;
     return undefined;
   }
 
-  /** Returns another transaction's lock that conflicts with `wanted`. */
-  findConflict(wanted: Lock): Lock | undefined {
-    for (const [id, lock] of this.#locks.get(wanted.bucket) ?? [])
-      if (id !== wanted.owner.id && conflicts(lock, wanted)) return lock;
-    return undefined;
+  #add(intent: Intent): void {
+    this.intents.set(intent.id, [...(this.intents.get(intent.id) ?? NONE), intent]);
+    if (intent.state === 'committed') return;
+    this.#index(intent);
+    for (const {
+      requestId: { sequence },
+    } of intent.replies)
+      this.#bySequence.get(sequence)?.push(intent) ?? this.#bySequence.set(sequence, [intent]);
   }
 
-  /** @returns Whether the record existed before. */
-  apply({ bucket, key, value }: LockTableWrite): boolean {
-    if (key === RESTORE) {
-      const existed = this.restores.delete(bucket);
-      if (value !== null) this.restores.set(bucket, JSON.parse(Buffer.from(value).toString()));
-      return existed;
-    }
-    const id = key.slice(1);
-    if (key.startsWith(COMMIT)) {
-      const existed = this.commitRecords.delete(id);
-      if (value !== null) this.commitRecords.set(id, decodeCommitRecord(value));
-      return existed;
-    }
-    const locks = this.#locks.get(bucket) ?? new Map<string, Lock>();
-    const existed = locks.delete(id);
-    if (value !== null) {
-      const [owner, revision, isShared, keys, ranges] = decodeReply(value) as StoredLock;
-      locks.set(id, {
-        bucket,
-        owner: loadOwner(owner),
-        revision,
-        isShared,
-        keys: new NameSet(keys),
-        ranges,
-      });
-    }
-    if (locks.size === 0) this.#locks.delete(bucket);
-    else this.#locks.set(bucket, locks);
-    return existed;
+  #index(lock: Lock): void {
+    this.#locks.add(lock);
+    if (lock.ranges.length > 0) this.#withRanges.add(lock);
+    for (const key of lock.keys) this.#indexKey(key, lock);
+  }
+
+  #indexKey(key: KeyId, lock: Lock): void {
+    this.#byKey.get(key)?.push(lock) ?? this.#byKey.set(key, [lock]);
+  }
+
+  #unindex(lock: Lock): void {
+    this.#locks.delete(lock);
+    this.#withRanges.delete(lock);
+    for (const key of lock.keys) removeFrom(this.#byKey, key, lock);
+    if (lock.state === 'granted') return;
+    for (const { requestId } of lock.replies)
+      removeFrom(this.#bySequence, requestId.sequence, lock);
   }
 }
+
+/** A resolve names every participant, but may be divided. The part with the first bucket counts. */
+export const isResolvedBy = (intent: Intent, buckets: readonly number[]): boolean =>
+  buckets.includes(intent.buckets[0] as number);
+
+const toMarker = ({ id, buckets, participants, expiresAt }: Intent): Intent => ({
+  id,
+  state: 'committed',
+  isShared: false,
+  buckets,
+  participants,
+  expiresAt,
+  keys: NONE,
+  ranges: NONE,
+  writes: NONE,
+  replies: NONE,
+});

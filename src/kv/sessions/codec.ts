@@ -8,9 +8,9 @@ import { ByteReader, ByteWriter, MalformedRecord } from '../../common/byte-codec
 import type { ByteKey } from '../../common/bytes.js';
 import { type EpochMs, epochMs } from '../../common/ids.js';
 import type { RecordedResult } from '../../common/reply.js';
+import { UnknownEntryError } from '../entry/errors.js';
 import { appendReply, decodeRecorded } from '../entry/reply.js';
 import { SESSION_BYTES } from '../entry/request-ids.js';
-import { UnknownEntryError } from '../entry/types.js';
 import { OWNER_BYTES } from './owner.js';
 
 const VERSION = 1;

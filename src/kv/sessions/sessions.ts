@@ -197,7 +197,8 @@ export class Sessions {
     } else if (ackWatermark > session.watermark) {
       table.setWatermark(session, ackWatermark, firstAttemptAt);
     }
-    for (const { bucket, reply } of replies) {
+    // A transaction stores its reply when it is resolved, which can be after its acknowledgment.
+    for (const { bucket, reply } of sequence < session.watermark ? [] : replies) {
       const next = session.get(sequence) ?? null;
       table.add(session, sequence, {
         bucket,

@@ -8,7 +8,6 @@ import { mapKey, NameSet } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import {
   type ChannelMessage,
-  errorReply,
   NULL_ARRAY,
   type Reply,
   type Result,
@@ -20,11 +19,10 @@ import { keyBucket } from '../../common/shard/slot.js';
 import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/spec.js';
 import { findSpec } from '../commands/table.js';
 import { runOnce } from '../commands/transaction.js';
-import type { BatchMember, BatchRequest, Request } from '../request.js';
+import type { BatchMember, BatchRequest, GroupMember } from '../request.js';
 import { FAILURE_STEPS, KEY_STEPS, MAX_STEPS, MAX_WRITTEN_BYTES, nameSteps } from './budget.js';
 import { BufferedKey, type KeyOwner } from './buffered-key.js';
 import {
-  BATCH_HAS_WATCHER,
   CommandError,
   OVER_BUDGET,
   REPLY_TOO_LARGE,
@@ -42,12 +40,6 @@ const reportsMisses = ({ name, group, flags }: CommandSpec): boolean =>
   group === 'rkv'
     ? name === 'rkv.get' || name === 'rkv.mget'
     : flags.includes('readonly') && group !== 'scripting' && !/^(object|memory)\|/.test(name);
-
-/** The result of a request whose handler has a bug. */
-export function internalError(request: Request, { message }: Error): Result {
-  const name = request.kind === 'command' ? request.name : request.kind;
-  return { reply: errorReply('INTERNAL', `ERR internal error in '${name}': ${message}`) };
-}
 
 /** One attempt at a request. */
 export class BufferedTxn implements Txn, KeyOwner {
@@ -94,17 +86,13 @@ export class BufferedTxn implements Txn, KeyOwner {
    * @returns A result whose reply is an error if the command failed or exceeded a limit.
    * @throws Whatever the source throws.
    */
-  run(request: Request): Result {
+  run(request: GroupMember): Result {
     this.scriptIdentity = request.scriptIdentity;
     try {
       const reply = request.kind === 'batch' ? this.#runBatch(request) : this.#runMember(request);
       const result = { reply, messages: this.#messages?.length ? this.#messages : undefined };
       if (replyBytes(toRecorded(result)) > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
-      const mutations = this.#collectMutations();
-      const isCombined = request.kind === 'batch' && request.isCombined;
-      if (isCombined && mutations.some(({ ref }) => this.source.mayHaveWatcher(ref)))
-        throw BATCH_HAS_WATCHER;
-      this.mutations = mutations;
+      this.mutations = this.#collectMutations();
       return result;
     } catch (error) {
       if (error instanceof CommandError || error instanceof TxnAbortedError)

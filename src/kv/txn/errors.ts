@@ -58,11 +58,6 @@ export const OVER_BUDGET = new TxnAbortedError(
   'TOO_LARGE',
 );
 
-export const BATCH_HAS_WATCHER = new TxnAbortedError(
-  'ERR the batch writes a key that has a watcher; send its commands separately',
-  'NOT_ALLOWED',
-);
-
 /** @param name - For example, `get` or `client|kill`. */
 export const wrongArityText = (name: string): string =>
   `ERR wrong number of arguments for '${name}' command`;

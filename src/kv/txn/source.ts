@@ -3,9 +3,18 @@
 import type { ByteKey, Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
-import type { KeyRef, TreeStats } from '../../storage/store/types.js';
+import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
+import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
-import type { TreeSource } from '../tree-write.js';
+import { editBytes } from '../entry/edits.js';
+
+/** Where trees are read from. */
+export interface TreeSource {
+  meta(ref: KeyRef): { readonly tree: TreeStats | null } | null;
+  /** The stored value of an existing key: a string, or that of `encodeTreeValue`. */
+  value(ref: KeyRef): Uint8Array;
+  page(tree: TreeRef, ref: PageRef): Page;
+}
 
 /** A key's metadata before the transaction. */
 export interface SourceKey {
@@ -35,8 +44,6 @@ export interface TxnSource extends TreeSource {
   meta(ref: KeyRef): SourceKey | null;
   /** Revision of the last deletion in the key's bucket and database, or 0. */
   lastDeletionRevision(ref: KeyRef): number;
-  /** Whether a write to an opened key may produce a watch event. */
-  mayHaveWatcher(ref: KeyRef): boolean;
   /** The live keys of a non-empty range, in ascending order. */
   scanKeys(database: number, range: NameRange): readonly ByteKey[];
 }
@@ -66,6 +73,18 @@ export type Mutation =
        */
       readonly base: KeyRef | null;
       readonly edits: readonly TreeEdit[];
-      /** The outcome of the edits. Not sent to other shards, which repeat the edits instead. */
+      /** The outcome of the edits. Not sent to other nodes, which repeat the edits instead. */
       readonly change?: TreeChange;
     };
+
+const KEY_OVERHEAD_BYTES = 32;
+const TREE_OVERHEAD_BYTES = 64;
+
+/** Returns an upper bound on a mutation's size in an intent or a write batch. */
+export function mutationBytes(mutation: Mutation): number {
+  const bytes = KEY_OVERHEAD_BYTES + mutation.ref.key.length;
+  if (mutation.kind === 'delete') return bytes;
+  if (mutation.kind === 'string') return bytes + mutation.value.length;
+  const { header, base, edits } = mutation;
+  return bytes + TREE_OVERHEAD_BYTES + header.length + (base?.key.length ?? 0) + editBytes(edits);
+}

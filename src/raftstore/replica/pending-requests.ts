@@ -3,11 +3,18 @@
  * are submitted to Raft in batches and completed as entries are applied.
  */
 
-import type { EpochMs, LogIndex, MonoMs } from '../../common/ids.js';
+import type { LogIndex, MonoMs } from '../../common/ids.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
-import { growsData, isRequest } from '../../kv/operation.js';
-import type { AppliedEntry, CommittedEntry } from '../../kv/state-machine-types.js';
+import {
+  growsData,
+  isRequest,
+  type OperationOf,
+  type OperationResults,
+} from '../../kv/operation.js';
+import type { AppliedEntry, CommittedEntry, StateMachine } from '../../kv/state-machine-types.js';
 import type { ReadState } from '../../raft/types.js';
+import type { TreeRef } from '../../storage/store/types.js';
+import type { Page, PageVersion } from '../../storage/tree/page.js';
 import { InternalProposals } from './internal-proposals.js';
 import { LoadSampler } from './load-sampler.js';
 import { isFrozen, ReadQueue } from './read-queue.js';
@@ -28,6 +35,7 @@ export class PendingRequests {
   readonly #replica: ReplicaHandle;
   /** Created by the first write of a term. */
   #writes: WriteQueue | null = null;
+  #writeQueueCount = 0;
   readonly #reads: ReadQueue;
   readonly #internal = new InternalProposals();
   readonly loadSampler: LoadSampler;
@@ -65,16 +73,49 @@ export class PendingRequests {
       this.#writeCount++;
       this.loadSampler.record(pending.work);
     }
-    this.#writes ??= new WriteQueue(this.#context, this.#replica, stateMachine);
-    if (!this.#writes.add(pending)) pending.done({ kind: 'refused', code: 'OVERLOADED' });
-    else if (this.#writes.hasWork) this.#replica.wake();
+    if (!this.#writeQueue(stateMachine).add(pending))
+      pending.done({ kind: 'refused', code: 'OVERLOADED' });
+    else if (this.#hasWrites) this.#replica.wake();
+  }
+
+  #writeQueue(stateMachine: StateMachine): WriteQueue {
+    if (this.#writes !== null) return this.#writes;
+    const { group, raft } = this.#replica;
+    const id = `${group}.${raft.status().term}.${this.#writeQueueCount++}`;
+    this.#writes = new WriteQueue(this.#context, this.#replica, stateMachine, id);
+    return this.#writes;
+  }
+
+  get #hasWrites(): boolean {
+    const writes = this.#writes;
+    return (
+      writes !== null &&
+      (writes.hasRejectedEntry || writes.requestTurn(this.#reads.hasBlockedReads))
+    );
+  }
+
+  /** See `WriteQueue.lockNow`. */
+  lockNow(lock: OperationOf<'lock'>): OperationResults['lock'] | null {
+    const { isLeader, unavailable, stateMachine } = this.#replica;
+    if (!isLeader || unavailable || stateMachine === null) return null;
+    if (this.#context.health.diskSpaceLow && lock.growsData) return null;
+    return this.#writeQueue(stateMachine).lockNow(lock);
+  }
+
+  /** See `ReadQueue.readNow`. */
+  readNow(read: OperationOf<'read-keys'>): OperationResults['read-keys'] {
+    return this.#replica.unavailable ? null : this.#reads.readNow(read);
+  }
+
+  /** See `WriteQueue.findPage`. */
+  findProposedPage(tree: TreeRef, page: PageVersion, token: string): Page | null {
+    return this.#writes?.findPage(tree, page, token) ?? null;
   }
 
   pauseWrites(): WritePause | null {
     const { isLeader, unavailable, stateMachine } = this.#replica;
     if (!isLeader || unavailable || stateMachine === null) return null;
-    this.#writes ??= new WriteQueue(this.#context, this.#replica, stateMachine);
-    return this.#writes.pause();
+    return this.#writeQueue(stateMachine).pause();
   }
 
   read(pending: PendingRead): void {
@@ -123,22 +164,20 @@ export class PendingRequests {
       if (BARRIERS.has(payload.kind)) writes?.setBarrier(proposal.index);
       return proposal;
     };
-    const now = Math.max(clusterClock.now(), writes?.stateMachine.clusterTime ?? 0) as EpochMs;
     if (writes !== null) {
-      if (writes.requestTurn() && !scheduler.postponeCommands(group))
-        writes.evaluate({
-          now,
-          wallOffsetMs: clusterClock.wallOffsetMs,
-          keyspaceEvents: this.#context.keyspaceEvents(),
-        });
-      if (!writes.propose(propose)) return;
+      const hasTurn = writes.requestTurn(this.#reads.hasBlockedReads);
+      if (hasTurn && !scheduler.postponeCommands(group)) writes.evaluate();
+      // An internal entry must not overtake batches that were evaluated before it.
+      const mustPropose = hasTurn || writes.hasRejectedEntry || this.#internal.hasWork;
+      if (mustPropose && !writes.propose(propose)) return;
     }
-    if (this.#internal.hasWork) this.#internal.propose(now, propose);
+    if (this.#internal.hasWork)
+      this.#internal.propose(writes?.time().now ?? clusterClock.now(), propose);
   }
 
   /** Whether any request is waiting for `submit`. */
   get hasWork(): boolean {
-    return this.#writes?.hasWork || this.#internal.hasWork || this.#reads.hasWork;
+    return this.#hasWrites || this.#internal.hasWork || this.#reads.hasWork;
   }
 
   onReadState(state: ReadState): void {

@@ -11,6 +11,7 @@ import { RkvError } from '../../common/errors.js';
 import type { LogIndex, MonoMs } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
 import type { Lock } from '../../kv/locks/lock-table.js';
+import type { OperationOf, OperationResults } from '../../kv/operation.js';
 import type { ReadResult, StateMachine } from '../../kv/state-machine-types.js';
 import type { ReadState } from '../../raft/types.js';
 import type { InternalProposals } from './internal-proposals.js';
@@ -71,6 +72,22 @@ export class ReadQueue {
     if (this.#waiting.length === 0 || this.#rounds.size >= this.#context.limits.maxReadRounds)
       return false;
     return this.#context.scheduler.readBatcher.mayStart(this.#replica.group, this.#waiting.length);
+  }
+
+  /** Whether any read is waiting for an intent. */
+  get hasBlockedReads(): boolean {
+    return this.#parked.length > 0;
+  }
+
+  /** Reads the applied state, however stale it is. Returns null if that would have to wait. */
+  readNow(work: OperationOf<'read-keys'>): OperationResults['read-keys'] {
+    const { clock, clusterClock } = this.#context;
+    const time = { now: clusterClock.now(), wallOffsetMs: 0, deadline: clock.monotonic() };
+    const result = this.#replica.stateMachine?.read(work, time);
+    // The keys that it loads are then cached for the caller's next try.
+    if (result instanceof Promise) result.catch(() => undefined);
+    else if (result?.kind === 'completed') return result.result as OperationResults['read-keys'];
+    return null;
   }
 
   /** Runs a stale read if the local state is fresh enough. Returns false if it must be queued. */
@@ -175,6 +192,8 @@ export class ReadQueue {
       // A merge would bring locks that the read has not waited for.
       const rangeEpoch = read.rangeEpoch ?? stateMachine.state.descriptor.rangeEpoch;
       this.#parked.push({ read: { ...read, lockWaits, rangeEpoch }, locks });
+      // The resolve may be waiting for a round.
+      if (this.#parked.length === 1) this.#replica.wake();
     }
   }
 

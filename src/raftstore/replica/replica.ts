@@ -18,6 +18,7 @@ import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../../common/id
 import { type Descriptor, emptyDescriptor } from '../../common/shard/descriptor.js';
 import { type ReplicaLocation, toRaftMembers } from '../../common/shard/members.js';
 import type { EntryPayload } from '../../kv/entry/types.js';
+import type { OperationOf, OperationResults } from '../../kv/operation.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type {
   ConfChange,
@@ -30,6 +31,8 @@ import type {
   Ready,
   SoftState,
 } from '../../raft/types.js';
+import type { TreeRef } from '../../storage/store/types.js';
+import type { Page, PageVersion } from '../../storage/tree/page.js';
 import type { LogRecord } from '../../storage/wal/log.js';
 import { Applier } from './applier.js';
 import { proposeConfChange } from './conf-change.js';
@@ -192,6 +195,36 @@ export class Replica implements ReplicaHandle {
 
   write(pending: PendingWrite): void {
     this.#requests.write(pending);
+  }
+
+  /** Locks keys for a coordinator on this node. Returns null if that would have to wait. */
+  lockNow(lock: OperationOf<'lock'>): OperationResults['lock'] | null {
+    return this.#orFail(() => this.#requests.lockNow(lock));
+  }
+
+  /** Reads keys without a read index, so they may be stale. Returns null if that would have to wait. */
+  readNow(read: OperationOf<'read-keys'>): OperationResults['read-keys'] {
+    return this.#orFail(() => this.#requests.readNow(read));
+  }
+
+  #orFail<T>(work: () => T): T | null {
+    try {
+      return work();
+    } catch (error) {
+      this.fail(error);
+      return null;
+    }
+  }
+
+  /**
+   * Returns this version of a page if it is applied, or proposed by the issuer of the grant `token`.
+   *
+   * @throws {RkvError} `CORRUPT` if the page is damaged.
+   */
+  findPage(tree: TreeRef, page: PageVersion, token?: string): Page | null {
+    const proposed =
+      token === undefined ? null : this.#requests.findProposedPage(tree, page, token);
+    return proposed ?? this.#stateMachine?.state.findPage(tree, page) ?? null;
   }
 
   /** Returns null unless this replica is the leader. */

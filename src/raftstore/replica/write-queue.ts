@@ -2,6 +2,9 @@
  * A leader's writes. Each one is queued, evaluated into a write batch, proposed as part of a log
  * entry, and answered when that entry is applied.
  *
+ * The steps of cross-shard transactions are evaluated on arrival instead, so that locks are granted
+ * and released without waiting for a round. Their entries are proposed with the next one.
+ *
  * A batch is valid only on top of those evaluated before it. Entries are therefore proposed in
  * evaluation order and never dropped individually: one that Raft rejects is held and offered again.
  * A queue serves one term and one state machine, and is then closed with everything in it.
@@ -27,10 +30,16 @@ import {
 } from '../../kv/evaluation/evaluator.js';
 import type { Blocked } from '../../kv/evaluation/participant.js';
 import type { AttemptTime } from '../../kv/evaluation/shard-source.js';
-import { isRequest } from '../../kv/operation.js';
+import {
+  isRequest,
+  isTransactionStep,
+  type OperationOf,
+  type OperationResults,
+} from '../../kv/operation.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
-import { pageMemory } from '../../storage/tree/page.js';
+import type { TreeRef } from '../../storage/store/types.js';
+import { type Page, type PageVersion, pageMemory } from '../../storage/tree/page.js';
 import type { PendingWrite, ReplicaContext, ReplicaHandle, ShardResult } from './types.js';
 
 /** Receives the payload of an entry that was just appended. */
@@ -57,7 +66,11 @@ export const MAX_PROPOSED_BYTES = 32 * 1024 * 1024;
 
 /** Evaluated writes that share a log entry. */
 interface WriteEntry {
-  readonly timestamp: EpochMs;
+  timestamp: EpochMs;
+  /** Whether it has only transaction steps, which may be applied at a later time than they saw. */
+  hasOnlySteps: boolean;
+  /** The number of writes that a client is waiting for. */
+  urgentCount: number;
   readonly batches: WriteBatch[];
   /** Null once that request has timed out. */
   readonly requests: (PendingWrite | null)[];
@@ -73,14 +86,13 @@ interface WriteEntry {
 interface QueuedWrite extends PendingWrite {
   /** The result of the previous evaluation. */
   readonly blocked?: Blocked;
+  /** Evaluated on arrival, so it is not worth measuring. */
+  readonly isOvertaking?: true;
 }
 
 interface ParkedWrite extends Blocked {
   readonly pending: PendingWrite;
 }
-
-const releasesLocks = ({ batch }: Evaluated): boolean =>
-  batch?.step?.lockWrites.some(({ value }) => value === null) === true;
 
 /** The memory that a proposed write holds beyond what it logs. */
 function unloggedBytes({ patches, value, tree }: KeyWrite): number {
@@ -93,8 +105,8 @@ function unloggedBytes({ patches, value, tree }: KeyWrite): number {
 
 const QUEUED_OVERHEAD_BYTES = 48;
 
-const requestBytes = ({ work }: PendingWrite): number =>
-  QUEUED_OVERHEAD_BYTES + (isRequest(work) ? work.bytes : valueBytes(work));
+const requestBytes = ({ work, isOvertaking }: QueuedWrite): number =>
+  isOvertaking ? 0 : QUEUED_OVERHEAD_BYTES + (isRequest(work) ? work.bytes : valueBytes(work));
 
 /** The proposed state cannot represent a cleared database, so FLUSHDB is a barrier. */
 const endsWithClear = (entry: WriteEntry | undefined): boolean =>
@@ -120,36 +132,67 @@ export class WriteQueue {
   /** Writes at the front of the queue whose keys were prefetched. Need not be exact. */
   #prefetched = 0;
   #isLoading = false;
+  #isEvaluating = false;
   #isClosed = false;
 
-  constructor(context: ReplicaContext, replica: ReplicaHandle, stateMachine: StateMachine) {
+  /** @param id - See `Evaluator`. */
+  constructor(
+    context: ReplicaContext,
+    replica: ReplicaHandle,
+    stateMachine: StateMachine,
+    id: string,
+  ) {
     this.#context = context;
     this.#replica = replica;
     this.stateMachine = stateMachine;
-    this.#evaluator = new Evaluator(stateMachine);
+    this.#evaluator = new Evaluator(stateMachine, id);
     // For a new leader, the log ends with the first entry of its term.
     this.#barrier = replica.raft.status().lastIndex;
   }
 
-  /** Whether `evaluate` or `propose` would make progress now. See `requestTurn`. */
-  get hasWork(): boolean {
-    return this.#unproposed.length > 0 || this.requestTurn();
+  /** Whether Raft has rejected an entry. It is offered again without waiting for a turn. */
+  get hasRejectedEntry(): boolean {
+    return this.#unproposed.length > 0 && this.#unproposed[0]?.encoded !== null;
   }
 
   /**
-   * Returns false while the next entry should grow, because earlier ones are in flight. The group
-   * then joins the node's next batch of rounds.
+   * Returns whether to `evaluate` and `propose` now. It is false while the next entry should grow,
+   * because earlier ones are in flight. The group then joins the node's next batch of rounds.
+   *
+   * @param hasBlockedReads - Whether reads are waiting for intents to be resolved.
    */
-  requestTurn(): boolean {
+  requestTurn(hasBlockedReads: boolean): boolean {
     const { limits, scheduler } = this.#context;
-    if (this.#waiting.length === 0 || !this.#canEvaluate) return false;
-    if (this.#waitingBytes >= limits.maxBatchBytes) return true;
+    const mayEvaluate = this.#waiting.length > 0 && this.#canEvaluate;
+    if (!mayEvaluate && this.#unproposed.length === 0) return false;
+    let queued = mayEvaluate ? this.#waiting.length : Number(hasBlockedReads);
+    let bytes = mayEvaluate ? this.#waitingBytes : 0;
+    for (const entry of this.#unproposed) {
+      queued += entry.urgentCount;
+      bytes += entry.bytes;
+    }
+    if (bytes >= limits.maxBatchBytes) return true;
     if (this.#inFlight.length >= limits.maxEntriesInFlight) return false;
-    return scheduler.writeBatcher.mayStart(this.#replica.group, this.#waiting.length);
+    const { group } = this.#replica;
+    return queued === 0
+      ? scheduler.writeBatcher.mayJoin(group)
+      : scheduler.writeBatcher.mayStart(group, queued);
   }
 
   /** Returns false if the queue is full. */
   add(pending: PendingWrite): boolean {
+    if (isTransactionStep(pending.work) && this.#mayOvertake) {
+      const { work, requestId, deadline, done } = pending;
+      this.#waiting.unshift({ work, requestId, deadline, done, isOvertaking: true });
+      // This overtakes the writes that are waiting, so it is not among the prefetched ones.
+      this.#prefetched = pending.work.kind === 'lock' ? 0 : this.#prefetched + 1;
+      try {
+        this.evaluate(1);
+      } catch (error) {
+        this.#replica.fail(error);
+      }
+      return true;
+    }
     const { maxWaitingBytes, maxWaitingRequests } = this.#context.limits;
     const bytes = this.#waitingBytes + requestBytes(pending);
     // An empty queue takes a write of any size, which would otherwise be refused on every retry.
@@ -158,6 +201,29 @@ export class WriteQueue {
     this.#waiting.push(pending);
     this.#waitingBytes = bytes;
     return true;
+  }
+
+  /** Locks keys if that is possible without waiting. The lock must not need a log entry. */
+  lockNow(work: OperationOf<'lock'>): OperationResults['lock'] | null {
+    if (!this.#mayOvertake) return null;
+    const request = { work, requestId: null };
+    const evaluation = this.#evaluator.evaluate(request, this.time(), this.#parked, false);
+    return evaluation.kind === 'completed' ? (evaluation.result as OperationResults['lock']) : null;
+  }
+
+  /** See `Evaluator.findPage`. */
+  findPage(tree: TreeRef, page: PageVersion, token: string): Page | null {
+    return this.#evaluator.findPage(tree, page, token);
+  }
+
+  /** The time of the next evaluation or entry. */
+  time(): AttemptTime {
+    const { clusterClock } = this.#context;
+    return {
+      now: Math.max(clusterClock.now(), this.stateMachine.clusterTime) as EpochMs,
+      wallOffsetMs: clusterClock.wallOffsetMs,
+      keyspaceEvents: this.#context.keyspaceEvents(),
+    };
   }
 
   /** Suspends evaluation until an entry that changes the shard in another way has been applied. */
@@ -180,15 +246,31 @@ export class WriteQueue {
     };
   }
 
-  /** Evaluates queued writes in order, all at the same time. Call `propose` next. */
-  evaluate(time: AttemptTime): void {
-    if (this.#waiting.length === 0 || this.#unproposed.length > 0 || !this.#canEvaluate) return;
+  /**
+   * Evaluates queued writes in order, all at the same time. Call `propose` next.
+   *
+   * @param count - Evaluates only this many, and the parked writes that they unblock.
+   */
+  evaluate(count = Infinity): void {
+    if (this.#waiting.length === 0 || !this.#canEvaluate) return;
+    this.#isEvaluating = true;
+    try {
+      this.#evaluateWaiting(count, this.time());
+    } finally {
+      this.#isEvaluating = false;
+    }
+  }
+
+  #evaluateWaiting(count: number, time: AttemptTime): void {
     const slice = new TimeSlice(this.#context.clock, SLICE_MS.evaluation);
+    let remaining = count;
     // Reading a corrupt record closes the queue mid-loop. Each write must then be in one list only.
     for (let pending = this.#waiting[0]; pending !== undefined; pending = this.#waiting[0]) {
+      if (pending.blocked === undefined && remaining-- === 0) return;
       if (this.#prefetched === 0 && this.stateMachine.state.loadsMetaInBackground) {
-        const { count, loaded } = this.#evaluator.prefetch(this.#waiting);
-        this.#prefetched = count;
+        const upcoming = count === Infinity ? this.#waiting : [pending];
+        const { count: covered, loaded } = this.#evaluator.prefetch(upcoming);
+        this.#prefetched = covered;
         if (loaded !== undefined) {
           this.#awaitLoad(pending, loaded);
           return;
@@ -205,8 +287,8 @@ export class WriteQueue {
       }
       this.#dequeue();
       this.#dispatch(pending, evaluation, time.now);
-      if (this.#proposedBytes >= MAX_PROPOSED_BYTES || endsWithClear(this.#unproposed.at(-1)))
-        return;
+      if (this.#parked.length > 0 && pending.work.kind === 'resolve') this.#unpark();
+      if (!this.#canEvaluate) return;
       if (slice.isSpent) {
         this.#replica.wake();
         return;
@@ -230,7 +312,7 @@ export class WriteQueue {
       entry.id = proposal;
       this.#unproposed.shift();
       this.#inFlight.push(entry);
-      this.#context.scheduler.writeBatcher.onStarted(entry.requests.length);
+      this.#context.scheduler.writeBatcher.onStarted(entry.urgentCount);
       if (endsWithClear(entry)) this.setBarrier(proposal.index);
     }
     return true;
@@ -241,7 +323,7 @@ export class WriteQueue {
     if (entry?.id?.index !== index) return;
     assert(entry.id.term === term, "a leader's entries cannot be overwritten during its term");
     this.#inFlight.shift();
-    this.#context.scheduler.writeBatcher.onEnded(entry.requests.length);
+    this.#context.scheduler.writeBatcher.onEnded(entry.urgentCount);
     this.#proposedBytes -= entry.memory;
     for (const batch of entry.batches) this.#evaluator.onApplied(batch);
     entry.requests.forEach((pending, i) => {
@@ -257,8 +339,9 @@ export class WriteQueue {
       ...this.#parked.splice(0).map(({ pending }) => pending),
       ...this.#waiting.splice(0),
     ];
+    for (const { urgentCount } of this.#inFlight)
+      this.#context.scheduler.writeBatcher.onEnded(urgentCount);
     const proposed = this.#inFlight.splice(0).flatMap(({ requests }) => requests);
-    this.#context.scheduler.writeBatcher.onEnded(proposed.length);
     for (const pending of unproposed) pending?.done({ kind: 'not-leader' });
     for (const pending of proposed) pending?.done({ kind: 'outcome-unknown' });
   }
@@ -273,7 +356,8 @@ export class WriteQueue {
     }
     // Raft does not signal that a leadership transfer was abandoned.
     if (this.#unproposed.length > 0) this.#replica.wake();
-    // A split, or the timeout of an earlier waiter, also unblocks writes.
+    this.#evaluator.expireGrants(this.#context.clusterClock.now());
+    // A split, a revoked grant or the timeout of an earlier waiter also unblocks writes.
     if (this.#parked.length > 0) {
       this.#unpark();
       this.#replica.wake();
@@ -288,7 +372,15 @@ export class WriteQueue {
   get #canEvaluate(): boolean {
     const { descriptor, detached } = this.stateMachine.state;
     if (detached || this.#isLoading || this.#proposedBytes >= MAX_PROPOSED_BYTES) return false;
+    if (this.hasRejectedEntry || endsWithClear(this.#unproposed.at(-1))) return false;
     return descriptor.applied.index >= this.#barrier;
+  }
+
+  /** Whether a step may be evaluated now. It must not overtake a write that it has just unblocked. */
+  get #mayOvertake(): boolean {
+    if (this.#isEvaluating || this.#evaluator.isSuspended) return false;
+    const { trusted } = this.#context.clusterClock;
+    return trusted && this.#canEvaluate && this.#waiting[0]?.blocked === undefined;
   }
 
   #dequeue(): void {
@@ -301,10 +393,8 @@ export class WriteQueue {
     evaluation: Exclude<Evaluation, { kind: 'loading' }>,
     now: EpochMs,
   ): void {
-    if (evaluation.kind === 'evaluated') {
-      this.#hold(pending, evaluation, now);
-      if (this.#parked.length > 0 && releasesLocks(evaluation)) this.#unpark();
-    } else if (evaluation.kind === 'blocked') this.#park(pending, evaluation);
+    if (evaluation.kind === 'evaluated') this.#hold(pending, evaluation, now);
+    else if (evaluation.kind === 'blocked') this.#park(pending, evaluation);
     else pending.done(evaluation);
   }
 
@@ -332,18 +422,21 @@ export class WriteQueue {
     this.#parkedBytes = 0;
   }
 
-  #hold(pending: PendingWrite, { outcome, batch, bytes }: Evaluated, timestamp: EpochMs): void {
+  #hold(pending: PendingWrite, { outcome, batches, bytes }: Evaluated, timestamp: EpochMs): void {
     const { maxBatchCommands, maxBatchBytes } = this.#context.limits;
     let memory = bytes;
-    for (const write of batch?.writes ?? []) memory += unloggedBytes(write);
+    for (const { writes } of batches) for (const write of writes) memory += unloggedBytes(write);
     let entry = this.#unproposed.at(-1);
     if (
       entry === undefined ||
+      (entry.timestamp !== timestamp && !entry.hasOnlySteps) ||
       entry.requests.length >= maxBatchCommands ||
       entry.bytes + bytes > maxBatchBytes
     ) {
       entry = {
         timestamp,
+        hasOnlySteps: true,
+        urgentCount: 0,
         batches: [],
         requests: [],
         outcomes: [],
@@ -354,7 +447,11 @@ export class WriteQueue {
       };
       this.#unproposed.push(entry);
     }
-    if (batch !== null) entry.batches.push(batch);
+    const { work } = pending;
+    entry.timestamp = timestamp;
+    entry.hasOnlySteps &&= isTransactionStep(work);
+    if (work.kind !== 'resolve' && work.kind !== 'forget') entry.urgentCount++;
+    for (const batch of batches) entry.batches.push(batch);
     entry.requests.push(pending);
     entry.outcomes.push(outcome);
     entry.bytes += bytes;

@@ -8,7 +8,14 @@ import { DEFAULT_USER, type Grants } from '../../common/users.js';
 import { type Access, scanPrefix } from '../../kv/access/access.js';
 import { commandAccesses } from '../../kv/access/command-accesses.js';
 import { Permissions } from '../../kv/access/permissions.js';
-import { type BatchMember, batchRequest, onceRequest, type Request } from '../../kv/request.js';
+import {
+  type BatchMember,
+  batchRequest,
+  type GroupMember,
+  groupRequest,
+  onceRequest,
+  type Request,
+} from '../../kv/request.js';
 
 const CHANGED = new RkvError('NOT_READY', "the user's permissions have changed; retry the request");
 const LOG_ENTRY: readonly Access[] = [{ kind: 'log-entry' }];
@@ -17,14 +24,20 @@ function* requestAccesses(request: Request): Iterable<Access> {
   if (request.kind === 'once') {
     yield* requestAccesses(request.command);
     yield { kind: 'idempotency-key' };
-  } else if (request.kind === 'batch') {
-    for (const { key } of request.watched) yield { kind: 'read', name: key };
+  } else if (request.kind !== 'command') {
+    if (request.kind === 'batch')
+      for (const { key } of request.watched) yield { kind: 'read', name: key };
     for (const member of request.members) yield* requestAccesses(member);
   } else yield* commandAccesses(request.spec, request.args);
 }
 
 /** Clients cannot forge the result, because their idempotency keys contain no NUL. */
 function scopeIdempotencyKeys(user: string, request: Request): Request {
+  if (request.kind !== 'group') return scopeMember(user, request);
+  return groupRequest(request.members.map((member) => scopeMember(user, member)));
+}
+
+function scopeMember(user: string, request: GroupMember): GroupMember {
   const scope = (member: BatchMember): BatchMember =>
     member.kind === 'once'
       ? onceRequest(

@@ -1,7 +1,7 @@
 /** Fatal node errors and their mapping to rkv error codes. */
 
 import { type ErrorCode, RkvError, toRkvError } from '../../common/errors.js';
-import { UnknownEntryError } from '../../kv/entry/types.js';
+import { UnknownEntryError } from '../../kv/entry/errors.js';
 import {
   StoreFailed,
   StoreOpenFailed,

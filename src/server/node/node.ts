@@ -186,6 +186,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     forwarder,
     randomBytes,
     metrics: context.metrics.transactions,
+    pageBytes: options.pageBytes,
   });
   const scheduler = new RequestScheduler(clock);
   const pubsub = new PubSub(

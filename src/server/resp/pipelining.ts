@@ -43,10 +43,7 @@ export function collectBatch(first: PendingCommand): readonly PendingCommand[] {
 }
 
 export const combine = (batch: readonly PendingCommand[]): BatchRequest =>
-  batchRequest(
-    batch.map(({ request }) => request as CommandRequest),
-    { isCombined: true },
-  );
+  batchRequest(batch.map(({ request }) => request as CommandRequest));
 
 /**
  * Returns one result per command, or null if the batch had no effect and its commands may succeed

@@ -4,22 +4,16 @@
  */
 import { fromByteKey } from '../../common/bytes.js';
 import { contains } from '../../common/shard/descriptor.js';
-import {
-  fromKeyId,
-  type KeyId,
-  type LockOwner,
-  LockTable,
-  toKeyId,
-} from '../../kv/locks/lock-table.js';
-import { decodeMutations } from '../../kv/locks/mutation-codec.js';
+import { fromKeyId, type Intent } from '../../kv/locks/intent.js';
+import { LockTable } from '../../kv/locks/lock-table.js';
 import type { ShardOutcome } from './assess.js';
 import { withStorage } from './data-dir.js';
 import type { Survivor } from './survivor.js';
 
 export interface InDoubtTransaction {
-  /** `undecided` if the deciding shard kept its quorum, and may still find the commit in its log. */
+  /** `undecided` if it depends on a shard that kept its quorum, and may find more in its log. */
   readonly outcome: 'commit' | 'abort' | 'undecided';
-  /** The keys that it has locked or has yet to write, as UTF-8. */
+  /** The keys that it still has locked, as UTF-8. */
   readonly keys: readonly { readonly database: number; readonly key: string }[];
 }
 
@@ -50,33 +44,29 @@ function listTransactions(
   tables: readonly LockTable[],
   hasQuorum: (bucket: number) => boolean,
 ): InDoubtTransaction[] {
-  const found = new Map<string, { outcome: InDoubtTransaction['outcome']; keys: Set<KeyId> }>();
-  const add = (
-    { id }: LockOwner,
-    outcome: InDoubtTransaction['outcome'],
-    keys: Iterable<KeyId>,
-  ): void => {
-    const entry = found.get(id) ?? { outcome, keys: new Set() };
-    for (const key of keys) entry.keys.add(key);
-    found.set(id, entry);
-  };
-  for (const { owner, items } of tables.flatMap((table) => [...table.commitRecords.values()])) {
-    const mutations = items.flatMap(({ bucket, mutations: encoded }) =>
-      encoded ? decodeMutations(bucket, encoded) : [],
-    );
-    add(
-      owner,
-      'commit',
-      mutations.map(({ ref }) => toKeyId(ref)),
-    );
-  }
-  for (const { owner, isShared, keys } of tables.flatMap((table) => table.all()))
-    if (!isShared) add(owner, hasQuorum(owner.primaryBucket) ? 'undecided' : 'abort', keys);
-  return Array.from(found.values(), ({ outcome, keys }) => ({
-    outcome,
-    keys: Array.from(keys, (id) => {
-      const { database, key } = fromKeyId(0, id);
-      return { database, key: fromByteKey(key).toString() };
-    }),
-  }));
+  const byId = new Map<string, Intent[]>();
+  for (const [id, intents] of tables.flatMap((table) => [...table.intents]))
+    byId.set(id, [...(byId.get(id) ?? []), ...intents]);
+  return [...byId.values()]
+    .map((intents) => ({
+      outcome: predictOutcome(intents, hasQuorum),
+      keys: Array.from(new Set(intents.flatMap(({ keys }) => keys)), (id) => {
+        const { database, key } = fromKeyId(0, id);
+        return { database, key: fromByteKey(key).toString() };
+      }),
+    }))
+    .filter(({ keys }) => keys.length > 0);
+}
+
+function predictOutcome(
+  intents: readonly Intent[],
+  hasQuorum: (bucket: number) => boolean,
+): InDoubtTransaction['outcome'] {
+  if (intents.some(({ state }) => state === 'committed')) return 'commit';
+  const prepared = intents.filter(({ state }) => state === 'prepared');
+  const found = new Set(prepared.flatMap(({ buckets }) => buckets));
+  const participants = prepared[0]?.participants ?? intents.flatMap(({ buckets }) => buckets);
+  const missing = [...participants].filter((bucket) => !found.has(bucket));
+  if (missing.length === 0) return 'commit';
+  return missing.every(hasQuorum) ? 'undecided' : 'abort';
 }

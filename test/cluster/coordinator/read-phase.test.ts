@@ -3,14 +3,14 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { ReadPhase, type ReadPhaseDeps } from '../../../src/cluster/coordinator/read-phase.js';
 import { Footprint } from '../../../src/cluster/coordinator/remote-source.js';
+import { decodeForward, encodeForward } from '../../../src/cluster/peers/forward-codec.js';
 import type { OperationClient } from '../../../src/cluster/router/operation-client.js';
 import type { LocalShard, Routing } from '../../../src/cluster/router/types.js';
 import { assert } from '../../../src/common/assert.js';
 import { systemClock } from '../../../src/common/clock.js';
-import { type MonoMs, revision } from '../../../src/common/ids.js';
+import { groupId, type MonoMs, revision } from '../../../src/common/ids.js';
 import { type Command, LINEARIZABLE } from '../../../src/common/request.js';
-import { toKeyId } from '../../../src/kv/locks/lock-table.js';
-import { encodeMutations } from '../../../src/kv/locks/mutation-codec.js';
+import { toKeyId } from '../../../src/kv/locks/intent.js';
 import type { OperationOf, ReadItemResult } from '../../../src/kv/operation.js';
 import { toKeyRef, toRequest } from '../../../src/kv/request.js';
 import type { Mutation } from '../../../src/kv/txn/source.js';
@@ -46,6 +46,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     routing: {
       clock: systemClock,
       clusterNow: () => at(leader.time),
+      pageBytes: DEFAULT_PAGE_BYTES,
       wallOffsetMs: () => 0,
       keyspaceEvents: () => 0,
       route: () => ({ group: leader.state.descriptor.shard }),
@@ -55,7 +56,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     scheduler: new RequestScheduler(systemClock),
     runCommand: async (work) => work(),
   };
-  const { result, mutations } = await new ReadPhase(deps, {
+  const { result, writes } = await new ReadPhase(deps, {
     work: toRequest(request),
     seed: 1,
     footprint: new Footprint(),
@@ -63,29 +64,31 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
     deadline: Infinity as MonoMs,
     locking: null,
   }).run();
-  return { reply: show(result.reply), mutations, ...fetched };
+  return { reply: show(result.reply), mutations: writes.flat(), ...fetched };
 }
 
 /** Locks the written keys, and has the shard repeat the coordinator's edits. */
 async function commit(shard: Driver, mutations: readonly Mutation[]): Promise<void> {
-  const owner = { id: 'txn', primaryBucket: 0, expiresAt: at(2e6) };
-  await shard.send({
-    kind: 'lock',
-    owner,
-    isShared: false,
-    waits: false,
-    growsData: false,
-    items: mutations.map(({ ref }) => ({ bucket: ref.bucket, keys: [toKeyId(ref)], ranges: [] })),
-  });
-  await shard.send({
-    kind: 'resolve',
-    ownerId: owner.id,
-    revision: revision(shard.state.descriptor.revision + 1),
-    items: mutations.map((each) => ({
-      bucket: each.ref.bucket,
-      mutations: encodeMutations([each]),
-    })),
-  });
+  const token = shard.lock(
+    'txn',
+    mutations.map(({ ref }) => ref.key),
+  );
+  const next = revision(shard.state.descriptor.revision + 1);
+  const buckets = [...new Set(mutations.map(({ ref }) => ref.bucket))];
+  const items = buckets.map((bucket) => ({
+    bucket,
+    token,
+    validUntil: Infinity,
+    replies: [],
+    writes: mutations
+      .filter(({ ref }) => ref.bucket === bucket)
+      .map((mutation) => ({ revision: next, mutation })),
+  }));
+  const participants = Uint8Array.from(buckets);
+  const work = { kind: 'prepare', id: 'txn', leaseMs: 2000, participants, items } as const;
+  const forward = { kind: 'write', group: groupId(1), work, requestId: null } as const;
+  await shard.send(decodeForward(encodeForward(forward, 0)).forward.work);
+  await shard.send({ kind: 'resolve', id: 'txn', isCommit: true, items });
 }
 
 const script = (body: string): Command => command('eval', body, 0);
@@ -134,9 +137,9 @@ describe('a large collection', () => {
     expect([local.roundTrips, local.pages]).toEqual([1, 0]);
     expect(local.reply).not.toMatch(/^[A-Z_]+$/);
     expect(remote.reply === local.reply).toBe(true);
-    expect(
-      Buffer.compare(encodeMutations(remote.mutations), encodeMutations(local.mutations)),
-    ).toBe(0);
+    const encode = (mutations: readonly Mutation[]) =>
+      Buffer.from(JSON.stringify(mutations.map((each) => ({ ...each, change: null }))));
+    expect(Buffer.compare(encode(remote.mutations), encode(local.mutations))).toBe(0);
   });
 
   it.each([
@@ -196,7 +199,7 @@ it('a shard ignores a request for a page that it does not have', async () => {
   ];
   const pages = { revision: shard.state.descriptor.revision, wanted };
   const items = [{ bucket: ref.bucket, key: toKeyId(ref), maxValueBytes: 0, pages }];
-  expect(await shard.readRaw({ kind: 'read-keys', onLocked: 'ignore', items })).toMatchObject({
+  expect(await shard.readRaw({ kind: 'read-keys', onLocked: 'wait', items })).toMatchObject({
     result: { results: [{ snapshot: { revision: pages.revision }, pages: [] }] },
   });
 });

@@ -34,9 +34,7 @@ const member = fc.oneof(
 const watched = fc.array(fc.record({ database, key: bytes, revision: natural }));
 const request = fc.oneof(
   member,
-  fc
-    .tuple(fc.array(member), fc.record({ watched, isCombined: fc.boolean() }))
-    .map((args) => batchRequest(...args)),
+  fc.tuple(fc.array(member), fc.record({ watched })).map((args) => batchRequest(...args)),
 );
 const scriptIdentity = fc.record({ user: fc.string(), permissions: fc.option(bytes) });
 const work: fc.Arbitrary<ShardWork> = fc.oneof(

@@ -7,18 +7,21 @@ const KEYS = [...'abcdefgh'];
 const LOCAL = KEYS.find((key) => keyBucket(Buffer.from(key)) < 128)!;
 const REMOTE = KEYS.find((key) => keyBucket(Buffer.from(key)) >= 128)!;
 const MISSING = { type: NONE, revision: 0, expiresAt: null, size: 0, tree: null, value: null };
-const LOCKED = { logTime: 5, grant: { revision: 1, snapshots: [[MISSING]], hasWatcher: false } };
+const LOCKED = {
+  logTime: 5,
+  grant: { token: 't', revision: 1, results: [{ snapshot: MISSING, pages: [] }] },
+};
 
 it.each([
   ['get', 'TIMEOUT'],
   ['incr', 'OUTCOME_UNKNOWN'],
-])('a cross-shard EXEC of %s whose commit times out fails with %s', async (name, code) => {
+])('a cross-shard EXEC of %s whose prepare times out fails with %s', async (name, code) => {
   const { state, run, responses } = setup();
   run('rkv.exec', ['0', '0', name, '1', LOCAL, '0', name, '1', REMOTE]);
   await expect.poll(() => state.local.length + state.forwarded.length).toBe(2);
   for (const { done } of [...state.local, ...state.forwarded])
     done({ kind: 'completed', result: LOCKED });
   await expect.poll(() => state.local.length).toBe(2);
-  state.local[1]!.done({ kind: 'late' });
+  for (const { done } of [state.local[1]!, state.forwarded[1]!]) done({ kind: 'late' });
   await expect.poll(() => responses).toMatchObject([{ code }]);
 });

@@ -73,6 +73,7 @@ export function setup() {
     clock,
     clusterNow: () => (5 + clock.monotonic()) as EpochMs,
     metrics: new CommitMetrics(),
+    pageBytes: 1024,
     wallOffsetMs: () => 0,
     keyspaceEvents: () => 0,
     route,
@@ -90,6 +91,8 @@ export function setup() {
             isLeader: state.localLeads,
             readable: state.localReadable,
             findPage: () => null,
+            lockNow: () => null,
+            readNow: () => null,
             write: ({ work, requestId, done }) =>
               void state.local.push({ requestId, work, argText: formatArgs(work), done }),
             read: ({ work, done }) =>

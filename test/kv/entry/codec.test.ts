@@ -4,12 +4,9 @@ import { RkvError } from '../../../src/common/errors.js';
 import { type EpochMs, revision } from '../../../src/common/ids.js';
 import { MAX_REPLY_DEPTH, type Reply } from '../../../src/common/reply.js';
 import { decodeConfig, decodeEntry, encodeEntry } from '../../../src/kv/entry/codec.js';
+import { UnknownEntryError } from '../../../src/kv/entry/errors.js';
 import { decodeReply, encodeReply } from '../../../src/kv/entry/reply.js';
-import {
-  ENTRY_VERSION,
-  type EntryPayload,
-  UnknownEntryError,
-} from '../../../src/kv/entry/types.js';
+import { ENTRY_VERSION, type EntryPayload } from '../../../src/kv/entry/types.js';
 import { batchBytes } from '../../../src/kv/entry/write-batch.js';
 import { batch, payload, plain, reply } from './arbitraries.js';
 

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { assert } from '../../../src/common/assert.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
@@ -8,6 +7,7 @@ import { encodeEntry } from '../../../src/kv/entry/codec.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
 import { ShardSource } from '../../../src/kv/evaluation/shard-source.js';
 import { toRequest } from '../../../src/kv/request.js';
+import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
 import { DEFAULT_PAGE_BYTES } from '../../../src/storage/tree/page.js';
@@ -296,9 +296,8 @@ it.each([
   const attempt = ({ state, time }: Driver) => {
     const source = new ShardSource(state, null, request, 1);
     source.begin({ now: at(time), wallOffsetMs: 0 }, null);
-    const ran = source.attempt(request);
-    assert(ran.kind === 'ran', 'the first attempt must complete');
-    return { reply: show(ran.result.reply), steps: ran.txn.steps };
+    const txn = new BufferedTxn(source, 1);
+    return { reply: show(txn.run(request).reply), steps: txn.steps };
   };
   const driver = await Driver.open();
   await driver.write('zadd', 'z', ...times(1000, (i) => [i, i]).flat());

@@ -2,51 +2,37 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import { revision } from '../../../src/common/ids.js';
-import { keyBucket } from '../../../src/common/shard/slot.js';
-import { type LockOwner, type ResolveItem, toKeyId } from '../../../src/kv/locks/lock-table.js';
-import { encodeMutations } from '../../../src/kv/locks/mutation-codec.js';
-import type { LockItem, Operation } from '../../../src/kv/operation.js';
-import { at, bytes, Driver } from '../driver.js';
+import type { Operation, PrepareItem } from '../../../src/kv/operation.js';
+import { bucketOf, bytes, command, Driver, lockOperation } from '../driver.js';
 
-const refOf = (key: string) => ({ bucket: keyBucket(bytes(key)), database: 0, key });
-/** The shard owns `b`, but not `a`. */
-const { bucket } = refOf('b');
-const TXN: LockOwner = { id: 'txn', primaryBucket: bucket, expiresAt: at(1_002_000) };
-const REVISION = revision(50);
+/** The shard owns `b` and `c`, but not `a`. */
+const KEYS = ['b', 'c'];
+const ITEMS = KEYS.map((key) => ({ bucket: bucketOf(key) }));
 
-const write = (key: string): ResolveItem => ({
-  bucket: refOf(key).bucket,
-  mutations: encodeMutations([
-    { kind: 'string', ref: refOf(key), value: bytes('new'), expiresAt: null, patches: null },
-  ]),
-});
-const lock = (
-  owner = TXN,
-  isShared = false,
-  scope: Omit<LockItem, 'bucket'> = { keys: [toKeyId(refOf('b'))], ranges: [] },
+/** Sets the keys to `new`. */
+const prepare = (
+  token: string,
+  first: Partial<PrepareItem> = {},
+  keys = KEYS,
+  id = 'txn',
 ): Operation => ({
-  kind: 'lock',
-  owner,
-  isShared,
-  waits: true,
-  growsData: false,
-  items: [{ bucket, ...scope }],
+  kind: 'prepare',
+  id,
+  leaseMs: 2000,
+  participants: Uint8Array.from(['a', ...KEYS], bucketOf),
+  items: keys.map((key, i) => {
+    const ref = { bucket: bucketOf(key), database: 0, key };
+    const value = bytes('new');
+    const mutation = { kind: 'string', ref, value, expiresAt: null, patches: null } as const;
+    const writes = [{ revision: revision(50), mutation }];
+    const item = { bucket: ref.bucket, token, validUntil: Infinity, writes, replies: [] };
+    return i === 0 ? { ...item, ...first } : item;
+  }),
 });
-const commit = (owner = TXN): Operation => ({
-  kind: 'commit',
-  owner,
-  revision: REVISION,
-  result: { reply: 'done' },
-  items: [write('b'), write('a')],
-});
-const RESOLVE: Operation = {
-  kind: 'resolve',
-  ownerId: 'txn',
-  revision: REVISION,
-  items: [write('b')],
-};
-const CHECK: Operation = { kind: 'check', owner: TXN, items: [{ bucket }] };
-const OTHER: LockOwner = { ...TXN, id: 'other' };
+const COMMIT: Operation = { kind: 'resolve', id: 'txn', isCommit: true, items: ITEMS };
+const ABORT: Operation = { ...COMMIT, isCommit: false };
+const INQUIRE: Operation = { kind: 'inquire', id: 'txn', items: ITEMS };
+const FORGET: Operation = { kind: 'forget', items: [{ bucket: bucketOf('b'), id: 'txn' }] };
 
 let driver: Driver;
 beforeEach(async () => {
@@ -54,59 +40,145 @@ beforeEach(async () => {
   await driver.write('set', 'b', 'old');
 });
 
-it('blocks reads, scans, writes and FLUSHDB while a key is locked, also after a restart', async () => {
-  await driver.send(lock());
-  driver = await driver.restart();
-  expect(await driver.read('get', 'b')).toBe('locked');
-  expect(await driver.read('dbsize')).toBe('locked');
-  expect(await driver.write('del', 'b')).toBe('blocked');
-  expect(await driver.write('flushdb')).toBe('blocked');
-  expect(await driver.send(lock(OTHER, true))).toBe('blocked');
-  expect(await driver.write('set', '{b}neighbor', '1')).toBe('OK');
-  await driver.send(RESOLVE);
-  expect(await driver.read('rkv.get', 'b')).toBe('[new, 50, null]');
-});
+async function storedRecords(): Promise<number> {
+  await driver.node.flush();
+  let count = 0;
+  for await (const _ of driver.state.records('locks')) count++;
+  return count;
+}
 
-it('lets a shared lock block only writers', async () => {
-  await driver.send(lock(TXN, true));
+it('lets a grant block writes and other grants, but not reads', async () => {
+  driver.lock('txn', KEYS);
   expect(await driver.read('get', 'b')).toBe('old');
   expect(await driver.write('del', 'b')).toBe('blocked');
-  expect(await driver.send(lock(OTHER))).toBe('blocked');
-  expect(await driver.send(lock(OTHER, true))).toContain('old');
+  expect(await driver.write('flushdb')).toBe('blocked');
+  expect(driver.lock('other', ['b'], { mode: 'shared' })).toBe('blocked');
+  expect(driver.lock('other', ['b'], { waits: false })).toBe('denied');
+  expect(await driver.write('set', '{b}neighbor', '1')).toBe('OK');
+  await driver.send(ABORT);
+  expect(await driver.write('del', 'b')).toBe('1');
+});
+
+it('lets a shared grant block only writers', async () => {
+  driver.lock('txn', KEYS, { mode: 'shared' });
+  expect(await driver.write('del', 'b')).toBe('blocked');
+  expect(driver.lock('other', ['b'])).toBe('blocked');
+  expect(driver.lock('other', ['b'], { mode: 'shared' })).toMatch(/^leader/);
+});
+
+it('reads a proposed write under a lock', async () => {
+  await driver.propose(command('set', 'b', 'proposed'));
+  expect((await driver.propose(lockOperation('txn', ['b']))).reply).toContain('proposed');
 });
 
 it('blocks inserts into a locked range', async () => {
-  const range = [toKeyId(refOf('{b}1')), toKeyId(refOf('{b}3'))] as const;
-  await driver.send(lock(TXN, false, { keys: [], ranges: [range] }));
+  await driver.send(lockOperation('txn', ['c'], { ranges: [['\0{b}1', '\0{b}3']] }));
   expect(await driver.write('set', '{b}1', 'x')).toBe('blocked');
   expect(await driver.write('set', '{b}3', 'x')).toBe('OK');
 });
 
-it('rejects a commit once recovery has been told to abort', async () => {
-  await driver.send(lock());
-  expect(await driver.send(CHECK)).toBe('false');
-  driver.time = TXN.expiresAt;
-  expect(await driver.send(CHECK)).toBe('true');
-  // The next leader's clock is behind.
-  driver.time -= 1000;
-  expect(await driver.send(commit())).toBe('[expired]');
+it('blocks reads, scans, writes and FLUSHDB with an intent, also after a restart', async () => {
+  expect(await driver.send(prepare(driver.lock('txn', KEYS)))).toBe('[prepared]');
+  driver = await driver.restart();
+  expect(await driver.read('get', 'c')).toBe('locked');
+  expect(await driver.read('dbsize')).toBe('locked');
+  expect(await driver.write('del', 'b')).toBe('blocked');
+  expect(await driver.write('flushdb')).toBe('blocked');
+  expect(driver.lock('other', ['b'], { waits: false })).toBe('blocked');
+  await driver.send(COMMIT);
+  expect(await driver.read('rkv.mget', 'b', 'c')).toBe('[[new, 50, null], [new, 50, null]]');
 });
 
-it('keeps a commit record past its lease, through FLUSHALL and a restart', async () => {
-  const requestId = driver.nextRequestId();
-  await driver.send(lock());
-  expect(await driver.send(commit(), requestId)).toBe('[committed, [242]]');
-  expect(await driver.send(commit(OTHER), requestId)).toBe('[duplicate, [done]]');
-  driver.time += 60_000;
+it('frees the keys as soon as the resolve is proposed', async () => {
+  await driver.send(prepare(driver.lock('txn', KEYS)));
+  await driver.propose(COMMIT);
+  expect((await driver.propose(lockOperation('next', ['b']))).reply).toContain('new');
+});
+
+it('refuses a prepare after a change of leader, even if the lock is delivered again', async () => {
+  const token = driver.lock('txn', KEYS);
+  driver = await driver.restart();
+  await driver.write('set', 'b', 'newer');
+  driver.lock('txn', KEYS);
+  expect(await driver.send(prepare(token))).toBe('[conflict]');
+});
+
+it('refuses a prepare once recovery has found the intent missing', async () => {
+  const token = driver.lock('txn', KEYS);
+  expect(await driver.send(INQUIRE)).toBe('missing');
+  expect(await driver.send(prepare(token))).toBe('[conflict]');
+});
+
+it('reports an attempt as prepared only if all of its buckets are', async () => {
+  await driver.send(prepare(driver.lock('txn', KEYS), {}, ['b']));
+  expect(await driver.send({ ...INQUIRE, items: ITEMS.slice(0, 1) })).toBe('prepared');
+  expect(await driver.send(INQUIRE)).toBe('missing');
+});
+
+it('keeps a commit marker through an abort, FLUSHALL and a restart, until it is forgotten', async () => {
+  const step = prepare(driver.lock('txn', KEYS));
+  for (const each of [step, FORGET, COMMIT, ABORT]) await driver.send(each);
+  expect(await driver.read('get', 'b')).toBe('new');
   expect(await driver.write('flushall')).toBe('OK');
   driver = await driver.restart();
-  expect(await driver.send(CHECK)).toBe('false');
-  expect(await driver.send(commit(), requestId)).toBe('[committed, [242]]');
+  expect(await driver.send(INQUIRE)).toBe('committed');
+  expect(await driver.send(step)).toBe('[prepared]');
+  await driver.send(FORGET);
+  expect(await driver.send(INQUIRE)).toBe('missing');
+  expect(await storedRecords()).toBe(0);
 });
 
-it('does not apply writes again when the lock and the resolve are both duplicated', async () => {
-  for (const step of [lock(), RESOLVE]) await driver.send(step);
+it('stores only the intents that exist at a flush', async () => {
+  await driver.send(prepare(driver.lock('txn', KEYS)));
+  expect(await storedRecords()).toBe(KEYS.length);
+  await driver.send(ABORT);
+  expect(await storedRecords()).toBe(0);
+  expect(await driver.read('get', 'b')).toBe('old');
+});
+
+it('does not apply writes again when every step is delivered again', async () => {
+  const steps = [prepare(driver.lock('txn', KEYS)), COMMIT, FORGET];
+  for (const step of steps) await driver.send(step);
   await driver.write('set', 'b', 'newer');
-  for (const step of [lock(), RESOLVE]) await driver.send(step);
+  driver.lock('txn', KEYS);
+  for (const step of steps) await driver.send(step);
   expect(await driver.read('get', 'b')).toBe('newer');
+});
+
+it('runs no other try of a request while its intent is undecided, and none after it commits', async () => {
+  const requestId = driver.nextRequestId();
+  const replies = [{ requestId, bucket: bucketOf('b'), result: { reply: 'done' } }];
+  const retry = (id: string) =>
+    driver.send(prepare(driver.lock(id, ['{b}other']), { replies }, ['{b}other'], id));
+  await driver.send(prepare(driver.lock('txn', KEYS), { replies }));
+  expect(await driver.send(command('incr', '{b}other'), requestId)).toBe('blocked');
+  expect(await retry('second')).toBe('[conflict]');
+  await driver.send(COMMIT);
+  expect(await driver.send(command('incr', '{b}other'), requestId)).toBe('done');
+  expect(await retry('third')).toMatch(/^\[duplicate, .*\[done\]\]$/);
+});
+
+it('stores no reply that was acknowledged before the resolve', async () => {
+  const replies = [
+    { requestId: driver.nextRequestId(), bucket: bucketOf('b'), result: { reply: 'done' } },
+  ];
+  await driver.send(prepare(driver.lock('txn', KEYS), { replies }));
+  await driver.write('set', '{b}later', '1');
+  await driver.send(COMMIT);
+  const { counts } = driver.machine.sessions;
+  expect((await driver.restart()).machine.sessions.counts).toEqual(counts);
+});
+
+it('refuses a prepare if a reader may have seen a locked key expire', async () => {
+  const token = driver.lock('txn', KEYS);
+  driver.time += 10;
+  expect(await driver.send(prepare(token, { validUntil: driver.time }))).toBe('[key-expired]');
+});
+
+it('blocks reads with staged locks, which do not count as prepared', async () => {
+  await driver.send(lockOperation('txn', KEYS, { mode: 'staged' }));
+  expect(await driver.read('get', 'b')).toBe('locked');
+  expect(await driver.send(INQUIRE)).toBe('missing');
+  await driver.send(ABORT);
+  expect(await driver.read('get', 'b')).toBe('old');
 });

@@ -8,7 +8,7 @@ import type { Operation } from '../../../src/kv/operation.js';
 import { encodeChunk, parseChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import { ALL_PREFIXES, TABLE_CODES, tableOfKey } from '../../../src/storage/store/encoding/keys.js';
-import { at, bytes, command, Driver } from '../driver.js';
+import { bytes, command, Driver } from '../driver.js';
 
 const items = Array.from({ length: 256 }, (_, bucket) => ({ bucket }));
 const start = (restoreId = 1, timeShiftMs = 0): Operation => ({
@@ -168,23 +168,10 @@ it('is not affected by the steps of an earlier restore', async () => {
 });
 
 it('does not start over a locked, proposed or applied write', async () => {
-  const bucket = keyBucket(bytes('a'));
-  const owner = { id: 'txn', primaryBucket: bucket, expiresAt: at(2e6) };
-  await target.send({
-    kind: 'lock',
-    owner,
-    isShared: false,
-    waits: false,
-    growsData: false,
-    items: [{ bucket, keys: ['\0a'], ranges: [] }],
-  });
+  target.lock('txn', ['a']);
   expect(await target.send(start())).toBe('busy');
-  await target.send({
-    kind: 'resolve',
-    ownerId: 'txn',
-    revision: revision(0),
-    items: [{ bucket, mutations: null }],
-  });
+  const items = [{ bucket: keyBucket(bytes('a')) }];
+  await target.send({ kind: 'resolve', id: 'txn', isCommit: false, items });
   const write = await target.propose(command('set', 'a', 'mine'));
   expect((await target.propose(start())).reply).toBe('busy');
   await write.commit();

@@ -86,7 +86,15 @@ export class MemoryKeyspace implements TxnSource {
     return this.resultOf(request).reply;
   }
 
+  /** For a group, returns the members' replies as the router does. */
   resultOf(request: Command | Request): Result {
+    if ('kind' in request && request.kind === 'group') {
+      const results = request.members.map((member) => this.resultOf(member));
+      return {
+        reply: results.map(({ reply }) => reply),
+        messages: results.flatMap(({ messages }) => messages ?? []),
+      };
+    }
     this.pagesRead = 0;
     this.pagesWritten = 0;
     const txn = new BufferedTxn(this, this.#seed++);
@@ -136,10 +144,6 @@ export class MemoryKeyspace implements TxnSource {
 
   value(ref: KeyRef): Uint8Array {
     return must(this.meta(ref), 'key').value;
-  }
-
-  mayHaveWatcher(): boolean {
-    return false;
   }
 
   lastDeletionRevision({ database, bucket }: KeyRef): number {

@@ -51,6 +51,8 @@ async function lead(driver: Driver, commands: readonly Command[]): Promise<Entry
     clock,
     scheduler: { writeBatcher },
     limits: unlimited,
+    clusterClock: { now: () => at(driver.time), wallOffsetMs: 0 },
+    keyspaceEvents: () => 0,
     clusterVersion: () => Infinity,
   };
   const replica = { raft: { status: () => ({ lastIndex: 0 }) }, wake: () => undefined };
@@ -58,12 +60,13 @@ async function lead(driver: Driver, commands: readonly Command[]): Promise<Entry
     context as unknown as ReplicaContext,
     replica as unknown as ReplicaHandle,
     driver.machine,
+    'leader',
   );
   for (const work of commands.map(toWork))
     queue.add({ work, requestId: null, deadline: Infinity } as PendingWrite);
   const payloads: EntryPayload[] = [];
   for (let proposed = 0; proposed < commands.length; ) {
-    queue.evaluate({ now: at(driver.time), wallOffsetMs: 0 });
+    queue.evaluate();
     queue.propose((payload) => ({ ok: payloads.push(payload) > 0 }) as ProposalResult);
     proposed = payloads.flatMap((payload) =>
       payload.kind === 'writes' ? payload.batches : [],

@@ -94,8 +94,11 @@ it('captures whole transactions while they run without a break, and fails none',
 it('includes all of a transaction whose coordinator died after the commit', async () => {
   const scenario = await open();
   scenario.send(INCR_ALL, scenario.node(1));
-  await scenario.until('it commits', () =>
-    lockTables(scenario, 2).some(({ commitRecords }) => commitRecords.size > 0),
+  await scenario.until(
+    'it commits',
+    () =>
+      lockTables(scenario, 2).filter(({ hasExclusiveLock }) => hasExclusiveLock).length ===
+      KEYS.length,
   );
   scenario.kill(1);
   expect(await readValues(scenario, await call(scenario, openBackup, 2))).toBe('2,2,2,2');

@@ -1,15 +1,13 @@
 /** Cross-shard transactions under contention, crashes and resharding. */
 
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { OperationClient } from '../../../src/cluster/router/operation-client.js';
-import { RkvError } from '../../../src/common/errors.js';
-import { epochMs, groupId, type MonoMs, revision } from '../../../src/common/ids.js';
+import { RemoteSource } from '../../../src/cluster/coordinator/remote-source.js';
+import { groupId, type MonoMs, revision } from '../../../src/common/ids.js';
 import { unwrapReply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
-import { toKeyId } from '../../../src/kv/locks/lock-table.js';
-import { encodeMutations } from '../../../src/kv/locks/mutation-codec.js';
-import type { Operation } from '../../../src/kv/operation.js';
+import type { Operation, OperationResults } from '../../../src/kv/operation.js';
 import type { RouteResult } from '../../../src/kv/routing.js';
+import { bucketOf, lockOperation } from '../../kv/driver.js';
 import { MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 import { requestMerge } from '../jobs.js';
 import { buildExec } from '../workload/operation.js';
@@ -41,8 +39,56 @@ const lockTables = ({ cluster }: Scenario) =>
     );
 const hasLocks = (scenario: Scenario): boolean =>
   lockTables(scenario).some((table) => table.all().length > 0);
-const hasCommitted = (scenario: Scenario): boolean =>
-  lockTables(scenario).some((table) => table.commitRecords.size > 0);
+const hasIntents = (scenario: Scenario): boolean =>
+  lockTables(scenario).some(({ intents }) => intents.size > 0);
+
+/** Hands a step to the leader of a shard, as a coordinator would. */
+async function deliver<Op extends Operation>(
+  scenario: Scenario,
+  shard: number,
+  work: Op,
+): Promise<OperationResults[Op['kind']]> {
+  let response: RouteResult | undefined;
+  for (const { serving, running } of scenario.cluster.nodes) {
+    const replica = running?.raftStore?.replicas.get(groupId(shard));
+    if (!serving || !replica?.isLeader) continue;
+    const done = (result: RouteResult) => {
+      response = result;
+    };
+    running?.process.receive('request', () =>
+      replica.write({ work, requestId: null, deadline: Infinity as MonoMs, done }),
+    );
+  }
+  await scenario.until('the leader responds', () => response !== undefined);
+  expect(response?.kind).toBe('completed');
+  return (response as unknown as { result: never }).result;
+}
+
+/** Locks one of `KEYS` for a transaction that sets them all, and returns the steps to continue with. */
+async function lockForSet(scenario: Scenario, shard: number, participants = KEYS) {
+  const key = KEYS[shard - 1]!;
+  const ref = { bucket: bucketOf(key), database: 0, key };
+  const { grant } = await deliver(scenario, shard, lockOperation('txn', [key]));
+  const value = Buffer.from('2');
+  const mutation = { kind: 'string', ref, value, expiresAt: null, patches: null } as const;
+  const writes = [{ revision: revision(100), mutation }];
+  const items = [
+    { bucket: ref.bucket, token: grant!.token, validUntil: Infinity, writes, replies: [] },
+  ];
+  return {
+    prepare: async () =>
+      (
+        await deliver(scenario, shard, {
+          kind: 'prepare',
+          id: 'txn',
+          leaseMs: 2000,
+          participants: Uint8Array.from(participants, bucketOf),
+          items,
+        })
+      ).outcome,
+    commit: () => deliver(scenario, shard, { kind: 'resolve', id: 'txn', isCommit: true, items }),
+  };
+}
 
 it.each([
   ['coordinator', [1]],
@@ -71,29 +117,92 @@ it.each([
 });
 
 it.each([
-  ['aborts', hasLocks, '1,1,1,1'],
-  ['completes', hasCommitted, '2,2,2,2'],
+  { prepared: 0, resolved: 0, expected: '1,1,1,1' },
+  { prepared: 3, resolved: 0, expected: '1,1,1,1' },
+  { prepared: 4, resolved: 0, expected: '2,2,2,2' },
+  { prepared: 4, resolved: 1, expected: '2,2,2,2' },
+  { prepared: 4, resolved: 4, expected: '2,2,2,2' },
 ])(
-  '%s an abandoned transaction within five seconds, across a merge',
-  async (_, isReached, expected) => {
+  'finishes a transaction within five seconds and across a merge, if it is abandoned after $prepared prepares and $resolved resolves',
+  async ({ prepared, resolved, expected }) => {
     const scenario = await open();
-    await scenario.makeLeader(2);
-    scenario.send(INCR_ALL, scenario.node(1));
-    await scenario.until('the step is reached', () => isReached(scenario));
-    scenario.kill(1);
+    const shards = [];
+    for (const shard of [1, 2, 3, 4]) shards.push(await lockForSet(scenario, shard));
+    for (const { prepare } of shards.slice(0, prepared)) await prepare();
+    for (const { commit } of shards.slice(0, resolved)) await commit();
     const deadline = scenario.cluster.timeline.now + 5000;
-    await scenario.start(1);
-    requestMerge(scenario.cluster, 1, 2);
-    await scenario.until('the shards merge', () => scenario.leader(2) === null);
-    expect(hasLocks(scenario)).toBe(true);
+    requestMerge(scenario.cluster, 3, 4);
+    await scenario.until('the shards merge', () => scenario.leader(4) === null);
+    expect(hasIntents(scenario)).toBe(prepared > 0);
+    const write = scenario.send(buildExec(KEYS.map((key) => command('incrby', key, '0'))));
     await scenario.until(
       'nothing is left',
-      () => !hasLocks(scenario) && !hasCommitted(scenario),
+      () => write.reply !== undefined && !hasIntents(scenario),
       deadline - scenario.cluster.timeline.now,
     );
-    expect(await scenario.execute(READ_ALL)).toBe(expected);
+    expect(await scenario.awaitReply(write)).toBe(expected);
   },
 );
+
+it('commits in one Raft round', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  for (const id of [1, 2, 3]) scenario.slowDisk(id);
+  const timed = async (request: Command, node: number): Promise<number> => {
+    await scenario.converge();
+    const start = scenario.cluster.timeline.now;
+    for (let i = 0; i < 10; i++) await scenario.execute(request, scenario.node(node));
+    return scenario.cluster.timeline.now - start;
+  };
+  expect(await timed(INCR_ALL, 1)).toBeLessThan(1.5 * (await timed(command('incr', 'b'), 1)));
+});
+
+it('does not reply before the last intent has committed', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  await scenario.makeLeader(3, scenario.cluster.groupIds.slice(-1));
+  const replica = scenario.node(3).running!.raftStore!.replicas.get(groupId(4))!;
+  const write = replica.write.bind(replica);
+  replica.write = (pending) => (pending.work.kind === 'prepare' ? undefined : write(pending));
+  const attempt = scenario.send(INCR_ALL, scenario.node(1));
+  await scenario.advance(500);
+  expect(attempt.reply).toBeUndefined();
+  scenario.cutPower(3);
+  expect(await scenario.awaitReply(attempt)).toBe('2,2,2,2');
+  expect(await scenario.execute(READ_ALL, scenario.node(1))).toBe('2,2,2,2');
+});
+
+it('keeps its markers until every participant has resolved', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  await scenario.makeLeader(3, scenario.cluster.groupIds.slice(-1));
+  const replica = scenario.node(3).running!.raftStore!.replicas.get(groupId(4))!;
+  const write = replica.write.bind(replica);
+  replica.write = (pending) => (pending.work.kind === 'resolve' ? undefined : write(pending));
+  await scenario.execute(INCR_ALL, scenario.node(1));
+  await scenario.advance(6000);
+  replica.write = write;
+  expect(await scenario.execute(READ_ALL)).toBe('2,2,2,2');
+});
+
+it('applies a request once if recovery commits it while the coordinator sends the prepare again', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(2);
+  const replica = scenario.node(2).running!.raftStore!.replicas.get(groupId(4))!;
+  const write = replica.write.bind(replica);
+  let loseResponse: (() => void) | undefined;
+  replica.write = (pending) => {
+    if (pending.work.kind !== 'prepare' || loseResponse !== undefined) return write(pending);
+    loseResponse = () => pending.done({ kind: 'outcome-unknown' });
+    write({ ...pending, done: () => undefined });
+  };
+  const attempt = scenario.send(INCR_ALL, scenario.node(1));
+  await scenario.until('it is prepared', () => hasIntents(scenario));
+  await scenario.until('it is forgotten', () => !hasIntents(scenario));
+  scenario.node(2).running!.process.receive('request', loseResponse!);
+  expect(await scenario.awaitReply(attempt)).toBe('2,2,2,2');
+  expect(await scenario.execute(READ_ALL)).toBe('2,2,2,2');
+});
 
 it('shows an acknowledged transaction to a read that arrives before its writes', async () => {
   const scenario = await open();
@@ -107,15 +216,12 @@ it('shows an acknowledged transaction to a read that arrives before its writes',
 it('does not combine an old value with one that was written after it changed', async () => {
   const scenario = await open();
   await scenario.makeLeader(2);
-  // An abandoned lock delays the MGET's read of `a`, but not that of `b`.
-  scenario.send(command('mset', 'c', '0', '{a}locked', '0'), scenario.node(1));
-  await scenario.until('the keys are locked', () => hasLocks(scenario));
-  scenario.kill(1);
-  await scenario.advance(100);
-  const read = scenario.send(command('mget', 'b', 'a', '{a}locked'));
+  // An abandoned intent delays the MGET's read of `c`, but not that of `b` and `a`.
+  await (await lockForSet(scenario, 2)).prepare();
+  const read = scenario.send(command('mget', 'b', 'c', 'a'));
   await scenario.advance(100);
   await scenario.execute(command('mset', 'b', '2', 'a', '2'));
-  expect(await scenario.awaitReply(read)).toBe('2,2,');
+  expect(await scenario.awaitReply(read)).toBe('2,1,2');
 });
 
 it('does not starve other commands while transactions keep their keys locked', async () => {
@@ -143,75 +249,83 @@ it('does not starve other commands while transactions keep their keys locked', a
   }
 });
 
-/** The steps of a transaction that deletes `b`, which is in shard 1. */
-function deletionSteps(scenario: Scenario) {
-  const ref = { bucket: 51, database: 0, key: 'b' };
-  const { bucket } = ref;
-  const expiresAt = epochMs(scenario.nextRequestId().firstAttemptAt + 2000);
-  const owner = { id: 'late', primaryBucket: bucket, expiresAt };
-  const items = [{ bucket, mutations: encodeMutations([{ kind: 'delete', ref }]) }];
-  const scope = { bucket, keys: [toKeyId(ref)], ranges: [] };
-  return {
-    lock: { kind: 'lock', owner, isShared: false, waits: true, growsData: false, items: [scope] },
-    commit: { kind: 'commit', owner, revision: revision(100), result: { reply: 1 }, items },
-    resolve: { kind: 'resolve', ownerId: owner.id, revision: revision(100), items },
-  } satisfies Record<string, Operation>;
-}
-
-/** Hands a step to the leader of shard 1, as a coordinator would. */
-async function deliver(scenario: Scenario, work: Operation): Promise<unknown> {
-  let response: RouteResult | undefined;
-  for (const id of [1, 2, 3]) {
-    const { process, raftStore } = scenario.node(id).running!;
-    const replica = raftStore?.replicas.get(groupId(1));
-    if (!replica?.isLeader) continue;
-    const done = (result: RouteResult) => {
-      response = result;
-    };
-    process.receive('request', () =>
-      replica.write({ work, requestId: null, deadline: Infinity as MonoMs, done }),
-    );
-  }
-  await scenario.until('the leader responds', () => response !== undefined);
-  expect(response?.kind).toBe('completed');
-  return response?.kind === 'completed' && response.result;
-}
-
-it('rejects a commit that arrives after recovery has released its locks', async () => {
+it('refuses a prepare that arrives after recovery has aborted the transaction', async () => {
   const scenario = await open();
-  const { lock, commit } = deletionSteps(scenario);
-  await deliver(scenario, lock);
-  await scenario.until('the lock is released', () => !hasLocks(scenario));
-  expect(await deliver(scenario, commit)).toEqual({ outcome: 'expired' });
+  const [first, late] = [await lockForSet(scenario, 1), await lockForSet(scenario, 2)];
+  await first.prepare();
+  await scenario.advance(1500);
+  await deliver(scenario, 2, lockOperation('txn', [KEYS[1]!]));
+  await scenario.until('it is aborted', () => !hasIntents(scenario));
+  expect(await late.prepare()).toBe('conflict');
 });
 
-it('keeps a later write when the steps of a transaction are delivered again', async () => {
+it('does not keep a lock across a term', async () => {
   const scenario = await open();
-  const { lock, resolve } = deletionSteps(scenario);
-  for (const step of [lock, resolve]) await deliver(scenario, step);
-  await scenario.execute(command('setnx', 'b', 'later'));
-  for (const step of [lock, resolve]) await deliver(scenario, step);
-  expect(await scenario.get('b')).toBe('later');
+  await scenario.makeLeader(1);
+  const { prepare } = await lockForSet(scenario, 1, ['b']);
+  await scenario.makeLeader(2, [groupId(1)]);
+  await scenario.execute(command('incr', 'b'));
+  await scenario.makeLeader(1, [groupId(1)]);
+  await deliver(scenario, 1, lockOperation('txn', ['b']));
+  expect(await prepare()).toBe('conflict');
 });
 
-it('commits queued requests together, each with its own reply', async () => {
+it('commits although some of its keys expire during every attempt', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(2);
+  const keys = Array.from({ length: 3000 }, (_, i) => `key${i}`);
+  await scenario.execute(
+    buildExec(keys.map((key, i) => command('set', key, '1', 'px', `${1 + i}`))),
+  );
+  await scenario.execute(buildExec(keys.map((key) => command('persist', key))), scenario.node(1));
+  await scenario.advance(4000);
+  expect(Number(await scenario.execute(command('dbsize')))).toBeGreaterThan(2000);
+});
+
+it.each([1, 2])(
+  'sums the keys that a script finds, with the leaders on node %i',
+  async (leader) => {
+    const scenario = await open();
+    await scenario.makeLeader(leader);
+    const pairs = Array.from({ length: 2000 }, (_, i) => [`tmp:${i}`, `${i}`]);
+    await scenario.execute(command('mset', ...pairs.flat()));
+    const runs = vi.spyOn(RemoteSource.prototype, 'run');
+    onTestFinished(() => runs.mockRestore());
+    const script = `
+    local sum = 0
+    for _, key in ipairs(redis.call('keys', 'tmp:*')) do sum = sum + redis.call('get', key) end
+    return sum`;
+    expect(await scenario.execute(command('eval', script, '0'), scenario.node(1))).toBe('1999000');
+    expect(runs.mock.calls.length).toBeLessThanOrEqual(leader === 1 ? 2 : 6);
+  },
+);
+
+it('commits queued requests together, each with its own reply and revision', async () => {
   const scenario = await open();
   const before = Number(await scenario.execute(command('rkv.revision', 'b')));
+  const { commit } = scenario.node(1).running!.raftStore!.replicas.get(groupId(1))!.view();
   const attempts = Array.from({ length: 40 }, () => scenario.send(INCR_ALL));
   const failing = scenario.send(command('smove', 'a', 'b', 'member'));
   const replies = new Set();
   for (const attempt of attempts) replies.add(await scenario.awaitReply(attempt));
   expect(replies).toEqual(new Set(attempts.map((_, i) => KEYS.map(() => i + 2).join())));
   await expect(scenario.awaitReply(failing)).rejects.toThrow('WRONGTYPE');
-  expect(Number(await scenario.execute(command('rkv.revision', 'b')))).toBe(before + 2);
+  expect(Number(await scenario.execute(command('rkv.revision', 'b')))).toBe(before + 40);
+  await scenario.converge();
+  const replica = scenario.node(1).running!.raftStore!.replicas.get(groupId(1))!;
+  expect(replica.view().commit - commit).toBeLessThan(8);
 });
 
-it('releases its locks without waiting for the lease if the commit is refused', async () => {
+it('releases its locks without waiting for the lease if a prepare is refused', async () => {
   const scenario = await open();
-  const commit = vi.spyOn(OperationClient.prototype, 'commit');
-  onTestFinished(() => commit.mockRestore());
-  commit.mockRejectedValueOnce(new RkvError('OVERLOADED', 'the session table is full'));
-  await expect(scenario.awaitReply(scenario.send(INCR_ALL))).rejects.toThrow('table is full');
+  await scenario.makeLeader(2);
+  const replica = scenario.node(2).running!.raftStore!.replicas.get(groupId(4))!;
+  const write = replica.write.bind(replica);
+  replica.write = (pending) =>
+    pending.work.kind === 'prepare'
+      ? pending.done({ kind: 'refused', code: 'OVERLOADED' })
+      : write(pending);
+  await expect(scenario.awaitReply(scenario.send(INCR_ALL))).rejects.toThrow('too many requests');
   await scenario.advance(200);
   expect(hasLocks(scenario)).toBe(false);
   expect(await scenario.execute(READ_ALL)).toBe('1,1,1,1');

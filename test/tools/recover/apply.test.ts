@@ -11,11 +11,10 @@ import {
 import type { MetaCommand } from '../../../src/cluster/metadata/commands.js';
 import { encodeMetaCommand, MetadataState } from '../../../src/cluster/metadata/metadata-state.js';
 import { type EpochMs, META_GROUP, nodeId, replicaId, revision } from '../../../src/common/ids.js';
-import { NameSet } from '../../../src/common/map-key.js';
 import { initialGroups } from '../../../src/common/shard/bootstrap.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import { defaultOptions, immutableOptions } from '../../../src/config/options.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
-import { putCommitRecord, putLock } from '../../../src/kv/locks/lock-table.js';
 import { withStorage } from '../../../src/tools/recover/data-dir.js';
 import { toWalRecords } from '../../../src/tools/recover/force.js';
 import { applyPlan, planRecovery } from '../../../src/tools/recover/plan.js';
@@ -161,22 +160,24 @@ it('names a directory that lost its WAL, and can plan without it', async () => {
 
 it('reports the transactions that the logs leave unfinished', async () => {
   await bootstrap([1], 3);
-  const owner = (id: string) => ({ id, primaryBucket: 0, expiresAt: 1 as EpochMs });
-  const lock = (key: string) =>
-    putLock({
-      bucket: 1,
-      owner: owner(key),
-      revision: revision(0),
-      isShared: false,
-      keys: new NameSet([`\0${key}`]),
-      ranges: [],
-    });
-  const lockWrites = [
-    lock('decided'),
-    lock('abandoned'),
-    putCommitRecord({ owner: owner('decided'), revision: revision(1), items: [] }),
-  ];
-  const step = { lockWrites, keyRevision: revision(0) };
+  const intent = (key: string, participants: readonly number[]) =>
+    ({
+      kind: 'intent',
+      intent: {
+        id: key,
+        state: 'prepared',
+        isShared: false,
+        buckets: [keyBucket(Buffer.from(key))],
+        participants: Uint8Array.from([keyBucket(Buffer.from(key)), ...participants]),
+        expiresAt: 1 as EpochMs,
+        keys: [`\0${key}`],
+        ranges: [],
+        writes: [],
+        replies: [],
+      },
+    }) as const;
+  const changes = [intent('{b}decided', []), intent('{b}abandoned', [1])];
+  const step = { changes, keyRevision: revision(0) };
   const batches = [
     { requestId: null, replies: [], revision: revision(0), writes: [], clears: [], step },
   ];
@@ -188,7 +189,7 @@ it('reports the transactions that the logs leave unfinished', async () => {
     ({ log }) => new Promise<void>((resolve) => log.write(records, true, resolve)),
   );
   expect(await applyPlan(await planRecovery([nodeDir(1)]))).toEqual([
-    { outcome: 'commit', keys: [{ database: 0, key: 'decided' }] },
-    { outcome: 'abort', keys: [{ database: 0, key: 'abandoned' }] },
+    { outcome: 'commit', keys: [{ database: 0, key: '{b}decided' }] },
+    { outcome: 'abort', keys: [{ database: 0, key: '{b}abandoned' }] },
   ]);
 });

@@ -1,0 +1,11 @@
+/**
+ * Thrown for an entry written by a newer version of rkv. The replica must stop: skipping the entry
+ * would make it diverge from its peers.
+ */
+export class UnknownEntryError extends Error {
+  override readonly name = 'UnknownEntryError';
+
+  constructor(detail: string) {
+    super(`log entry was written by a newer rkv (unknown ${detail}); upgrade this node`);
+  }
+}

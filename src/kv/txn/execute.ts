@@ -1,0 +1,224 @@
+/** Runs a request, or the members of a group one after another, against a `TxnSource`. */
+
+import type { ByteKey } from '../../common/bytes.js';
+import type { EpochMs, Revision } from '../../common/ids.js';
+import type { NameRange } from '../../common/key-range.js';
+import { NameMap, NameSet } from '../../common/map-key.js';
+import { errorReply, type Reply, type Result, replyBytes, toRecorded } from '../../common/reply.js';
+import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
+import type { Page, PageRef } from '../../storage/tree/page.js';
+import { toKeyId } from '../locks/intent.js';
+import type { GroupRequest, Request } from '../request.js';
+import { leafBytesFor, toTreeResult } from '../tree-write.js';
+import { MAX_STEPS } from './budget.js';
+import { BufferedTxn } from './buffered-txn.js';
+import { type Mutation, mutationBytes, type SourceKey, type TxnSource } from './source.js';
+import { STRING } from './txn.js';
+
+export interface Execution {
+  readonly kind: 'ran';
+  readonly result: Result;
+  /** A non-empty list for each request that wrote. List `i` gets revision `source.revision + i`. */
+  readonly writes: readonly (readonly Mutation[])[];
+}
+
+/** A group ends before the member with which its replies and writes would exceed this. */
+const MAX_GROUP_OUTPUT_BYTES = 1024 * 1024;
+/** A group ends with the member that takes it past this. */
+const MAX_GROUP_STEPS = MAX_STEPS / 8;
+const NO_WRITES: Execution['writes'] = [];
+
+/**
+ * @param seed - Must be the same for every attempt, so that a rerun reads what was loaded.
+ * @returns For a group, a result to pass to `splitResults`.
+ * @throws Whatever the source throws.
+ */
+export function execute(source: TxnSource, request: Request, seed: number): Execution {
+  if (request.kind === 'group') return executeGroup(source, request, seed);
+  const txn = new BufferedTxn(source, seed);
+  const result = txn.run(request);
+  return { kind: 'ran', result, writes: txn.mutations.length === 0 ? NO_WRITES : [txn.mutations] };
+}
+
+/** The outcome of a request whose handler has a bug. */
+export function failedExecution(request: Request, { message }: Error): Execution {
+  const name = request.kind === 'command' ? request.name : request.kind;
+  const reply = errorReply('INTERNAL', `ERR internal error in '${name}': ${message}`);
+  return { kind: 'ran', result: { reply }, writes: NO_WRITES };
+}
+
+function executeGroup(source: TxnSource, { members }: GroupRequest, seed: number): Execution {
+  const overlay = new GroupOverlay(source);
+  const results: Result[] = [];
+  let bytes = 0;
+  let steps = 0;
+  for (const member of members) {
+    const txn = new BufferedTxn(overlay, seed + results.length);
+    const result = txn.run(member);
+    bytes += replyBytes(toRecorded(result));
+    for (const mutation of txn.mutations) bytes += mutationBytes(mutation);
+    if (bytes > MAX_GROUP_OUTPUT_BYTES && results.length > 0) break;
+    results.push(result);
+    if (txn.mutations.length > 0) overlay.writes.push(txn.mutations);
+    steps += txn.steps;
+    if (bytes > MAX_GROUP_OUTPUT_BYTES || steps > MAX_GROUP_STEPS) break;
+  }
+  return { kind: 'ran', result: joinResults(results), writes: overlay.writes };
+}
+
+/** The members' replies, and if there are any messages, how many each has. */
+type GroupReply = readonly [replies: readonly Reply[], messageCounts: readonly number[]];
+
+/** Combines the results of a group's members into one, which can be sent and stored like any other. */
+export function joinResults(results: readonly Result[]): Result {
+  const replies = results.map(({ reply }) => reply);
+  if (results.every(({ messages }) => messages === undefined)) return { reply: [replies, []] };
+  return {
+    reply: [replies, results.map(({ messages }) => messages?.length ?? 0)],
+    messages: results.flatMap(({ messages }) => messages ?? []),
+  };
+}
+
+/** Reverses `joinResults`. */
+export function splitResults({ reply, messages }: Result): Result[] {
+  const [replies, counts] = reply as GroupReply;
+  let end = 0;
+  return replies.map((own, i) => {
+    const start = end;
+    end += counts[i] ?? 0;
+    return { reply: own, messages: end > start ? messages?.slice(start, end) : undefined };
+  });
+}
+
+/** A key that an earlier member has written. */
+class WrittenKey implements SourceKey {
+  readonly type: number;
+  readonly expiresAt: EpochMs | null;
+  readonly size: number;
+  readonly tree: TreeStats | null;
+  readonly value: Uint8Array;
+  readonly #source: TxnSource;
+  readonly #offset: number;
+
+  constructor(
+    source: TxnSource,
+    offset: number,
+    mutation: Exclude<Mutation, { kind: 'delete' }>,
+    value: Uint8Array,
+    tree: TreeStats | null,
+  ) {
+    this.type = mutation.kind === 'tree' ? mutation.type : STRING;
+    this.expiresAt = mutation.expiresAt;
+    this.size = value.length;
+    this.tree = tree;
+    this.value = value;
+    this.#source = source;
+    this.#offset = offset;
+  }
+
+  /** Computed on demand: a coordinator can still raise its revision until a handler has read it. */
+  get revision(): Revision {
+    return (this.#source.revision + this.#offset) as Revision;
+  }
+}
+
+/** Shows a member the writes of the earlier ones. */
+class GroupOverlay implements TxnSource {
+  readonly writes: (readonly Mutation[])[] = [];
+  readonly now: EpochMs;
+  readonly wallOffsetMs: number;
+  readonly keyspaceEvents: number;
+  readonly pageBytes: number;
+  readonly #source: TxnSource;
+  /** By `KeyId`. A deleted key has the index of its list in `writes`. */
+  readonly #keys = new NameMap<WrittenKey | number>();
+  /** By bucket and tree ID, then by page ID. */
+  readonly #pages = new Map<string, Map<number, Page>>();
+  /** How many lists of `writes` are in `#keys`. */
+  #indexed = 0;
+
+  constructor(source: TxnSource) {
+    this.#source = source;
+    this.now = source.now;
+    this.wallOffsetMs = source.wallOffsetMs;
+    this.keyspaceEvents = source.keyspaceEvents;
+    this.pageBytes = source.pageBytes;
+  }
+
+  get revision(): Revision {
+    return (this.#source.revision + this.writes.length) as Revision;
+  }
+
+  isExpired(expiresAt: EpochMs): boolean {
+    return this.#source.isExpired(expiresAt);
+  }
+
+  meta(ref: KeyRef): SourceKey | null {
+    const written = this.#written(ref);
+    if (written === undefined) return this.#source.meta(ref);
+    return typeof written === 'number' ? null : written;
+  }
+
+  value(ref: KeyRef): Uint8Array {
+    const written = this.#written(ref);
+    return written instanceof WrittenKey ? written.value : this.#source.value(ref);
+  }
+
+  page(tree: TreeRef, ref: PageRef): Page {
+    return (
+      this.#pages.get(`${tree.bucket}:${tree.id}`)?.get(ref.id) ?? this.#source.page(tree, ref)
+    );
+  }
+
+  lastDeletionRevision(ref: KeyRef): number {
+    const written = this.#written(ref);
+    return typeof written === 'number'
+      ? this.#source.revision + written
+      : this.#source.lastDeletionRevision(ref);
+  }
+
+  scanKeys(database: number, range: NameRange): readonly ByteKey[] {
+    const keys = new NameSet(this.#source.scanKeys(database, range));
+    const { from, to } = range;
+    for (const { kind, ref } of this.writes.flat()) {
+      if (ref.database !== database || ref.key < from || (to !== null && ref.key >= to)) continue;
+      if (kind === 'delete') keys.delete(ref.key);
+      else keys.add(ref.key);
+    }
+    return [...keys].sort();
+  }
+
+  #written(ref: KeyRef): WrittenKey | number | undefined {
+    if (this.writes.length === 0) return undefined;
+    // Indexing on demand skips the last member. `#toKey` calls back, for the state before the list.
+    if (this.#indexed < this.writes.length) {
+      const offset = this.#indexed++;
+      const mutations = this.writes[offset] as readonly Mutation[];
+      const keys = mutations.map((mutation, i) => this.#toKey(mutation, offset, i));
+      for (const [i, key] of keys.entries())
+        this.#keys.set(toKeyId((mutations[i] as Mutation).ref), key);
+    }
+    return this.#keys.get(toKeyId(ref));
+  }
+
+  #toKey(mutation: Mutation, offset: number, index: number): WrittenKey | number {
+    if (mutation.kind === 'delete') return offset;
+    if (mutation.kind === 'string')
+      return new WrittenKey(this.#source, offset, mutation, mutation.value, null);
+    const { ref, type, header, change } = mutation;
+    // The shard gives a new tree its real ID, which never contains this character.
+    const id = `\u0100${offset}.${index}`;
+    const base =
+      mutation.base === null
+        ? ({ kind: 'new', id, leafBytes: leafBytesFor(type, this.pageBytes) } as const)
+        : ({ kind: 'key', ref: mutation.base } as const);
+    const result = toTreeResult(this, { ...mutation, base }, header, change);
+    if (result.change.pages.size > 0) {
+      const treeKey = `${ref.bucket}:${result.stats.id}`;
+      const pages = this.#pages.get(treeKey) ?? new Map<number, Page>();
+      for (const [pageId, page] of result.change.pages) if (page !== null) pages.set(pageId, page);
+      this.#pages.set(treeKey, pages);
+    }
+    return new WrittenKey(this.#source, offset, mutation, result.value, result.stats);
+  }
+}
