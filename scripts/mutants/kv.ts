@@ -88,6 +88,28 @@ export const KV_MUTANTS: readonly Mutant[] = [
     caughtBy: [{ seeds: 40, invariant: 'strict serializability' }],
   },
   {
+    name: 'kv: WATCH misses a deletion that a snapshot covers',
+    edits: [
+      {
+        file: 'src/storage/store/shard-store.ts',
+        find: 'if (!unwritten) context.tombstones',
+        replace: 'if (false) context.tombstones',
+      },
+    ],
+    caughtBy: [{ file: 'test/sim/scenarios/watched-keys.test.ts', test: 'received in a snapshot' }],
+  },
+  {
+    name: 'kv: WATCH misses a key that a cross-shard transaction created',
+    edits: [
+      {
+        file: 'src/storage/store/tombstones.ts',
+        find: 'keyRevision < shardRevision',
+        replace: 'false',
+      },
+    ],
+    caughtBy: [{ file: 'test/kv/evaluation/watched-keys.test.ts', test: 'notices a creation' }],
+  },
+  {
     name: 'kv: RENAME keeps the source key',
     edits: [
       {

@@ -19,6 +19,7 @@ export interface MemoryPlan {
   readonly pageCache: number;
   readonly walCache: number;
   readonly blockCache: number;
+  readonly tombstones: number;
 }
 
 const fixedParts = (options: Options) => ({
@@ -48,10 +49,12 @@ export function planMemory(options: Options, containerBytes: number | undefined)
     Math.floor(Math.min(defaultMib * scale, maxMib) * MIB);
   return {
     ...fixedParts(options),
-    keyCache: share(16, 4096),
+    keyCache: share(15, 4096),
     // Cached pages are strings and objects, so they count toward V8's heap limit.
-    pageCache: share(16, 512),
-    walCache: share(12, 192),
+    pageCache: share(15, 512),
+    walCache: share(11, 192),
     blockCache: share(2, 1024),
+    // Half of the table is cleared at once, which must not stall the event loop.
+    tombstones: share(3, 48),
   };
 }

@@ -113,11 +113,13 @@ function applyWrite(
 ): void {
   const { type, expiresAt, treeMoved } = write;
   if (type === NONE) {
-    state.deleteKey(write, shardRevision, treeMoved);
+    state.deleteKey(write, write.expiredRevision ?? shardRevision, treeMoved);
     return;
   }
   const old = state.meta(write);
-  const created = old && !hasExpired(state, old) ? old.created : revision;
+  const isNew = !old || hasExpired(state, old);
+  if (isNew) state.recordCreation(write, shardRevision, revision);
+  const created = isNew ? revision : old.created;
   const tree = treeResult?.stats ?? null;
   state.putKey(write, { type, flags: 0, revision, created, expiresAt, value, tree }, treeMoved);
 }

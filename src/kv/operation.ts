@@ -16,7 +16,7 @@ import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions } from './commands/keyspace.js';
 import type { IntentReply, IntentWrite, KeyId, KeyIdRange } from './locks/intent.js';
 import type { Request } from './request.js';
-import type { SourceKey } from './txn/source.js';
+import type { Absence, SourceKey } from './txn/source.js';
 import type { HistoryPage, HistoryQuery } from './watch/records.js';
 import type { SelectorId } from './watch/selector.js';
 
@@ -41,10 +41,12 @@ export interface PrepareItem extends WeightedItem {
   readonly replies: readonly IntentReply[];
 }
 
-/** A key's state. A missing key has type `NONE` and its bucket's last deletion revision. */
+/** A missing key has type `NONE`. */
 export interface KeySnapshot extends SourceKey {
   /** Null if it is too large to send unrequested. */
   readonly value: Uint8Array | null;
+  /** Null if the key exists and cannot expire. */
+  readonly absence: Absence | null;
 }
 
 export interface ReadItem extends BucketItem {

@@ -414,7 +414,6 @@ export class RuntimeReplica {
       chunks: Math.ceil(bytes.length / MIB),
       records: 0,
       digest: 0,
-      deletionRevisions: EMPTY_BYTES,
     };
     this.#deps.transport
       .sendSnapshot(nodeId(to), header, chunks(), () => summary)

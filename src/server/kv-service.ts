@@ -222,7 +222,7 @@ export class KvService {
   async inspect(context: CallContext, key: Uint8Array, cursor: string) {
     const [revision] = await this.#call<[number]>(context, 'rkv.revision', [key]);
     const type = await this.#call<string>(context, 'type', [key]);
-    if (type === 'none') throw new RkvError('NOT_FOUND', 'the key does not exist');
+    if (revision <= 0 || type === 'none') throw new RkvError('NOT_FOUND', 'the key does not exist');
     const contents = await this.#readContents(context, key, type, cursor);
     const ttlMs = Number(await this.#call(context, 'pttl', [key]));
     return { type, revision, ttlMs: ttlMs < 0 ? null : ttlMs, contents };

@@ -17,7 +17,7 @@ const HEADER: SnapshotHeader = {
   descriptor: new Uint8Array(0),
   dataBytes: 100,
 };
-const TOTALS = { chunks: 1, records: 1, digest: 1, deletionRevisions: Buffer.alloc(0) };
+const TOTALS = { chunks: 1, records: 1, digest: 1 };
 
 /** Starts receiving a snapshot with the given free disk space and records what happens to it. */
 function receiver(spareBytes = HEADER.dataBytes) {

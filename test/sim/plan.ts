@@ -55,7 +55,7 @@ export interface Plan {
   readonly diskLostAt: number | null;
   /** The `pageBytes` option of each node, by zero-based index. Overrides `options`. */
   readonly pageBytes: readonly number[];
-  /** `keyCacheBytes` makes the key and page caches smaller than `memory` can. */
+  /** `keyCacheBytes` makes the key cache, page cache and tombstones smaller than `memory` can. */
   readonly options: Partial<Options> & { readonly keyCacheBytes: number };
 }
 

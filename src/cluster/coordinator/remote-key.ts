@@ -5,7 +5,7 @@ import type { EpochMs, Revision } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import type { KeyId } from '../../kv/locks/intent.js';
 import type { KeySnapshot, ReadItem, ReadItemResult } from '../../kv/operation.js';
-import type { SourceKey } from '../../kv/txn/source.js';
+import { type Absence, type SourceKey, UNKNOWN_ABSENCE } from '../../kv/txn/source.js';
 import { NONE } from '../../kv/txn/txn.js';
 import {
   DEFAULT_PAGE_BYTES,
@@ -33,8 +33,8 @@ export class RemoteKey {
   readonly bucket: number;
   readonly id: KeyId;
   readonly meta: SourceKey | null;
-  /** For a missing key, the last deletion revision of its bucket. */
   readonly revision: Revision;
+  readonly absence: Absence;
   /** The shard's log time when the key was last read. */
   logTime: EpochMs;
   #value: Uint8Array | null;
@@ -57,6 +57,7 @@ export class RemoteKey {
     this.id = id;
     this.meta = snapshot.type === NONE ? null : snapshot;
     this.revision = snapshot.revision;
+    this.absence = snapshot.absence ?? UNKNOWN_ABSENCE;
     this.logTime = logTime;
     this.#value = snapshot.value;
     this.#onMiss = onMiss;
@@ -87,8 +88,9 @@ export class RemoteKey {
     return isValueRef(ref) ? MISSED_VALUE : EMPTY_LEAF;
   }
 
-  isUnchanged({ type, revision }: KeySnapshot): boolean {
-    return type === (this.meta?.type ?? NONE) && revision === this.revision;
+  isUnchanged({ type, revision, absence }: KeySnapshot): boolean {
+    if (this.meta !== null) return revision === this.revision;
+    return type === NONE && absence !== null && absence.since <= this.absence.asOf;
   }
 
   /** Whether the key or one of its elements may expire in the interval (from, to]. */

@@ -16,7 +16,12 @@ import { type KeyId, type KeyIdRange, toKeyId } from '../../kv/locks/intent.js';
 import type { KeySnapshot, ReadItem } from '../../kv/operation.js';
 import type { Request } from '../../kv/request.js';
 import { type Execution, execute, failedExecution } from '../../kv/txn/execute.js';
-import type { SourceKey, TxnSource } from '../../kv/txn/source.js';
+import {
+  type Absence,
+  type SourceKey,
+  type TxnSource,
+  UNKNOWN_ABSENCE,
+} from '../../kv/txn/source.js';
 import type { KeyRef, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Routing } from '../router/types.js';
@@ -138,8 +143,8 @@ export class RemoteSource implements TxnSource {
     return key.value();
   }
 
-  lastDeletionRevision(ref: KeyRef): number {
-    return this.keys.get(toKeyId(ref))?.revision ?? 0;
+  absence(ref: KeyRef): Absence {
+    return this.keys.get(toKeyId(ref))?.absence ?? UNKNOWN_ABSENCE;
   }
 
   /**

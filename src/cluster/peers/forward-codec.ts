@@ -132,7 +132,7 @@ function writeBatch(out: ByteWriter, { watched, members }: BatchRequest): void {
   for (const { database, key, revision } of watched) {
     out.byte(database);
     out.bytes(key);
-    out.varint(revision);
+    out.double(revision);
   }
   out.varint(members.length);
   for (const member of members) writeMember(out, member);
@@ -141,7 +141,7 @@ function writeBatch(out: ByteWriter, { watched, members }: BatchRequest): void {
 function* readBatch(reader: ByteReader): Steps<BatchRequest> {
   const watched: Watched[] = [];
   for (let left = reader.count(); left > 0; left--) {
-    watched.push({ database: reader.byte(), key: reader.bytes(), revision: reader.varint() });
+    watched.push({ database: reader.byte(), key: reader.bytes(), revision: reader.double() });
     if (left % ITEMS_PER_STEP === 0) yield;
   }
   const members: BatchMember[] = [];

@@ -51,15 +51,20 @@ export function encodeExec({ watched, commands }: ExecArgs, database: number): C
 /** @throws {CommandError} If the arguments are malformed or batches are nested. */
 export function* decodeExec(args: Args): Steps<ExecArgs> {
   let at = 0;
-  const number = (max: number): number => {
+  const number = (max: number, min = 0): number => {
     const value = integerArg(args, at++);
-    if (value < 0 || value > max) throw SYNTAX_ERROR;
+    if (value < min || value > max) throw SYNTAX_ERROR;
     return value;
   };
   const watched: Watched[] = [];
   for (let left = number(args.length); left > 0; left--) {
     const database = number(255);
-    watched.push({ database, key: arg(args, at++), revision: number(Number.MAX_SAFE_INTEGER) });
+    const key = arg(args, at++);
+    watched.push({
+      database,
+      key,
+      revision: number(Number.MAX_SAFE_INTEGER, Number.MIN_SAFE_INTEGER),
+    });
     if (watched.length % ITEMS_PER_STEP === 0) yield;
   }
   const commands: Command[] = [];
@@ -143,7 +148,8 @@ export const TRANSACTION_COMMANDS: readonly CommandSpec[] = [
     group: 'rkv',
     since: '1.0.0',
     complexity: 'O(N) with N keys',
-    summary: 'Returns a number for each key that changes whenever the key does.',
+    summary:
+      "Returns each key's revision for RKV.EXEC to watch. For a missing key, it is 0 or negative.",
     usage: 'key [key ...]',
     handler: (txn, args) => args.map((name) => txn.key(name).watchRevision),
   },

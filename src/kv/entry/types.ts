@@ -27,6 +27,8 @@ export interface KeyWrite {
   readonly tree: TreeWrite | null;
   /** Another key of this batch takes over the tree that this key had. */
   readonly treeMoved: boolean;
+  /** Set if the write only removes an expired key, which WATCH ignores: that key's revision. */
+  readonly expiredRevision?: Revision | undefined;
   /**
    * The key's metadata before this entry, or null if it did not exist, so that replicas need not read
    * it. Undefined if it had a tree, or if the leader had not applied the key's last write yet.

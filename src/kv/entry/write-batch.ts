@@ -33,6 +33,7 @@ const HAS_TREE = 2;
 const TREE_MOVED = 4;
 const WAS_ABSENT = 8;
 const HAS_PREVIOUS = 16;
+const REMOVES_EXPIRED = 32;
 
 // The base of a tree write.
 const SAME_KEY = 0;
@@ -46,8 +47,8 @@ export function batchBytes({ replies, writes, clears, step, watch }: WriteBatch)
   if (watch !== undefined)
     bytes += watch.selectors.reduce((sum, { length }) => sum + 4 + length, 0);
   for (const { reply } of replies) bytes += 32 + replyBytes(reply);
-  for (const { key, value, patches, tree, previous } of writes) {
-    bytes += 20 + key.length + (previous ? 48 : 0);
+  for (const { key, value, patches, tree, previous, expiredRevision } of writes) {
+    bytes += 20 + key.length + (previous ? 48 : 0) + (expiredRevision === undefined ? 0 : 8);
     if (patches === null) bytes += value.length;
     else for (const patch of patches) bytes += 8 + patch.bytes.length;
     if (tree === null) continue;
@@ -200,13 +201,14 @@ const readPatch = (reader: ByteReader): Patch => ({
 });
 
 function writeKey(out: ByteWriter, write: KeyWrite): void {
-  const { patches, tree, treeMoved, previous } = write;
+  const { patches, tree, treeMoved, previous, expiredRevision } = write;
   out.byte(
     (patches ? PATCHED : 0) |
       (tree ? HAS_TREE : 0) |
       (treeMoved ? TREE_MOVED : 0) |
       (previous === null ? WAS_ABSENT : 0) |
-      (previous ? HAS_PREVIOUS : 0),
+      (previous ? HAS_PREVIOUS : 0) |
+      (expiredRevision === undefined ? 0 : REMOVES_EXPIRED),
   );
   out.byte(write.bucket);
   out.byte(write.database);
@@ -223,6 +225,7 @@ function writeKey(out: ByteWriter, write: KeyWrite): void {
   }
   if (tree !== null) writeTree(out, write, tree);
   if (previous) writePrevious(out, previous);
+  if (expiredRevision !== undefined) out.varint(expiredRevision);
 }
 
 function writePrevious(out: ByteWriter, meta: KeyMeta): void {
@@ -251,7 +254,7 @@ function readPrevious(reader: ByteReader, flags: number): KeyWrite['previous'] {
 
 function readKey(reader: ByteReader): KeyWrite {
   const flags = reader.byte();
-  if (flags > (PATCHED | HAS_TREE | TREE_MOVED | HAS_PREVIOUS))
+  if (flags > (PATCHED | HAS_TREE | TREE_MOVED | HAS_PREVIOUS | REMOVES_EXPIRED))
     throw new MalformedRecord(`key write flags ${flags}`);
   const ref = { bucket: reader.byte(), database: reader.byte(), key: reader.text() };
   return {
@@ -265,6 +268,7 @@ function readKey(reader: ByteReader): KeyWrite {
     tree: flags & HAS_TREE ? readTree(reader, ref) : null,
     treeMoved: (flags & TREE_MOVED) !== 0,
     previous: readPrevious(reader, flags),
+    expiredRevision: flags & REMOVES_EXPIRED ? revision(reader.varint()) : undefined,
   };
 }
 

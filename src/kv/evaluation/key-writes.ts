@@ -50,6 +50,7 @@ function toKeyWrite(
       tree: null,
       treeMoved,
       previous,
+      expiredRevision: mutation.expiredRevision,
     };
   }
   if (mutation.kind === 'string') {

@@ -2,7 +2,6 @@
  * The effects of write batches that the leader has evaluated but not yet applied. Only later
  * evaluations see them; reads, flushes and snapshots use the applied state.
  */
-import type { Revision } from '../../common/ids.js';
 import { NameMap } from '../../common/map-key.js';
 import type { RecordedResult } from '../../common/reply.js';
 import type { RequestId } from '../../common/request.js';
@@ -11,11 +10,15 @@ import type { Page } from '../../storage/tree/page.js';
 import type { BucketReply, TreeResult, WriteBatch } from '../entry/types.js';
 import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/session.js';
-import { NONE } from '../txn/txn.js';
 import { type SelectorId, SelectorIndex } from '../watch/selector.js';
 
 /** A deleted key has type `NONE`. */
 export type ProposedKey = Omit<KeyRecord, 'flags' | 'created' | 'crc'>;
+
+interface ProposedVersion extends ProposedKey {
+  /** The shard revision of the last write that WATCH counts as a change. */
+  readonly changedAt: number;
+}
 
 interface ProposedSession {
   readonly owner: string;
@@ -24,18 +27,15 @@ interface ProposedSession {
   readonly replies: Map<number, readonly BucketReply[]>;
 }
 
-const bucketId = ({ bucket, database }: KeyRef): number => (bucket << 8) | database;
-
 const treeKey = (bucket: number, id: string): string => String.fromCharCode(bucket) + id;
 
 export class ProposedState {
   /** By owner. */
   readonly #replyBytes = new Map<string, number>();
   /** Indexed by database. */
-  readonly #keys: (NameMap<ProposedKey> | undefined)[] = [];
+  readonly #keys: (NameMap<ProposedVersion> | undefined)[] = [];
   /** By `treeKey` and page ID. A deleted page needs no entry, since no proposed root leads to it. */
   readonly #pages = new Map<string, Map<number, Page>>();
-  readonly #deletionRevisions = new Map<number, Revision>();
   readonly #sessions = new Map<string, ProposedSession>();
   readonly #selectors = new Set<SelectorId>();
   readonly #selectorIndex = new SelectorIndex();
@@ -44,17 +44,13 @@ export class ProposedState {
     return this.#selectorIndex.nesting(id);
   }
 
-  key({ database, key }: KeyRef): ProposedKey | undefined {
+  key({ database, key }: KeyRef): ProposedVersion | undefined {
     return this.#keys[database]?.get(key);
   }
 
   /** The proposed pages of a tree, by ID. */
   pages({ bucket, id }: TreeRef): ReadonlyMap<number, Page> | undefined {
     return this.#pages.get(treeKey(bucket, id));
-  }
-
-  lastDeletionRevision(ref: KeyRef): Revision | undefined {
-    return this.#deletionRevisions.get(bucketId(ref));
   }
 
   /** The size that an owner's proposed replies will have in the session table. */
@@ -81,7 +77,7 @@ export class ProposedState {
       }
     }
     for (const write of writes) {
-      const { database, type, expiresAt } = write;
+      const { database, type, expiresAt, expiredRevision } = write;
       const result = write.tree?.result;
       const { value } = result ?? write;
       this.#keys[database] ??= new NameMap();
@@ -92,8 +88,11 @@ export class ProposedState {
         size: value.length,
         tree: result?.stats ?? null,
         value,
+        changedAt:
+          expiredRevision === undefined
+            ? revision
+            : (this.key(write)?.changedAt ?? expiredRevision),
       });
-      if (type === NONE) this.#deletionRevisions.set(bucketId(write), revision);
       if (result !== undefined) this.#addPages(write.bucket, result);
     }
     if (requestId === null) return;
@@ -126,8 +125,6 @@ export class ProposedState {
     for (const write of writes) {
       if (this.key(write)?.revision === (step?.keyRevision ?? revision))
         this.#keys[write.database]?.delete(write.key);
-      if (write.type === NONE && this.lastDeletionRevision(write) === revision)
-        this.#deletionRevisions.delete(bucketId(write));
       if (write.tree?.result !== undefined) this.#removePages(write.bucket, write.tree.result);
     }
     if (requestId === null) return;

@@ -19,6 +19,15 @@ export const INLINE_VALUE_BYTES = 16 * 1024;
 /** Nothing more is added to a reply of this size. */
 const FULL_REPLY_BYTES = 2 * 1024 * 1024;
 
+const MISSING = {
+  type: NONE,
+  revision: 0 as Revision,
+  expiresAt: null,
+  size: 0,
+  tree: null,
+  value: null,
+};
+
 /** Builds one reply of bounded size. */
 export class RemoteReads {
   readonly #source: ShardSource;
@@ -31,14 +40,12 @@ export class RemoteReads {
   snapshot(ref: KeyRef, maxValueBytes: number): KeySnapshot {
     const source = this.#source;
     const meta = source.meta(ref);
-    if (meta === null) {
-      const revision = source.lastDeletionRevision(ref) as Revision;
-      return { type: NONE, revision, expiresAt: null, size: 0, tree: null, value: null };
-    }
+    if (meta === null) return { ...MISSING, absence: source.absence(ref) };
     const { type, revision, expiresAt, size, tree } = meta;
     const value = size <= maxValueBytes && this.#freeBytes > 0 ? source.value(ref) : null;
     this.#freeBytes -= value?.length ?? 0;
-    return { type, revision, expiresAt, size, tree, value };
+    const absence = expiresAt === null ? null : source.absence(ref);
+    return { type, revision, expiresAt, size, tree, value, absence };
   }
 
   read({ bucket, key, maxValueBytes, pages: request }: ReadItem): ReadItemResult {

@@ -20,7 +20,7 @@ import { isRequest, type ShardWork } from '../operation.js';
 import { declaredKeys, type Request } from '../request.js';
 import { RESTORING } from '../txn/errors.js';
 import { type Execution, execute, failedExecution } from '../txn/execute.js';
-import type { TxnSource } from '../txn/source.js';
+import type { Absence, TxnSource } from '../txn/source.js';
 import { NONE } from '../txn/txn.js';
 import type { ProposedKey, ProposedState } from './proposed-state.js';
 
@@ -185,8 +185,12 @@ export class ShardSource implements TxnSource {
     return must(this.#state.readValue(ref), 'the value of an existing key').value;
   }
 
-  lastDeletionRevision(ref: KeyRef): number {
-    return this.#proposed?.lastDeletionRevision(ref) ?? this.#state.lastDeletionRevision(ref);
+  absence(ref: KeyRef): Absence {
+    const state = this.#state;
+    return {
+      since: Math.max(state.tombstoneRevision(ref), this.#proposed?.key(ref)?.changedAt ?? 0),
+      asOf: this.#proposed === null ? state.descriptor.revision : this.revision - 1,
+    };
   }
 
   page(tree: TreeRef, page: PageVersion): Page {

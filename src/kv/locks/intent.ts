@@ -167,7 +167,10 @@ function writeWrite(out: ByteWriter, { revision, mutation }: IntentWrite): void 
   out.varint(revision);
   out.byte(MUTATION_KINDS.indexOf(mutation.kind));
   writeRef(out, mutation.ref);
-  if (mutation.kind === 'delete') return;
+  if (mutation.kind === 'delete') {
+    out.varint(mutation.expiredRevision ?? 0);
+    return;
+  }
   out.optionalVarint(mutation.expiresAt);
   out.bytes(mutation.kind === 'string' ? mutation.value : mutation.header);
   if (mutation.kind === 'string') return;
@@ -188,7 +191,8 @@ function readMutation(reader: ByteReader): Mutation {
   const kind = MUTATION_KINDS[reader.byte()];
   if (kind === undefined) throw new MalformedRecord('mutation kind');
   const ref = readRef(reader);
-  if (kind === 'delete') return { kind, ref };
+  if (kind === 'delete')
+    return { kind, ref, expiredRevision: revision(reader.varint()) || undefined };
   const expiresAt = reader.optionalVarint() as EpochMs | null;
   const value = reader.bytes();
   if (kind === 'string') return { kind, ref, expiresAt, value, patches: null };

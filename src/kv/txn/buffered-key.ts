@@ -130,6 +130,8 @@ export class BufferedKey implements Key {
   readonly #hasExpired: boolean;
   #state: KeyState;
   #isDirty = false;
+  /** Set while the only write is the removal of the expired key. */
+  #expiredRevision: Revision | undefined;
   #retainedBytes = 0;
 
   constructor(txn: KeyOwner, ref: KeyRef) {
@@ -159,9 +161,17 @@ export class BufferedKey implements Key {
   }
 
   get watchRevision(): number {
-    if (this.#stored === null) return this.#txn.source.lastDeletionRevision(this.ref);
-    const { revision } = this.#stored;
-    return this.#hasExpired ? Number.MAX_SAFE_INTEGER - revision : revision;
+    if (this.#stored !== null && !this.#hasExpired) return this.#stored.revision;
+    // Unlike negation, subtraction does not produce -0.
+    return 0 - this.#txn.source.absence(this.ref).asOf;
+  }
+
+  hasChangedSince(watchRevision: number): boolean {
+    const stored = this.#stored;
+    if (stored !== null && !this.#hasExpired) return stored.revision !== watchRevision;
+    if (watchRevision > 0) return true;
+    const { since } = this.#txn.source.absence(this.ref);
+    return Math.max(since, stored?.revision ?? 0) > -watchRevision;
   }
 
   get expiresAt(): EpochMs | null {
@@ -257,7 +267,11 @@ export class BufferedKey implements Key {
 
   delete(): boolean {
     const existed = this.exists;
-    if (existed || this.#hasExpired) this.#replace(MISSING);
+    if (existed) this.#replace(MISSING);
+    else if (this.#hasExpired && !this.#isDirty) {
+      this.#replace(MISSING);
+      this.#expiredRevision = this.#stored?.revision;
+    }
     return existed;
   }
 
@@ -367,7 +381,7 @@ export class BufferedKey implements Key {
     const { ref } = this;
     const { type, expiresAt, patches, base, nextElementExpiry, stringLength } = this.#state;
     assert(isStorableTime(expiresAt) && isStorableTime(nextElementExpiry), 'invalid expiry time');
-    if (type === NONE) return { kind: 'delete', ref };
+    if (type === NONE) return { kind: 'delete', ref, expiredRevision: this.#expiredRevision };
     const value = this.#load();
     const tree = this.#tree();
     if (tree === null) {
@@ -474,6 +488,7 @@ export class BufferedKey implements Key {
     if (this.#hasExpired && !this.#isDirty) this.notify('expired');
     this.#markDirty();
     this.#state = state;
+    this.#expiredRevision = undefined;
   }
 
   #markDirty(): void {

@@ -103,7 +103,7 @@ export class BufferedTxn implements Txn, KeyOwner {
 
   #runBatch({ watched, members }: BatchRequest): Reply {
     for (const { key, database, revision } of watched) {
-      if (this.key(key, database).watchRevision !== revision) return NULL_ARRAY;
+      if (this.key(key, database).hasChangedSince(revision)) return NULL_ARRAY;
     }
     return members.map((member) => this.#withSavepoint(() => this.#runMember(member)));
   }

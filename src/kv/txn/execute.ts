@@ -12,7 +12,14 @@ import type { GroupRequest, Request } from '../request.js';
 import { leafBytesFor, toTreeResult } from '../tree-write.js';
 import { MAX_STEPS } from './budget.js';
 import { BufferedTxn } from './buffered-txn.js';
-import { type Mutation, mutationBytes, type SourceKey, type TxnSource } from './source.js';
+import {
+  type Absence,
+  type Mutation,
+  mutationBytes,
+  type SourceKey,
+  type TxnSource,
+  UNKNOWN_ABSENCE,
+} from './source.js';
 import { STRING } from './txn.js';
 
 export interface Execution {
@@ -130,8 +137,8 @@ class GroupOverlay implements TxnSource {
   readonly keyspaceEvents: number;
   readonly pageBytes: number;
   readonly #source: TxnSource;
-  /** By `KeyId`. A deleted key has the index of its list in `writes`. */
-  readonly #keys = new NameMap<WrittenKey | number>();
+  /** By `KeyId`. Null if deleted. */
+  readonly #keys = new NameMap<WrittenKey | null>();
   /** By bucket and tree ID, then by page ID. */
   readonly #pages = new Map<string, Map<number, Page>>();
   /** How many lists of `writes` are in `#keys`. */
@@ -155,13 +162,12 @@ class GroupOverlay implements TxnSource {
 
   meta(ref: KeyRef): SourceKey | null {
     const written = this.#written(ref);
-    if (written === undefined) return this.#source.meta(ref);
-    return typeof written === 'number' ? null : written;
+    return written === undefined ? this.#source.meta(ref) : written;
   }
 
   value(ref: KeyRef): Uint8Array {
     const written = this.#written(ref);
-    return written instanceof WrittenKey ? written.value : this.#source.value(ref);
+    return written ? written.value : this.#source.value(ref);
   }
 
   page(tree: TreeRef, ref: PageRef): Page {
@@ -170,11 +176,8 @@ class GroupOverlay implements TxnSource {
     );
   }
 
-  lastDeletionRevision(ref: KeyRef): number {
-    const written = this.#written(ref);
-    return typeof written === 'number'
-      ? this.#source.revision + written
-      : this.#source.lastDeletionRevision(ref);
+  absence(ref: KeyRef): Absence {
+    return this.#written(ref) === undefined ? this.#source.absence(ref) : UNKNOWN_ABSENCE;
   }
 
   scanKeys(database: number, range: NameRange): readonly ByteKey[] {
@@ -188,7 +191,7 @@ class GroupOverlay implements TxnSource {
     return [...keys].sort();
   }
 
-  #written(ref: KeyRef): WrittenKey | number | undefined {
+  #written(ref: KeyRef): WrittenKey | null | undefined {
     if (this.writes.length === 0) return undefined;
     // Indexing on demand skips the last member. `#toKey` calls back, for the state before the list.
     if (this.#indexed < this.writes.length) {
@@ -201,8 +204,8 @@ class GroupOverlay implements TxnSource {
     return this.#keys.get(toKeyId(ref));
   }
 
-  #toKey(mutation: Mutation, offset: number, index: number): WrittenKey | number {
-    if (mutation.kind === 'delete') return offset;
+  #toKey(mutation: Mutation, offset: number, index: number): WrittenKey | null {
+    if (mutation.kind === 'delete') return null;
     if (mutation.kind === 'string')
       return new WrittenKey(this.#source, offset, mutation, mutation.value, null);
     const { ref, type, header, change } = mutation;

@@ -26,6 +26,17 @@ export interface SourceKey {
   readonly tree: TreeStats | null;
 }
 
+/** The shard revisions over which a key is known to have been missing or expired. */
+export interface Absence {
+  /** The key has not been created after this revision. May be too high, but never too low. */
+  readonly since: number;
+  /** The revision of the state that was read. Any later change gets a higher one. */
+  readonly asOf: number;
+}
+
+/** Makes a missing key count as changed. */
+export const UNKNOWN_ABSENCE: Absence = { since: Infinity, asOf: 0 };
+
 /**
  * The state that a transaction runs against. It must not change during an attempt. Any method may
  * throw to abandon the attempt, for example because data must be fetched first.
@@ -42,15 +53,20 @@ export interface TxnSource extends TreeSource {
   isExpired(expiresAt: EpochMs): boolean;
   /** Includes a key that has expired but is still stored. Called before any other read of a key. */
   meta(ref: KeyRef): SourceKey | null;
-  /** Revision of the last deletion in the key's bucket and database, or 0. */
-  lastDeletionRevision(ref: KeyRef): number;
+  /** For a key that is missing or expired. `since` need not cover an expired key's own revision. */
+  absence(ref: KeyRef): Absence;
   /** The live keys of a non-empty range, in ascending order. */
   scanKeys(database: number, range: NameRange): readonly ByteKey[];
 }
 
 /** The net change to one key. The shard that owns the key gives a new tree its ID. */
 export type Mutation =
-  | { readonly kind: 'delete'; readonly ref: KeyRef }
+  | {
+      readonly kind: 'delete';
+      readonly ref: KeyRef;
+      /** See `KeyWrite.expiredRevision`. Dropping it can only make WATCH abort needlessly. */
+      readonly expiredRevision?: Revision | undefined;
+    }
   | {
       readonly kind: 'string';
       readonly ref: KeyRef;

@@ -117,7 +117,10 @@ export interface Key {
    * transaction's revision.
    */
   readonly revision: Revision;
-  /** Differs after any committed change, even if the key was created and deleted again. */
+  /**
+   * Identifies the key's state before the transaction, for `hasChangedSince`: its revision, or the
+   * negated revision of its shard if it is missing.
+   */
   readonly watchRevision: number;
   readonly expiresAt: EpochMs | null;
   /** Length of `value()`, known without loading it. */
@@ -130,6 +133,11 @@ export interface Key {
   /** Lower bound on the expiry times of the elements, or null if none expires. */
   readonly nextElementExpiry: EpochMs | null;
 
+  /**
+   * Whether a committed write or expiry has changed the key since it had this `watchRevision`, even if
+   * it was created and deleted again. Also true for a missing key whose history is no longer known.
+   */
+  hasChangedSince(watchRevision: number): boolean;
   /**
    * Returns true if the key has this type and false if it does not exist.
    *

@@ -122,12 +122,11 @@ export function decodeSnapshotSenderMessage(bytes: Uint8Array): SnapshotSenderMe
     };
   }
   if (wire.finish) {
-    const { chunks, records, digest, deletionRevisions } = wire.finish;
+    const { chunks, records, digest } = wire.finish;
     const totals = {
       chunks: validateCount('chunks', chunks),
       records: validateCount('records', records),
       digest: validateCount('digest', digest),
-      deletionRevisions: deletionRevisions ?? Buffer.alloc(0),
     };
     return { kind: 'finish', totals };
   }

@@ -120,8 +120,6 @@ export interface SnapshotSummary {
   readonly chunks: number;
   readonly records: number;
   readonly digest: number;
-  /** Deletion revisions for the receiving store. Opaque to the transport. */
-  readonly deletionRevisions: Uint8Array;
 }
 
 export interface SnapshotSink {

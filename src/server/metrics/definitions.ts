@@ -392,6 +392,7 @@ export const METRICS: readonly MetricDefinition[] = [
         writeBuffer: activeBytes + flushingBytes,
         // Allocated in full at startup.
         keyCache: memoryPlan.keyCache,
+        tombstones: memoryPlan.tombstones,
         pageCache: pageCacheBytes,
         walCache: wal.stats().cachedBytes,
       };

@@ -142,6 +142,7 @@ async function openState(store: OrderedStore, request: StorageOptions): Promise<
     writeStallBytes: options.writeStallBytes,
     keyCacheBytes: memory.keyCache,
     pageCacheBytes: memory.pageCache,
+    tombstoneBytes: memory.tombstones,
     pageBytes: options.pageBytes,
     largeStoreKeys: environment.largeStoreKeys,
     hashSeed: environment.random(MAX_SEED),

@@ -23,16 +23,10 @@ export interface BucketCounter {
   bytes: number;
   /** Sum of the records' CRCs modulo 2^52. */
   digest: number;
-  /** Revision of the last key removal, or 0. WATCH uses it to validate absent keys. */
-  lastRemoval: number;
 }
 
-/** bucket u16, database u8, then keys, bytes, digest, revision of 7 bytes each */
-const ENTRY_BYTES = 3 + 4 * 7;
-/** Flag in the bucket field: the entry's revision is that of the last removal. */
-const REMOVED_BIT = 0x4000;
-/** bucket u16, database u8, revision of 7 bytes */
-const REMOVAL_BYTES = 3 + 7;
+/** bucket u16, database u8, then keys, bytes, digest of 7 bytes each */
+const ENTRY_BYTES = 3 + 3 * 7;
 /** Flag in the bucket field: the entry holds only the number of expiring keys. */
 const EXPIRES_BIT = 0x2000;
 /** Flag in the bucket field: the entry holds only a FLUSHDB watermark. */
@@ -56,7 +50,7 @@ export class BucketCounters {
     const index = countIndex(bucket, database);
     let count = this.entries.get(index);
     if (!count) {
-      count = { keys: 0, expires: 0, bytes: 0, digest: 0, lastRemoval: 0 };
+      count = { keys: 0, expires: 0, bytes: 0, digest: 0 };
       this.entries.set(index, count);
     }
     return count;
@@ -87,40 +81,6 @@ export class BucketCounters {
     count.digest = digestMinus(count.digest, crc);
   }
 
-  /** Records that a key was removed at `revision`. */
-  markRemoved(bucket: number, database: number, revision: number): void {
-    this.#touch(bucket, database).lastRemoval = revision;
-  }
-
-  /** Revision of the last removal from the bucket's database; 0: none. */
-  lastDeletionRevision(bucket: number, database: number): number {
-    return this.entries.get(countIndex(bucket, database))?.lastRemoval ?? 0;
-  }
-
-  /**
-   * Encodes the last-removal revisions for a snapshot, since they cannot be derived from records.
-   */
-  encodeDeletionRevisions(): Buffer {
-    const deletionRevisions = [...this.entries].filter(([, { lastRemoval }]) => lastRemoval > 0);
-    const bytes = Buffer.alloc(deletionRevisions.length * REMOVAL_BYTES);
-    for (const [i, [index, { lastRemoval }]] of deletionRevisions.entries()) {
-      bytes.writeUIntBE(index, i * REMOVAL_BYTES, 3);
-      putUint56(bytes, i * REMOVAL_BYTES + 3, lastRemoval);
-    }
-    return bytes;
-  }
-
-  /** Loads the output of `encodeDeletionRevisions`. Returns false if it is malformed. */
-  addDeletionRevisions(bytes: Uint8Array): boolean {
-    if (bytes.length % REMOVAL_BYTES !== 0) return false;
-    for (let offset = 0; offset < bytes.length; offset += REMOVAL_BYTES) {
-      const bucket = ((bytes[offset] as number) << 8) | (bytes[offset + 1] as number);
-      if (bucket >= BUCKETS) return false;
-      this.markRemoved(bucket, bytes[offset + 2] as number, getUint56(bytes, offset + 3));
-    }
-    return true;
-  }
-
   /** Whether a stored key with this revision has been removed by FLUSHDB. */
   isCleared(bucket: number, database: number, revision: number): boolean {
     if (this.cleared.size === 0) return false;
@@ -143,7 +103,6 @@ export class BucketCounters {
       count.expires = 0;
       count.bytes = 0;
       count.digest = 0;
-      count.lastRemoval = revision;
       this.cleared.set(index, revision);
       this.changed = true;
     }
@@ -213,11 +172,7 @@ export class BucketCounters {
 
   digest(): number {
     let sum = 0;
-    for (const [index, count] of this.entries) {
-      sum = digestPlus(sum, count.digest);
-      // Replicas that disagree on this revision would evaluate WATCH differently.
-      if (count.lastRemoval > 0) sum = digestPlus(sum, hashRemoval(index, count.lastRemoval));
-    }
+    for (const { digest } of this.entries.values()) sum = digestPlus(sum, digest);
     return sum;
   }
 
@@ -240,9 +195,8 @@ export class BucketCounters {
   }
 
   encode(): Buffer {
-    for (const [index, { keys, bytes, digest, lastRemoval }] of this.entries) {
-      if (keys === 0 && bytes === 0 && digest === 0 && lastRemoval === 0)
-        this.entries.delete(index);
+    for (const [index, { keys, bytes, digest }] of this.entries) {
+      if (keys === 0 && bytes === 0 && digest === 0) this.entries.delete(index);
     }
     const expiring = [...this.entries].filter(([, { expires }]) => expires > 0);
     const entries = this.entries.size + this.cleared.size + expiring.length;
@@ -261,13 +215,11 @@ export class BucketCounters {
       offset += ENTRY_BYTES;
     }
     for (const [index, count] of this.entries) {
-      const flag = count.lastRemoval > 0 ? REMOVED_BIT : 0;
-      bytes.writeUInt16BE(bucketOfCount(index) | flag, offset);
+      bytes.writeUInt16BE(bucketOfCount(index), offset);
       bytes[offset + 2] = index & 0xff;
       putUint56(bytes, offset + 3, count.keys);
       putUint56(bytes, offset + 10, count.bytes);
       putUint56(bytes, offset + 17, count.digest);
-      putUint56(bytes, offset + 24, count.lastRemoval);
       offset += ENTRY_BYTES;
     }
     this.changed = false;
@@ -275,11 +227,7 @@ export class BucketCounters {
   }
 }
 
-const EMPTY_COUNTER: BucketCounter = { keys: 0, expires: 0, bytes: 0, digest: 0, lastRemoval: 0 };
-
-/** Every intermediate value stays below 2^53. */
-const hashRemoval = (index: number, revision: number): number =>
-  ((revision % 2 ** 27) * 0x1000193 + index * 0x9e3779b) % DIGEST_MODULUS;
+const EMPTY_COUNTER: BucketCounter = { keys: 0, expires: 0, bytes: 0, digest: 0 };
 
 const describe = (count: BucketCounter): string =>
   `${count.keys} keys (${count.expires} expiring) of ${count.bytes} bytes, digest ` +
@@ -301,11 +249,10 @@ export function decodeCounts(bytes: Uint8Array): BucketCounters | null {
       if (expires > 0) counts.getOrCreate(bucket & ~EXPIRES_BIT, database).expires = expires;
       continue;
     }
-    const count = counts.getOrCreate(bucket & ~REMOVED_BIT, database);
+    const count = counts.getOrCreate(bucket, database);
     count.keys = getUint56(bytes, offset + 3);
     count.bytes = getUint56(bytes, offset + 10);
     count.digest = getUint56(bytes, offset + 17);
-    if ((bucket & REMOVED_BIT) !== 0) count.lastRemoval = getUint56(bytes, offset + 24);
     if (count.digest >= DIGEST_MODULUS) return null;
   }
   return counts;

@@ -50,6 +50,7 @@ import { openIncoming, readIncomingCounts } from './snapshot/incoming.js';
 import { StoreKeyView } from './snapshot/key-view.js';
 import { openOutgoing } from './snapshot/outgoing.js';
 import { spansOverlap } from './spans.js';
+import { Tombstones } from './tombstones.js';
 import type {
   IncomingSnapshot,
   KeyView,
@@ -65,6 +66,7 @@ import type {
  */
 const LARGE_STORE_KEYS = 250_000;
 const DEFAULT_PAGE_CACHE_BYTES = 16 * 1024 * 1024;
+const DEFAULT_TOMBSTONE_BYTES = 1024 * 1024;
 
 export interface NodeStateOptions {
   readonly store: OrderedStore;
@@ -82,9 +84,11 @@ export interface NodeStateOptions {
   readonly keyCacheBytes?: number;
   /** Size of the cache of tree pages. Default: 16 MiB. */
   readonly pageCacheBytes?: number;
+  /** Memory for recent deletions. Default: 1 MiB. */
+  readonly tombstoneBytes?: number;
   /** The leaf size of new trees. Default: `DEFAULT_PAGE_BYTES`. */
   readonly pageBytes?: number;
-  /** Seed for the key metadata cache, below 2^53. Random, so that nodes do not share collisions. */
+  /** Seed for hashing keys in memory, below 2^53. Random, so that nodes do not share collisions. */
   readonly hashSeed: number;
   /** Time allowed for blocking reads per event-loop iteration. Default: 3 ms. */
   readonly syncReadBudgetMs?: number;
@@ -177,6 +181,10 @@ class StoreBackedState implements OpenedNodeState {
       loadsMetaInBackground: false,
       ...caches,
       pages,
+      tombstones: new Tombstones(
+        options.tombstoneBytes ?? DEFAULT_TOMBSTONE_BYTES,
+        options.hashSeed,
+      ),
       pageBytes: options.pageBytes ?? DEFAULT_PAGE_BYTES,
       budget: new ReadBudget(clock, options.syncReadBudgetMs ?? SLICE_MS.storeReads),
       scans: new ScanLimiter(clock),

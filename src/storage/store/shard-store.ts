@@ -38,6 +38,7 @@ import { ReadValidator } from './read/read-validator.js';
 import { scanShard } from './scan/key-scan.js';
 import { streamTable } from './scan/table-scan.js';
 import { prefixesByBucket } from './spans.js';
+import type { Tombstones } from './tombstones.js';
 import type {
   ExpiredKey,
   KeyMeta,
@@ -61,6 +62,7 @@ const DESCRIPTOR_BYTES = 512;
 export interface ShardStoreContext extends StoreContext {
   /** See `ShardState.pageBytes`. */
   readonly pageBytes: number;
+  readonly tombstones: Tombstones;
   /** Notifies the flusher of a change. */
   readonly onDirty: () => void;
   /** Called when the set of buckets owned by a shard changes. */
@@ -127,6 +129,8 @@ export class ShardStore implements ShardState, ShardAccess {
     this.clock = context.clock;
     this.prefetcher = new Prefetcher(this);
     this.prefixes = prefixesByBucket(this.#current.spans);
+    // State from disk or from a snapshot comes without its deletions.
+    if (!unwritten) context.tombstones.forget(descriptor.range, descriptor.revision);
   }
 
   get descriptor(): Descriptor {
@@ -220,7 +224,12 @@ export class ShardStore implements ShardState, ShardAccess {
 
   deleteKey(ref: KeyRef, revision: Revision, treeMoved = false): void {
     this.#assertAlive();
-    this.keys.delete(ref, revision, treeMoved);
+    this.keys.delete(ref, treeMoved);
+    this.context.tombstones.add(ref, revision);
+  }
+
+  recordCreation(ref: KeyRef, shardRevision: Revision, keyRevision: Revision): void {
+    this.context.tombstones.onCreate(ref, shardRevision, keyRevision);
   }
 
   readPage(tree: TreeRef, version: PageVersion): Page {
@@ -246,7 +255,8 @@ export class ShardStore implements ShardState, ShardAccess {
 
   clearDatabase(database: number | null, revision: Revision, buckets = this.#current.range): void {
     this.#assertAlive();
-    this.keys.clear(database, revision, buckets);
+    this.keys.clear(database, buckets);
+    this.context.tombstones.onClear(database, buckets);
     this.counters.clearDatabase(database, revision, buckets);
     this.markChanged(0);
     this.context.onCleared(this);
@@ -291,8 +301,9 @@ export class ShardStore implements ShardState, ShardAccess {
     return this.counters.total(database, buckets);
   }
 
-  lastDeletionRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number {
-    return this.counters.lastDeletionRevision(ref.bucket, ref.database);
+  tombstoneRevision(ref: KeyRef): number {
+    // Another replica on this node may have had the bucket at a higher revision.
+    return Math.min(this.context.tombstones.get(ref), this.#current.revision);
   }
 
   expiringKeyCount(database: number): number {

@@ -154,7 +154,10 @@ export interface ShardState {
    * `treeMoved` says that another key has taken it.
    */
   putKey(ref: KeyRef, keyRecord: NewKeyRecord, treeMoved?: boolean): KeyMeta;
+  /** @param revision - That of the key's tombstone. */
   deleteKey(ref: KeyRef, revision: Revision, treeMoved?: boolean): void;
+  /** Must accompany the `putKey` of a key that was missing or expired. */
+  recordCreation(ref: KeyRef, shardRevision: Revision, keyRevision: Revision): void;
 
   /**
    * Reads a page of a tree's applied state. Blocks the event loop on a cache miss.
@@ -167,8 +170,11 @@ export interface ShardState {
   /** Applies a change to a tree's pages. Its root must be put in the same log entry. */
   writePages(tree: TreeRef, change: TreeChange): void;
 
-  /** Revision of the last key removal in a bucket and database, or 0 if there was none. */
-  lastDeletionRevision(ref: Pick<KeyRef, 'bucket' | 'database'>): number;
+  /**
+   * A shard revision after which the key has not been created, apart from the version that is stored
+   * now, whose own revision may be higher. Replicas can differ, since each errs on the high side.
+   */
+  tombstoneRevision(ref: KeyRef): number;
   /**
    * Deletes all keys of a database (null: all user databases) in `buckets`. Stored keys at or below
    * `revision` become invisible immediately and are deleted in the background.
@@ -314,8 +320,6 @@ export interface SnapshotSummary {
   readonly records: number;
   /** Sum of all record CRCs modulo 2^52. */
   readonly digest: number;
-  /** Last-removal revisions, from `BucketCounters.encodeDeletionRevisions`. */
-  readonly deletionRevisions: Uint8Array;
 }
 
 export interface OutgoingSnapshot {

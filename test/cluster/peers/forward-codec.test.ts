@@ -31,7 +31,7 @@ const member = fc.oneof(
   command,
   fc.tuple(bytes, command).map((args) => onceRequest(...args)),
 );
-const watched = fc.array(fc.record({ database, key: bytes, revision: natural }));
+const watched = fc.array(fc.record({ database, key: bytes, revision: fc.maxSafeInteger() }));
 const request = fc.oneof(
   member,
   fc.tuple(fc.array(member), fc.record({ watched })).map((args) => batchRequest(...args)),

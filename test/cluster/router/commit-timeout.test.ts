@@ -6,7 +6,15 @@ import { setup } from './support.js';
 const KEYS = [...'abcdefgh'];
 const LOCAL = KEYS.find((key) => keyBucket(Buffer.from(key)) < 128)!;
 const REMOTE = KEYS.find((key) => keyBucket(Buffer.from(key)) >= 128)!;
-const MISSING = { type: NONE, revision: 0, expiresAt: null, size: 0, tree: null, value: null };
+const MISSING = {
+  type: NONE,
+  revision: 0,
+  expiresAt: null,
+  size: 0,
+  tree: null,
+  value: null,
+  absence: null,
+};
 const LOCKED = {
   logTime: 5,
   grant: { token: 't', revision: 1, results: [{ snapshot: MISSING, pages: [] }] },

@@ -33,9 +33,9 @@ describe('key commands', () => {
     await driver.write('set', 'other', 'v');
     expect(await driver.read('type', 'k')).toBe('string');
     expect(await driver.read('pexpiretime', 'k')).toBe('-1');
-    expect(await driver.read('rkv.revision', 'other', 'none', 'k')).toBe('[2, 0, 1]');
+    expect(await driver.read('rkv.revision', 'other', 'none', 'k')).toBe('[2, -2, 1]');
     await driver.write('pexpireat', 'k', 1);
-    expect(await driver.read('rkv.revision', 'k')).toBe('[3]');
+    expect(await driver.read('rkv.revision', 'k')).toBe('[-3]');
   });
 
   it('rename', async () => {

@@ -123,6 +123,7 @@ const keyWrite: fc.Arbitrary<KeyWrite> = fc
     value: bytes(),
     patches: maybe(few(fc.record({ offset: fc.nat(1 << 23), bytes: bytes() }))),
     treeMoved: fc.boolean(),
+    expiredRevision: fc.option(safeInteger<Revision>(), { nil: undefined }),
     previous: fc.oneof(fc.constant(undefined), maybe(stringMeta)),
   })
   .chain((write) => maybe(treeWrite(write.bucket, write.key)).map((tree) => ({ ...write, tree })))

@@ -123,21 +123,6 @@ describe('a proposed batch', () => {
     expect((await driver.propose(incr, abandoned)).reply).toBe('ALREADY_COMPLETED');
   });
 
-  it('fails WATCH on a key that it creates and deletes', async () => {
-    const driver = await Driver.open();
-    const revision = Number((await driver.read('rkv.revision', 'k')).slice(1, -1));
-    const watching = encodeExec(
-      { watched: [{ database: 0, key: bytes('k'), revision }], commands: [] },
-      0,
-    );
-    expect(await driver.send(watching)).toBe('[]');
-    const change = await driver.propose(exec(command('set', 'k', 1), command('del', 'k')));
-    const attempt = await driver.propose(watching);
-    await change.commit();
-    await attempt.commit();
-    expect([attempt.reply, await driver.send(watching)]).toEqual(['null', 'null']);
-  });
-
   it('cannot be applied without its predecessor', async () => {
     const driver = await Driver.open();
     await driver.propose(command('incr', 'n'));

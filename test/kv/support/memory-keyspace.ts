@@ -11,7 +11,7 @@ import type { TreeWrite } from '../../../src/kv/entry/types.js';
 import { namedKeys, type Request, toRequest } from '../../../src/kv/request.js';
 import { leafBytesFor, toTreeResult } from '../../../src/kv/tree-write.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
-import type { Mutation, SourceKey, TxnSource } from '../../../src/kv/txn/source.js';
+import type { Absence, Mutation, SourceKey, TxnSource } from '../../../src/kv/txn/source.js';
 import { STRING } from '../../../src/kv/txn/txn.js';
 import { newTreeId } from '../../../src/storage/store/encoding/pages.js';
 import type { KeyRef, TreeRef } from '../../../src/storage/store/types.js';
@@ -115,7 +115,7 @@ export class MemoryKeyspace implements TxnSource {
     for (const [ref, key] of results) {
       if (key === null) {
         this.#keys.delete(keyId(ref));
-        this.#deletionRevisions.set(`${ref.database}:${ref.bucket}`, this.revision);
+        this.#deletionRevisions.set(keyId(ref), this.revision);
       } else this.#keys.set(keyId(ref), key);
     }
     if (results.length > 0) this.revision++;
@@ -146,8 +146,8 @@ export class MemoryKeyspace implements TxnSource {
     return must(this.meta(ref), 'key').value;
   }
 
-  lastDeletionRevision({ database, bucket }: KeyRef): number {
-    return this.#deletionRevisions.get(`${database}:${bucket}`) ?? 0;
+  absence(ref: KeyRef): Absence {
+    return { since: this.#deletionRevisions.get(keyId(ref)) ?? 0, asOf: this.revision - 1 };
   }
 
   page(tree: TreeRef, { id, version }: PageVersion): Page {

@@ -64,7 +64,7 @@ const anyDown: fc.Arbitrary<SnapshotSenderMessage> = fc.oneof(
   fc.record({ kind: literal('chunk'), fragment: bytes, last: fc.boolean(), crc: uint32 }),
   fc.record({
     kind: literal('finish'),
-    totals: fc.record({ chunks: safe, records: safe, digest: safe, deletionRevisions: bytes }),
+    totals: fc.record({ chunks: safe, records: safe, digest: safe }),
   }),
   fc.record({ kind: literal('abort'), reason: text }),
 );

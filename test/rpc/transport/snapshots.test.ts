@@ -66,7 +66,6 @@ const createSummary = (chunks: number) => () => ({
   chunks,
   records: 0,
   digest: 0,
-  deletionRevisions: Buffer.alloc(0),
 });
 
 describe('between two nodes', () => {
@@ -203,7 +202,7 @@ describe('a sender that violates the protocol', () => {
   const part: SnapshotSenderMessage = { ...chunk, last: false };
   const finish: SnapshotSenderMessage = {
     kind: 'finish',
-    totals: { chunks: 1, records: 0, digest: 0, deletionRevisions: Buffer.alloc(0) },
+    totals: { chunks: 1, records: 0, digest: 0 },
   };
 
   /** Fetches from a fake sender that replies with `script`, and returns the sink. */
@@ -268,7 +267,7 @@ describe('a sender that violates the protocol', () => {
         header,
         {
           ...finish,
-          totals: { chunks: 2, records: 0, digest: 0, deletionRevisions: Buffer.alloc(0) },
+          totals: { chunks: 2, records: 0, digest: 0 },
         },
       ],
       'received 0',

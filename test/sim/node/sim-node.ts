@@ -285,6 +285,7 @@ export class SimNode {
         ...planMemory(options, undefined),
         keyCache: this.deps.keyCacheBytes,
         pageCache: this.deps.keyCacheBytes,
+        tombstones: this.deps.keyCacheBytes,
       }),
       cleanupBatchRecords: this.deps.gcBatchSize,
       largeStoreKeys: this.deps.largeStoreKeys,

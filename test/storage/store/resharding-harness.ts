@@ -17,9 +17,8 @@ import { createStateMachine, type ShardStateMachine } from '../../../src/kv/stat
 import type { AppliedEntry } from '../../../src/kv/state-machine-types.js';
 import { openMemoryStore } from '../../../src/storage/engine/memory-store.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
-import { KEYS } from '../../kv/arbitraries.js';
 import { evaluateStep, type WriteStep } from '../../kv/driver.js';
-import { descriptorAt, killable, openState, refFor } from './helpers.js';
+import { descriptorAt, killable, openState } from './helpers.js';
 
 export const FEW_SESSIONS = { maxRecords: 9, maxBytes: 1_500, maxSessions: 3 };
 const INITIAL_INDEX = 10;
@@ -147,7 +146,6 @@ export class ReshardedNode {
         descriptor: { ...state.descriptor, spans: null },
         sessions: sessions.counts,
         expiring: state.expiringKeyCount(0),
-        removed: KEYS.map((key) => state.lastDeletionRevision(refFor(key))),
       };
     });
   }

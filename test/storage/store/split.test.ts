@@ -111,7 +111,6 @@ class Pair {
       descriptor: { ...state.descriptor, spans: null },
       sessions: sessions.counts,
       expiring: state.expiringKeyCount(0),
-      removed: KEYS.map((key) => state.lastDeletionRevision(refFor(key))),
     }));
   }
 }

@@ -255,9 +255,9 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     complexity: 'O(N) with N keys',
     summary: 'Aborts the next EXEC if any of the keys changes.',
     differs:
-      'A missing key also counts as changed when another key in its bucket (one of 256) is ' +
-      'deleted, so EXEC may abort more often than in Redis, but never less. Watched keys are ' +
-      'limited to 16 MiB per connection, including 128 bytes of overhead each.',
+      'A missing key can count as changed after a failover, a FLUSHDB, or 73,000 deletions of ' +
+      'other keys; see the Redis guide. Watched keys are limited to 16 MiB per connection, ' +
+      'including 128 bytes of overhead each.',
     isBarrier: true,
     handle: watch,
   },

@@ -3,7 +3,6 @@
  * updates the counters, the digest and the expiry index.
  */
 import { assert, must } from '../../../common/assert.js';
-import type { Revision } from '../../../common/ids.js';
 import { type BucketRange, contains } from '../../../common/shard/descriptor.js';
 import { decodeTreeValue, type PageRef, references } from '../../tree/page.js';
 import type { CachedKeys, ShardAccess } from '../context.js';
@@ -81,10 +80,8 @@ export class KeyOverlay implements CachedKeys {
     return meta;
   }
 
-  delete(ref: KeyRef, revision: Revision, treeMoved = false): void {
+  delete(ref: KeyRef, treeMoved = false): void {
     const cachedKey = this.#getForUpdate(ref);
-    // WATCH must also notice a key that one transaction created and deleted.
-    this.#shard.counters.markRemoved(cachedKey.bucket, cachedKey.database, revision);
     if (cachedKey.meta === null) return;
     if (!treeMoved) this.#dropTree(cachedKey);
     const before = this.#beginKeyChange(cachedKey);
@@ -120,11 +117,10 @@ export class KeyOverlay implements CachedKeys {
   }
 
   /** The in-memory part of `ShardState.clearDatabase`. */
-  clear(database: number | null, revision: Revision, buckets: BucketRange): void {
+  clear(database: number | null, buckets: BucketRange): void {
     // Delete cached keys individually, so that memory is never staler than the store.
     for (const cachedKey of this.#map.inDatabase(database)) {
-      if (cachedKey.meta !== null && contains(buckets, cachedKey.bucket))
-        this.delete(cachedKey, revision);
+      if (cachedKey.meta !== null && contains(buckets, cachedKey.bucket)) this.delete(cachedKey);
     }
     this.invalidateMetaCache();
   }

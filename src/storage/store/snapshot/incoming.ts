@@ -127,8 +127,6 @@ export function openIncoming(
         verifySummary(summary, reader, verifier);
         const problem = verifier.findMismatch(verifier.counts);
         if (problem !== null) rejectSnapshot(problem);
-        if (!verifier.counts.addDeletionRevisions(summary.deletionRevisions))
-          rejectSnapshot('its last-removal revisions are malformed');
         const packed = verifier.counts.encode();
         // The data must be durable before the record that marks the snapshot as complete.
         if (reader.chunks > 1) await stillOpenAfter(writer.makeDurable());

@@ -99,7 +99,6 @@ export async function openOutgoing(
         chunks: writer.chunks,
         records: verifier.records,
         digest: verifier.digest,
-        deletionRevisions: counts.encodeDeletionRevisions(),
       }),
       close,
     };

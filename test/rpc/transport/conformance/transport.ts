@@ -65,8 +65,8 @@ function createSink(header: SnapshotHeader, refused?: string): Sink {
       if (text === refused) throw new Error(`no ${text} here`);
       sink.chunks.push(text);
     },
-    async finish({ chunks, records, digest, deletionRevisions }) {
-      sink.ended = `${chunks} chunks, ${records} records, ${digest}, ${deletionRevisions.length} more`;
+    async finish({ chunks, records, digest }) {
+      sink.ended = `${chunks} chunks, ${records} records, ${digest}`;
     },
     abort(reason) {
       sink.ended = `aborted: ${reason}`;
@@ -253,13 +253,12 @@ export function transportConformance(name: string, createFixture: () => Fixture)
         chunks: 3,
         records: 30,
         digest: 300,
-        deletionRevisions: Buffer.of(7),
       });
       await a.sendSnapshot(two, HEADER, createChunks('a', '', 'c'), summary);
       expect(sinks).toHaveLength(1);
       expect(sinks[0]).toMatchObject({
         chunks: ['a', '', 'c'],
-        ended: '3 chunks, 30 records, 300, 1 more',
+        ended: '3 chunks, 30 records, 300',
       });
       expect(JSON.stringify(sinks[0]?.header)).toBe(JSON.stringify(HEADER));
     });
@@ -269,7 +268,6 @@ export function transportConformance(name: string, createFixture: () => Fixture)
         chunks: 2,
         records: 0,
         digest: 0,
-        deletionRevisions: Buffer.alloc(0),
       });
       const send = () => a.sendSnapshot(two, HEADER, createChunks('a', 'b'), summary);
       await expect(send()).rejects.toMatchObject({
@@ -298,7 +296,6 @@ export function transportConformance(name: string, createFixture: () => Fixture)
         chunks: 2,
         records: 0,
         digest: 0,
-        deletionRevisions: Buffer.alloc(0),
       });
       const failing = a.sendSnapshot(two, HEADER, createChunks('a', 'throw'), summary);
       await expect(failing).rejects.toThrow('the source failed');
@@ -329,7 +326,6 @@ export function transportConformance(name: string, createFixture: () => Fixture)
         chunks: 0,
         records: 0,
         digest: 0,
-        deletionRevisions: Buffer.alloc(0),
       });
       const sent = a.sendSnapshot(nodeId(9), HEADER, createChunks(), summary);
       await expect(sent).rejects.toMatchObject({ outcome: 'not-sent' });

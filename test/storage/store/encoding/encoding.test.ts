@@ -163,29 +163,11 @@ describe('digests and counts', () => {
     counts.add(0, 3, 5, 7);
     counts.add(0, 4, 5, 7);
     counts.remove(0, 4, 5, 7);
-    counts.markRemoved(0, 3, 2 ** 52);
-    counts.markRemoved(9, 0, 17);
     const packed = counts.encode();
     const back = decodeCounts(packed) as BucketCounters;
     expect(counts.findMismatch(back)).toBeNull();
-    expect(back.entries.size).toBe(3);
-    expect([back.lastDeletionRevision(0, 3), back.lastDeletionRevision(9, 0)]).toEqual([
-      2 ** 52,
-      17,
-    ]);
-    expect([back.lastDeletionRevision(0, 4), back.lastDeletionRevision(255, 255)]).toEqual([0, 0]);
+    expect(back.entries.size).toBe(2);
     expect(back.digest()).toBe(counts.digest());
-    const deletionRevisions = counts.encodeDeletionRevisions();
-    const other = new BucketCounters();
-    expect(other.addDeletionRevisions(deletionRevisions.subarray(1))).toBe(false);
-    expect(other.addDeletionRevisions(deletionRevisions)).toBe(true);
-    expect([other.lastDeletionRevision(0, 3), other.lastDeletionRevision(9, 0)]).toEqual([
-      2 ** 52,
-      17,
-    ]);
-    expect(new BucketCounters().addDeletionRevisions(Buffer.of(1, 0, 0, 0, 0, 0, 0, 0, 0, 1))).toBe(
-      false,
-    );
     expect(back.total(3)).toEqual({ keys: 1, bytes: 5 });
     expect(back.total()).toEqual({ keys: 1, bytes: 5 });
     expect(decodeCounts(packed.subarray(1))).toBeNull();

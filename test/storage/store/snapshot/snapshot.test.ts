@@ -15,14 +15,12 @@ import type { NodeState, OutgoingSnapshot } from '../../../../src/storage/store/
 import {
   countByPrefix,
   damage,
-  del,
   GROUP,
   gated,
   get,
   openShard,
   openState,
   put,
-  refFor,
   scanAll,
 } from '../helpers.js';
 
@@ -115,34 +113,6 @@ describe('snapshots', () => {
     expect(shard.digest()).toBe(from.shard.digest());
     await state.close();
     await from.state.close();
-  });
-
-  it('transfer last-removal revisions', async () => {
-    const from = await sender(3);
-    const before = from.shard.lastDeletionRevision(refFor('k1'));
-    await del(from.shard, 'k1');
-    const removed = from.shard.lastDeletionRevision(refFor('k1'));
-    expect([before, removed]).toEqual([0, from.shard.descriptor.revision]);
-    const snapshot = await from.state.snapshot(GROUP);
-    const chunks = await readChunks(snapshot);
-    const encoded = from.state.encodeDescriptor(snapshot.descriptor);
-    const receive = async (state: NodeState, deletionRevisions: Uint8Array) => {
-      const incoming = state.receive(GROUP, replicaId(9), encoded);
-      for (const chunk of chunks) await incoming.chunk(chunk);
-      return incoming.finish({ ...snapshot.summary(), deletionRevisions });
-    };
-    const to = await openState();
-    await expect(receive(to.state, Buffer.alloc(7))).rejects.toThrow('last-removal revisions');
-    const { deletionRevisions } = snapshot.summary();
-    const shard = await to.state.install(GROUP, await receive(to.state, deletionRevisions));
-    expect(shard.lastDeletionRevision(refFor('k1'))).toBe(removed);
-    expect(shard.digest()).toBe(from.shard.digest());
-    await snapshot.close();
-    await from.state.close();
-    await to.state.close();
-    const again = await openState({ store: to.store });
-    expect(again.state.shard(GROUP).lastDeletionRevision(refFor('k1'))).toBe(removed);
-    await again.state.close();
   });
 
   it('cut values larger than a chunk into chunks of at most 1 MiB', async () => {
