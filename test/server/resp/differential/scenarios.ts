@@ -121,19 +121,18 @@ function inOneSlot(step: Step): Step {
   return { ...step, tokens };
 }
 
-/**
- * Commands that never delete a key. In rkv, a deletion can abort a WATCH on another missing key.
- */
-const NON_DELETING: Family = {
+/** The writes between WATCH and EXEC. */
+const INTERFERING: Family = {
   set: fc.tuple(sameSlotKey, value),
   append: sameSlotKey.map((key) => [key, 'more']),
+  del: sameSlotKey.map((key) => [key]),
 };
 
 /** One connection watches and runs transactions, the other writes in between. */
 export function transactionScenarios(data: fc.Arbitrary<Step>): fc.Arbitrary<Scenario> {
   const queued = data.map(inOneSlot);
-  const nonDeleting = arbitrarySteps(NON_DELETING);
-  const other = nonDeleting.map((step): Step => ({ ...step, on: 1 }));
+  const interfering = arbitrarySteps(INTERFERING);
+  const other = interfering.map((step): Step => ({ ...step, on: 1 }));
   const named = (...names: string[]): fc.Arbitrary<Step> =>
     fc
       .constantFrom(...names)
@@ -150,7 +149,7 @@ export function transactionScenarios(data: fc.Arbitrary<Step>): fc.Arbitrary<Sce
   const whole = fc
     .tuple(
       fc.array(named('watch'), { maxLength: 1 }),
-      fc.array(fc.oneof(nonDeleting, other, named('unwatch')), { maxLength: 2 }),
+      fc.array(fc.oneof(interfering, other, named('unwatch')), { maxLength: 2 }),
       named('multi').map((step) => [step]),
       fc.array(inside, { maxLength: 5 }),
       named('exec', 'exec', 'exec', 'discard').map((step) => [step]),
@@ -207,22 +206,6 @@ async function exchange(
   }));
 }
 
-/** Commands and options that set an expiry. */
-const EXPIRY_TOKEN = /^(p?expire(at)?|p?setex|getex|restore|[ep]x(at)?)$/i;
-
-/**
- * rkv may abort EXEC if a watched key is missing and another key in its bucket expires. This is a
- * documented difference, after which the two servers hold different data.
- */
-const isKnownWatchDivergence = (
-  { name, ours, theirs }: Exchange,
-  before: readonly Step[],
-): boolean =>
-  name === 'exec' &&
-  /^(\*-1|_)\r\n$/.test(ours) &&
-  theirs.startsWith('*') &&
-  before.some(({ tokens }) => tokens.some((token) => EXPIRY_TOKEN.test(token)));
-
 /** Runs a scenario on both servers and returns each mismatch with the commands that led to it. */
 export async function run(scenario: Scenario, ours: number, theirs: number): Promise<string[]> {
   const problems: string[] = [];
@@ -248,7 +231,6 @@ export async function run(scenario: Scenario, ours: number, theirs: number): Pro
       for (const item of found) {
         const problem = mismatch({ ...item, tookMs: slowest });
         if (problem === null) continue;
-        if (isKnownWatchDivergence(item, steps)) return problems;
         const before = steps
           .slice(0, pipelined && single ? 0 : i)
           .map(({ on, tokens }) => `${on} ${JSON.stringify(tokens)}`);
