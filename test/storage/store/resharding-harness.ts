@@ -180,8 +180,9 @@ export class ReshardedNode {
     const next = this.logs.get(group)?.[descriptor.applied.index - INITIAL_INDEX];
     if (next?.kind !== 'commitMerge' || !canCommitMerge(descriptor, next.request))
       return next !== undefined;
-    const { mergeState } = this.machine(next.request.source).state.descriptor;
-    return mergeState.kind === 'frozen' && mergeState.attempt === next.request.attempt;
+    // The split that creates the source may not have been replayed yet.
+    const mergeState = this.machines.get(next.request.source)?.state.descriptor.mergeState;
+    return mergeState?.kind === 'frozen' && mergeState.attempt === next.request.attempt;
   }
 }
 
