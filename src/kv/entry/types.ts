@@ -79,7 +79,7 @@ export interface RestoreMarker {
 /** A change to the shard's lock table. */
 export type LockChange =
   | { readonly kind: 'intent'; readonly intent: Intent }
-  /** Ends an attempt's intents whose first bucket is listed. A commit leaves markers. */
+  /** Ends an attempt's intents in these buckets. A commit leaves markers. */
   | { readonly kind: 'commit' | 'abort'; readonly id: string; readonly buckets: readonly number[] }
   /** Deletes an attempt's commit markers. */
   | { readonly kind: 'forget'; readonly id: string }

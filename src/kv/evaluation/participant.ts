@@ -19,9 +19,9 @@ import {
 import {
   type Grant,
   inRanges,
-  isResolvedBy,
   type Lock,
   type LockTable,
+  selectResolved,
 } from '../locks/lock-table.js';
 import type {
   LockItem,
@@ -202,12 +202,9 @@ export class Participant {
   resolve({ id, isCommit, items }: OperationOf<'resolve'>): StepEffects<'resolve'> {
     this.#locks.revoke(id);
     const buckets = items.map(({ bucket }) => bucket);
-    const intents = (this.#locks.intents.get(id) ?? NONE).filter(
-      (intent) => intent.state !== 'committed' && isResolvedBy(intent, buckets),
-    );
+    const { resolved: intents } = selectResolved(this.#locks.intents.get(id) ?? NONE, buckets);
     if (intents.length === 0) return effects(null);
-    const firstBuckets = intents.map((intent) => intent.buckets[0] as number);
-    if (!isCommit) return effects(null, [{ kind: 'abort', id, buckets: firstBuckets }]);
+    if (!isCommit) return effects(null, [{ kind: 'abort', id, buckets }]);
     const byRevision = new Map<Revision, Mutation[]>();
     const replies: IntentReply[] = [];
     for (const intent of intents) {
@@ -219,7 +216,7 @@ export class Participant {
     return {
       kind: 'effects',
       result: null,
-      changes: [{ kind: 'commit', id, buckets: firstBuckets }],
+      changes: [{ kind: 'commit', id, buckets }],
       writes: writes.sort((a, b) => a.revision - b.revision),
       replies,
     };

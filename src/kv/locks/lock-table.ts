@@ -59,7 +59,7 @@ const writer = new ByteWriter();
 
 export class LockTable {
   /** By attempt ID. Includes commit markers. */
-  readonly intents = new Map<string, readonly Intent[]>();
+  readonly intents = new Map<string, Intent[]>();
   /** By attempt ID. */
   readonly grants = new Map<string, Grant>();
   /** By bucket. */
@@ -102,7 +102,10 @@ export class LockTable {
       const byBucket = new Map<number, Intent[]>();
       for (const part of this.intents.get(id)?.flatMap(divideByBucket) ?? NONE) {
         const bucket = part.buckets[0] as number;
-        byBucket.set(bucket, [...(byBucket.get(bucket) ?? NONE), part]);
+        const earlier = byBucket.get(bucket) ?? NONE;
+        // An intent has all the keys of the staged locks before it, which could double the record.
+        const isSuperseded = ({ state }: Intent) => state === 'staged' && part.state === 'prepared';
+        byBucket.set(bucket, [...earlier.filter((each) => !isSuperseded(each)), part]);
       }
       for (const bucket of new Set(stored))
         if (!byBucket.has(bucket)) state.deleteRecord('locks', bucket, INTENTS + id);
@@ -225,20 +228,21 @@ export class LockTable {
   propose(change: LockChange): void {
     if (change.kind === 'restore') this.restores.set(change.bucket, change.marker);
     else if (change.kind === 'intent') this.#add(change.intent);
-    else {
-      const kept: Intent[] = [];
-      for (const intent of this.intents.get(change.id) ?? NONE) {
-        if (intent.state === 'committed') {
-          if (change.kind !== 'forget') kept.push(intent);
-        } else if (change.kind === 'forget' || !isResolvedBy(intent, change.buckets))
-          kept.push(intent);
-        else {
-          this.#unindex(intent);
-          if (change.kind === 'commit' && intent.state === 'prepared') kept.push(toMarker(intent));
-        }
+    else if (change.kind === 'forget') {
+      const kept = this.intents.get(change.id)?.filter(({ state }) => state !== 'committed');
+      if (kept?.length) this.intents.set(change.id, kept);
+      else this.intents.delete(change.id);
+    } else {
+      const intents = this.intents.get(change.id) ?? NONE;
+      const { resolved, others } = selectResolved(intents, change.buckets);
+      this.intents.delete(change.id);
+      for (const intent of intents) {
+        if (others.includes(intent)) this.#list(intent);
+        else this.#unindex(intent);
       }
-      if (kept.length === 0) this.intents.delete(change.id);
-      else this.intents.set(change.id, kept);
+      for (const part of others) if (!intents.includes(part)) this.#add(part);
+      for (const intent of resolved)
+        if (change.kind === 'commit' && intent.state === 'prepared') this.#list(toMarker(intent));
     }
   }
 
@@ -251,8 +255,12 @@ export class LockTable {
     return undefined;
   }
 
+  #list(intent: Intent): void {
+    this.intents.get(intent.id)?.push(intent) ?? this.intents.set(intent.id, [intent]);
+  }
+
   #add(intent: Intent): void {
-    this.intents.set(intent.id, [...(this.intents.get(intent.id) ?? NONE), intent]);
+    this.#list(intent);
     if (intent.state === 'committed') return;
     this.#index(intent);
     for (const {
@@ -281,9 +289,23 @@ export class LockTable {
   }
 }
 
-/** A resolve names every participant, but may be divided. The part with the first bucket counts. */
-export const isResolvedBy = (intent: Intent, buckets: readonly number[]): boolean =>
-  buckets.includes(intent.buckets[0] as number);
+/**
+ * Divides an attempt's intents into what a resolve of `buckets` ends, and the rest. The outcome does
+ * not depend on how a replica has grouped the buckets, which changes when it restarts.
+ */
+export function selectResolved(intents: readonly Intent[], buckets: readonly number[]) {
+  const resolved: Intent[] = [];
+  const others: Intent[] = [];
+  const isListed = (bucket: number): boolean => buckets.includes(bucket);
+  for (const intent of intents) {
+    if (intent.state === 'committed' || !intent.buckets.some(isListed)) others.push(intent);
+    else if (intent.buckets.every(isListed)) resolved.push(intent);
+    else
+      for (const part of divideByBucket(intent))
+        (part.buckets.some(isListed) ? resolved : others).push(part);
+  }
+  return { resolved, others };
+}
 
 const toMarker = ({ id, buckets, participants, expiresAt }: Intent): Intent => ({
   id,

@@ -182,3 +182,26 @@ it('blocks reads with staged locks, which do not count as prepared', async () =>
   await driver.send(ABORT);
   expect(await driver.read('get', 'b')).toBe('old');
 });
+
+it.each(['leader', 'follower'])(
+  'resolves the same buckets on both replicas if the %s has restarted',
+  async (restarted) => {
+    const options = { descriptor: { range: { first: 0, last: 127 } } };
+    const replicas = { leader: await Driver.open(options), follower: await Driver.open(options) };
+    const replicate = async (step: Operation): Promise<void> => {
+      const { payload, commit } = await replicas.leader.propose(step);
+      await Promise.all([commit(), replicas.follower.apply(payload)]);
+    };
+    const read = () =>
+      Promise.all(
+        Object.values(replicas).flatMap((each) => KEYS.map((key) => each.read('get', key))),
+      );
+    await replicate(prepare(replicas.leader.lock('txn', KEYS)));
+    const role = restarted as keyof typeof replicas;
+    replicas[role] = await replicas[role].restart();
+    await replicate({ ...COMMIT, items: ITEMS.slice(0, 1) });
+    expect(await read()).toEqual(['new', 'locked', 'new', 'locked']);
+    await replicate(COMMIT);
+    expect(await read()).toEqual(['new', 'new', 'new', 'new']);
+  },
+);
