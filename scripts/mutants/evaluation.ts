@@ -64,9 +64,9 @@ export const EVALUATION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: EVALUATOR,
-        find: 'const { result, txn } = attempt;',
+        find: 'const { result, writes } = attempt;',
         replace:
-          'const { result, txn } = attempt; if (txn.mutations.length === 0) return withoutBatch(replied(result));',
+          'const { result, writes } = attempt; if (writes.length === 0) return withoutBatch(replied(result));',
       },
     ],
     caughtBy: [scenario('duplicate of an empty pop')],

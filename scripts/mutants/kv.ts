@@ -107,7 +107,10 @@ export const KV_MUTANTS: readonly Mutant[] = [
         replace: 'false',
       },
     ],
-    caughtBy: [{ file: 'test/kv/evaluation/watched-keys.test.ts', test: 'notices a creation' }],
+    caughtBy: [
+      { file: 'test/kv/evaluation/watched-keys.test.ts', test: 'notices a creation' },
+      { file: 'test/sim/scenarios/watched-keys.test.ts', test: 'an older transaction creates' },
+    ],
   },
   {
     name: 'kv: RENAME keeps the source key',

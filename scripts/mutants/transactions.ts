@@ -9,13 +9,16 @@ const shardTest = (test: string): TestDetector => ({
   test,
 });
 
+const COORDINATOR = 'src/cluster/coordinator/coordinator.ts';
+const PARTICIPANT = 'src/kv/evaluation/participant.ts';
+
 /** Violations of the invariants in docs/internals/transactions.md. */
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'transactions: lock-free reads are not validated',
     edits: [
       {
-        file: 'src/cluster/coordinator/coordinator.ts',
+        file: COORDINATOR,
         find: 'if (needsSnapshot)',
         replace: 'if (false)',
       },
@@ -25,27 +28,94 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'transactions: reads ignore locks',
     edits: [
-      { file: 'src/kv/reader.ts', find: 'ignoresLocks ? null : this.#locks()', replace: 'null' },
+      {
+        file: 'src/kv/reader.ts',
+        find: 'source.begin(time, this.#locks())',
+        replace: 'source.begin(time, null)',
+      },
     ],
     caughtBy: [scenario('shows an acknowledged transaction'), { seeds: 20 }],
   },
   {
-    name: 'transactions: a commit is accepted after an abort',
-    edits: [{ file: 'src/kv/evaluation/evaluator.ts', find: 'now >= expiresAt', replace: 'false' }],
+    name: 'transactions: the reply is sent before the last intent has committed',
+    edits: [
+      {
+        file: 'src/cluster/router/operation-client.ts',
+        find: 'sent.push(this.#sendGroup({ ...operation, items: group }, options)); return settleAll(sent);',
+        replace:
+          "sent.push(handled(this.#sendGroup({ ...operation, items: group }, options))); return settleAll(operation.kind === 'prepare' ? sent.slice(0, -1) : sent);",
+      },
+    ],
+    caughtBy: [scenario('does not reply before the last intent')],
+  },
+  {
+    name: 'transactions: a lock is kept across a term',
+    edits: [
+      {
+        file: 'src/kv/evaluation/evaluator.ts',
+        find: 'proposed: LockTable.copyOf([applied], this.#state.descriptor.range),',
+        replace:
+          'proposed: ((applied as any).kept ??= LockTable.copyOf([applied], this.#state.descriptor.range)),',
+      },
+    ],
+    caughtBy: [scenario('does not keep a lock across a term')],
+  },
+  {
+    name: 'transactions: a prepare accepts a grant that was issued again',
+    edits: [
+      {
+        file: PARTICIPANT,
+        find: 'token === grant?.token && grant.unprepared',
+        replace: 'grant?.unprepared',
+      },
+    ],
     caughtBy: [
-      shardTest('rejects a commit once recovery'),
-      scenario('rejects a commit that arrives'),
+      shardTest('refuses a prepare after a change of leader'),
+      scenario('does not keep a lock across a term'),
     ],
   },
   {
-    name: 'transactions: a duplicated lock lets writes apply twice',
+    name: 'transactions: an intent is accepted after recovery has found it missing',
     edits: [
       {
-        file: 'src/kv/evaluation/participant.ts',
-        find: 'lock.revision >= revision',
-        replace: 'false',
+        file: PARTICIPANT,
+        find: "state === 'missing' ? this.#refuse(id, state) : effects(state)",
+        replace: 'effects(state)',
       },
     ],
-    caughtBy: [shardTest('does not apply writes again'), scenario('keeps a later write')],
+    caughtBy: [
+      shardTest('refuses a prepare once recovery'),
+      scenario('refuses a prepare that arrives after recovery'),
+    ],
+  },
+  {
+    name: 'transactions: a resolved intent is forgotten too early',
+    edits: [
+      {
+        file: 'src/cluster/coordinator/resolver.ts',
+        find: 'if (!(await succeeds(resolved))) return false;',
+        replace: 'await succeeds(resolved);',
+      },
+    ],
+    caughtBy: [scenario('keeps its markers until every participant')],
+  },
+  {
+    name: 'transactions: a new request ID is used after a lost response',
+    edits: [
+      {
+        file: COORDINATOR,
+        find: 'txn.requestId === null && !txn.mayBeApplied',
+        replace: 'txn.requestId === null',
+      },
+    ],
+    caughtBy: [scenario('applies a request once if recovery commits it')],
+  },
+  {
+    name: 'transactions: a key may expire between the lock and the prepare',
+    edits: [{ file: PARTICIPANT, find: 'validUntil <= now', replace: 'false' }],
+    caughtBy: [
+      shardTest('refuses a prepare if a reader may have seen'),
+      scenario('does not revive a key'),
+    ],
   },
 ];

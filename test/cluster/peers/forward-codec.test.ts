@@ -10,7 +10,12 @@ import { RkvError } from '../../../src/common/errors.js';
 import { epochMs, groupId } from '../../../src/common/ids.js';
 import { LINEARIZABLE } from '../../../src/common/request.js';
 import type { ShardWork } from '../../../src/kv/operation.js';
-import { batchRequest, commandRequest, onceRequest } from '../../../src/kv/request.js';
+import {
+  batchRequest,
+  commandRequest,
+  groupRequest,
+  onceRequest,
+} from '../../../src/kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../../src/kv/routing.js';
 
 const bytes = fc.uint8Array({ maxLength: 40 }).map((value) => Buffer.from(value));
@@ -32,13 +37,19 @@ const member = fc.oneof(
   fc.tuple(bytes, command).map((args) => onceRequest(...args)),
 );
 const watched = fc.array(fc.record({ database, key: bytes, revision: fc.maxSafeInteger() }));
+const SOURCES = [Buffer.from('return 1'), Buffer.from('return 2')];
+const script = fc
+  .constantFrom(...SOURCES)
+  .map((source) => commandRequest({ name: 'eval', database: 0, args: [source, Buffer.from('0')] }));
 const request = fc.oneof(
   member,
+  script,
   fc.tuple(fc.array(member), fc.record({ watched })).map((args) => batchRequest(...args)),
 );
 const scriptIdentity = fc.record({ user: fc.string(), permissions: fc.option(bytes) });
 const work: fc.Arbitrary<ShardWork> = fc.oneof(
   request,
+  fc.array(request).map(groupRequest),
   fc.tuple(request, scriptIdentity).map(([each, scriptIdentity]) => ({ ...each, scriptIdentity })),
   fc.record({
     kind: fc.constant('restore-load'),

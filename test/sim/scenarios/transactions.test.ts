@@ -7,6 +7,7 @@ import { unwrapReply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { Operation, OperationResults } from '../../../src/kv/operation.js';
 import type { RouteResult } from '../../../src/kv/routing.js';
+import type { PendingWrite } from '../../../src/raftstore/replica/types.js';
 import { bucketOf, lockOperation } from '../../kv/driver.js';
 import { MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
 import { requestMerge } from '../jobs.js';
@@ -62,6 +63,20 @@ async function deliver<Op extends Operation>(
   await scenario.until('the leader responds', () => response !== undefined);
   expect(response?.kind).toBe('completed');
   return (response as unknown as { result: never }).result;
+}
+
+/** Makes a node's replica of a shard hold back one kind of step, until the returned function is called. */
+function holdBack(scenario: Scenario, node: number, shard: number, kind: Operation['kind']) {
+  const { raftStore, process } = scenario.node(node).running!;
+  const replica = raftStore!.replicas.get(groupId(shard))!;
+  const write = replica.write.bind(replica);
+  const held: PendingWrite[] = [];
+  replica.write = (pending) =>
+    pending.work.kind === kind ? void held.push(pending) : write(pending);
+  return (shouldDeliver = true): void => {
+    replica.write = write;
+    if (shouldDeliver) process.receive('request', () => held.forEach(write));
+  };
 }
 
 /** Locks one of `KEYS` for a transaction that sets them all, and returns the steps to continue with. */
@@ -161,9 +176,7 @@ it('does not reply before the last intent has committed', async () => {
   const scenario = await open();
   await scenario.makeLeader(1);
   await scenario.makeLeader(3, scenario.cluster.groupIds.slice(-1));
-  const replica = scenario.node(3).running!.raftStore!.replicas.get(groupId(4))!;
-  const write = replica.write.bind(replica);
-  replica.write = (pending) => (pending.work.kind === 'prepare' ? undefined : write(pending));
+  holdBack(scenario, 3, 4, 'prepare');
   const attempt = scenario.send(INCR_ALL, scenario.node(1));
   await scenario.advance(500);
   expect(attempt.reply).toBeUndefined();
@@ -176,12 +189,10 @@ it('keeps its markers until every participant has resolved', async () => {
   const scenario = await open();
   await scenario.makeLeader(1);
   await scenario.makeLeader(3, scenario.cluster.groupIds.slice(-1));
-  const replica = scenario.node(3).running!.raftStore!.replicas.get(groupId(4))!;
-  const write = replica.write.bind(replica);
-  replica.write = (pending) => (pending.work.kind === 'resolve' ? undefined : write(pending));
+  const resume = holdBack(scenario, 3, 4, 'resolve');
   await scenario.execute(INCR_ALL, scenario.node(1));
   await scenario.advance(6000);
-  replica.write = write;
+  resume(false);
   expect(await scenario.execute(READ_ALL)).toBe('2,2,2,2');
 });
 
@@ -251,12 +262,33 @@ it('does not starve other commands while transactions keep their keys locked', a
 
 it('refuses a prepare that arrives after recovery has aborted the transaction', async () => {
   const scenario = await open();
-  const [first, late] = [await lockForSet(scenario, 1), await lockForSet(scenario, 2)];
+  await scenario.makeLeader(1);
+  const [first, late] = [
+    await lockForSet(scenario, 1, ['b', 'c']),
+    await lockForSet(scenario, 2, ['b', 'c']),
+  ];
   await first.prepare();
   await scenario.advance(1500);
-  await deliver(scenario, 2, lockOperation('txn', [KEYS[1]!]));
+  // The second shard renews the grant, and gets the inquiry but not the abort.
+  await deliver(scenario, 2, lockOperation('txn', ['c']));
+  holdBack(scenario, 1, 2, 'resolve');
   await scenario.until('it is aborted', () => !hasIntents(scenario));
   expect(await late.prepare()).toBe('conflict');
+});
+
+it('does not revive a key that a reader has seen expire', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  await scenario.execute(command('pexpire', 'a', '200'));
+  const resume = holdBack(scenario, 1, 4, 'prepare');
+  const attempt = scenario.send(
+    buildExec([command('incr', 'b'), command('persist', 'a')]),
+    scenario.node(1),
+  );
+  await scenario.advance(400);
+  expect(await scenario.execute(command('exists', 'a'))).toBe('0');
+  resume();
+  expect(await scenario.awaitReply(attempt)).toBe('2,0');
 });
 
 it('does not keep a lock across a term', async () => {

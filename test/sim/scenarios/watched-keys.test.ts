@@ -171,3 +171,25 @@ it.each([
   expect(await scenario.awaitReply(read)).toBe(',');
   expect(spy.mock.settledResults[0]?.type).toBe(isRejected ? 'rejected' : 'fulfilled');
 });
+
+it('notices a key that an older transaction creates, even after it has expired', async () => {
+  const scenario = await open();
+  const replica = scenario.node(1).running!.raftStore!.replicas.get(shardId(1))!;
+  const write = replica.write.bind(replica);
+  let prepare = (): void => undefined;
+  replica.write = (pending) => {
+    if (pending.work.kind === 'prepare') prepare = () => write(pending);
+    else write(pending);
+  };
+  const create = buildExec([command('set', TOUCHED, 'v', 'PX', '500'), command('incr', '{a}n')]);
+  const attempt = scenario.send(create, scenario.node(1));
+  await scenario.advance(20);
+  // The transaction has chosen its revision, and the shard's passes it.
+  for (const value of ['1', '2', '3']) await scenario.set('{b}other', value);
+  const execs = await watch(scenario, TOUCHED);
+  replica.write = write;
+  scenario.node(1).running!.process.receive('request', prepare);
+  await scenario.awaitReply(attempt);
+  await scenario.advance(1000);
+  expect(await commits(scenario, execs)).toEqual([false, false]);
+});

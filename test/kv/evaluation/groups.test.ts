@@ -1,0 +1,74 @@
+/** Groups of requests in one shard. */
+
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import type { Reply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { groupRequest, toRequest } from '../../../src/kv/request.js';
+import { KEYS, readCommand, writeCommand } from '../arbitraries.js';
+import { command, Driver, show } from '../driver.js';
+
+const group = (...commands: Command[]) => groupRequest(commands.map(toRequest));
+/** The formatted result of a group without messages. */
+const replies = (...each: string[]): string => `[[${each.join(', ')}], []]`;
+
+it('gives the same replies, revisions and stored data as separate requests', async () => {
+  const revisions = fc.constantFrom(...KEYS).map((key) => command('rkv.get', key));
+  const member = fc.oneof({ arbitrary: writeCommand, weight: 4 }, readCommand, revisions);
+  const groups = fc.array(fc.tuple(writeCommand, fc.array(member, { maxLength: 12 })), {
+    minLength: 1,
+    maxLength: 4,
+  });
+  await fc.assert(
+    fc.asyncProperty(groups, async (all) => {
+      const drivers = await Promise.all([Driver.open(), Driver.open(), Driver.open()]);
+      const [leader, follower, model] = drivers;
+      for (const [first, others] of all) {
+        const expected: Reply[] = [];
+        for (const each of [first, ...others]) {
+          const { payload, commit } = await model.propose(each);
+          expected.push(payload.batches[0]!.replies[0]!.reply as Reply);
+          await commit();
+        }
+        const { reply, payload, commit } = await leader.propose(group(first, ...others));
+        expect(reply).toBe(show([expected, []]));
+        await Promise.all([commit(), follower.apply(payload)]);
+      }
+      for (const { state } of [leader, follower]) expect(state.digest()).toBe(model.state.digest());
+      for (const { node } of drivers) await node.close();
+    }),
+    { numRuns: 40 },
+  );
+}, 120_000);
+
+it('commits a prefix if it grows too large, and repeats that reply for a retry', async () => {
+  const driver = await Driver.open();
+  await driver.write('set', 'large', 'x'.repeat(600_000));
+  const copy = (to: string) => command('copy', 'large', to);
+  const request = group(command('incr', 'n'), copy('a'), copy('b'), command('incr', 'n'));
+  const requestId = driver.nextRequestId();
+  for (const _ of ['first try', 'retry'])
+    expect(await driver.send(request, requestId)).toBe(replies('1', '1'));
+  expect([await driver.read('exists', 'a', 'b'), await driver.read('get', 'n')]).toEqual([
+    '1',
+    '1',
+  ]);
+});
+
+it('fails only the member that exceeds its budget', async () => {
+  const driver = await Driver.open();
+  const runaway = command('eval', 'redis.call("incr", "n") while true do end', 0);
+  const reply = await driver.send(group(command('incr', 'n'), runaway));
+  expect(reply).toMatch(/^\[\[1, -ERR the script exceeded/);
+  expect(await driver.read('get', 'n')).toBe('1');
+});
+
+it('aborts a member that watches a key which an earlier member has created and deleted', async () => {
+  const driver = await Driver.open();
+  const revision = Number((await driver.read('rkv.revision', 'k')).slice(1, -1));
+  const watched = [{ database: 0, key: Buffer.from('k'), revision }];
+  const exec = encodeExec({ watched, commands: [command('incr', 'n')] }, 0);
+  await driver.send(group(exec, command('set', 'k', 1), command('del', 'k'), exec));
+  expect(await driver.read('get', 'n')).toBe('1');
+});
