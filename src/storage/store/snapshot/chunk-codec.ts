@@ -17,7 +17,7 @@ const CHUNK_HEADER_BYTES = 4 + 1 + 4;
 const RECORD_HEADER_BYTES = 8;
 /** The constant allows for the table prefix, and the time in an expiry index key. */
 const MAX_RECORD_KEY = MAX_KEY_BYTES + 1024;
-/** A stored reply, a lock or a commit record can fill a whole write batch. */
+/** A stored reply or an intent can fill a whole write batch. */
 const MAX_RECORD_VALUE = MAX_BATCH_BYTES + 64 * 1024;
 
 export class ChunkWriter {
