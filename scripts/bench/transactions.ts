@@ -1,6 +1,6 @@
 /**
- * The cost of transactions relative to SET. The targets for two shards are at most 3 times the
- * latency with one client, and at least 0.2 times the throughput with 64 clients on disjoint keys.
+ * The cost of transactions relative to SET. The targets for two shards are at most 1.3 times the
+ * latency with one client, and at least 0.35 times the throughput with 64 clients on disjoint keys.
  */
 import assert from 'node:assert/strict';
 import { createHistogram } from 'node:perf_hooks';

@@ -7,7 +7,7 @@
  */
 
 import { must } from '../../common/assert.js';
-import { sleep } from '../../common/clock.js';
+import { sleep, yieldToEventLoop } from '../../common/clock.js';
 import { ERRORS, RkvError, toRkvError } from '../../common/errors.js';
 import type { MonoMs, Revision } from '../../common/ids.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
@@ -40,6 +40,8 @@ const BACKOFF_STEP_MS = 2;
 /** Entering the key queue cannot be time-sliced. Locks alone order the keys beyond this many. */
 const MAX_QUEUED_KEYS = 8192;
 
+/** With fewer transactions in flight, a request that need not wait starts at once. */
+const MIN_RUNNING_TO_COMBINE = 2;
 /** Covers the lists of buckets in an intent. */
 const INTENT_OVERHEAD_BYTES = 4 * 1024;
 
@@ -47,8 +49,8 @@ const INTENT_OVERHEAD_BYTES = 4 * 1024;
 interface CoordinatedRequest extends Routed {
   readonly footprint: Footprint;
   readonly seed: number;
-  /** For a group: the members that have IDs of their own. */
-  readonly memberIds: readonly MemberId[];
+  /** Null unless it combines queued requests. Lists those that have IDs of their own. */
+  readonly memberIds: readonly MemberId[] | null;
   /** Set if the request came without an ID. */
   nodeId: { readonly requestId: RequestId; end(): void } | null;
   leaseMs: number;
@@ -68,6 +70,7 @@ export class Coordinator {
   readonly #groups = new OpenGroups();
   #idPrefix: string | null = null;
   #sequence = 0;
+  #running = 0;
 
   constructor(deps: ReadPhaseDeps, resolver: Resolver) {
     this.#deps = deps;
@@ -95,13 +98,16 @@ export class Coordinator {
 
   #begin(
     request: Routed,
-    memberIds: readonly MemberId[] = [],
+    memberIds: readonly MemberId[] | null = null,
   ): CoordinatedRequest | Promise<CoordinatedRequest> {
     const steps = this.#beginInSteps(request, memberIds);
     return runSliced(this.#deps.scheduler, request.work.argumentCount, steps);
   }
 
-  *#beginInSteps(request: Routed, memberIds: readonly MemberId[]): Steps<CoordinatedRequest> {
+  *#beginInSteps(
+    request: Routed,
+    memberIds: readonly MemberId[] | null,
+  ): Steps<CoordinatedRequest> {
     const { work, requestId, read, deadline, user } = request;
     const footprint = new Footprint();
     yield* forEachInSteps(namedKeys(work), (key) => {
@@ -119,7 +125,7 @@ export class Coordinator {
       seed: requestSeed(this.#deps.routing.clusterNow(), this.#sequence++),
       memberIds,
       nodeId: null,
-      leaseMs: work.bytes < LARGE_REQUEST_BYTES ? LEASE_MS : LONG_LEASE_MS,
+      leaseMs: work.bytes < LARGE_REQUEST_BYTES || memberIds !== null ? LEASE_MS : LONG_LEASE_MS,
       isContended: false,
       stagesLocks: false,
       mayBeApplied: false,
@@ -154,18 +160,36 @@ export class Coordinator {
   async #enqueue(txn: CoordinatedRequest): Promise<Result> {
     const keys: KeyId[] = [];
     for (const id of txn.footprint.keys.keys()) if (keys.push(id) === MAX_QUEUED_KEYS) break;
-    for (let joined = this.#groups.join(txn, keys); joined !== null; ) {
+    // Under load, requests for the same shards also share a commit. None then depends on more shards.
+    const isBusy = this.#running >= MIN_RUNNING_TO_COMBINE;
+    const groupKeys = isBusy ? [...keys, this.#shardsKey(txn)] : keys;
+    for (let joined = this.#groups.join(txn, groupKeys); joined !== null; ) {
       const outcome = await joined;
       if (typeof outcome === 'object') return outcome;
-      joined = outcome === 'not-reached' ? this.#groups.join(txn, keys) : null;
+      joined = outcome === 'not-reached' ? this.#groups.join(txn, groupKeys) : null;
     }
     const { ready, leave } = this.#queue.enter(keys);
     try {
-      const result = ready === null ? undefined : await this.#waitAndRunGroup(txn, keys, ready);
+      let result: Result | undefined;
+      if (ready !== null) result = await this.#waitAndRunGroup(txn, keys, ready);
+      else if (isBusy)
+        result = await this.#waitAndRunGroup(
+          txn,
+          groupKeys,
+          yieldToEventLoop(this.#deps.routing.clock),
+        );
       return result ?? (await this.#retryWithLocks(txn));
     } finally {
       leave();
     }
+  }
+
+  /** Names the set of shards that a request declares. No `KeyId` starts with this character. */
+  #shardsKey({ footprint }: CoordinatedRequest): string {
+    const shards = new Set<number>();
+    for (const bucket of footprint.keys.values())
+      shards.add(this.#deps.routing.route(bucket)?.group ?? 0);
+    return `\u0100${[...shards].sort().join()}`;
   }
 
   /** Other requests may join while this one waits. Returns undefined if it has yet to run. */
@@ -191,6 +215,7 @@ export class Coordinator {
   async #retryWithLocks(txn: CoordinatedRequest): Promise<Result> {
     const { routing } = this.#deps;
     let lastError: RkvError | null = null;
+    this.#running++;
     try {
       for (let retries = 0; routing.clock.monotonic() < txn.deadline; retries++) {
         const leaseEnd = routing.clock.monotonic() + txn.leaseMs;
@@ -202,6 +227,8 @@ export class Coordinator {
           else if (hasLeaseExpired && thrown instanceof RkvError && thrown.retryable)
             lastError = thrown;
           else throw thrown;
+          // One member may be waiting for an abandoned intent. The others can succeed without it.
+          if (hasLeaseExpired && txn.memberIds !== null && !txn.mayBeApplied) break;
           if (hasLeaseExpired) txn.leaseMs = LONG_LEASE_MS;
           txn.isContended = true;
         }
@@ -211,6 +238,7 @@ export class Coordinator {
     } catch (thrown) {
       throw txn.mayBeApplied ? outcomeUnknown(toRkvError(thrown)) : thrown;
     } finally {
+      this.#running--;
       txn.nodeId?.end();
     }
   }
@@ -307,7 +335,7 @@ export class Coordinator {
     }
     const requestId = txn.requestId ?? (txn.nodeId?.requestId as RequestId);
     const replies = [{ requestId, bucket, result }];
-    if (memberIds.length === 0 || !isArrayReply(result.reply)) return replies;
+    if (!memberIds?.length || !isArrayReply(result.reply)) return replies;
     const results = splitResults(result);
     for (const { index, requestId, bucket } of memberIds) {
       const own = results[index];

@@ -233,7 +233,7 @@ export class LockTable {
       if (kept?.length) this.intents.set(change.id, kept);
       else this.intents.delete(change.id);
     } else {
-      const intents = this.intents.get(change.id) ?? NONE;
+      const intents: readonly Intent[] = this.intents.get(change.id) ?? NONE;
       const { resolved, others } = selectResolved(intents, change.buckets);
       this.intents.delete(change.id);
       for (const intent of intents) {

@@ -348,6 +348,23 @@ it('commits queued requests together, each with its own reply and revision', asy
   expect(replica.view().commit - commit).toBeLessThan(8);
 });
 
+it('does not fail the other members of a group while one of them waits for an intent', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  await (await lockForSet(scenario, 1, ['b', 'a'])).prepare();
+  holdBack(scenario, 1, 4, 'inquire');
+  const incr = (key: string) =>
+    scenario.send(
+      buildExec([command('incr', key), command('incr', `{c}${key}`)]),
+      scenario.node(1),
+    );
+  const others = ['{b}1', '{b}2', '{b}3', '{b}4'].map(incr);
+  const blocked = incr('b');
+  for (const attempt of [...others, incr('{b}5')])
+    expect(await scenario.awaitReply(attempt)).toBe('1,1');
+  expect(blocked.reply).toBeUndefined();
+});
+
 it('releases its locks without waiting for the lease if a prepare is refused', async () => {
   const scenario = await open();
   await scenario.makeLeader(2);
