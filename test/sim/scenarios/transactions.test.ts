@@ -65,17 +65,37 @@ async function deliver<Op extends Operation>(
   return (response as unknown as { result: never }).result;
 }
 
-/** Makes a node's replica of a shard hold back one kind of step, until the returned function is called. */
-function holdBack(scenario: Scenario, node: number, shard: number, kind: Operation['kind']) {
-  const { raftStore, process } = scenario.node(node).running!;
-  const replica = raftStore!.replicas.get(groupId(shard))!;
+/** Diverts one kind of step from a node's replica of a shard, until the returned function is called. */
+function intercept(
+  scenario: Scenario,
+  node: number,
+  shard: number,
+  kind: Operation['kind'],
+  onStep: (pending: PendingWrite, write: (pending: PendingWrite) => void) => void,
+): () => void {
+  const replica = scenario.node(node).running!.raftStore!.replicas.get(groupId(shard))!;
   const write = replica.write.bind(replica);
-  const held: PendingWrite[] = [];
   replica.write = (pending) =>
-    pending.work.kind === kind ? void held.push(pending) : write(pending);
-  return (shouldDeliver = true): void => {
+    pending.work.kind === kind ? onStep(pending, write) : write(pending);
+  return () => {
     replica.write = write;
-    if (shouldDeliver) process.receive('request', () => held.forEach(write));
+  };
+}
+
+const refuse = (scenario: Scenario, node: number, shard: number, kind: Operation['kind']) =>
+  intercept(scenario, node, shard, kind, ({ done }) =>
+    done({ kind: 'refused', code: 'OVERLOADED' }),
+  );
+
+/** The returned function delivers the steps that were held back. */
+function holdBack(scenario: Scenario, node: number, shard: number, kind: Operation['kind']) {
+  const held: (() => void)[] = [];
+  const stop = intercept(scenario, node, shard, kind, (pending, write) =>
+    held.push(() => write(pending)),
+  );
+  return (): void => {
+    stop();
+    for (const deliver of held) scenario.node(node).running!.process.receive('request', deliver);
   };
 }
 
@@ -188,25 +208,22 @@ it('does not reply before the last intent has committed', async () => {
 it('keeps its markers until every participant has resolved', async () => {
   const scenario = await open();
   await scenario.makeLeader(1);
-  await scenario.makeLeader(3, scenario.cluster.groupIds.slice(-1));
-  const resume = holdBack(scenario, 3, 4, 'resolve');
+  const accept = refuse(scenario, 1, 4, 'resolve');
   await scenario.execute(INCR_ALL, scenario.node(1));
-  await scenario.advance(6000);
-  resume(false);
+  await scenario.advance(1000);
+  accept();
   expect(await scenario.execute(READ_ALL)).toBe('2,2,2,2');
 });
 
 it('applies a request once if recovery commits it while the coordinator sends the prepare again', async () => {
   const scenario = await open();
   await scenario.makeLeader(2);
-  const replica = scenario.node(2).running!.raftStore!.replicas.get(groupId(4))!;
-  const write = replica.write.bind(replica);
   let loseResponse: (() => void) | undefined;
-  replica.write = (pending) => {
-    if (pending.work.kind !== 'prepare' || loseResponse !== undefined) return write(pending);
+  const stop = intercept(scenario, 2, 4, 'prepare', (pending, write) => {
+    stop();
     loseResponse = () => pending.done({ kind: 'outcome-unknown' });
     write({ ...pending, done: () => undefined });
-  };
+  });
   const attempt = scenario.send(INCR_ALL, scenario.node(1));
   await scenario.until('it is prepared', () => hasIntents(scenario));
   await scenario.until('it is forgotten', () => !hasIntents(scenario));
@@ -368,12 +385,7 @@ it('does not fail the other members of a group while one of them waits for an in
 it('releases its locks without waiting for the lease if a prepare is refused', async () => {
   const scenario = await open();
   await scenario.makeLeader(2);
-  const replica = scenario.node(2).running!.raftStore!.replicas.get(groupId(4))!;
-  const write = replica.write.bind(replica);
-  replica.write = (pending) =>
-    pending.work.kind === 'prepare'
-      ? pending.done({ kind: 'refused', code: 'OVERLOADED' })
-      : write(pending);
+  refuse(scenario, 2, 4, 'prepare');
   await expect(scenario.awaitReply(scenario.send(INCR_ALL))).rejects.toThrow('too many requests');
   await scenario.advance(200);
   expect(hasLocks(scenario)).toBe(false);
