@@ -24,6 +24,9 @@ import type { RespLimits } from './types.js';
 /** While commands wait for the cluster, the socket is paused once this much input is buffered. */
 const MAX_UNREAD_BYTES = 64 * 1024;
 
+/** The most that Node.js reads from a socket at once. */
+const SOCKET_READ_BYTES = 64 * 1024;
+
 /** Beyond this, output is written in time slices. TLS encrypts and copies all that it is given. */
 const MAX_DIRECT_WRITE_BYTES = 64 * 1024;
 const BYTES_PER_WRITE_STEP = 512 * 1024;
@@ -63,6 +66,7 @@ export class Connection implements ClientControl {
   #isWritingInSteps = false;
   #awaitsTurn = false;
   #arrivedAt = 0;
+  #wasReadFull = false;
   #pumping = false;
   #flushScheduled = false;
   #paused = false;
@@ -137,7 +141,7 @@ export class Connection implements ClientControl {
     this.#parser.limits = this.#limits;
     // At the limit, a default user without a password stays in its host's account, and can use AUTH.
     this.slot.setUser(caller.isAuthenticated ? caller.user : null);
-    this.#pipeline.reauthorizeWait();
+    this.#pipeline.reauthorize();
     if (mayKeepListening(client)) return;
     monitors.delete(client);
     this.endWhenSent();
@@ -165,6 +169,7 @@ export class Connection implements ClientControl {
     this.#context.stats.inputBytes += chunk.length;
     this.#arrivedAt = this.#context.clock.monotonic();
     this.#context.scheduler.startTiming(this.#arrivedAt);
+    this.#wasReadFull = chunk.length >= SOCKET_READ_BYTES;
     this.#parser.push(chunk);
     this.#pump();
   }
@@ -258,7 +263,6 @@ export class Connection implements ClientControl {
     const { inputQuota } = this.#context;
     const parser = this.#parser;
     this.#pumping = true;
-    this.#pipeline.resume();
     if (this.#largeRequest?.advance()) this.#largeRequest = null;
     parser.work = 0;
     let more = true;
@@ -268,12 +272,14 @@ export class Connection implements ClientControl {
       if (isLargeRequest(parser.command, this.client)) this.#startLargeRequest();
       else this.#pipeline.onCommand(parser.command, this.#arrivedAt);
     }
+    this.#pipeline.dispatch();
     if (!hasTurn) inputQuota.spend(parser.work);
     if (!more && parser.hasInput) {
       more = true;
       this.#awaitTurn();
     }
     this.#pumping = false;
+    if (this.#pipeline.hasFailed && this.#isBetweenPipelines) this.#pipeline.recover();
     const { error } = this.#parser;
     if (error !== null && !more && !this.#draining) {
       const { address } = this.client;
@@ -288,6 +294,12 @@ export class Connection implements ClientControl {
     if (this.#halfClosed && !more && this.#pipeline.idle && !this.#draining) this.endWhenSent();
     this.#applyBackPressure(more && !this.#draining);
     this.#chargeMemory();
+  }
+
+  /** Whether every command so far has been answered, and nothing suggests that more are in transit. */
+  get #isBetweenPipelines(): boolean {
+    const unreadBytes = this.unreadBytes + this.#socket.readableLength;
+    return this.idle && unreadBytes === 0 && !this.#wasReadFull;
   }
 
   get #mayStartCommand(): boolean {

@@ -2,10 +2,11 @@
 
 import { RkvError } from '../../common/errors.js';
 import { MAX_REQUEST_BYTES } from '../../common/limits.js';
+import { ITEMS_PER_STEP } from '../../common/steps.js';
 import type { Args } from '../../kv/commands/spec.js';
-import type { CommandRequest, Request } from '../../kv/request.js';
+import { type BatchMember, type BatchRequest, batchRequest, type CommandRequest, MAX_GROUP_BYTES, type Request } from '../../kv/request.js';
 import { wrongArityText } from '../../kv/txn/errors.js';
-import type { Client, MultiBlock } from './client.js';
+import type { Client, MultiBlock, QueuedCommand } from './client.js';
 import { checkCrossDatabase, parseDatabase } from './database.js';
 import { errorText } from './errors.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
@@ -75,6 +76,24 @@ export function enqueue(
       : (checkCrossDatabase(request, client.mode) ?? (request as CommandRequest));
   transaction.queued.push({ fullName: entry.fullName, args, command });
   return null;
+}
+
+export const isCommand = (command: QueuedCommand['command']): command is BatchMember =>
+  command !== null && typeof command !== 'string';
+
+/**
+ * If the open transaction is small, unconditional and has only data commands, ends it and returns its
+ * request. Its EXEC can then be pipelined like a data command. Otherwise returns null.
+ */
+export function takeSimpleTransaction(client: Client): BatchRequest | null {
+  const { transaction, watched } = client;
+  if (transaction === null || transaction.aborted || watched !== null) return null;
+  if (transaction.argumentCount > ITEMS_PER_STEP || transaction.bytes > MAX_GROUP_BYTES)
+    return null;
+  const commands = transaction.queued.map(({ command }) => command);
+  if (commands.length === 0 || !commands.every(isCommand)) return null;
+  client.endTransaction();
+  return batchRequest(commands);
 }
 
 function checkQueueable(

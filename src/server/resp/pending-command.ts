@@ -3,6 +3,7 @@
 import type { RoutedResponse } from '../../cluster/router/types.js';
 import type { Args } from '../../kv/commands/spec.js';
 import type { Request } from '../../kv/request.js';
+import type { QueuedCommand } from './client.js';
 import type { RegisteredCommand } from './registry.js';
 
 const NO_ARGS: Args = [];
@@ -38,17 +39,11 @@ export class PendingCommand {
   /** Null for a local command. */
   request: Request | null = null;
   next: PendingCommand | null = null;
-  /** Number of unfinished commands that this one depends on. It can run when this reaches 0. */
-  blockers = 0;
-  dependents: PendingCommand[] | null = null;
-  /** Set once the command is registered in `KeyOrder`. */
-  keys: readonly string[] | null = null;
-  /** Already sent in a batch with the command that it depends on. */
-  started = false;
-  /** Cleared if its batch was rejected, so that the command is retried alone. */
-  mayBatch = true;
-  /** A read whose reply was dropped for lack of space is `waiting` to run again, or has been `sent`. */
-  repeat: 'waiting' | 'sent' | null = null;
+  nextInLane: PendingCommand | null = null;
+  /** Set if its group was refused, or if its permissions must be checked again. */
+  runsAlone = false;
+  /** The commands of an EXEC that has a `request`. */
+  queued: readonly QueuedCommand[] | null = null;
   completed = false;
   /** The result of a data command, once it has one. Null is a valid reply. */
   result: RoutedResponse | undefined = undefined;
@@ -68,6 +63,10 @@ export class PendingCommand {
     this.args = args;
     this.size = size;
     this.arrivedAt = arrivedAt;
+  }
+
+  get argumentCount(): number {
+    return this.request?.argumentCount ?? this.args.length;
   }
 
   setEncodedReply(bytes: readonly Buffer[]): void {

@@ -1,24 +1,24 @@
 /**
  * Schedules one connection's pipelined commands and writes their replies in request order.
  *
- * Data commands run concurrently unless they conflict on a key (see key-order.ts). A barrier (a
- * blocking, keyspace-wide or multi-step local command) waits for all earlier commands
- * and holds back later ones. See `Ordering` for scripts and PUBLISH.
+ * Data commands wait in lanes (see lane.ts), which send them in groups. A barrier (a blocking,
+ * keyspace-wide or multi-step local command) waits for all earlier commands and holds back later
+ * ones. So does a command whose `Ordering` differs from that of the running commands.
  *
- * To keep the hot path cheap, a data command allocates one `PendingCommand`, its request and one
- * closure, and no promise.
+ * If the cluster fails to run a command, the commands behind it are refused, since they would
+ * otherwise take effect without it or before it. Commands that only change the connection's state,
+ * such as SELECT, still run, so that the client and the server agree on that state.
  */
 
 import { Waiter } from '../../cluster/blocking/waiter.js';
 import type { RoutedResponse } from '../../cluster/router/types.js';
-import { toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import { errorReply } from '../../common/reply.js';
+import { errorReply, isArrayReply, type Reply } from '../../common/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import { planWait, type WaitPlan } from '../../kv/commands/blocking.js';
 import type { Args } from '../../kv/commands/spec.js';
-import { type CommandRequest, commandRequest, type Request } from '../../kv/request.js';
+import { type CommandRequest, commandRequest, type GroupMember, groupRequest, type Request } from '../../kv/request.js';
 import { parseRequest } from '../validator.js';
 import { audit, authorize } from './authorize.js';
 import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
@@ -27,22 +27,28 @@ import { ReplyWriter } from './codec/reply-writer.js';
 import { checkCrossDatabase } from './database.js';
 import { errorText } from './errors.js';
 import { feedMonitors } from './monitor.js';
-import { enqueue, flagTransactionError } from './multi.js';
+import { Lane, orderingOf } from './lane.js';
+import { enqueue, flagTransactionError, takeSimpleTransaction } from './multi.js';
 import { PendingCommand } from './pending-command.js';
-import { collectBatch, combine, InFlightWindow, KeyOrder, splitBatchResult } from './pipelining.js';
 import type { LocalSpec, Ordering, RegisteredCommand, RespContext } from './registry.js';
-import { keyIndexes } from './registry.js';
 import { resolveCommand, restrictToSubscriberMode } from './resolve.js';
-import { reportHandlerError, resultBytes, writeResult } from './results.js';
+import { reportHandlerError, resultBytes, writeExecResult, writeResult } from './results.js';
 
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
 
-/** A full in-flight window of smaller replies fits in the output buffer. */
-const MIN_DROPPED_REPLY_BYTES = 16 * 1024;
+const SKIPPED = new RkvError('NOT_READY', 'not run, because another command of the pipeline failed');
 
-/** All scripts are ordered as writes to one imaginary key. */
-const SCRIPT_KEYS = [''];
+/**
+ * Whether a result leaves a gap in the connection's sequence of commands. A full disk does not: like
+ * OOM in Redis, it rejects one command, and must let the deletes behind it run.
+ */
+const isFailure = (result: RoutedResponse): result is RkvError =>
+  result instanceof RkvError &&
+  (result.retryable ? result.code !== 'FULL' : mayHaveApplied(result));
+
+const mayHaveApplied = (result: RoutedResponse): boolean =>
+  result instanceof RkvError && (result.kind === 'unknown' || result.kind === 'fatal');
 
 /** Ends a wait by closing the connection. Never sent. */
 const ABANDONED = errorReply('INTERNAL', 'ERR the connection is closing');
@@ -61,13 +67,15 @@ export class Pipeline {
   readonly #client: Client;
   readonly #out: ReplyWriter;
   readonly #listener: PipelineListener;
-  readonly #order = new KeyOrder();
+  readonly #sequentialLane = new Lane(null);
+  /** The cluster port's lanes that have commands. */
+  readonly #bucketLanes = new Map<number, Lane>();
+  /** The lanes that have commands but no request in flight. */
+  #readyLanes: Lane[] = [];
   #head: PendingCommand | null = null;
   #tail: PendingCommand | null = null;
   /** Number of unfinished data commands, excluding the barrier. */
   #running = 0;
-  /** A lone running command, which skips key tracking until a second one arrives. */
-  #untracked: PendingCommand | null = null;
   #barrier: PendingCommand | null = null;
   #barrierRunning = false;
   /** Whether the barrier is blocked by CLIENT PAUSE. */
@@ -75,14 +83,14 @@ export class Pipeline {
   #closed = false;
   #mayBlock = true;
   /** Shared by all running commands. */
-  #ordering: Ordering = 'by-key';
+  #ordering: Ordering = 'sequential';
+  #hasFailed = false;
   /** Commands whose replies have not been written. */
   inFlight = 0;
   inFlightBytes = 0;
   inFlightArguments = 0;
   /** Size of the results queued behind an unfinished command. */
   bufferedBytes = 0;
-  readonly #window: InFlightWindow;
   /** Immediate replies since the last clock check. */
   #immediateReplies = 0;
   /** Waiting for the next time slice. */
@@ -93,31 +101,42 @@ export class Pipeline {
     this.#client = client;
     this.#out = out;
     this.#listener = listener;
-    this.#window = new InFlightWindow(context.limits);
   }
 
   get canAccept(): boolean {
     if (this.#yielding) return false;
     if (this.inFlight === 0) return true;
-    return (
-      this.#barrier === null &&
-      this.inFlightBytes < this.#context.limits.inFlightBytes &&
-      this.#window.allows(this.inFlight)
-    );
+    const { inFlight, inFlightBytes } = this.#context.limits;
+    return this.#barrier === null && this.inFlight < inFlight && this.inFlightBytes < inFlightBytes;
   }
 
   get idle(): boolean {
     return this.#head === null;
   }
 
-  /** Repeats a read whose reply was dropped, once the client has received the earlier replies. */
-  resume(): void {
-    const head = this.#head;
-    if (head?.repeat !== 'waiting') return;
-    if (this.#listener.unsentBytes() - this.bufferedBytes >= this.#context.limits.unsentBytes)
-      return;
-    head.repeat = 'sent';
-    if (!this.#rejectIfRevoked(head)) this.#execute(head);
+  /** Whether commands are being refused after a failure. Only on the standard port. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  /** Runs commands again. Call once those that were sent behind the failed one have been refused. */
+  recover(): void {
+    this.#hasFailed = false;
+  }
+
+  /**
+   * Sends the next request of each idle lane, unless too many replies are unsent. Call after passing
+   * all available input to `onCommand`, so that commands that arrive together share a group.
+   */
+  dispatch(): void {
+    const lanes = this.#readyLanes;
+    if (lanes.length === 0) return;
+    this.#readyLanes = [];
+    for (const lane of lanes) {
+      if (this.#closed) return;
+      if (this.#maySend(lane)) this.#send(lane);
+      else this.#readyLanes.push(lane);
+    }
   }
 
   /** From now on, a blocking command closes the connection, unless it has already taken data. */
@@ -162,9 +181,11 @@ export class Pipeline {
     const { spec, fullName: name, nameTokens } = entry;
     const isQueued = client.transaction !== null && !RUNS_IN_MULTI.has(name);
     const args = isQueued ? parsed.retainedArgs(nameTokens) : parsed.args(nameTokens);
-    const { database } = client.transaction ?? client;
-    const request =
-      spec.kind === 'data' ? (prepared ?? parseRequest({ name, database, args })) : null;
+    const { transaction } = client;
+    const { database } = transaction ?? client;
+    let request: Request | RkvError | null = null;
+    if (spec.kind === 'data') request = prepared ?? parseRequest({ name, database, args });
+    else if (name === 'exec') request = takeSimpleTransaction(client);
     if (!this.#admit(entry, args, request, silent)) return;
     if (this.#context.monitors.size > 0) feedMonitors(this.#context, client, entry, parsed);
     if (isQueued) {
@@ -174,7 +195,9 @@ export class Pipeline {
       return;
     }
     const size = parsed.end(parsed.argc - 1) - parsed.start(0);
-    const pending = new PendingCommand(entry, args, size, arrivedAt);
+    const block = request === null ? null : transaction;
+    const pending = new PendingCommand(entry, args, size + (block?.bytes ?? 0), arrivedAt);
+    pending.queued = block?.queued ?? null;
     // These commands can turn replies back on, in which case they reply themselves.
     const reenablesReplies =
       entry.fullName === 'client|reply' || (off && entry.fullName === 'reset');
@@ -206,15 +229,24 @@ export class Pipeline {
 
   /** Fails a command whose permission was revoked while it was queued. */
   #rejectIfRevoked(pending: PendingCommand): boolean {
-    const denial = authorize(this.#client.caller, pending.entry, pending.args, pending.request);
-    if (denial === null) return false;
-    audit(this.#context, this.#client, pending.entry, pending.request, denial);
-    this.#onResult(pending, denial);
-    return true;
+    const denial = this.#checkAgain(pending);
+    if (denial !== null) this.#onResult(pending, denial);
+    return denial !== null;
   }
 
-  /** Unblocks the client with an error if it may no longer run its blocking command. */
-  reauthorizeWait(): void {
+  #checkAgain({ entry, args, request }: PendingCommand): RkvError | null {
+    const denial = authorize(this.#client.caller, entry, args, request);
+    if (denial !== null) audit(this.#context, this.#client, entry, request, denial);
+    return denial;
+  }
+
+  /**
+   * Call when the client's permissions change. Queued commands will be checked again, and a blocking
+   * command that is no longer allowed ends with an error.
+   */
+  reauthorize(): void {
+    for (let pending = this.#head; pending !== null; pending = pending.next)
+      pending.runsAlone = true;
     const { waiter, caller } = this.#client;
     const request = waiter && this.#barrier?.request;
     const denial = request && caller.checkRequest(request);
@@ -267,7 +299,7 @@ export class Pipeline {
     this.#tail = pending;
     this.inFlight++;
     this.inFlightBytes += pending.size;
-    this.inFlightArguments += pending.args.length;
+    this.inFlightArguments += pending.argumentCount;
   }
 
   #startData(pending: PendingCommand, request: Request | RkvError): void {
@@ -280,117 +312,137 @@ export class Pipeline {
     }
     pending.request = request as Request;
     this.#append(pending);
-    if (this.#running === 0) this.#ordering = entry.ordering;
-    if (entry.ordering === 'barrier' || entry.ordering !== this.#ordering || this.#paused) {
+    const ordering = orderingOf(this.#client.mode, entry, pending.request);
+    if (this.#running === 0) this.#ordering = ordering;
+    if (ordering === 'barrier' || ordering !== this.#ordering || this.#paused) {
       this.#barrier = pending;
       this.#maybeRunBarrier();
       return;
     }
-    if (this.#running === 0) this.#untracked = pending;
-    else {
-      if (this.#untracked !== null) this.#trackKeys(this.#untracked);
-      this.#untracked = null;
-      this.#trackKeys(pending);
-    }
     this.#running++;
-    if (pending.blockers === 0) this.#execute(pending);
+    if (ordering === 'publish') {
+      this.#execute(pending);
+      return;
+    }
+    const lane =
+      ordering === 'sequential' ? this.#sequentialLane : this.#laneOf(pending.request.primaryBucket);
+    if (lane.head === null) this.#readyLanes.push(lane);
+    lane.push(pending);
   }
 
   #check({ args, entry }: PendingCommand, request: Request | RkvError): string | null {
     if (request instanceof RkvError) return errorText(request);
+    if (this.#hasFailed) return errorText(SKIPPED);
     const moved = this.#context.checkRedirect(this.#client, entry, args);
     return moved ?? checkCrossDatabase(request, this.#client.mode);
   }
 
-  #trackKeys(pending: PendingCommand): void {
-    const { entry, args } = pending;
-    if (entry.ordering === 'script') {
-      this.#order.enter(pending, SCRIPT_KEYS, true);
-      return;
+  #laneOf(bucket: number): Lane {
+    let lane = this.#bucketLanes.get(bucket);
+    if (lane === undefined) {
+      lane = new Lane(bucket);
+      this.#bucketLanes.set(bucket, lane);
     }
-    const keyIndex = entry.singleKeyIndex;
-    const keys =
-      keyIndex >= 0
-        ? [toByteKey(args[keyIndex] as Uint8Array)]
-        : (keyIndexes(entry, args) ?? []).map((i) => toByteKey(args[i] as Uint8Array));
-    this.#order.enter(pending, keys, entry.writes);
+    return lane;
   }
 
-  /** Starts an unblocked command, batched with the writes that depend only on it. */
-  #start(first: PendingCommand): void {
-    const batch = collectBatch(first);
-    if (batch.length === 1) {
-      this.#execute(first);
-      return;
-    }
-    for (const pending of batch) pending.started = true;
-    this.#route(combine(batch), LINEARIZABLE, (result) => this.#onBatchResult(batch, result));
+  #maySend(lane: Lane): boolean {
+    const room = this.#context.limits.unsentBytes - this.#listener.unsentBytes();
+    // Buffered replies cannot be sent until the first command completes, so they must not delay it.
+    return lane.head === this.#head ? room + this.bufferedBytes > 0 : room > 0 && !lane.isThrottled;
   }
 
-  #onBatchResult(batch: readonly PendingCommand[], result: RoutedResponse): void {
+  #send(lane: Lane): void {
+    const group = lane.nextGroup();
+    const first = group[0] as PendingCommand;
+    const denial = first.runsAlone ? this.#checkAgain(first) : null;
+    if (denial !== null) {
+      this.#onResponse(lane, group, denial);
+      return;
+    }
+    const work =
+      group.length === 1
+        ? (first.request as Request)
+        : groupRequest(group.map(({ request }) => request as GroupMember));
+    const read = selectReadMode(this.#client, this.#context.limits);
+    this.#route(work, read, (response) => this.#onResponse(lane, group, response));
+  }
+
+  #onResponse(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): void {
     if (this.#closed) return;
-    const results = splitBatchResult(result, batch.length);
-    if (results !== null) {
-      for (const [i, pending] of batch.entries())
-        this.#onResult(pending, results[i] as RoutedResponse);
-      return;
+    if (this.#shouldDrop(lane, group, response)) lane.isThrottled = true;
+    else if (group.length === 1 || mayHaveApplied(response)) {
+      lane.onResponse(group.length, group.length);
+      // The reads of a group have no outcome to be unsure about.
+      for (const { request } of group)
+        this.#complete(lane.shift(), group.length === 1 || request?.isWrite ? response : SKIPPED);
+      if (isFailure(response)) while (lane.head !== null) this.#complete(lane.shift(), SKIPPED);
+    } else if (response instanceof RkvError || !isArrayReply(response)) {
+      // Nothing was applied. Alone, each command gets as far as its own shard allows.
+      for (const pending of group) pending.runsAlone = true;
+    } else {
+      lane.onResponse(group.length, response.length);
+      for (const reply of response) this.#complete(lane.shift(), reply);
     }
-    for (const pending of batch) {
-      pending.started = false;
-      pending.mayBatch = false;
-    }
-    this.#execute(batch[0] as PendingCommand);
+    if (lane.head !== null) this.#readyLanes.push(lane);
+    else if (lane.bucket !== null) this.#bucketLanes.delete(lane.bucket);
+    this.#onProgress();
   }
 
+  /**
+   * The cluster port's lanes can all return large replies at once. Repeating the reads later saves the
+   * connection, and is safe because the commands behind them in the lane keep waiting.
+   */
+  #shouldDrop(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): boolean {
+    if (lane.head === this.#head || lane.bucket === null) return false;
+    if (group.some(({ request }) => request?.isWrite)) return false;
+    const bytes = this.#listener.unsentBytes() + resultBytes(response);
+    return bytes > this.#context.limits.outputBytes / 2;
+  }
+
+  /** Runs a command that is in no lane. */
   #execute(pending: PendingCommand): void {
     const read = selectReadMode(this.#client, this.#context.limits);
     this.#route(pending.request as Request, read, (result) => this.#onResult(pending, result));
   }
 
+  /** Routes a request of a local command. */
+  readonly #routeLocal = async (request: Request): Promise<RoutedResponse> => {
+    const result = await new Promise<RoutedResponse>((done) =>
+      this.#route(request, LINEARIZABLE, done),
+    );
+    this.#checkForFailure(result);
+    return result;
+  };
+
   #route(work: Request, read: ReadMode, done: (result: RoutedResponse) => void): void {
+    if (this.#hasFailed) {
+      done(SKIPPED);
+      return;
+    }
     const { router, clock, limits } = this.#context;
     // The timeout starts now, so waiting for earlier commands does not count against it.
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
     router.execute(this.#client.caller.scope({ work, requestId: null, read, deadline }), done);
   }
 
+  #checkForFailure(result: RoutedResponse): void {
+    if (isFailure(result) && this.#client.mode === 'standalone') this.#hasFailed = true;
+  }
+
   #onResult(pending: PendingCommand, result: RoutedResponse): void {
     if (this.#closed) return;
-    pending.resultBytes = resultBytes(result);
-    this.#window.onResult(pending.resultBytes);
-    if (this.#shouldDropReply(pending)) {
-      pending.repeat = 'waiting';
-      this.#listener.onProgress();
-      return;
-    }
+    this.#complete(pending, result);
+    this.#onProgress();
+  }
+
+  #complete(pending: PendingCommand, result: RoutedResponse): void {
+    this.#checkForFailure(result);
     pending.result = result;
-    if (pending !== this.#barrier) {
-      this.#running--;
-      if (this.#untracked === pending) this.#untracked = null;
-      else this.#releaseKeys(pending);
-    }
+    // A reply that is written at once is never buffered.
+    if (pending !== this.#head) pending.resultBytes = resultBytes(result);
+    if (pending !== this.#barrier) this.#running--;
     this.#finish(pending);
-  }
-
-  /**
-   * The window cannot foresee large replies after a run of small ones. Repeating the reads later
-   * saves the connection, and is safe because later writes to their keys keep waiting.
-   */
-  #shouldDropReply(pending: PendingCommand): boolean {
-    const { entry, resultBytes: bytes, repeat } = pending;
-    if (bytes < MIN_DROPPED_REPLY_BYTES || repeat !== null) return false;
-    if (entry.writes || entry.ordering !== 'by-key') return false;
-    return this.#listener.unsentBytes() + bytes > this.#context.limits.outputBytes / 2;
-  }
-
-  #releaseKeys(pending: PendingCommand): void {
-    this.#order.leave(pending);
-    const { dependents } = pending;
-    if (dependents === null) return;
-    pending.dependents = null;
-    for (const dependent of dependents) {
-      if (--dependent.blockers === 0 && !dependent.started) this.#start(dependent);
-    }
   }
 
   #startLocal(pending: PendingCommand, spec: LocalSpec): void {
@@ -420,6 +472,7 @@ export class Pipeline {
       if (this.#closed) return;
       pending.setEncodedReply(direct || pending.silent ? [] : out.take());
       this.#finish(pending);
+      this.#onProgress();
     };
     const failed = (thrown: unknown): void => {
       out.error(reportHandlerError(this.#context, pending.entry, thrown));
@@ -432,7 +485,8 @@ export class Pipeline {
         client: this.#client,
         context: this.#context,
         out,
-        execute: (command) => this.#context.execute(this.#client.caller, commandRequest(command)),
+        route: this.#routeLocal,
+        execute: (command) => this.#routeLocal(commandRequest(command)),
       });
     } catch (thrown) {
       out.error(reportHandlerError(this.#context, pending.entry, thrown));
@@ -461,7 +515,7 @@ export class Pipeline {
     if (barrier === null || this.#barrierRunning || this.#paused || this.#head !== barrier) return;
     this.#barrierRunning = true;
     const { spec } = barrier.entry;
-    if (spec.kind === 'local') {
+    if (spec.kind === 'local' && barrier.request === null) {
       this.#context.scheduler.run(() => {
         if (!this.#closed && !this.#rejectIfRevoked(barrier)) this.#runLocal(barrier, spec, true);
       });
@@ -474,7 +528,7 @@ export class Pipeline {
 
   #executeBlocking(pending: PendingCommand): void {
     const plan = planWait(pending.request as CommandRequest);
-    if (plan === null) this.#execute(pending);
+    if (plan === null || this.#hasFailed) this.#execute(pending);
     else if (this.#mayBlock) void this.#wait(pending, plan);
     else this.#abandon();
   }
@@ -511,6 +565,9 @@ export class Pipeline {
     this.#context.scheduler.startTiming(this.#context.slowlog.onCompleted(this.#client, pending));
     if (pending === this.#head) this.#drain();
     else this.bufferedBytes += pending.resultBytes;
+  }
+
+  #onProgress(): void {
     this.#maybeRunBarrier();
     this.#listener.onProgress();
   }
@@ -522,7 +579,7 @@ export class Pipeline {
     while (head?.completed) {
       this.inFlight--;
       this.inFlightBytes -= head.size;
-      this.inFlightArguments -= head.args.length;
+      this.inFlightArguments -= head.argumentCount;
       // The first result was never buffered: it is written as soon as it arrives.
       if (head !== first) this.bufferedBytes -= head.resultBytes;
       const { next } = head;
@@ -534,12 +591,15 @@ export class Pipeline {
   }
 
   #write(pending: PendingCommand): void {
-    const { result, bytes, silent, entry } = pending;
+    const { result, bytes, silent, entry, queued } = pending;
     if (bytes !== null) {
       for (const chunk of bytes) this.#out.raw(chunk);
       return;
     }
-    if (result !== undefined) writeResult(this.#context, entry, result, silent ? null : this.#out);
+    if (result === undefined) return;
+    const out = silent ? null : this.#out;
+    if (queued === null || !Array.isArray(result)) writeResult(this.#context, entry, result, out);
+    else writeExecResult(this.#context, queued, result as Reply[], out);
   }
 }
 

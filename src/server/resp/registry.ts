@@ -15,7 +15,6 @@ import type { Semaphore } from '../../common/semaphore.js';
 import { type Args, type BaseSpec, fixedKeyIndexes } from '../../kv/commands/spec.js';
 import type { Request } from '../../kv/request.js';
 import type { AccessControl } from '../auth/access-control.js';
-import type { Caller } from '../auth/caller.js';
 import type { ClientPool } from '../client-pool.js';
 import type { RequestScheduler } from '../scheduler.js';
 import type { Client, Clients, IdleSweeper } from './client.js';
@@ -31,12 +30,12 @@ import type { RespLimits, RespLogger, RespNodeView } from './types.js';
 /**
  * How a pipeline orders a data command. Commands of different kinds never overlap.
  *
- * - `by-key`: after earlier commands on the same keys.
- * - `script`: after the previous script, whose keys are unknown, or in one batch with it.
+ * - `sequential`: after the previous command, or in one group with it.
+ * - `by-bucket`: on the cluster port, sequential among the commands on the bucket of its keys.
  * - `publish`: immediately, since pub/sub itself keeps the order.
  * - `barrier`: alone.
  */
-export type Ordering = 'by-key' | 'script' | 'publish' | 'barrier';
+export type Ordering = 'sequential' | 'by-bucket' | 'publish' | 'barrier';
 
 export interface RegisteredCommand {
   readonly spec: RespSpec;
@@ -61,10 +60,8 @@ export interface RegisteredCommand {
 function orderingOf(spec: RespSpec): Ordering {
   if (spec.kind !== 'data' || spec.flags.includes('blocking')) return 'barrier';
   if (spec.group === 'pubsub') return 'publish';
-  if (spec.name === 'eval' || spec.name === 'evalsha') return 'script';
-  return spec.hasUndeclaredKeys || (spec.keys ?? spec.movableKeys) === undefined
-    ? 'barrier'
-    : 'by-key';
+  if (spec.hasUndeclaredKeys) return 'sequential';
+  return (spec.keys ?? spec.movableKeys) === undefined ? 'barrier' : 'by-bucket';
 }
 
 function register(spec: RespSpec, container: string | null): RegisteredCommand {
@@ -181,8 +178,6 @@ export interface RespContext {
   readonly startedAt: number;
   /** Set during shutdown, to reject new connections. */
   draining: boolean;
-  /** Routes an authorized request directly, bypassing the connection's pipeline. */
-  execute(caller: Caller, request: Request): Promise<RoutedResponse>;
   /** Returns the redirection error for a cluster client, or null to serve the command here. */
   checkRedirect(
     client: Client,
@@ -201,7 +196,9 @@ export interface LocalCall {
   readonly context: RespContext;
   /** Receives the reply. Inside MULTI, this becomes one element of the EXEC reply. */
   readonly out: ReplyOut;
-  /** Routes an internal command with the server's request timeout. */
+  /** Routes an authorized request with the server's timeout, unless the pipeline has failed. */
+  route(request: Request): Promise<RoutedResponse>;
+  /** Like `route`, for an internal command. */
   execute(command: Command): Promise<RoutedResponse>;
 }
 

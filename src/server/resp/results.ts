@@ -13,6 +13,7 @@ import {
   toPairs,
 } from '../../common/reply.js';
 import { CommandError } from '../../kv/txn/errors.js';
+import type { QueuedCommand } from './client.js';
 import type { ReplyOut } from './commands/spec.js';
 import { errorText } from './errors.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
@@ -60,6 +61,21 @@ export function writeResult(
   } else if (out !== null) {
     if (entry.fullName === 'get' || entry.fullName === 'mget') context.stats.onLookup(result);
     writeReply(result, out);
+  }
+}
+
+/** Like `writeResult`, for the replies of a transaction that has only data commands. */
+export function writeExecResult(
+  context: RespContext,
+  queued: readonly QueuedCommand[],
+  replies: readonly Reply[],
+  out: ReplyOut | null,
+): void {
+  out?.array(replies.length);
+  for (const [i, { fullName }] of queued.entries()) {
+    const entry = context.registry.getRunnable(fullName);
+    entry.stats.calls++;
+    writeResult(context, entry, replies[i] as Reply, out);
   }
 }
 

@@ -4,11 +4,9 @@
  */
 
 import type { Socket } from 'node:net';
-import { executeAsync } from '../../cluster/router/types.js';
 import { withPort } from '../../common/address.js';
 import { sleep } from '../../common/clock.js';
 import { listenError } from '../../common/errors.js';
-import type { MonoMs } from '../../common/ids.js';
 import {
   listenForClients,
   plaintext,
@@ -16,7 +14,6 @@ import {
 } from '../../common/listener.js';
 import { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import { ApiMetrics } from '../../common/metrics.js';
-import { LINEARIZABLE } from '../../common/request.js';
 import { Semaphore } from '../../common/semaphore.js';
 import { TLS_HANDSHAKE_RECORD } from '../../common/tls.js';
 import { ClientPool } from '../client-pool.js';
@@ -136,7 +133,8 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
   }
 }
 
-function createContext(options: RespServerOptions): RespContext {
+/** Creates the state that a node's connections share. */
+export function createContext(options: RespServerOptions): RespContext {
   const { router, clock, logger, node, metrics = new ApiMetrics() } = options;
   let waiting: (() => void)[] = [];
   const flushAll = (): void => {
@@ -181,13 +179,6 @@ function createContext(options: RespServerOptions): RespContext {
     debugCommand: options.debugCommand,
     startedAt: clock.monotonic(),
     draining: false,
-    execute(caller, work) {
-      const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
-      return executeAsync(
-        router,
-        caller.scope({ work, requestId: null, read: LINEARIZABLE, deadline }),
-      );
-    },
     checkRedirect: (client, entry, args) => checkRedirect(node, client, entry, args),
     onDisconnect(client) {
       clients.remove(client);

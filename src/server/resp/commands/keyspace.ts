@@ -224,12 +224,12 @@ async function keys(call: LocalCall): Promise<void> {
   for (const chunk of found.take()) out.raw(chunk);
 }
 
-async function dbsize({ client, context, out }: LocalCall): Promise<void> {
+async function dbsize({ client, context, out, route }: LocalCall): Promise<void> {
   const command: Command = { name: 'dbsize', database: client.database, args: [] };
   const ranges = visibleBuckets(context.node, client);
   const results = await Promise.all(
     ranges.map((buckets) =>
-      context.execute(client.caller, commandRequest({ ...command, buckets })),
+      route(commandRequest({ ...command, buckets })),
     ),
   );
   out.integer(results.reduce((sum: number, result) => sum + Number(unwrapReply(result)), 0));

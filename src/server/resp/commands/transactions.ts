@@ -1,6 +1,7 @@
 /**
  * MULTI, EXEC, DISCARD, WATCH and UNWATCH. The queued commands become one batch request,
- * which atomically checks the watched revisions and runs them.
+ * which atomically checks the watched revisions and runs them. Simple transactions do not reach
+ * this EXEC handler; see `takeSimpleTransaction`.
  */
 
 import { copyBytes, toByteKey } from '../../../common/bytes.js';
@@ -23,6 +24,7 @@ import type { Watched } from '../client.js';
 import { MultiBlock, type QueuedCommand } from '../client.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
 import { errorText } from '../errors.js';
+import { isCommand } from '../multi.js';
 import type { LocalCall, LocalSpec, RegisteredCommand } from '../registry.js';
 import { reportHandlerError, writeResult } from '../results.js';
 
@@ -92,9 +94,6 @@ async function watch(call: LocalCall): Promise<void> {
   out.ok();
 }
 
-const isCommand = (command: QueuedCommand['command']): command is BatchMember =>
-  command !== null && typeof command !== 'string';
-
 async function exec(call: LocalCall): Promise<void> {
   const { client, out } = call;
   const { transaction, watched } = client;
@@ -116,7 +115,7 @@ async function exec(call: LocalCall): Promise<void> {
 
 /** Returns the replies in order, null if a watched key changed, or an error text. */
 async function executeAtomically(
-  { context, client }: LocalCall,
+  { context, client, route }: LocalCall,
   commands: readonly BatchMember[],
   watched: readonly Watched[],
 ): Promise<readonly Reply[] | string | null> {
@@ -130,7 +129,7 @@ async function executeAtomically(
   const denial = client.caller.checkRequest(batch);
   context.auth.auditRequest(client.caller, client.address, batch, denial);
   if (denial !== null) return errorText(denial);
-  const result = await context.execute(client.caller, batch);
+  const result = await route(batch);
   if (result instanceof RkvError) return errorText(result);
   if (isErrorReply(result)) return result.text;
   return isArrayReply(result) ? result : null;
