@@ -149,6 +149,12 @@ export class RedisWorkloadClient implements ChaosClient {
     return reply.map((item) => scalars(item).join(''));
   }
 
+  /** Returns each reply as a string, which is empty for null. Throws the first error. */
+  async pipeline(commands: readonly CommandArgs[]): Promise<string[]> {
+    const replies = await send(await this.#open(), commands);
+    return replies.map((reply) => scalars(unwrapReply(reply)).join(''));
+  }
+
   close(): void {
     this.#connection?.disconnect();
   }

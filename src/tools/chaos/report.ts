@@ -26,7 +26,8 @@ function reshardLines({ reshards }: ChaosReport): string[] {
   return [`shards      ${counts.join(', ')}`];
 }
 
-function verificationLines({ history, transactions, watches, replicas }: Verification): string[] {
+function verificationLines(verification: Verification): string[] {
+  const { history, transactions, ordering, watches, replicas } = verification;
   const lines: string[] = [];
   if (history.kind === 'linearizable') {
     lines.push(`history     ${history.operations} operations on ${history.keys} keys checked`);
@@ -38,6 +39,13 @@ function verificationLines({ history, transactions, watches, replicas }: Verific
     `watches     ${watches.events} events checked`,
     ...watches.anomalies,
   );
+  if (ordering !== null) {
+    const { pipelines, reads } = ordering;
+    lines.push(
+      `ordering    ${pipelines} pipelines checked by ${reads} reads`,
+      ...ordering.anomalies,
+    );
+  }
   if (replicas.kind === 'equal') lines.push(`replicas    ${replicas.replicas} with equal digests`);
   if (history.kind !== 'violation') return lines;
   for (const { key, part } of history.parts) {

@@ -31,6 +31,7 @@ import {
 } from './checks.js';
 import { GrpcWorkloadClient } from './grpc-client.js';
 import { Injector } from './injector.js';
+import { OrderingWorkload } from './ordering.js';
 import { RedisWorkloadClient } from './redis-client.js';
 import { Resharder } from './resharder.js';
 import { type ClusterCapabilities, planFaults, resolveRates } from './schedule.js';
@@ -113,6 +114,7 @@ const DELETE_BATCH_SIZE = 64;
 /** Transactions have their own clients, and add this fraction to the requested rate. */
 const TRANSACTION_SHARE = 0.1;
 const TRANSACTION_CLIENTS = 6;
+const ORDERING_CLIENTS = 4;
 
 /** Returns a running cluster's view and capabilities. Rejects with `NO_CLUSTER`. */
 async function inspectCluster(
@@ -147,6 +149,7 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
   const recorder = options.record === null ? null : await HistoryRecorder.open(options.record);
   const connections: Client[] = [];
   let workloadClients: readonly ChaosClient[] = [];
+  let orderingClients: readonly RedisWorkloadClient[] = [];
   try {
     const view = await waitUntilReady(cluster, READY_TIMEOUT_MS);
     const security = await readClientFiles(view, request.login);
@@ -159,14 +162,21 @@ export async function runChaos(request: ChaosRequest): Promise<ChaosReport> {
       security,
       connections,
     });
+    if (options.verify && view.nodes.some(({ addresses }) => addresses.redis !== null))
+      orderingClients = Array.from(
+        { length: ORDERING_CLIENTS },
+        (_, index) =>
+          new RedisWorkloadClient(redisAddresses(view), index, options.timeoutMs, security),
+      );
     const report = await new Run(request, options, view, {
       connections,
       workloadClients,
+      orderingClients,
       recorder,
     }).run();
     return { ...report, unrecorded: (await recorder?.end()) ?? null };
   } finally {
-    for (const workloadClient of workloadClients) workloadClient.close();
+    for (const client of [...workloadClients, ...orderingClients]) client.close();
     await Promise.all(connections.map((client) => client.close()));
     await recorder?.close();
   }
@@ -191,6 +201,7 @@ function connectAll(
 interface RunResources {
   readonly connections: readonly Client[];
   readonly workloadClients: readonly ChaosClient[];
+  readonly orderingClients: readonly RedisWorkloadClient[];
   readonly recorder: HistoryRecorder | null;
 }
 
@@ -201,6 +212,7 @@ class Run {
   readonly #client: Client;
   readonly #workload: Workload;
   readonly #transactions: TransactionWorkload;
+  readonly #ordering: OrderingWorkload;
   readonly #watchers: WatchWorkload;
   readonly #injector: Injector;
   readonly #resharder: Resharder | null;
@@ -215,7 +227,7 @@ class Run {
     request: ChaosRequest,
     options: ChaosOptions,
     { nodes }: ClusterView,
-    { connections, workloadClients, recorder }: RunResources,
+    { connections, workloadClients, orderingClients, recorder }: RunResources,
   ) {
     const { cluster, log } = request;
     const nowUs = (): number => this.#nowUs();
@@ -237,6 +249,7 @@ class Run {
       seed: options.seed,
       nowUs,
     });
+    this.#ordering = new OrderingWorkload(orderingClients, `${prefix}order:`);
     this.#watchers = new WatchWorkload(connections, this.#transactions.listPrefix);
     this.#workload = new Workload({
       ...options,
@@ -276,7 +289,11 @@ class Run {
     const { signal, cluster } = this.#request;
     const { seed, durationMs, rates, keep, via } = this.#options;
     try {
-      const work = Promise.all([this.#workload.run(), this.#transactions.run()]);
+      const work = Promise.all([
+        this.#workload.run(),
+        this.#transactions.run(),
+        this.#ordering.run(),
+      ]);
       if (this.#options.verify) this.#watchers.start(durationMs);
       this.#resharder?.start();
       await this.#injectFaults(planFaults(seed, durationMs, rates));
@@ -286,6 +303,7 @@ class Run {
       const endUs = this.#nowUs();
       this.#workload.stop();
       this.#transactions.stop();
+      this.#ordering.stop();
       await work;
       const findings = {
         durationMs: Math.round(endUs / 1000),
@@ -311,6 +329,7 @@ class Run {
       this.#quarantines.stop();
       this.#workload.stop();
       this.#transactions.stop();
+      this.#ordering.stop();
       await this.#resharder?.stop();
     }
   }
@@ -347,17 +366,18 @@ class Run {
     log('checking the history');
     const history = checkAll(this.#checker);
     const transactions = this.#transactions.check();
-    if (problems.length === 0) return { history, transactions, watches, replicas };
+    const ordering = this.#ordering.check();
+    if (problems.length === 0) return { history, transactions, ordering, watches, replicas };
     const mismatches = replicas.kind === 'differ' ? replicas.what : [];
     const differ: ReplicaFinding = {
       kind: 'differ',
       what: [...new Set([...problems, ...mismatches])],
     };
-    return { history, transactions, watches, replicas: differ };
+    return { history, transactions, ordering, watches, replicas: differ };
   }
 
   async #cleanUp(): Promise<void> {
-    const keys = [...this.#workload.keys, ...this.#transactions.keys];
+    const keys = [...this.#workload.keys, ...this.#transactions.keys, ...this.#ordering.keys];
     try {
       for (let i = 0; i < keys.length; i += DELETE_BATCH_SIZE) {
         await this.#client.mdel(keys.slice(i, i + DELETE_BATCH_SIZE));

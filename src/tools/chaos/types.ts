@@ -73,8 +73,17 @@ export interface Findings {
 export interface Verification {
   readonly history: HistoryFinding;
   readonly transactions: TransactionFinding;
+  /** Null if the cluster has no Redis port. */
+  readonly ordering: OrderingFinding | null;
   readonly watches: WatchFinding;
   readonly replicas: ReplicaFinding;
+}
+
+/** The numbers of successful pipelines and of reads that checked their order. */
+export interface OrderingFinding {
+  readonly pipelines: number;
+  readonly reads: number;
+  readonly anomalies: readonly string[];
 }
 
 export interface WatchFinding {

@@ -19,11 +19,18 @@ export function computeVerdict(findings: Findings, verification: Verification): 
   return { kind: 'linearizable' };
 }
 
-function violations({ history, transactions, watches, replicas }: Verification): string[] {
+function violations({
+  history,
+  transactions,
+  ordering,
+  watches,
+  replicas,
+}: Verification): string[] {
   const keys = history.kind === 'violation' ? history.parts.map(({ key }) => key) : [];
   return [
     ...keys.map((key) => `the history of key ${key} is not linearizable`),
     ...(transactions.anomalies.length > 0 ? ['transactions are not strictly serializable'] : []),
+    ...(ordering?.anomalies.length ? ['pipelined commands took effect out of order'] : []),
     ...(watches.anomalies.length > 0 ? ['watch events do not match the writes'] : []),
     ...(replicas.kind === 'differ' ? replicas.what : []),
   ];
@@ -66,12 +73,19 @@ export function unmetRequirements(findings: Findings): string[] {
   return reasons;
 }
 
-function incompleteChecks({ history, transactions, watches, replicas }: Verification): string[] {
+function incompleteChecks({
+  history,
+  transactions,
+  ordering,
+  watches,
+  replicas,
+}: Verification): string[] {
   const undecided = history.kind === 'undecided' ? history.keys : [];
   return [
     ...undecided.map((key) => `the history of key ${key} could not be decided in time`),
     ...(transactions.transfers === 0 ? ['no bank transfer committed'] : []),
     ...(transactions.appends === 0 ? ['no list-append transaction committed'] : []),
+    ...(ordering?.pipelines === 0 || ordering?.reads === 0 ? ['no pipeline was checked'] : []),
     ...watches.errors.map((error) => `a watcher was not checked: ${error}`),
     ...(replicas.kind === 'not-compared' ? [replicas.why] : []),
   ];

@@ -34,6 +34,7 @@ const ALL_FAILED = { done: 0, failed: 2 };
 const VERIFIED: Verification = {
   history: { kind: 'linearizable', operations: 6_015, keys: 64 },
   transactions: { transfers: 9, audits: 9, appends: 9, anomalies: [] },
+  ordering: { pipelines: 9, reads: 9, anomalies: [] },
   watches: { events: 20, anomalies: [], errors: [] },
   replicas: { kind: 'equal', replicas: 15 },
 };
@@ -109,6 +110,7 @@ describe('computeVerdict', () => {
     const verification: Verification = {
       watches: VERIFIED.watches,
       history: { kind: 'undecided', keys: ['k'] },
+      ordering: VERIFIED.ordering,
       transactions: VERIFIED.transactions,
       replicas: { kind: 'not-compared', why: 'no digest' },
     };
@@ -159,6 +161,7 @@ describe('the report', () => {
         'history     6015 operations on 64 keys checked',
         'multi-key   9 transfers, 9 audits and 9 list-append transactions checked',
         'watches     20 events checked',
+        'ordering    9 pipelines checked by 9 reads',
         'replicas    15 with equal digests',
         'linearizable',
       ].join('\n'),
@@ -203,4 +206,12 @@ it.each([
 ])('judges transactions with %j as %s', (finding, kind) => {
   const transactions = { ...VERIFIED.transactions, ...finding };
   expect(computeVerdict(GOOD, { ...VERIFIED, transactions }).kind).toBe(kind);
+});
+
+it.each([
+  [{ pipelines: 9, reads: 9, anomalies: ['a gap'] }, 'violation'],
+  [{ pipelines: 0, reads: 9, anomalies: [] }, 'inconclusive'],
+  [null, 'linearizable'],
+])('judges the ordering workload with %j as %s', (ordering, kind) => {
+  expect(computeVerdict(GOOD, { ...VERIFIED, ordering }).kind).toBe(kind);
 });
