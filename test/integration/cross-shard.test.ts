@@ -85,3 +85,32 @@ it('writes nothing if a transaction is too large', async () => {
   await expect(redis.multi(commands).exec()).rejects.toThrow('too much data');
   expect(await redis.exists(keys)).toBe(0);
 });
+
+it('never shows a pipelined write without the one before it', async () => {
+  const [data, flag] = ['data{b}', 'flag{a}'];
+  const writer = connectTo(0);
+  let isWriting = true;
+  const readers = [0, 1, 2, 3, 4, 5].map(async (index) => {
+    const redis = connectTo(index);
+    const stale: string[] = [];
+    do {
+      const [newFlag, newData] =
+        index < 3
+          ? [await redis.get(flag), await redis.get(data)]
+          : await Promise.all([redis.get(flag), redis.get(data)]);
+      if (Number(newData) < Number(newFlag)) stale.push(`flag ${newFlag}, data ${newData}`);
+    } while (isWriting);
+    return stale;
+  });
+  // If only the order per key were kept, the extra write would leave `data` a round behind `flag`.
+  for (let n = 1; n <= 100; n++)
+    await writer
+      .pipeline()
+      .set(data, n - 1)
+      .set(data, n)
+      .set(flag, n)
+      .exec();
+  isWriting = false;
+  expect((await Promise.all(readers)).flat()).toEqual([]);
+  expect(await writer.mget(data, flag)).toEqual(['100', '100']);
+});

@@ -13,6 +13,7 @@ import { AtMostOnce } from './invariants/at-most-once.js';
 import { AtomicReads } from './invariants/atomic-reads.js';
 import { assertBalanced, BALANCE_TIMEOUT_MS, findImbalance } from './invariants/balance.js';
 import { CleanStores, GC_TIMEOUT_MS } from './invariants/clean-stores.js';
+import { ConnectionOrder } from './invariants/connection-order.js';
 import { ElectionSafety } from './invariants/election-safety.js';
 import { EqualDigests } from './invariants/equal-digests.js';
 import { ExpectedErrors } from './invariants/expected-errors.js';
@@ -35,6 +36,7 @@ import { Watches } from './invariants/watches.js';
 import { LogMirror } from './node/log-mirror.js';
 import { planForSeed } from './plan.js';
 import type { Outcome } from './workload/client.js';
+import { PipelineWorkload } from './workload/pipelines.js';
 import { WatchWorkload } from './workload/watchers.js';
 import { Rng } from './world/rng.js';
 
@@ -71,6 +73,7 @@ export class Run {
   readonly cleanStores = new CleanStores();
   readonly atomicReads = new AtomicReads();
   readonly transactions = new Transactions();
+  readonly connectionOrder = new ConnectionOrder();
   readonly watches = new Watches();
   readonly slots = new SlotsOwnedOnce();
   readonly sessions = new AtMostOnce();
@@ -86,6 +89,7 @@ export class Run {
   readonly cluster: Cluster;
   readonly nemesis: Nemesis;
   readonly watchers: WatchWorkload;
+  readonly pipelines: PipelineWorkload;
   readonly seed: number;
   operations = 0;
 
@@ -109,6 +113,7 @@ export class Run {
       this.expiry,
       this.atomicReads,
       this.transactions,
+      this.connectionOrder,
       this.watches,
       this.cleanStores,
       this.expectedErrors,
@@ -128,6 +133,11 @@ export class Run {
     this.cluster.trace.echo = echo;
     this.nemesis = new Nemesis(this.cluster, this.cluster.rng.fork(), this.triggerWatchers);
     this.watchers = new WatchWorkload(this.cluster, this.watches, new Rng(seed + 1).fork());
+    this.pipelines = new PipelineWorkload(
+      this.cluster,
+      this.connectionOrder,
+      new Rng(seed + 2).fork(),
+    );
   }
 
   #onDisk(node: number, bytes: Uint8Array): boolean {
@@ -148,6 +158,7 @@ export class Run {
     const { cluster, nemesis } = this;
     cluster.start();
     this.watchers.start();
+    this.pipelines.start();
     trackClockLag(cluster);
     await cluster.run(FIRST_FAULT_MS);
     nemesis.start();
@@ -175,6 +186,7 @@ export class Run {
     timeline.log('healing');
     nemesis.heal();
     this.watchers.isHealing = true;
+    this.pipelines.stop();
     for (const client of cluster.clients) client.stop();
     const started = timeline.now;
     const { electionMs } = cluster.electionOptions;
@@ -192,6 +204,7 @@ export class Run {
       expectedErrors.healed = true;
       const ranges = this.#ranges();
       for (const client of cluster.clients) client.finish(ranges);
+      this.pipelines.read();
       return false;
     };
     await cluster.run(deadline, converged);

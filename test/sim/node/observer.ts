@@ -16,6 +16,7 @@ import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { GrpcServerOptions } from '../../../src/server/grpc/types.js';
 import type { NodeObserver } from '../../../src/server/node/environment.js';
 import type { RunningNode } from '../../../src/server/node/types.js';
+import type { RespServerOptions } from '../../../src/server/resp/types.js';
 import type { Log, LogRecord, RestoredLog } from '../../../src/storage/wal/log.js';
 import type { Coverage } from '../coverage.js';
 import type { SimTransport } from '../network/transport.js';
@@ -295,6 +296,7 @@ export interface Running {
   /** WAL contents at startup. */
   restored: RestoredLog | null;
   grpc: GrpcServerOptions | null;
+  resp?: RespServerOptions;
   watch?: WatchSource;
   node: RunningNode | null;
 }

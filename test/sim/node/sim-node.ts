@@ -299,6 +299,10 @@ export class SimNode {
         running.grpc = options;
         return { address: `sim-${this.id}:2`, close: async () => undefined };
       },
+      startRespServer: async (options) => {
+        running.resp = options;
+        return { address: null, clusterAddress: null, close: async () => undefined };
+      },
       observer: this.deps.observer.instrument(this.id, running),
     };
   }

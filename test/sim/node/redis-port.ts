@@ -1,0 +1,36 @@
+/** The standard Redis port of a simulated process: the real connection code on a simulated socket. */
+import type { Socket } from 'node:net';
+import { Connection } from '../../../src/server/resp/connection.js';
+import { createContext } from '../../../src/server/resp/server.js';
+import type { RespServerOptions } from '../../../src/server/resp/types.js';
+import { ReplyParser } from '../../server/resp/support/reply-parser.js';
+import type { RespValue } from '../../server/resp/support/resp-value.js';
+
+/** Returns a function that opens a connection, whose replies are passed to `onReply`. */
+export function openRedisPort(
+  options: RespServerOptions,
+): (onReply: (reply: RespValue) => void) => Connection {
+  const context = createContext(options);
+  return (onReply) => {
+    const parser = new ReplyParser();
+    const socket = {
+      remoteAddress: 'client',
+      remotePort: 1,
+      localAddress: 'node',
+      localPort: 1,
+      writable: true,
+      writableLength: 0,
+      readableLength: 0,
+      cork: () => undefined,
+      uncork: () => undefined,
+      write(chunk: Buffer) {
+        // The connection reuses its output buffer.
+        parser.push(Buffer.from(chunk));
+        for (let reply = parser.next(); reply !== undefined; reply = parser.next()) onReply(reply);
+      },
+    };
+    return new Connection(context, socket as unknown as Socket, 'standalone');
+  };
+}
+
+export type RedisPort = ReturnType<typeof openRedisPort>;

@@ -1,0 +1,159 @@
+/**
+ * Redis clients that pipeline writes to keys in different shards, and readers that race with them. See
+ * `ConnectionOrder` for what they must observe.
+ */
+import type { Router } from '../../../src/cluster/router/types.js';
+import { EMPTY_BYTES } from '../../../src/common/bytes.js';
+import { RkvError } from '../../../src/common/errors.js';
+import { commandsOf } from '../../../src/kv/request.js';
+import type { RespServerOptions } from '../../../src/server/resp/types.js';
+import { encodeCommand } from '../../server/resp/support/encode-command.js';
+import type { RespValue } from '../../server/resp/support/resp-value.js';
+import type { Cluster } from '../cluster.js';
+import type { ConnectionOrder } from '../invariants/connection-order.js';
+import { openRedisPort, type RedisPort } from '../node/redis-port.js';
+import type { Rng } from '../world/rng.js';
+import { toText } from './operation.js';
+
+type Command = readonly (string | number)[];
+
+/** One key in each quarter of the slots. */
+const KEYS = ['order{b}', 'order{c}', 'order{d}', 'order{a}'];
+const MAX_PAUSE_MS = 800;
+/** Roughly the duration of a write, so that reads overlap it. */
+const MAX_RACE_MS = 20;
+/** Small limits leave a part of each pipeline unparsed. */
+const IN_FLIGHT_LIMITS = [1, 2, 4096, 4096];
+
+export class PipelineWorkload {
+  readonly #cluster: Cluster;
+  readonly #order: ConnectionOrder;
+  readonly #rng: Rng;
+  readonly #ports = new WeakMap<RespServerOptions, RedisPort>();
+  #nextBit = 0;
+  #isStopped = false;
+
+  constructor(cluster: Cluster, order: ConnectionOrder, rng: Rng) {
+    this.#cluster = cluster;
+    this.#order = order;
+    this.#rng = rng;
+  }
+
+  start(): void {
+    const { timeline, plan } = this.#cluster;
+    timeline.after(this.#rng.below(MAX_PAUSE_MS), null, 'pipeline', () => {
+      if (this.#isStopped) return;
+      this.start();
+      const { idle } = plan;
+      if (idle !== null && idle.periodMs - (timeline.now % idle.periodMs) <= idle.forMs) return;
+      this.#write();
+      timeline.after(this.#rng.below(MAX_RACE_MS), null, 'pipeline', () => this.read());
+    });
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Reads the keys last to first: in one pipeline, or one by one on random nodes. */
+  read(): void {
+    const gets = KEYS.toReversed().map((key) => ['GET', key]);
+    const count = this.#rng.pick([1, gets.length]);
+    const bitmaps: Uint8Array[] = [];
+    const readNext = (): void =>
+      this.#send(gets.splice(0, count), (replies) => {
+        for (const reply of replies) {
+          if (reply.kind === 'error') return;
+          bitmaps.push(reply.kind === 'bulk' ? reply.bytes : EMPTY_BYTES);
+        }
+        if (gets.length > 0) readNext();
+        else this.#cluster.guard(() => this.#order.onRead(bitmaps));
+      });
+    readNext();
+  }
+
+  #write(): void {
+    const bit = this.#nextBit++;
+    const commands = KEYS.flatMap((key) => {
+      const set = ['SETBIT', key, bit, 1];
+      return this.#rng.pick<Command[]>([
+        [set],
+        [set],
+        [set],
+        [set, ['GETBIT', key, bit]],
+        [['MULTI'], set, ['EXEC']],
+        // A local command makes the transaction a barrier.
+        [['MULTI'], set, ['PING'], ['EXEC']],
+      ]);
+    });
+    this.#send(commands, (replies) => this.#onWritten(bit, commands, replies));
+  }
+
+  #onWritten(bit: number, commands: readonly Command[], replies: readonly RespValue[]): void {
+    const cluster = this.#cluster;
+    const hasFailed = replies.some(({ kind }) => kind === 'error');
+    cluster.coverage.hitKind('pipeline', hasFailed ? 'failed' : 'completed');
+    if (this.#order.exempt.has(bit)) return;
+    for (const [i, reply] of replies.entries()) {
+      if (commands[i]?.[0] === 'GETBIT' && reply.kind === 'integer' && Number(reply.value) !== 1)
+        cluster.fail(this.#order.name, `pipeline ${bit} did not read its own write`);
+    }
+  }
+
+  /** Sends a pipeline over a new connection. `done` is not called if the node is down or crashes. */
+  #send(commands: readonly Command[], done: (replies: readonly RespValue[]) => void): void {
+    const { timeline, nodes } = this.#cluster;
+    const node = this.#rng.pick(nodes);
+    const { process, resp } = node.running ?? {};
+    if (!node.serving || !process || !resp) return;
+    const replies: RespValue[] = [];
+    const connection = this.#portOf(resp)((reply) => {
+      if (!process.alive || replies.push(reply) < commands.length) return;
+      process.defer(() => connection.onClose());
+      timeline.after(1, null, 'pipeline', () => done(replies));
+    });
+    const deliver = ([chunk, ...rest]: readonly Buffer[]): void => {
+      if (chunk === undefined) return;
+      connection.onData(chunk);
+      process.schedule(this.#rng.below(MAX_RACE_MS), 'request', () => deliver(rest));
+    };
+    const chunks = this.#toChunks(commands);
+    process.receive('request', () => deliver(chunks));
+  }
+
+  /** Sometimes cuts the pipeline inside a command, which tells the node that more will follow. */
+  #toChunks(commands: readonly Command[]): Buffer[] {
+    const encoded = commands.map(encodeCommand);
+    const bytes = Buffer.concat(encoded);
+    if (this.#rng.below(2) === 0) return [bytes];
+    const cut = Buffer.concat(encoded.slice(0, this.#rng.below(encoded.length))).length + 1;
+    return [bytes.subarray(0, cut), bytes.subarray(cut)];
+  }
+
+  #portOf(options: RespServerOptions): RedisPort {
+    const port =
+      this.#ports.get(options) ??
+      openRedisPort({
+        ...options,
+        router: this.#observe(options.router),
+        limits: { ...options.limits, inFlight: this.#rng.pick(IN_FLIGHT_LIMITS) },
+      });
+    this.#ports.set(options, port);
+    return port;
+  }
+
+  /** Notes rejections for a full disk at the router, since a crash may lose the reply. */
+  #observe(router: Router): Router {
+    return {
+      execute: (routed, done) =>
+        router.execute(routed, (response) => {
+          this.#cluster.coverage.hitKind('pipeline', routed.work.kind);
+          if (response instanceof RkvError && response.code === 'FULL') {
+            for (const { name, args } of commandsOf(routed.work))
+              if (name === 'setbit') this.#order.exempt.add(Number(toText(args[1] as Uint8Array)));
+          }
+          done(response);
+        }),
+    };
+  }
+}
