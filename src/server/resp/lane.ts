@@ -18,7 +18,11 @@ import type { Ordering, RegisteredCommand } from './registry.js';
 const MIN_READ_RUN = 16;
 
 /** Returns how a data command or a transaction is ordered on its connection. */
-export function orderingOf(mode: Mode, { ordering }: RegisteredCommand, request: Request): Ordering {
+export function orderingOf(
+  mode: Mode,
+  { ordering }: RegisteredCommand,
+  request: Request,
+): Ordering {
   if (request.kind !== 'command') return 'sequential';
   if (ordering !== 'by-bucket') return ordering;
   if (mode === 'standalone') return 'sequential';

@@ -4,7 +4,14 @@ import { RkvError } from '../../common/errors.js';
 import { MAX_REQUEST_BYTES } from '../../common/limits.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import type { Args } from '../../kv/commands/spec.js';
-import { type BatchMember, type BatchRequest, batchRequest, type CommandRequest, MAX_GROUP_BYTES, type Request } from '../../kv/request.js';
+import {
+  type BatchMember,
+  type BatchRequest,
+  batchRequest,
+  type CommandRequest,
+  MAX_GROUP_BYTES,
+  type Request,
+} from '../../kv/request.js';
 import { wrongArityText } from '../../kv/txn/errors.js';
 import type { Client, MultiBlock, QueuedCommand } from './client.js';
 import { checkCrossDatabase, parseDatabase } from './database.js';

@@ -18,7 +18,13 @@ import { errorReply, isArrayReply, type Reply } from '../../common/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
 import { planWait, type WaitPlan } from '../../kv/commands/blocking.js';
 import type { Args } from '../../kv/commands/spec.js';
-import { type CommandRequest, commandRequest, type GroupMember, groupRequest, type Request } from '../../kv/request.js';
+import {
+  type CommandRequest,
+  commandRequest,
+  type GroupMember,
+  groupRequest,
+  type Request,
+} from '../../kv/request.js';
 import { parseRequest } from '../validator.js';
 import { audit, authorize } from './authorize.js';
 import { type Client, RUNS_IN_MULTI, selectReadMode } from './client.js';
@@ -26,8 +32,8 @@ import type { Command as Parsed } from './codec/command.js';
 import { ReplyWriter } from './codec/reply-writer.js';
 import { checkCrossDatabase } from './database.js';
 import { errorText } from './errors.js';
-import { feedMonitors } from './monitor.js';
 import { Lane, orderingOf } from './lane.js';
+import { feedMonitors } from './monitor.js';
 import { enqueue, flagTransactionError, takeSimpleTransaction } from './multi.js';
 import { PendingCommand } from './pending-command.js';
 import type { LocalSpec, Ordering, RegisteredCommand, RespContext } from './registry.js';
@@ -37,7 +43,10 @@ import { reportHandlerError, resultBytes, writeExecResult, writeResult } from '.
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
 
-const SKIPPED = new RkvError('NOT_READY', 'not run, because another command of the pipeline failed');
+const SKIPPED = new RkvError(
+  'NOT_READY',
+  'not run, because another command of the pipeline failed',
+);
 
 /**
  * Whether a result leaves a gap in the connection's sequence of commands. A full disk does not: like
@@ -325,7 +334,9 @@ export class Pipeline {
       return;
     }
     const lane =
-      ordering === 'sequential' ? this.#sequentialLane : this.#laneOf(pending.request.primaryBucket);
+      ordering === 'sequential'
+        ? this.#sequentialLane
+        : this.#laneOf(pending.request.primaryBucket);
     if (lane.head === null) this.#readyLanes.push(lane);
     lane.push(pending);
   }

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_GRANTS } from '../../../src/common/users.js';
 import { IMPLICIT_USER } from '../../../src/server/auth/user-service.js';
 import { needsAdmin } from '../../../src/server/resp/authorize.js';
@@ -212,6 +212,21 @@ describe('revocation', () => {
     expect(await run(app, 'PING')).toEqual(['pong', '']);
     await run(admin, 'ACL SETUSER app resetchannels');
     await app.whenClosed();
+  });
+
+  it('rejects pipelined commands that were still queued', async () => {
+    const router = new FakeRouter('manual');
+    const slow = await startRespServer({ ...serverOptions(router), auth: node.auth, clock });
+    onTestFinished(() => slow.close(0));
+    const client = await RespClient.connect(slow.address!);
+    await run(client, 'AUTH app any');
+    // The long run of reads is a group of its own, so the writes wait.
+    const reads = Array<string[]>(16).fill(['GET', 'app:1']);
+    const replies = client.pipeline([...reads, ['SET', 'app:1', 'v'], ['SET', 'app:2', 'v']]);
+    await expect.poll(() => router.held.length).toBe(1);
+    await run(admin, 'ACL SETUSER app resetkeys %R~app:*');
+    router.held[0]?.finish();
+    expect((await replies).slice(-2)).toEqual([NOPERM, NOPERM]);
   });
 
   it('disconnects a monitor', async () => {

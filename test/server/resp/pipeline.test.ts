@@ -1,11 +1,13 @@
-/** Ordering and batching of one connection's pipelined commands. */
+/** Ordering and grouping of one connection's pipelined commands. */
 
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
+import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
+import { commandsOf, MAX_GROUP_BYTES, MAX_GROUP_MEMBERS } from '../../../src/kv/request.js';
 import { OVER_BUDGET } from '../../../src/kv/txn/errors.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';
-import { type Plain, RespClient } from './support/resp-client.js';
+import { type Plain, plain, RespClient } from './support/resp-client.js';
 
 const cleanups: (() => void | Promise<void>)[] = [];
 
@@ -16,9 +18,10 @@ afterEach(async () => {
 async function open(
   completionOrder?: CompletionOrder,
   limits: Parameters<typeof startFakeServer>[1] = {},
+  port: 'address' | 'clusterAddress' = 'address',
 ): Promise<{ fake: FakeServer; client: RespClient }> {
   const fake = await startFakeServer(completionOrder, limits);
-  const client = await RespClient.connect(fake.address);
+  const client = await RespClient.connect(fake[port]);
   cleanups.push(() => fake.server.close(0));
   cleanups.push(() => client.close());
   return { fake, client };
@@ -28,7 +31,29 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
-const key = fc.constantFrom('a', 'b', 'c');
+const split = (...lines: string[]): string[][] => lines.map((line) => line.split(' '));
+const repeat = (count: number, line: string): string[] => Array<string>(count).fill(line);
+
+/** The command names of each request in flight. */
+const inFlight = ({ router }: FakeServer): string[] =>
+  router.held.map(({ work }) => Array.from(commandsOf(work), ({ name }) => name).join(' '));
+
+/** Waits for the only request in flight, checks its commands, and runs it or gives it `response`. */
+async function serve(fake: FakeServer, names: string, response?: RoutedResponse): Promise<void> {
+  await until(() => fake.router.held.length > 0);
+  expect(inFlight(fake)).toEqual([names]);
+  if (response === undefined) fake.router.held[0]?.finish();
+  else fake.router.held[0]?.respond(response);
+}
+
+const UNKNOWN = new RkvError('OUTCOME_UNKNOWN', 'the deadline passed');
+const NO_LEADER = new RkvError('NO_LEADER', 'no leader');
+const unknown = expect.stringMatching(/^-UNKNOWNOUTCOME/);
+const clusterDown = expect.stringMatching(/^-CLUSTERDOWN/);
+const skipped = expect.stringMatching(/^-TRYAGAIN not run.*nothing was changed$/);
+
+/** In different buckets, none of which the cluster port redirects. */
+const key = fc.constantFrom('a', 'b', 'f');
 const value = fc.constantFrom('1', '2', 'x');
 const command = fc.oneof(
   fc.tuple(fc.constant('GET'), key),
@@ -52,99 +77,104 @@ const randomOrder = (seed: number): ((waiting: number) => number) => {
   };
 };
 
+async function read(client: RespClient, count: number): Promise<Plain[]> {
+  const replies: Plain[] = [];
+  while (replies.length < count) replies.push(plain(await client.next()));
+  return replies;
+}
+
+const counted = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
+
 describe('a pipeline', () => {
-  it('matches sequential execution in any shard completion order', async () => {
-    await fc.assert(
-      fc.asyncProperty(fc.array(command, { maxLength: 40 }), fc.nat(), async (commands, seed) => {
-        const batched = await open(randomOrder(seed));
-        const sequential = await open();
-        const expected: Plain[] = [];
-        for (const tokens of commands) expected.push(await sequential.client.call(...tokens));
-        expect(await batched.client.pipeline(commands)).toEqual(expected);
-        for (const end of cleanups.splice(0).reverse()) await end();
-      }),
-      { numRuns: 60 },
+  it.each(['address', 'clusterAddress'] as const)(
+    'matches sequential execution in any shard completion order: %s',
+    async (port) => {
+      await fc.assert(
+        fc.asyncProperty(fc.array(command, { maxLength: 40 }), fc.nat(), async (commands, seed) => {
+          const batched = await open(randomOrder(seed), {}, port);
+          const sequential = await open();
+          const expected: Plain[] = [];
+          for (const tokens of commands) expected.push(await sequential.client.call(...tokens));
+          expect(await batched.client.pipeline(commands)).toEqual(expected);
+          for (const end of cleanups.splice(0).reverse()) await end();
+        }),
+        { numRuns: 60 },
+      );
+    },
+  );
+
+  it('sends a lone command as it is, and those that arrive meanwhile as the next group', async () => {
+    const { fake, client } = await open('manual');
+    client.send('SET a 1\r\n');
+    await until(() => fake.router.held.length === 1);
+    expect(fake.router.held[0]?.work.kind).toBe('command');
+    client.send('SET b 1\r\nGET a\r\n');
+    const observer = await RespClient.connect(fake.address);
+    cleanups.push(() => observer.close());
+    await expect.poll(() => observer.call('CLIENT', 'LIST')).toContain('cmd=get');
+    await serve(fake, 'set');
+    await serve(fake, 'set get');
+    expect(await read(client, 3)).toEqual(['+OK', '+OK', '1']);
+  });
+
+  it('groups mixed commands, scripts and transactions that arrive together', async () => {
+    const { fake, client } = await open('manual');
+    const replies = client.pipeline([
+      ...split('GET a', 'SET a 1', 'SELECT 1', 'GET a', 'MULTI', 'INCR b', 'LPOP b', 'EXEC'),
+      ['EVAL', 'return 7', '0'],
+    ]);
+    await serve(fake, 'get set get incr lpop eval');
+    const exec = [1, expect.stringMatching(/^-WRONGTYPE/)];
+    expect(await replies).toEqual([null, '+OK', '+OK', null, '+OK', '+QUEUED', '+QUEUED', exec, 7]);
+    expect(await client.call('INFO', 'commandstats')).toMatch(
+      /cmdstat_lpop:calls=1,.*failed_calls=1/,
     );
   });
 
-  it('runs different keys concurrently and serializes commands on one key', async () => {
+  it('keeps a long run of reads out of the writes around it', async () => {
     const { fake, client } = await open('manual');
-    const replies = client.pipeline([
-      ['SET', 'a', '1'],
-      ['SET', 'b', '1'],
-      ['GET', 'a'],
-      ['GET', 'c'],
-      ['INCR', 'a'],
-    ]);
-    await until(() => fake.router.held.length === 3);
-    const running = () => fake.router.held.map((held) => `${held.name} ${held.args[0]}`);
-    expect(running()).toEqual(['set a', 'set b', 'get c']);
-    fake.router.held[0]?.finish();
-    await until(() => fake.router.held.length === 3);
-    expect(running()).toEqual(['set b', 'get c', 'get a']);
-    fake.router.held[2]?.finish();
-    expect(running()).toEqual(['set b', 'get c', 'incr a']);
-    while (fake.router.held.length > 0) fake.router.held[0]?.finish();
-    expect(await replies).toEqual(['+OK', '+OK', '1', null, 2]);
+    const gets = repeat(20, 'GET a');
+    const replies = client.pipeline(split('INCR a', ...gets, 'INCR a', 'GET a'));
+    await serve(fake, 'incr');
+    await serve(fake, repeat(20, 'get').join(' '));
+    await serve(fake, 'incr get');
+    expect(await replies).toEqual([1, ...repeat(20, '1'), 2, '2']);
   });
 
-  it('reads of one key do not wait for each other', async () => {
+  it('limits the members and bytes of a group', async () => {
     const { fake, client } = await open('manual');
-    const replies = client.pipeline([
-      ['GET', 'a'],
-      ['GET', 'a'],
-      ['MGET', 'a', 'b'],
-    ]);
-    await until(() => fake.router.held.length === 3);
-    for (const held of [...fake.router.held].reverse()) held.finish();
-    expect(await replies).toEqual([null, null, [null, null]]);
+    const large = `SET a ${'x'.repeat(MAX_GROUP_BYTES)}`;
+    const replies = client.pipeline(
+      split(...repeat(MAX_GROUP_MEMBERS + 2, 'DEL a'), large, 'DEL a'),
+    );
+    for (const names of [repeat(MAX_GROUP_MEMBERS, 'del').join(' '), 'del del', 'set', 'del'])
+      await serve(fake, names);
+    expect((await replies).slice(-2)).toEqual(['+OK', 1]);
   });
 
-  it('confines an error to the command that failed', async () => {
+  it('sends the members after a prefix again, in smaller groups at first', async () => {
     const { fake, client } = await open('manual');
-    const replies = client.pipeline([
-      ['SET', 'a', '1'],
-      ['SET', 'b', '1'],
-      ['GET', 'a'],
-    ]);
-    await until(() => fake.router.held.length === 2);
-    const [first, second] = fake.router.held;
-    second?.finish();
-    first?.respond(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
-    await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.finish();
-    expect(await replies).toEqual([
-      '-UNKNOWNOUTCOME the write may or may not be applied: the deadline passed',
-      '+OK',
-      null,
-    ]);
+    const replies = client.pipeline(split(...repeat(5, 'INCR a')));
+    await serve(fake, 'incr incr incr incr incr', [0]);
+    for (const names of ['incr', 'incr incr', 'incr']) await serve(fake, names);
+    expect(await replies).toEqual([0, ...counted(4)]);
   });
 
-  const incrs = (count: number): string[][] => Array.from({ length: count }, () => ['INCR', 'a']);
-  const counted = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
-
-  it('batches queued writes to one key', async () => {
+  it('publishes only after the writes before it', async () => {
     const { fake, client } = await open('manual');
-    const replies = client.pipeline(incrs(10));
-    await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.finish();
-    expect(fake.router.held.map(({ name }) => name)).toEqual(['batch']);
-    fake.router.held[0]?.finish();
-    expect(await replies).toEqual(counted(10));
-    expect(fake.router.executed).toBe(2);
+    const replies = client.pipeline(split('SET a 1', 'SET b 1', 'PUBLISH c m', 'SET a 2'));
+    await serve(fake, 'set set');
+    await serve(fake, 'publish', 0);
+    await serve(fake, 'set');
+    expect(await replies).toEqual(['+OK', '+OK', 0, '+OK']);
   });
 
-  it('retries the writes of an oversized batch one at a time', async () => {
+  it('runs the members of a rejected group singly', async () => {
     const { fake, client } = await open('manual');
-    const replies = client.pipeline(incrs(4));
-    await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.finish();
-    fake.router.held[0]?.respond(OVER_BUDGET.reply);
-    for (let i = 0; i < 3; i++) {
-      expect(fake.router.held.map(({ name }) => name)).toEqual(['incr']);
-      fake.router.held[0]?.finish();
-    }
-    expect(await replies).toEqual(counted(4));
+    const replies = client.pipeline(split(...repeat(3, 'INCR a')));
+    await serve(fake, 'incr incr incr', OVER_BUDGET.reply);
+    for (let i = 0; i < 3; i++) await serve(fake, 'incr');
+    expect(await replies).toEqual(counted(3));
   });
 
   it('gives each RKV.SET its own revision', async () => {
@@ -164,32 +194,17 @@ describe('a pipeline', () => {
     ]);
   });
 
-  it('retries writes individually when the disk is full', async () => {
+  it('still deletes when the disk is full', async () => {
     const { fake, client } = await open('manual');
-    const replies = client.pipeline([...incrs(3), ['DEL', 'a']]);
-    await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.finish();
+    const replies = client.pipeline(split('INCR a', 'DEL a'));
     const full = new RkvError('FULL', 'no space');
-    for (const name of ['batch', 'incr', 'incr']) {
-      expect(fake.router.held.map((held) => held.name)).toEqual([name]);
-      fake.router.held[0]?.respond(full);
-    }
-    expect(fake.router.held.map((held) => held.name)).toEqual(['del']);
-    fake.router.held[0]?.finish();
-    expect(await replies).toEqual([1, expect.stringMatching('-'), expect.stringMatching('-'), 1]);
+    await serve(fake, 'incr del', full);
+    await serve(fake, 'incr', full);
+    await serve(fake, 'del');
+    expect(await replies).toEqual([expect.stringMatching(/^-OOM/), 0]);
   });
 
-  it('reports an unknown batch outcome for each of its writes', async () => {
-    const { fake, client } = await open('manual');
-    const replies = client.pipeline(incrs(4));
-    await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.finish();
-    fake.router.held[0]?.respond(new RkvError('OUTCOME_UNKNOWN', 'the deadline passed'));
-    const unknown = expect.stringMatching(/^-UNKNOWNOUTCOME/);
-    expect(await replies).toEqual([1, unknown, unknown, unknown]);
-  });
-
-  it('replies to 10,000 commands in order with bounded concurrency', async () => {
+  it('replies to 10,000 commands in order, with one request in flight', async () => {
     const { fake, client } = await open(randomOrder(7), { inFlight: 64 });
     const commands: string[][] = [];
     const model = new Map<string, number>();
@@ -206,8 +221,8 @@ describe('a pipeline', () => {
       }
     }
     expect(await client.pipeline(commands)).toEqual(expected);
-    expect(fake.router.maxInFlight).toBeLessThanOrEqual(64);
-    expect(fake.router.maxInFlight).toBeGreaterThan(8);
+    expect(fake.router.maxInFlight).toBe(1);
+    expect(fake.router.executed).toBeLessThan(1000);
   });
 
   it('replies to pending commands after a half-close', async () => {
@@ -216,5 +231,108 @@ describe('a pipeline', () => {
     client.socket.end();
     await client.whenClosed();
     expect(client.bufferedReplies).toBe(3);
+  });
+});
+
+describe('after a failure', () => {
+  it('only the writes of the group have an unknown outcome', async () => {
+    const { fake, client } = await open('manual');
+    const replies = client.pipeline(split('SET a 1', 'GET a', 'SET b 1'));
+    await serve(fake, 'set get set', UNKNOWN);
+    expect(await replies).toEqual([unknown, skipped, unknown]);
+  });
+
+  it('the commands before an unavailable shard have run, and those behind it have not', async () => {
+    const { fake, client } = await open('manual');
+    const replies = client.pipeline(split('SET a 1', 'SET b 1', 'SET c 1'));
+    await serve(fake, 'set set set', NO_LEADER);
+    await serve(fake, 'set');
+    await serve(fake, 'set', NO_LEADER);
+    expect(await replies).toEqual(['+OK', clusterDown, skipped]);
+    expect(fake.router.executed).toBe(3);
+  });
+
+  it.each([
+    'SET b 1',
+    'PUBLISH c m',
+    'BLPOP q 0',
+    'FLUSHALL',
+    'DBSIZE',
+    'WATCH a',
+    'MULTI,SET b 1,EXEC',
+    'MULTI,SET b 1,PING,EXEC',
+  ])('%s is refused, whether or not it had been parsed', async (lines) => {
+    for (const limits of [{}, { inFlight: 1 }]) {
+      const { fake, client } = await open('manual', limits);
+      const replies = client.pipeline(split('SET a 1', ...lines.split(',')));
+      await until(() => fake.router.held.length > 0);
+      // A refused group is followed by its first member alone.
+      if (fake.router.held[0]?.name === 'group') fake.router.held[0].respond(NO_LEADER);
+      await serve(fake, 'set', UNKNOWN);
+      expect((await replies).at(-1)).toEqual(skipped);
+      const next = client.pipeline(split('SET a 1'));
+      await serve(fake, 'set');
+      expect(await next).toEqual(['+OK']);
+    }
+  });
+
+  it('of a conditional EXEC, the commands behind it are refused', async () => {
+    const { fake, client } = await open('manual');
+    const replies = client.pipeline(split('WATCH a', 'MULTI', 'SET a 1', 'EXEC', 'SET b 1'));
+    await serve(fake, 'rkv.revision');
+    await serve(fake, 'set', UNKNOWN);
+    expect((await replies).slice(-2)).toEqual([unknown, skipped]);
+  });
+
+  it('SELECT still applies to the next pipeline', async () => {
+    const { fake, client } = await open('manual', { inFlight: 1 });
+    const replies = client.pipeline(split('SET a 1', 'SELECT 2', 'SET a 2'));
+    await serve(fake, 'set', NO_LEADER);
+    expect(await replies).toEqual([clusterDown, '+OK', skipped]);
+    client.send('GET a\r\n');
+    await until(() => fake.router.held.length === 1);
+    expect(fake.router.held[0]?.work).toMatchObject({ database: 2 });
+  });
+
+  it('the rest of a pipeline that is still arriving is refused', async () => {
+    const { fake, client } = await open('manual');
+    client.send('SET a 1\r\nSET b');
+    await serve(fake, 'set', UNKNOWN);
+    expect(await read(client, 1)).toEqual([unknown]);
+    client.send(' 1\r\nSET c 1\r\n');
+    expect(await read(client, 2)).toEqual([skipped, skipped]);
+  });
+
+  it('a pipeline that is longer than the input buffer is refused to its end', async () => {
+    const { fake, client } = await open('manual', { inFlight: 1 });
+    const replies = client.pipeline(split(...repeat(5000, `SET a ${'x'.repeat(100)}`)));
+    await serve(fake, 'set', UNKNOWN);
+    await Promise.race([replies, until(() => fake.router.executed > 1 || client.closed)]);
+    expect(fake.router.executed).toBe(1);
+  });
+});
+
+describe('on the cluster port', () => {
+  it('different buckets run concurrently, and each in order', async () => {
+    const { fake, client } = await open('manual', {}, 'clusterAddress');
+    const replies = client.pipeline(split('SET b 1', 'GET f', 'INCR b', 'MGET {b}1 b', 'MGET f b'));
+    await until(() => fake.router.held.length > 0);
+    expect(inFlight(fake)).toEqual(['set incr mget', 'get']);
+    fake.router.held[1]?.finish();
+    await serve(fake, 'set incr mget');
+    await serve(fake, 'mget');
+    expect(await replies).toEqual(['+OK', null, 2, [null, '2'], [null, '2']]);
+  });
+
+  it('a failure stops only the commands of its bucket', async () => {
+    const { fake, client } = await open('manual', {}, 'clusterAddress');
+    const replies = client.pipeline(split('INCR b', 'INCR b', 'INCR f', 'INCR f'));
+    await until(() => fake.router.held.length === 2);
+    for (const held of [...fake.router.held]) held.respond(NO_LEADER);
+    await until(() => fake.router.held.length === 2);
+    fake.router.held[0]?.respond(NO_LEADER);
+    await serve(fake, 'incr');
+    await serve(fake, 'incr');
+    expect(await replies).toEqual([clusterDown, skipped, 1, 2]);
   });
 });

@@ -2,9 +2,10 @@
 
 import { once } from 'node:events';
 import { connect as connectSocket } from 'node:net';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { RkvError } from '../../../src/common/errors.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
+import { BUCKETS, keyBucket } from '../../../src/common/shard/slot.js';
 import { WRONG_TYPE } from '../../../src/kv/txn/errors.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';
 import { plain, RespClient } from './support/resp-client.js';
@@ -110,8 +111,6 @@ describe('RespServer', () => {
     client.send('SET a 1\r\nGET a\r\n*1\r\n:3\r\n');
     await until(() => fake.router.held.length === 1);
     fake.router.held[0]?.finish();
-    await until(() => fake.router.held.length === 1);
-    fake.router.held[0]?.finish();
     expect(plain(await client.next())).toBe('+OK');
     expect(plain(await client.next())).toBe('1');
     expect(plain(await client.next())).toMatch(/^-ERR Protocol error/);
@@ -158,7 +157,7 @@ describe('RespServer', () => {
   it('tolerates a client that disconnects with commands in flight', async () => {
     const { fake, client } = await open('manual');
     client.send('SET a 1\r\nGET b\r\nGET a\r\n');
-    await until(() => fake.router.held.length === 2);
+    await until(() => fake.router.held.length === 1);
     client.socket.resetAndDestroy();
     await until(() => client.closed);
     const other = await connect(fake);
@@ -191,28 +190,50 @@ describe('RespServer', () => {
     }
   });
 
-  it('repeats reads whose large replies would exceed the output limit', async () => {
-    const { fake, client } = await open((waiting) => waiting - 1, {
+  /** Keys in different buckets that this node leads, which the cluster port serves concurrently. */
+  const localKeys = (count: number): string[] => {
+    const byBucket = new Map<number, string>();
+    for (let i = 0; byBucket.size < count; i++) {
+      const bucket = keyBucket(Buffer.from(`k${i}`));
+      if (bucket < BUCKETS / 2) byBucket.set(bucket, `k${i}`);
+    }
+    return [...byBucket.values()];
+  };
+
+  it.each(['address', 'clusterAddress'] as const)(
+    'delays reads whose large replies would exceed the output limit: %s',
+    async (port) => {
+      const { fake } = await open((waiting) => waiting - 1, {
+        unsentBytes: MIB,
+        outputBytes: 8 * MIB,
+      });
+      const client = await RespClient.connect(fake[port]);
+      onTestFinished(() => client.close());
+      const value = 'v'.repeat(256 * 1024);
+      const keys = localKeys(100);
+      for (const key of keys) await client.call('SET', key, value);
+      const executedBefore = fake.router.executed;
+      const gets = keys.map((key) => `GET ${key}\r\n`).join('');
+      client.send(`${gets}PING\r\n`);
+      for (const _ of keys) expect(plain(await client.next()) === value).toBe(true);
+      expect(plain(await client.next())).toBe('+PONG');
+      expect(fake.router.executed - executedBefore).toBeLessThanOrEqual(2 * keys.length);
+    },
+  );
+
+  it('closes a cluster client whose replies to writes exceed the output limit', async () => {
+    const { fake, client: watcher } = await open('manual', {
       unsentBytes: MIB,
       outputBytes: 8 * MIB,
     });
-    const value = 'v'.repeat(256 * 1024);
-    await client.call('SET', 'big', value);
-    // Small replies widen the in-flight window, so all of the large reads start at once.
-    for (let i = 0; i < 300; i++) await client.call('GET', 'missing');
-    const executedBefore = fake.router.executed;
-    client.send(`${'GET big\r\n'.repeat(200)}SET big small\r\nGET big\r\n`);
-    for (let i = 0; i < 200; i++) expect(plain(await client.next()) === value).toBe(true);
-    expect(plain(await client.next())).toBe('+OK');
-    expect(plain(await client.next())).toBe('small');
-    expect(fake.router.executed - executedBefore).toBeLessThanOrEqual(2 * 202);
-  });
-
-  it('closes a client whose replies to writes exceed the output limit', async () => {
-    const { fake, client } = await open('manual', { unsentBytes: MIB, outputBytes: 8 * MIB });
-    const watcher = await connect(fake);
+    const client = await RespClient.connect(fake.clusterAddress);
+    onTestFinished(() => client.close());
     client.socket.pause();
-    client.send(Array.from({ length: 64 }, (_, i) => `GETDEL ${i}\r\n`).join(''));
+    client.send(
+      localKeys(16)
+        .map((key) => `GETDEL ${key}\r\n`)
+        .join(''),
+    );
     await until(() => fake.router.held.length === 16);
     const value = Buffer.alloc(MIB);
     for (const held of [...fake.router.held].reverse()) {

@@ -228,9 +228,7 @@ async function dbsize({ client, context, out, route }: LocalCall): Promise<void>
   const command: Command = { name: 'dbsize', database: client.database, args: [] };
   const ranges = visibleBuckets(context.node, client);
   const results = await Promise.all(
-    ranges.map((buckets) =>
-      route(commandRequest({ ...command, buckets })),
-    ),
+    ranges.map((buckets) => route(commandRequest({ ...command, buckets }))),
   );
   out.integer(results.reduce((sum: number, result) => sum + Number(unwrapReply(result)), 0));
 }

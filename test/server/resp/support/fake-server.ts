@@ -11,7 +11,9 @@ import type { RoutedResponse, Router } from '../../../../src/cluster/router/type
 import { systemClock } from '../../../../src/common/clock.js';
 import { RkvError } from '../../../../src/common/errors.js';
 import type { NodeId } from '../../../../src/common/ids.js';
+import { type Reply, replyBytes } from '../../../../src/common/reply.js';
 import type { ReadMode } from '../../../../src/common/request.js';
+import type { Request } from '../../../../src/kv/request.js';
 import { startRespServer } from '../../../../src/server/resp/server.js';
 import type {
   RespLimits,
@@ -24,10 +26,13 @@ import { RequestScheduler } from '../../../../src/server/scheduler.js';
 import { MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
 import { memoryAccessControl } from '../../auth/support.js';
 
+const MAX_PREFIX_BYTES = 1024 * 1024;
+
 export interface HeldRequest {
   /** The command's name, or the kind of another request. */
   readonly name: string;
   readonly args: readonly Uint8Array[];
+  readonly work: Request;
   readonly read: ReadMode;
   /** Executes the command and responds. */
   finish(): void;
@@ -57,8 +62,9 @@ export class FakeRouter implements Router {
       ...(work.kind === 'command'
         ? { name: work.name, args: work.args }
         : { name: work.kind, args: [] }),
+      work,
       read,
-      finish: () => held.respond(this.keyspace.execute(work)),
+      finish: () => held.respond(this.#run(work)),
       respond: (reply) => {
         this.held.splice(this.held.indexOf(held), 1);
         done(reply);
@@ -68,6 +74,20 @@ export class FakeRouter implements Router {
     this.maxInFlight = Math.max(this.maxInFlight, this.held.length);
     if (this.#completionOrder !== 'manual') this.#arm(this.#completionOrder);
   };
+
+  /** Like the real router, runs only a prefix of a group that has large replies. */
+  #run(work: Request): Reply {
+    if (work.kind !== 'group') return this.keyspace.execute(work);
+    const replies: Reply[] = [];
+    let bytes = 0;
+    for (const member of work.members) {
+      const reply = this.keyspace.execute(member);
+      replies.push(reply);
+      bytes += replyBytes(reply);
+      if (bytes > MAX_PREFIX_BYTES) break;
+    }
+    return replies;
+  }
 
   #arm(choose: (waiting: number) => number): void {
     if (this.#armed) return;
