@@ -106,6 +106,7 @@ export const DEBUG_SPECS: readonly LocalSpec[] = [
     differs:
       'SLEEP blocks this connection, not the node. SET-ACTIVE-EXPIRE, ' +
       'RELOAD, JMAP, CHANGE-REPL-ID and QUICKLIST-PACKED-THRESHOLD are accepted without effect.',
+    isBarrier: true,
     handle: debug,
   },
 ];
