@@ -5,12 +5,15 @@ import type { Command } from '../../common/request.js';
 import type { Steps } from '../../common/steps.js';
 import { DEFAULT_USER } from '../../common/users.js';
 import { MAX_WAIT_KEYS, type WaitPlan } from '../../kv/commands/blocking.js';
+import { SharedChecks } from './shared-checks.js';
 import { type BlockingDeps, type RegisterRequest, WaitQueues } from './wait-queues.js';
-import { type RegisterCall, Waiter } from './waiter.js';
+import { Waiter, type WaiterDeps } from './waiter.js';
 
 /** Per user and node: about 250,000 short keys. */
 const MAX_WAIT_BYTES = 64 * 1024 * 1024;
 const KEY_OVERHEAD_BYTES = 256;
+/** How long slow attempts can hold up a queue. Below the timeout of the leader's call. */
+const MAX_WAKE_MS = 2000;
 const TOO_MANY_KEYS = errorReply(
   'LIMIT',
   `ERR a command can block on at most ${MAX_WAIT_KEYS} keys`,
@@ -22,23 +25,19 @@ const QUOTA_EXCEEDED = errorReply(
 
 export class BlockingService {
   readonly queues: WaitQueues;
-  readonly #deps: BlockingDeps;
+  readonly #deps: WaiterDeps;
   readonly #waiters = new Map<string, Waiter>();
-  readonly #register: RegisterCall;
   readonly #quota = new UserQuota(MAX_WAIT_BYTES);
   #isStopped = false;
 
   constructor(deps: BlockingDeps) {
     const { messenger, routing, scheduler } = deps;
-    this.#deps = deps;
-    const wake = messenger.define(
-      'wakeWaiter',
-      (waiterId: string) => this.#waiters.get(waiterId)?.wake() ?? false,
-    );
+    const wake = messenger.define('wakeWaiters', (ids: readonly string[]) => this.#wake(ids));
     this.queues = new WaitQueues(deps, wake);
-    this.#register = messenger.define('registerWaiter', (request: RegisterRequest) =>
+    const registerAt = messenger.define('registerWaiter', (request: RegisterRequest) =>
       this.#isStopped ? [] : this.queues.register(request),
     );
+    this.#deps = { ...deps, registerAt, checks: new SharedChecks(deps) };
     routing.onChange(() => {
       if (this.#waiters.size > 0) void scheduler.runSteps(this.#followLeaders());
       this.queues.checkAll();
@@ -57,7 +56,7 @@ export class BlockingService {
       bytes += KEY_OVERHEAD_BYTES + key.length + detail.length;
     if (!this.#quota.take(user, bytes)) return QUOTA_EXCEEDED;
     const waiterId = this.#deps.routing.newSession();
-    const waiter = new Waiter(this.#deps, this.#register, { id: waiterId, user, command, plan });
+    const waiter = new Waiter(this.#deps, { id: waiterId, user, command, plan });
     this.#waiters.set(waiterId, waiter);
     void waiter.result.finally(() => {
       this.#waiters.delete(waiterId);
@@ -69,6 +68,17 @@ export class BlockingService {
   async close(): Promise<void> {
     this.#isStopped = true;
     this.queues.clear();
+  }
+
+  #wake(waiterIds: readonly string[]): Promise<null> {
+    const attempts = waiterIds.map((id) => this.#waiters.get(id)?.wake());
+    return new Promise((resolve) => {
+      const timer = this.#deps.clock.after(MAX_WAKE_MS, () => resolve(null));
+      void Promise.all(attempts).then(() => {
+        timer.cancel();
+        resolve(null);
+      });
+    });
   }
 
   *#followLeaders(): Steps {

@@ -8,26 +8,30 @@ import { type Clock, sleep, type Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs, NodeId } from '../../common/ids.js';
 import { mapKey } from '../../common/map-key.js';
-import type { Command } from '../../common/request.js';
 import { forEachInSteps, type StepRunner } from '../../common/steps.js';
-import { DEFAULT_USER } from '../../common/users.js';
 import { readinessCheck, type WaitCondition } from '../../kv/commands/blocking.js';
 import type { WriteBatch } from '../../kv/entry/types.js';
+import { commandRequest } from '../../kv/request.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
-import { executeCommand, type RoutedResponse, type Router, type Routing } from '../router/types.js';
+import { executeAsync, type RoutedResponse, type Router, type Routing } from '../router/types.js';
 
 /** How often a waiter renews its registrations, which repairs the effects of lost messages. */
 export const RENEW_MS = 3000;
 /** Pause before repeating a request that a shard could not serve. */
 export const RETRY_MS = 100;
 const LEASE_MS = 4 * RENEW_MS;
+/** Keeps the attempts of one round short, so that they commit long before their deadline. */
+const MAX_WAKE_UPS_PER_ROUND = 512;
 
 /** Replaces everything that a waiter has registered on a node. Without conditions, it unregisters. */
 export type RegisterRequest = readonly [
   waiterId: string,
   node: NodeId,
+  demand: number,
   conditions: readonly WaitCondition[],
 ];
+
+export type WakeCall = RemoteCall<readonly string[], null>;
 
 export interface BlockingDeps {
   readonly clock: Clock;
@@ -39,59 +43,70 @@ export interface BlockingDeps {
   readonly requestTimeoutMs: number;
 }
 
-/** Runs one attempt or readiness check. */
-export function execute(
-  { clock, router, requestTimeoutMs }: BlockingDeps,
-  command: Command,
-  user = DEFAULT_USER,
-): Promise<RoutedResponse> {
-  return executeCommand(router, command, (clock.monotonic() + requestTimeoutMs) as MonoMs, user);
+interface Registration {
+  readonly waiterId: string;
+  readonly node: NodeId;
+  /** See `WaitPlan.demand`. */
+  readonly demand: number;
+  queues: ReadonlySet<Queue>;
+  lease: Timer | null;
+  /** All queues skip a woken waiter. It keeps its positions, and registers again if it finds nothing. */
+  isWoken: boolean;
 }
 
 interface Queue {
   readonly keyId: string;
   readonly conditionId: string;
   readonly condition: WaitCondition;
-  /** The node of each waiter, by waiter ID in arrival order. */
-  readonly waiters: Map<string, NodeId>;
-  needsCheck: boolean;
+  /** In arrival order. */
+  readonly waiters: Set<Registration>;
+  /** The sum over `waiters`. */
+  demand: number;
+  /** False only if the last check found nothing, and the key has not changed since. */
+  mayBeReady: boolean;
   isServing: boolean;
 }
 
-/** The queues of one key, or those that one registration created. */
+/** The queues of one key, or those that one registration needs checked. */
 type QueueGroup = { values(): Iterable<Queue> };
+
+function hasSleepingWaiter({ waiters }: Queue): boolean {
+  for (const { isWoken } of waiters) if (!isWoken) return true;
+  return false;
+}
 
 export class WaitQueues {
   readonly #deps: BlockingDeps;
-  /** Has a waiter run its command, and resolves with whether it is still waiting afterwards. */
-  readonly #wakeWaiter: RemoteCall<string, boolean>;
+  /** Has a node's waiters run their commands in order, and resolves once they have. */
+  readonly #wakeWaiters: WakeCall;
   /** By key ID, then by condition ID. */
   readonly #queues = new Map<string, Map<string, Queue>>();
-  readonly #registrations = new Map<
-    string,
-    { readonly queues: ReadonlySet<Queue>; readonly lease: Timer }
-  >();
+  readonly #registrations = new Map<string, Registration>();
   /** The groups with a pass of checks pending or running, and whether they need another. */
   readonly #checking = new Map<QueueGroup, boolean>();
 
-  constructor(deps: BlockingDeps, wakeWaiter: RemoteCall<string, boolean>) {
+  constructor(deps: BlockingDeps, wakeWaiters: WakeCall) {
     this.#deps = deps;
-    this.#wakeWaiter = wakeWaiter;
+    this.#wakeWaiters = wakeWaiters;
   }
 
-  /** Returns the number of other waiters for each condition. A renewal keeps the waiter's positions. */
-  register([waiterId, node, conditions]: RegisterRequest): number[] {
+  /** Returns the other waiters' demand for each condition. A renewal keeps the waiter's positions. */
+  register([waiterId, node, demand, conditions]: RegisterRequest): number[] {
+    const waiter: Registration = this.#registrations.get(waiterId) ?? {
+      waiterId,
+      node,
+      demand,
+      queues: new Set(),
+      lease: null,
+      isWoken: false,
+    };
     const queues = conditions.map((condition) => this.#openQueue(condition));
-    const kept = new Set(queues);
-    this.#unregister(waiterId, kept);
-    if (queues.length === 0) return [];
-    const lease = this.#deps.clock.after(LEASE_MS, () => this.#unregister(waiterId));
-    this.#registrations.set(waiterId, { queues: kept, lease });
-    // A key may have changed between the waiter's own check and this registration.
-    const created = [...kept].filter(({ waiters }) => waiters.size === 0);
-    for (const queue of kept) queue.waiters.set(waiterId, node);
-    if (created.length > 0) this.#scheduleChecks([created]);
-    return queues.map(({ waiters }) => waiters.size - 1);
+    // A queue that has a sleeping waiter is being served already, or is about to be.
+    const unchecked = queues.filter((queue) => queue.mayBeReady && !hasSleepingWaiter(queue));
+    this.#setQueues(waiter, new Set(queues));
+    waiter.isWoken = false;
+    if (unchecked.length > 0) this.#scheduleChecks([unchecked]);
+    return queues.map((queue) => queue.demand - demand);
   }
 
   onApplied(batches: readonly Pick<WriteBatch, 'writes' | 'clears'>[]): void {
@@ -113,7 +128,7 @@ export class WaitQueues {
   }
 
   clear(): void {
-    for (const waiterId of this.#registrations.keys()) this.#unregister(waiterId);
+    for (const waiter of this.#registrations.values()) this.#setQueues(waiter, new Set());
   }
 
   #openQueue([database, key, kind, detail]: WaitCondition): Queue {
@@ -125,26 +140,39 @@ export class WaitQueues {
       conditionId,
       // Copied, so that a long wait does not pin network buffers.
       condition: [database, copyBytes(key), kind, copyBytes(detail)],
-      waiters: new Map(),
-      needsCheck: false,
+      waiters: new Set(),
+      demand: 0,
+      // The key may have changed since the waiter's own check.
+      mayBeReady: true,
       isServing: false,
     };
     this.#queues.set(keyId, queues.set(conditionId, queue));
     return queue;
   }
 
-  #unregister(waiterId: string, kept?: ReadonlySet<Queue>): void {
-    const registration = this.#registrations.get(waiterId);
-    if (registration === undefined) return;
-    this.#registrations.delete(waiterId);
-    registration.lease.cancel();
-    for (const queue of registration.queues) {
-      if (!kept?.has(queue)) queue.waiters.delete(waiterId);
-      if (queue.waiters.size > 0) continue;
-      const queues = this.#queues.get(queue.keyId);
-      queues?.delete(queue.conditionId);
-      if (queues?.size === 0) this.#queues.delete(queue.keyId);
+  /** Renews the waiter's lease, or forgets the waiter if it is left without queues. */
+  #setQueues(waiter: Registration, queues: ReadonlySet<Queue>): void {
+    for (const queue of queues) {
+      if (!queue.waiters.has(waiter)) queue.demand += waiter.demand;
+      queue.waiters.add(waiter);
     }
+    for (const queue of waiter.queues) if (!queues.has(queue)) this.#leave(queue, waiter);
+    waiter.queues = queues;
+    waiter.lease?.cancel();
+    if (queues.size === 0) this.#registrations.delete(waiter.waiterId);
+    else {
+      this.#registrations.set(waiter.waiterId, waiter);
+      waiter.lease = this.#deps.clock.after(LEASE_MS, () => this.#setQueues(waiter, new Set()));
+    }
+  }
+
+  #leave(queue: Queue, waiter: Registration): void {
+    queue.waiters.delete(waiter);
+    queue.demand -= waiter.demand;
+    if (queue.waiters.size > 0) return;
+    const queues = this.#queues.get(queue.keyId);
+    queues?.delete(queue.conditionId);
+    if (queues?.size === 0) this.#queues.delete(queue.keyId);
   }
 
   #scheduleChecks(groups: Iterable<QueueGroup>): void {
@@ -169,35 +197,51 @@ export class WaitQueues {
     }
   }
 
+  /** Works in rounds of one check and its wake-ups. The slower a round, the more the next one serves. */
   async #serve(queue: Queue): Promise<void> {
-    queue.needsCheck = true;
+    queue.mayBeReady = true;
     if (queue.isServing) return;
     queue.isServing = true;
-    while (queue.needsCheck && queue.waiters.size > 0) {
-      queue.needsCheck = false;
-      const available = await execute(this.#deps, readinessCheck(queue.condition));
+    while (queue.mayBeReady && hasSleepingWaiter(queue)) {
+      queue.mayBeReady = false;
+      const available = await this.#check(queue);
       if (available instanceof RkvError) await sleep(this.#deps.clock, RETRY_MS);
-      else if (typeof available === 'number' && available > 0) await this.#wakeNext(queue);
+      else if (typeof available === 'number' && available > 0) await this.#wake(queue, available);
       else continue;
-      queue.needsCheck = true;
+      queue.mayBeReady = true;
     }
     queue.isServing = false;
   }
 
-  /** Wakes the first waiter, or all of them for XREAD, which consumes nothing. */
-  async #wakeNext({ waiters, condition: [, , kind] }: Queue): Promise<void> {
-    const [first] = waiters;
-    if (first === undefined) return;
-    const woken = kind === 'STREAM' ? [...waiters] : [first];
-    await Promise.all(
-      woken.map(async ([waiterId, node]) => {
-        const isWaiting = await this.#wakeWaiter(node, waiterId);
-        if (isWaiting === false) this.#unregister(waiterId);
-        if (isWaiting !== undefined) return;
-        // Avoid one timeout per waiter of an unresponsive node. They return with their next renewal.
-        for (const [otherId, otherNode] of waiters)
-          if (otherNode === node) this.#unregister(otherId);
-      }),
-    );
+  /** A lease read saves a round trip. No client sees the result, so a wrong clock does no harm. */
+  #check({ condition }: Queue): Promise<RoutedResponse> {
+    const { clock, router, requestTimeoutMs } = this.#deps;
+    return executeAsync(router, {
+      work: commandRequest(readinessCheck(condition)),
+      requestId: null,
+      read: { kind: 'lease' },
+      deadline: (clock.monotonic() + requestTimeoutMs) as MonoMs,
+    });
+  }
+
+  /**
+   * Wakes the first waiters, as many as it takes to consume the available elements. Their nodes take
+   * turns, so that the earliest waiter pops first and the nodes do not compete for locks.
+   */
+  async #wake({ waiters }: Queue, available: number): Promise<void> {
+    const woken: Registration[] = [];
+    let demand = 0;
+    for (const waiter of waiters) {
+      if (waiter.isWoken) continue;
+      waiter.isWoken = true;
+      demand += waiter.demand;
+      if (woken.push(waiter) === MAX_WAKE_UPS_PER_ROUND || demand >= available) break;
+    }
+    for (const node of new Set(woken.map((waiter) => waiter.node))) {
+      const ids = woken.filter((waiter) => waiter.node === node).map(({ waiterId }) => waiterId);
+      if ((await this.#wakeWaiters(node, ids)) !== undefined) continue;
+      // Avoid one timeout per round for an unresponsive node. Its waiters return with their renewals.
+      for (const waiter of waiters) waiter.isWoken ||= waiter.node === node;
+    }
   }
 }

@@ -9,7 +9,7 @@
 import { must } from '../../common/assert.js';
 import { sleep, type Timer } from '../../common/clock.js';
 import { ERRORS, RkvError } from '../../common/errors.js';
-import type { NodeId } from '../../common/ids.js';
+import type { MonoMs, NodeId } from '../../common/ids.js';
 import {
   isArrayReply,
   isErrorReply,
@@ -20,26 +20,23 @@ import {
 import type { Command } from '../../common/request.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import { mapInSteps, runSliced } from '../../common/steps.js';
-import {
-  planWait,
-  readinessCheck,
-  type WaitCondition,
-  type WaitPlan,
-} from '../../kv/commands/blocking.js';
+import { planWait, type WaitCondition, type WaitPlan } from '../../kv/commands/blocking.js';
 import { resolveLastIds } from '../../kv/commands/stream-reads.js';
 import { findSpec } from '../../kv/commands/table.js';
 import type { RemoteCall } from '../peers/messenger.js';
-import type { RoutedResponse } from '../router/types.js';
-import {
-  type BlockingDeps,
-  execute,
-  RENEW_MS,
-  RETRY_MS,
-  type RegisterRequest,
-} from './wait-queues.js';
+import { executeCommand, type RoutedResponse } from '../router/types.js';
+import type { SharedChecks } from './shared-checks.js';
+import { type BlockingDeps, RENEW_MS, RETRY_MS, type RegisterRequest } from './wait-queues.js';
 
-/** Calls `WaitQueues.register` on a node. */
-export type RegisterCall = RemoteCall<RegisterRequest, number[]>;
+const MAX_RETRY_MS = 8 * RETRY_MS;
+/** How long past its timeout a command keeps trying to get a first answer from a busy shard. */
+const BUSY_GRACE_MS = 15_000;
+
+export interface WaiterDeps extends BlockingDeps {
+  /** Calls `WaitQueues.register` on a node. */
+  readonly registerAt: RemoteCall<RegisterRequest, number[]>;
+  readonly checks: SharedChecks;
+}
 
 interface BlockingRequest {
   readonly id: string;
@@ -63,39 +60,45 @@ export class Waiter {
   readonly result: Promise<RoutedResponse>;
   /** Whether the command has found no data and has joined the queues. */
   isBlocked = false;
-  readonly #deps: BlockingDeps;
-  readonly #registerAt: RegisterCall;
+  readonly #deps: WaiterDeps;
   readonly #id: string;
   readonly #user: string;
+  readonly #demand: number;
   #command: Command;
   #conditions: readonly WaitCondition[];
+  /** The keys that have not been seen empty. A null reply is correct only once there are none. */
+  #unconfirmed: readonly WaitCondition[];
   /** The node at which each condition was last registered. */
   #leaders: readonly (NodeId | null)[] = [];
   #renewal: Timer | null = null;
-  #hasTimedOut = false;
-  /** Data was available at the start, but was left to earlier waiters. */
-  #hasYielded = false;
+  #timedOutAt: MonoMs | null = null;
   #cancelReply: Reply | undefined;
-  /** Wake-ups that are answered after the next attempt. */
-  readonly #wakeUps: ((isWaiting: boolean) => void)[] = [];
+  /** Answers the pending wake-up. */
+  #endWakeUp: (() => void) | null = null;
   #resume: (() => void) | null = null;
   #isFinished = false;
 
-  constructor(deps: BlockingDeps, registerAt: RegisterCall, request: BlockingRequest) {
+  constructor(deps: WaiterDeps, { id, user, command, plan }: BlockingRequest) {
     this.#deps = deps;
-    this.#registerAt = registerAt;
-    this.#id = request.id;
-    this.#user = request.user;
-    this.#command = request.command;
-    this.#conditions = request.plan.conditions;
-    this.result = this.#run(request.plan.timeoutMs);
+    this.#id = id;
+    this.#user = user;
+    this.#demand = plan.demand;
+    this.#command = command;
+    this.#conditions = plan.conditions;
+    this.#unconfirmed = plan.conditions;
+    this.result = this.#run(plan.timeoutMs);
   }
 
-  /** Runs the command again, and resolves with whether it is still waiting. */
-  async wake(): Promise<boolean> {
-    if (this.#isFinished) return false;
+  /**
+   * Runs the command again, and resolves after the attempt. Resolves at once if a wake-up is pending,
+   * so that the leader of another key moves on to its next waiter.
+   */
+  async wake(): Promise<void> {
+    if (this.#isFinished || this.#endWakeUp !== null) return;
     this.#resume?.();
-    return new Promise((resolve) => this.#wakeUps.push(resolve));
+    return new Promise((resolve) => {
+      this.#endWakeUp = resolve;
+    });
   }
 
   /** Ends the wait with `reply`, unless an attempt that is already running succeeds. */
@@ -112,24 +115,25 @@ export class Waiter {
   }
 
   get #shouldStop(): boolean {
-    return this.#hasTimedOut || this.#cancelReply !== undefined;
+    return this.#timedOutAt !== null || this.#cancelReply !== undefined;
   }
 
   async #run(timeoutMs: number): Promise<RoutedResponse> {
     const { clock } = this.#deps;
     const onTimeout = (): void => {
-      this.#hasTimedOut = true;
+      this.#timedOutAt = clock.monotonic();
       this.#resume?.();
     };
     const timeout = timeoutMs > 0 ? clock.after(timeoutMs, onTimeout) : null;
     try {
       const isStreamRead = findSpec(this.#command.name)?.group === 'stream';
       let response = await this.#withRetries(() =>
-        isStreamRead ? this.#startStreamRead() : this.#startPop(),
+        isStreamRead ? this.#startStreamRead() : this.#popIfAvailable(this.#register()),
       );
       while (isEmpty(response) && !this.#shouldStop) response = await this.#attemptWhenWoken();
       // The earlier waiters may have gone, and a null reply must mean that the keys were empty.
-      if (isEmpty(response) && this.#hasYielded) response = await this.#attempt();
+      while (isEmpty(response) && this.#unconfirmed.length > 0 && this.#cancelReply === undefined)
+        response = await this.#withRetries(() => this.#popIfAvailable(null));
       if (isEmpty(response)) return this.#cancelReply ?? NULL_ARRAY;
       return isTransient(response) ? (this.#cancelReply ?? response) : response;
     } finally {
@@ -137,28 +141,33 @@ export class Waiter {
       this.#isFinished = true;
       this.#conditions = [];
       void this.#register();
-      for (const respond of this.#wakeUps.splice(0)) respond(false);
+      this.#endWakeUp?.();
     }
   }
 
-  /** Pops right away only if that leaves an element for every client that was already waiting. */
-  async #startPop(): Promise<RoutedResponse> {
-    const { scheduler } = this.#deps;
-    const conditions = this.#conditions;
-    const checks = mapInSteps(conditions, (condition) => this.#execute(readinessCheck(condition)));
-    const [waitersAhead, lengths] = await Promise.all([
-      this.#register(),
-      Promise.resolve(runSliced(scheduler, conditions.length, checks)).then((all) =>
-        Promise.all(all),
-      ),
-    ]);
-    for (const [i, condition] of conditions.entries()) {
-      const length = lengths[i] as RoutedResponse;
-      if (length instanceof RkvError) return length;
-      if (isErrorReply(length) || Number(length) > (waitersAhead.get(condition) ?? 0))
-        return this.#attempt();
-      this.#hasYielded ||= length !== 0;
+  /**
+   * Pops only if a key has more elements than other clients are about to take.
+   *
+   * @param queued - The demand of the keys' other waiters. Null after the timeout, when the command
+   *   defers only to the earlier clients that share its check.
+   */
+  async #popIfAvailable(
+    queued: Promise<Map<WaitCondition, number>> | null,
+  ): Promise<RoutedResponse> {
+    const { scheduler, checks } = this.#deps;
+    const conditions = this.#unconfirmed;
+    const steps = mapInSteps(conditions, (condition) => checks.check(condition));
+    const results = await Promise.all(await runSliced(scheduler, conditions.length, steps));
+    const demands = await queued;
+    const unconfirmed: WaitCondition[] = [];
+    for (const [i, { available, position }] of results.entries()) {
+      if (available instanceof RkvError) return available;
+      const condition = conditions[i] as WaitCondition;
+      const claimed = demands?.get(condition) ?? position;
+      if (isErrorReply(available) || Number(available) > claimed) return this.#attempt();
+      if (available !== 0) unconfirmed.push(condition);
     }
+    this.#unconfirmed = unconfirmed;
     return null;
   }
 
@@ -178,28 +187,35 @@ export class Waiter {
 
   async #attemptWhenWoken(): Promise<RoutedResponse> {
     this.isBlocked = true;
-    if (this.#wakeUps.length === 0) {
+    if (this.#endWakeUp === null) {
       await new Promise<void>((resolve) => {
         this.#resume = resolve;
       });
     }
     if (this.#shouldStop) return null;
     const response = await this.#withRetries(() => this.#attempt());
-    // Each leader checks its key again, so a wake-up that arrived during the attempt is not lost.
-    if (isEmpty(response)) for (const respond of this.#wakeUps.splice(0)) respond(true);
+    if (isTransient(response)) return null;
+    if (!isEmpty(response)) return response;
+    // The leaders then check again, so a wake-up that arrived during the attempt is not lost.
+    void this.#register();
+    this.#endWakeUp?.();
+    this.#endWakeUp = null;
+    return null;
+  }
+
+  /** Scheduled, because one write can wake many waiters. */
+  async #attempt(): Promise<RoutedResponse> {
+    const response = await this.#deps.scheduler.runTimed(() =>
+      this.#cancelReply === undefined ? this.#execute(this.#command) : null,
+    );
+    if (isEmpty(response)) this.#unconfirmed = [];
     return response;
   }
 
-  /** Scheduled, because one write to a stream can wake every waiter. */
-  async #attempt(): Promise<RoutedResponse> {
-    const { scheduler } = this.#deps;
-    return scheduler.runTimed(() =>
-      this.#cancelReply === undefined ? this.#execute(this.#command) : null,
-    );
-  }
-
   #execute(command: Command): Promise<RoutedResponse> {
-    return execute(this.#deps, command, this.#user);
+    const { clock, router, requestTimeoutMs } = this.#deps;
+    const deadline = (clock.monotonic() + requestTimeoutMs) as MonoMs;
+    return executeCommand(router, command, deadline, this.#user);
   }
 
   #leaderOf(key: Uint8Array): NodeId | null {
@@ -209,16 +225,25 @@ export class Waiter {
   }
 
   async #withRetries(request: () => Promise<RoutedResponse>): Promise<RoutedResponse> {
-    for (;;) {
+    for (let delayMs = RETRY_MS; ; delayMs = Math.min(2 * delayMs, MAX_RETRY_MS)) {
       const response = await request();
-      if (!isTransient(response) || this.#shouldStop) return response;
-      await sleep(this.#deps.clock, RETRY_MS);
+      if (!isTransient(response) || !this.#mayRetry(response)) return response;
+      await sleep(this.#deps.clock, delayMs);
     }
   }
 
-  /** Registers with the current leaders and leaves the former ones. Counts the other waiters. */
+  /** A busy server replies late, as Redis does, instead of failing the command. */
+  #mayRetry(error: RoutedResponse): boolean {
+    if (this.#cancelReply !== undefined) return false;
+    if (this.#timedOutAt === null) return true;
+    const isBusy = (error as RkvError).code !== 'NO_LEADER';
+    const isInGrace = this.#deps.clock.monotonic() < this.#timedOutAt + BUSY_GRACE_MS;
+    return isBusy && isInGrace && this.#unconfirmed.length > 0;
+  }
+
+  /** Registers with the current leaders and leaves the former ones. Returns the other waiters' demand. */
   async #register(): Promise<Map<WaitCondition, number>> {
-    const { clock, messenger, scheduler } = this.#deps;
+    const { clock, messenger, scheduler, registerAt } = this.#deps;
     const byLeader = new Map(this.#leaders.map((leader) => [leader, [] as WaitCondition[]]));
     this.#leaders = this.#conditions.map((condition) => {
       const leader = this.#leaderOf(condition[1]);
@@ -229,17 +254,16 @@ export class Waiter {
     this.#renewal?.cancel();
     if (!this.#isFinished)
       this.#renewal = clock.after(RENEW_MS, () => void scheduler.runTimed(() => this.#register()));
-    const otherWaiters = new Map<WaitCondition, number>();
+    const demands = new Map<WaitCondition, number>();
     await Promise.all(
       Array.from(byLeader, async ([leader, conditions]) => {
         const counts =
           leader === null
             ? undefined
-            : await this.#registerAt(leader, [this.#id, messenger.node, conditions]);
-        for (const [i, condition] of conditions.entries())
-          otherWaiters.set(condition, counts?.[i] ?? 0);
+            : await registerAt(leader, [this.#id, messenger.node, this.#demand, conditions]);
+        for (const [i, condition] of conditions.entries()) demands.set(condition, counts?.[i] ?? 0);
       }),
     );
-    return otherWaiters;
+    return demands;
   }
 }

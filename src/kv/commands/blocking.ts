@@ -11,7 +11,7 @@ import { List } from '../types/list.js';
 import { SortedSet } from '../types/sorted-set.js';
 import { Stream } from '../types/stream.js';
 import { ConsumerGroup } from '../types/stream-group.js';
-import { MAX_ID, parseId, type StreamId } from '../types/stream-id.js';
+import { parseId, type StreamId } from '../types/stream-id.js';
 import { parseDouble } from '../values/strtod.js';
 import {
   arg,
@@ -34,6 +34,8 @@ import { parseStreamRead } from './stream-reads.js';
 /** Each key of a blocking command costs a separate read. */
 export const MAX_WAIT_KEYS = 4096;
 
+/** Stands for any number of elements. Small enough that sums of demands stay exact. */
+const UNLIMITED = 2 ** 31 - 1;
 const READY = 'rkv.ready';
 const CONDITION_KINDS = ['LIST', 'ZSET', 'STREAM', 'GROUP'] as const;
 const LIST_ENDS = ['LEFT', 'RIGHT'];
@@ -52,30 +54,32 @@ export type WaitCondition = readonly [
 export interface WaitPlan {
   /** 0 waits forever. */
   readonly timeoutMs: number;
+  /** The most elements that the command takes from a key. 0 for XREAD, which consumes nothing. */
+  readonly demand: number;
   /** Cut off after one more than `MAX_WAIT_KEYS`, since such a command is rejected. */
   readonly conditions: readonly WaitCondition[];
 }
 
-/** A read that returns how many waiting clients the key can serve now, at least. */
+/** A read that returns the number of elements that satisfy the condition. */
 export const readinessCheck = ([database, key, kind, detail]: WaitCondition): Command => ({
   name: READY,
   database,
   args: [key, bulk(kind), detail],
 });
 
-const hasEntryAfter = (stream: Stream | null, id: StreamId): number =>
-  stream?.entries(id + 1n, MAX_ID, 1).length ?? 0;
+const countEntriesAfter = (stream: Stream | null, id: StreamId): number =>
+  stream === null || id >= stream.lastId ? 0 : stream.length - stream.countBelow(id + 1n);
 
-function countServableWaiters(txn: Txn, args: Args): Reply {
+function countAvailable(txn: Txn, args: Args): Reply {
   const key = txn.key(arg(args, 0));
   const kind = choiceArg(args, 1, CONDITION_KINDS);
   if (kind === 'LIST') return new List(key).length;
   if (kind === 'ZSET') return new SortedSet(key).size;
-  if (kind === 'STREAM') return hasEntryAfter(Stream.open(txn, key), parseId(arg(args, 2)));
+  if (kind === 'STREAM') return countEntriesAfter(Stream.open(txn, key), parseId(arg(args, 2)));
   const stream = key.type === STREAM ? Stream.open(txn, key) : null;
   const group = stream && ConsumerGroup.open(stream, toByteKey(arg(args, 2)));
   // The consumers of a deleted group are woken to receive an error.
-  return group === null ? 1 : hasEntryAfter(stream, group.lastDeliveredId);
+  return group === null ? UNLIMITED : countEntriesAfter(stream, group.lastDeliveredId);
 }
 
 /** Parses a timeout in seconds and returns milliseconds. */
@@ -90,7 +94,11 @@ function timeoutArg(args: Args, index: number): number {
 
 interface BlockingPop extends CommandSpec {
   /** Validates all arguments, and returns the keys to pop from. */
-  readonly parse: (args: Args) => { readonly sources: Args; readonly timeoutMs: number };
+  readonly parse: (args: Args) => {
+    readonly sources: Args;
+    readonly timeoutMs: number;
+    readonly count?: number;
+  };
 }
 
 /** Runs the command that a blocking one is named after: LPOP for BLPOP. */
@@ -148,10 +156,10 @@ function singlePop(
 }
 
 function multiPop(name: string, ends: readonly string[], summary: string): BlockingPop {
-  const parse = (args: Args) => ({
-    sources: multiPopArgs(args.slice(1), ends).names,
-    timeoutMs: timeoutArg(args, 0),
-  });
+  const parse = (args: Args) => {
+    const { names, count } = multiPopArgs(args.slice(1), ends);
+    return { sources: names, count, timeoutMs: timeoutArg(args, 0) };
+  };
   return {
     ...blockingSpecFields(name, 'write', 'slow'),
     arity: -5,
@@ -225,20 +233,22 @@ export function planWait({ name, database, args }: Command): WaitPlan | null {
   try {
     const pop = POPS.find((spec) => spec.name === name);
     if (pop !== undefined) {
-      const { sources, timeoutMs } = pop.parse(args);
+      const { sources, timeoutMs, count = 1 } = pop.parse(args);
       const kind = pop.group === 'list' ? 'LIST' : 'ZSET';
       return {
         timeoutMs,
+        demand: Math.min(count, UNLIMITED),
         conditions: sources
           .slice(0, MAX_WAIT_KEYS + 1)
           .map((key) => [database, key, kind, EMPTY_BYTES]),
       };
     }
-    const { blockMs, keys, ids, group } = parseStreamRead(name, args);
+    const { blockMs, keys, ids, group, count } = parseStreamRead(name, args);
     if (blockMs === null) return null;
     const groupName = bulk(group ?? '');
     return {
       timeoutMs: blockMs,
+      demand: group === null ? 0 : Math.min(count, UNLIMITED),
       conditions: keys
         .slice(0, MAX_WAIT_KEYS + 1)
         .map((key, i) =>
@@ -262,9 +272,9 @@ export const BLOCKING_COMMANDS: readonly CommandSpec[] = [
     group: 'rkv',
     keys: READ_METADATA,
     since: '1.0.0',
-    complexity: 'O(1)',
-    summary: 'Returns a positive number if a blocking command on the key would not have to wait.',
+    complexity: 'O(log N)',
+    summary: 'Returns the number of elements that are available to a blocking command.',
     usage: 'key LIST ""|ZSET ""|STREAM id|GROUP group',
-    handler: countServableWaiters,
+    handler: countAvailable,
   },
 ];

@@ -5,6 +5,7 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import {
   type DataDir,
   type DataDirOptions,
@@ -44,6 +45,7 @@ export interface NodeObserver {
   /** Called before the replicas are opened. */
   raftStore(raftStore: RaftStore): void;
   watch?(source: WatchSource): void;
+  blocking?(service: BlockingService): void;
   log(log: Log): Log;
   machine(group: GroupId, machine: StateMachine): StateMachine;
 }

@@ -210,6 +210,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   raftStore.onWritesApplied((batches) => blocking.queues.onApplied(batches));
   closers.push(() => blocking.close());
+  environment.observer?.blocking?.(blocking);
   const watch = new WatchService({
     ...cluster,
     messenger,

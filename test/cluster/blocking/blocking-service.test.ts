@@ -10,6 +10,7 @@ import type { Router } from '../../../src/cluster/router/types.js';
 import { type Clock, systemClock, type Timer } from '../../../src/common/clock.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { epoch, type MonoMs, nodeId, shardId } from '../../../src/common/ids.js';
+import { NULL_ARRAY } from '../../../src/common/reply.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
 import type { KeyWrite } from '../../../src/kv/entry/types.js';
 import type { CommandRequest } from '../../../src/kv/request.js';
@@ -23,6 +24,8 @@ class Cluster {
   isolatedNode = 0;
   popLatencyMs = 0;
   popError: RkvError | null = null;
+  beforePop: (() => void) | undefined;
+  checkError: RkvError | null = null;
   readonly routingListeners: (() => void)[] = [];
   /** The global timer count would include libraries used by earlier test files in this worker. */
   readonly pendingTimers = new Set<Timer>();
@@ -56,7 +59,8 @@ class Cluster {
       const request = work as CommandRequest;
       this.executed.push(request.name);
       this.#busyMs += 0.01;
-      if (request.name !== 'blpop') done(this.keyspace.execute(request));
+      if (request.name !== 'rkv.ready') this.beforePop?.();
+      if (request.name === 'rkv.ready') done(this.checkError ?? this.keyspace.execute(request));
       else setTimeout(done, this.popLatencyMs, this.popError ?? this.keyspace.execute(request));
     },
   };
@@ -89,25 +93,52 @@ class Cluster {
       }),
   );
 
-  start(node: number, args: readonly (string | number)[], user?: string) {
-    const request = command('blpop', ...args);
+  /** The number of attempts so far, successful or not. */
+  get pops(): number {
+    return this.executed.filter((name) => name !== 'rkv.ready').length;
+  }
+
+  start(node: number, args: readonly (string | number)[], user?: string, name = 'blpop') {
+    const request = command(name, ...args);
     return this.#services[node - 1]!.start(request, planWait(request)!, user);
   }
 
-  /** Starts `BLPOP k`. The returned `reply` is set once the command completes. */
-  async block(node: number, timeoutSeconds = 0) {
-    const waiter = this.start(node, ['k', timeoutSeconds]) as Waiter;
+  /** Starts a command. The returned `reply` is set once it completes. */
+  send(node: number, line: string) {
+    const [name, ...args] = line.split(' ');
+    const waiter = this.start(node, args, undefined, name) as Waiter;
     const client = { waiter, reply: undefined as unknown };
     void waiter.result.then((result) => {
       client.reply = result instanceof RkvError ? result.code : plain(result);
     });
+    return client;
+  }
+
+  /** Starts `BLPOP k`, and lets it block. */
+  async block(node: number, timeoutSeconds = 0) {
+    const client = this.send(node, `blpop k ${timeoutSeconds}`);
     await advance();
     return client;
   }
 
+  /** Starts the same command `count` times at once. */
+  async blockMany(count: number, line: string) {
+    const clients = Array.from({ length: count }, () => this.send(2, line));
+    await advance();
+    return clients;
+  }
+
   async push(...elements: string[]): Promise<void> {
-    this.keyspace.run('rpush', 'k', ...elements);
-    const writes = [{ database: 0, key: 'k' } as KeyWrite];
+    await this.write(`rpush k ${elements.join(' ')}`);
+  }
+
+  /** Applies commands as one entry. The first argument of each is its key. */
+  async write(...lines: string[]): Promise<void> {
+    const writes = lines.map((line) => {
+      const [name, ...args] = line.split(' ');
+      this.keyspace.run(name!, ...args);
+      return { database: 0, key: args[0] } as KeyWrite;
+    });
     this.#services[this.leader - 1]!.queues.onApplied([{ writes, clears: [] }]);
     await advance();
   }
@@ -115,6 +146,10 @@ class Cluster {
 
 /** Always leaves time for deferred work. */
 const advance = (ms = 0) => vi.advanceTimersByTimeAsync(ms + 10);
+
+/** The indexes of the clients that have received data. */
+const served = (clients: readonly { reply: unknown }[]): number[] =>
+  clients.flatMap(({ reply }, i) => (Array.isArray(reply) ? [i] : []));
 
 let cluster: Cluster;
 beforeEach(() => {
@@ -184,6 +219,112 @@ it.each([
   cluster.popError = null;
   await advance(RETRY_MS);
   expect(client.reply).toEqual(expected);
+});
+
+it('wakes one waiter per element at once, and different waiters for different keys', async () => {
+  const clients = await cluster.blockMany(50, 'blpop k l 0');
+  cluster.popLatencyMs = 1000;
+  await cluster.write('rpush k a b c', 'rpush l d e');
+  await advance(1000);
+  expect(clients.slice(0, 5).map(({ reply }) => `${reply}`)).toEqual(
+    'k,a k,b k,c l,d l,e'.split(' '),
+  );
+  expect(cluster.pops).toBe(5);
+});
+
+it.each([
+  ['blmpop 0 1 k LEFT COUNT 2', [0, 1]],
+  ['xreadgroup GROUP g c COUNT 1 BLOCK 0 STREAMS s >', [0, 1, 2]],
+  ['xreadgroup GROUP g c BLOCK 0 STREAMS s >', [0]],
+  ['xread BLOCK 0 STREAMS s 0', [0, 1, 2, 3, 4]],
+])('wakes only the waiters that three elements can serve: %s', async (line, expected) => {
+  cluster.keyspace.run('xgroup|create', 's', 'g', '$', 'MKSTREAM');
+  const clients = await cluster.blockMany(5, line);
+  cluster.executed.length = 0;
+  cluster.popLatencyMs = 1000;
+  await cluster.write('rpush k a b c', 'xadd s 1 f v', 'xadd s 2 f v', 'xadd s 3 f v');
+  await advance(1000);
+  expect(served(clients)).toEqual(expected);
+  expect(cluster.pops).toBe(expected.length);
+});
+
+it('wakes a waiter again for a key that skipped it during an attempt that found nothing', async () => {
+  const clients = await cluster.blockMany(1, 'blpop k l 0');
+  clients.push(await cluster.block(3));
+  cluster.popLatencyMs = 100;
+  // The check still sees the element, and the attempt does not.
+  cluster.beforePop = () => cluster.keyspace.run('del', 'k');
+  await cluster.push('stolen');
+  cluster.beforePop = undefined;
+  await cluster.write('rpush l a');
+  await advance(200);
+  expect(clients.map(({ reply }) => reply)).toEqual([['l', 'a'], undefined]);
+});
+
+it('keeps the position of a waiter whose element was taken by another client', async () => {
+  const clients = [await cluster.block(2), await cluster.block(3)];
+  cluster.beforePop = () => cluster.keyspace.run('del', 'k');
+  await cluster.push('stolen');
+  cluster.beforePop = undefined;
+  await cluster.push('a');
+  expect(served(clients)).toEqual([0]);
+});
+
+it('serves the next waiter while the first one cannot run its command', async () => {
+  const [first, second] = [await cluster.block(1), await cluster.block(1)];
+  cluster.popLatencyMs = 60_000;
+  cluster.popError = new RkvError('NO_LEADER', 'injected');
+  await cluster.push('a');
+  cluster.popLatencyMs = 0;
+  cluster.popError = null;
+  await advance(RENEW_MS);
+  expect([first.reply, second.reply]).toEqual([undefined, ['k', 'a']]);
+});
+
+it('shares the checks of commands that start together', async () => {
+  await cluster.blockMany(500, 'blpop a b c d e 0');
+  expect(cluster.executed.length).toBeLessThanOrEqual(5 * 4);
+});
+
+it('does not run every command that times out while one element is available', async () => {
+  await cluster.block(3);
+  // The leader is not told, so that the element remains for the first waiter.
+  cluster.keyspace.run('rpush', 'k', 'a');
+  const clients = await cluster.blockMany(500, 'blpop k 0.1');
+  await advance(200);
+  expect(served(clients)).toEqual([0]);
+  expect(clients.filter(({ reply }) => reply === undefined)).toEqual([]);
+  expect(cluster.pops).toBeLessThan(5);
+});
+
+it.each([
+  ['OVERLOADED', ['k', 'a']],
+  ['TIMEOUT', ['k', 'a']],
+  ['NOT_READY', ['k', 'a']],
+  ['NO_LEADER', 'NO_LEADER'],
+] as const)('outlasts its timeout only if the shard is busy: %s', async (code, expected) => {
+  cluster.keyspace.run('rpush', 'k', 'a');
+  cluster.checkError = new RkvError(code, 'injected');
+  const client = await cluster.block(2, 0.1);
+  await advance(5000);
+  cluster.checkError = null;
+  await advance(1000);
+  expect(client.reply).toEqual(expected);
+});
+
+it('reports a shard that stays busy', async () => {
+  cluster.checkError = new RkvError('TIMEOUT', 'injected');
+  const client = await cluster.block(2, 0.1);
+  await advance(20_000);
+  expect(client.reply).toBe('TIMEOUT');
+});
+
+it('times out without an error if its pop is refused after it has blocked', async () => {
+  const client = await cluster.block(2, 1);
+  cluster.popError = new RkvError('OVERLOADED', 'injected');
+  await cluster.push('a');
+  await advance(2000);
+  expect(client.reply).toEqual(plain(NULL_ARRAY));
 });
 
 it("limits each user's blocked commands, and frees the quota when one ends", async () => {

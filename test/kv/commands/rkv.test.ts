@@ -24,7 +24,7 @@ describe('commands behind the typed APIs', () => {
     expect(await driver.read('rkv.get', 'k')).toBe('[d, 6, null]');
   });
 
-  it('rkv.ready counts the blocked clients that a key can serve', async () => {
+  it('rkv.ready counts the elements that blocked clients can take', async () => {
     const driver = await Driver.open();
     expect(await driver.read('rkv.ready', 'list', 'LIST', '')).toBe('0');
     await driver.write('rpush', 'list', 'a', 'b');
@@ -32,6 +32,10 @@ describe('commands behind the typed APIs', () => {
     await driver.write('xadd', 'stream', '5-0', 'f', 'v');
     expect(await driver.read('rkv.ready', 'stream', 'STREAM', '4-0')).toBe('1');
     expect(await driver.read('rkv.ready', 'stream', 'STREAM', '5-0')).toBe('0');
+    await driver.write('xgroup|create', 'stream', 'g', '$');
+    for (const id of ['6-0', '7-0', '8-0']) await driver.write('xadd', 'stream', id, 'f', 'v');
+    await driver.write('xdel', 'stream', '7-0');
+    expect(await driver.read('rkv.ready', 'stream', 'GROUP', 'g')).toBe('2');
   });
 
   it('del, exists', async () => {

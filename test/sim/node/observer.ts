@@ -3,6 +3,7 @@
  * without changing behavior.
  */
 
+import type { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
 import type { WatchSource } from '../../../src/common/watch.js';
 import type { KeyWrite, WriteBatch } from '../../../src/kv/entry/types.js';
@@ -114,6 +115,9 @@ export class Observer {
       },
       watch: (source) => {
         running.watch = source;
+      },
+      blocking: (service) => {
+        running.blocking = service;
       },
       log: (log) => this.#wrapWal(node, running, log),
       machine: (group, machine) => this.#wrapStateMachine(node, group, machine, running),
@@ -298,5 +302,6 @@ export interface Running {
   grpc: GrpcServerOptions | null;
   resp?: RespServerOptions;
   watch?: WatchSource;
+  blocking?: BlockingService;
   node: RunningNode | null;
 }
