@@ -39,7 +39,7 @@ export interface BlockingDeps {
   readonly router: Router;
   readonly scheduler: StepRunner;
   readonly routing: Pick<Routing, 'route' | 'leader' | 'onChange' | 'newSession'>;
-  /** Timeout of each attempt or check, as opposed to the whole wait. */
+  /** Timeout of one request, as opposed to the whole wait. */
   readonly requestTimeoutMs: number;
 }
 

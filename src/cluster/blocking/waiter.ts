@@ -31,6 +31,11 @@ import { type BlockingDeps, RENEW_MS, RETRY_MS, type RegisterRequest } from './w
 const MAX_RETRY_MS = 8 * RETRY_MS;
 /** How long past its timeout a command keeps trying to get a first answer from a busy shard. */
 const BUSY_GRACE_MS = 15_000;
+/**
+ * An attempt gets this many request timeouts. If its deadline passed while it committed, the client
+ * would receive `OUTCOME_UNKNOWN` and lose the element, which is worse than a late reply.
+ */
+const ATTEMPT_TIMEOUTS = 3;
 
 export interface WaiterDeps extends BlockingDeps {
   /** Calls `WaitQueues.register` on a node. */
@@ -214,7 +219,7 @@ export class Waiter {
 
   #execute(command: Command): Promise<RoutedResponse> {
     const { clock, router, requestTimeoutMs } = this.#deps;
-    const deadline = (clock.monotonic() + requestTimeoutMs) as MonoMs;
+    const deadline = (clock.monotonic() + ATTEMPT_TIMEOUTS * requestTimeoutMs) as MonoMs;
     return executeCommand(router, command, deadline, this.#user);
   }
 
