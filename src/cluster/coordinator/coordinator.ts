@@ -42,6 +42,8 @@ const MAX_QUEUED_KEYS = 8192;
 
 /** With fewer transactions in flight, a request that need not wait starts at once. */
 const MIN_RUNNING_TO_COMBINE = 2;
+/** A request that has used more of its time than this does not prepare, and times out unapplied. */
+const MAX_TIME_BEFORE_PREPARE = 0.85;
 /** Covers the lists of buckets in an intent. */
 const INTENT_OVERHEAD_BYTES = 4 * 1024;
 
@@ -49,6 +51,8 @@ const INTENT_OVERHEAD_BYTES = 4 * 1024;
 interface CoordinatedRequest extends Routed {
   readonly footprint: Footprint;
   readonly seed: number;
+  /** Preparing later would probably end with an unknown outcome. */
+  readonly prepareBy: number;
   /** Null unless it combines queued requests. Lists those that have IDs of their own. */
   readonly memberIds: readonly MemberId[] | null;
   /** Set if the request came without an ID. */
@@ -109,6 +113,7 @@ export class Coordinator {
     memberIds: readonly MemberId[] | null,
   ): Steps<CoordinatedRequest> {
     const { work, requestId, read, deadline, user } = request;
+    const now = this.#deps.routing.clock.monotonic();
     const footprint = new Footprint();
     yield* forEachInSteps(namedKeys(work), (key) => {
       const ref = toKeyRef(key);
@@ -123,6 +128,7 @@ export class Coordinator {
       user,
       footprint,
       seed: requestSeed(this.#deps.routing.clusterNow(), this.#sequence++),
+      prepareBy: now + (deadline - now) * MAX_TIME_BEFORE_PREPARE,
       memberIds,
       nodeId: null,
       leaseMs: work.bytes < LARGE_REQUEST_BYTES || memberIds !== null ? LEASE_MS : LONG_LEASE_MS,
@@ -206,9 +212,10 @@ export class Coordinator {
     });
     if (group === null) return undefined;
     this.#groups.close(group);
-    const outcome = await group.run(async (work, memberIds) =>
-      this.#retryWithLocks(await this.#begin({ ...txn, work, requestId: null }, memberIds)),
-    );
+    const outcome = await group.run(async (work, memberIds) => {
+      const combined = await this.#begin({ ...txn, work, requestId: null }, memberIds);
+      return this.#retryWithLocks({ ...combined, prepareBy: txn.prepareBy });
+    });
     return typeof outcome === 'object' ? outcome : undefined;
   }
 
@@ -217,10 +224,10 @@ export class Coordinator {
     let lastError: RkvError | null = null;
     this.#running++;
     try {
-      for (let retries = 0; routing.clock.monotonic() < txn.deadline; retries++) {
+      for (let retries = 0; routing.clock.monotonic() < txn.prepareBy; retries++) {
         const leaseEnd = routing.clock.monotonic() + txn.leaseMs;
         try {
-          return await this.#attemptWithLocks(txn, Math.min(leaseEnd, txn.deadline) as MonoMs);
+          return await this.#attemptWithLocks(txn, Math.min(leaseEnd, txn.prepareBy) as MonoMs);
         } catch (thrown) {
           const hasLeaseExpired = routing.clock.monotonic() >= leaseEnd;
           if (thrown === CONFLICT) routing.metrics.conflicts++;
