@@ -226,7 +226,8 @@ describe('openDataDir rejects', () => {
     [{ format: 3 }, 'has data format 3'],
     [{ format: 4 }, 'has data format 4'],
     [{ format: 5 }, 'has data format 5'],
-    [{ format: 6, clusterVersion: 5 }, 'a cluster at version 5'],
+    [{ format: 6 }, 'has data format 6'],
+    [{ format: 7, clusterVersion: 6 }, 'a cluster at version 6'],
   ])('an older directory (%j) and leaves it untouched', async (fields, message) => {
     const text = JSON.stringify({ ...fields, crc: crc32(Buffer.from(JSON.stringify(fields))) });
     await mkdir(dir, { mode: 0o755 });

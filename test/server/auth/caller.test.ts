@@ -105,7 +105,7 @@ describe('commands', () => {
   it('lets a user without rights run nothing that reaches a log', () => {
     const caller = new Caller('idle', { ...ALL_GRANTS, rights: [] });
     const requests = COMMAND_TABLE.filter(isWrite).flatMap(({ name }) =>
-      ['', '0', 'BATCH 0', '0 0', '0 0 0', 'id rkv.txn', '0 0 rkv.txn 0'].map((args) =>
+      ['', '0', '0 0', '0 0 0', 'id rkv.txn', '0 0 rkv.txn 0'].map((args) =>
         command(name, ...args.split(' ').filter(Boolean)),
       ),
     );

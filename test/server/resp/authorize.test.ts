@@ -153,7 +153,7 @@ describe('permissions', () => {
 
   it.each([
     ['script|flush', ['RKV.EXEC 0 0 SCRIPT|FLUSH 0 0 script|flush 0']],
-    ['script|flush', ['RKV.EXEC BATCH 0 0 get 1 app:1 0 script|flush 0']],
+    ['script|flush', ['RKV.EXEC 0 0 get 1 app:1 0 script|flush 0']],
     ['script|flush', ['RKV.EXEC 0 0 rkv.once 3 id script|flush sync']],
     ['script|flush', ['MULTI', 'SCRIPT FLUSH', 'EXEC']],
     ['config|resetstat', ['MULTI', 'CONFIG RESETSTAT', 'EXEC']],

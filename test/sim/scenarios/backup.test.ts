@@ -66,10 +66,10 @@ async function readValues(scenario: Scenario, backup: OpenedBackup): Promise<str
   return KEYS.map((name) => keys.find(({ key }) => key === name)?.value).join();
 }
 
-const lockTables = (scenario: Scenario, node: number) =>
-  [...scenario.node(node).running!.raftStore!.replicas.values()].map(
-    ({ stateMachine }) => stateMachine!.locks,
-  );
+const leadersWithIntents = ({ cluster }: Scenario) =>
+  cluster.nodes
+    .flatMap(({ running }) => [...running!.raftStore!.replicas.values()])
+    .filter(({ isLeader, stateMachine }) => isLeader && stateMachine!.locks.hasExclusiveLock);
 
 it('captures whole transactions while they run without a break, and fails none', async () => {
   const scenario = await open();
@@ -94,12 +94,7 @@ it('captures whole transactions while they run without a break, and fails none',
 it('includes all of a transaction whose coordinator died after the commit', async () => {
   const scenario = await open();
   scenario.send(INCR_ALL, scenario.node(1));
-  await scenario.until(
-    'it commits',
-    () =>
-      lockTables(scenario, 2).filter(({ hasExclusiveLock }) => hasExclusiveLock).length ===
-      KEYS.length,
-  );
+  await scenario.until('it commits', () => leadersWithIntents(scenario).length === KEYS.length);
   scenario.kill(1);
   expect(await readValues(scenario, await call(scenario, openBackup, 2))).toBe('2,2,2,2');
 });
