@@ -14,9 +14,10 @@ import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import { isArrayReply, type Result, replyBytes, toRecorded } from '../../common/reply.js';
 import { LINEARIZABLE, type RequestId } from '../../common/request.js';
 import { forEachInSteps, runSliced, type Steps } from '../../common/steps.js';
+import type { Refusal } from '../../kv/evaluation/participant.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';
 import { type IntentReply, type IntentWrite, type KeyId, toKeyId } from '../../kv/locks/intent.js';
-import type { OperationResults, PrepareItem } from '../../kv/operation.js';
+import type { PrepareItem } from '../../kv/operation.js';
 import { namedKeys, toKeyRef } from '../../kv/request.js';
 import { OVER_BUDGET } from '../../kv/txn/errors.js';
 import { type Execution, splitResults } from '../../kv/txn/execute.js';
@@ -64,8 +65,6 @@ interface CoordinatedRequest extends Routed {
   /** Whether an earlier attempt may have committed. */
   mayBeApplied: boolean;
 }
-
-type Refusal = Exclude<OperationResults['prepare'], { outcome: 'prepared' }>;
 
 export class Coordinator {
   readonly #deps: ReadPhaseDeps;
@@ -262,7 +261,7 @@ export class Coordinator {
     let execution: Execution;
     try {
       execution = await attempt.run();
-      if (work.isWrite && attempt.lockedBytes + intentBytes(execution) > MAX_BATCH_BYTES)
+      if (work.isWrite && attempt.lockedBytes + outputBytes(txn, execution) > MAX_BATCH_BYTES)
         throw OVER_BUDGET;
     } catch (thrown) {
       void this.#resolver.abort(id, attempt.lockedBuckets);
@@ -282,7 +281,10 @@ export class Coordinator {
     const footprint = new Footprint();
     const options = { work, seed, footprint, read: LINEARIZABLE, deadline, locking };
     const attempt = new ReadPhase(this.#deps, options);
-    await attempt.acquire(footprint);
+    await attempt.acquire(footprint).catch((thrown) => {
+      void this.#resolver.abort(id, attempt.lockedBuckets);
+      throw thrown;
+    });
     return this.#prepare(txn, id, attempt.source, { kind: 'ran', result, writes: [] });
   }
 
@@ -418,8 +420,10 @@ function prepareItems(
 }
 
 /** Bounds the log entries of the prepare, without its locks, and of the resolve. */
-function intentBytes({ result, writes }: Execution): number {
-  let bytes = INTENT_OVERHEAD_BYTES + replyBytes(toRecorded(result));
+function outputBytes({ memberIds }: CoordinatedRequest, { result, writes }: Execution): number {
+  // A member with its own ID stores its reply a second time.
+  const copies = memberIds?.length ? 2 : 1;
+  let bytes = INTENT_OVERHEAD_BYTES + copies * replyBytes(toRecorded(result));
   for (const mutations of writes)
     for (const mutation of mutations) bytes += mutationBytes(mutation);
   return bytes;

@@ -54,22 +54,22 @@ const isSameRequest = (a: RequestId, b: RequestId | null): boolean =>
 
 export class Group {
   readonly keys = new NameSet();
-  readonly #leader: Routed;
-  readonly #leaderOutcome: MemberOutcome;
+  readonly #first: Routed;
+  readonly #firstOutcome: MemberOutcome;
   readonly #members: Member[] = [];
   #bytes = 0;
   #argumentCount = 0;
 
-  constructor(leader: Routed) {
-    this.#leader = leader;
-    this.#leaderOutcome = this.add(leader);
+  constructor(first: Routed) {
+    this.#first = first;
+    this.#firstOutcome = this.add(first);
   }
 
-  /** The group runs until its leader's deadline, and its reply counts against the leader's user. */
+  /** The group runs until its first member's deadline, and its reply counts against that member's user. */
   accepts({ work, requestId, deadline, user }: Routed): boolean {
     return (
-      user === this.#leader.user &&
-      deadline >= this.#leader.deadline &&
+      user === this.#first.user &&
+      deadline >= this.#first.deadline &&
       this.#bytes + work.bytes <= MAX_BYTES &&
       this.#argumentCount + work.argumentCount <= MAX_ARGUMENTS &&
       // A client's retry can arrive while its first try is still queued.
@@ -86,7 +86,7 @@ export class Group {
     );
   }
 
-  /** Runs a closed group, and returns its leader's outcome. A leader without company does not run. */
+  /** Runs a closed group, and returns its first member's outcome. That member does not run if it is alone. */
   async run(
     execute: (group: GroupRequest, memberIds: readonly MemberId[]) => Promise<Result>,
   ): MemberOutcome {
@@ -110,7 +110,7 @@ export class Group {
         else reject(error);
       }
     }
-    return this.#leaderOutcome;
+    return this.#firstOutcome;
   }
 
   #distribute(results: readonly Result[]): void {
@@ -125,7 +125,7 @@ export class Group {
   }
 }
 
-/** The groups whose leaders are still queued, by key. */
+/** The groups whose first members are still queued, by key. */
 export class OpenGroups {
   readonly #byKey = new NameMap<Group>();
 
@@ -137,9 +137,9 @@ export class OpenGroups {
     return group.add(request);
   }
 
-  open(leader: Routed, keys: readonly KeyId[]): Group | null {
-    if (!isGroupable(leader)) return null;
-    const group = new Group(leader);
+  open(first: Routed, keys: readonly KeyId[]): Group | null {
+    if (!isGroupable(first)) return null;
+    const group = new Group(first);
     this.#index(group, keys);
     return group;
   }

@@ -39,6 +39,8 @@ const MAX_LOCKED_BYTES = MAX_REPLY_BYTES;
 export const MAX_KEYS = 256 * 1024;
 /** With more keys, the attempt yields to the event loop between its phases. */
 const MANY_KEYS = 4096;
+/** Members that depend on each other's undeclared keys need a run each, so a group then settles for a prefix. */
+const MAX_WHOLE_GROUP_RUNS = 6;
 const CLOCK_BACKOFF = new Backoff(1, 100);
 
 export interface ReadPhaseDeps {
@@ -88,11 +90,11 @@ export class ReadPhase {
     const { routing } = this.#deps;
     if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing.clock);
     await this.acquire(footprint);
-    for (;;) {
+    for (let runs = 0; ; runs++) {
       this.#hasRun = true;
       const result = await this.#deps.runCommand(() => {
         if (routing.clock.monotonic() >= this.#options.deadline) throw CONFLICT;
-        return source.run(work, seed);
+        return source.run(work, seed, runs >= MAX_WHOLE_GROUP_RUNS);
       });
       if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing.clock);
       if (this.#failure !== null) throw this.#failure;

@@ -10,12 +10,12 @@ import type { EpochMs, Revision } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import { NameMap } from '../../common/map-key.js';
-import { ITEM_OVERHEAD_BYTES } from '../../common/reply.js';
+import { ITEM_OVERHEAD_BYTES, isArrayReply } from '../../common/reply.js';
 import { keyBucket } from '../../common/shard/slot.js';
 import { type KeyId, type KeyIdRange, toKeyId } from '../../kv/locks/intent.js';
 import type { KeySnapshot, ReadItem } from '../../kv/operation.js';
 import type { Request } from '../../kv/request.js';
-import { type Execution, execute, failedExecution } from '../../kv/txn/execute.js';
+import { type Execution, execute, failedExecution, splitResults } from '../../kv/txn/execute.js';
 import {
   type Absence,
   type SourceKey,
@@ -69,6 +69,8 @@ export class RemoteSource implements TxnSource {
   #revision = 0;
   /** Whether the current run has read `revision`. */
   #isRevisionUsed = false;
+  /** Whether it has risen since then. */
+  #isRevisionStale = false;
 
   /** @param acquireNow - Adds the item to `keys` if a local replica can provide it without waiting. */
   constructor(routing: Routing, acquireNow: (item: ReadItem) => void) {
@@ -88,23 +90,32 @@ export class RemoteSource implements TxnSource {
   raiseRevisionAbove(shardRevision: Revision): void {
     if (shardRevision < this.#revision) return;
     this.#revision = shardRevision + 1;
-    if (this.#isRevisionUsed) this.#missedBytes++;
+    this.#isRevisionStale ||= this.#isRevisionUsed;
   }
 
-  /** Returns null if the run missed something, or relied on a time or revision that has changed. */
-  run(request: Request, seed: number): Execution | null {
+  /**
+   * Returns null if the run missed something, or relied on a time or revision that has changed.
+   *
+   * @param acceptsPrefix - Ends a group before its first member with a miss.
+   */
+  run(request: Request, seed: number, acceptsPrefix: boolean): Execution | null {
     this.discovered = new Footprint();
     this.incomplete.clear();
     this.#missedBytes = 0;
     this.#isRevisionUsed = false;
+    this.#isRevisionStale = false;
     const { now } = this;
     let execution: Execution;
     try {
-      execution = execute(this, request, seed);
+      execution = execute(this, request, seed, () => acceptsPrefix && this.#missedBytes > 0);
     } catch (thrown) {
       execution = failedExecution(request, toRkvError(thrown));
     }
-    return this.#missedBytes > 0 || this.now !== now ? null : execution;
+    if (this.#isRevisionStale || this.now !== now) return null;
+    if (this.#missedBytes === 0) return execution;
+    const { result } = execution;
+    const isPrefix = acceptsPrefix && request.kind === 'group' && isArrayReply(result.reply);
+    return isPrefix && splitResults(result).length > 0 ? execution : null;
   }
 
   addKey(bucket: number, id: KeyId, snapshot: KeySnapshot, logTime: EpochMs): RemoteKey {

@@ -37,11 +37,17 @@ const NO_WRITES: Execution['writes'] = [];
 
 /**
  * @param seed - Must be the same for every attempt, so that a rerun reads what was loaded.
+ * @param shouldEnd - Called after each member of a group. True ends the group before that member.
  * @returns For a group, a result to pass to `splitResults`.
  * @throws Whatever the source throws.
  */
-export function execute(source: TxnSource, request: Request, seed: number): Execution {
-  if (request.kind === 'group') return executeGroup(source, request, seed);
+export function execute(
+  source: TxnSource,
+  request: Request,
+  seed: number,
+  shouldEnd?: () => boolean,
+): Execution {
+  if (request.kind === 'group') return executeGroup(source, request, seed, shouldEnd);
   const txn = new BufferedTxn(source, seed);
   const result = txn.run(request);
   return { kind: 'ran', result, writes: txn.mutations.length === 0 ? NO_WRITES : [txn.mutations] };
@@ -54,7 +60,12 @@ export function failedExecution(request: Request, { message }: Error): Execution
   return { kind: 'ran', result: { reply }, writes: NO_WRITES };
 }
 
-function executeGroup(source: TxnSource, { members }: GroupRequest, seed: number): Execution {
+function executeGroup(
+  source: TxnSource,
+  { members }: GroupRequest,
+  seed: number,
+  shouldEnd?: () => boolean,
+): Execution {
   const overlay = new GroupOverlay(source);
   const results: Result[] = [];
   let bytes = 0;
@@ -62,6 +73,7 @@ function executeGroup(source: TxnSource, { members }: GroupRequest, seed: number
   for (const member of members) {
     const txn = new BufferedTxn(overlay, seed + results.length);
     const result = txn.run(member);
+    if (shouldEnd?.()) break;
     bytes += replyBytes(toRecorded(result));
     for (const mutation of txn.mutations) bytes += mutationBytes(mutation);
     if (bytes > MAX_GROUP_OUTPUT_BYTES && results.length > 0) break;
@@ -193,7 +205,8 @@ class GroupOverlay implements TxnSource {
 
   #written(ref: KeyRef): WrittenKey | null | undefined {
     if (this.writes.length === 0) return undefined;
-    // Indexing on demand skips the last member. `#toKey` calls back, for the state before the list.
+    // At most one list is new, since a member reads a key before it writes. `#toKey` calls back for
+    // the state before that list.
     if (this.#indexed < this.writes.length) {
       const offset = this.#indexed++;
       const mutations = this.writes[offset] as readonly Mutation[];

@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { RemoteSource } from '../../../src/cluster/coordinator/remote-source.js';
 import { groupId, type MonoMs, revision } from '../../../src/common/ids.js';
+import { MAX_BATCH_BYTES } from '../../../src/common/limits.js';
 import { unwrapReply } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import type { Operation, OperationResults } from '../../../src/kv/operation.js';
@@ -380,6 +381,46 @@ it('does not fail the other members of a group while one of them waits for an in
   for (const attempt of [...others, incr('{b}5')])
     expect(await scenario.awaitReply(attempt)).toBe('1,1');
   expect(blocked.reply).toBeUndefined();
+});
+
+it("counts the second copy of a member's reply against the size of a log entry", async () => {
+  const scenario = await open();
+  await scenario.makeLeader(1);
+  for (const key of ['{b}large', '{c}large'])
+    await scenario.execute(command('setrange', key, '7000000', 'x'));
+  const large = buildExec([command('incr', 'b'), command('mget', '{b}large', '{c}large')]);
+  const attempts = [INCR_ALL, large, INCR_ALL].map((request) =>
+    scenario.send(request, scenario.node(1), { ...scenario.nextRequestId(), ackWatermark: 1 }),
+  );
+  const sizes = vi.spyOn(
+    scenario.node(1).running!.raftStore!.replicas.get(groupId(1))!.raft,
+    'propose',
+  );
+  await scenario.until('all reply', () => attempts.every(({ reply }) => reply !== undefined));
+  expect(Math.max(...sizes.mock.calls.flat(2))).toBeLessThan(MAX_BATCH_BYTES);
+  expect(await scenario.execute(READ_ALL)).toBe('4,3,3,3');
+});
+
+it('commits a prefix of a group whose scripts each depend on a remote key of the last', async () => {
+  const scenario = await open();
+  await scenario.makeLeader(2);
+  await scenario.execute(
+    command('mset', ...Array.from({ length: 99 }, (_, i) => [`seed${i}`, '']).flat()),
+  );
+  const runs = vi.spyOn(RemoteSource.prototype, 'run');
+  onTestFinished(() => runs.mockRestore());
+  const script = `
+    if redis.call('exists', 'seed' .. redis.call('get', KEYS[1])) == 0 then return 0 end
+    return redis.call('incr', KEYS[1])`;
+  const next = () => scenario.send(command('eval', script, '1', 'b'), scenario.node(1));
+  const attempts = Array.from({ length: 40 }, next);
+  await scenario.until(
+    'two reply',
+    () => attempts.filter(({ reply }) => reply !== undefined).length > 1,
+  );
+  expect(runs.mock.calls.length).toBeLessThan(20);
+  for (const attempt of attempts) await scenario.awaitReply(attempt);
+  expect(await scenario.get('b')).toBe('41');
 });
 
 it('releases its locks without waiting for the lease if a prepare is refused', async () => {
