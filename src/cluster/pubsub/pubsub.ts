@@ -157,6 +157,8 @@ export class PubSub {
   /** One batch is in flight at a time, which keeps the order and cannot overflow the transport. */
   async #drainOutbox(): Promise<void> {
     this.#isSending = true;
+    // A transaction's messages then share a batch, which those of other nodes cannot interrupt.
+    await Promise.resolve();
     while (this.#outbox.length > 0) {
       const batch = this.#takeBatch();
       const messages = batch.map(({ message }) => message);
