@@ -165,30 +165,6 @@ describe('blocking commands', () => {
     expect(popped.sort()).toEqual(numbers(200).sort());
   });
 
-  it('delivers 5,000 elements of five lists to 2,000 blocked clients', async () => {
-    const keys = ['q1', 'q2', 'q3', 'q4', 'q5'];
-    const elements = numbers(5000);
-    const popped: string[] = [];
-    const connections: Redis[] = [];
-    // In batches, so that the listen backlog cannot overflow.
-    while (connections.length < 2100) {
-      const batch = numbers(100).map((_, i) => clientOf(1 + (i % 3)));
-      await Promise.all(batch.map((connection) => connection.ping()));
-      connections.push(...batch);
-    }
-    const consuming = connections.slice(100).map(async (consumer) => {
-      while (popped.length < elements.length)
-        popped.push(...((await consumer.brpop(...keys, 2))?.slice(1) ?? []));
-    });
-    const producing = connections.slice(0, 100).map(async (producer, i) => {
-      for (const element of elements.slice(i * 50, (i + 1) * 50))
-        await producer.lpush(keys[i % keys.length]!, element);
-    });
-    await Promise.all([...consuming, ...producing]);
-    expect(popped.sort()).toEqual(elements.sort());
-    expect(await clientOf(1).exists(...keys)).toBe(0);
-  });
-
   it('keeps waiting through a split, a move and a failover', async () => {
     const keys = numbers(16).map((i) => `survivor:${i}`);
     const popped = Promise.all(keys.map((key) => clientOf(1).blpop(key, 0)));

@@ -189,7 +189,7 @@ it('reports the transactions that the logs leave unfinished', async () => {
     ({ log }) => new Promise<void>((resolve) => log.write(records, true, resolve)),
   );
   expect(await applyPlan(await planRecovery([nodeDir(1)]))).toEqual([
-    { outcome: 'commit', keys: [{ database: 0, key: '{b}decided' }] },
     { outcome: 'abort', keys: [{ database: 0, key: '{b}abandoned' }] },
+    { outcome: 'commit', keys: [{ database: 0, key: '{b}decided' }] },
   ]);
 });
