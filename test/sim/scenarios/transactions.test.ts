@@ -415,10 +415,10 @@ it('commits a prefix of a group whose scripts each depend on a remote key of the
   const next = () => scenario.send(command('eval', script, '1', 'b'), scenario.node(1));
   const attempts = Array.from({ length: 40 }, next);
   await scenario.until(
-    'two reply',
-    () => attempts.filter(({ reply }) => reply !== undefined).length > 1,
+    'ten reply',
+    () => attempts.filter(({ reply }) => reply !== undefined).length >= 10,
   );
-  expect(runs.mock.calls.length).toBeLessThan(20);
+  expect(runs.mock.calls.length).toBeLessThan(30);
   for (const attempt of attempts) await scenario.awaitReply(attempt);
   expect(await scenario.get('b')).toBe('41');
 });
