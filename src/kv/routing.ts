@@ -51,6 +51,8 @@ export type RouteResult =
   | { readonly kind: 'moved' }
   /** Not applied. The command needs keys of another shard, or keeps finding its keys locked. */
   | { readonly kind: 'needs-coordinator' }
+  /** Not applied. The request must run as a long command. */
+  | { readonly kind: 'over-budget' }
   /** A follower found a transaction's lock. Read at the leader, which waits for its release. */
   | { readonly kind: 'locked' }
   /** The deadline passed while the request was in flight. */

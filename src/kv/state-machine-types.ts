@@ -74,6 +74,7 @@ export type ReadResult =
   /** Transactions that may have committed hold these locks. Read again once they are released. */
   | { readonly kind: 'locked'; readonly locks: readonly Lock[] }
   | { readonly kind: 'needs-coordinator' }
+  | { readonly kind: 'over-budget' }
   | { readonly kind: 'moved' };
 
 /** Applies the metadata group's commands, which are opaque to this module. */

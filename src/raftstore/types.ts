@@ -1,13 +1,17 @@
 /** Configuration and external dependencies of the RaftStore. */
+
 import type { Clock } from '../common/clock.js';
 import type { GroupId, LogIndex, NodeId, ReplicaId, Term } from '../common/ids.js';
 import type { StateMachine } from '../kv/state-machine-types.js';
+import type { Budget } from '../kv/txn/budget.js';
 import type { TraceEvent } from '../raft/types.js';
 import type { Transport } from '../rpc/transport/transport.js';
 import type { NodeState, ShardState } from '../storage/store/types.js';
 import type { Log } from '../storage/wal/log.js';
 
 export interface ReplicaLimits {
+  /** Of a command on the event loop. Default: `SHORT_BUDGET`. */
+  readonly budget?: Budget;
   readonly maxBatchCommands: number;
   readonly maxBatchBytes: number;
   /** Uncommitted entries per group above which writes queue for the next batch. */

@@ -19,7 +19,8 @@ import { requestSeed } from '../../kv/evaluation/shard-source.js';
 import { type IntentReply, type IntentWrite, type KeyId, toKeyId } from '../../kv/locks/intent.js';
 import type { PrepareItem } from '../../kv/operation.js';
 import { namedKeys, toKeyRef } from '../../kv/request.js';
-import { OVER_BUDGET } from '../../kv/txn/errors.js';
+import { OVER_BUDGET } from '../../kv/txn/budget.js';
+import { REPLY_TOO_LARGE } from '../../kv/txn/errors.js';
 import { type Execution, splitResults } from '../../kv/txn/execute.js';
 import { mutationBytes } from '../../kv/txn/source.js';
 import { BYTES_PER_KEY } from '../router/operation-client.js';
@@ -151,7 +152,7 @@ export class Coordinator {
         if (needsSnapshot) await attempt.validate([...attempt.source.keys.values()]);
         return result;
       } catch (thrown) {
-        if (thrown === OVER_BUDGET && !readsLocally) return { reply: OVER_BUDGET.reply };
+        if (thrown === OVER_BUDGET && !readsLocally) return { reply: REPLY_TOO_LARGE.reply };
         if (thrown !== CONFLICT && thrown !== OVER_BUDGET) throw thrown;
       }
       if (footprint.ranges.size > 0) break;
@@ -273,7 +274,7 @@ export class Coordinator {
 
   /** An error is committed too, because another try of the request may succeed, or already has. */
   async #commitError(txn: CoordinatedRequest, deadline: MonoMs): Promise<Result> {
-    const result = { reply: OVER_BUDGET.reply };
+    const result = { reply: REPLY_TOO_LARGE.reply };
     if (!txn.work.isWrite) return result;
     const id = `${this.#idPrefix}${(this.#sequence++).toString(36)}`;
     const { work, seed, leaseMs } = txn;

@@ -22,9 +22,8 @@ import type {
   ReadItemResult,
 } from '../../kv/operation.js';
 import { commandsOf, isBlindWrite, type Request } from '../../kv/request.js';
-import { OVER_BUDGET } from '../../kv/txn/errors.js';
+import { OVER_BUDGET } from '../../kv/txn/budget.js';
 import type { Execution } from '../../kv/txn/execute.js';
-import { MAX_SCANNED_KEYS } from '../../kv/txn/txn.js';
 import type { OperationClient } from '../router/operation-client.js';
 import type { LocalShard, Routing } from '../router/types.js';
 import type { RemoteKey } from './remote-key.js';
@@ -295,7 +294,7 @@ export class ReadPhase {
       const [cursor, items] = mergePages(options, pages) as ScanReply;
       this.#countFetched(valueBytes(items));
       for (const [key] of items) found.push(toByteKey(key));
-      if (found.length > MAX_SCANNED_KEYS) throw OVER_BUDGET;
+      if (found.length > MAX_KEYS) throw OVER_BUDGET;
       if (cursor === null) return found;
       options.cursor = cursor;
     }

@@ -15,6 +15,7 @@ import { keyBucket } from '../../common/shard/slot.js';
 import { type KeyId, type KeyIdRange, toKeyId } from '../../kv/locks/intent.js';
 import type { KeySnapshot, ReadItem } from '../../kv/operation.js';
 import type { Request } from '../../kv/request.js';
+import { SHORT_BUDGET } from '../../kv/txn/budget.js';
 import { type Execution, execute, failedExecution, splitResults } from '../../kv/txn/execute.js';
 import {
   type Absence,
@@ -107,7 +108,13 @@ export class RemoteSource implements TxnSource {
     const { now } = this;
     let execution: Execution;
     try {
-      execution = execute(this, request, seed, () => acceptsPrefix && this.#missedBytes > 0);
+      execution = execute(
+        this,
+        request,
+        seed,
+        SHORT_BUDGET,
+        () => acceptsPrefix && this.#missedBytes > 0,
+      );
     } catch (thrown) {
       execution = failedExecution(request, toRkvError(thrown));
     }

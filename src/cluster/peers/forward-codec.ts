@@ -50,6 +50,7 @@ const RESPONSE_KINDS = [
   'needs-coordinator',
   'locked',
   'completed',
+  'over-budget',
 ] as const;
 
 const WORK_TAGS = { command: 0, once: 1, batch: 2, operation: 3, group: 4 } as const;
@@ -280,6 +281,7 @@ export function decodeForwardResponse(bytes: Uint8Array): RouteResult {
     case 'moved':
     case 'late':
     case 'needs-coordinator':
+    case 'over-budget':
     case 'locked':
     case 'unreachable':
       return { kind };

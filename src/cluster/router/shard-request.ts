@@ -65,7 +65,7 @@ export class RoutingContext {
 /** One shard cannot do the work alone. Its successor, such as the coordinator, inherits this state. */
 export interface Handover {
   readonly kind: 'handover';
-  readonly reason: 'spans-shards' | 'shard-declined';
+  readonly reason: 'spans-shards' | 'shard-declined' | 'over-budget';
   /** The ID of earlier tries. Deduplication is per bucket, so it still works after a split. */
   readonly requestId: RequestId | null;
   readonly mayBeApplied: boolean;
@@ -297,6 +297,9 @@ export class ShardRequest {
         return;
       case 'needs-coordinator':
         this.#handOver('shard-declined');
+        return;
+      case 'over-budget':
+        this.#handOver('over-budget');
         return;
       case 'locked':
         this.#onLocked();

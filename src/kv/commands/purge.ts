@@ -4,7 +4,7 @@ import { valueType } from '../types/registry.js';
 import { arg } from './args.js';
 import { type CommandSpec, ONE_KEY } from './spec.js';
 
-/** Elements are deleted in small rounds, so that even the largest ones fit the execution budget. */
+/** Elements are deleted in small rounds, so that even the largest ones take little time. */
 const ELEMENTS_PER_ROUND = 8;
 const MAX_ROUNDS = 32;
 const MAX_PURGED_BYTES = 4 * 1024 * 1024;
@@ -20,6 +20,7 @@ export const PURGE_COMMAND: CommandSpec = {
   complexity: 'O(N) with N expired elements, at most 256',
   summary: 'Reclaims an expired key or its expired elements. Leaders run this automatically.',
   usage: 'key',
+  isBounded: true,
   handler(txn, args) {
     const key = txn.key(arg(args, 0));
     if (!key.exists) key.delete();

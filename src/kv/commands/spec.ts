@@ -129,6 +129,8 @@ export interface CommandSpec extends BaseSpec {
   readonly plan?: (args: Args) => KeyspacePlan;
   /** May access keys that its arguments do not name, so a pipeline runs nothing alongside it. */
   readonly hasUndeclaredKeys?: true;
+  /** Limits its own work, and is exempt from the budget. */
+  readonly isBounded?: true;
   /** The permissions needed, if they do not follow from `keys`. May throw `CommandError`. */
   readonly accesses?: (args: Args) => readonly Access[];
 }

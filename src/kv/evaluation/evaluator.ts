@@ -48,7 +48,6 @@ import { ownerOf } from '../sessions/owner.js';
 import { recordBytes } from '../sessions/session.js';
 import type { Sessions } from '../sessions/sessions.js';
 import type { StateMachine } from '../state-machine-types.js';
-import { OVER_BUDGET } from '../txn/errors.js';
 import { overlaps, type SelectorId, selectorBuckets } from '../watch/selector.js';
 import { toKeyWrites } from './key-writes.js';
 import {
@@ -513,7 +512,7 @@ export class Evaluator {
     replies: readonly BucketReply[],
     writes: readonly KeyWrite[],
     clears: readonly DatabaseClear[] = NOTHING,
-  ): Evaluated {
+  ): Evaluation {
     const revision = (this.#revision + (writes.length + clears.length > 0 ? 1 : 0)) as Revision;
     const { batch, bytes } = fitBatch({
       requestId,
@@ -522,10 +521,7 @@ export class Evaluator {
       writes,
       clears,
     });
-    if (bytes > MAX_BATCH_BYTES) {
-      const errors = replies.map(({ bucket }) => ({ bucket, reply: OVER_BUDGET.reply }));
-      return this.#accept(requestId, { reply: OVER_BUDGET.reply }, errors, NOTHING);
-    }
+    if (bytes > MAX_BATCH_BYTES) return { kind: 'over-budget' };
     this.#revision = revision;
     this.#proposed.add(batch);
     return { kind: 'evaluated', outcome: replied(result), batches: [batch], bytes };

@@ -18,6 +18,7 @@ import type { KeyWrite } from '../entry/types.js';
 import type { Lock, LockTable } from '../locks/lock-table.js';
 import { isRequest, type ShardWork } from '../operation.js';
 import { declaredKeys, type Request } from '../request.js';
+import { type Budget, OVER_BUDGET, SHORT_BUDGET, shortBudget } from '../txn/budget.js';
 import { RESTORING } from '../txn/errors.js';
 import { type Execution, execute, failedExecution } from '../txn/execute.js';
 import type { Absence, TxnSource } from '../txn/source.js';
@@ -30,6 +31,8 @@ export type Interruption =
   | { readonly kind: 'moved' }
   /** The handler opened an undeclared key of another shard, or a key range. */
   | { readonly kind: 'needs-coordinator' }
+  /** The request must run as a long command. */
+  | { readonly kind: 'over-budget' }
   /** A cross-shard transaction has locked a key. */
   | { readonly kind: 'locked'; readonly locks: readonly [Lock]; readonly ref: KeyRef }
   /** A read met an expiry time that has passed on the clock, but not yet in log time. */
@@ -48,6 +51,7 @@ const INTERRUPTED = new Error('the attempt was interrupted');
 /** Limit on the values that one request loads in advance. It reads any others synchronously. */
 const MAX_LOADED_BYTES = 96 * 1024 * 1024;
 const READS_PER_CLOCK_CHECK = 16;
+const UNLIMITED_STEPS = shortBudget(Infinity);
 
 /** The clocks and settings that an attempt runs with. */
 export interface AttemptTime {
@@ -57,6 +61,8 @@ export interface AttemptTime {
   readonly wallOffsetMs: number;
   /** The `notify-keyspace-events` mask. Default: none. */
   readonly keyspaceEvents?: number;
+  /** Default: `SHORT_BUDGET`. */
+  readonly budget?: Budget | undefined;
   /** For a read: log time has been advanced for it, and alone decides what has expired. */
   readonly logTimeSynced?: boolean;
 }
@@ -71,6 +77,7 @@ export class ShardSource implements TxnSource {
 
   readonly work: ShardWork;
   #logTimeSynced = false;
+  #budget = SHORT_BUDGET;
   #locks: LockTable | null = null;
   readonly #state: ShardState;
   readonly #proposed: ProposedState | null;
@@ -109,6 +116,7 @@ export class ShardSource implements TxnSource {
     this.keyspaceEvents = time.keyspaceEvents ?? 0;
     this.revision = revision as Revision;
     this.#logTimeSynced = time.logTimeSynced === true;
+    this.#budget = time.budget ?? SHORT_BUDGET;
     this.#locks = locks;
     this.#firstRef = null;
     this.#blockingReads = 0;
@@ -133,9 +141,11 @@ export class ShardSource implements TxnSource {
    * @throws {RkvError} `CORRUPT` if stored data fails verification.
    */
   attempt(request: Request): HandlerOutcome {
+    const isBounded = request.kind === 'command' && request.spec.isBounded;
     try {
-      return execute(this, request, this.#seed);
+      return execute(this, request, this.#seed, isBounded ? UNLIMITED_STEPS : this.#budget);
     } catch (thrown) {
+      if (thrown === OVER_BUDGET) return { kind: 'over-budget' };
       if (thrown === INTERRUPTED) return must(this.#interruption, 'interruption');
       const error = toRkvError(thrown);
       if (error.code !== 'INTERNAL') throw error;

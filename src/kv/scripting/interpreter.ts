@@ -7,8 +7,8 @@ import { assert, must } from '../../common/assert.js';
 import { toByteKey } from '../../common/bytes.js';
 import type { Reply } from '../../common/reply.js';
 import type { Args } from '../commands/spec.js';
-import { BYTES_PER_STEP } from '../txn/budget.js';
-import { CommandError, OVER_BUDGET, TxnAbortedError } from '../txn/errors.js';
+import { BYTES_PER_STEP, OVER_BUDGET } from '../txn/budget.js';
+import { CommandError, TxnAbortedError } from '../txn/errors.js';
 import type { Invocation } from './invocation.js';
 import { BIT } from './libraries/bit.js';
 import { cjsonLibrary, defaultJsonSettings } from './libraries/cjson.js';
@@ -42,11 +42,6 @@ const MAX_IDLE_MEMORY_BYTES = 48 * 1024 * 1024;
 /** Holds about 60 interpreters. An evicted one is created again when needed. */
 const MAX_POOL_BYTES = 320 * 1024 * 1024;
 const SCRIPT_STEPS = 200;
-
-const OVER_TIME_LIMIT = new TxnAbortedError(
-  'ERR the script exceeded its time limit; nothing was written. Split the work into smaller calls',
-  'TOO_LARGE',
-);
 
 export class Interpreter {
   invocation: Invocation | null = null;
@@ -187,9 +182,9 @@ export function withInterpreter<T>(
     if (invocation.abandonedBy !== null) throw invocation.abandonedBy;
     return result;
   } catch (thrown) {
-    const isExpected = thrown instanceof CommandError || thrown instanceof TxnAbortedError;
-    const cause = invocation.abandonedBy ?? (isExpected ? thrown : crashed(thrown));
-    throw cause === OVER_BUDGET ? OVER_TIME_LIMIT : cause;
+    const isExpected =
+      thrown === OVER_BUDGET || thrown instanceof CommandError || thrown instanceof TxnAbortedError;
+    throw invocation.abandonedBy ?? (isExpected ? thrown : crashed(thrown));
   } finally {
     interpreter.invocation = null;
     const size = interpreter.memoryBytes;

@@ -1,19 +1,48 @@
 /**
- * The execution budget. A transaction blocks the event loop, and a short command can request a lot
- * of work, so each transaction is limited to a fraction of an election timeout.
+ * The execution budget. A handler cannot be interrupted, and a short command can request a lot of
+ * work. Work is therefore counted, in steps of about 10 ns, so that the outcome is deterministic.
+ *
+ * @see docs/internals/long-commands.md
  */
+import { MAX_REPLY_BYTES } from '../../common/limits.js';
 
-/** CPU limit of one transaction, in steps of about 10 ns. */
-export const MAX_STEPS = 24 * 1024 * 1024;
-/** Limit on the strings that one transaction leaves in memory. */
-export const MAX_WRITTEN_BYTES = 64 * 1024 * 1024;
+/** What one run of a request may use. Its methods end the run by throwing. */
+export interface Budget {
+  /** `extend` is first called after this many steps. */
+  readonly steps: number;
+  /** Limit on the size of the reply, and on the strings that the run keeps in memory. */
+  readonly bytes: number;
+  /** Returns the step count at which to call it again. */
+  extend(usedSteps: number): number;
+  onTooManyBytes(): never;
+}
+
+/** Discards a run on the event loop. The request must run again as a long command. */
+export const OVER_BUDGET = new Error('the request is too long for the event loop');
+
+/** About 20 ms. */
+export const SHORT_STEPS = 2 * 1024 * 1024;
+
+function overBudget(): never {
+  throw OVER_BUDGET;
+}
+
+/** The budget of a run on the event loop. */
+export const shortBudget = (steps = SHORT_STEPS): Budget => ({
+  steps,
+  bytes: MAX_REPLY_BYTES,
+  extend: overBudget,
+  onTooManyBytes: overBudget,
+});
+
+export const SHORT_BUDGET = shortBudget();
 
 /** Bytes that can be copied and checksummed in one step. */
 export const BYTES_PER_STEP = 16;
 export const KEY_STEPS = 100;
 export const ELEMENT_LOOKUP_STEPS = 60;
 export const ELEMENT_SCAN_STEPS = 40;
-/** Covers evaluating, encoding and applying a key's write. Allows about 50,000 per transaction. */
+/** Covers evaluating, encoding and applying a key's write. */
 export const WRITE_STEPS = 420;
 /** The same for one edit of a tree. */
 export const EDIT_STEPS = 140;

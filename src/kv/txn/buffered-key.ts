@@ -2,13 +2,7 @@
 import { assert, must } from '../../common/assert.js';
 import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import {
-  MAX_BATCH_BYTES,
-  MAX_ELEMENT_BYTES,
-  MAX_KEY_BYTES,
-  MAX_REPLY_BYTES,
-  MAX_VALUE_BYTES,
-} from '../../common/limits.js';
+import { MAX_ELEMENT_BYTES, MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import { CELL_OVERHEAD_BYTES } from '../../storage/tree/cells.js';
 import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
@@ -24,13 +18,7 @@ import {
   PAGE_STEPS,
   WRITE_STEPS,
 } from './budget.js';
-import {
-  CommandError,
-  OVER_BUDGET,
-  REPLY_TOO_LARGE,
-  VALUE_TOO_LARGE,
-  WRONG_TYPE,
-} from './errors.js';
+import { CommandError, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
 import type { KeyspaceEvent } from './events.js';
 import type { Notifier } from './notifier.js';
 import type { Mutation, SourceKey, TxnSource } from './source.js';
@@ -44,6 +32,7 @@ export interface KeyOwner {
   /** Actions that roll back the running nested command. Null outside of one. */
   readonly undoLog: (() => void)[] | null;
   charge(steps: number): void;
+  checkSize(bytes: number): void;
   /** Accounts for a change in the size of the buffered values. */
   retain(bytes: number): void;
 }
@@ -216,7 +205,7 @@ export class BufferedKey implements Key {
     const { stringLength } = this.#state;
     if (stringLength === null) return this.#load().subarray(start, rangeEnd);
     const end = Math.max(start, Math.min(rangeEnd, stringLength));
-    if (end - start > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
+    this.#txn.checkSize(end - start);
     this.#txn.charge((end - start) / BYTES_PER_STEP);
     return joinSegments(this.segments(start, end), start, end);
   }
@@ -283,8 +272,7 @@ export class BufferedKey implements Key {
       this.#replace(newState(type, value, expiresAt));
       return;
     }
-    // The copy could not be logged, so do not read it first.
-    if (from.elementBytes > MAX_BATCH_BYTES) throw OVER_BUDGET;
+    this.#txn.checkSize(from.elementBytes);
     this.#replaceWithTree(type, value, expiresAt);
     Object.assign(this.#state, { nextElementExpiry, stringLength });
     for (const element of from.select(0, from.elementCount))

@@ -3,7 +3,6 @@
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
-import { MAX_REPLY_BYTES } from '../../common/limits.js';
 import { mapKey, NameSet } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import {
@@ -20,15 +19,9 @@ import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/
 import { findSpec } from '../commands/table.js';
 import { runOnce } from '../commands/transaction.js';
 import type { BatchMember, BatchRequest, GroupMember } from '../request.js';
-import { FAILURE_STEPS, KEY_STEPS, MAX_STEPS, MAX_WRITTEN_BYTES, nameSteps } from './budget.js';
+import { type Budget, FAILURE_STEPS, KEY_STEPS, nameSteps, SHORT_BUDGET } from './budget.js';
 import { BufferedKey, type KeyOwner } from './buffered-key.js';
-import {
-  CommandError,
-  OVER_BUDGET,
-  REPLY_TOO_LARGE,
-  TxnAbortedError,
-  wrongArity,
-} from './errors.js';
+import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from './errors.js';
 import { Notifier } from './notifier.js';
 import type { Mutation, TxnSource } from './source.js';
 import type { Key, ScriptIdentity, Txn } from './txn.js';
@@ -53,6 +46,8 @@ export class BufferedTxn implements Txn, KeyOwner {
   /** The writes of a successful `run`. */
   mutations = NO_MUTATIONS;
   readonly #seed: number;
+  readonly #budget: Budget;
+  #maxSteps: number;
   #random: Prng | null = null;
   #retainedBytes = 0;
   #messages: ChannelMessage[] | null = null;
@@ -61,8 +56,10 @@ export class BufferedTxn implements Txn, KeyOwner {
   #otherKeys: Map<string, BufferedKey> | null = null;
 
   /** @param seed - Must be the same for every attempt, so that a rerun reads what was loaded. */
-  constructor(source: TxnSource, seed: number) {
+  constructor(source: TxnSource, seed: number, budget = SHORT_BUDGET) {
     this.source = source;
+    this.#budget = budget;
+    this.#maxSteps = budget.steps;
     this.notifier = source.keyspaceEvents === 0 ? null : new Notifier(this, source.keyspaceEvents);
     this.#seed = seed;
   }
@@ -84,14 +81,16 @@ export class BufferedTxn implements Txn, KeyOwner {
    * Runs the request and sets `mutations`. Call once.
    *
    * @returns A result whose reply is an error if the command failed or exceeded a limit.
-   * @throws Whatever the source throws.
+   * @throws Whatever the source throws, and `OVER_BUDGET`.
    */
   run(request: GroupMember): Result {
     this.scriptIdentity = request.scriptIdentity;
     try {
       const reply = request.kind === 'batch' ? this.#runBatch(request) : this.#runMember(request);
       const result = { reply, messages: this.#messages?.length ? this.#messages : undefined };
-      if (replyBytes(toRecorded(result)) > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
+      const bytes = replyBytes(toRecorded(result));
+      if (bytes === Infinity) throw REPLY_TOO_LARGE;
+      this.checkSize(bytes);
       this.mutations = this.#collectMutations();
       return result;
     } catch (error) {
@@ -191,12 +190,16 @@ export class BufferedTxn implements Txn, KeyOwner {
 
   charge(steps: number): void {
     this.steps += Math.ceil(steps);
-    if (this.steps > MAX_STEPS) throw OVER_BUDGET;
+    if (this.steps > this.#maxSteps) this.#maxSteps = this.#budget.extend(this.steps);
+  }
+
+  checkSize(bytes: number): void {
+    if (bytes > this.#budget.bytes) this.#budget.onTooManyBytes();
   }
 
   retain(bytes: number): void {
     this.#retainedBytes += bytes;
-    if (this.#retainedBytes > MAX_WRITTEN_BYTES) throw OVER_BUDGET;
+    this.checkSize(this.#retainedBytes);
   }
 
   #runHandler(spec: CommandSpec, { name, database, args }: Command): Reply {

@@ -53,10 +53,6 @@ export const REPLY_TOO_LARGE = new CommandError(
   'ERR the reply would exceed the size limit; request less data at a time',
   'REPLY_TOO_LARGE',
 );
-export const OVER_BUDGET = new TxnAbortedError(
-  'ERR the command reads or writes too much data at once; split it into smaller commands',
-  'TOO_LARGE',
-);
 
 /** @param name - For example, `get` or `client|kill`. */
 export const wrongArityText = (name: string): string =>

@@ -10,7 +10,7 @@ import type { Page, PageRef } from '../../storage/tree/page.js';
 import { toKeyId } from '../locks/intent.js';
 import type { GroupRequest, Request } from '../request.js';
 import { leafBytesFor, toTreeResult } from '../tree-write.js';
-import { MAX_STEPS } from './budget.js';
+import { type Budget, OVER_BUDGET } from './budget.js';
 import { BufferedTxn } from './buffered-txn.js';
 import {
   type Absence,
@@ -31,24 +31,23 @@ export interface Execution {
 
 /** A group ends before the member with which its replies and writes would exceed this. */
 const MAX_GROUP_OUTPUT_BYTES = 1024 * 1024;
-/** A group ends with the member that takes it past this. */
-const MAX_GROUP_STEPS = MAX_STEPS / 8;
 const NO_WRITES: Execution['writes'] = [];
 
 /**
  * @param seed - Must be the same for every attempt, so that a rerun reads what was loaded.
  * @param shouldEnd - Called after each member of a group. True ends the group before that member.
  * @returns For a group, a result to pass to `splitResults`.
- * @throws Whatever the source throws.
+ * @throws Whatever the source throws, and `OVER_BUDGET` if the request or a group's first member is long.
  */
 export function execute(
   source: TxnSource,
   request: Request,
   seed: number,
+  budget: Budget,
   shouldEnd?: () => boolean,
 ): Execution {
-  if (request.kind === 'group') return executeGroup(source, request, seed, shouldEnd);
-  const txn = new BufferedTxn(source, seed);
+  if (request.kind === 'group') return executeGroup(source, request, seed, budget, shouldEnd);
+  const txn = new BufferedTxn(source, seed, budget);
   const result = txn.run(request);
   return { kind: 'ran', result, writes: txn.mutations.length === 0 ? NO_WRITES : [txn.mutations] };
 }
@@ -64,6 +63,7 @@ function executeGroup(
   source: TxnSource,
   { members }: GroupRequest,
   seed: number,
+  budget: Budget,
   shouldEnd?: () => boolean,
 ): Execution {
   const overlay = new GroupOverlay(source);
@@ -71,8 +71,15 @@ function executeGroup(
   let bytes = 0;
   let steps = 0;
   for (const member of members) {
-    const txn = new BufferedTxn(overlay, seed + results.length);
-    const result = txn.run(member);
+    const txn = new BufferedTxn(overlay, seed + results.length, budget);
+    let result: Result;
+    try {
+      result = txn.run(member);
+    } catch (thrown) {
+      // A long member leaves the group.
+      if (thrown === OVER_BUDGET && results.length > 0) break;
+      throw thrown;
+    }
     if (shouldEnd?.()) break;
     bytes += replyBytes(toRecorded(result));
     for (const mutation of txn.mutations) bytes += mutationBytes(mutation);
@@ -80,7 +87,7 @@ function executeGroup(
     results.push(result);
     if (txn.mutations.length > 0) overlay.writes.push(txn.mutations);
     steps += txn.steps;
-    if (bytes > MAX_GROUP_OUTPUT_BYTES || steps > MAX_GROUP_STEPS) break;
+    if (bytes > MAX_GROUP_OUTPUT_BYTES || steps > budget.steps) break;
   }
   return { kind: 'ran', result: joinResults(results), writes: overlay.writes };
 }

@@ -3,7 +3,7 @@
  * about shards, Raft or sockets.
  *
  * A handler may run several times for one request: opening a key that is locked, remote or slow to
- * load discards the attempt, which is repeated later. Handlers must therefore have no effects
+ * load, or exceeding the budget, discards the attempt, which is repeated later. Handlers must therefore have no effects
  * outside the `Txn`, and must let every exception other than `CommandError` propagate.
  *
  * Byte arrays are shared, not copied. Never modify one that was passed to or returned by a `Txn`.
@@ -45,8 +45,6 @@ export interface ScriptIdentity {
   readonly permissions: Uint8Array | null;
 }
 
-export const MAX_SCANNED_KEYS = 100_000;
-
 /** An atomic, isolated view of the keyspace that includes its own writes. */
 export interface Txn {
   /** The database of the running command. */
@@ -66,8 +64,6 @@ export interface Txn {
   /**
    * Lists the keys of a range in ascending order. The range is locked in every shard, so no other
    * transaction can write to it until this one ends.
-   *
-   * @throws {TxnAbortedError} If the range has more than `MAX_SCANNED_KEYS` keys.
    */
   scanKeys(range: NameRange, database?: number): readonly ByteKey[];
 
@@ -79,11 +75,12 @@ export interface Txn {
 
   /**
    * Charges computation to the execution budget, in steps of about 10 ns. Call before doing the
-   * work. Reads and writes through `Key` are charged automatically.
-   *
-   * @throws {TxnAbortedError} If the budget is exhausted.
+   * work. Reads and writes through `Key` are charged automatically. Ends the run if the budget is exhausted.
    */
   charge(steps: number): void;
+
+  /** Call before building a reply or a value of this many bytes. Ends the run if that is too large. */
+  checkSize(bytes: number): void;
 
   /** Queues a message that is sent only if the transaction commits. It counts toward the reply size. */
   publish(message: ChannelMessage): void;
@@ -144,13 +141,9 @@ export interface Key {
    * @throws {CommandError} `WRONG_TYPE` if it has another type.
    */
   holds(type: number): boolean;
-  /**
-   * The string, or the collection's header. Empty if the key does not exist.
-   *
-   * @throws {CommandError} `REPLY_TOO_LARGE` if patches have grown the string beyond `MAX_REPLY_BYTES`.
-   */
+  /** The string, or the collection's header. Empty if the key does not exist. */
   value(): Uint8Array;
-  /** The bytes `start <= offset < end` of a string, as far as it goes. Throws like `value`. */
+  /** The bytes `start <= offset < end` of a string, as far as it goes. */
   substring(start: number, end: number): Uint8Array;
   /** Iterates over the parts of a substring that may be nonzero, in order. */
   segments(start: number, end: number): Iterable<Patch>;

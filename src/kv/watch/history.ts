@@ -56,7 +56,7 @@ const EVENT_OVERHEAD_BYTES = 160;
 const BURST_GRACE_MS = 5000;
 /**
  * The hard cap, as a multiple of `watchHistoryBytes`. The default gives 96 MiB, which fits the
- * largest write: `MAX_WRITTEN_BYTES` of values, `MAX_BATCH_BYTES` of keys, and the event overhead.
+ * largest write: 64 MiB of values, `MAX_BATCH_BYTES` of keys, and the event overhead.
  */
 const BURST_FACTOR = 12;
 /** Beyond this, waking every watcher is cheaper than listing the selectors. */

@@ -248,6 +248,7 @@ export class ReadQueue {
         now: this.#context.clusterClock.now(),
         wallOffsetMs: this.#context.clusterClock.wallOffsetMs,
         keyspaceEvents: this.#context.keyspaceEvents(),
+        budget: this.#context.limits.budget,
         logTimeSynced: timeAdvanced,
         hasWaitedForLocks: (read.lockWaits ?? 0) > 0,
         deadline: read.deadline,

@@ -223,6 +223,7 @@ export class WriteQueue {
       now: Math.max(clusterClock.now(), this.stateMachine.clusterTime) as EpochMs,
       wallOffsetMs: clusterClock.wallOffsetMs,
       keyspaceEvents: this.#context.keyspaceEvents(),
+      budget: this.#context.limits.budget,
     };
   }
 

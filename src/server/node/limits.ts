@@ -1,6 +1,7 @@
 /** Derives the limits of the RaftStore and the transport from the node's options. */
 import { SLICE_MS } from '../../common/steps.js';
 import type { Options } from '../../config/options.js';
+import { shortBudget } from '../../kv/txn/budget.js';
 import type { RaftStoreLimits } from '../../raftstore/types.js';
 import { DEFAULT_TRANSPORT_LIMITS, type TransportLimits } from '../../rpc/transport/options.js';
 
@@ -33,6 +34,7 @@ export function raftStoreLimits(options: Options): RaftStoreLimits {
     // One full replication window can await commit while another is being applied.
     maxUnappliedBytes: 2 * options.maxInflightBytes,
     runCommands: APPLY_SLICE_COMMANDS,
+    budget: shortBudget(options.shortCommandSteps),
     runMs: SLICE_MS.replica,
   };
 }

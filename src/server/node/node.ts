@@ -7,6 +7,7 @@ import { RestoreService } from '../../cluster/backup/restore-service.js';
 import { Balancer } from '../../cluster/balancer/balancer.js';
 import { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { ClusterContext } from '../../cluster/context.js';
+import { LongCommands } from '../../cluster/long/long-commands.js';
 import { formerReplicasByGroup } from '../../cluster/membership/identity-file.js';
 import { bootstrapClusterId } from '../../cluster/membership/initial-groups.js';
 import { handleJoinRequest } from '../../cluster/membership/join-handler.js';
@@ -196,6 +197,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   );
   raftStore.expiry.publishTo((message) => pubsub.publish(message));
   const keyspaceEvents = keyspaceEventSetting(cluster, messenger);
+  const longCommands = new LongCommands(clock, options);
   const shardRouter = new ShardRouter(routing, pubsub, scheduler, raftStore.scheduler.runCommand);
   const router = new ScriptCache(shardRouter, routing);
   const { operations } = shardRouter;

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { RoutedResponse } from '../../../src/cluster/router/types.js';
 import { RkvError } from '../../../src/common/errors.js';
 import { commandsOf, MAX_GROUP_BYTES, MAX_GROUP_MEMBERS } from '../../../src/kv/request.js';
-import { OVER_BUDGET } from '../../../src/kv/txn/errors.js';
+import { REPLY_TOO_LARGE } from '../../../src/kv/txn/errors.js';
 import { type CompletionOrder, type FakeServer, startFakeServer } from './support/fake-server.js';
 import { type Plain, plain, RespClient } from './support/resp-client.js';
 
@@ -172,7 +172,7 @@ describe('a pipeline', () => {
   it('runs the members of a rejected group singly', async () => {
     const { fake, client } = await open('manual');
     const replies = client.pipeline(split(...repeat(3, 'INCR a')));
-    await serve(fake, 'incr incr incr', OVER_BUDGET.reply);
+    await serve(fake, 'incr incr incr', REPLY_TOO_LARGE.reply);
     for (let i = 0; i < 3; i++) await serve(fake, 'incr');
     expect(await replies).toEqual(counted(3));
   });

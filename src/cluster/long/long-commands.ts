@@ -1,0 +1,200 @@
+/**
+ * The long commands of one node: which of them get a worker, how long they may run, and what
+ * operators see of them.
+ *
+ * @see docs/internals/long-commands.md
+ */
+import type { Clock, Timer } from '../../common/clock.js';
+import { RkvError } from '../../common/errors.js';
+import type { MonoMs } from '../../common/ids.js';
+import { type ErrorReply, errorReply } from '../../common/reply.js';
+import type { Options } from '../../config/options.js';
+import { arg } from '../../kv/commands/args.js';
+import { commandsOf, namedKeys, type Request } from '../../kv/request.js';
+import { sha1Hex } from '../../kv/scripting/source.js';
+
+export type LongCommandOptions = Pick<
+  Options,
+  | 'scriptTimeoutMs'
+  | 'longCommandTimeoutMs'
+  | 'longCommandMemoryBytes'
+  | 'longCommandWorkers'
+  | 'chunkEdits'
+  | 'requestTimeoutMs'
+>;
+
+/** `queued` holds no locks. From `committing` on, the command cannot be stopped. */
+export type Phase = 'queued' | 'running' | 'staging' | 'committing';
+
+/** How a long command ended. `failed` means an unavailable shard or no free worker. */
+export type Ending = 'completed' | 'canceled' | 'limit' | 'failed';
+
+const MAX_QUEUED_PER_USER = 1024;
+const MAX_QUEUED_BYTES_PER_USER = 256 * 1024 * 1024;
+
+export const CANCELED = errorReply(
+  'CANCELLED',
+  'ERR the command was canceled by an operator; nothing was written',
+);
+/** Starts with Redis's text. */
+export const KILLED = errorReply(
+  'CANCELLED',
+  'ERR Script killed by user with SCRIPT KILL; nothing was written',
+);
+
+export const limitError = (limit: string, option: string): ErrorReply =>
+  errorReply('TOO_LARGE', `ERR ${limit} (--${option}); nothing was written`);
+
+export class LongCommand {
+  /** Unique until the node restarts. */
+  readonly id: number;
+  /** A command's name, or `exec` for a batch. */
+  readonly name: string;
+  /** The first declared key. */
+  readonly key: Uint8Array | null;
+  /** Empty for the default user. */
+  readonly user: string;
+  /** The SHA-1 digest of its first script, if it has one. */
+  readonly script: string | null;
+  readonly requestBytes: number;
+  readonly startedAt: MonoMs;
+  phase: Phase = 'queued';
+  lockedKeys = 0;
+  /** The chunks that have been staged, and how many of those have been applied. */
+  stagedChunks = 0;
+  appliedChunks = 0;
+  /** The reply of a command that has been stopped. */
+  stoppedBy: ErrorReply | null = null;
+  /** Interrupts whatever the command is waiting for. */
+  onStop: (() => void) | null = null;
+
+  constructor(id: number, request: Request, user: string, now: MonoMs) {
+    this.id = id;
+    this.name = commandsOf(request).next().value?.name ?? '';
+    if (request.kind === 'batch') this.name = 'exec';
+    this.key = namedKeys(request).next().value?.key ?? null;
+    this.user = user;
+    this.script = firstScript(request);
+    this.requestBytes = request.bytes;
+    this.startedAt = now;
+  }
+
+  /** Ends the command with this reply and without writes. Returns false if it is too late. */
+  stop(reply: ErrorReply): boolean {
+    if (this.phase === 'committing') return false;
+    this.stoppedBy ??= reply;
+    this.onStop?.();
+    return true;
+  }
+}
+
+/** The script cache has replaced the first use of each digest by its source. */
+function firstScript(request: Request): string | null {
+  for (const { name, args } of commandsOf(request))
+    if (name === 'eval' || name === 'eval_ro') return sha1Hex(arg(args, 0));
+  return null;
+}
+
+export class LongCommands {
+  readonly options: LongCommandOptions;
+  /** By ID, oldest first. */
+  readonly active = new Map<number, LongCommand>();
+  /** How many have ended since the node started. */
+  readonly ended: Record<Ending, number> = { completed: 0, canceled: 0, limit: 0, failed: 0 };
+  readonly #clock: Clock;
+  /** In arrival order. The value admits the command. */
+  readonly #queued = new Map<LongCommand, () => void>();
+  /** The commands that have a worker. */
+  readonly #admitted = new Set<LongCommand>();
+  #nextId = 1;
+
+  constructor(clock: Clock, options: LongCommandOptions) {
+    this.#clock = clock;
+    this.options = options;
+  }
+
+  /**
+   * Calls `run` once the request may use a worker. Stops the command when its time is up.
+   *
+   * @returns Null if the command was stopped while it was queued.
+   * @throws {RkvError} `OVERLOADED` if the user's queue is full, or no worker became free in time.
+   */
+  async admit<T>(command: LongCommand, run: () => Promise<T>): Promise<T | null> {
+    let ending: Ending = 'failed';
+    let timer: Timer | null = null;
+    this.active.set(command.id, command);
+    try {
+      await this.#waitForTurn(command);
+      const [limitMs, reply] = this.timeLimit(command);
+      timer = this.#clock.after(limitMs, () => {
+        if (command.phase === 'running') command.stop(reply);
+      });
+      const result = command.stoppedBy === null ? await run() : null;
+      const code = command.stoppedBy?.code;
+      ending = code === undefined ? 'completed' : code === 'CANCELLED' ? 'canceled' : 'limit';
+      return result;
+    } finally {
+      timer?.cancel();
+      this.ended[ending]++;
+      this.active.delete(command.id);
+      this.#admitted.delete(command);
+      this.#admitNext();
+    }
+  }
+
+  create(request: Request, user = ''): LongCommand {
+    return new LongCommand(this.#nextId++, request, user, this.#clock.monotonic());
+  }
+
+  /** How long the command may run, in milliseconds, and its reply if it takes longer. */
+  timeLimit({ script }: LongCommand): readonly [ms: number, reply: ErrorReply] {
+    const { scriptTimeoutMs, longCommandTimeoutMs } = this.options;
+    const [ms, subject, option] =
+      script === null
+        ? [longCommandTimeoutMs, 'command', 'long-command-timeout-ms']
+        : [scriptTimeoutMs, 'script', 'script-timeout-ms'];
+    return [ms, limitError(`the ${subject} exceeded its time limit of ${ms / 1000} s`, option)];
+  }
+
+  #waitForTurn(command: LongCommand): Promise<void> {
+    const own = [...this.#queued.keys()].filter(({ user }) => user === command.user);
+    const ownBytes = own.reduce((sum, { requestBytes }) => sum + requestBytes, 0);
+    if (own.length >= MAX_QUEUED_PER_USER || ownBytes >= MAX_QUEUED_BYTES_PER_USER)
+      throw this.#overloaded();
+    return new Promise((resolve, reject) => {
+      const leave = (then: () => void) => (): void => {
+        timer.cancel();
+        this.#queued.delete(command);
+        command.onStop = null;
+        then();
+      };
+      const timer = this.#clock.after(
+        this.options.longCommandTimeoutMs,
+        leave(() => reject(this.#overloaded())),
+      );
+      command.onStop = leave(resolve);
+      this.#queued.set(command, leave(resolve));
+      this.#admitNext();
+    });
+  }
+
+  #overloaded(): RkvError {
+    const limit = `${this.options.longCommandWorkers} workers (--long-command-workers)`;
+    return new RkvError('OVERLOADED', `too many long commands are waiting for the ${limit}`);
+  }
+
+  /** The shares keep runaway scripts from delaying other users, and other work of the same user. */
+  #admitNext(): void {
+    const workers = this.options.longCommandWorkers;
+    for (const [command, admit] of this.#queued) {
+      const admitted = [...this.#admitted];
+      if (admitted.length >= workers) return;
+      const own = admitted.filter(({ user }) => user === command.user);
+      const same = own.filter(({ script }) => script !== null && script === command.script);
+      if (own.length >= workers - 1 || same.length >= Math.floor(workers / 2)) continue;
+      this.#admitted.add(command);
+      command.phase = 'running';
+      admit();
+    }
+  }
+}
