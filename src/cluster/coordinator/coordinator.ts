@@ -155,7 +155,7 @@ export class Coordinator {
         if (thrown === OVER_BUDGET && !readsLocally) return { reply: REPLY_TOO_LARGE.reply };
         if (thrown !== CONFLICT && thrown !== OVER_BUDGET) throw thrown;
       }
-      if (footprint.ranges.size > 0) break;
+      if (footprint.queries.size > 0) break;
     }
     this.#deps.routing.metrics.conflicts++;
     txn.isContended = true;

@@ -2,15 +2,13 @@
 
 import { must } from '../../common/assert.js';
 import { Backoff } from '../../common/backoff.js';
-import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
-import { sleep, yieldToEventLoop } from '../../common/clock.js';
+import { sleep } from '../../common/clock.js';
 import type { EpochMs, MonoMs } from '../../common/ids.js';
 import { MAX_REPLY_BYTES } from '../../common/limits.js';
-import type { ScanReply } from '../../common/reply.js';
+import { NameSet } from '../../common/map-key.js';
 import type { ReadMode } from '../../common/request.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import { mapInSteps, type RunCommand, runSliced, type StepRunner } from '../../common/steps.js';
-import { mergePages, type ScanOptions } from '../../kv/commands/keyspace.js';
 import { valueBytes } from '../../kv/entry/value.js';
 import { INLINE_VALUE_BYTES } from '../../kv/evaluation/remote-reads.js';
 import { type KeyId, type KeyIdRange, LOCK_OVERHEAD_BYTES } from '../../kv/locks/intent.js';
@@ -24,20 +22,24 @@ import type {
 import { commandsOf, isBlindWrite, type Request } from '../../kv/request.js';
 import { OVER_BUDGET } from '../../kv/txn/budget.js';
 import type { Execution } from '../../kv/txn/execute.js';
+import type { KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
 import type { OperationClient } from '../router/operation-client.js';
 import type { LocalShard, Routing } from '../router/types.js';
+import { lockedRange, rangeId, runQuery } from './key-query.js';
 import type { RemoteKey } from './remote-key.js';
 import { type Footprint, RemoteSource } from './remote-source.js';
 
 /** Ends an attempt that must be retried. */
 export const CONFLICT = new Error('the transaction attempt met a conflict');
 
-const MAX_FETCHED_BYTES = 96 * 1024 * 1024;
+// A request that exceeds one of these runs as a long command.
+const MAX_FETCHED_BYTES = 32 * 1024 * 1024;
 /** Keeps a shard's locks within one log entry. */
 const MAX_LOCKED_BYTES = MAX_REPLY_BYTES;
-export const MAX_KEYS = 256 * 1024;
-/** With more keys, the attempt yields to the event loop between its phases. */
-const MANY_KEYS = 4096;
+export const MAX_KEYS = 16 * 1024;
+/** Reads that depend on each other need a run each. */
+const MAX_RUNS = 24;
+
 /** Members that depend on each other's undeclared keys need a run each, so a group then settles for a prefix. */
 const MAX_WHOLE_GROUP_RUNS = 6;
 const CLOCK_BACKOFF = new Backoff(1, 100);
@@ -71,6 +73,9 @@ export class ReadPhase {
   readonly #deps: ReadPhaseDeps;
   readonly #options: ReadPhaseOptions;
   #fetchedBytes = 0;
+  #scannedKeys = 0;
+  /** By `rangeId`. */
+  readonly #lockedRanges = new NameSet();
   #hasRun = false;
   /** What `#acquireNow` could not throw into the handler. */
   #failure: unknown = null;
@@ -87,20 +92,18 @@ export class ReadPhase {
     const { source } = this;
     const { work, seed, footprint } = this.#options;
     const { routing } = this.#deps;
-    if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing.clock);
     await this.acquire(footprint);
-    for (let runs = 0; ; runs++) {
+    for (let runs = 0; runs < MAX_RUNS; runs++) {
       this.#hasRun = true;
       const result = await this.#deps.runCommand(() => {
         if (routing.clock.monotonic() >= this.#options.deadline) throw CONFLICT;
         return source.run(work, seed, runs >= MAX_WHOLE_GROUP_RUNS);
       });
-      if (footprint.keys.size > MANY_KEYS) await yieldToEventLoop(routing.clock);
       if (this.#failure !== null) throw this.#failure;
       if (result !== null) return result;
       const { discovered } = source;
       for (const [id, bucket] of discovered.keys) footprint.keys.set(id, bucket);
-      for (const [id, range] of discovered.ranges) footprint.ranges.set(id, range);
+      for (const [id, query] of discovered.queries) footprint.queries.set(id, query);
       // The missing data may show that the new keys are not needed.
       if (source.incomplete.size === 0) await this.acquire(discovered);
       else {
@@ -108,6 +111,7 @@ export class ReadPhase {
         await this.#syncLogTimes();
       }
     }
+    throw OVER_BUDGET;
   }
 
   /**
@@ -135,15 +139,20 @@ export class ReadPhase {
   }
 
   /** Reads or locks keys and ranges. The first call also locks the request's primary bucket. */
-  async acquire({ keys, ranges }: Footprint): Promise<void> {
+  async acquire({ keys, queries }: Footprint): Promise<void> {
     const { work } = this.#options;
     if (this.source.keys.size + keys.size > MAX_KEYS) throw OVER_BUDGET;
     const maxValueBytes = this.#hasRun || readsValues(work) ? INLINE_VALUE_BYTES : 0;
     const toItems = mapInSteps(keys, ([id, bucket]) => readItem(bucket, id, maxValueBytes));
     const listing = runSliced(this.#deps.scheduler, keys.size, toItems);
-    await this.#request(listing instanceof Promise ? await listing : listing, [...ranges.values()]);
+    const ranges = Array.from(queries.values(), lockedRange).filter(
+      (range) => !this.#lockedRanges.has(rangeId(range)),
+    );
+    for (const range of ranges) this.#lockedRanges.add(rangeId(range));
+    await this.#request(listing instanceof Promise ? await listing : listing, ranges);
     await this.#syncLogTimes();
-    for (const [id, range] of ranges) this.source.scans.set(id, await this.#scan(range));
+    for (const [id, query] of queries)
+      this.source.scans.set(id, { query, result: await this.#scan(query) });
   }
 
   /** Reads the items, and locks them and the ranges if the attempt takes locks. */
@@ -276,28 +285,15 @@ export class ReadPhase {
     }
   }
 
-  async #scan([from, to]: KeyIdRange): Promise<ByteKey[]> {
-    const options: ScanOptions = {
-      from: fromByteKey(from.slice(1)),
-      to: fromByteKey(to.slice(1)),
-      reverse: false,
-      limit: Infinity,
-      output: 'KEYSONLY',
-      prefix: EMPTY_BYTES,
-      cursor: null,
-    };
-    const buckets = { first: 0, last: BUCKETS - 1 };
-    const scan = { kind: 'scan-keys', database: from.charCodeAt(0), options, buckets } as const;
-    const found: ByteKey[] = [];
-    for (;;) {
-      const pages = await this.#deps.operations.broadcast(scan, this.#options.deadline);
-      const [cursor, items] = mergePages(options, pages) as ScanReply;
-      this.#countFetched(valueBytes(items));
-      for (const [key] of items) found.push(toByteKey(key));
-      if (found.length > MAX_KEYS) throw OVER_BUDGET;
-      if (cursor === null) return found;
-      options.cursor = cursor;
-    }
+  #scan(query: KeyQuery): Promise<KeyQueryResult> {
+    return runQuery(this.#deps.operations, query, {
+      deadline: () => this.#options.deadline,
+      onPage: (keys) => {
+        this.#countFetched(valueBytes(keys));
+        this.#scannedKeys += keys.length;
+        if (this.#scannedKeys > MAX_KEYS) throw OVER_BUDGET;
+      },
+    });
   }
 
   #key(id: KeyId): RemoteKey {

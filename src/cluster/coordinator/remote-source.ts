@@ -4,21 +4,22 @@
  * discarded, but letting it continue collects many misses for one round trip.
  */
 import { must } from '../../common/assert.js';
-import { type ByteKey, fromByteKey } from '../../common/bytes.js';
+import { fromByteKey } from '../../common/bytes.js';
 import { toRkvError } from '../../common/errors.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import type { NameRange } from '../../common/key-range.js';
 import { MAX_BATCH_BYTES } from '../../common/limits.js';
 import { NameMap } from '../../common/map-key.js';
 import { ITEM_OVERHEAD_BYTES, isArrayReply } from '../../common/reply.js';
 import { keyBucket } from '../../common/shard/slot.js';
-import { type KeyId, type KeyIdRange, toKeyId } from '../../kv/locks/intent.js';
+import { type KeyId, toKeyId } from '../../kv/locks/intent.js';
 import type { KeySnapshot, ReadItem } from '../../kv/operation.js';
 import type { Request } from '../../kv/request.js';
-import { SHORT_BUDGET } from '../../kv/txn/budget.js';
+import { OVER_BUDGET } from '../../kv/txn/budget.js';
 import { type Execution, execute, failedExecution, splitResults } from '../../kv/txn/execute.js';
 import {
   type Absence,
+  type KeyQuery,
+  type KeyQueryResult,
   type SourceKey,
   type TxnSource,
   UNKNOWN_ABSENCE,
@@ -26,16 +27,15 @@ import {
 import type { KeyRef, TreeRef } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
 import type { Routing } from '../router/types.js';
+import { queryId } from './key-query.js';
 import { RemoteKey } from './remote-key.js';
 
-/** Keys, with their buckets, and key ranges. */
+/** Keys, with their buckets, and queries for keys. */
 export class Footprint {
   readonly keys = new NameMap<number>();
-  /** By `rangeId`. */
-  readonly ranges = new NameMap<KeyIdRange>();
+  /** By `queryId`. */
+  readonly queries = new NameMap<KeyQuery>();
 }
-
-const rangeId = ([from, to]: KeyIdRange): string => `${from}\u0100${to}`;
 
 const treeKey = ({ bucket, id }: TreeRef): string => `${bucket}:${id}`;
 
@@ -56,8 +56,8 @@ export class RemoteSource implements TxnSource {
   /** The token of the grant in each locked bucket. */
   readonly tokens = new Map<number, string>();
   readonly keys = new NameMap<RemoteKey>();
-  /** Has the same keys as `Footprint.ranges`. */
-  readonly scans = new NameMap<readonly ByteKey[]>();
+  /** Has the same keys as `Footprint.queries`. */
+  readonly scans = new NameMap<{ readonly query: KeyQuery; readonly result: KeyQueryResult }>();
   /** What the last run opened for the first time. */
   discovered = new Footprint();
   /** The keys of which the last run missed a value or pages. */
@@ -98,6 +98,7 @@ export class RemoteSource implements TxnSource {
    * Returns null if the run missed something, or relied on a time or revision that has changed.
    *
    * @param acceptsPrefix - Ends a group before its first member with a miss.
+   * @throws `OVER_BUDGET`
    */
   run(request: Request, seed: number, acceptsPrefix: boolean): Execution | null {
     this.discovered = new Footprint();
@@ -112,10 +113,12 @@ export class RemoteSource implements TxnSource {
         this,
         request,
         seed,
-        SHORT_BUDGET,
+        this.#routing.budget,
         () => acceptsPrefix && this.#missedBytes > 0,
       );
     } catch (thrown) {
+      // Even after a miss: the real data is unlikely to make the run shorter.
+      if (thrown === OVER_BUDGET) throw thrown;
       execution = failedExecution(request, toRkvError(thrown));
     }
     if (this.#isRevisionStale || this.now !== now) return null;
@@ -178,20 +181,20 @@ export class RemoteSource implements TxnSource {
     );
   }
 
-  scanKeys(database: number, { from, to }: NameRange): readonly ByteKey[] {
-    const end = to === null ? { database: database + 1, key: '' } : { database, key: to };
-    const range = [toKeyId({ database, key: from }), toKeyId(end)] as const;
-    const scanned = this.scans.get(rangeId(range));
-    if (scanned !== undefined) return scanned;
-    this.discovered.ranges.set(rangeId(range), range);
-    this.#onMiss(from.length);
-    return [];
+  scanKeys(query: KeyQuery): KeyQueryResult {
+    const id = queryId(query);
+    const scanned = this.scans.get(id);
+    if (scanned !== undefined) return scanned.result;
+    this.discovered.queries.set(id, query);
+    this.#onMiss(0);
+    throw STOPPED;
   }
 
   /** A script that fails on a missing value would otherwise take a round trip for each scanned key. */
   #readAhead({ database, key }: KeyRef): void {
-    for (const [id, scanned] of this.scans) {
-      if (id.charCodeAt(0) !== database || !scanned.includes(key)) continue;
+    for (const { query, result } of this.scans.values()) {
+      const scanned = result.keys;
+      if (query.database !== database || !scanned.includes(key)) continue;
       const unknown = scanned.filter((name) => !this.keys.has(toKeyId({ database, key: name })));
       const count = readAheadKeys(this.keys.size);
       const start = Math.max(0, Math.min(unknown.indexOf(key), unknown.length - count));

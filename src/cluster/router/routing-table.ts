@@ -4,6 +4,7 @@ import type { GroupId } from '../../common/ids.js';
 import { epoch, nodeId, shardId } from '../../common/ids.js';
 import type { CommitMetrics } from '../../common/metrics.js';
 import { BUCKETS } from '../../common/shard/slot.js';
+import type { Budget } from '../../kv/txn/budget.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import type { ClusterContext } from '../context.js';
@@ -16,6 +17,7 @@ interface RoutingDeps extends Pick<ClusterContext, 'node' | 'clock' | 'raftStore
   readonly forwarder: Forwarder;
   readonly metrics: CommitMetrics;
   readonly pageBytes: number;
+  readonly budget: Budget;
   readonly randomBytes: (count: number) => Buffer;
 }
 
@@ -118,6 +120,7 @@ export function createRouting(deps: RoutingDeps): Routing {
     metrics: deps.metrics,
     clock,
     pageBytes: deps.pageBytes,
+    budget: deps.budget,
     clusterNow: () => raftStore.clusterClock.now(),
     wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
     keyspaceEvents: raftStore.keyspaceEvents,

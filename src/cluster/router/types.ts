@@ -9,6 +9,7 @@ import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../..
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../kv/routing.js';
+import type { Budget } from '../../kv/txn/budget.js';
 import type { Replica } from '../../raftstore/replica/replica.js';
 import type { TreeRef } from '../../storage/store/types.js';
 import type { Page, PageVersion } from '../../storage/tree/page.js';
@@ -80,6 +81,8 @@ export interface Routing {
   readonly clock: Clock;
   /** The `pageBytes` option. */
   readonly pageBytes: number;
+  /** Of a run on the event loop. */
+  readonly budget: Budget;
   clusterNow(): EpochMs;
   wallOffsetMs(): number;
   /** The current `notify-keyspace-events` mask. */

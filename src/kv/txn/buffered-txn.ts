@@ -169,10 +169,9 @@ export class BufferedTxn implements Txn, KeyOwner {
     this.undoLog?.push(() => this.#messages?.pop());
   }
 
-  scanKeys(range: NameRange, database = this.database): readonly ByteKey[] {
-    const { from, to } = range;
+  scanKeys({ from, to }: NameRange, database = this.database): readonly ByteKey[] {
     if (to !== null && from >= to) return [];
-    const stored = this.source.scanKeys(database, range);
+    const stored = this.source.scanKeys({ database, from, to }).keys;
     const opened = [this.#firstKey ?? [], ...(this.#otherKeys?.values() ?? [])].flat();
     this.charge(KEY_STEPS * (1 + stored.length + opened.length));
     const keys = new NameSet(stored);

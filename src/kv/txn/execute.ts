@@ -1,8 +1,6 @@
 /** Runs a request, or the members of a group one after another, against a `TxnSource`. */
 
-import type { ByteKey } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import type { NameRange } from '../../common/key-range.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { errorReply, type Reply, type Result, replyBytes, toRecorded } from '../../common/reply.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
@@ -14,6 +12,8 @@ import { type Budget, OVER_BUDGET } from './budget.js';
 import { BufferedTxn } from './buffered-txn.js';
 import {
   type Absence,
+  type KeyQuery,
+  type KeyQueryResult,
   type Mutation,
   mutationBytes,
   type SourceKey,
@@ -199,15 +199,15 @@ class GroupOverlay implements TxnSource {
     return this.#written(ref) === undefined ? this.#source.absence(ref) : UNKNOWN_ABSENCE;
   }
 
-  scanKeys(database: number, range: NameRange): readonly ByteKey[] {
-    const keys = new NameSet(this.#source.scanKeys(database, range));
-    const { from, to } = range;
+  scanKeys(query: KeyQuery): KeyQueryResult {
+    const keys = new NameSet(this.#source.scanKeys(query).keys);
+    const { database, from, to } = query;
     for (const { kind, ref } of this.writes.flat()) {
       if (ref.database !== database || ref.key < from || (to !== null && ref.key >= to)) continue;
       if (kind === 'delete') keys.delete(ref.key);
       else keys.add(ref.key);
     }
-    return [...keys].sort();
+    return { keys: [...keys].sort() };
   }
 
   #written(ref: KeyRef): WrittenKey | null | undefined {

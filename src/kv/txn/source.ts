@@ -55,8 +55,18 @@ export interface TxnSource extends TreeSource {
   meta(ref: KeyRef): SourceKey | null;
   /** For a key that is missing or expired. `since` need not cover an expired key's own revision. */
   absence(ref: KeyRef): Absence;
-  /** The live keys of a non-empty range, in ascending order. */
-  scanKeys(database: number, range: NameRange): readonly ByteKey[];
+  /** The same query yields the same result throughout an attempt. */
+  scanKeys(query: KeyQuery): KeyQueryResult;
+}
+
+/** Asks for the live keys of a non-empty range. Queries and results must suit `writeValue`. */
+export interface KeyQuery extends NameRange {
+  readonly database: number;
+}
+
+export interface KeyQueryResult {
+  /** In ascending order. */
+  readonly keys: readonly ByteKey[];
 }
 
 /** The net change to one key. The shard that owns the key gives a new tree its ID. */

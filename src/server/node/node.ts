@@ -33,6 +33,7 @@ import { NO_ADDRESSES } from '../../common/status.js';
 import { OFF } from '../../config/option-spec.js';
 import { immutableOptions, inheritStoredOptions } from '../../config/options.js';
 import { validateAdvertisedAddresses, validateListenAddresses } from '../../config/validate.js';
+import { shortBudget } from '../../kv/txn/budget.js';
 import { RaftStore } from '../../raftstore/raft-store.js';
 import type { Transport } from '../../rpc/transport/transport.js';
 import { RequestScheduler } from '../scheduler.js';
@@ -188,6 +189,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     randomBytes,
     metrics: context.metrics.transactions,
     pageBytes: options.pageBytes,
+    budget: shortBudget(options.shortCommandSteps),
   });
   const scheduler = new RequestScheduler(clock);
   const pubsub = new PubSub(

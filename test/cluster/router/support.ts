@@ -15,6 +15,7 @@ import {
 import type { ShardWork } from '../../../src/kv/operation.js';
 import { toRequest } from '../../../src/kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../../src/kv/routing.js';
+import { SHORT_BUDGET } from '../../../src/kv/txn/budget.js';
 import type { ShardResult } from '../../../src/raftstore/replica/types.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';
 import { manualClock } from '../../support/manual-clock.js';
@@ -82,6 +83,7 @@ export function setup() {
       return state.splitAt < 128 ? [0, state.splitAt, 128] : [0, 128];
     },
     leader: (group) => state.leaders.get(group) ?? null,
+    budget: SHORT_BUDGET,
     alive: () => true,
     isIsolated: () => false,
     local: (group) =>

@@ -2,7 +2,6 @@
 
 import { assert, must } from '../../../src/common/assert.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
-import type { NameRange } from '../../../src/common/key-range.js';
 import { isArrayReply, type Reply, type Result } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
 import { fitsArity } from '../../../src/kv/commands/spec.js';
@@ -11,7 +10,14 @@ import type { TreeWrite } from '../../../src/kv/entry/types.js';
 import { namedKeys, type Request, toRequest } from '../../../src/kv/request.js';
 import { leafBytesFor, toTreeResult } from '../../../src/kv/tree-write.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
-import type { Absence, Mutation, SourceKey, TxnSource } from '../../../src/kv/txn/source.js';
+import type {
+  Absence,
+  KeyQuery,
+  KeyQueryResult,
+  Mutation,
+  SourceKey,
+  TxnSource,
+} from '../../../src/kv/txn/source.js';
 import { STRING } from '../../../src/kv/txn/txn.js';
 import { newTreeId } from '../../../src/storage/store/encoding/pages.js';
 import type { KeyRef, TreeRef } from '../../../src/storage/store/types.js';
@@ -157,15 +163,16 @@ export class MemoryKeyspace implements TxnSource {
     return page;
   }
 
-  scanKeys(database: number, { from, to }: NameRange): string[] {
+  scanKeys({ database, from, to }: KeyQuery): KeyQueryResult {
     const prefix = `${database}:`;
-    return [...this.#keys]
+    const keys = [...this.#keys]
       .filter(
         ([id]) => id.startsWith(prefix) && id >= prefix + from && (to === null || id < prefix + to),
       )
       .filter(([, { expiresAt }]) => expiresAt === null || !this.isExpired(expiresAt))
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([id]) => id.slice(prefix.length));
+    return { keys };
   }
 
   /** Repeats a tree's edits, as a follower does. */
