@@ -57,7 +57,7 @@ export function applyBatches(
       watches.recordWrite(batch, write, tree ? watchedString(state, watches, write, tree) : value);
       applyWrite(state, write, value, tree, revision, step?.keyRevision ?? revision);
     }
-    if (step !== undefined) for (const change of step.changes) locks.apply(change);
+    if (step !== undefined) for (const change of step.changes) locks.apply(change, state);
     for (const clear of clears) {
       state.clearDatabase(clear.database, revision, clear);
       watches.recordClear(clear, revision);

@@ -14,7 +14,7 @@ import type { RequestId } from '../common/request.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { PageVersion } from '../storage/tree/page.js';
 import type { ScanOptions } from './commands/keyspace.js';
-import type { IntentReply, IntentWrite, KeyId, KeyIdRange } from './locks/intent.js';
+import type { Chunk, IntentReply, IntentWrite, KeyId, KeyIdRange } from './locks/intent.js';
 import type { Request } from './request.js';
 import type { Absence, SourceKey } from './txn/source.js';
 import type { HistoryPage, HistoryQuery } from './watch/records.js';
@@ -41,6 +41,12 @@ export interface PrepareItem extends WeightedItem {
   readonly replies: readonly IntentReply[];
 }
 
+export interface StageItem
+  extends Pick<Chunk, 'bucket' | 'sequence' | 'weight' | 'keys' | 'writes'> {
+  /** Of the grant under which the bucket was read. */
+  readonly token: string;
+}
+
 /** A missing key has type `NONE`. */
 export interface KeySnapshot extends SourceKey {
   /** Null if it is too large to send unrequested. */
@@ -56,6 +62,8 @@ export interface ReadItem extends BucketItem {
   readonly pages?: {
     readonly revision: Revision;
     readonly wanted: readonly PageVersion[] | 'all';
+    /** If set, each page is followed by its descendants, and the response ends at about this size. */
+    readonly subtreeBytes?: number;
   };
 }
 
@@ -83,6 +91,7 @@ export type Operation =
       readonly ranges: readonly KeyIdRange[];
       /** Of the request that takes the locks. The later steps must succeed even on a full disk. */
       readonly growsData: boolean;
+      readonly isLong?: true;
       readonly items: readonly LockItem[];
     }
   | {
@@ -98,6 +107,13 @@ export type Operation =
       readonly options: ScanOptions;
       readonly buckets: BucketRange;
     }
+  /** Logs chunks of a long command, and renews its grant. */
+  | {
+      readonly kind: 'stage';
+      readonly id: string;
+      readonly leaseMs: number;
+      readonly items: readonly StageItem[];
+    }
   /** Replaces the items' grant by an intent. */
   | {
       readonly kind: 'prepare';
@@ -107,7 +123,7 @@ export type Operation =
       readonly participants: Uint8Array | null;
       readonly items: readonly PrepareItem[];
     }
-  /** Applies or drops the intents, and releases all locks. */
+  /** Applies or drops the intents, and releases all locks. A long command's chunks go first, a few at a time. */
   | {
       readonly kind: 'resolve';
       readonly id: string;
@@ -165,13 +181,16 @@ export interface OperationResults {
   /** Null if a key is locked. */
   'read-keys': { readonly logTime: EpochMs; readonly results: readonly ReadItemResult[] } | null;
   'scan-keys': ScanReply;
+  /** Null if the grant has been lost. */
+  stage: { readonly logTime: EpochMs } | null;
   /** After any outcome but `prepared`, the grant is revoked. */
   prepare:
     | { readonly outcome: 'prepared' | 'conflict' | 'key-expired' }
     /** An earlier try of the request with this ID has committed. */
     | { readonly outcome: 'duplicate'; readonly requestId: RequestId; readonly result: Result }
     | { readonly outcome: 'refused'; readonly code: ErrorCode; readonly message: string };
-  resolve: null;
+  /** Unless it is null, the step must be sent again. */
+  resolve: { readonly endedChunks: number } | null;
   inquire: 'committed' | 'prepared' | 'missing';
   forget: null;
   'restore-start': RestoreOutcome;
@@ -191,6 +210,7 @@ const IS_WRITE = {
   lock: true,
   'read-keys': false,
   'scan-keys': false,
+  stage: true,
   prepare: true,
   resolve: true,
   inquire: true,
@@ -213,6 +233,7 @@ export const isRequest = (work: ShardWork): work is Request =>
 /** Whether the work is a step of a cross-shard transaction. */
 export const isTransactionStep = ({ kind }: ShardWork): boolean =>
   kind === 'lock' ||
+  kind === 'stage' ||
   kind === 'prepare' ||
   kind === 'resolve' ||
   kind === 'inquire' ||

@@ -112,11 +112,13 @@ export class Reader {
     const isCount = read.kind === 'command' && read.name === 'dbsize';
     if (!isCount && this.#locks().isRestoringAny(buckets))
       return Promise.reject(replyError(RESTORING.reply));
-    // Newer locks belong to transactions that had not committed when the read began.
-    if (waitsForLocks(read) && !time.hasWaitedForLocks) {
-      const locks = this.#locks()
-        .all()
-        .filter(({ keys }) => keys.length > 0);
+    if (waitsForLocks(read)) {
+      const table = this.#locks();
+      // Newer locks belong to transactions that had not committed when the read began.
+      const held = time.hasWaitedForLocks ? [] : table.all();
+      const locks = held
+        .filter(({ state, keys }) => state !== 'chunk' && keys.length > 0)
+        .concat(table.chunkedIntents());
       if (locks.length > 0) return { kind: 'locked', locks };
     }
     if (read.kind === 'command') return this.#readKeyspace(read, buckets, time, seed);

@@ -62,6 +62,10 @@ export class BackupPart {
    */
   async capture(pauseMs: number): Promise<readonly CapturedShard[]> {
     const { clock, raftStore, store } = this.#deps;
+    // Applying chunks takes longer than a pause may last.
+    for (const [group, { isLeader, stateMachine }] of raftStore.replicas)
+      if (isLeader && stateMachine?.locks.chunkedIntents().length)
+        throw notReady(`shard ${group} is committing a long command`);
     for (const [group, replica] of raftStore.replicas) {
       const pause = group === META_GROUP ? null : replica.pauseWrites();
       if (pause !== null) this.#pauses.set(group, pause);
@@ -135,7 +139,7 @@ export class BackupPart {
     const { range, rangeEpoch, revision, mergeState } = state.descriptor;
     // The target of the merge may already be writing to a frozen shard's buckets.
     if (mergeState.kind === 'frozen') throw notReady(`shard ${group} is being merged`);
-    if (locks.hasExclusiveLock) throw notReady(`shard ${group} has unfinished transactions`);
+    if (locks.hasImminentWrites) throw notReady(`shard ${group} has unfinished transactions`);
     if (locks.isRestoringAny(range))
       throw new RkvError('CONFLICT', 'cannot back up a cluster with an unfinished restore');
     return { group, range, rangeEpoch, revision, keys: state.counts().keys };

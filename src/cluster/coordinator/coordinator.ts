@@ -1,28 +1,41 @@
 /**
  * Runs a request whose keys span shards: locks and reads the keys, runs the handler here, and then
  * prepares all shards in parallel, which commits it. The coordinator keeps no durable state, and
- * retries conflicts until the request's deadline.
+ * retries conflicts until the request's deadline. A request that exceeds its budget, here or in a
+ * shard, commits in the same way, but runs in a worker.
  *
- * @see docs/internals/transactions.md
+ * @see docs/internals/transactions.md and long-commands.md
  */
 
 import { must } from '../../common/assert.js';
 import { sleep, yieldToEventLoop } from '../../common/clock.js';
 import { ERRORS, RkvError, toRkvError } from '../../common/errors.js';
 import type { MonoMs, Revision } from '../../common/ids.js';
-import { MAX_BATCH_BYTES } from '../../common/limits.js';
-import { isArrayReply, type Result, replyBytes, toRecorded } from '../../common/reply.js';
+import { MAX_BATCH_BYTES, MAX_REPLY_BYTES } from '../../common/limits.js';
+import { createPrng } from '../../common/prng.js';
+import {
+  type ErrorReply,
+  errorReply,
+  isArrayReply,
+  isErrorReply,
+  type Result,
+  replyBytes,
+  toRecorded,
+} from '../../common/reply.js';
 import { LINEARIZABLE, type RequestId } from '../../common/request.js';
 import { forEachInSteps, runSliced, type Steps } from '../../common/steps.js';
 import type { Refusal } from '../../kv/evaluation/participant.js';
 import { requestSeed } from '../../kv/evaluation/shard-source.js';
 import { type IntentReply, type IntentWrite, type KeyId, toKeyId } from '../../kv/locks/intent.js';
 import type { PrepareItem } from '../../kv/operation.js';
-import { namedKeys, toKeyRef } from '../../kv/request.js';
+import { type GroupMember, namedKeys, toKeyRef } from '../../kv/request.js';
 import { OVER_BUDGET } from '../../kv/txn/budget.js';
-import { REPLY_TOO_LARGE } from '../../kv/txn/errors.js';
-import { type Execution, splitResults } from '../../kv/txn/execute.js';
+import { type Execution, joinResults, splitResults } from '../../kv/txn/execute.js';
 import { mutationBytes } from '../../kv/txn/source.js';
+import { LONG_LEASE_MS, LongAttempt } from '../long/long-attempt.js';
+import type { LongCommand, LongCommands } from '../long/long-commands.js';
+import type { CommandWorker, Job } from '../long/protocol.js';
+import { encodeRequestInSteps } from '../peers/forward-codec.js';
 import { BYTES_PER_KEY } from '../router/operation-client.js';
 import type { Handover } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
@@ -34,8 +47,7 @@ import type { Resolver } from './resolver.js';
 
 /** An attempt must prepare within its lease. A crashed coordinator blocks its keys for this long. */
 const LEASE_MS = 2_000;
-/** For large requests, and after a lease has run out. */
-const LONG_LEASE_MS = 4_000;
+/** A larger request gets a long lease, as does one whose lease has run out. */
 const LARGE_REQUEST_BYTES = 128 * 1024;
 /** From the third attempt on, the delay before a retry grows by this much each time. */
 const BACKOFF_STEP_MS = 2;
@@ -49,8 +61,22 @@ const MAX_TIME_BEFORE_PREPARE = 0.85;
 /** Covers the lists of buckets in an intent. */
 const INTENT_OVERHEAD_BYTES = 4 * 1024;
 
+/** A long command's requests to a shard time out after one to two times this long. */
+const LONG_STEP_MS = 4_000;
+/** Allows for staging, after the time limit of a long command. */
+const STAGING_MS = 60_000;
+/** A larger reply of a long command is stored only if a client may retry it. */
+const MAX_STORED_REPLY_BYTES = 64 * 1024;
+
+const GROUP_TOO_LONG = errorReply('TOO_LARGE', 'ERR the group has a long member');
+const REPLY_NOT_STORABLE = errorReply(
+  'REPLY_TOO_LARGE',
+  `ERR the reply of a write that a client can retry is limited to ${MAX_REPLY_BYTES} bytes; nothing was written`,
+);
+
 /** The state of a request across its attempts. */
 interface CoordinatedRequest extends Routed {
+  deadline: MonoMs;
   readonly footprint: Footprint;
   readonly seed: number;
   /** Preparing later would probably end with an unknown outcome. */
@@ -65,18 +91,35 @@ interface CoordinatedRequest extends Routed {
   stagesLocks: boolean;
   /** Whether an earlier attempt may have committed. */
   mayBeApplied: boolean;
+  /** The results of its attempts that stored only a placeholder, by the placeholder's text. */
+  unstored?: Map<string, Result>;
+}
+
+/** An attempt that holds all its locks, and whose handler has completed. */
+interface Proposal {
+  readonly id: string;
+  readonly result: Result;
+  /** What to store for retries, or null for a read. */
+  readonly stored: Result | null;
+  readonly hasWrites: boolean;
+  /** One for each locked bucket. */
+  items(replies: readonly IntentReply[]): PrepareItem[];
+  /** Set for a long command, which replies only once its chunks have been applied. */
+  readonly command?: LongCommand;
 }
 
 export class Coordinator {
   readonly #deps: ReadPhaseDeps;
   readonly #resolver: Resolver;
+  readonly #long: LongCommands;
   readonly #queue = new KeyQueue();
   readonly #groups = new OpenGroups();
   #idPrefix: string | null = null;
   #sequence = 0;
   #running = 0;
 
-  constructor(deps: ReadPhaseDeps, resolver: Resolver) {
+  constructor(deps: ReadPhaseDeps, resolver: Resolver, long: LongCommands) {
+    this.#long = long;
     this.#deps = deps;
     this.#resolver = resolver;
   }
@@ -84,12 +127,15 @@ export class Coordinator {
   /** Takes over a request from its single-shard tries, which `parent` describes. Never rejects. */
   async execute(request: Routed, parent: Handover): Promise<Result | RkvError> {
     const isReadOnly = !request.work.isWrite;
+    const isLong = parent.reason === 'over-budget';
     try {
-      const begun = this.#begin({ ...request, requestId: isReadOnly ? null : parent.requestId });
+      const routed = { ...request, requestId: isReadOnly ? null : parent.requestId };
+      const begun = this.#begin(routed, null, isLong);
       const txn = begun instanceof Promise ? await begun : begun;
-      if (isReadOnly) return await this.#read(txn);
-      const result = await this.#enqueue(txn);
-      this.#deps.routing.metrics.commits.crossShard++;
+      const runLong = () => this.#runLong(txn, request.requestId !== null);
+      const run = isLong ? runLong() : isReadOnly ? this.#read(txn) : this.#enqueue(txn);
+      const result = await finish(txn, run, runLong);
+      if (!isReadOnly) this.#deps.routing.metrics.commits.crossShard++;
       return result;
     } catch (thrown) {
       const error = toRkvError(thrown);
@@ -102,20 +148,22 @@ export class Coordinator {
 
   #begin(
     request: Routed,
-    memberIds: readonly MemberId[] | null = null,
+    memberIds: readonly MemberId[] | null,
+    isLong = false,
   ): CoordinatedRequest | Promise<CoordinatedRequest> {
-    const steps = this.#beginInSteps(request, memberIds);
+    const steps = this.#beginInSteps(request, memberIds, isLong);
     return runSliced(this.#deps.scheduler, request.work.argumentCount, steps);
   }
 
   *#beginInSteps(
     request: Routed,
     memberIds: readonly MemberId[] | null,
+    isLong: boolean,
   ): Steps<CoordinatedRequest> {
-    const { work, requestId, read, deadline, user } = request;
+    const { work, requestId, read, deadline, user, onLong } = request;
     const now = this.#deps.routing.clock.monotonic();
     const footprint = new Footprint();
-    yield* forEachInSteps(namedKeys(work), (key) => {
+    yield* forEachInSteps(isLong ? [] : namedKeys(work), (key) => {
       const ref = toKeyRef(key);
       // The attempt rejects a larger footprint.
       return footprint.keys.set(toKeyId(ref), ref.bucket).size <= MAX_KEYS;
@@ -126,6 +174,7 @@ export class Coordinator {
       read,
       deadline,
       user,
+      onLong,
       footprint,
       seed: requestSeed(this.#deps.routing.clusterNow(), this.#sequence++),
       prepareBy: now + (deadline - now) * MAX_TIME_BEFORE_PREPARE,
@@ -152,8 +201,7 @@ export class Coordinator {
         if (needsSnapshot) await attempt.validate([...attempt.source.keys.values()]);
         return result;
       } catch (thrown) {
-        if (thrown === OVER_BUDGET && !readsLocally) return { reply: REPLY_TOO_LARGE.reply };
-        if (thrown !== CONFLICT && thrown !== OVER_BUDGET) throw thrown;
+        if (thrown !== CONFLICT) throw thrown;
       }
       if (footprint.queries.size > 0) break;
     }
@@ -214,7 +262,9 @@ export class Coordinator {
     this.#groups.close(group);
     const outcome = await group.run(async (work, memberIds) => {
       const combined = await this.#begin({ ...txn, work, requestId: null }, memberIds);
-      return this.#retryWithLocks({ ...combined, prepareBy: txn.prepareBy });
+      const own = { ...combined, prepareBy: txn.prepareBy };
+      // The members then run singly.
+      return finish(own, this.#retryWithLocks(own), () => this.#fail(own, GROUP_TOO_LONG));
     });
     return typeof outcome === 'object' ? outcome : undefined;
   }
@@ -242,18 +292,14 @@ export class Coordinator {
         if (retries > 0) await sleep(routing.clock, retries * BACKOFF_STEP_MS);
       }
       throw lastError ?? timedOut();
-    } catch (thrown) {
-      throw txn.mayBeApplied ? outcomeUnknown(toRkvError(thrown)) : thrown;
     } finally {
       this.#running--;
-      txn.nodeId?.end();
     }
   }
 
   async #attemptWithLocks(txn: CoordinatedRequest, deadline: MonoMs): Promise<Result> {
     const { work, seed, footprint, leaseMs, isContended } = txn;
-    this.#idPrefix ??= this.#deps.routing.newSession();
-    const id = this.#idPrefix + (this.#sequence++).toString(36);
+    const id = this.#newAttemptId();
     const plainMode = work.isWrite ? 'exclusive' : 'shared';
     const mode = txn.stagesLocks ? 'staged' : plainMode;
     const locking = { id, leaseMs, mode, waits: isContended } as const;
@@ -266,40 +312,191 @@ export class Coordinator {
         throw OVER_BUDGET;
     } catch (thrown) {
       void this.#resolver.abort(id, attempt.lockedBuckets);
-      if (thrown !== OVER_BUDGET) throw thrown;
-      return this.#commitError(txn, deadline);
+      throw thrown;
     }
-    return this.#prepare(txn, id, attempt.source, execution);
+    return this.#prepare(txn, toProposal(txn, id, attempt.source, execution));
   }
 
-  /** An error is committed too, because another try of the request may succeed, or already has. */
-  async #commitError(txn: CoordinatedRequest, deadline: MonoMs): Promise<Result> {
-    const result = { reply: REPLY_TOO_LARGE.reply };
-    if (!txn.work.isWrite) return result;
-    const id = `${this.#idPrefix}${(this.#sequence++).toString(36)}`;
-    const { work, seed, leaseMs } = txn;
-    const locking = { id, leaseMs, mode: 'exclusive', waits: true } as const;
-    const footprint = new Footprint();
-    const options = { work, seed, footprint, read: LINEARIZABLE, deadline, locking };
-    const attempt = new ReadPhase(this.#deps, options);
-    await attempt.acquire(footprint).catch((thrown) => {
-      void this.#resolver.abort(id, attempt.lockedBuckets);
-      throw thrown;
+  #newAttemptId(): string {
+    this.#idPrefix ??= this.#deps.routing.newSession();
+    return this.#idPrefix + (this.#sequence++).toString(36);
+  }
+
+  /** Gives a long command time for its next step. The random part breaks deadlocks between two. */
+  #stepTimeoutMs(seed: number): number {
+    const stepMs = Math.max(LONG_STEP_MS, this.#long.options.requestTimeoutMs);
+    return stepMs + createPrng(seed + this.#sequence).below(stepMs);
+  }
+
+  #extendDeadline(txn: CoordinatedRequest): void {
+    txn.deadline = (this.#deps.routing.clock.monotonic() + this.#stepTimeoutMs(txn.seed)) as MonoMs;
+  }
+
+  /**
+   * Runs the request in a worker, or only the first member if it is a group.
+   *
+   * @param hasClientId - Whether a retry can come from outside this coordinator.
+   */
+  async #runLong(txn: CoordinatedRequest, hasClientId: boolean): Promise<Result> {
+    const { routing, scheduler } = this.#deps;
+    const { work } = txn;
+    const member = work.kind === 'group' ? (work.members[0] as GroupMember) : work;
+    const command = this.#long.create(member, txn.user);
+    txn.onLong?.();
+    txn.leaseMs = LONG_LEASE_MS;
+    const result = await this.#long.admit(command, async (worker) => {
+      const [limitMs, timeLimit] = this.#long.timeLimit(command);
+      const limitAt = routing.clock.monotonic() + limitMs;
+      let request: Uint8Array | null = await scheduler.runSteps(encodeRequestInSteps(member));
+      for (let retries = 1; command.stoppedBy === null; retries++) {
+        const job = this.#toJob(txn, request, member.isWrite || mayHaveOtherTries(txn));
+        try {
+          return await this.#attemptInWorker(txn, command, worker, job, hasClientId);
+        } catch (thrown) {
+          // A lock request times out while another long command holds the key.
+          if (thrown !== CONFLICT && toRkvError(thrown).code !== 'TIMEOUT') throw thrown;
+        }
+        routing.metrics.conflicts++;
+        request = null;
+        command.restart();
+        await sleep(routing.clock, Math.min(retries, 50) * BACKOFF_STEP_MS);
+        if (routing.clock.monotonic() >= limitAt) command.stop(timeLimit);
+      }
+      return null;
     });
-    return this.#prepare(txn, id, attempt.source, { kind: 'ran', result, writes: [] });
+    if (result !== null) return result;
+    this.#extendDeadline(txn);
+    return this.#fail(txn, must(command.stoppedBy, 'the reason'), work.kind === 'group');
+  }
+
+  #toJob({ seed }: CoordinatedRequest, request: Uint8Array | null, isWrite: boolean): Job {
+    const { routing } = this.#deps;
+    const { options, memoryLimit } = this.#long;
+    return {
+      request,
+      isWrite,
+      seed,
+      wallOffsetMs: routing.wallOffsetMs(),
+      keyspaceEvents: routing.keyspaceEvents(),
+      pageBytes: routing.pageBytes,
+      chunkEdits: options.chunkEdits,
+      memoryBytes: options.longCommandMemoryBytes,
+      memoryLimit,
+    };
+  }
+
+  async #attemptInWorker(
+    txn: CoordinatedRequest,
+    command: LongCommand,
+    worker: CommandWorker,
+    job: Job,
+    hasClientId: boolean,
+  ): Promise<Result> {
+    const { work } = txn;
+    const id = this.#newAttemptId();
+    const attempt = new LongAttempt(this.#deps, {
+      id,
+      work,
+      command,
+      isExclusive: job.isWrite || txn.stagesLocks,
+      horizonMs: this.#long.timeLimit(command)[0] + STAGING_MS,
+      timeoutMs: this.#stepTimeoutMs(txn.seed),
+    });
+    let own: Result;
+    try {
+      command.onStop = () => worker.terminate();
+      if (!(await worker.run(job, attempt.serve))) command.stop(job.memoryLimit);
+      if (command.stoppedBy !== null) throw CONFLICT;
+      const decoding = attempt.output && attempt.decodeResult();
+      own = (await decoding) ?? { reply: null };
+      await attempt.settle();
+      const { reply } = own;
+      if (isErrorReply(reply) && reply.text === job.memoryLimit.text) command.stop(reply);
+      if (hasClientId && job.isWrite && (attempt.output?.bytes ?? 0) > MAX_REPLY_BYTES)
+        command.stop(REPLY_NOT_STORABLE);
+      if (command.stoppedBy !== null) throw CONFLICT;
+      if (!job.isWrite && attempt.hasOutlivedKey) {
+        txn.stagesLocks = true;
+        throw CONFLICT;
+      }
+    } catch (thrown) {
+      await attempt.abort(this.#resolver);
+      throw thrown;
+    } finally {
+      command.onStop = null;
+    }
+    command.phase = 'committing';
+    const { bytes, hasWrites } = must(attempt.output, 'the output of the handler');
+    const result = work.kind === 'group' ? joinResults([own]) : own;
+    let stored = result;
+    if (job.isWrite && !hasClientId && bytes > MAX_STORED_REPLY_BYTES) {
+      const placeholder = errorReply(
+        'REPLY_TOO_LARGE',
+        `ERR the reply of attempt ${id} was not stored`,
+      );
+      txn.unstored = (txn.unstored ?? new Map()).set(placeholder.text, result);
+      stored = { reply: placeholder };
+    }
+    const validUntil = job.isWrite ? attempt.validUntil : Infinity;
+    const items = (replies: readonly IntentReply[]): PrepareItem[] =>
+      Array.from(attempt.tokens, ([bucket, token]) => ({
+        bucket,
+        token,
+        validUntil,
+        writes: [],
+        replies: replies.filter((reply) => reply.bucket === bucket),
+      }));
+    this.#extendDeadline(txn);
+    return this.#prepare(txn, {
+      id,
+      result,
+      stored: job.isWrite ? stored : null,
+      hasWrites,
+      items,
+      command,
+    });
+  }
+
+  /**
+   * Ends a request with an error. That is committed too if another try of the request may succeed,
+   * or already has.
+   *
+   * @param isFirstMember - Whether it is the reply of a group's first member.
+   */
+  async #fail(txn: CoordinatedRequest, reply: ErrorReply, isFirstMember = false): Promise<Result> {
+    const { clock } = this.#deps.routing;
+    const { work, seed, leaseMs, deadline } = txn;
+    const result = isFirstMember ? joinResults([{ reply }]) : { reply };
+    if (!mayHaveOtherTries(txn)) return result;
+    while (clock.monotonic() < deadline) {
+      const id = this.#newAttemptId();
+      const locking = { id, leaseMs, mode: 'exclusive', waits: true } as const;
+      const footprint = new Footprint();
+      const options = { work, seed, footprint, read: LINEARIZABLE, deadline, locking };
+      const attempt = new ReadPhase(this.#deps, options);
+      try {
+        await attempt.acquire(footprint).catch((thrown) => {
+          void this.#resolver.abort(id, attempt.lockedBuckets);
+          throw thrown;
+        });
+        const execution = { kind: 'ran', result, writes: [] } as const;
+        return await this.#prepare(txn, toProposal(txn, id, attempt.source, execution));
+      } catch (thrown) {
+        if (thrown !== CONFLICT) throw thrown;
+      }
+      await sleep(clock, 10 * BACKOFF_STEP_MS);
+    }
+    throw timedOut();
   }
 
   /** Commits a write. For a read, checks that the locks were held and that what it saw has committed. */
-  async #prepare(
-    txn: CoordinatedRequest,
-    id: string,
-    source: RemoteSource,
-    execution: Execution,
-  ): Promise<Result> {
-    const { work, leaseMs, deadline } = txn;
-    const replies = work.isWrite ? this.#replies(txn, execution.result) : [];
-    const items = prepareItems(source, execution, replies, txn.stagesLocks);
-    const participants = work.isWrite ? Uint8Array.from(source.tokens.keys()) : null;
+  async #prepare(txn: CoordinatedRequest, proposal: Proposal): Promise<Result> {
+    const { id, result, stored, hasWrites, command } = proposal;
+    const { leaseMs, deadline } = txn;
+    const replies = stored === null ? [] : this.#replies(txn, stored);
+    const items = proposal.items(replies);
+    const buckets = items.map(({ bucket }) => bucket);
+    const participants = stored === null ? null : Uint8Array.from(buckets);
     const refusals: Refusal[] = [];
     let hasLostResponse = false;
     let error: unknown = null;
@@ -311,8 +508,8 @@ export class Coordinator {
           onLostResponse: () => {
             hasLostResponse = true;
           },
-          onResult: (result) => {
-            if (result.outcome !== 'prepared') refusals.push(result);
+          onResult: (answer) => {
+            if (answer.outcome !== 'prepared') refusals.push(answer);
           },
         },
       );
@@ -320,13 +517,18 @@ export class Coordinator {
       error = thrown;
     }
     const isPrepared = error === null && refusals.length === 0;
-    if (participants === null || refusals.length > 0)
-      void this.#resolver.abort(id, source.tokens.keys());
-    else if (isPrepared) void this.#resolver.commit(id, items);
-    else void this.#resolver.recover(id, participants);
-    if (isPrepared) return execution.result;
+    let resolved: Promise<unknown>;
+    if (participants === null || refusals.length > 0) resolved = this.#resolver.abort(id, buckets);
+    else if (isPrepared) resolved = this.#resolver.commit(id, items, command?.onChunksApplied);
+    else resolved = this.#resolver.recover(id, participants);
+    if (command !== undefined) {
+      // An open ID would keep the shard from dropping this node's later deduplication records.
+      if (isPrepared) endNodeId(txn);
+      // The client's next command would otherwise time out waiting for these keys.
+      await resolved;
+    }
+    if (isPrepared) return result;
     // Without writes, it makes no difference whether the attempt has committed.
-    const hasWrites = execution.writes.length > 0;
     // Even after a refusal: recovery may have finished the attempt before the step was sent again.
     txn.mayBeApplied ||= hasLostResponse && hasWrites;
     if (refusals.length === 0)
@@ -340,7 +542,7 @@ export class Coordinator {
     const bucket = work.primaryBucket;
     if (txn.requestId === null && !txn.mayBeApplied) {
       // A new ID is not at risk of being evicted from the deduplication table.
-      txn.nodeId?.end();
+      endNodeId(txn);
       txn.nodeId = this.#deps.operations.beginRequest(bucket, user);
     }
     const requestId = txn.requestId ?? (txn.nodeId?.requestId as RequestId);
@@ -355,6 +557,47 @@ export class Coordinator {
   }
 }
 
+function endNodeId(txn: CoordinatedRequest): void {
+  txn.nodeId?.end();
+  txn.nodeId = null;
+}
+
+const mayHaveOtherTries = ({ work, requestId, mayBeApplied }: CoordinatedRequest): boolean =>
+  work.isWrite && (requestId !== null || mayBeApplied);
+
+/** Awaits the attempts of a request, and says in any error whether one may have committed. */
+async function finish(
+  txn: CoordinatedRequest,
+  run: Promise<Result>,
+  onOverBudget: () => Promise<Result>,
+): Promise<Result> {
+  try {
+    try {
+      return await run;
+    } catch (thrown) {
+      if (thrown !== OVER_BUDGET) throw thrown;
+    }
+    return await onOverBudget();
+  } catch (thrown) {
+    throw txn.mayBeApplied ? outcomeUnknown(toRkvError(thrown)) : thrown;
+  } finally {
+    endNodeId(txn);
+  }
+}
+
+const toProposal = (
+  { work, stagesLocks }: CoordinatedRequest,
+  id: string,
+  source: RemoteSource,
+  execution: Execution,
+): Proposal => ({
+  id,
+  result: execution.result,
+  stored: work.isWrite ? execution.result : null,
+  hasWrites: execution.writes.length > 0,
+  items: (replies) => prepareItems(source, execution, replies, stagesLocks),
+});
+
 /** Returns the result of an earlier try if one has committed, and otherwise throws. */
 function onRefused(
   txn: CoordinatedRequest,
@@ -364,7 +607,10 @@ function onRefused(
   for (const refusal of refusals) {
     if (refusal.outcome !== 'duplicate') continue;
     const { session, sequence } = refusal.requestId;
-    if (session === ownId?.session && sequence === ownId.sequence) return refusal.result;
+    if (session === ownId?.session && sequence === ownId.sequence) {
+      const { reply } = refusal.result;
+      return (isErrorReply(reply) && txn.unstored?.get(reply.text)) || refusal.result;
+    }
   }
   for (const refusal of refusals) {
     if (refusal.outcome === 'key-expired') txn.stagesLocks = true;

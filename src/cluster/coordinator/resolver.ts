@@ -7,7 +7,7 @@
 
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
-import type { Intent } from '../../kv/locks/intent.js';
+import type { Chunk, Intent } from '../../kv/locks/intent.js';
 import type { BucketItem, OperationResults, WeightedItem } from '../../kv/operation.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { OperationClient } from '../router/operation-client.js';
@@ -44,29 +44,55 @@ export class Resolver {
    * Applies the writes of an attempt that every participant has prepared.
    *
    * @param participants - All of them, or an intent could be left without a marker to vouch for it.
+   * @param onChunks - Receives the number of chunks that each step has applied.
    * @returns Whether every shard did.
    */
-  async commit(id: string, participants: readonly WeightedItem[]): Promise<boolean> {
+  async commit(
+    id: string,
+    participants: readonly WeightedItem[],
+    onChunks?: (count: number) => void,
+  ): Promise<boolean> {
     const items = participants.map(({ bucket, weight = 1 }) => ({ bucket, weight }));
-    const markers: { bucket: number; id: string }[] = [];
-    const resolved = this.#operations.send(
-      { kind: 'resolve', id, isCommit: true, items },
-      {
-        deadline: this.#deadline(),
-        onResult: (_, [first]) => markers.push({ bucket: (first as BucketItem).bucket, id }),
-      },
-    );
-    if (!(await succeeds(resolved))) return false;
+    const buckets = await this.#resolve(id, true, items, onChunks);
+    if (buckets === null) return false;
     if (this.#toForget.length === 0)
       this.#routing.clock.after(FORGET_DELAY_MS, () => this.#forget());
-    this.#toForget.push(...markers);
+    for (const bucket of buckets) this.#toForget.push({ bucket, id });
     return true;
   }
 
   /** Releases the locks of an attempt that can no longer commit. Returns whether every shard did. */
-  abort(id: string, buckets: Iterable<number>): Promise<boolean> {
-    const abort = { kind: 'resolve', id, isCommit: false, items: toItems(buckets) } as const;
-    return succeeds(this.#operations.send(abort, { deadline: this.#deadline() }));
+  async abort(id: string, buckets: Iterable<number>): Promise<boolean> {
+    return (await this.#resolve(id, false, toItems(buckets))) !== null;
+  }
+
+  /** Repeats the step until no chunk is left. Returns a bucket of each shard, or null if one failed. */
+  async #resolve(
+    id: string,
+    isCommit: boolean,
+    participants: readonly WeightedItem[],
+    onChunks?: (count: number) => void,
+  ): Promise<number[] | null> {
+    const finished: number[] = [];
+    for (let items = participants; items.length > 0; ) {
+      const unfinished: WeightedItem[] = [];
+      const sent = this.#operations.send(
+        { kind: 'resolve', id, isCommit, items },
+        {
+          deadline: this.#deadline(),
+          onResult: (result, own) => {
+            if (result === null) finished.push((own[0] as BucketItem).bucket);
+            else {
+              unfinished.push(...own);
+              onChunks?.(result.endedChunks);
+            }
+          },
+        },
+      );
+      if (!(await succeeds(sent))) return null;
+      items = unfinished;
+    }
+    return finished;
   }
 
   /**
@@ -101,22 +127,28 @@ export class Resolver {
   startRecovery({ replicas }: Pick<RaftStore, 'replicas'>): { stop(): void } {
     const sweep = (): void => {
       timer = this.#routing.clock.after(SWEEP_INTERVAL_MS, sweep);
-      for (const { isLeader, unavailable, stateMachine } of replicas.values())
-        if (isLeader && !unavailable)
-          for (const intents of stateMachine?.locks.intents.values() ?? []) this.#check(intents);
+      for (const replica of replicas.values()) {
+        const locks = replica.isLeader && !replica.unavailable && replica.stateMachine?.locks;
+        if (!locks) continue;
+        for (const intents of locks.intents.values()) this.#check(intents);
+        // The coordinator of a long command renews only its grant.
+        for (const [id, chunks] of locks.chunks)
+          if (!locks.intents.has(id) && !replica.holdsGrant(id)) this.#check(chunks);
+      }
     };
     let timer = this.#routing.clock.after(SWEEP_INTERVAL_MS, sweep);
     return { stop: () => timer.cancel() };
   }
 
-  /** @param intents - Those of one attempt in one shard. */
-  #check(intents: readonly Intent[]): void {
+  /** @param locks - The intents or the chunks of one attempt in one shard. */
+  #check(locks: readonly (Intent | Chunk)[]): void {
     const now = this.#routing.clusterNow();
-    if (intents.some(({ expiresAt }) => now < expiresAt)) return;
-    const prepared = intents.find(({ state }) => state !== 'staged');
-    const { id } = intents[0] as Intent;
-    if (prepared !== undefined) void this.recover(id, prepared.participants);
-    else void this.recover(id, [...new Set(intents.flatMap(({ buckets }) => buckets))], false);
+    if (locks.some(({ expiresAt }) => now < expiresAt)) return;
+    const prepared = locks.find(({ state }) => state === 'prepared' || state === 'committed');
+    const { id } = locks[0] as Intent | Chunk;
+    const buckets = locks.flatMap((lock) => (lock.state === 'chunk' ? lock.bucket : lock.buckets));
+    if (prepared !== undefined) void this.recover(id, (prepared as Intent).participants);
+    else void this.recover(id, [...new Set(buckets)], false);
   }
 
   #forget(): void {

@@ -12,6 +12,7 @@ import type { Options } from '../../config/options.js';
 import { arg } from '../../kv/commands/args.js';
 import { commandsOf, namedKeys, type Request } from '../../kv/request.js';
 import { sha1Hex } from '../../kv/scripting/source.js';
+import type { CommandWorker } from './protocol.js';
 
 export type LongCommandOptions = Pick<
   Options,
@@ -29,6 +30,8 @@ export type Phase = 'queued' | 'running' | 'staging' | 'committing';
 /** How a long command ended. `failed` means an unavailable shard or no free worker. */
 export type Ending = 'completed' | 'canceled' | 'limit' | 'failed';
 
+/** An idle worker ends after this long, which frees its memory. */
+const IDLE_MS = 10_000;
 const MAX_QUEUED_PER_USER = 1024;
 const MAX_QUEUED_BYTES_PER_USER = 256 * 1024 * 1024;
 
@@ -42,7 +45,12 @@ export const KILLED = errorReply(
   'ERR Script killed by user with SCRIPT KILL; nothing was written',
 );
 
-export const limitError = (limit: string, option: string): ErrorReply =>
+const SHUTTING_DOWN = errorReply(
+  'NOT_READY',
+  'TRYAGAIN the node is shutting down; nothing was written',
+);
+
+const limitError = (limit: string, option: string): ErrorReply =>
   errorReply('TOO_LARGE', `ERR ${limit} (--${option}); nothing was written`);
 
 export class LongCommand {
@@ -79,6 +87,17 @@ export class LongCommand {
     this.startedAt = now;
   }
 
+  readonly onChunksApplied = (count: number): void => {
+    this.appliedChunks += count;
+  };
+
+  /** Call after an attempt has been aborted. */
+  restart(): void {
+    this.phase = 'running';
+    this.lockedKeys = 0;
+    this.stagedChunks = 0;
+  }
+
   /** Ends the command with this reply and without writes. Returns false if it is too late. */
   stop(reply: ErrorReply): boolean {
     if (this.phase === 'committing') return false;
@@ -106,35 +125,72 @@ export class LongCommands {
   readonly #queued = new Map<LongCommand, () => void>();
   /** The commands that have a worker. */
   readonly #admitted = new Set<LongCommand>();
+  /** Most recently used last. */
+  readonly #idle = new Map<CommandWorker, Timer>();
+  readonly #startWorker: (memoryBytes: number) => CommandWorker;
   #nextId = 1;
+  #isClosed = false;
 
-  constructor(clock: Clock, options: LongCommandOptions) {
+  constructor(
+    clock: Clock,
+    options: LongCommandOptions,
+    startWorker: (memoryBytes: number) => CommandWorker,
+  ) {
     this.#clock = clock;
     this.options = options;
+    this.#startWorker = startWorker;
+  }
+
+  /** Busy and idle. */
+  get workerCount(): number {
+    return this.#admitted.size + this.#idle.size;
+  }
+
+  /** The reply of a command that needs too much memory. */
+  get memoryLimit(): ErrorReply {
+    const mib = Math.round(this.options.longCommandMemoryBytes / 1024 ** 2);
+    return limitError(
+      `the command exceeded its memory limit of ${mib} MiB`,
+      'long-command-memory-bytes',
+    );
+  }
+
+  /** Stops the commands that are not committing, and all later ones. */
+  close(): void {
+    this.#isClosed = true;
+    for (const command of this.active.values()) command.stop(SHUTTING_DOWN);
+    for (const worker of this.#idle.keys()) this.#endIdle(worker).terminate();
   }
 
   /**
-   * Calls `run` once the request may use a worker. Stops the command when its time is up.
+   * Calls `run` once a worker is available. Stops the command when its time is up.
    *
    * @returns Null if the command was stopped while it was queued.
    * @throws {RkvError} `OVERLOADED` if the user's queue is full, or no worker became free in time.
    */
-  async admit<T>(command: LongCommand, run: () => Promise<T>): Promise<T | null> {
+  async admit<T>(
+    command: LongCommand,
+    run: (worker: CommandWorker) => Promise<T>,
+  ): Promise<T | null> {
     let ending: Ending = 'failed';
     let timer: Timer | null = null;
     this.active.set(command.id, command);
+    let worker: CommandWorker | null = null;
     try {
-      await this.#waitForTurn(command);
+      if (this.#isClosed) command.stop(SHUTTING_DOWN);
+      else await this.#waitForTurn(command);
       const [limitMs, reply] = this.timeLimit(command);
       timer = this.#clock.after(limitMs, () => {
         if (command.phase === 'running') command.stop(reply);
       });
-      const result = command.stoppedBy === null ? await run() : null;
+      if (command.stoppedBy === null) worker = this.#takeWorker();
+      const result = worker && (await run(worker));
       const code = command.stoppedBy?.code;
-      ending = code === undefined ? 'completed' : code === 'CANCELLED' ? 'canceled' : 'limit';
+      ending = code === undefined ? 'completed' : code.endsWith('TOO_LARGE') ? 'limit' : 'canceled';
       return result;
     } finally {
       timer?.cancel();
+      if (worker !== null) this.#release(worker);
       this.ended[ending]++;
       this.active.delete(command.id);
       this.#admitted.delete(command);
@@ -154,6 +210,27 @@ export class LongCommands {
         ? [longCommandTimeoutMs, 'command', 'long-command-timeout-ms']
         : [scriptTimeoutMs, 'script', 'script-timeout-ms'];
     return [ms, limitError(`the ${subject} exceeded its time limit of ${ms / 1000} s`, option)];
+  }
+
+  #takeWorker(): CommandWorker {
+    for (const worker of [...this.#idle.keys()].reverse())
+      if (this.#endIdle(worker).isUsable) return worker;
+    return this.#startWorker(this.options.longCommandMemoryBytes);
+  }
+
+  #release(worker: CommandWorker): void {
+    if (this.#isClosed || !worker.isUsable) worker.terminate();
+    else
+      this.#idle.set(
+        worker,
+        this.#clock.after(IDLE_MS, () => this.#endIdle(worker).terminate()),
+      );
+  }
+
+  #endIdle(worker: CommandWorker): CommandWorker {
+    this.#idle.get(worker)?.cancel();
+    this.#idle.delete(worker);
+    return worker;
   }
 
   #waitForTurn(command: LongCommand): Promise<void> {

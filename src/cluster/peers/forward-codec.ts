@@ -7,7 +7,7 @@ import { type ErrorCode, isErrorCode, RkvError } from '../../common/errors.js';
 import { epoch, type GroupId, groupId } from '../../common/ids.js';
 import { fromRecorded, toRecorded } from '../../common/reply.js';
 import { LINEARIZABLE, type ReadConsistency } from '../../common/request.js';
-import { ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
+import { forEachInSteps, ITEMS_PER_STEP, runToEnd, type Steps } from '../../common/steps.js';
 import type { Watched } from '../../kv/commands/transaction.js';
 import { readRecorded, writeReply } from '../../kv/entry/reply.js';
 import { RequestIdReader, writeRequestId } from '../../kv/entry/request-ids.js';
@@ -81,8 +81,20 @@ function writeWork(out: ByteWriter, work: ShardWork): void {
   } else writeRequest(out, work, []);
 }
 
+/** Encodes a request for `readWork`. */
+export function* encodeRequestInSteps(request: GroupMember): Steps<Buffer> {
+  const out = new ByteWriter();
+  if (request.kind !== 'batch') writeRequest(out, request, []);
+  else {
+    writeWatched(out, request);
+    yield* forEachInSteps(request.members, (member) => writeMember(out, member));
+    writeIdentity(out, request);
+  }
+  return out.buffer.subarray(0, out.offset);
+}
+
 /** @throws {RkvError} `UNKNOWN_COMMAND` for a command or operation of a newer build. */
-function* readWork(reader: ByteReader): Steps<ShardWork> {
+export function* readWork(reader: ByteReader): Steps<ShardWork> {
   const tag = reader.byte();
   if (tag === WORK_TAGS.operation) {
     const operation = readValue(reader) as Operation;
@@ -99,8 +111,10 @@ function* readWork(reader: ByteReader): Steps<ShardWork> {
 
 /** @param scripts - The sources written so far. A group often runs the same script many times. */
 function writeRequest(out: ByteWriter, request: GroupMember, scripts: Uint8Array[]): void {
-  if (request.kind === 'batch') writeBatch(out, request);
-  else if (request.kind === 'once' || request.name !== 'eval') writeMember(out, request);
+  if (request.kind === 'batch') {
+    writeWatched(out, request);
+    for (const member of request.members) writeMember(out, member);
+  } else if (request.kind === 'once' || request.name !== 'eval') writeMember(out, request);
   else {
     const source = request.args[0] as Uint8Array;
     const index = scripts.indexOf(source);
@@ -108,7 +122,10 @@ function writeRequest(out: ByteWriter, request: GroupMember, scripts: Uint8Array
     writeMember(out, index < 0 ? request : { ...request, args: request.args.with(0, EMPTY_BYTES) });
     out.varint(index + 1);
   }
-  const { scriptIdentity } = request;
+  writeIdentity(out, request);
+}
+
+function writeIdentity(out: ByteWriter, { scriptIdentity }: GroupMember): void {
   out.flag(scriptIdentity !== undefined);
   if (scriptIdentity !== undefined) writeValue(out, scriptIdentity);
 }
@@ -127,7 +144,8 @@ function* readRequest(reader: ByteReader, tag: number, scripts: Uint8Array[]): S
     : request;
 }
 
-function writeBatch(out: ByteWriter, { watched, members }: BatchRequest): void {
+/** Writes a batch up to its members. */
+function writeWatched(out: ByteWriter, { watched, members }: BatchRequest): void {
   out.byte(WORK_TAGS.batch);
   out.varint(watched.length);
   for (const { database, key, revision } of watched) {
@@ -136,7 +154,6 @@ function writeBatch(out: ByteWriter, { watched, members }: BatchRequest): void {
     out.double(revision);
   }
   out.varint(members.length);
-  for (const member of members) writeMember(out, member);
 }
 
 function* readBatch(reader: ByteReader): Steps<BatchRequest> {

@@ -9,6 +9,7 @@
 
 import { toByteKey } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
+import { MAX_REQUEST_BYTES } from '../../common/limits.js';
 import { mapKey } from '../../common/map-key.js';
 import {
   type ChannelMessage,
@@ -35,11 +36,13 @@ import type { Replied } from '../../kv/routing.js';
 import { CommandError } from '../../kv/txn/errors.js';
 import { splitResults } from '../../kv/txn/execute.js';
 import { Coordinator } from '../coordinator/coordinator.js';
+import { MAX_KEYS } from '../coordinator/read-phase.js';
 import { Resolver } from '../coordinator/resolver.js';
+import type { LongCommands } from '../long/long-commands.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { OperationClient } from './operation-client.js';
 import { SCAN_LIMITS, scatterGather } from './scatter-gather.js';
-import { RoutingContext, ShardRequest } from './shard-request.js';
+import { type Handover, RoutingContext, ShardRequest } from './shard-request.js';
 import type { Routed, RoutedResponse, Router, Routing } from './types.js';
 
 type Done = (response: RoutedResponse) => void;
@@ -61,6 +64,7 @@ export class ShardRouter implements Router {
     pubsub: Pick<PubSub, 'publish'>,
     scheduler: StepRunner,
     runCommand: RunCommand,
+    longCommands: LongCommands,
   ) {
     this.#context = new RoutingContext(routing);
     this.#pubsub = pubsub;
@@ -68,7 +72,11 @@ export class ShardRouter implements Router {
     this.#scans = new Semaphore(() => routing.clock.monotonic(), SCAN_LIMITS);
     const operations = new OperationClient(this.#context, scheduler);
     const resolver = new Resolver(routing, operations);
-    this.#coordinator = new Coordinator({ routing, operations, scheduler, runCommand }, resolver);
+    this.#coordinator = new Coordinator(
+      { routing, operations, scheduler, runCommand },
+      resolver,
+      longCommands,
+    );
     this.operations = operations;
     this.resolver = resolver;
   }
@@ -78,7 +86,11 @@ export class ShardRouter implements Router {
     const command = request.kind === 'command' ? request : null;
     if (command?.spec.group === 'pubsub') void this.#publishNow(command).then(done);
     else if (command?.spec.plan !== undefined) this.#executeKeyspaceWide(routed, command, done);
-    else if (request.argumentCount > ITEMS_PER_STEP) {
+    else if (request.kind !== 'group' && isTooLargeToForward(request)) {
+      const { requestId } = routed;
+      const parent = { requestId, mayBeApplied: false, end: () => undefined };
+      this.#coordinate(routed, { kind: 'handover', reason: 'over-budget', ...parent }, done);
+    } else if (request.argumentCount > ITEMS_PER_STEP) {
       // Sending gets a step of its own, because it may encode every argument.
       void this.#scheduler
         .runSteps(bucketsOf(request))
@@ -96,11 +108,14 @@ export class ShardRouter implements Router {
     new ShardRequest(this.#context, routed, bucket, otherBuckets, null, (response) => {
       if (response instanceof RkvError || response.kind !== 'handover')
         this.#finish(routed.work, response as Replied | RkvError, done);
-      else
-        void this.#coordinator
-          .execute(routed, response)
-          .then((result) => this.#finish(routed.work, result, done));
+      else this.#coordinate(routed, response, done);
     }).run();
+  }
+
+  #coordinate(routed: Routed, parent: Handover, done: Done): void {
+    void this.#coordinator
+      .execute(routed, parent)
+      .then((result) => this.#finish(routed.work, result, done));
   }
 
   #finish(request: Request, result: Result | RkvError, done: Done): void {
@@ -166,6 +181,9 @@ export class ShardRouter implements Router {
     );
   }
 }
+
+const isTooLargeToForward = ({ argumentCount, bytes }: Request): boolean =>
+  argumentCount > MAX_KEYS || bytes > MAX_REQUEST_BYTES;
 
 const channelId = ([kind, channel]: ChannelMessage): string =>
   mapKey(`${kind}:${toByteKey(channel)}`);

@@ -26,6 +26,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly user?: string | undefined;
   /** The encoded permissions that the request's scripts run with. Absent means all. */
   readonly scriptPermissions?: Uint8Array;
+  /** Called when the request becomes a long command, to which `deadline` does not apply. */
+  readonly onLong?: (() => void) | undefined;
 }
 
 export type RoutedResponse = Reply | RkvError;

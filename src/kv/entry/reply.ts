@@ -21,6 +21,7 @@ import {
   setReply,
   type TaggedReply,
 } from '../../common/reply.js';
+import { ITEMS_PER_STEP, type Steps } from '../../common/steps.js';
 import { UnknownEntryError } from './errors.js';
 
 const REPLY_VERSION = 2;
@@ -162,6 +163,27 @@ export function readReply(reader: ByteReader, depth = 0, tag = reader.byte()): R
     default:
       throw new UnknownEntryError(`reply tag ${tag}`);
   }
+}
+
+const AGGREGATE_KINDS = new Map(
+  (['array', 'set', 'map', 'pairs', 'nested-map'] as const).map((kind) => [
+    TAG[kind] as number,
+    kind,
+  ]),
+);
+
+/** Like `readReply`, for a trusted reply of any size. */
+export function* readReplyInSteps(reader: ByteReader, counted = { items: 0 }): Steps<Reply> {
+  const tag = reader.byte();
+  const kind = AGGREGATE_KINDS.get(tag);
+  if (kind === undefined) return readReply(reader, 0, tag);
+  const items = new Array<Reply>(reader.count());
+  for (let i = 0; i < items.length; i++) {
+    const isAggregate = AGGREGATE_KINDS.has(reader.buffer[reader.offset] as number);
+    items[i] = isAggregate ? yield* readReplyInSteps(reader, counted) : readReply(reader);
+    if (++counted.items % ITEMS_PER_STEP === 0) yield;
+  }
+  return kind === 'array' ? items : { kind, items };
 }
 
 const writer = new ByteWriter();

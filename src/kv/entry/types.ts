@@ -10,7 +10,7 @@ import type { SplitRequest } from '../../common/shard/split.js';
 import type { ConfChange } from '../../raft/types.js';
 import type { KeyMeta, KeyRef, TreeStats } from '../../storage/store/types.js';
 import type { TreeChange, TreeEdit } from '../../storage/tree/tree.js';
-import type { Intent } from '../locks/intent.js';
+import type { Chunk, Intent } from '../locks/intent.js';
 
 /** The new state of one key. */
 export interface KeyWrite {
@@ -45,6 +45,8 @@ export interface TreeWrite {
   readonly nextElementExpiry: EpochMs | null;
   readonly stringLength: number | null;
   readonly edits: readonly TreeEdit[];
+  /** Set if a later chunk of the same long command has more edits. */
+  readonly isPartial?: boolean | undefined;
   /** Not replicated. Saves the leader from making the edits twice. */
   readonly result?: TreeResult;
 }
@@ -81,6 +83,9 @@ export type LockChange =
   | { readonly kind: 'intent'; readonly intent: Intent }
   /** Ends an attempt's intents in these buckets. A commit leaves markers. */
   | { readonly kind: 'commit' | 'abort'; readonly id: string; readonly buckets: readonly number[] }
+  | { readonly kind: 'chunk'; readonly chunk: Chunk }
+  /** Removes a chunk that has been applied or aborted. */
+  | { readonly kind: 'end-chunk'; readonly id: string; readonly sequence: number }
   /** Deletes an attempt's commit markers. */
   | { readonly kind: 'forget'; readonly id: string }
   | { readonly kind: 'restore'; readonly bucket: number; readonly marker: RestoreMarker };

@@ -6,7 +6,14 @@ import { type EpochMs, epochMs, revision } from '../../common/ids.js';
 import { replyBytes } from '../../common/reply.js';
 import { TREE_ID_BYTES } from '../../storage/store/encoding/pages.js';
 import type { KeyMeta, KeyRef } from '../../storage/store/types.js';
-import { intentBytes, readIntent, writeIntent } from '../locks/intent.js';
+import {
+  chunkBytes,
+  intentBytes,
+  readChunk,
+  readIntent,
+  writeChunk,
+  writeIntent,
+} from '../locks/intent.js';
 import { editBytes, readEdit, writeEdits } from './edits.js';
 import { readRecorded, writeReply } from './reply.js';
 import { RequestIdReader, RequestIdWriter } from './request-ids.js';
@@ -34,6 +41,7 @@ const TREE_MOVED = 4;
 const WAS_ABSENT = 8;
 const HAS_PREVIOUS = 16;
 const REMOVES_EXPIRED = 32;
+const PARTIAL = 64;
 
 // The base of a tree write.
 const SAME_KEY = 0;
@@ -107,12 +115,21 @@ export function readBatches(reader: ByteReader): WriteBatch[] {
   });
 }
 
-const CHANGE_KINDS = ['intent', 'commit', 'abort', 'forget', 'restore'] as const;
+const CHANGE_KINDS = [
+  'intent',
+  'commit',
+  'abort',
+  'forget',
+  'restore',
+  'chunk',
+  'end-chunk',
+] as const;
 
 function changeBytes(change: LockChange): number {
   if (change.kind === 'intent') return intentBytes(change.intent);
   if (change.kind === 'restore') return 32;
-  return 8 + change.id.length + (change.kind === 'forget' ? 0 : change.buckets.length);
+  if (change.kind === 'chunk') return chunkBytes(change.chunk);
+  return 16 + change.id.length + ('buckets' in change ? change.buckets.length : 0);
 }
 
 function writeStep(out: ByteWriter, { keyRevision, changes }: Step): void {
@@ -121,6 +138,7 @@ function writeStep(out: ByteWriter, { keyRevision, changes }: Step): void {
   for (const change of changes) {
     out.byte(CHANGE_KINDS.indexOf(change.kind));
     if (change.kind === 'intent') writeIntent(out, change.intent);
+    else if (change.kind === 'chunk') writeChunk(out, change.chunk);
     else if (change.kind === 'restore') {
       const { id, hasEnded, loadedChunks, timeShiftMs } = change.marker;
       out.byte(change.bucket);
@@ -130,7 +148,8 @@ function writeStep(out: ByteWriter, { keyRevision, changes }: Step): void {
       out.double(timeShiftMs);
     } else {
       out.text(change.id);
-      if (change.kind === 'forget') continue;
+      if (change.kind === 'end-chunk') out.varint(change.sequence);
+      if (!('buckets' in change)) continue;
       out.varint(change.buckets.length);
       for (const bucket of change.buckets) out.byte(bucket);
     }
@@ -150,6 +169,10 @@ function readChange(reader: ByteReader): LockChange {
     case 'commit':
     case 'abort':
       return { kind, id: reader.text(), buckets: reader.list(() => reader.byte()) };
+    case 'chunk':
+      return { kind, chunk: readChunk(reader) };
+    case 'end-chunk':
+      return { kind, id: reader.text(), sequence: reader.varint() };
     case 'forget':
       return { kind, id: reader.text() };
     case 'restore':
@@ -205,6 +228,7 @@ function writeKey(out: ByteWriter, write: KeyWrite): void {
   out.byte(
     (patches ? PATCHED : 0) |
       (tree ? HAS_TREE : 0) |
+      (tree?.isPartial ? PARTIAL : 0) |
       (treeMoved ? TREE_MOVED : 0) |
       (previous === null ? WAS_ABSENT : 0) |
       (previous ? HAS_PREVIOUS : 0) |
@@ -254,7 +278,7 @@ function readPrevious(reader: ByteReader, flags: number): KeyWrite['previous'] {
 
 function readKey(reader: ByteReader): KeyWrite {
   const flags = reader.byte();
-  if (flags > (PATCHED | HAS_TREE | TREE_MOVED | HAS_PREVIOUS | REMOVES_EXPIRED))
+  if (flags > (PATCHED | HAS_TREE | TREE_MOVED | HAS_PREVIOUS | REMOVES_EXPIRED | PARTIAL))
     throw new MalformedRecord(`key write flags ${flags}`);
   const ref = { bucket: reader.byte(), database: reader.byte(), key: reader.text() };
   return {
@@ -265,7 +289,7 @@ function readKey(reader: ByteReader): KeyWrite {
     expiresAt: readTime(reader),
     value: flags & PATCHED ? EMPTY_BYTES : reader.bytes(),
     patches: flags & PATCHED ? reader.list(readPatch) : null,
-    tree: flags & HAS_TREE ? readTree(reader, ref) : null,
+    tree: flags & HAS_TREE ? readTree(reader, ref, flags) : null,
     treeMoved: (flags & TREE_MOVED) !== 0,
     previous: readPrevious(reader, flags),
     expiredRevision: flags & REMOVES_EXPIRED ? revision(reader.varint()) : undefined,
@@ -300,9 +324,10 @@ function readBase(reader: ByteReader, { bucket, key }: KeyRef): TreeWrite['base'
   return { kind: 'key', ref: { bucket, database, key: kind === SAME_KEY ? key : reader.text() } };
 }
 
-const readTree = (reader: ByteReader, own: KeyRef): TreeWrite => ({
+const readTree = (reader: ByteReader, own: KeyRef, flags: number): TreeWrite => ({
   base: readBase(reader, own),
   nextElementExpiry: readTime(reader),
   stringLength: reader.optionalVarint(),
   edits: reader.list(readEdit),
+  isPartial: flags & PARTIAL ? true : undefined,
 });

@@ -172,9 +172,9 @@ export class Evaluator {
     return this.#suspended !== null;
   }
 
-  /** Whether every evaluated change has been applied, and no transaction has more to send. */
+  /** Whether every evaluated change has been applied, and no transaction is about to send more. */
   get isDrained(): boolean {
-    const hasLocks = this.#locks.hasExclusiveLock || this.#stateMachine.locks.hasExclusiveLock;
+    const hasLocks = this.#locks.hasImminentWrites || this.#stateMachine.locks.hasImminentWrites;
     return !hasLocks && this.#revision <= this.#state.descriptor.revision;
   }
 
@@ -183,6 +183,10 @@ export class Evaluator {
     const locks = this.#lockTables?.proposed;
     for (const { id, expiresAt } of locks?.grants.values() ?? NOTHING)
       if (expiresAt <= now) locks?.revoke(id);
+  }
+
+  holdsGrant(id: string): boolean {
+    return this.#locks.grants.has(id);
   }
 
   /** Returns a proposed page, but only to a transaction that has read its key from this evaluator. */
@@ -341,7 +345,7 @@ export class Evaluator {
         if (items.some(({ bucket }) => this.#locks.isRestoring(bucket)))
           return refused('RESTORING');
         // Waiting would keep the transaction's other shards from draining, so report a conflict.
-        if (this.isPaused && mode !== 'shared')
+        if (this.isPaused && mode !== 'shared' && !operation.isLong)
           return completed(operation, { logTime: source.now, grant: null });
         const step = participant.lock(operation, waiters, this.#newToken);
         if (step.kind === 'blocked') return step;
@@ -349,6 +353,8 @@ export class Evaluator {
         const needsLog = step.result.grant !== null && (ranges.length > 0 || mode === 'staged');
         return needsLog ? this.#acceptStep(source, step) : completed(operation, step.result);
       }
+      case 'stage':
+        return this.#acceptStep(source, participant.stage(operation));
       case 'prepare':
         return this.#acceptStep(
           source,

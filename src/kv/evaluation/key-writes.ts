@@ -89,7 +89,7 @@ function toTreeWrite(
   index: number,
   source: ShardSource,
 ): TreeWrite {
-  const { type, header, nextElementExpiry, stringLength, edits, change } = mutation;
+  const { type, header, nextElementExpiry, stringLength, edits, isPartial, change } = mutation;
   const base: TreeWrite['base'] =
     mutation.base === null
       ? {
@@ -100,5 +100,12 @@ function toTreeWrite(
       : { kind: 'key', ref: mutation.base };
   const write = { base, nextElementExpiry, stringLength, edits };
   const result = toTreeResult(source, write, header, change);
-  return { base, nextElementExpiry, stringLength, edits, result };
+  return {
+    base,
+    nextElementExpiry,
+    stringLength,
+    edits,
+    isPartial: isPartial || undefined,
+    result,
+  };
 }

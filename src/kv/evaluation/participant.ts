@@ -9,6 +9,8 @@ import type { EpochMs, Revision } from '../../common/ids.js';
 import { NameSet } from '../../common/map-key.js';
 import type { DatabaseClear, LockChange } from '../entry/types.js';
 import {
+  type Chunk,
+  FULL_CHUNK_WEIGHT,
   fromKeyId,
   type Intent,
   type IntentReply,
@@ -22,6 +24,7 @@ import {
   type Lock,
   type LockTable,
   selectResolved,
+  toMarker,
 } from '../locks/lock-table.js';
 import type {
   LockItem,
@@ -101,7 +104,7 @@ export class Participant {
 
   /** @param newToken - Never returns a token twice, on any replica of any shard. */
   lock(
-    { id, leaseMs, mode, waits, ranges, items }: OperationOf<'lock'>,
+    { id, leaseMs, mode, waits, ranges, isLong, items }: OperationOf<'lock'>,
     waiters: readonly Blocked[],
     newToken: () => string,
   ): StepEffects<'lock'> | Blocked {
@@ -124,6 +127,7 @@ export class Participant {
       id,
       state: 'granted',
       token: newToken(),
+      isLong: isLong === true,
       expiresAt,
       isShared: wants.isShared,
       keys: [],
@@ -154,6 +158,19 @@ export class Participant {
     return effects(result, [{ kind: 'intent', intent }]);
   }
 
+  stage({ id, leaseMs, items }: OperationOf<'stage'>): StepEffects<'stage'> {
+    const { now } = this.#source;
+    const grant = this.#heldGrant(id, items);
+    if (grant === undefined) return this.#refuse(id, null);
+    const expiresAt = (now + leaseMs) as EpochMs;
+    grant.expiresAt = expiresAt;
+    const common = { id, state: 'chunk', isShared: false, ranges: NONE, expiresAt } as const;
+    const changes = items
+      .filter(({ sequence }) => this.#locks.findChunk(id, sequence) === undefined)
+      .map(({ token: _, ...item }) => ({ kind: 'chunk', chunk: { ...common, ...item } }) as const);
+    return effects({ logTime: now }, changes);
+  }
+
   /** @param checkReply - Returns null if the request is not a duplicate, and its reply can be stored. */
   prepare(
     { id, leaseMs, participants, items }: OperationOf<'prepare'>,
@@ -162,16 +179,14 @@ export class Participant {
     const { now } = this.#source;
     const buckets = items.map(({ bucket }) => bucket);
     if (this.#state(id, buckets) !== 'missing') return effects({ outcome: 'prepared' });
-    const grant = this.#locks.grants.get(id);
-    const isHeld = items.every(
-      ({ bucket, token }) => token === grant?.token && grant.unprepared.has(bucket),
-    );
-    if (grant === undefined || !isHeld) return this.#refuse(id, { outcome: 'conflict' });
+    const grant = this.#heldGrant(id, items);
+    if (grant === undefined) return this.#refuse(id, { outcome: 'conflict' });
     const keys: KeyId[] = [];
     const writes = [];
     const replies: IntentReply[] = [];
     for (const item of items) {
-      for (const key of grant.unprepared.get(item.bucket) as KeyId[]) keys.push(key);
+      if (!grant.isLong)
+        for (const key of grant.unprepared.get(item.bucket) as KeyId[]) keys.push(key);
       for (const write of item.writes) writes.push(write);
       for (const reply of item.replies) replies.push(reply);
     }
@@ -203,6 +218,8 @@ export class Participant {
     this.#locks.revoke(id);
     const buckets = items.map(({ bucket }) => bucket);
     const { resolved: intents } = selectResolved(this.#locks.intents.get(id) ?? NONE, buckets);
+    const chunks = this.#nextChunks(id, buckets);
+    if (chunks.length > 0) return this.#resolveChunks(chunks, isCommit ? intents : NONE);
     if (intents.length === 0) return effects(null);
     if (!isCommit) return effects(null, [{ kind: 'abort', id, buckets }]);
     const byRevision = new Map<Revision, Mutation[]>();
@@ -236,6 +253,55 @@ export class Participant {
       null,
       known.map(({ id }) => ({ kind: 'forget', id })),
     );
+  }
+
+  /** Returns the grant if it is the one under which all the items were read, and none is prepared. */
+  #heldGrant(id: string, items: readonly { bucket: number; token: string }[]): Grant | undefined {
+    const grant = this.#locks.grants.get(id);
+    return items.every(
+      ({ bucket, token }) => token === grant?.token && grant.unprepared.has(bucket),
+    )
+      ? grant
+      : undefined;
+  }
+
+  /** One step's worth of an attempt's first chunks in these buckets. */
+  #nextChunks(id: string, buckets: readonly number[]): Chunk[] {
+    const next: Chunk[] = [];
+    let weight = 0;
+    for (const chunk of this.#locks.chunks.get(id) ?? NONE) {
+      if (!buckets.includes(chunk.bucket)) continue;
+      weight += chunk.weight;
+      if (weight > FULL_CHUNK_WEIGHT && next.length > 0) break;
+      next.push(chunk);
+    }
+    return next;
+  }
+
+  /**
+   * Applies the chunks whose buckets have one of the intents, and drops the others. The first such
+   * step leaves commit markers, so that even `rkv recover` cannot abort a half-applied collection.
+   */
+  #resolveChunks(chunks: readonly Chunk[], intents: readonly Intent[]): StepEffects<'resolve'> {
+    const { id } = chunks[0] as Chunk;
+    const marked = new Set(
+      this.#locks.intents
+        .get(id)
+        ?.flatMap((each) => (each.state === 'committed' ? each.buckets : NONE)),
+    );
+    const changes: LockChange[] = intents
+      .filter(({ buckets }) => buckets.some((bucket) => !marked.has(bucket)))
+      .map((intent) => ({ kind: 'intent', intent: toMarker(intent) }));
+    const writes: RequestWrites[] = [];
+    for (const chunk of chunks) {
+      changes.push({ kind: 'end-chunk', id, sequence: chunk.sequence });
+      const own = intents.some(({ buckets }) => buckets.includes(chunk.bucket))
+        ? writesOf(chunk)
+        : NONE;
+      if (own[0] !== undefined)
+        writes.push({ revision: own[0].revision, mutations: own.map(({ mutation }) => mutation) });
+    }
+    return { kind: 'effects', result: { endedChunks: chunks.length }, changes, writes };
   }
 
   /** Each bucket is judged separately, since a merge can unite prepared and unprepared ones. */

@@ -18,6 +18,8 @@ export type ProposedKey = Omit<KeyRecord, 'flags' | 'created' | 'crc'>;
 interface ProposedVersion extends ProposedKey {
   /** The shard revision of the last write that WATCH counts as a change. */
   readonly changedAt: number;
+  /** Identifies the write. The chunks of a long command share the key's revision. */
+  readonly batchRevision: number;
 }
 
 interface ProposedSession {
@@ -88,6 +90,7 @@ export class ProposedState {
         size: value.length,
         tree: result?.stats ?? null,
         value,
+        batchRevision: revision,
         changedAt:
           expiredRevision === undefined
             ? revision
@@ -117,13 +120,13 @@ export class ProposedState {
   }
 
   /** Forgets the oldest batch once it is applied, keeping whatever later batches overwrote. */
-  remove({ requestId, replies, revision, writes, step, watch }: WriteBatch): void {
+  remove({ requestId, replies, revision, writes, watch }: WriteBatch): void {
     if (watch !== undefined) {
       for (const id of watch.selectors)
         if (this.#selectors.delete(id)) this.#selectorIndex.delete(id);
     }
     for (const write of writes) {
-      if (this.key(write)?.revision === (step?.keyRevision ?? revision))
+      if (this.key(write)?.batchRevision === revision)
         this.#keys[write.database]?.delete(write.key);
       if (write.tree?.result !== undefined) this.#removePages(write.bucket, write.tree.result);
     }

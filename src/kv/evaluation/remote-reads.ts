@@ -55,20 +55,20 @@ export class RemoteReads {
     const pages: ReadItemResult['pages'][number][] = [];
     if (snapshot.tree === null || request?.revision !== snapshot.revision)
       return { snapshot, pages };
-    const { wanted } = request;
+    const { wanted, subtreeBytes } = request;
     const tree = { bucket, id: snapshot.tree.id };
-    const queue: PageVersion[] = [
-      ...(wanted === 'all' ? references(decodeTreeValue(source.value(ref)).root.page) : wanted),
-    ];
-    for (const version of queue) {
-      if (this.#freeBytes <= 0) break;
+    const isAll = wanted === 'all';
+    const roots = isAll ? references(decodeTreeValue(source.value(ref)).root.page) : wanted;
+    const stack: PageVersion[] = roots.toReversed();
+    const minFreeBytes = Math.max(0, this.#freeBytes - (subtreeBytes ?? Infinity));
+    for (let next = stack.pop(); next && this.#freeBytes > minFreeBytes; next = stack.pop()) {
       // A wrong reference from another node must not quarantine this replica.
-      const page = wanted === 'all' ? source.page(tree, version) : source.findPage(tree, version);
+      const page = isAll ? source.page(tree, next) : source.findPage(tree, next);
       if (page === null) continue;
-      if (wanted === 'all') queue.push(...references(page));
+      if (isAll || subtreeBytes !== undefined) stack.push(...references(page).reverse());
       const encoded = encodePage(page);
       this.#freeBytes -= ITEM_OVERHEAD_BYTES + encoded.length;
-      pages.push({ id: version.id, encoded });
+      pages.push({ id: next.id, encoded });
     }
     return { snapshot, pages };
   }

@@ -68,7 +68,24 @@ export interface Intent extends LockScope {
   readonly replies: readonly IntentReply[];
 }
 
-export const writesOf = ({ writes }: Intent): readonly IntentWrite[] =>
+/** A part of a long command's locks and writes, logged ahead of its intent. */
+export interface Chunk extends LockScope {
+  readonly id: string;
+  readonly state: 'chunk';
+  readonly bucket: number;
+  /** Unique within the attempt. A bucket's chunks are applied in this order. */
+  readonly sequence: number;
+  /** Estimates the work of applying it. A full chunk weighs `FULL_CHUNK_WEIGHT`. */
+  readonly weight: number;
+  readonly expiresAt: EpochMs;
+  /** See `encodeWrites`. Has one revision, and no key twice. */
+  readonly writes: Uint8Array;
+}
+
+/** In keys. */
+export const FULL_CHUNK_WEIGHT = 1024;
+
+export const writesOf = ({ writes }: Intent | Chunk): readonly IntentWrite[] =>
   writes instanceof Uint8Array ? new ByteReader(writes).list(readWrite) : writes;
 
 /** Returns one intent for each bucket, which is how they are stored and divided among shards. */
@@ -108,6 +125,16 @@ export function intentBytes(intent: Intent): number {
 
 const scratch = new ByteWriter();
 
+function toScratch(writes: readonly IntentWrite[]): ByteWriter {
+  scratch.reset();
+  scratch.varint(writes.length);
+  for (const write of writes) writeWrite(scratch, write);
+  return scratch;
+}
+
+export const encodeWrites = (writes: readonly IntentWrite[]): Uint8Array =>
+  toScratch(writes).finish();
+
 export function writeIntent(out: ByteWriter, intent: Intent): void {
   const { buckets, keys, ranges, writes, replies } = intent;
   out.text(intent.id);
@@ -121,12 +148,7 @@ export function writeIntent(out: ByteWriter, intent: Intent): void {
   out.varint(ranges.length);
   for (const range of ranges) for (const key of range) out.text(key);
   if (writes instanceof Uint8Array) out.bytes(writes);
-  else {
-    scratch.reset();
-    scratch.varint(writes.length);
-    for (const write of writes) writeWrite(scratch, write);
-    out.bytesFrom(scratch);
-  }
+  else out.bytesFrom(toScratch(writes));
   out.varint(replies.length);
   for (const { requestId, bucket, result } of replies) {
     writeRequestId(out, requestId);
@@ -160,6 +182,35 @@ export function readIntent(reader: ByteReader): Intent {
   };
 }
 
+/** Returns an upper bound on the encoded size. */
+export const chunkBytes = ({ id, keys, writes }: Chunk): number =>
+  keys.reduce((sum, key) => sum + LOCK_OVERHEAD_BYTES + key.length, 48 + id.length + writes.length);
+
+export function writeChunk(out: ByteWriter, chunk: Chunk): void {
+  out.text(chunk.id);
+  out.byte(chunk.bucket);
+  out.varint(chunk.sequence);
+  out.varint(chunk.weight);
+  out.varint(chunk.expiresAt);
+  out.varint(chunk.keys.length);
+  for (const key of chunk.keys) out.text(key);
+  out.bytes(chunk.writes);
+}
+
+/** @throws {MalformedRecord} */
+export const readChunk = (reader: ByteReader): Chunk => ({
+  id: reader.text(),
+  state: 'chunk',
+  isShared: false,
+  bucket: reader.byte(),
+  sequence: reader.varint(),
+  weight: reader.varint(),
+  expiresAt: epochMs(reader.varint()),
+  keys: reader.list(readText),
+  ranges: [],
+  writes: reader.bytes(),
+});
+
 const MUTATION_KINDS = ['delete', 'string', 'tree'] as const;
 
 /** Strings are written whole, not as patches. */
@@ -177,6 +228,7 @@ function writeWrite(out: ByteWriter, { revision, mutation }: IntentWrite): void 
   out.byte(mutation.type);
   out.optionalVarint(mutation.nextElementExpiry);
   out.optionalVarint(mutation.stringLength);
+  out.flag(mutation.isPartial === true);
   out.flag(mutation.base !== null);
   if (mutation.base !== null) writeRef(out, mutation.base);
   writeEdits(out, mutation.edits);
@@ -204,6 +256,7 @@ function readMutation(reader: ByteReader): Mutation {
     type: reader.byte(),
     nextElementExpiry: reader.optionalVarint() as EpochMs | null,
     stringLength: reader.optionalVarint(),
+    isPartial: reader.flag(),
     base: reader.flag() ? readRef(reader) : null,
     edits: reader.list(readEdit),
   };

@@ -1,9 +1,10 @@
 /**
- * A shard's intents and restore markers, indexed in memory. The leader's proposed copy also has its
+ * A shard's intents, chunks and restore markers, indexed in memory. The leader's proposed copy also has its
  * grants. Records are stored per bucket, so they follow splits, merges and snapshots.
  *
  * @see docs/internals/transactions.md
  */
+import { must } from '../../common/assert.js';
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import type { EpochMs } from '../../common/ids.js';
 import { NameMap } from '../../common/map-key.js';
@@ -12,13 +13,16 @@ import { type BucketRange, contains } from '../../common/shard/descriptor.js';
 import type { KeyRef, ShardState } from '../../storage/store/types.js';
 import type { LockChange, RestoreMarker } from '../entry/types.js';
 import {
+  type Chunk,
   divideByBucket,
   type Intent,
   type KeyId,
   type KeyIdRange,
   type LockScope,
+  readChunk,
   readIntent,
   toKeyId,
+  writeChunk,
   writeIntent,
 } from './intent.js';
 
@@ -27,6 +31,8 @@ export interface Grant extends LockScope {
   readonly id: string;
   readonly state: 'granted';
   readonly token: string;
+  /** A long command locks its keys in the log with chunks, not with its intent. */
+  readonly isLong: boolean;
   expiresAt: EpochMs;
   readonly keys: KeyId[];
   readonly ranges: KeyIdRange[];
@@ -34,10 +40,12 @@ export interface Grant extends LockScope {
   readonly unprepared: Map<number, KeyId[]>;
 }
 
-export type Lock = Grant | Intent;
+export type Lock = Grant | Intent | Chunk;
 
 /** Followed by the attempt's ID. */
 const INTENTS = 'i';
+/** Followed by the sequence number, a space and the attempt's ID. */
+const CHUNKS = 'c';
 const RESTORE = 'r';
 const NONE: readonly never[] = [];
 
@@ -57,11 +65,15 @@ function removeFrom<Key, Item>(
 
 const writer = new ByteWriter();
 
+const chunkKey = ({ id, sequence }: Chunk): string => `${CHUNKS}${sequence} ${id}`;
+
 export class LockTable {
   /** By attempt ID. Includes commit markers. */
   readonly intents = new Map<string, Intent[]>();
   /** By attempt ID. */
   readonly grants = new Map<string, Grant>();
+  /** By attempt ID, in order of sequence number. */
+  readonly chunks = new Map<string, Chunk[]>();
   /** By bucket. */
   readonly restores = new Map<number, RestoreMarker>();
   readonly #locks = new Set<Lock>();
@@ -77,6 +89,7 @@ export class LockTable {
     const table = new LockTable();
     for await (const { bucket, key, value } of state.records('locks')) {
       if (key === RESTORE) table.restores.set(bucket, JSON.parse(Buffer.from(value).toString()));
+      else if (key.startsWith(CHUNKS)) table.#addChunk(readChunk(new ByteReader(value)));
       else for (const intent of new ByteReader(value).list(readIntent)) table.#add(intent);
     }
     return table;
@@ -90,6 +103,8 @@ export class LockTable {
       for (const intent of [...table.intents.values()].flat())
         for (const part of isInside(intent) ? [intent] : divideByBucket(intent).filter(isInside))
           copy.#add(part);
+      for (const chunk of [...table.chunks.values()].flat())
+        if (contains(range, chunk.bucket)) copy.#addChunk(chunk);
       for (const [bucket, marker] of table.restores)
         if (contains(range, bucket)) copy.restores.set(bucket, marker);
     }
@@ -128,7 +143,7 @@ export class LockTable {
     return this.#locks.has(lock);
   }
 
-  /** The grants and the unresolved intents. */
+  /** The grants, the chunks and the unresolved intents. */
   all(): Lock[] {
     return [...this.#locks];
   }
@@ -136,6 +151,25 @@ export class LockTable {
   /** Whether a transaction may still have writes to apply here. */
   get hasExclusiveLock(): boolean {
     return this.all().some(({ isShared }) => !isShared);
+  }
+
+  /** Like `hasExclusiveLock`, but ignores the long commands that have yet to prepare. */
+  get hasImminentWrites(): boolean {
+    return this.all().some(
+      (lock) =>
+        !lock.isShared && lock.state !== 'chunk' && !(lock.state === 'granted' && lock.isLong),
+    );
+  }
+
+  /** The intents of long commands that may have committed, and still have chunks to apply. */
+  chunkedIntents(): Intent[] {
+    return [...this.chunks.keys()]
+      .flatMap((id) => this.intents.get(id) ?? [])
+      .filter(({ state }) => state === 'prepared');
+  }
+
+  findChunk(id: string, sequence: number): Chunk | undefined {
+    return this.chunks.get(id)?.find((chunk) => chunk.sequence === sequence);
   }
 
   isRestoring(bucket: number): boolean {
@@ -209,8 +243,20 @@ export class LockTable {
     this.#unindex(grant);
   }
 
-  /** Applies a change to the applied table, and notes it for `store`. */
-  apply(change: LockChange): void {
+  /** Applies a change to the applied table. Stores a chunk at once, and notes anything else for `store`. */
+  apply(change: LockChange, state: ShardState): void {
+    if (change.kind === 'chunk') {
+      writer.reset();
+      writeChunk(writer, change.chunk);
+      state.putRecord('locks', change.chunk.bucket, chunkKey(change.chunk), writer.finish(), true);
+      this.#addChunk(change.chunk);
+      return;
+    }
+    if (change.kind === 'end-chunk') {
+      const chunk = this.#removeChunk(change);
+      state.deleteRecord('locks', chunk.bucket, chunkKey(chunk));
+      return;
+    }
     if (change.kind === 'restore') {
       this.#unstoredRestores.add(change.bucket);
       this.propose(change);
@@ -228,6 +274,8 @@ export class LockTable {
   propose(change: LockChange): void {
     if (change.kind === 'restore') this.restores.set(change.bucket, change.marker);
     else if (change.kind === 'intent') this.#add(change.intent);
+    else if (change.kind === 'chunk') this.#addChunk(change.chunk);
+    else if (change.kind === 'end-chunk') this.#removeChunk(change);
     else if (change.kind === 'forget') {
       const kept = this.intents.get(change.id)?.filter(({ state }) => state !== 'committed');
       if (kept?.length) this.intents.set(change.id, kept);
@@ -269,6 +317,20 @@ export class LockTable {
       this.#bySequence.get(sequence)?.push(intent) ?? this.#bySequence.set(sequence, [intent]);
   }
 
+  #addChunk(chunk: Chunk): void {
+    const chunks = this.chunks.get(chunk.id) ?? [];
+    chunks.splice(chunks.findLastIndex(({ sequence }) => sequence < chunk.sequence) + 1, 0, chunk);
+    this.chunks.set(chunk.id, chunks);
+    this.#index(chunk);
+  }
+
+  #removeChunk({ id, sequence }: Pick<Chunk, 'id' | 'sequence'>): Chunk {
+    const chunk = must(this.findChunk(id, sequence), 'the chunk to end');
+    removeFrom(this.chunks, id, chunk);
+    this.#unindex(chunk);
+    return chunk;
+  }
+
   #index(lock: Lock): void {
     this.#locks.add(lock);
     if (lock.ranges.length > 0) this.#withRanges.add(lock);
@@ -283,7 +345,7 @@ export class LockTable {
     this.#locks.delete(lock);
     this.#withRanges.delete(lock);
     for (const key of lock.keys) removeFrom(this.#byKey, key, lock);
-    if (lock.state === 'granted') return;
+    if (lock.state === 'granted' || lock.state === 'chunk') return;
     for (const { requestId } of lock.replies)
       removeFrom(this.#bySequence, requestId.sequence, lock);
   }
@@ -307,7 +369,7 @@ export function selectResolved(intents: readonly Intent[], buckets: readonly num
   return { resolved, others };
 }
 
-const toMarker = ({ id, buckets, participants, expiresAt }: Intent): Intent => ({
+export const toMarker = ({ id, buckets, participants, expiresAt }: Intent): Intent => ({
   id,
   state: 'committed',
   isShared: false,

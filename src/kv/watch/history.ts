@@ -265,7 +265,7 @@ export class WatchHistory {
         value: null,
       });
     }
-    if (valueType !== NONE)
+    if (valueType !== NONE && !write.tree?.isPartial)
       this.#append(queue, revision, bucket, database, {
         type: 'put',
         key,

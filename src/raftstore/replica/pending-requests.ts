@@ -107,6 +107,10 @@ export class PendingRequests {
     return this.#replica.unavailable ? null : this.#reads.readNow(read);
   }
 
+  holdsGrant(id: string): boolean {
+    return this.#writes?.holdsGrant(id) ?? false;
+  }
+
   /** See `WriteQueue.findPage`. */
   findProposedPage(tree: TreeRef, page: PageVersion, token: string): Page | null {
     return this.#writes?.findPage(tree, page, token) ?? null;

@@ -227,6 +227,11 @@ export class Replica implements ReplicaHandle {
     return proposed ?? this.#stateMachine?.state.findPage(tree, page) ?? null;
   }
 
+  /** Whether this replica is the leader, and an attempt with this ID holds locks in its memory. */
+  holdsGrant(id: string): boolean {
+    return this.#requests.holdsGrant(id);
+  }
+
   /** Returns null unless this replica is the leader. */
   pauseWrites(): WritePause | null {
     return this.#requests.pauseWrites();

@@ -211,6 +211,10 @@ export class WriteQueue {
     return evaluation.kind === 'completed' ? (evaluation.result as OperationResults['lock']) : null;
   }
 
+  holdsGrant(id: string): boolean {
+    return this.#evaluator.holdsGrant(id);
+  }
+
   /** See `Evaluator.findPage`. */
   findPage(tree: TreeRef, page: PageVersion, token: string): Page | null {
     return this.#evaluator.findPage(tree, page, token);

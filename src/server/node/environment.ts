@@ -6,6 +6,8 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
+import type { CommandWorker } from '../../cluster/long/protocol.js';
+import { WorkerThread } from '../../cluster/long/worker-thread.js';
 import {
   type DataDir,
   type DataDirOptions,
@@ -81,6 +83,8 @@ export interface Environment {
   readonly preJoin: PreJoinTransport;
   startGrpcServer(options: GrpcServerOptions): Promise<GrpcServer>;
   planMemory(options: Options): MemoryPlan;
+  /** @param memoryBytes - What one command may use. */
+  startCommandWorker(memoryBytes: number): CommandWorker;
   /** Records deleted per store cleanup batch. The default suits a real disk. */
   readonly cleanupBatchRecords?: number;
   /** See `NodeStateOptions.largeStoreKeys`. */
@@ -127,6 +131,7 @@ function threadTimeMeter(): () => ThreadTime {
 export const systemEnvironment: Environment = {
   pid: process.pid,
   planMemory: (options) => planMemory(options, containerBytes),
+  startCommandWorker: (memoryBytes) => new WorkerThread(memoryBytes),
   clock: systemClock,
   mainThreadTime: threadTimeMeter(),
   random: (bound) => randomInt(bound),

@@ -199,8 +199,15 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   );
   raftStore.expiry.publishTo((message) => pubsub.publish(message));
   const keyspaceEvents = keyspaceEventSetting(cluster, messenger);
-  const longCommands = new LongCommands(clock, options);
-  const shardRouter = new ShardRouter(routing, pubsub, scheduler, raftStore.scheduler.runCommand);
+  const longCommands = new LongCommands(clock, options, environment.startCommandWorker);
+  closers.push(async () => longCommands.close());
+  const shardRouter = new ShardRouter(
+    routing,
+    pubsub,
+    scheduler,
+    raftStore.scheduler.runCommand,
+    longCommands,
+  );
   const router = new ScriptCache(shardRouter, routing);
   const { operations } = shardRouter;
   const { requestTimeoutMs } = options;
@@ -288,6 +295,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         local.diskSpace,
       ];
       for (const task of tasks) task.stop();
+      longCommands.close();
       raftStore.drainLeaders();
       const deadline = clock.monotonic() + LEADER_TRANSFER_TIMEOUT_MS;
       while (raftStore.hasLeadersToDrain && clock.monotonic() < deadline) {

@@ -47,13 +47,18 @@ function listTransactions(
   const byId = new Map<string, Intent[]>();
   for (const [id, intents] of tables.flatMap((table) => [...table.intents]))
     byId.set(id, [...(byId.get(id) ?? []), ...intents]);
-  return [...byId.values()]
-    .map((intents) => ({
+  const chunkedKeys = (id: string) =>
+    tables.flatMap(({ chunks }) => chunks.get(id) ?? []).flatMap(({ keys }) => keys);
+  return [...byId]
+    .map(([attempt, intents]) => ({
       outcome: predictOutcome(intents, hasQuorum),
-      keys: Array.from(new Set(intents.flatMap(({ keys }) => keys)), (id) => {
-        const { database, key } = fromKeyId(0, id);
-        return { database, key: fromByteKey(key).toString() };
-      }),
+      keys: Array.from(
+        new Set(intents.flatMap(({ keys }) => keys).concat(chunkedKeys(attempt))),
+        (id) => {
+          const { database, key } = fromKeyId(0, id);
+          return { database, key: fromByteKey(key).toString() };
+        },
+      ),
     }))
     .filter(({ keys }) => keys.length > 0);
 }

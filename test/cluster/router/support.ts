@@ -1,5 +1,6 @@
 /** A router over two fake shards whose responses the test controls. */
 
+import { LongCommands } from '../../../src/cluster/long/long-commands.js';
 import { ShardRouter } from '../../../src/cluster/router/router.js';
 import type { RoutedResponse, Routing } from '../../../src/cluster/router/types.js';
 import { systemClock } from '../../../src/common/clock.js';
@@ -12,12 +13,14 @@ import {
   type ReadMode,
   type RequestId,
 } from '../../../src/common/request.js';
+import { defaultOptions } from '../../../src/config/options.js';
 import type { ShardWork } from '../../../src/kv/operation.js';
 import { toRequest } from '../../../src/kv/request.js';
 import type { ForwardRequest, RouteResult } from '../../../src/kv/routing.js';
 import { SHORT_BUDGET } from '../../../src/kv/txn/budget.js';
 import type { ShardResult } from '../../../src/raftstore/replica/types.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';
+import { InlineWorker } from '../../support/inline-worker.js';
 import { manualClock } from '../../support/manual-clock.js';
 
 export const localNode = nodeId(1);
@@ -111,6 +114,7 @@ export function setup() {
     { publish: async () => 0 },
     new RequestScheduler(systemClock),
     async (work) => work(),
+    new LongCommands(clock, defaultOptions(), () => new InlineWorker()),
   );
   const responses: RoutedResponse[] = [];
   const run = (

@@ -13,6 +13,7 @@ import { startNode } from '../../../src/server/node/node.js';
 import type { JoinOptions, RunningNode } from '../../../src/server/node/types.js';
 import type { OrderedStore } from '../../../src/storage/engine/ordered-store.js';
 import type { ShardState } from '../../../src/storage/store/types.js';
+import { InlineWorker } from '../../support/inline-worker.js';
 import type { Coverage } from '../coverage.js';
 import { SimDataDir } from '../disk/data-dir.js';
 import { Disk } from '../disk/disk.js';
@@ -281,6 +282,7 @@ export class SimNode {
       // A process that died during this event must not take the store lock.
       openStore: async () => (process.alive ? this.#openStore() : new Promise(() => undefined)),
       ...(this.rebuildsStore ? { lockDamagedStore: async () => damagedStore } : {}),
+      startCommandWorker: () => new InlineWorker(),
       planMemory: (options) => ({
         ...planMemory(options, undefined),
         keyCache: this.deps.keyCacheBytes,

@@ -1,0 +1,71 @@
+/** A worker's side of an attempt: locks the known keys, runs the handler and hands over its output. */
+import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
+import { toRkvError } from '../../common/errors.js';
+import { NameMap } from '../../common/map-key.js';
+import { replyBytes, toRecorded } from '../../common/reply.js';
+import { runToEnd } from '../../common/steps.js';
+import { writeReply } from '../../kv/entry/reply.js';
+import { FULL_CHUNK_WEIGHT, toKeyId } from '../../kv/locks/intent.js';
+import { type GroupMember, namedKeys, toKeyRef } from '../../kv/request.js';
+import { type Execution, execute, failedExecution } from '../../kv/txn/execute.js';
+import { readWork } from '../peers/forward-codec.js';
+import { toChunks } from './chunks.js';
+import type { Answer, Call, Job, NewChunk } from './protocol.js';
+import { type Host, type KeyBuckets, WorkerSource } from './worker-source.js';
+
+export class JobRunner {
+  readonly #host: Host;
+  /** The last request, with the keys that it has declared or opened. */
+  #last: { readonly request: GroupMember; readonly keys: KeyBuckets } | null = null;
+
+  constructor(host: Host) {
+    this.#host = host;
+  }
+
+  /** Yields the calls that are made outside of the handler. Send it their answers. */
+  *run(job: Job): Generator<Call, void, Answer> {
+    if (job.request !== null) this.#last = parse(job.request);
+    const { request, keys } = this.#last as { request: GroupMember; keys: KeyBuckets };
+    const source = new WorkerSource(job, this.#host, keys);
+    if (!(yield* source.start())) return;
+    let execution: Execution;
+    do {
+      if (!(yield* source.beginRun())) return;
+      try {
+        execution = execute(source, request, job.seed, source);
+      } catch (thrown) {
+        execution = failedExecution(request, toRkvError(thrown));
+      }
+    } while (!source.isRunValid);
+    const { result } = execution;
+    const [mutations = []] = execution.writes;
+    const out = new ByteWriter();
+    writeReply(out, result.reply);
+    writeReply(out, result.messages ?? []);
+    const encoded = out.buffer.subarray(0, out.offset);
+    const bytes = replyBytes(toRecorded(result));
+    const accepted = yield { kind: 'result', encoded, bytes, hasWrites: mutations.length > 0 };
+    if (accepted === null || !job.isWrite) return;
+    let chunks: NewChunk[] = [];
+    let weight = 0;
+    for (const chunk of toChunks(source.openedKeys(), mutations, source.revision, job.chunkEdits)) {
+      if (weight + chunk.weight > 2 * FULL_CHUNK_WEIGHT && chunks.length > 0) {
+        if ((yield { kind: 'stage', chunks }) === null) return;
+        [chunks, weight] = [[], 0];
+      }
+      chunks.push(chunk);
+      weight += chunk.weight;
+    }
+    if (chunks.length > 0) yield { kind: 'stage', chunks };
+  }
+}
+
+function parse(encoded: Uint8Array) {
+  const request = runToEnd(readWork(new ByteReader(encoded))) as GroupMember;
+  const keys: KeyBuckets = new NameMap();
+  for (const named of namedKeys(request)) {
+    const ref = toKeyRef(named);
+    keys.set(toKeyId(ref), ref.bucket);
+  }
+  return { request, keys };
+}

@@ -1,0 +1,86 @@
+/**
+ * What the main thread and a worker say to each other. The worker makes one call at a time, and
+ * waits for its answer.
+ *
+ * @see docs/internals/long-commands.md
+ */
+import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
+import type { EpochMs, Revision } from '../../common/ids.js';
+import type { ErrorReply } from '../../common/reply.js';
+import { readValue, writeValue } from '../../kv/entry/value.js';
+import type { ReadItem, ReadItemResult, StageItem } from '../../kv/operation.js';
+import type { KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
+
+/** One attempt at a request. */
+export interface Job {
+  /** See `encodeRequestInSteps`. Null repeats the last request, starting with the keys that it opened. */
+  readonly request: Uint8Array | null;
+  /** If false, the keys need no chunks. */
+  readonly isWrite: boolean;
+  readonly seed: number;
+  readonly wallOffsetMs: number;
+  readonly keyspaceEvents: number;
+  readonly pageBytes: number;
+  readonly chunkEdits: number;
+  readonly memoryBytes: number;
+  /** The reply if the run needs more than `memoryBytes`. */
+  readonly memoryLimit: ErrorReply;
+}
+
+export type NewChunk = Omit<StageItem, 'token' | 'sequence'>;
+
+export type Call =
+  /** Locks and reads keys for the first time. */
+  | { readonly kind: 'lock'; readonly items: readonly ReadItem[] }
+  /** Reads values or pages of locked keys. */
+  | { readonly kind: 'read'; readonly items: readonly ReadItem[] }
+  | { readonly kind: 'query'; readonly query: KeyQuery }
+  /** The keys that are known in advance have been locked. */
+  | { readonly kind: 'start' }
+  /** The handler has completed. `encoded` has the reply and then the messages, as by `writeReply`. */
+  | {
+      readonly kind: 'result';
+      readonly encoded: Uint8Array;
+      /** As measured by `replyBytes`. */
+      readonly bytes: number;
+      readonly hasWrites: boolean;
+    }
+  | { readonly kind: 'stage'; readonly chunks: readonly NewChunk[] };
+
+/** Null ends the job. */
+export type Answer = {
+  /** The transaction's time. Fixed from `start` on. */
+  readonly now: EpochMs;
+  /** Above that of every shard when it granted a lock. */
+  readonly revision: Revision;
+  /** By item. */
+  readonly results?: readonly ReadItemResult[];
+  readonly found?: KeyQueryResult;
+} | null;
+
+/** Runs the jobs of one command at a time. The simulator has a deterministic implementation. */
+export interface CommandWorker {
+  /** False once it has been terminated, or has crashed. */
+  readonly isUsable: boolean;
+  /**
+   * @param serve - Never rejects.
+   * @returns False if the worker was terminated, or ran out of memory.
+   * @throws If the worker has a bug.
+   */
+  run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean>;
+  terminate(): void;
+}
+
+const writer = new ByteWriter();
+
+/** The result has a buffer of its own, which can be transferred to another thread. */
+export function encodeMessage(message: Job | Call | Answer): Uint8Array {
+  writer.reset();
+  writeValue(writer, message);
+  const bytes = new Uint8Array(writer.buffer.subarray(0, writer.offset));
+  writer.reset();
+  return bytes;
+}
+
+export const decodeMessage = <Message extends Job | Call | Answer>(bytes: Uint8Array): Message =>
+  readValue(new ByteReader(bytes)) as Message;
