@@ -37,6 +37,7 @@ const MAX_FETCHED_BYTES = 32 * 1024 * 1024;
 /** Keeps a shard's locks within one log entry. */
 const MAX_LOCKED_BYTES = MAX_REPLY_BYTES;
 export const MAX_KEYS = 16 * 1024;
+const MAX_SCANNED_KEYS = 4096;
 /** Reads that depend on each other need a run each. */
 const MAX_RUNS = 24;
 
@@ -291,7 +292,7 @@ export class ReadPhase {
       onPage: (keys) => {
         this.#countFetched(valueBytes(keys));
         this.#scannedKeys += keys.length;
-        if (this.#scannedKeys > MAX_KEYS) throw OVER_BUDGET;
+        if (this.#scannedKeys > MAX_SCANNED_KEYS) throw OVER_BUDGET;
       },
     });
   }

@@ -160,7 +160,9 @@ export class WorkerSource implements TxnSource, Budget {
     yield* this.#lockAll(this.#missed);
     this.#run++;
     this.#usedSteps = 0;
-    if (this.#pending === null) this.#blockingKeys = 0;
+    // After a run that found many keys at once, the next one probably will too.
+    if (this.#pending === null)
+      this.#blockingKeys = this.#missed.length >= MAX_CALL_KEYS ? Infinity : 0;
     this.#missed = [];
     this.#pending = null;
     this.#usedRevision = null;
