@@ -37,6 +37,9 @@ export interface Completed {
   readonly result: unknown;
 }
 
+/** The sender stops its deadline's clock while it gets `busy`, so this must be well below a timeout. */
+export const BUSY_AFTER_MS = 400;
+
 /** The result of sending work to a local or remote replica. */
 export type RouteResult =
   | Replied
@@ -53,6 +56,8 @@ export type RouteResult =
   | { readonly kind: 'needs-coordinator' }
   /** Not applied. The request must run as a long command. */
   | { readonly kind: 'over-budget' }
+  /** Not applied. A long command holds its keys. All but a lock step have waited for `BUSY_AFTER_MS`. */
+  | { readonly kind: 'busy' }
   /** A follower found a transaction's lock. Read at the leader, which waits for its release. */
   | { readonly kind: 'locked' }
   /** The deadline passed while the request was in flight. */

@@ -29,6 +29,7 @@ import { requestSeed } from '../../kv/evaluation/shard-source.js';
 import { type IntentReply, type IntentWrite, type KeyId, toKeyId } from '../../kv/locks/intent.js';
 import type { PrepareItem } from '../../kv/operation.js';
 import { type GroupMember, namedKeys, toKeyRef } from '../../kv/request.js';
+import { BUSY_AFTER_MS } from '../../kv/routing.js';
 import { OVER_BUDGET } from '../../kv/txn/budget.js';
 import { type Execution, joinResults, splitResults } from '../../kv/txn/execute.js';
 import { mutationBytes } from '../../kv/txn/source.js';
@@ -37,7 +38,7 @@ import type { LongCommand, LongCommands } from '../long/long-commands.js';
 import type { CommandWorker, Job } from '../long/protocol.js';
 import { encodeRequestInSteps } from '../peers/forward-codec.js';
 import { BYTES_PER_KEY } from '../router/operation-client.js';
-import type { Handover } from '../router/shard-request.js';
+import { BUSY, type Handover } from '../router/shard-request.js';
 import type { Routed } from '../router/types.js';
 import { isGroupable, type MemberId, OpenGroups } from './group-commit.js';
 import { KeyQueue } from './key-queue.js';
@@ -63,6 +64,7 @@ const INTENT_OVERHEAD_BYTES = 4 * 1024;
 
 /** A long command's requests to a shard time out after one to two times this long. */
 const LONG_STEP_MS = 4_000;
+const MIN_BUSY_POLL_MS = 10;
 /** Allows for staging, after the time limit of a long command. */
 const STAGING_MS = 60_000;
 /** A larger reply of a long command is stored only if a client may retry it. */
@@ -80,7 +82,7 @@ interface CoordinatedRequest extends Routed {
   readonly footprint: Footprint;
   readonly seed: number;
   /** Preparing later would probably end with an unknown outcome. */
-  readonly prepareBy: number;
+  prepareBy: number;
   /** Null unless it combines queued requests. Lists those that have IDs of their own. */
   readonly memberIds: readonly MemberId[] | null;
   /** Set if the request came without an ID. */
@@ -129,11 +131,15 @@ export class Coordinator {
     const isReadOnly = !request.work.isWrite;
     const isLong = parent.reason === 'over-budget';
     try {
-      const routed = { ...request, requestId: isReadOnly ? null : parent.requestId };
+      const routed = {
+        ...request,
+        deadline: parent.deadline,
+        requestId: isReadOnly ? null : parent.requestId,
+      };
       const begun = this.#begin(routed, null, isLong);
       const txn = begun instanceof Promise ? await begun : begun;
       const runLong = () => this.#runLong(txn, request.requestId !== null);
-      const run = isLong ? runLong() : isReadOnly ? this.#read(txn) : this.#enqueue(txn);
+      const run = isLong ? runLong() : this.#runShort(txn);
       const result = await finish(txn, run, runLong);
       if (!isReadOnly) this.#deps.routing.metrics.commits.crossShard++;
       return result;
@@ -185,6 +191,27 @@ export class Coordinator {
       stagesLocks: false,
       mayBeApplied: false,
     };
+  }
+
+  /** While a long command holds one of its keys, the request polls without locks, and its timeout starts over. */
+  async #runShort(txn: CoordinatedRequest): Promise<Result> {
+    const { clock, maxBusyMs } = this.#deps.routing;
+    const startedAt = clock.monotonic();
+    const timeoutMs = txn.deadline - startedAt;
+    for (let isFirst = true; ; isFirst = false) {
+      try {
+        return await (txn.work.isWrite ? this.#enqueue(txn) : this.#read(txn));
+      } catch (thrown) {
+        if (thrown !== BUSY || clock.monotonic() - startedAt >= maxBusyMs) throw thrown;
+      }
+      if (isFirst) txn.onLong?.();
+      await sleep(
+        clock,
+        Math.min(BUSY_AFTER_MS, MIN_BUSY_POLL_MS + (clock.monotonic() - startedAt) / 4),
+      );
+      txn.deadline = (clock.monotonic() + timeoutMs) as MonoMs;
+      txn.prepareBy = clock.monotonic() + timeoutMs * MAX_TIME_BEFORE_PREPARE;
+    }
   }
 
   /** Tries without locks first, which writes nothing to any log. */
@@ -281,7 +308,12 @@ export class Coordinator {
         } catch (thrown) {
           const hasLeaseExpired = routing.clock.monotonic() >= leaseEnd;
           if (thrown === CONFLICT) routing.metrics.conflicts++;
-          else if (hasLeaseExpired && thrown instanceof RkvError && thrown.retryable)
+          else if (
+            hasLeaseExpired &&
+            thrown !== BUSY &&
+            thrown instanceof RkvError &&
+            thrown.retryable
+          )
             lastError = thrown;
           else throw thrown;
           // One member may be waiting for an abandoned intent. The others can succeed without it.

@@ -51,6 +51,7 @@ const RESPONSE_KINDS = [
   'locked',
   'completed',
   'over-budget',
+  'busy',
 ] as const;
 
 const WORK_TAGS = { command: 0, once: 1, batch: 2, operation: 3, group: 4 } as const;
@@ -299,6 +300,7 @@ export function decodeForwardResponse(bytes: Uint8Array): RouteResult {
     case 'late':
     case 'needs-coordinator':
     case 'over-budget':
+    case 'busy':
     case 'locked':
     case 'unreachable':
       return { kind };

@@ -87,8 +87,8 @@ export class ShardRouter implements Router {
     if (command?.spec.group === 'pubsub') void this.#publishNow(command).then(done);
     else if (command?.spec.plan !== undefined) this.#executeKeyspaceWide(routed, command, done);
     else if (request.kind !== 'group' && isTooLargeToForward(request)) {
-      const { requestId } = routed;
-      const parent = { requestId, mayBeApplied: false, end: () => undefined };
+      const { requestId, deadline } = routed;
+      const parent = { requestId, deadline, mayBeApplied: false, end: () => undefined };
       this.#coordinate(routed, { kind: 'handover', reason: 'over-budget', ...parent }, done);
     } else if (request.argumentCount > ITEMS_PER_STEP) {
       // Sending gets a step of its own, because it may encode every argument.

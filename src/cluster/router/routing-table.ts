@@ -18,6 +18,7 @@ interface RoutingDeps extends Pick<ClusterContext, 'node' | 'clock' | 'raftStore
   readonly metrics: CommitMetrics;
   readonly pageBytes: number;
   readonly budget: Budget;
+  readonly maxBusyMs: number;
   readonly randomBytes: (count: number) => Buffer;
 }
 
@@ -121,6 +122,7 @@ export function createRouting(deps: RoutingDeps): Routing {
     clock,
     pageBytes: deps.pageBytes,
     budget: deps.budget,
+    maxBusyMs: deps.maxBusyMs,
     clusterNow: () => raftStore.clusterClock.now(),
     wallOffsetMs: () => raftStore.clusterClock.wallOffsetMs,
     keyspaceEvents: raftStore.keyspaceEvents,

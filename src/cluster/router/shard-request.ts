@@ -8,7 +8,13 @@ import { ERRORS, RkvError } from '../../common/errors.js';
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import { LINEARIZABLE, type RequestId } from '../../common/request.js';
 import { bucketRange, isRequest, isWriteWork, type ShardWork } from '../../kv/operation.js';
-import type { Completed, ForwardRequest, Replied, RouteResult } from '../../kv/routing.js';
+import {
+  BUSY_AFTER_MS,
+  type Completed,
+  type ForwardRequest,
+  type Replied,
+  type RouteResult,
+} from '../../kv/routing.js';
 import { SLOT_MS } from '../../kv/sessions/table.js';
 import { Relays } from './relays.js';
 import { type NodeSession, NodeSessions } from './sessions.js';
@@ -22,6 +28,12 @@ const RETRY_MS = 25;
  * isolated node. It is short because another node may be able to serve the request.
  */
 const LOCAL_WAIT_MS = 1_000;
+
+/** Ends a transaction's lock or read step. The transaction releases its other locks, and tries again. */
+export const BUSY = new RkvError(
+  'TIMEOUT',
+  'a long command held the keys for too long (--long-command-timeout-ms)',
+);
 
 /** What a node's shard requests share. */
 export class RoutingContext {
@@ -69,6 +81,8 @@ export interface Handover {
   /** The ID of earlier tries. Deduplication is per bucket, so it still works after a split. */
   readonly requestId: RequestId | null;
   readonly mayBeApplied: boolean;
+  /** Later than the request's, if it has waited for a long command. */
+  readonly deadline: MonoMs;
   /** The successor must call this when it completes or is abandoned. */
   readonly end: () => void;
 }
@@ -77,7 +91,7 @@ export type ShardResponse = Replied | Completed | Handover | RkvError;
 
 export class ShardRequest {
   readonly #context: RoutingContext;
-  readonly #routed: Routed<ShardWork>;
+  #routed: Routed<ShardWork>;
   readonly #bucket: number;
   readonly #otherBuckets: readonly number[];
   readonly #parent: Handover | null;
@@ -89,6 +103,9 @@ export class ShardRequest {
   /** A follower found a lock. The leader is the first to learn of its release. */
   #readsAtLeader = false;
   #attempts = 0;
+  /** The time that it has waited for long commands. */
+  #busyMs = 0;
+  #busyAt: MonoMs | null = null;
   #changeCountAtLastTry = 0;
   /** End of the `LOCAL_WAIT_MS` period, or 0 if it has not started. */
   #waitUntil = 0 as MonoMs;
@@ -150,7 +167,15 @@ export class ShardRequest {
     const mayBeApplied = this.#mayBeApplied;
     if (!mayBeApplied) this.#releaseRequestId();
     const requestId = this.#nodeRequestId?.requestId ?? this.#givenRequestId;
-    this.#done({ kind: 'handover', reason, requestId, mayBeApplied, end: () => this.#end() });
+    const { deadline } = this.#routed;
+    this.#done({
+      kind: 'handover',
+      reason,
+      requestId,
+      mayBeApplied,
+      deadline,
+      end: () => this.#end(),
+    });
   }
 
   /** Checked on every try, because the shard may have split. */
@@ -301,6 +326,9 @@ export class ShardRequest {
       case 'over-budget':
         this.#handOver('over-budget');
         return;
+      case 'busy':
+        this.#onBusy();
+        return;
       case 'locked':
         this.#onLocked();
         return;
@@ -324,6 +352,27 @@ export class ShardRequest {
         unreachable(response);
     }
   };
+
+  /** Waiting for a long command does not count against a request's timeout. */
+  #onBusy(): void {
+    const { work, deadline, onLong } = this.#routed;
+    const { clock, maxBusyMs } = this.#context.routing;
+    const isStep = work.kind === 'lock' || work.kind === 'read-keys';
+    if (isStep || this.#busyMs >= maxBusyMs) {
+      this.#finish(this.#isOutcomeUnknown ? this.#deadlineError() : BUSY);
+      return;
+    }
+    if (isRequest(work)) {
+      const now = clock.monotonic();
+      const waitedMs = now - (this.#busyAt ?? now - BUSY_AFTER_MS);
+      if (this.#busyAt === null) onLong?.();
+      this.#busyAt = now;
+      this.#busyMs += waitedMs;
+      this.#routed = { ...this.#routed, deadline: (deadline + waitedMs) as MonoMs };
+      if (!this.#mayBeApplied) this.#releaseRequestId();
+    }
+    this.run();
+  }
 
   #onLocked(): void {
     const isRepeat = this.#readsAtLeader;

@@ -26,7 +26,7 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly user?: string | undefined;
   /** The encoded permissions that the request's scripts run with. Absent means all. */
   readonly scriptPermissions?: Uint8Array;
-  /** Called when the request becomes a long command, to which `deadline` does not apply. */
+  /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */
   readonly onLong?: (() => void) | undefined;
 }
 
@@ -83,6 +83,8 @@ export interface Routing {
   readonly clock: Clock;
   /** The `pageBytes` option. */
   readonly pageBytes: number;
+  /** How long a request may wait for long commands, in addition to its timeout. */
+  readonly maxBusyMs: number;
   /** Of a run on the event loop. */
   readonly budget: Budget;
   clusterNow(): EpochMs;

@@ -84,6 +84,7 @@ export type Evaluation =
   /** Needs no log entry. */
   | Completed
   | Blocked
+  | { readonly kind: 'busy' }
   | Exclude<Interruption, { kind: 'needs-time' | 'locked' }>;
 
 const NOTHING: readonly never[] = [];
@@ -198,6 +199,10 @@ export class Evaluator {
   /** Whether evaluating a blocked write again would be pointless. */
   isStillBlocked({ lock }: Blocked): boolean {
     return lock !== null && this.#locks.isHeld(lock);
+  }
+
+  isBlockedByLongCommand({ lock }: Blocked): boolean {
+    return lock !== null && this.#locks.isHeld(lock) && this.#locks.isLong(lock);
   }
 
   /**
@@ -348,7 +353,7 @@ export class Evaluator {
         if (this.isPaused && mode !== 'shared' && !operation.isLong)
           return completed(operation, { logTime: source.now, grant: null });
         const step = participant.lock(operation, waiters, this.#newToken);
-        if (step.kind === 'blocked') return step;
+        if (step.kind !== 'effects') return step;
         // A range is scanned in the applied state, which must first catch up with the proposed one.
         const needsLog = step.result.grant !== null && (ranges.length > 0 || mode === 'staged');
         return needsLog ? this.#acceptStep(source, step) : completed(operation, step.result);

@@ -65,6 +65,7 @@ export interface StepEffects<Kind extends OperationKind = OperationKind> {
 }
 
 const NONE: readonly never[] = [];
+const BUSY = { kind: 'busy' } as const;
 
 export const effects = <const Value>(result: Value, changes: readonly LockChange[] = NONE) => ({
   kind: 'effects' as const,
@@ -107,15 +108,18 @@ export class Participant {
     { id, leaseMs, mode, waits, ranges, isLong, items }: OperationOf<'lock'>,
     waiters: readonly Blocked[],
     newToken: () => string,
-  ): StepEffects<'lock'> | Blocked {
+  ): StepEffects<'lock'> | Blocked | typeof BUSY {
     const source = this.#source;
     const locks = this.#locks;
     const keyItems = items.filter(hasKey);
     const wants = { isShared: mode === 'shared', keys: keyItems.map(({ key }) => key), ranges };
     const held = locks.grants.get(id);
     const lock = locks.findConflict(id, wants) ?? null;
+    // A short transaction would hold its other locks for as long as it waited.
+    if (lock !== null && !isLong && locks.isLong(lock)) return BUSY;
+    const queued = waiters.filter((waiter) => waiter.lock === null || !locks.isLong(waiter.lock));
     // A holder skips the queue, because the waiters may be waiting for it.
-    if (lock !== null || (held === undefined && delaysAny(wants, waiters))) {
+    if (lock !== null || (held === undefined && delaysAny(wants, queued))) {
       if (waits || lock?.state === 'prepared') return { kind: 'blocked', lock, wants };
       return effects({ logTime: source.now, grant: null });
     }

@@ -143,6 +143,11 @@ export class LockTable {
     return this.#locks.has(lock);
   }
 
+  /** Whether a long command holds the lock. */
+  isLong(lock: Lock): boolean {
+    return lock.state === 'granted' ? lock.isLong : this.chunks.has(lock.id);
+  }
+
   /** The grants, the chunks and the unresolved intents. */
   all(): Lock[] {
     return [...this.#locks];

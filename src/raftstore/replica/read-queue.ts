@@ -12,6 +12,7 @@ import type { LogIndex, MonoMs } from '../../common/ids.js';
 import { LINEARIZABLE } from '../../common/request.js';
 import type { Lock } from '../../kv/locks/lock-table.js';
 import type { OperationOf, OperationResults } from '../../kv/operation.js';
+import { BUSY_AFTER_MS } from '../../kv/routing.js';
 import type { ReadResult, StateMachine } from '../../kv/state-machine-types.js';
 import type { ReadState } from '../../raft/types.js';
 import type { InternalProposals } from './internal-proposals.js';
@@ -34,6 +35,7 @@ interface Round {
 }
 
 interface ParkedRead {
+  readonly parkedAt: MonoMs;
   readonly read: PendingRead;
   readonly locks: readonly Lock[];
 }
@@ -54,7 +56,7 @@ export class ReadQueue {
   #waiting: PendingRead[] = [];
   #rounds = new Map<number, Round>();
   #confirmed: ConfirmedRound[] = [];
-  #parked: ParkedRead[] = [];
+  readonly #parked: ParkedRead[] = [];
   #nextContext = 1;
   /** Every write acknowledged before this time has been applied locally. */
   #freshAsOf: MonoMs | null = null;
@@ -191,7 +193,11 @@ export class ReadQueue {
       if (lockWaits === 1) this.#replica.lockWaits++;
       // A merge would bring locks that the read has not waited for.
       const rangeEpoch = read.rangeEpoch ?? stateMachine.state.descriptor.rangeEpoch;
-      this.#parked.push({ read: { ...read, lockWaits, rangeEpoch }, locks });
+      this.#parked.push({
+        read: { ...read, lockWaits, rangeEpoch },
+        locks,
+        parkedAt: this.#context.clock.monotonic(),
+      });
       // The resolve may be waiting for a round.
       if (this.#parked.length === 1) this.#replica.wake();
     }
@@ -337,10 +343,14 @@ export class ReadQueue {
 
   rejectTimedOut(now: MonoMs): void {
     if (this.#parked.length > 0) {
-      this.#parked = this.#parked.filter(
-        ({ read }) => this.#removeTimedOut([read], now).length > 0,
-      );
       this.#runUnlocked();
+      const table = this.#replica.stateMachine?.locks;
+      for (const parked of this.#parked.splice(0)) {
+        const { read, locks, parkedAt } = parked;
+        if (now - parkedAt >= BUSY_AFTER_MS && locks.some((lock) => table?.isLong(lock)))
+          read.done({ kind: 'busy' });
+        else if (this.#removeTimedOut([read], now).length > 0) this.#parked.push(parked);
+      }
     }
     this.#waiting = this.#removeTimedOut(this.#waiting, now);
     for (const round of this.#rounds.values()) round.reads = this.#removeTimedOut(round.reads, now);

@@ -36,6 +36,7 @@ import {
   type OperationOf,
   type OperationResults,
 } from '../../kv/operation.js';
+import { BUSY_AFTER_MS } from '../../kv/routing.js';
 import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { EntryId, ProposalResult } from '../../raft/types.js';
 import type { TreeRef } from '../../storage/store/types.js';
@@ -86,12 +87,14 @@ interface WriteEntry {
 interface QueuedWrite extends PendingWrite {
   /** The result of the previous evaluation. */
   readonly blocked?: Blocked;
+  /** When it was first parked. */
+  readonly blockedAt?: MonoMs;
   /** Evaluated on arrival, so it is not worth measuring. */
   readonly isOvertaking?: true;
 }
 
 interface ParkedWrite extends Blocked {
-  readonly pending: PendingWrite;
+  readonly pending: QueuedWrite;
 }
 
 /** The memory that a proposed write holds beyond what it logs. */
@@ -367,6 +370,14 @@ export class WriteQueue {
       this.#unpark();
       this.#replica.wake();
     }
+    // A long command's own lock request keeps its place in the queue.
+    this.#rejectWaiting(
+      ({ work, blocked, blockedAt = now }) =>
+        now - blockedAt >= BUSY_AFTER_MS &&
+        work.kind !== 'lock' &&
+        this.#evaluator.isBlockedByLongCommand(blocked as Blocked),
+      { kind: 'busy' },
+    );
     this.#rejectWaiting(({ deadline, blocked }) => blocked !== undefined && deadline <= now, {
       kind: 'refused',
       code: 'TIMEOUT',
@@ -411,7 +422,8 @@ export class WriteQueue {
       return;
     }
     if (pending.blocked === undefined && this.#pauseCount === 0) this.#replica.lockWaits++;
-    this.#parked.push({ ...blocked, pending });
+    const { blockedAt = this.#context.clock.monotonic() } = pending;
+    this.#parked.push({ ...blocked, pending: { ...pending, blockedAt } });
     this.#parkedBytes += requestBytes(pending);
   }
 

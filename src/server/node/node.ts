@@ -189,6 +189,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     randomBytes,
     metrics: context.metrics.transactions,
     pageBytes: options.pageBytes,
+    maxBusyMs: options.longCommandTimeoutMs,
     budget: shortBudget(options.shortCommandSteps),
   });
   const scheduler = new RequestScheduler(clock);
