@@ -149,7 +149,48 @@ async function socketIo() {
   }
 }
 
-await { bullmq, 'rate-limiter-flexible': rateLimiter, redlock, keyv, 'socket.io': socketIo }[
-  name
-]();
+/** Maintenance that BullMQ does in single scripts, however many jobs there are. */
+async function bullmqCleanup() {
+  const { Queue, Worker } = await import('bullmq');
+  const queue = new Queue('backlog', { connection: nodes[0] }).on('error', exitOnError);
+  const add = async (count) => {
+    for (let i = 0; i < count; i += 500) await queue.addBulk(times(500, () => ({ name: 'job' })));
+  };
+  const work = async (count, options) => {
+    let completed = 0;
+    const workers = nodes.slice(0, 2).map((connection) =>
+      new Worker('backlog', async () => 'done', { connection, concurrency: 25, ...options })
+        .on('error', exitOnError)
+        .on('failed', (_, error) => exitOnError(error))
+        .on('completed', () => completed++),
+    );
+    await waitUntil(() => completed >= count);
+    await Promise.all(workers.map((worker) => worker.close()));
+  };
+  const counts = () => queue.getJobCounts('completed', 'failed', 'waiting');
+
+  await add(10_000);
+  await work(10_000, {});
+  await add(500);
+  await work(500, { removeOnComplete: { count: 100 } });
+  assert.deepEqual(await counts(), { completed: 100, failed: 0, waiting: 0, paused: 0 });
+
+  await add(5000);
+  await queue.drain();
+  assert.deepEqual(await counts(), { completed: 100, failed: 0, waiting: 0, paused: 0 });
+
+  await add(10_000);
+  await queue.obliterate({ count: 20_000 });
+  assert.deepEqual(await new Redis(urls[2]).keys('bull:backlog:*'), []);
+}
+
+const libraries = {
+  bullmq,
+  'bullmq-cleanup': bullmqCleanup,
+  'rate-limiter-flexible': rateLimiter,
+  redlock,
+  keyv,
+  'socket.io': socketIo,
+};
+await libraries[name]();
 process.exit(0);

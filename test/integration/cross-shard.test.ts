@@ -77,13 +77,13 @@ it('runs MSET, MGET and DEL on 20,000 keys', async () => {
   expect(await redis.del(keys)).toBe(keys.length);
 });
 
-it('writes nothing if a transaction is too large', async () => {
+it('commits a transaction that does not fit in a log entry', async () => {
   const redis = connectTo(0);
   const keys = ACCOUNTS.map((tag) => `{${tag}}large`);
   await redis.set('large', Buffer.alloc(5_000_000, 'x'));
   const commands = keys.map((key) => ['copy', 'large', key]);
-  await expect(redis.multi(commands).exec()).rejects.toThrow('too much data');
-  expect(await redis.exists(keys)).toBe(0);
+  expect(await redis.multi(commands).exec()).toEqual(keys.map(() => [null, 1]));
+  for (const key of keys) expect(await redis.strlen(key)).toBe(5_000_000);
 });
 
 it('never shows a pipelined write without the one before it', async () => {

@@ -8,7 +8,6 @@ import { connectToCluster, spreadLeaders } from './writers.js';
 /** One key for each quarter of the slots. */
 const KEYS = ['a', 'b', 'c', 'd'];
 const INCREMENT = "return redis.call('incr', KEYS[1])";
-const RUNAWAY = "string.find(string.rep('a', 200), string.rep('.-', 12) .. 'b')";
 
 const sandbox = useSandbox('all');
 let cluster: LocalCluster;
@@ -91,24 +90,6 @@ it('pages through a stream in the key viewer', async () => {
   });
   const cells = ['101-0', 'f=101 g=0'].map((text) => ({ base64: btoa(text) }));
   expect(await page('101-0')).toMatchObject({ contents: { elements: [cells], cursor: null } });
-});
-
-it('stops concurrent runaway scripts without a write or an election', async () => {
-  const terms = async () => (await client.admin.status()).shards.map(({ term }) => term);
-  // A leadership transfer would also advance a term.
-  await waitFor('spread leaders', async () =>
-    (await client.admin.status()).shards.every(
-      ({ id, leader }) => leader === ((id - 1) % cluster.nodes.length) + 1,
-    ),
-  );
-  const before = await terms();
-  const calls = KEYS.flatMap((key) => [
-    connectRedis(0).eval(`redis.call('set', KEYS[1], 1) ${RUNAWAY}`, 1, `{${key}}lost`),
-    connectRedis(0).eval_ro(RUNAWAY, 1, key),
-  ]);
-  await Promise.all(calls.map((call) => expect(call).rejects.toThrow(/time limit/)));
-  expect(await first.del(KEYS.map((key) => `{${key}}lost`))).toBe(0);
-  expect(await terms()).toEqual(before);
 });
 
 it('keeps loaded scripts, stream entries and pending entries when every node is killed', async () => {

@@ -442,13 +442,17 @@ it("accepts a write that alone exceeds the write queue's capacity", async () => 
   expect(await scenario.execute(command('mget', 'a', 'b', 'e'))).toBe([value, value, value].join());
 });
 
-it('does not fail a group because one member is too large', async () => {
+it('does not fail a group because one member is long', async () => {
   const scenario = await open();
   await scenario.execute(command('setrange', 'sparse', '5000000', 'x'));
   const attempts = [1, 2, 3].map(() => scenario.send(INCR_ALL));
-  const large = scenario.send(buildExec(KEYS.map((key) => command('bitop', 'not', key, 'sparse'))));
+  const large = scenario.send(
+    buildExec(KEYS.map((key) => command('bitop', 'not', `{${key}}not`, 'sparse'))),
+  );
   for (const attempt of attempts) await scenario.awaitReply(attempt);
-  await expect(scenario.awaitReply(large)).rejects.toThrow('too much data');
+  await scenario.awaitReply(large);
+  for (const key of KEYS)
+    expect(await scenario.execute(command('strlen', `{${key}}not`))).toBe('5000001');
   expect(await scenario.execute(READ_ALL)).toBe('4,4,4,4');
 });
 

@@ -1,0 +1,133 @@
+/** Long commands, with a budget and chunks so small that a few elements make one. */
+
+import { expect, it, vi } from 'vitest';
+import { RkvError } from '../../../src/common/errors.js';
+import { isErrorReply, unwrapReply } from '../../../src/common/reply.js';
+import type { Command } from '../../../src/common/request.js';
+import { MemoryKeyspace, plain } from '../../kv/support/memory-keyspace.js';
+import { buildExec } from '../workload/operation.js';
+import { command } from './client.js';
+import { SCENARIO_TIMEOUT_MS, Scenario } from './scenario.js';
+
+vi.setConfig({ testTimeout: SCENARIO_TIMEOUT_MS });
+
+const TINY = { shards: 4, balanceMs: 0, shortCommandSteps: 3000, pageBytes: 64 };
+
+const open = (chunkEdits: number, options = {}): Promise<Scenario> =>
+  Scenario.open({ options: { ...TINY, chunkEdits, ...options } });
+
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
+const parse = (line: string): Command => command(...(line.split(' ') as [string]));
+const script = (source: string): Command => command('eval', source, '0');
+
+const hasChunks = ({ cluster }: Scenario): boolean =>
+  cluster.nodes.some(({ running }) =>
+    [...(running?.raftStore?.replicas.values() ?? [])].some(
+      ({ stateMachine }) => stateMachine?.locks.chunks.size,
+    ),
+  );
+
+it.for([1, 16])(
+  'gives the same replies as one run would, with %i edits per chunk',
+  async (edits) => {
+    const scenario = await open(edits);
+    const model = new MemoryKeyspace();
+    const commands = [
+      command('zadd', '{a}x', ...numbers(200)),
+      command('rpush', '{a}y', ...numbers(90), 'v'.repeat(3000)),
+      command('sadd', '{a}z', ...numbers(70)),
+      // The three trees move in a cycle, and two of them also change.
+      buildExec(
+        [
+          'rename {a}x {a}tmp',
+          'rename {a}y {a}x',
+          'rename {a}z {a}y',
+          'rename {a}tmp {a}z',
+          'zremrangebyscore {a}z 20 90',
+          'lrem {a}x 0 7',
+          'sunionstore {a}tmp {a}y',
+        ].map(parse),
+      ),
+      // A key gives its tree away and gets a new one.
+      buildExec(['rename {a}tmp {a}old', 'copy {a}z {a}tmp', 'rename {a}x {b}x'].map(parse)),
+      script("for i = 1, 150 do redis.call('set', 'k' .. i, i + 1) end"),
+      script("local k = 1 for i = 1, 100 do k = redis.call('get', 'k' .. k) end return k"),
+      script(
+        "for _, key in ipairs(redis.call('keys', 'k1*')) do redis.call('append', key, 'x') end",
+      ),
+      script("redis.call('spop', '{a}old', 70) return redis.call('incr', '{a}z')"),
+      command('mget', ...numbers(151).map((i) => `k${i}`)),
+      ...[
+        'zrange {a}z 0 -1 withscores',
+        'zrange {a}tmp 0 -1 rev',
+        'lrange {b}x 0 -1',
+        'sort {a}y',
+        'exists {a}x {a}old',
+      ].map(parse),
+    ];
+    for (const [i, each] of commands.entries()) {
+      const attempt = scenario.send(each, scenario.node(1 + (i % 3)));
+      await scenario.until('the reply', () => attempt.reply !== undefined);
+      expect(plain(attempt.reply as never), `command ${i}`).toEqual(plain(model.execute(each)));
+    }
+    await scenario.converge();
+    expect(hasChunks(scenario)).toBe(false);
+  },
+);
+
+it('lets requests wait for its keys beyond their timeout', async () => {
+  const scenario = await open(1);
+  for (const { id } of scenario.cluster.nodes) scenario.slowDisk(id);
+  const startedAt = scenario.cluster.timeline.now;
+  const long = scenario.send(command('rpush', '{a}list', ...numbers(300)));
+  await scenario.until('a chunk is staged', () => hasChunks(scenario));
+  const waiters = scenario.cluster.nodes.flatMap((node) =>
+    [
+      command('llen', '{a}list'),
+      command('lset', '{a}list', '299', 'last'),
+      command('exists', '{a}list', 'b'),
+      ...numbers(10).map(() => buildExec(['lindex {a}list 0', 'incr b'].map(parse))),
+    ].map((each) => scenario.send(each, node)),
+  );
+  await scenario.advance(2000);
+  const other = scenario.send(command('set', '{a}other', '1'));
+  await scenario.awaitReply(other);
+  expect(long.reply).toBeUndefined();
+  await scenario.until('all have replies', () => waiters.every(({ reply }) => reply), 120_000);
+  expect(scenario.cluster.timeline.now - startedAt).toBeGreaterThan(10_000);
+  expect(waiters.filter(({ reply }) => reply instanceof RkvError || isErrorReply(reply))).toEqual(
+    [],
+  );
+  expect(waiters[0]?.reply).toBe(300);
+  expect(await scenario.get('b')).toBe('30');
+});
+
+it('completes although its keys expire while it runs', async () => {
+  const scenario = await open(16);
+  await scenario.execute(
+    script("for i = 1, 300 do redis.call('set', 'k' .. i, i + 1, 'px', 200 + 5 * i) end"),
+  );
+  const rescue = script(`local saved = 0
+    for i = 1, 300 do saved = saved + redis.call('persist', 'k' .. i) end
+    return saved`);
+  const saved = await scenario.execute(rescue);
+  await scenario.advance(5000);
+  expect(Number(saved)).toBeGreaterThan(0);
+  expect(await scenario.execute(command('exists', ...numbers(301).map((i) => `k${i}`)))).toBe(
+    saved,
+  );
+});
+
+it('returns the same large reply to a retry', async () => {
+  const scenario = await open(64);
+  await scenario.execute(command('rpush', 'list', ...numbers(200).map((i) => i.padEnd(1000))));
+  const requestId = scenario.nextRequestId();
+  const replies = [];
+  for (const node of scenario.cluster.nodes) {
+    const attempt = scenario.send(command('lpop', 'list', '100'), node, requestId);
+    await scenario.awaitReply(attempt);
+    replies.push(plain(unwrapReply(attempt.reply as never)));
+  }
+  expect(replies).toEqual(Array(3).fill(numbers(100).map((i) => i.padEnd(1000))));
+  expect(await scenario.execute(command('llen', 'list'))).toBe('100');
+});
