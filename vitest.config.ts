@@ -1,7 +1,7 @@
 /**
  * Test tiers:
  * - `npm test` runs `unit` and `smoke`, and needs nothing beyond `npm ci`.
- * - `npm run test:integration` runs `simulation`, `seeds` and `integration`.
+ * - `npm run test:integration` runs `simulation`, `seeds`, `integration` and `load`.
  * - `npm run test:long` uses vitest.long.config.ts.
  *
  * `npx vitest run PATH` runs any file of the first two tiers. Tests that start real nodes run
@@ -22,19 +22,22 @@ const INTEGRATION = [
   'test/server/resp/commands/differential.test.ts',
   'test/server/resp/commands/hashes.test.ts',
 ];
+const LOAD = ['test/load/**/*.test.ts'];
 
 /** Projects run one at a time, in this order, so that simulations cannot starve real nodes. */
 const PROJECTS = [
   {
     name: 'unit',
     include: ['test/**/*.test.ts'],
-    exclude: [...SIMULATION, ...INTEGRATION, 'test/long/**', '**/node_modules/**'],
+    exclude: [...SIMULATION, ...INTEGRATION, ...LOAD, 'test/long/**', '**/node_modules/**'],
     testTimeout: 120_000,
   },
   { name: 'smoke', include: SMOKE },
   { name: 'simulation', include: SIMULATION, exclude: [...SMOKE, ...SEEDS] },
   { name: 'seeds', include: SEEDS },
   { name: 'integration', include: INTEGRATION, exclude: SMOKE },
+  // Each of these saturates the machine, so it must not share it with another test.
+  { name: 'load', include: LOAD, maxWorkers: 1 },
 ];
 
 export default defineConfig({

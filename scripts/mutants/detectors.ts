@@ -66,7 +66,7 @@ async function runVitest(tree: string, { file, test }: TestDetector) {
 }
 
 async function runTest(tree: string, detector: TestDetector): Promise<Verdict> {
-  if (detector.file.startsWith('test/integration/')) {
+  if (/^test\/(integration|load)\//.test(detector.file)) {
     // Patched code does not have to type-check.
     await execa({ cwd: tree })`npm run build -- --if-stale --skip-type-check`;
   }

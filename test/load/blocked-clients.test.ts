@@ -1,14 +1,14 @@
 /** Thousands of blocked clients on all nodes of a real cluster. */
 import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
-import { useSandbox } from './support.js';
-import { spreadLeaders } from './writers.js';
+import { useSandbox } from '../integration/support.js';
+import { spreadLeaders } from '../integration/writers.js';
 
 const sandbox = useSandbox('each');
 const numbers = (length: number): string[] => Array.from({ length }, (_, i) => `${i}`);
 
 it('delivers 5,000 elements of five lists to 2,000 blocked clients', async () => {
-  // Three nodes and 2,100 clients share the machine with other tests.
+  // Three nodes and 2,100 clients share one machine.
   sandbox.env.RKV_REQUEST_TIMEOUT_MS = '60000';
   const cluster = await sandbox.up(['-n', '3']);
   await spreadLeaders(cluster);
