@@ -3,10 +3,13 @@
  * groups it leads. Quiesced groups rely on this instead of Raft heartbeats: when a node goes
  * silent, the groups it led and the leaders it followed are woken. Connection events from the
  * transport reach the affected groups through here as well.
+ *
+ * Silence is measured in listening time, which stands still while this node's event loop is stalled.
+ * After a stall, timers run before the heartbeats that have arrived meanwhile are read.
  */
 
 import type { Timer } from '../common/clock.js';
-import type { GroupId, MonoMs, NodeId } from '../common/ids.js';
+import type { GroupId, NodeId } from '../common/ids.js';
 import type { NodeHeartbeat } from '../rpc/transport/transport.js';
 import type { LeaderCache } from './leader-cache.js';
 import type { Replica } from './replica/replica.js';
@@ -26,11 +29,17 @@ export class NodeHeartbeats {
   readonly #context: ReplicaContext;
   readonly #replicas: ReadonlyMap<GroupId, Replica>;
   readonly #leaders: LeaderCache;
-  readonly #lastSeenAt = new Map<NodeId, MonoMs>();
+  /** In listening time, like the other instants here. */
+  readonly #lastSeenAt = new Map<NodeId, number>();
   readonly #ineligible = new Set<NodeId>();
   /** For nodes that are down, the time at which they were last seen. */
-  readonly #silentSince = new Map<NodeId, MonoMs>();
-  readonly #startedAt: MonoMs;
+  readonly #silentSince = new Map<NodeId, number>();
+  readonly #startedAt: number;
+  #majorityAliveAt: number;
+  /** The monotonic time from which the timer is so late that this node counts as stalled. */
+  #stallStartsAt = Infinity;
+  /** The total length of earlier stalls. */
+  #stalledMs = 0;
   #peers: readonly NodeId[] = [];
   #nonVoting = NO_NODES;
   /** Nodes that count toward a majority, which may include this one. */
@@ -52,7 +61,12 @@ export class NodeHeartbeats {
     this.#replicas = replicas;
     this.#leaders = leaders;
     this.#startedAt = context.clock.monotonic();
+    this.#majorityAliveAt = this.#startedAt;
     this.#votingNodes = [context.node];
+  }
+
+  #listeningTime(): number {
+    return Math.min(this.#context.clock.monotonic(), this.#stallStartsAt) - this.#stalledMs;
   }
 
   start(): void {
@@ -66,7 +80,11 @@ export class NodeHeartbeats {
     const ms = this.allQuiesced
       ? Math.max(heartbeatMs, electionMs / QUIESCED_HEARTBEATS_PER_ELECTION)
       : heartbeatMs;
-    this.#timer = this.#context.clock.after(ms, () => this.#onTimer());
+    const { clock } = this.#context;
+    const now = clock.monotonic();
+    this.#stalledMs += Math.max(0, now - this.#stallStartsAt);
+    this.#stallStartsAt = now + ms + heartbeatMs;
+    this.#timer = clock.after(ms, () => this.#onTimer());
   }
 
   stop(): void {
@@ -94,7 +112,7 @@ export class NodeHeartbeats {
 
   /** Starts the silence timer for a node that has just joined or rejoined with a new disk. */
   expectNode(node: NodeId): void {
-    if (!this.#lastSeenAt.has(node)) this.#silentSince.set(node, this.#context.clock.monotonic());
+    if (!this.#lastSeenAt.has(node)) this.#silentSince.set(node, this.#listeningTime());
   }
 
   /** Sends an extra heartbeat now, since requests on other nodes may be waiting for a leader. */
@@ -113,14 +131,14 @@ export class NodeHeartbeats {
     if (node === this.#context.node) return true;
     const lastSeenAt = this.#lastSeenAt.get(node);
     if (lastSeenAt === undefined) return false;
-    return this.#context.clock.monotonic() - lastSeenAt <= this.#context.limits.electionMs;
+    return this.#listeningTime() - lastSeenAt <= this.#context.limits.electionMs;
   }
 
   /** Time since the node was last seen, or 0 if it is alive. */
   silentMs(node: NodeId): number {
     if (this.isAlive(node)) return 0;
     const since = this.#lastSeenAt.get(node) ?? this.#silentSince.get(node) ?? this.#startedAt;
-    return this.#context.clock.monotonic() - since;
+    return this.#listeningTime() - since;
   }
 
   /** Whether the node has been silent long enough to be replaced. */
@@ -152,6 +170,11 @@ export class NodeHeartbeats {
     return (
       2 * this.#votingNodes.filter((node) => this.isAlive(node)).length > this.#votingNodes.length
     );
+  }
+
+  /** For how long this node has been without a majority, to within one heartbeat. 0 if it has one. */
+  get isolatedMs(): number {
+    return this.majorityAlive ? 0 : this.#listeningTime() - this.#majorityAliveAt;
   }
 
   onPeerUp(peer: NodeId): void {
@@ -207,7 +230,7 @@ export class NodeHeartbeats {
   }
 
   onHeartbeat(from: NodeId, heartbeat: NodeHeartbeat): void {
-    this.#lastSeenAt.set(from, this.#context.clock.monotonic());
+    this.#lastSeenAt.set(from, this.#listeningTime());
     if (heartbeat.ineligible) this.#ineligible.add(from);
     else this.#ineligible.delete(from);
     const { clusterClock } = this.#context;
@@ -230,12 +253,13 @@ export class NodeHeartbeats {
     if (this.#timer === null) return;
     this.#adjustClock();
     this.#expireSilentPeers();
+    if (this.majorityAlive) this.#majorityAliveAt = this.#listeningTime();
     this.#send();
     this.#arm();
   }
 
   #expireSilentPeers(): void {
-    const now = this.#context.clock.monotonic();
+    const now = this.#listeningTime();
     for (const [node, at] of this.#lastSeenAt) {
       if (now - at <= this.#context.limits.electionMs) continue;
       this.#markDown(node);

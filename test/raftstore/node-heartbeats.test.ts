@@ -147,6 +147,24 @@ describe('a node announces its leadership', () => {
   });
 });
 
+it('does not count its own stall as the silence of its peers', () => {
+  const { heartbeats, clock, receiveFrom } = setup(3);
+  receiveFrom(2, 3);
+  const seenByEarlierTimer: boolean[] = [];
+  clock.after(1, () => seenByEarlierTimer.push(heartbeats.allAlive));
+  clock.stall(5 * ELECTION_MS);
+  expect([...seenByEarlierTimer, heartbeats.allAlive]).toEqual([true, true]);
+  clock.advance(ELECTION_MS);
+  expect(heartbeats.majorityAlive).toBe(false);
+});
+
+it('detects silent peers even if it stalls in every iteration', () => {
+  const { heartbeats, clock, receiveFrom } = setup(3);
+  receiveFrom(2, 3);
+  for (let i = 0; i < 6; i++) clock.stall(ELECTION_MS);
+  expect(heartbeats.majorityAlive).toBe(false);
+});
+
 describe('silentMs', () => {
   it('restarts when the node is expected to join', () => {
     const { heartbeats, clock, receiveFrom } = setup(3);

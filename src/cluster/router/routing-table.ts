@@ -132,6 +132,7 @@ export function createRouting(deps: RoutingDeps): Routing {
     leader: (group) => raftStore.leaders.get(group),
     alive: (node) => raftStore.heartbeats.isAlive(node),
     isIsolated: () => !raftStore.heartbeats.majorityAlive,
+    isolatedMs: () => raftStore.heartbeats.isolatedMs,
     local,
     forward: forwarder.forward,
     onChange: (listener) => void listeners.push(listener),

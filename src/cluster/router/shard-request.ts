@@ -145,7 +145,9 @@ export class ShardRequest {
     const { deadline } = this.#routed;
     if (this.#attempts > 0) {
       const now = routing.clock.monotonic();
-      const isStuck = now >= this.#waitUntil && routing.isIsolated() && !this.#isOutcomeUnknown;
+      // Busy peers can look unreachable for a moment, so the isolation itself must have lasted.
+      const isStuck =
+        now >= this.#waitUntil && routing.isolatedMs() >= LOCAL_WAIT_MS && !this.#isOutcomeUnknown;
       if (now >= deadline || isStuck) {
         this.#finish(this.#deadlineError());
         return;

@@ -99,6 +99,8 @@ export interface Routing {
   alive(node: NodeId): boolean;
   /** Whether this node cannot reach a majority. Other nodes may still be able to serve requests. */
   isIsolated(): boolean;
+  /** For how long `isIsolated` has been true, in milliseconds. */
+  isolatedMs(): number;
   local(group: GroupId): LocalShard | null;
   forward(
     node: NodeId,

@@ -90,6 +90,7 @@ export function setup() {
     maxBusyMs: 10_000,
     alive: () => true,
     isIsolated: () => false,
+    isolatedMs: () => 0,
     local: (group) =>
       group !== 1
         ? null

@@ -161,6 +161,26 @@ it('a node that receives nothing from its peers fails requests within seconds', 
   await scenario.converge();
 });
 
+it.each([
+  ['its peers stall for longer than an election timeout', 0, 1_500],
+  ['it stalls along with its peers', 3_000, 3_200],
+])('a node does not fail a request if %s', async (_title, ownStallMs, peerStallMs) => {
+  const scenario = await Scenario.open();
+  await scenario.makeLeader(2);
+  await scenario.set('k', 'v');
+  const [own, ...peers] = scenario.cluster.nodes.map(({ running }) => running!.process);
+  for (const peer of peers) peer.pause();
+  const read = scenario.send(command('get', 'k'), scenario.node(1));
+  await scenario.advance(10);
+  own!.pause();
+  await scenario.advance(ownStallMs);
+  own!.resume();
+  await scenario.advance(peerStallMs - ownStallMs);
+  for (const peer of peers) peer.resume();
+  expect(await scenario.awaitReply(read)).toBe('v');
+  await scenario.converge();
+});
+
 it('a write that arrives while the WAL seals its tail proceeds right afterward', async () => {
   for (const nodes of [1, 3]) {
     await forEachSeed(3, async (seed) => {
