@@ -29,7 +29,7 @@ import type { SharedChecks } from './shared-checks.js';
 import { type BlockingDeps, RENEW_MS, RETRY_MS, type RegisterRequest } from './wait-queues.js';
 
 const MAX_RETRY_MS = 8 * RETRY_MS;
-/** How long past its timeout a command keeps trying to get a first answer from a busy shard. */
+/** How long past its timeout a command keeps trying to read its keys from a busy shard. */
 const BUSY_GRACE_MS = 15_000;
 /**
  * An attempt gets this many request timeouts. If its deadline passed while it committed, the client
@@ -77,6 +77,8 @@ export class Waiter {
   #leaders: readonly (NodeId | null)[] = [];
   #renewal: Timer | null = null;
   #timedOutAt: MonoMs | null = null;
+  /** The first failure since the timeout, or since a later read of the keys found data. */
+  #failingSince: MonoMs | null = null;
   #cancelReply: Reply | undefined;
   /** Answers the pending wake-up. */
   #endWakeUp: (() => void) | null = null;
@@ -124,7 +126,7 @@ export class Waiter {
   }
 
   async #run(timeoutMs: number): Promise<RoutedResponse> {
-    const { clock } = this.#deps;
+    const { clock, scheduler } = this.#deps;
     const onTimeout = (): void => {
       this.#timedOutAt = clock.monotonic();
       this.#resume?.();
@@ -132,9 +134,10 @@ export class Waiter {
     const timeout = timeoutMs > 0 ? clock.after(timeoutMs, onTimeout) : null;
     try {
       const isStreamRead = findSpec(this.#command.name)?.group === 'stream';
-      let response = await this.#withRetries(() =>
-        isStreamRead ? this.#startStreamRead() : this.#popIfAvailable(this.#register()),
-      );
+      const start = (): Promise<RoutedResponse> =>
+        isStreamRead ? this.#startStreamRead() : this.#popIfAvailable(this.#register());
+      // Scheduled, because starting costs far more than the input quota assumes of a short command.
+      let response = await this.#withRetries(async () => scheduler.runTimed(start));
       while (isEmpty(response) && !this.#shouldStop) response = await this.#attemptWhenWoken();
       // The earlier waiters may have gone, and a null reply must mean that the keys were empty.
       while (isEmpty(response) && this.#unconfirmed.length > 0 && this.#cancelReply === undefined)
@@ -169,7 +172,10 @@ export class Waiter {
       if (available instanceof RkvError) return available;
       const condition = conditions[i] as WaitCondition;
       const claimed = demands?.get(condition) ?? position;
-      if (isErrorReply(available) || Number(available) > claimed) return this.#attempt();
+      if (isErrorReply(available) || Number(available) > claimed) {
+        this.#failingSince = null;
+        return this.#attempt();
+      }
       if (available !== 0) unconfirmed.push(condition);
     }
     this.#unconfirmed = unconfirmed;
@@ -241,8 +247,10 @@ export class Waiter {
   #mayRetry(error: RoutedResponse): boolean {
     if (this.#cancelReply !== undefined) return false;
     if (this.#timedOutAt === null) return true;
+    const now = this.#deps.clock.monotonic();
+    this.#failingSince ??= now;
     const isBusy = (error as RkvError).code !== 'NO_LEADER';
-    const isInGrace = this.#deps.clock.monotonic() < this.#timedOutAt + BUSY_GRACE_MS;
+    const isInGrace = now < this.#failingSince + BUSY_GRACE_MS;
     return isBusy && isInGrace && this.#unconfirmed.length > 0;
   }
 

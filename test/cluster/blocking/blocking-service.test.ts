@@ -23,6 +23,8 @@ class Cluster {
   leader = 1;
   isolatedNode = 0;
   popLatencyMs = 0;
+  callCount = 0;
+  callCostMs = 0;
   popError: RkvError | null = null;
   beforePop: (() => void) | undefined;
   checkError: RkvError | null = null;
@@ -47,7 +49,7 @@ class Cluster {
     },
   };
 
-  /** Simulated time, which only the router uses up. */
+  /** Simulated time, which only requests and calls use up. */
   #busyMs = 0;
   readonly #scheduler = new RequestScheduler({
     ...systemClock,
@@ -70,6 +72,8 @@ class Cluster {
       new Messenger(nodeId(from), {
         call: (to, method, body) =>
           new Promise((resolve, reject) => {
+            this.callCount++;
+            this.#busyMs += this.callCostMs;
             if ([from, to].includes(this.isolatedNode)) reject(new Error('unreachable'));
             else this.#messengers[to - 1]!.serve(method, body, resolve);
           }),
@@ -317,6 +321,27 @@ it('reports a shard that stays busy', async () => {
   const client = await cluster.block(2, 0.1);
   await advance(20_000);
   expect(client.reply).toBe('TIMEOUT');
+});
+
+it('outlasts its timeout for as long as it can read its keys but not pop', async () => {
+  cluster.keyspace.run('rpush', 'k', 'a');
+  cluster.popLatencyMs = 16_000;
+  cluster.popError = new RkvError('TIMEOUT', 'injected');
+  const client = await cluster.block(2, 0.1);
+  await advance(40_000);
+  cluster.popError = null;
+  await advance(40_000);
+  expect(client.reply).toEqual(['k', 'a']);
+});
+
+it('starts a burst of commands in time slices, and keeps their order', async () => {
+  cluster.callCostMs = 0.1;
+  const clients = Array.from({ length: 500 }, () => cluster.send(2, 'blpop k 0'));
+  expect(cluster.callCount).toBeLessThan(100);
+  await advance(100);
+  expect(cluster.callCount).toBe(500);
+  await cluster.push(...Array<string>(200).fill('a'));
+  expect(served(clients)).toEqual([...Array(200).keys()]);
 });
 
 it('times out without an error if its pop is refused after it has blocked', async () => {
