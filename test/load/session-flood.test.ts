@@ -14,8 +14,8 @@ import { SESSION_LIMITS } from '../../src/kv/sessions/sessions.js';
 import { KV_SESSION_PATH } from '../../src/rpc/codec/client/admin.js';
 import { encodeClientFrame } from '../../src/rpc/codec/client/request.js';
 import { readServerFrame } from '../../src/rpc/codec/client/response.js';
+import { useSandbox, waitFor } from '../integration/support.js';
 import { command } from '../kv/support/memory-keyspace.js';
-import { useSandbox, waitFor } from './support.js';
 
 const password = 'secret';
 const sandbox = useSandbox('all');

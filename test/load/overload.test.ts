@@ -5,8 +5,8 @@ import { closeSync, constants, openSync, writeSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
-import { GRPC_ONLY, useSandbox, waitFor } from './support.js';
-import { findLostWrites, startWriters } from './writers.js';
+import { GRPC_ONLY, useSandbox, waitFor } from '../integration/support.js';
+import { findLostWrites, startWriters } from '../integration/writers.js';
 
 const sandbox = useSandbox('all');
 

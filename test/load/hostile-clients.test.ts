@@ -16,8 +16,13 @@ import { residentMb } from '../../scripts/lib/process.js';
 import type { Client } from '../../src/client/client.js';
 import { connect } from '../../src/client/connect.js';
 import { readClientFiles } from '../../src/launcher/security.js';
-import { type LocalCluster, useSandbox, waitFor } from './support.js';
-import { findLostWrites, grpcEndpoints, startWriters, type Writers } from './writers.js';
+import { type LocalCluster, useSandbox, waitFor } from '../integration/support.js';
+import {
+  findLostWrites,
+  grpcEndpoints,
+  startWriters,
+  type Writers,
+} from '../integration/writers.js';
 
 const SEED = Number(process.env.RKV_HOSTILE_SEED ?? 1);
 const RUNS = Number(process.env.RKV_HOSTILE_RUNS ?? 150);
