@@ -1,5 +1,6 @@
-import { scrypt } from 'node:crypto';
-import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import crypto from 'node:crypto';
+import { syncBuiltinESMExports } from 'node:module';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { ALL_GRANTS, type UserChange, type UserRecord } from '../../../src/common/users.js';
 import {
   type AccessControl,
@@ -10,13 +11,20 @@ import { PasswordHasher } from '../../../src/server/auth/passwords.js';
 import { manualClock } from '../../support/manual-clock.js';
 import { memoryAccessControl } from './support.js';
 
-vi.mock('node:crypto', async (original) => {
-  const crypto = await original<typeof import('node:crypto')>();
-  // The lowest cost, so that a test can afford many hashes.
-  const cheap = (password: Buffer, salt: Buffer, bytes: number, _: unknown, done: () => void) =>
-    crypto.scrypt(password, salt, bytes, { N: 2 }, done);
-  return { ...crypto, scrypt: vi.fn(cheap) };
-});
+const realScrypt = crypto.scrypt;
+/** The lowest cost, so that a test can afford many hashes. */
+const scrypt = vi.fn(
+  (password: Buffer, salt: Buffer, bytes: number, _: unknown, done: () => void) =>
+    realScrypt(password, salt, bytes, { N: 2 }, done),
+);
+
+/** `vi.mock` would miss the modules that an earlier test file has loaded into this worker. */
+function useScrypt(implementation: unknown): void {
+  Object.assign(crypto, { scrypt: implementation });
+  syncBuiltinESMExports();
+}
+beforeAll(() => useScrypt(scrypt));
+afterAll(() => useScrypt(realScrypt));
 
 let records: readonly UserRecord[];
 beforeAll(async () => {
@@ -89,9 +97,10 @@ describe('login', () => {
     const guesses = Array.from({ length: 5 * MAX_PENDING_LOGINS_PER_HOST }, (_, i) =>
       login(auth, 'app', `guess${i}`, `host${i % 5}:1`),
     );
-    vi.mocked(scrypt).mockClear();
+    scrypt.mockClear();
     expect(await login(auth, 'app')).toBe('OK');
-    expect(vi.mocked(scrypt).mock.calls.length).toBeLessThan(10);
+    expect(scrypt).toHaveBeenCalled();
+    expect(scrypt.mock.calls.length).toBeLessThan(10);
     expect(new Set(await Promise.all(guesses))).toEqual(new Set(['OVERLOADED', 'UNAUTHENTICATED']));
   });
 
