@@ -1,7 +1,7 @@
 /**
  * Test tiers:
  * - `npm test` runs `unit` and `smoke`, and needs nothing beyond `npm ci`.
- * - `npm run test:integration` runs `simulation`, `seeds`, `integration` and `load`.
+ * - `npm run test:integration` runs `slow`, `simulation`, `seeds`, `integration` and `load`.
  * - `npm run test:long` uses vitest.long.config.ts.
  *
  * `npx vitest run PATH` runs any file of the first two tiers. Tests that start real nodes run
@@ -10,6 +10,17 @@
 import { defineConfig } from 'vitest/config';
 
 const SMOKE = ['test/integration/smoke.test.ts', 'test/sim/smoke.test.ts'];
+/** Unit tests that try thousands of generated inputs or crash points, or wait for real processes. */
+const SLOW = [
+  'test/kv/commands/{collections,dump}.test.ts',
+  'test/launcher/lock.test.ts',
+  'test/raft/fuzz.test.ts',
+  'test/runtime/node.test.ts',
+  'test/scripts/options.test.ts',
+  'test/storage/store/power-cut.test.ts',
+  'test/storage/tree/tree.test.ts',
+  'test/storage/wal/{model,scan}.test.ts',
+];
 const SEEDS = ['test/sim/seeds.test.ts'];
 const SIMULATION = ['test/sim/*.test.ts', 'test/sim/scenarios/**/*.test.ts'];
 const INTEGRATION = [
@@ -29,10 +40,18 @@ const PROJECTS = [
   {
     name: 'unit',
     include: ['test/**/*.test.ts'],
-    exclude: [...SIMULATION, ...INTEGRATION, ...LOAD, 'test/long/**', '**/node_modules/**'],
+    exclude: [
+      ...SLOW,
+      ...SIMULATION,
+      ...INTEGRATION,
+      ...LOAD,
+      'test/long/**',
+      '**/node_modules/**',
+    ],
     testTimeout: 120_000,
   },
   { name: 'smoke', include: SMOKE },
+  { name: 'slow', include: SLOW },
   { name: 'simulation', include: SIMULATION, exclude: [...SMOKE, ...SEEDS] },
   { name: 'seeds', include: SEEDS },
   { name: 'integration', include: INTEGRATION, exclude: SMOKE },

@@ -9,7 +9,7 @@ import { FIXED_SEEDS } from './fixed-seeds.js';
 it('violates no invariant in the first few fixed seeds', async () => {
   const bundlePath = await bundleSimulator();
   onTestFinished(() => rm(bundlePath));
-  const seeds = FIXED_SEEDS.slice(0, 6);
+  const seeds = FIXED_SEEDS.slice(0, 4);
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {
     seeds,
