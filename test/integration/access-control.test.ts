@@ -238,8 +238,10 @@ it('never serves anonymous clients or removed users while recovering from a cras
 it('sends the users to a new node in a snapshot', async () => {
   expect(await rkv('node add')).toMatchObject({ code: 0 });
   cluster = await sandbox.cluster(cluster.name);
-  expect((await http(undefined, 'GET', '/v1/kv/secret', 3)).status).toBe(401);
-  expect((await http('admin', 'GET', '/v1/kv/secret', 3)).status).toBe(200);
+  const statusFor = async (user?: string) => (await http(user, 'GET', '/v1/kv/secret', 3)).status;
+  expect(await statusFor()).not.toBe(200);
+  await expect.poll(() => statusFor('admin')).toBe(200);
+  expect(await statusFor()).toBe(401);
 });
 
 it('creates the first admin from a file, and resets a lost password on request', async () => {

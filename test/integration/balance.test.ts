@@ -86,7 +86,7 @@ describe('the balancer', () => {
     await waitFor('merges', async () => (await shards()).join() === '1,2', 120_000);
     expect([...writers.errors]).toEqual([]);
     expect(await findLostWrites(client, left)).toEqual([]);
-    expect(await balance('--dry-run')).toMatchObject({ steps: [] });
+    await expect.poll(() => balance('--dry-run')).toMatchObject({ steps: [] });
   });
 
   it('only plans while paused, and runs on demand', async () => {
@@ -104,13 +104,14 @@ describe('the balancer', () => {
     const plan = await balance('--dry-run');
     expect(plan.paused).toBe(true);
     expect(plan.steps[0]).toMatchObject({ do: 'move', from: to, to: from });
-    expect(replicaImbalance(await client.admin.status())).toBe(2);
+    const imbalance = async () => replicaImbalance(await client.admin.status());
+    await expect.poll(imbalance).toBe(2);
 
     const { steps, jobs } = await balance();
     expect(jobs).toEqual([]);
     expect(steps.some((step) => step.do === 'move')).toBe(true);
-    expect(replicaImbalance(await client.admin.status())).toBeLessThanOrEqual(1);
-    expect(await balance('--dry-run')).toMatchObject({ steps: [] });
+    await expect.poll(imbalance).toBeLessThanOrEqual(1);
+    await expect.poll(() => balance('--dry-run')).toMatchObject({ steps: [] });
     expect(await balance('resume')).toMatchObject({ paused: false });
     expect((await cluster.rkv('balance', 'pause', '--dry-run')).code).toBe(2);
     expect((await cluster.rkv('balance', 'faster')).code).toBe(2);

@@ -236,20 +236,13 @@ describe('a link that is cut between a leader and a follower', () => {
         const keys = Array.from({ length: 200 }, (_, index) => `p:${index}`);
         const mine = keys.filter((key) => caller.shardOf(key) === before.shards[0]?.id);
         const begins = performance.now();
-        let refused = 0;
+        // The cut outlasts the timeout, so a request that is not relayed fails.
+        const options = { timeoutMs: 15_000 };
         for (let at = 0; performance.now() - begins < 6_000; at += 1) {
           const key = mine[at % mine.length] ?? '';
-          const wrote = caller.set(key, `${at}`, { timeoutMs: 1_000 });
-          const read = wrote.then(() => caller.get(key, { timeoutMs: 1_000 }));
-          // Allow two seconds for failure detection.
-          const late = performance.now() - begins > 2_000;
-          const failed = await read.then(
-            () => false,
-            () => late,
-          );
-          if (failed) refused += 1;
+          await caller.set(key, `${at}`, options);
+          expect((await caller.get(key, options))?.value.toString()).toBe(`${at}`);
         }
-        expect(refused).toBe(0);
         const after = await client.admin.status();
         const terms = [before, after].map(({ shards }) => shards[0]?.term ?? 0) as [number, number];
         expect(terms[1] - terms[0]).toBeLessThanOrEqual(2);

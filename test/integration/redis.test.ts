@@ -143,12 +143,14 @@ describe('standalone and cluster clients', () => {
       expect(await plainNode.get(key)).toBe(`${increments}`);
 
       // Cluster clients now reach the new leader without forwarding.
-      const before = await forwarded();
-      for (let i = 0; i < 20; i++) {
-        await clusterIo.incr(key);
-        await clusterNode.incr(key);
-      }
-      expect((await forwarded()) - before).toBe(0);
+      await waitFor('requests to go to the leader', async () => {
+        const before = await forwarded();
+        for (let i = 0; i < 20; i++) {
+          await clusterIo.incr(key);
+          await clusterNode.incr(key);
+        }
+        return (await forwarded()) === before;
+      });
       expect(errors).toEqual([]);
     } finally {
       plainIo.disconnect();

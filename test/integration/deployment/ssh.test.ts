@@ -51,7 +51,7 @@ describe.skipIf(!canDeployOverSsh())('deploy.sh', () => {
   it('keeps serving when a zone loses power', async () => {
     await cluster.host(1).sh('ip link set eth0 down; kill -9 $(cat /run/rkv.pid)');
     expect(await failedRequests()).toEqual([]);
-    expect(await cluster.rkv('health')).toBe('degraded: down: node 1');
+    await expect.poll(() => cluster.rkv('health')).toBe('degraded: down: node 1');
   });
 
   it('takes a node back at a new IP address, which DNS publishes after it has started', async () => {

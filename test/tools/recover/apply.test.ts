@@ -188,7 +188,8 @@ it('reports the transactions that the logs leave unfinished', async () => {
     nodeDir(1),
     ({ log }) => new Promise<void>((resolve) => log.write(records, true, resolve)),
   );
-  expect(await applyPlan(await planRecovery([nodeDir(1)]))).toEqual([
+  const unfinished = await applyPlan(await planRecovery([nodeDir(1)]));
+  expect(unfinished.toSorted((a, b) => a.outcome.localeCompare(b.outcome))).toEqual([
     { outcome: 'abort', keys: [{ database: 0, key: '{b}abandoned' }] },
     { outcome: 'commit', keys: [{ database: 0, key: '{b}decided' }] },
   ]);
