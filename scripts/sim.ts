@@ -3,6 +3,8 @@
  *
  * - `--seed N` replays one seed and prints its full trace.
  * - `--seeds N` runs N seeds in parallel, starting at `--from` in steps of `--every`.
+ * - `--focus transactions` runs the short seeds that have only transactions. `--from` counts from
+ *   the first of them.
  * - `--seconds N` starts no further seeds after N seconds.
  * - `--pick N` prints the N seeds with the best coverage per CPU time.
  *
@@ -13,15 +15,16 @@ import { rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { pathToFileURL } from 'node:url';
 import type * as Simulator from '../test/sim/main.js';
-import { parseInteger, parseOptions } from './lib/options.js';
+import { exitWithUsage, parseInteger, parseOptions } from './lib/options.js';
 import { bundleSimulator } from './sim/bundle.js';
 import { pickSeeds } from './sim/pick-seeds.js';
 import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from './sim/report.js';
 import { runSeeds, type WorkerResult } from './sim/workers.js';
 
 const USAGE =
-  'npm run sim -- [--seeds N] [--from N] [--every N] [--seconds N] [--workers N] [--coverage] [--pick N] | --seed N';
+  'npm run sim -- [--focus transactions] [--seeds N] [--from N] [--every N] [--seconds N] [--workers N] [--coverage] [--pick N] | --seed N';
 const flags = parseOptions(USAGE, {
+  focus: { type: 'string' },
   seeds: { type: 'string' },
   from: { type: 'string' },
   every: { type: 'string' },
@@ -32,11 +35,13 @@ const flags = parseOptions(USAGE, {
   coverage: { type: 'boolean' },
 });
 
-function integerFlag(name: Exclude<keyof typeof flags, 'coverage'>, min = 0): number | undefined {
+function integerFlag(name: Exclude<keyof typeof flags, 'coverage' | 'focus'>, min = 0): number | undefined {
   const text = flags[name];
   return text === undefined ? undefined : parseInteger(USAGE, name, text, min);
 }
 
+if (flags.focus !== undefined && flags.focus !== 'transactions')
+  exitWithUsage(USAGE, `--focus must be 'transactions', not '${flags.focus}'.`);
 const replaySeed = integerFlag('seed');
 const seedCount = integerFlag('seeds', 1) ?? 200;
 const firstSeed = integerFlag('from') ?? 1;
@@ -54,10 +59,12 @@ async function replay(simulator: typeof Simulator, seed: number): Promise<number
 }
 
 async function runBatch(simulator: typeof Simulator, bundlePath: string): Promise<number> {
-  const report = new Report(simulator.REQUIRED_COVERAGE);
+  const first = firstSeed + (flags.focus === undefined ? 0 : simulator.FIRST_TRANSACTION_SEED);
+  const report = new Report(
+ first < simulator.FIRST_TRANSACTION_SEED ? simulator.REQUIRED_COVERAGE : simulator.TRANSACTION_COVERAGE);
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {
-    seeds: Array.from({ length: seedCount }, (_, i) => firstSeed + i * step),
+    seeds: Array.from({ length: seedCount }, (_, i) => first + i * step),
     workers,
     shouldStop: () => report.elapsedMs > budgetMs,
     onResult(result) {

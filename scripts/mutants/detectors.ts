@@ -3,6 +3,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import type { JsonTestResults } from 'vitest/node';
+import { FIRST_TRANSACTION_SEED } from '../../test/sim/plan.js';
 import { bundleSimulator } from '../sim/bundle.js';
 import { runSeeds } from '../sim/workers.js';
 import {
@@ -26,7 +27,7 @@ const PASSED: Verdict = { outcome: 'passed', detail: '' };
 
 export function describeDetector(detector: Detector): string {
   if ('seeds' in detector)
-    return `${detector.seeds} seeds: ${detector.invariant ?? 'any invariant'}`;
+    return `${detector.seeds} ${detector.focus === undefined ? '' : 'transaction '}seeds: ${detector.invariant ?? 'any invariant'}`;
   if ('script' in detector) return `${RAFT_SCRIPTS}/${detector.script}`;
   return `${detector.file} > ${detector.test}`;
 }
@@ -85,13 +86,14 @@ async function runTest(tree: string, detector: TestDetector): Promise<Verdict> {
 
 async function runSimulator(
   tree: string,
-  { seeds, invariant }: SimulatorDetector,
+  { seeds, focus, invariant }: SimulatorDetector,
 ): Promise<Verdict> {
   const bundlePath = await bundleSimulator(tree);
+  const first = 1 + (focus === undefined ? 0 : FIRST_TRANSACTION_SEED);
   const failures: string[] = [];
   try {
     const crash = await runSeeds(bundlePath, {
-      seeds: Array.from({ length: seeds }, (_, i) => i + 1),
+      seeds: Array.from({ length: seeds }, (_, i) => first + i),
       workers: 2,
       shouldStop: () => failures.length > 0,
       onResult({ seed, violation }) {

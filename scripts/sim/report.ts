@@ -52,7 +52,7 @@ export class Report {
       `${this.seeds} seeds, ${(simulatedMs / 3_600_000).toFixed(2)} simulated hours, ` +
       `${operations} operations, ${faults} faults, ${events} events; ` +
       `${(this.elapsedMs / 1000).toFixed(1)} s on ${workers} workers, ` +
-      `${(simulatedMs / cpuMs).toFixed(1)} simulated seconds per CPU second`
+      `${(cpuMs / 1000 / this.seeds).toFixed(2)} CPU seconds per seed`
     );
   }
 }

@@ -5,6 +5,7 @@ import { Violation } from './invariants/invariant.js';
 import { Network } from './network/network.js';
 import { Observer, type Watcher } from './node/observer.js';
 import { SimNode } from './node/sim-node.js';
+import { StepInterceptors } from './node/step-interceptors.js';
 import { PlacementOverrides } from './placement-overrides.js';
 import { nodeOptions, type Plan } from './plan.js';
 import { Client, type Outcome } from './workload/client.js';
@@ -32,6 +33,7 @@ export class Cluster {
   readonly nodes: readonly SimNode[];
   readonly clients: readonly Client[];
   readonly placements = new PlacementOverrides(() => this.nodes);
+  readonly steps = new StepInterceptors();
   /** Groups that have been merged into another. */
   readonly merged = new Set<number>();
   /** Split children created in a run with the balancer enabled. */
@@ -54,7 +56,10 @@ export class Cluster {
       timeline,
       coverage,
       watchers: [...deps.watchers, this.#reshardWatcher],
-      onRaftStore: (raftStore) => this.placements.install(raftStore, plan.spreadLeaders),
+      onRaftStore: (node, raftStore) => {
+        this.placements.install(raftStore, plan.spreadLeaders);
+        this.steps.install(this.nodes[node - 1] as SimNode, raftStore);
+      },
       guard: (check) => this.guard(check),
     });
     const bootstrapNodes = new Map<NodeId, string>();

@@ -6,8 +6,13 @@ import { defaultOptions, type Options } from '../../src/config/options.js';
 import { DEFAULT_PAGE_BYTES } from '../../src/storage/tree/page.js';
 import { Rng } from './world/rng.js';
 
+/** Seeds from here on are short, and run only transactions. */
+export const FIRST_TRANSACTION_SEED = 1_000_000_000;
+
 /** The area that a seed's faults and workload are biased toward. */
 export type Focus =
+  /** That of all seeds from `FIRST_TRANSACTION_SEED` on. */
+  | 'commits'
   | 'reads'
   | 'clocks'
   | 'snapshots'
@@ -39,8 +44,14 @@ export interface Plan {
   readonly maxBatch: number;
   /** Clients pause for the last `forMs` of every `periodMs`, which lets groups quiesce. */
   readonly idle: { readonly periodMs: number; readonly forMs: number } | null;
-  /** Minimum duration of the fault phase. */
-  readonly faultPhaseMs: number;
+  /** The fault phase, in simulated milliseconds. It is extended until it has `minActivity`. */
+  readonly faultPhase: { readonly from: number; readonly to: number };
+  /** What a run needs in order to count: completed operations, faults, and kinds of faults. */
+  readonly minActivity: {
+    readonly operations: number;
+    readonly faults: number;
+    readonly kinds: number;
+  };
   /** Records deleted per GC batch. */
   readonly gcBatchSize: number;
   /** From this many keys on, blind writes wait for background reads. */
@@ -55,6 +66,8 @@ export interface Plan {
   readonly diskLostAt: number | null;
   /** The `pageBytes` option of each node, by zero-based index. Overrides `options`. */
   readonly pageBytes: readonly number[];
+  /** The budget and chunk size of each node, by zero-based index. Overrides `options`. */
+  readonly limits: readonly Partial<Options>[];
   /** `keyCacheBytes` makes the key cache, page cache and tombstones smaller than `memory` can. */
   readonly options: Partial<Options> & { readonly keyCacheBytes: number };
 }
@@ -83,7 +96,8 @@ export function randomPlan(rng: Rng): Plan {
     maxBatch,
     thinkMs: hasIdlePeriods ? 60 : rng.between(98, 160),
     idle: hasIdlePeriods ? { periodMs: 12_000, forMs: 6_000 } : null,
-    faultPhaseMs: 30_000,
+    faultPhase: { from: 1_500, to: 30_000 },
+    minActivity: { operations: 500, faults: 10, kinds: 3 },
     gcBatchSize: rng.pick([1, 3, 8, 1000]),
     // Reuses an independent choice, since drawing another would change every seed.
     largeStoreKeys: maxAppendBytes === 16 * KIB ? 1 : Infinity,
@@ -92,6 +106,7 @@ export function randomPlan(rng: Rng): Plan {
     cpuMsPerWrite: 0,
     diskLostAt: null,
     pageBytes: [],
+    limits: [],
     options: {
       shards: 4,
       leaseReads,
@@ -131,11 +146,47 @@ function randomPageBytes(rng: Rng): number[] {
   return Array.from({ length: MAX_NODES }, () => rng.pick(sizes));
 }
 
+/** Makes small commands long, with several chunks. A SET takes about 550 steps. */
+const tinyLimits = (rng: Rng): Partial<Options>[] => {
+  const steps = rng.pick([[300], [1_500], [1_500, 5_000], [300, 1_500, 5_000]]);
+  const edits = rng.pick([[1, 4], [2, 8], [4], [4, 16], [8]]);
+  return Array.from({ length: MAX_NODES }, () => ({
+    shortCommandSteps: rng.pick(steps),
+    chunkEdits: rng.pick(edits),
+  }));
+};
+
+/** A small cluster and a few seconds of dense faults. Odd seeds have tiny limits. */
+function transactionPlan(seed: number, rng: Rng): Plan {
+  const plan = randomPlan(rng);
+  const isTiny = seed % 2 === 1;
+  // A move needs a node without a replica.
+  const nodes = rng.pick([3, 3, 4]);
+  return {
+    ...plan,
+    focus: 'commits',
+    nodes,
+    replicas: 3,
+    clients: 4,
+    victim: rng.below(nodes),
+    maxBatch: rng.pick([1, 2, 4]),
+    thinkMs: 60,
+    idle: null,
+    faultPhase: { from: 500, to: 3_000 },
+    minActivity: { operations: isTiny ? 60 : 100, faults: 8, kinds: 3 },
+    spreadLeaders: seed % 4 < 2,
+    pageBytes: randomPageBytes(rng),
+    limits: isTiny ? tinyLimits(rng) : [],
+    options: { ...plan.options, shards: rng.pick([2, 3]), tickMs: 100, heartbeatMs: 200 },
+  };
+}
+
 /**
  * Enables the balancer for one seed in eight, using a separate random stream so that other seeds
  * are unaffected. Leaders start together in those seeds and in another quarter.
  */
 export function planForSeed(seed: number, rng: Rng): Plan {
+  if (seed >= FIRST_TRANSACTION_SEED) return transactionPlan(seed, rng);
   const plan = { ...randomPlan(rng), pageBytes: randomPageBytes(rng) };
   if (seed % 4 === 3) return { ...plan, options: { ...plan.options, ...SHORT_WATCH_HISTORY } };
   if (seed % 4 === 2) return { ...plan, spreadLeaders: false };
@@ -167,6 +218,7 @@ export function planForSeed(seed: number, rng: Rng): Plan {
 export const nodeOptions = (plan: Plan, node: number): Options =>
   defaultOptions({
     ...plan.options,
+    ...plan.limits[node - 1],
     pageBytes: plan.pageBytes[node - 1] ?? plan.options.pageBytes ?? DEFAULT_PAGE_BYTES,
     nodeId: node,
     replicas: plan.replicas,

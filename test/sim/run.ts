@@ -10,6 +10,7 @@ import { Nemesis } from './faults/nemesis.js';
 import { TriggerWatcher } from './faults/trigger-watcher.js';
 import { AcknowledgedIsDurable } from './invariants/acknowledged-is-durable.js';
 import { AtMostOnce } from './invariants/at-most-once.js';
+import { AtomicCommit } from './invariants/atomic-commit.js';
 import { AtomicReads } from './invariants/atomic-reads.js';
 import { assertBalanced, BALANCE_TIMEOUT_MS, findImbalance } from './invariants/balance.js';
 import { CleanStores, GC_TIMEOUT_MS } from './invariants/clean-stores.js';
@@ -29,14 +30,17 @@ import {
   ELECTION_TIMEOUTS,
   type Survivor,
 } from './invariants/progress.js';
+import { Rewrites } from './invariants/rewrites.js';
 import { SlotsOwnedOnce } from './invariants/slots-owned-once.js';
 import { StateMachineSafety } from './invariants/state-machine-safety.js';
 import { Transactions } from './invariants/transactions.js';
 import { Watches } from './invariants/watches.js';
 import { LogMirror } from './node/log-mirror.js';
 import { planForSeed } from './plan.js';
+import { type Backup, BackupWorkload, stringOf } from './workload/backups.js';
 import type { Outcome } from './workload/client.js';
-import { PipelineWorkload } from './workload/pipelines.js';
+import { latin1 } from './workload/operation.js';
+import { ORDERED_KEYS, PipelineWorkload } from './workload/pipelines.js';
 import { WatchWorkload } from './workload/watchers.js';
 import { Rng } from './world/rng.js';
 
@@ -55,10 +59,7 @@ export interface Result {
   readonly lastEvents: readonly string[];
 }
 
-/** Minimum activity for a run to count. */
-const MIN_ACTIVITY = { operations: 500, faults: 10, kinds: 3 } as const;
-const FIRST_FAULT_MS = 1_500;
-/** A run that has not reached `MIN_ACTIVITY` by this time fails. */
+/** A run that has not reached its minimum activity by this time fails. */
 const MAX_FAULT_PHASE_MS = 150_000;
 const LAST_EVENTS = 60;
 const POLL_MS = 250;
@@ -73,6 +74,8 @@ export class Run {
   readonly cleanStores = new CleanStores();
   readonly atomicReads = new AtomicReads();
   readonly transactions = new Transactions();
+  readonly atomicCommit = new AtomicCommit();
+  readonly rewrites = new Rewrites();
   readonly connectionOrder = new ConnectionOrder();
   readonly watches = new Watches();
   readonly slots = new SlotsOwnedOnce();
@@ -113,6 +116,8 @@ export class Run {
       this.expiry,
       this.atomicReads,
       this.transactions,
+      this.atomicCommit,
+      this.rewrites,
       this.connectionOrder,
       this.watches,
       this.cleanStores,
@@ -131,7 +136,11 @@ export class Run {
       onOutcome: (outcome) => this.#onOutcome(outcome),
     });
     this.cluster.trace.echo = echo;
-    this.nemesis = new Nemesis(this.cluster, this.cluster.rng.fork(), this.triggerWatchers);
+    const backups = new BackupWorkload(this.cluster, new Rng(seed + 3).fork(), (backup) =>
+      this.#onBackup(backup),
+    );
+    const context = { ...this.triggerWatchers, backups };
+    this.nemesis = new Nemesis(this.cluster, this.cluster.rng.fork(), context);
     this.watchers = new WatchWorkload(this.cluster, this.watches, new Rng(seed + 1).fork());
     this.pipelines = new PipelineWorkload(
       this.cluster,
@@ -151,7 +160,15 @@ export class Run {
     this.expiry.onOutcome(outcome);
     this.atomicReads.onOutcome(outcome);
     this.transactions.onOutcome(outcome);
+    this.rewrites.onOutcome(outcome);
     this.acknowledged.onOutcome(outcome);
+  }
+
+  #onBackup(backup: Backup): void {
+    this.atomicReads.onBackup(backup);
+    this.rewrites.onBackup(backup);
+    const bitmaps = ORDERED_KEYS.map((key) => latin1(stringOf(backup.keys.get(key))));
+    this.connectionOrder.onRead(bitmaps.toReversed());
   }
 
   async runFaultPhase(): Promise<void> {
@@ -160,14 +177,14 @@ export class Run {
     this.watchers.start();
     this.pipelines.start();
     trackClockLag(cluster);
-    await cluster.run(FIRST_FAULT_MS);
+    await cluster.run(cluster.plan.faultPhase.from);
     nemesis.start();
     const { diskLostAt, victim } = cluster.plan;
     // Use the corruption victim, since only one of three replicas may be lost permanently.
     if (diskLostAt !== null) {
       cluster.timeline.at(diskLostAt, null, 'a disk is lost', () => replaceDisk(cluster, victim));
     }
-    await cluster.run(cluster.plan.faultPhaseMs);
+    await cluster.run(cluster.plan.faultPhase.to);
     // Extend the phase if heavy faults left too little activity.
     const enough = (): boolean => this.#activityShortfall() === null;
     await cluster.run(MAX_FAULT_PHASE_MS, enough);
@@ -175,9 +192,10 @@ export class Run {
 
   #activityShortfall(): string | null {
     const { counts, total } = this.nemesis;
-    if (this.operations < MIN_ACTIVITY.operations) return `${this.operations} completed operations`;
-    if (total < MIN_ACTIVITY.faults) return `${total} faults`;
-    return counts.size < MIN_ACTIVITY.kinds ? `faults of ${counts.size} kinds` : null;
+    const { minActivity } = this.cluster.plan;
+    if (this.operations < minActivity.operations) return `${this.operations} completed operations`;
+    if (total < minActivity.faults) return `${total} faults`;
+    return counts.size < minActivity.kinds ? `faults of ${counts.size} kinds` : null;
   }
 
   async healAndConverge(): Promise<void> {
@@ -301,6 +319,7 @@ export class Run {
       this.linearizability.check();
       this.expiry.check(cluster.clocksLeadMs, cluster.clocksLagMs);
       this.transactions.check();
+      this.rewrites.check();
       this.slots.assertCovers(this.#ranges());
     });
     const shortfall = this.#activityShortfall();
@@ -311,6 +330,7 @@ export class Run {
     const { cluster, nemesis } = this;
     const { violation, trace, timeline, coverage } = cluster;
     for (const { name, checks } of this.invariants) coverage.hit(`checked: ${name}`, checks);
+    coverage.hit('transaction: committed', this.atomicCommit.commits);
     for (const { store } of cluster.nodes) {
       for (const [name, count] of Object.entries(store.counts)) {
         coverage.hit(`store: ${name}`, count);

@@ -1,6 +1,7 @@
 /** The interface implemented by every kind of fault. */
 import type { Cluster } from '../cluster.js';
 import type { Focus } from '../plan.js';
+import type { BackupWorkload } from '../workload/backups.js';
 import type { Rng } from '../world/rng.js';
 import type { Operator } from './operator.js';
 import type { TriggerWatcher } from './trigger-watcher.js';
@@ -10,6 +11,7 @@ import type { TriggerWatcher } from './trigger-watcher.js';
  */
 export interface FaultContext {
   readonly operator: Operator;
+  readonly backups: BackupWorkload;
   readonly triggers: TriggerWatcher;
   readonly snapshotTriggers: TriggerWatcher;
   readonly removalTriggers: TriggerWatcher;

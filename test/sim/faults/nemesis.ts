@@ -17,6 +17,7 @@ import { Operator } from './operator.js';
 import { PROCESS_FAULTS } from './processes.js';
 import { SNAPSHOT_FAULTS } from './snapshots.js';
 import { SPLIT_FAULTS } from './splits.js';
+import { STEP_FAULTS } from './steps.js';
 import { TRIGGERED_FAULTS } from './triggered.js';
 
 export const ALL_FAULTS: readonly Fault[] = [
@@ -31,6 +32,24 @@ export const ALL_FAULTS: readonly Fault[] = [
   ...MEMBER_FAULTS,
   ...MOVE_FAULTS,
   ...TRIGGERED_FAULTS,
+  ...STEP_FAULTS,
+];
+
+/** Fits a fault into a short run. Some still outlast a lease. */
+const shorten =
+  (weightFactor: number) =>
+  ({ durationMs: [min, max], ...fault }: Fault): Fault => ({
+    ...fault,
+    weight: weightFactor * fault.weight,
+    durationMs: [min / 4, max / 4],
+  });
+
+/** The faults of the seeds that are focused on commits. Most hit a commit step. */
+export const COMMIT_FAULTS: readonly Fault[] = [
+  ...STEP_FAULTS.map(shorten(8)),
+  ...[...PROCESS_FAULTS, ...NETWORK_FAULTS, ...SPLIT_FAULTS, ...MERGE_FAULTS, ...MOVE_FAULTS].map(
+    shorten(1),
+  ),
 ];
 
 /** Minimum number of fault kinds enabled per seed. */
@@ -47,13 +66,14 @@ export class Nemesis {
   readonly #context: FaultContext;
   #healed = false;
 
-  constructor(cluster: Cluster, rng: Rng, watchers: Omit<FaultContext, 'operator'>) {
+  constructor(cluster: Cluster, rng: Rng, context: Omit<FaultContext, 'operator'>) {
     this.#cluster = cluster;
     this.#rng = rng;
-    this.#faults = chooseFaults(rng, cluster.plan.focus);
-    this.#meanMs = rng.between(500, 2_500);
+    const { focus } = cluster.plan;
+    this.#faults = focus === 'commits' ? COMMIT_FAULTS : chooseFaults(rng, focus);
+    this.#meanMs = focus === 'commits' ? rng.between(100, 300) : rng.between(500, 2_500);
     this.operator = new Operator(cluster, rng.fork());
-    this.#context = { ...watchers, operator: this.operator };
+    this.#context = { ...context, operator: this.operator };
     const corrupts = this.#faults.some(({ kind }) =>
       CORRUPTION_FAULTS.some((fault) => fault.kind === kind),
     );

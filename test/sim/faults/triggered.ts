@@ -27,7 +27,7 @@ const REARM_MS = 20;
 /** Maximum number of side effects between the trigger and the crash. */
 const MAX_EFFECTS = 16;
 type FailureMode = 'killed' | 'power' | 'connections' | 'isolated' | 'stopped';
-const FAILURE_MODES: readonly FailureMode[] = [
+export const FAILURE_MODES: readonly FailureMode[] = [
   'killed',
   'power',
   'connections',
@@ -49,7 +49,7 @@ const GC_FAILURE_MODES: readonly FailureMode[] = ['killed', 'power', 'killed', '
 const DISCONNECT_DELAYS_MS = [0.05, 0.2, 1] as const;
 
 /** Returns a function that heals the fault, or null if it is instantaneous. */
-function injectFailure(
+export function injectFailure(
   cluster: Cluster,
   rng: Rng,
   node: SimNode,

@@ -3,6 +3,8 @@
  * seen together. Source: Bailis et al. 2014, "Scalable atomic visibility with RAMP transactions"
  * (fractured reads).
  */
+import { type Backup, stringOf } from '../workload/backups.js';
+import { ACCOUNTS, checkBalances } from '../workload/bank.js';
 import type { Outcome } from '../workload/client.js';
 import { assertInvariant, type Invariant } from './invariant.js';
 
@@ -18,5 +20,11 @@ export class AtomicReads implements Invariant {
     assertInvariant(this.name, problem === null, () => {
       return `client ${client} at ${outcome.return} ms, ${operation.name}: ${problem}`;
     });
+  }
+
+  onBackup({ keys, return: at }: Backup): void {
+    this.checks++;
+    const problem = checkBalances(ACCOUNTS.map((account) => Number(stringOf(keys.get(account)))));
+    assertInvariant(this.name, problem === null, () => `in the backup at ${at} ms, ${problem}`);
   }
 }

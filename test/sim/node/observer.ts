@@ -57,7 +57,7 @@ export interface ObserverDeps {
   readonly coverage: Coverage;
   readonly watchers: readonly Watcher[];
   /** Called when a process has created its `RaftStore`, before any replica is opened. */
-  readonly onRaftStore: (raftStore: RaftStore) => void;
+  readonly onRaftStore: (node: NodeId, raftStore: RaftStore) => void;
   /** Runs a check without letting a violation unwind the node's stack. */
   readonly guard: (check: () => void) => void;
 }
@@ -111,7 +111,7 @@ export class Observer {
       },
       raftStore: (raftStore) => {
         running.raftStore = raftStore;
-        this.#deps.onRaftStore(raftStore);
+        this.#deps.onRaftStore(node, raftStore);
       },
       watch: (source) => {
         running.watch = source;
@@ -184,6 +184,8 @@ export class Observer {
         const result = machine.apply(entry);
         if (running.process.alive) {
           if (result.payload !== null) coverage.hitKind('entry', result.payload.kind);
+          if (result.split !== undefined) coverage.hit('applied: split');
+          if (result.merge !== undefined) coverage.hit('applied: merge');
           if (result.payload?.kind === 'writes') countBatches(coverage, result.payload.batches);
           const applied = { entry, result, machine, raftStore: running.raftStore };
           this.#notify('onApplied', (watcher) => watcher.onApplied?.(node, group, applied));

@@ -13,7 +13,7 @@ import {
 import { buildMget } from './strings.js';
 import type { OperationGenerator } from './workload.js';
 
-const ACCOUNTS = Array.from({ length: 6 }, (_, index) => `account${index}`);
+export const ACCOUNTS = Array.from({ length: 6 }, (_, index) => `account${index}`);
 
 const transfer: OperationGenerator = (workload) => {
   const from = workload.pick(ACCOUNTS);
@@ -33,12 +33,12 @@ const transfer: OperationGenerator = (workload) => {
   });
 };
 
-function checkTotal(reply: Reply): string | null {
-  const balances = replyItems(reply)?.map((item) => Number(replyValue(item)));
-  return balances?.reduce((sum, balance) => sum + balance) === 0
-    ? null
-    : `the balances are ${balances}`;
-}
+/** Describes balances that do not total zero, or returns null. */
+export const checkBalances = (balances: readonly number[] | undefined): string | null =>
+  balances?.reduce((sum, balance) => sum + balance) === 0 ? null : `the balances are ${balances}`;
+
+const checkTotal = (reply: Reply): string | null =>
+  checkBalances(replyItems(reply)?.map((item) => Number(replyValue(item))));
 
 export const audit = (): Operation => ({
   ...buildMget(ACCOUNTS),

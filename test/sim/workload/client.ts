@@ -120,7 +120,7 @@ export class Client {
 
   /** Runs the final operations after healing: writes to every shard and reads every key. */
   finish(shards: readonly BucketRange[]): void {
-    this.#finalOperations = finalOperations(this.id, this.#workload, shards);
+    this.#finalOperations = finalOperations(this.id, this.#workload, shards, this.#deps.focus);
     if (this.#inFlight.size === 0) this.#scheduleBatch();
   }
 

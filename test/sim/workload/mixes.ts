@@ -2,7 +2,7 @@
 
 import type { BucketRange } from '../../../src/common/shard/descriptor.js';
 import type { Focus } from '../plan.js';
-import { audit } from './bank.js';
+import { audit, bank } from './bank.js';
 import { collections, readAllCollections } from './collections.js';
 import { conditions, readAllPairs } from './conditions.js';
 import { expiringHashes } from './expiring-hashes.js';
@@ -10,6 +10,7 @@ import { expiringStrings } from './expiring-strings.js';
 import { hashes, readAllHashes } from './hashes.js';
 import type { Operation } from './operation.js';
 import { locateAllRenamed, renames } from './renames.js';
+import { readAllRewrites, rewrites } from './rewrites.js';
 import { scans } from './scans.js';
 import {
   append,
@@ -77,6 +78,14 @@ const TRANSACTION_MIX: Mix = [
   [30, hashes],
   [36, renames],
   [40, trees],
+  [50, rewrites],
+  [100, transactions],
+];
+
+const COMMIT_MIX: Mix = [
+  [15, bank],
+  [45, rewrites],
+  [50, renames],
   [100, transactions],
 ];
 
@@ -100,6 +109,7 @@ const DEFAULT_MIX: Mix = [
   [83, trees],
   [86, renames],
   [90, expiringHashes],
+  [92, rewrites],
   [100, transactions],
 ];
 
@@ -114,6 +124,8 @@ export function mixForFocus(focus: Focus | null, readOnly: boolean): Mix {
       return HASH_MIX;
     case 'transactions':
       return TRANSACTION_MIX;
+    case 'commits':
+      return COMMIT_MIX;
     default:
       return DEFAULT_MIX;
   }
@@ -126,17 +138,18 @@ export function finalOperations(
   client: number,
   workload: Workload,
   shards: readonly BucketRange[],
+  focus: Focus | null,
 ): Operation[] {
-  const strings = readAllStrings();
+  const strings = focus === 'commits' ? [] : readAllStrings();
   if (client % FULL_READ_BACK_ONE_IN !== 0) return strings;
-  const others = [
-    ...readAllHashes(),
-    ...readAllCollections(),
-    ...readAllTrees(),
+  const transactional = [
+    writeToEveryShard(workload, shards),
     ...readAllTransactionKeys(),
     ...locateAllRenamed(),
-    ...readAllPairs(),
+    ...readAllRewrites(),
     audit(),
   ];
-  return [writeToEveryShard(workload, shards), ...strings, ...others];
+  if (focus === 'commits') return transactional;
+  const others = [...readAllHashes(), ...readAllCollections(), ...readAllTrees(), ...readAllPairs()];
+  return [...transactional, ...strings, ...others];
 }

@@ -51,6 +51,17 @@ export interface ListObservation {
   readonly aborted: boolean;
 }
 
+/** Keys of the rewrite workload that are used together. */
+export interface Family {
+  readonly journal: string;
+  readonly zsets: readonly string[];
+  readonly lists: readonly string[];
+  /** Strings, each of which holds the name of another. */
+  readonly links: readonly string[];
+  /** A sorted set with a short TTL. No other key depends on it. */
+  readonly expiring: string;
+}
+
 export interface Operation {
   readonly name: string;
   readonly command: Command;
@@ -61,6 +72,8 @@ export interface Operation {
   readonly lists: ((reply: Reply | undefined) => ListObservation) | null;
   /** Describes a fractured or incomplete read in the reply, or returns null. */
   readonly checkAtomic: ((reply: Reply) => string | null) | null;
+  /** Set in the rewrite workload. `id` is the journal entry of a write. */
+  readonly rewrite: { readonly family: Family; readonly id: string | null } | null;
   /** Called on success. May return the name of a coverage counter to increment. */
   readonly onReply: ((reply: Reply) => string | null) | null;
   /** Maximum staleness; 0 for a linearizable read. */
@@ -68,7 +81,7 @@ export interface Operation {
 }
 
 type OperationChecks = Partial<
-  Pick<Operation, 'lines' | 'expiryEvents' | 'lists' | 'checkAtomic' | 'onReply' | 'staleMs'>
+  Pick<Operation, 'lines' | 'expiryEvents' | 'lists' | 'checkAtomic' | 'rewrite' | 'onReply' | 'staleMs'>
 >;
 
 /** Sets every field explicitly, which keeps the checkers' hot paths monomorphic. */
@@ -83,10 +96,11 @@ const operation = (
     expiryEvents = [],
     lists = null,
     checkAtomic = null,
+    rewrite = null,
     onReply = null,
     staleMs = 0,
   } = checks;
-  return { name, command, write, lines, expiryEvents, lists, checkAtomic, onReply, staleMs };
+  return { name, command, write, lines, expiryEvents, lists, checkAtomic, rewrite, onReply, staleMs };
 };
 
 export const read = (name: string, command: Command, checks: OperationChecks): Operation =>

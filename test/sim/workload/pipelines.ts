@@ -18,7 +18,7 @@ import { toText } from './operation.js';
 type Command = readonly (string | number)[];
 
 /** One key in each quarter of the slots. */
-const KEYS = ['order{b}', 'order{c}', 'order{d}', 'order{a}'];
+export const ORDERED_KEYS = ['order{b}', 'order{c}', 'order{d}', 'order{a}'];
 const MAX_PAUSE_MS = 800;
 /** Roughly the duration of a write, so that reads overlap it. */
 const MAX_RACE_MS = 20;
@@ -57,7 +57,7 @@ export class PipelineWorkload {
 
   /** Reads the keys last to first: in one pipeline, or one by one on random nodes. */
   read(): void {
-    const gets = KEYS.toReversed().map((key) => ['GET', key]);
+    const gets = ORDERED_KEYS.toReversed().map((key) => ['GET', key]);
     const count = this.#rng.pick([1, gets.length]);
     const bitmaps: Uint8Array[] = [];
     const readNext = (): void =>
@@ -74,7 +74,7 @@ export class PipelineWorkload {
 
   #write(): void {
     const bit = this.#nextBit++;
-    const commands = KEYS.flatMap((key) => {
+    const commands = ORDERED_KEYS.flatMap((key) => {
       const set = ['SETBIT', key, bit, 1];
       return this.#rng.pick<Command[]>([
         [set],

@@ -20,10 +20,13 @@ const REQUESTS: readonly WatchRequest[] = [
   prefix('', FLUSHED_DATABASE),
   prefix('r'),
   prefix('t'),
+  prefix('w'),
   { ...prefix('r1'), isPrefix: false },
 ];
 /** One watcher starts before each of these times. */
 const START_BY_MS = [2_000, 25_000];
+/** A seed that is focused on commits has one watcher, of the keys that it writes. */
+const COMMIT_REQUESTS = [prefix(''), prefix('w')];
 const RECONNECT_MS = 500;
 
 export class WatchWorkload {
@@ -40,13 +43,14 @@ export class WatchWorkload {
   }
 
   start(): void {
-    for (const ms of START_BY_MS)
+    for (const ms of START_BY_MS.slice(0, this.#cluster.plan.focus === 'commits' ? 1 : undefined))
       this.#cluster.timeline.after(this.#rng.below(ms), null, 'watcher', () => this.#addWatcher());
   }
 
   #addWatcher(): void {
-    const { timeline, nodes } = this.#cluster;
-    const request = { ...this.#rng.pick(REQUESTS), initial: this.#rng.below(2) === 0 };
+    const { timeline, nodes, plan } = this.#cluster;
+    const requests = plan.focus === 'commits' ? COMMIT_REQUESTS : REQUESTS;
+    const request = { ...this.#rng.pick(requests), initial: this.#rng.below(2) === 0 };
     const log: WatchLog = {
       request,
       requestedAt: this.#watches.sequence,

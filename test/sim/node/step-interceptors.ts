@@ -1,0 +1,55 @@
+/** Lets faults see and divert the steps of cross-shard commits. */
+import { isTransactionStep, type ShardWork } from '../../../src/kv/operation.js';
+import type { Replica } from '../../../src/raftstore/replica/replica.js';
+import type { PendingWrite } from '../../../src/raftstore/replica/types.js';
+import type { RaftStore } from '../../../src/raftstore/raft-store.js';
+import type { SimNode } from './sim-node.js';
+
+export type StepName = 'lock' | 'prepare' | 'commit' | 'abort' | 'inquire' | 'forget';
+
+/** A step that has reached a leader. */
+export interface Step {
+  readonly name: StepName;
+  /** The attempt's ID. Null for a step that covers several attempts. */
+  readonly id: string | null;
+  readonly node: SimNode;
+  readonly replica: Replica;
+  readonly pending: PendingWrite;
+  readonly write: (pending: PendingWrite) => void;
+}
+
+/** Returns true if it has taken the step, which then does not reach the replica. */
+export type Interceptor = (step: Step) => boolean;
+
+function stepName(work: ShardWork): StepName {
+  if (work.kind === 'resolve') return work.isCommit ? 'commit' : 'abort';
+  return work.kind as StepName;
+}
+
+/** Passes the steps that reach any leader through the interceptors of the active faults. */
+export class StepInterceptors {
+  readonly active = new Set<Interceptor>();
+
+  /** Covers the replicas that are opened from now on. */
+  install(node: SimNode, { replicas }: RaftStore): void {
+    const add = replicas.set.bind(replicas);
+    replicas.set = (group, replica) => {
+      this.#wrap(node, replica);
+      return add(group, replica);
+    };
+  }
+
+  #wrap(node: SimNode, replica: Replica): void {
+    const write = replica.write.bind(replica);
+    replica.write = (pending) => {
+      const { work } = pending;
+      if (this.active.size > 0 && isTransactionStep(work) && replica.isLeader) {
+        const id = 'id' in work ? work.id : null;
+        const step = { name: stepName(work), id, node, replica, pending, write };
+        for (const intercept of this.active) if (intercept(step)) return;
+      }
+      write(pending);
+    };
+  }
+}
+
