@@ -3,7 +3,8 @@
  * snapshot step, recovery path and outcome. A counter at zero marks behavior that no seed reached.
  */
 
-import { ALL_FAULTS } from './faults/nemesis.js';
+import { ALL_FAULTS, COMMIT_FAULTS } from './faults/nemesis.js';
+import { STEP_EFFECTS, STEP_NAMES } from './faults/steps.js';
 import { TRIGGERS } from './faults/trigger-watcher.js';
 
 const MESSAGES = [
@@ -122,10 +123,47 @@ const INVARIANTS = [
   'expiry',
   'atomic reads',
   'strict serializability',
+  'atomic commit',
+  'all or nothing',
   'connection order',
   'watch histories',
   'stores are clean',
   'clients are served',
+];
+
+const TRANSACTION_OPERATIONS = [
+  'transfer',
+  'audit',
+  'exec',
+  'exec with watch',
+  'mget of lists',
+  'rename',
+  'rewrite',
+  'read of a rewrite',
+  'read of an expiring rewrite',
+  'read of several rewrites',
+];
+
+/** For the seeds from `FIRST_TRANSACTION_SEED` on. */
+export const TRANSACTION_COVERAGE: readonly string[] = [
+  ...COMMIT_FAULTS.map(({ kind }) => `fault: ${kind}`),
+  ...INVARIANTS.filter((name) => name !== 'expiry').map((name) => `checked: ${name}`),
+  // Only recovery inquires, which is rare.
+  'at inquire: node failure',
+  ...STEP_NAMES.filter((step) => step !== 'inquire').flatMap((step) => STEP_EFFECTS.map((what) => `at ${step}: ${what}`)),
+  ...TRANSACTION_OPERATIONS.map((name) => `operation: ${name}`),
+  ...['group', 'completed', 'failed'].map((what) => `pipeline: ${what}`),
+  'transaction: committed',
+  'applied: split',
+  'applied: merge',
+  'snapshot: installed',
+  'backup: completed',
+  'outcome: unknown',
+  'exec: aborted by watch',
+  'exec: committed with watch',
+  'tree: moved to another key',
+  'tree: pages fetched',
+  'watch: put',
 ];
 
 export const REQUIRED_COVERAGE: readonly string[] = [

@@ -65,13 +65,15 @@ export class Nemesis {
   readonly operator: Operator;
   readonly #context: FaultContext;
   #healed = false;
+  /** Completed operations when the last fault was due. */
+  #operations = 0;
 
   constructor(cluster: Cluster, rng: Rng, context: Omit<FaultContext, 'operator'>) {
     this.#cluster = cluster;
     this.#rng = rng;
     const { focus } = cluster.plan;
     this.#faults = focus === 'commits' ? COMMIT_FAULTS : chooseFaults(rng, focus);
-    this.#meanMs = focus === 'commits' ? rng.between(100, 300) : rng.between(500, 2_500);
+    this.#meanMs = focus === 'commits' ? rng.between(80, 200) : rng.between(500, 2_500);
     this.operator = new Operator(cluster, rng.fork());
     this.#context = { ...context, operator: this.operator };
     const corrupts = this.#faults.some(({ kind }) =>
@@ -93,9 +95,24 @@ export class Nemesis {
     const wait = this.#rng.between(0, 2 * this.#meanMs);
     this.#cluster.timeline.after(wait, null, 'nemesis', () => {
       if (this.#healed) return;
-      this.#injectOne();
+      if (!this.#isPausing()) this.#injectOne();
       this.#scheduleNext();
     });
+  }
+
+  /**
+   * Dense faults could keep a cluster down, and then would hit no commit. Most of them therefore wait
+   * until clients have made progress, and they end early if the run only lacks operations.
+   */
+  #isPausing(): boolean {
+    const { plan, coverage, timeline } = this.#cluster;
+    if (plan.focus !== 'commits') return false;
+    const { faults, kinds } = plan.minActivity;
+    if (timeline.now > plan.faultPhase.to && this.total >= faults && this.counts.size >= kinds)
+      return true;
+    const before = this.#operations;
+    this.#operations = coverage.get('outcome: ok');
+    return this.#operations === before && this.#rng.below(3) > 0;
   }
 
   #injectOne(): void {

@@ -133,11 +133,17 @@ function atStep(what: string, weight: number, strikes: readonly Strike[]): Fault
   };
 }
 
-export const STEP_FAULTS: readonly Fault[] = [
-  atStep('node failure', 6, [failNode]),
-  atStep('failover', 3, [during(transferLeader)]),
-  atStep('lost message', 3, [loseResponse, refuse]),
-  atStep('late message', 3, [straggle]),
-  atStep('resharding', 4, [during(reshard)]),
-  atStep('backup', 2, [during(backUp)]),
-];
+const EFFECTS: Record<string, readonly [weight: number, ...strikes: Strike[]]> = {
+  'node failure': [6, failNode],
+  failover: [3, during(transferLeader)],
+  'lost message': [3, loseResponse, refuse],
+  'late message': [3, straggle],
+  resharding: [4, during(reshard)],
+  backup: [2, during(backUp)],
+};
+
+export const STEP_EFFECTS = Object.keys(EFFECTS);
+
+export const STEP_FAULTS: readonly Fault[] = Object.entries(EFFECTS).map(
+  ([what, [weight, ...strikes]]) => atStep(what, weight, strikes),
+);
