@@ -1,6 +1,7 @@
 import { BACKUP_MUTANTS } from './backup.js';
 import { EVALUATION_MUTANTS } from './evaluation.js';
 import { KV_MUTANTS } from './kv.js';
+import { LONG_COMMAND_MUTANTS } from './long-commands.js';
 import { RAFT_MUTANTS } from './raft.js';
 import { REGRESSION_MUTANTS } from './regressions.js';
 import { SHARD_MUTANTS } from './shards.js';
@@ -18,6 +19,7 @@ export const MUTANTS = [
   ...TREE_MUTANTS,
   ...EVALUATION_MUTANTS,
   ...TRANSACTION_MUTANTS,
+  ...LONG_COMMAND_MUTANTS,
   ...WATCH_MUTANTS,
   ...SHARD_MUTANTS,
   ...BACKUP_MUTANTS,

@@ -93,8 +93,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/cluster/coordinator/resolver.ts',
-        find: 'if (!(await succeeds(resolved))) return false;',
-        replace: 'await succeeds(resolved);',
+        find: 'if (!(await succeeds(sent))) return null;',
+        replace: 'await succeeds(sent);',
       },
     ],
     caughtBy: [scenario('keeps its markers until every participant')],

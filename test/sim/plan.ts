@@ -147,8 +147,8 @@ function randomPageBytes(rng: Rng): number[] {
 }
 
 /** Makes small commands long, with several chunks. A SET takes about 550 steps. */
-const tinyLimits = (rng: Rng): Partial<Options>[] => {
-  const steps = rng.pick([[300], [1_500], [1_500, 5_000], [300, 1_500, 5_000]]);
+const tinyLimits = (rng: Rng, budgets: readonly (readonly number[])[]): Partial<Options>[] => {
+  const steps = rng.pick(budgets);
   const edits = rng.pick([[1, 4], [2, 8], [4], [4, 16], [8]]);
   return Array.from({ length: MAX_NODES }, () => ({
     shortCommandSteps: rng.pick(steps),
@@ -176,18 +176,20 @@ function transactionPlan(seed: number, rng: Rng): Plan {
     minActivity: { operations: isTiny ? 50 : 80, faults: 8, kinds: 3 },
     spreadLeaders: seed % 4 < 2,
     pageBytes: randomPageBytes(rng),
-    limits: isTiny ? tinyLimits(rng) : [],
+    limits: isTiny ? tinyLimits(rng, [[300], [1_500], [1_500, 3_000], [300, 1_500, 5_000]]) : [],
     options: { ...plan.options, shards: rng.pick([2, 3]), tickMs: 100, heartbeatMs: 200 },
   };
 }
 
 /**
  * Enables the balancer for one seed in eight, using a separate random stream so that other seeds
- * are unaffected. Leaders start together in those seeds and in another quarter.
+ * are unaffected. Leaders start together in those seeds and in another quarter. Another eighth has
+ * tiny limits.
  */
 export function planForSeed(seed: number, rng: Rng): Plan {
   if (seed >= FIRST_TRANSACTION_SEED) return transactionPlan(seed, rng);
   const plan = { ...randomPlan(rng), pageBytes: randomPageBytes(rng) };
+  if (seed % 8 === 4) return { ...plan, limits: tinyLimits(rng, [[1_500, 5_000], [5_000]]) };
   if (seed % 4 === 3) return { ...plan, options: { ...plan.options, ...SHORT_WATCH_HISTORY } };
   if (seed % 4 === 2) return { ...plan, spreadLeaders: false };
   if (seed % 8 !== 5) return plan;

@@ -6,6 +6,7 @@
 import { ALL_FAULTS, COMMIT_FAULTS } from './faults/nemesis.js';
 import { STEP_EFFECTS, STEP_NAMES } from './faults/steps.js';
 import { TRIGGERS } from './faults/trigger-watcher.js';
+import { CHUNK_EVENTS, CHUNK_PHASES } from './invariants/long-commands.js';
 
 const MESSAGES = [
   'pre-vote',
@@ -125,6 +126,7 @@ const INVARIANTS = [
   'strict serializability',
   'atomic commit',
   'all or nothing',
+  'nothing is left of a command',
   'connection order',
   'watch histories',
   'stores are clean',
@@ -153,7 +155,11 @@ export const TRANSACTION_COVERAGE: readonly string[] = [
   ...STEP_NAMES.filter((step) => step !== 'inquire').flatMap((step) => STEP_EFFECTS.map((what) => `at ${step}: ${what}`)),
   ...TRANSACTION_OPERATIONS.map((name) => `operation: ${name}`),
   ...['group', 'completed', 'failed'].map((what) => `pipeline: ${what}`),
+  ...CHUNK_PHASES.flatMap((phase) => CHUNK_EVENTS.map((event) => `chunks ${phase}: ${event}`)),
+  ...['apply', 'drop'].map((step) => `chunks: ${step} in recovery`),
+  ...['running', 'staging', 'too late'].map((phase) => `cancel: ${phase}`),
   'transaction: committed',
+  'transaction: committed in chunks',
   'applied: split',
   'applied: merge',
   'snapshot: installed',

@@ -23,6 +23,7 @@ import type { Invariant } from './invariants/invariant.js';
 import { LeaderCompleteness } from './invariants/leader-completeness.js';
 import { Linearizability } from './invariants/linearizability.js';
 import { LogMatching } from './invariants/log-matching.js';
+import { LongCommands } from './invariants/long-commands.js';
 import { Monotonicity } from './invariants/monotonicity.js';
 import {
   assertConverged,
@@ -75,6 +76,7 @@ export class Run {
   readonly atomicReads = new AtomicReads();
   readonly transactions = new Transactions();
   readonly atomicCommit = new AtomicCommit();
+  readonly longCommands = new LongCommands();
   readonly rewrites = new Rewrites();
   readonly connectionOrder = new ConnectionOrder();
   readonly watches = new Watches();
@@ -118,6 +120,7 @@ export class Run {
       this.transactions,
       this.atomicCommit,
       this.rewrites,
+      this.longCommands,
       this.connectionOrder,
       this.watches,
       this.cleanStores,
@@ -136,6 +139,7 @@ export class Run {
       onOutcome: (outcome) => this.#onOutcome(outcome),
     });
     this.cluster.trace.echo = echo;
+    this.cluster.steps.active.add(this.longCommands.onStep);
     const backups = new BackupWorkload(this.cluster, new Rng(seed + 3).fork(), (backup) =>
       this.#onBackup(backup),
     );
@@ -250,18 +254,20 @@ export class Run {
     }
   }
 
-  /** Waits for GC to remove all deleted data. */
+  /** Waits for GC to remove all deleted data, and for the last locks to end. */
   async awaitGc(): Promise<void> {
-    const { cluster, cleanStores } = this;
+    const { cluster, cleanStores, longCommands } = this;
     const { timeline } = cluster;
     const alive = cluster.nodes.filter(({ retired }) => retired === null);
     let polledAt = 0;
     const clean = (): boolean => {
       if (timeline.now - polledAt < POLL_MS) return false;
       polledAt = timeline.now;
-      return cleanStores.problem(alive) === null;
+      return (longCommands.problem(alive) ?? cleanStores.problem(alive)) === null;
     };
     await cluster.run(timeline.now + GC_TIMEOUT_MS, clean);
+    const leftover = longCommands.problem(alive);
+    if (leftover !== null) cluster.fail(longCommands.name, leftover);
     if (cluster.violation === null) cluster.guard(() => cleanStores.assertClean(alive));
   }
 
@@ -331,6 +337,8 @@ export class Run {
     const { violation, trace, timeline, coverage } = cluster;
     for (const { name, checks } of this.invariants) coverage.hit(`checked: ${name}`, checks);
     coverage.hit('transaction: committed', this.atomicCommit.commits);
+    coverage.hit('transaction: committed in chunks', this.atomicCommit.longCommits);
+    coverage.add(this.longCommands.coverage.counts);
     for (const { store } of cluster.nodes) {
       for (const [name, count] of Object.entries(store.counts)) {
         coverage.hit(`store: ${name}`, count);

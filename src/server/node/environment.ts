@@ -6,6 +6,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
+import type { LongCommands } from '../../cluster/long/long-commands.js';
 import type { CommandWorker } from '../../cluster/long/protocol.js';
 import { WorkerThread } from '../../cluster/long/worker-thread.js';
 import {
@@ -48,6 +49,7 @@ export interface NodeObserver {
   raftStore(raftStore: RaftStore): void;
   watch?(source: WatchSource): void;
   blocking?(service: BlockingService): void;
+  longCommands?(commands: LongCommands): void;
   log(log: Log): Log;
   machine(group: GroupId, machine: StateMachine): StateMachine;
 }

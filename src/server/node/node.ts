@@ -223,6 +223,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   raftStore.onWritesApplied((batches) => blocking.queues.onApplied(batches));
   closers.push(() => blocking.close());
   environment.observer?.blocking?.(blocking);
+  environment.observer?.longCommands?.(longCommands);
   const watch = new WatchService({
     ...cluster,
     messenger,

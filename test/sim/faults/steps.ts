@@ -2,8 +2,10 @@
  * Faults at the steps of a cross-shard commit. Each waits for a step to reach a shard's leader, and
  * then fails a node, tampers with the step, or holds it back while the cluster changes.
  */
+import { CANCELED } from '../../../src/cluster/long/long-commands.js';
 import type { Cluster } from '../cluster.js';
 import type { Interceptor, Step, StepName } from '../node/step-interceptors.js';
+import { toText } from '../workload/operation.js';
 import type { Rng } from '../world/rng.js';
 import type { Fault, FaultContext } from './fault.js';
 import { MERGE_FAULTS } from './merges.js';
@@ -12,7 +14,7 @@ import { SPLIT_FAULTS } from './splits.js';
 import { FAILURE_MODES, injectFailure } from './triggered.js';
 
 /** How likely an armed fault is to hit each step, per thousand. Rare steps are hit more readily. */
-const HIT_RATES: Record<StepName, number> = { lock: 60, prepare: 150, commit: 120, abort: 150, inquire: 500, forget: 80 };
+const HIT_RATES: Record<StepName, number> = { lock: 40, stage: 100, prepare: 150, apply: 200, commit: 120, drop: 400, abort: 150, inquire: 500, forget: 80 };
 export const STEP_NAMES = Object.keys(HIT_RATES);
 
 /** Takes over a step. May return a function that heals what it did. */
@@ -107,6 +109,19 @@ const backUp: Strike = (_step, _cluster, _rng, { backups }) => {
   return null;
 };
 
+/** Stops the rewrites, whose checker knows that a canceled command writes nothing. */
+const cancel: Strike = (_step, { nodes, coverage }) => {
+  for (const { running } of nodes)
+    running?.process.schedule(0, 'cancel', () => {
+      for (const command of running.longCommands?.active.values() ?? []) {
+        const { key, phase } = command;
+        if (key !== null && toText(key).startsWith('w{'))
+          coverage.hit(`cancel: ${command.stop(CANCELED) ? phase : 'too late'}`);
+      }
+    });
+  return null;
+};
+
 function atStep(what: string, weight: number, strikes: readonly Strike[]): Fault {
   return {
     kind: `${what} at a commit step`,
@@ -140,6 +155,7 @@ const EFFECTS: Record<string, readonly [weight: number, ...strikes: Strike[]]> =
   'late message': [3, straggle],
   resharding: [4, during(reshard)],
   backup: [2, during(backUp)],
+  cancellation: [2, during(cancel)],
 };
 
 export const STEP_EFFECTS = Object.keys(EFFECTS);

@@ -23,6 +23,9 @@ export class AtomicCommit implements Invariant {
   checks = 0;
   /** The number of attempts that have committed. */
   commits = 0;
+  /** How many of those had chunks. */
+  longCommits = 0;
+  readonly #withChunks = new Set<string>();
   readonly #appliedIndexes = new Map<GroupId, number>();
   readonly #attempts = new Map<string, Attempt>();
 
@@ -34,7 +37,8 @@ export class AtomicCommit implements Invariant {
   }
 
   #onChange(change: LockChange): void {
-    if (change.kind === 'intent' && change.intent.state === 'prepared') {
+    if (change.kind === 'chunk') this.#withChunks.add(change.chunk.id);
+    else if (change.kind === 'intent' && change.intent.state === 'prepared') {
       const { id, buckets, participants } = change.intent;
       const attempt = this.#attempts.get(id) ?? {
         participants: [...participants],
@@ -48,6 +52,7 @@ export class AtomicCommit implements Invariant {
         attempt.open.add(bucket);
       }
       if (isPrepared(attempt)) this.commits++;
+      if (isPrepared(attempt) && this.#withChunks.has(id)) this.longCommits++;
       this.#check(attempt, false);
     } else if (change.kind === 'commit' || change.kind === 'abort') {
       const attempt = this.#attempts.get(change.id);

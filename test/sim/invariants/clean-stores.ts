@@ -5,6 +5,7 @@
  * - each reference has its page's version, element count and size;
  * - names ascend within a tree and respect its separators;
  * - each expiry has exactly one index record;
+ * - no chunk, intent or commit marker is left;
  * - nothing remains of deleted, overwritten, flushed or replaced data.
  */
 import { type ByteKey, fromByteKey } from '../../../src/common/bytes.js';
@@ -124,6 +125,9 @@ class StoreAudit {
     switch (tableOfKey(key)) {
       case TABLE_CODES.gcMarkers:
         return `GC marker in bucket ${bucketOfKey(key)}`;
+      case TABLE_CODES.locks:
+        // A restore marker stays, and has the only name of one character.
+        return key.length > TABLE_PREFIX_BYTES + 1 ? `chunk, intent or marker in bucket ${bucketOfKey(key)}` : null;
       case TABLE_CODES.pages: {
         const { treeId, pageId } = decodePageKey(key);
         const payload = decodeRecord(key, value);

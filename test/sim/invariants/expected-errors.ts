@@ -7,6 +7,7 @@ import { assertInvariant, type Invariant } from './invariant.js';
 const DATA_ERRORS: ReadonlySet<string> = new Set<ErrorCode>(['WRONG_TYPE', 'NO_SUCH_KEY']);
 
 const TRANSIENT_ERRORS: ReadonlySet<string> = new Set<ErrorCode>([
+  'CANCELLED',
   'FULL',
   'NOT_READY',
   'NO_LEADER',

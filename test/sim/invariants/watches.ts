@@ -36,6 +36,8 @@ interface KeyModel {
   readonly bucket: number;
   readonly key: string;
   readonly changes: Expected[];
+  /** Set while a long command has written only a part of the key. */
+  partial?: Pick<Expected, 'chunks'> | undefined;
 }
 
 /** What one watcher received over all its connections. The numbers are `Watches.sequence` values. */
@@ -53,7 +55,7 @@ type Received = WatchKeyEvent | WatchFlushEvent;
 
 const isCleared = (
   clear: DatabaseClear,
-  { database, bucket }: Omit<KeyModel, 'changes'>,
+  { database, bucket }: Pick<KeyModel, 'database' | 'bucket'>,
 ): boolean => (clear.database ?? database) === database && contains(clear, bucket);
 
 function wholeValue({ value, tree }: KeyWrite, chunks: Expected['chunks']): Uint8Array {
@@ -213,7 +215,7 @@ export class Watches implements Invariant {
     const { base, edits } = tree;
     const model =
       base.kind === 'key' ? this.#keys.get(`${base.ref.database}/${base.ref.key}`) : undefined;
-    const chunks = [...(model?.changes.at(-1)?.chunks ?? [])];
+    const chunks = [...((model?.partial ?? model?.changes.at(-1))?.chunks ?? [])];
     for (const { index, deleteCount, element } of edits)
       chunks.splice(index, deleteCount, ...(element === null ? [] : [element]));
     return chunks;
@@ -230,13 +232,15 @@ export class Watches implements Invariant {
     };
     this.#keys.set(id, model);
     const { changes } = model;
-    const old = changes.at(-1)?.write;
+    const old = model.partial === undefined ? changes.at(-1)?.write : undefined;
+    model.partial = write.tree?.isPartial ? { chunks } : undefined;
     const at = { revision: batch.step?.keyRevision ?? batch.revision, sequence: this.sequence };
     const isPurge = batch.requestId === null && batch.step === undefined;
     if (old?.expiresAt != null && old.expiresAt <= now) changes.push({ type: 'expire', ...at });
     else if (old !== undefined && write.type === NONE)
       changes.push({ type: isPurge ? 'expire' : 'delete', ...at });
-    if (write.type === NONE) return;
+    // Only the last write of a long command to a key is an event.
+    if (write.type === NONE || model.partial !== undefined) return;
     const value =
       patches === null || old === undefined ? write.value : applyPatches(old.value, patches);
     changes.push({ type: 'put', ...at, write: { ...write, value }, chunks });

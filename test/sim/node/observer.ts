@@ -4,6 +4,7 @@
  */
 
 import type { BlockingService } from '../../../src/cluster/blocking/blocking-service.js';
+import type { LongCommands } from '../../../src/cluster/long/long-commands.js';
 import { type GroupId, type NodeId, replicaId } from '../../../src/common/ids.js';
 import type { WatchSource } from '../../../src/common/watch.js';
 import type { KeyWrite, WriteBatch } from '../../../src/kv/entry/types.js';
@@ -118,6 +119,9 @@ export class Observer {
       },
       blocking: (service) => {
         running.blocking = service;
+      },
+      longCommands: (commands) => {
+        running.longCommands = commands;
       },
       log: (log) => this.#wrapWal(node, running, log),
       machine: (group, machine) => this.#wrapStateMachine(node, group, machine, running),
@@ -305,5 +309,6 @@ export interface Running {
   resp?: RespServerOptions;
   watch?: WatchSource;
   blocking?: BlockingService;
+  longCommands?: LongCommands;
   node: RunningNode | null;
 }

@@ -5,7 +5,8 @@ import type { PendingWrite } from '../../../src/raftstore/replica/types.js';
 import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { SimNode } from './sim-node.js';
 
-export type StepName = 'lock' | 'prepare' | 'commit' | 'abort' | 'inquire' | 'forget';
+/** `apply` and `drop` are a commit and an abort that find chunks. */
+export type StepName = 'lock' | 'stage' | 'prepare' | 'apply' | 'commit' | 'drop' | 'abort' | 'inquire' | 'forget';
 
 /** A step that has reached a leader. */
 export interface Step {
@@ -21,9 +22,10 @@ export interface Step {
 /** Returns true if it has taken the step, which then does not reach the replica. */
 export type Interceptor = (step: Step) => boolean;
 
-function stepName(work: ShardWork): StepName {
-  if (work.kind === 'resolve') return work.isCommit ? 'commit' : 'abort';
-  return work.kind as StepName;
+function stepName(work: ShardWork, { stateMachine }: Replica): StepName {
+  if (work.kind !== 'resolve') return work.kind as StepName;
+  if (stateMachine?.locks.chunks.has(work.id)) return work.isCommit ? 'apply' : 'drop';
+  return work.isCommit ? 'commit' : 'abort';
 }
 
 /** Passes the steps that reach any leader through the interceptors of the active faults. */
@@ -43,9 +45,9 @@ export class StepInterceptors {
     const write = replica.write.bind(replica);
     replica.write = (pending) => {
       const { work } = pending;
-      if (this.active.size > 0 && isTransactionStep(work) && replica.isLeader) {
+      if (isTransactionStep(work) && replica.isLeader) {
         const id = 'id' in work ? work.id : null;
-        const step = { name: stepName(work), id, node, replica, pending, write };
+        const step = { name: stepName(work, replica), id, node, replica, pending, write };
         for (const intercept of this.active) if (intercept(step)) return;
       }
       write(pending);

@@ -1,0 +1,70 @@
+import type { Mutant, SimulatorDetector } from './mutant.js';
+
+const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
+const PARTICIPANT = 'src/kv/evaluation/participant.ts';
+const LOCK_TABLE = 'src/kv/locks/lock-table.ts';
+const CHUNKS = 'src/cluster/long/chunks.ts';
+
+const mutant = (name: string, file: string, find: string, replace: string): Mutant => ({
+  name: `long commands: ${name}`,
+  edits: [{ file, find, replace }],
+  caughtBy: [SEEDS],
+});
+
+/** Violations of the invariants in docs/internals/long-commands.md. */
+export const LONG_COMMAND_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'recovery overlooks chunks without an intent',
+    'src/cluster/coordinator/resolver.ts',
+    '!locks.intents.has(id) && !replica.holdsGrant(id)',
+    'false',
+  ),
+  mutant(
+    'an abort applies the chunks of a prepared bucket',
+    PARTICIPANT,
+    'isCommit ? intents : NONE',
+    'intents',
+  ),
+  mutant(
+    'a chunk that is sent twice is logged twice',
+    PARTICIPANT,
+    'this.#locks.findChunk(id, sequence) === undefined',
+    'sequence >= 0',
+  ),
+  mutant(
+    'a key is unlocked before its last chunk',
+    CHUNKS,
+    'keys: this.#keys,',
+    "keys: this.#keys.filter((id) => !this.#mutations.some((each) => each.kind === 'tree' && each.base !== null && toKeyId(each.ref) === id)),",
+  ),
+  mutant(
+    'every chunk is a watch event',
+    'src/kv/watch/history.ts',
+    'valueType !== NONE && !write.tree?.isPartial',
+    'valueType !== NONE',
+  ),
+  mutant(
+    'renamed keys are in different chunks',
+    CHUNKS,
+    'if (heirs.size === 0) return [id];',
+    'return [id];',
+  ),
+  mutant(
+    'chunks are lost in a restart or snapshot',
+    LOCK_TABLE,
+    'table.#addChunk(readChunk(new ByteReader(value)));',
+    'continue;',
+  ),
+  mutant(
+    'the record of an applied chunk is kept',
+    LOCK_TABLE,
+    "state.deleteRecord('locks', chunk.bucket, chunkKey(chunk));",
+    '',
+  ),
+  mutant(
+    'a backup does not wait for chunks to be applied',
+    LOCK_TABLE,
+    "!lock.isShared && lock.state !== 'chunk' &&",
+    "!lock.isShared && !this.chunks.has(lock.id) &&",
+  ),
+];
