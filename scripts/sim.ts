@@ -35,7 +35,10 @@ const flags = parseOptions(USAGE, {
   coverage: { type: 'boolean' },
 });
 
-function integerFlag(name: Exclude<keyof typeof flags, 'coverage' | 'focus'>, min = 0): number | undefined {
+function integerFlag(
+  name: Exclude<keyof typeof flags, 'coverage' | 'focus'>,
+  min = 0,
+): number | undefined {
   const text = flags[name];
   return text === undefined ? undefined : parseInteger(USAGE, name, text, min);
 }
@@ -61,7 +64,10 @@ async function replay(simulator: typeof Simulator, seed: number): Promise<number
 async function runBatch(simulator: typeof Simulator, bundlePath: string): Promise<number> {
   const first = firstSeed + (flags.focus === undefined ? 0 : simulator.FIRST_TRANSACTION_SEED);
   const report = new Report(
- first < simulator.FIRST_TRANSACTION_SEED ? simulator.REQUIRED_COVERAGE : simulator.TRANSACTION_COVERAGE);
+    first < simulator.FIRST_TRANSACTION_SEED
+      ? simulator.REQUIRED_COVERAGE
+      : simulator.TRANSACTION_COVERAGE,
+  );
   const results: WorkerResult[] = [];
   const crash = await runSeeds(bundlePath, {
     seeds: Array.from({ length: seedCount }, (_, i) => first + i * step),

@@ -65,6 +65,6 @@ export const LONG_COMMAND_MUTANTS: readonly Mutant[] = [
     'a backup does not wait for chunks to be applied',
     LOCK_TABLE,
     "!lock.isShared && lock.state !== 'chunk' &&",
-    "!lock.isShared && !this.chunks.has(lock.id) &&",
+    '!lock.isShared && !this.chunks.has(lock.id) &&',
   ),
 ];

@@ -12,14 +12,7 @@ export const FIRST_TRANSACTION_SEED = 1_000_000_000;
 /** The area that a seed's faults and workload are biased toward. */
 export type Focus =
   /** That of all seeds from `FIRST_TRANSACTION_SEED` on. */
-  | 'commits'
-  | 'reads'
-  | 'clocks'
-  | 'snapshots'
-  | 'triggers'
-  | 'hashes'
-  | 'transactions'
-  | 'moves';
+  'commits' | 'reads' | 'clocks' | 'snapshots' | 'triggers' | 'hashes' | 'transactions' | 'moves';
 const FOCUS_AREAS = [
   'reads',
   'clocks',

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
+import { FIRST_TRANSACTION_SEED } from './plan.js';
 
 const run = promisify(execFile);
 const script = fileURLToPath(new URL('../../scripts/sim.ts', import.meta.url));
@@ -25,12 +26,20 @@ describe('a seed', () => {
     expect(first).toMatch(/^seed 5: trace [0-9a-f]{16}, \d+ events$/);
     expect(second).toBe(first);
   }, 170_000);
+
+  it('produces the same trace in two processes, with long commands', async () => {
+    const seed = FIRST_TRANSACTION_SEED + 1;
+    const [first, second] = await Promise.all([runTrace(seed), runTrace(seed)]);
+    expect(first).toMatch(/^seed \d+: trace [0-9a-f]{16}, \d+ events$/);
+    expect(second).toBe(first);
+  }, 170_000);
 });
 
 describe('npm run sim', () => {
   it.each([
     [['--seed', 'abc'], /--seed must be a whole number/],
     [['--seeds', '-1'], /--seeds/],
+    [['--focus', 'lists'], /--focus must be/],
     [['--sedes', '3'], /--sedes/],
   ])('rejects %s with a message and exit code 2', async (args, message) => {
     const failed = run(process.execPath, ['--import', 'tsx', script, ...args]);

@@ -152,7 +152,9 @@ export const TRANSACTION_COVERAGE: readonly string[] = [
   ...INVARIANTS.filter((name) => name !== 'expiry').map((name) => `checked: ${name}`),
   // Only recovery inquires, which is rare.
   'at inquire: node failure',
-  ...STEP_NAMES.filter((step) => step !== 'inquire').flatMap((step) => STEP_EFFECTS.map((what) => `at ${step}: ${what}`)),
+  ...STEP_NAMES.filter((step) => step !== 'inquire').flatMap((step) =>
+    STEP_EFFECTS.map((what) => `at ${step}: ${what}`),
+  ),
   ...TRANSACTION_OPERATIONS.map((name) => `operation: ${name}`),
   ...['group', 'completed', 'failed'].map((what) => `pipeline: ${what}`),
   ...CHUNK_PHASES.flatMap((phase) => CHUNK_EVENTS.map((event) => `chunks ${phase}: ${event}`)),

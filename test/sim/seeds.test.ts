@@ -1,6 +1,6 @@
 /**
  * Runs the regression seeds, the fixed seeds, and seeds derived from the commit hash, so that every
- * commit explores new schedules.
+ * commit explores new schedules. The short transaction seeds get about a quarter of the time.
  */
 import { execFileSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
@@ -10,6 +10,7 @@ import { bundleSimulator } from '../../scripts/sim/bundle.js';
 import { formatFailure, MIN_SEEDS_FOR_COVERAGE, Report } from '../../scripts/sim/report.js';
 import { runSeeds } from '../../scripts/sim/workers.js';
 import { FIXED_SEEDS } from './fixed-seeds.js';
+import { FIRST_TRANSACTION_SEED } from './plan.js';
 import { REQUIRED_COVERAGE } from './required-coverage.js';
 
 /** Seeds that once found a bug. Add every new one. */
@@ -28,7 +29,9 @@ const REGRESSION_SEEDS = [
 ];
 const COMMIT_SEED_COUNT = 50;
 const COMMIT_SEED_BASE = 1_000_000;
-/** A slow machine stops after this time, but always runs at least `MIN_SEEDS`. */
+/** Two transaction seeds take about a third as long as another seed. */
+const TRANSACTION_SEEDS_PER_SEED = 2;
+/** A slow machine stops after this time, but always runs at least `MIN_SEEDS` ordinary seeds. */
 const BUDGET_MS = 115_000;
 const MIN_SEEDS = 12;
 
@@ -44,14 +47,21 @@ function commitSeeds(): number[] {
   return Array.from({ length: COMMIT_SEED_COUNT }, (_, at) => first + at);
 }
 
-/** Regression seeds first, then one commit seed for every three fixed seeds. */
+/**
+ * Regression seeds first, then one commit seed for every three fixed seeds. Each is followed by
+ * transaction seeds, which also depend on the commit.
+ */
 function orderedSeeds(): number[] {
   const perCommit = commitSeeds();
+  let next = FIRST_TRANSACTION_SEED + (perCommit[0] ?? 1);
   const step = Math.floor(FIXED_SEEDS.length / COMMIT_SEED_COUNT);
   const mixed = FIXED_SEEDS.flatMap((seed, at) =>
     at % step === 0 ? [seed, ...perCommit.splice(0, 1)] : [seed],
   );
-  return [...new Set([...REGRESSION_SEEDS, ...mixed, ...perCommit])];
+  return [...new Set([...REGRESSION_SEEDS, ...mixed, ...perCommit])].flatMap((seed) => [
+    seed,
+    ...Array.from({ length: TRANSACTION_SEEDS_PER_SEED }, () => next++),
+  ]);
 }
 
 let file = '';
@@ -65,13 +75,15 @@ describe('the simulator', () => {
     const startedAt = performance.now();
     const seeds = orderedSeeds();
     const failed: string[] = [];
+    let ordinarySeeds = 0;
     const report = new Report(REQUIRED_COVERAGE);
     const crash = await runSeeds(file, {
       seeds,
       workers: availableParallelism(),
-      shouldStop: () => report.seeds >= MIN_SEEDS && performance.now() - startedAt > BUDGET_MS,
+      shouldStop: () => ordinarySeeds >= MIN_SEEDS && performance.now() - startedAt > BUDGET_MS,
       onResult(result) {
         report.add(result);
+        if (result.seed < FIRST_TRANSACTION_SEED) ordinarySeeds++;
         if (result.violation !== null) failed.push(formatFailure(result));
       },
     });
@@ -79,12 +91,12 @@ describe('the simulator', () => {
     console.info(`${report.seeds} of ${seeds.length} seeds in ${seconds} s`);
     expect(failed.join('\n\n')).toBe('');
     expect(crash).toBeNull();
-    const expectFullCoverage = report.seeds >= MIN_SEEDS_FOR_COVERAGE;
+    const expectFullCoverage = ordinarySeeds >= MIN_SEEDS_FOR_COVERAGE;
     expect(
       report.missing.filter(
         (counter: string) => expectFullCoverage || counter.startsWith('checked: '),
       ),
     ).toEqual([]);
-    expect(report.seeds).toBeGreaterThanOrEqual(MIN_SEEDS);
+    expect(ordinarySeeds).toBeGreaterThanOrEqual(MIN_SEEDS);
   }, 300_000);
 });

@@ -14,7 +14,17 @@ import { SPLIT_FAULTS } from './splits.js';
 import { FAILURE_MODES, injectFailure } from './triggered.js';
 
 /** How likely an armed fault is to hit each step, per thousand. Rare steps are hit more readily. */
-const HIT_RATES: Record<StepName, number> = { lock: 40, stage: 100, prepare: 150, apply: 200, commit: 120, drop: 400, abort: 150, inquire: 500, forget: 80 };
+const HIT_RATES: Record<StepName, number> = {
+  lock: 40,
+  stage: 100,
+  prepare: 150,
+  apply: 200,
+  commit: 120,
+  drop: 400,
+  abort: 150,
+  inquire: 500,
+  forget: 80,
+};
 export const STEP_NAMES = Object.keys(HIT_RATES);
 
 /** Takes over a step. May return a function that heals what it did. */

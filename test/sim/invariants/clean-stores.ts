@@ -127,7 +127,9 @@ class StoreAudit {
         return `GC marker in bucket ${bucketOfKey(key)}`;
       case TABLE_CODES.locks:
         // A restore marker stays, and has the only name of one character.
-        return key.length > TABLE_PREFIX_BYTES + 1 ? `chunk, intent or marker in bucket ${bucketOfKey(key)}` : null;
+        return key.length > TABLE_PREFIX_BYTES + 1
+          ? `chunk, intent or marker in bucket ${bucketOfKey(key)}`
+          : null;
       case TABLE_CODES.pages: {
         const { treeId, pageId } = decodePageKey(key);
         const payload = decodeRecord(key, value);

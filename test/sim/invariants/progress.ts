@@ -55,7 +55,8 @@ export function convergenceProblem(
       if (replica.stateMachine === null)
         return `group ${group} on node ${id} is installing a snapshot`;
       const { locks } = replica.stateMachine;
-      if (locks.intents.size + locks.chunks.size > 0) return `group ${group} on node ${id} has unfinished transactions`;
+      if (locks.intents.size + locks.chunks.size > 0)
+        return `group ${group} on node ${id} has unfinished transactions`;
       if (replica.applied !== commit) {
         return `group ${group} on node ${id} has applied ${replica.applied} of ${commit}`;
       }

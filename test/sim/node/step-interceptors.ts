@@ -1,12 +1,21 @@
 /** Lets faults see and divert the steps of cross-shard commits. */
 import { isTransactionStep, type ShardWork } from '../../../src/kv/operation.js';
+import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { Replica } from '../../../src/raftstore/replica/replica.js';
 import type { PendingWrite } from '../../../src/raftstore/replica/types.js';
-import type { RaftStore } from '../../../src/raftstore/raft-store.js';
 import type { SimNode } from './sim-node.js';
 
 /** `apply` and `drop` are a commit and an abort that find chunks. */
-export type StepName = 'lock' | 'stage' | 'prepare' | 'apply' | 'commit' | 'drop' | 'abort' | 'inquire' | 'forget';
+export type StepName =
+  | 'lock'
+  | 'stage'
+  | 'prepare'
+  | 'apply'
+  | 'commit'
+  | 'drop'
+  | 'abort'
+  | 'inquire'
+  | 'forget';
 
 /** A step that has reached a leader. */
 export interface Step {
@@ -54,4 +63,3 @@ export class StepInterceptors {
     };
   }
 }
-

@@ -150,6 +150,11 @@ export function finalOperations(
     audit(),
   ];
   if (focus === 'commits') return transactional;
-  const others = [...readAllHashes(), ...readAllCollections(), ...readAllTrees(), ...readAllPairs()];
+  const others = [
+    ...readAllHashes(),
+    ...readAllCollections(),
+    ...readAllTrees(),
+    ...readAllPairs(),
+  ];
   return [...transactional, ...strings, ...others];
 }

@@ -81,7 +81,10 @@ export interface Operation {
 }
 
 type OperationChecks = Partial<
-  Pick<Operation, 'lines' | 'expiryEvents' | 'lists' | 'checkAtomic' | 'rewrite' | 'onReply' | 'staleMs'>
+  Pick<
+    Operation,
+    'lines' | 'expiryEvents' | 'lists' | 'checkAtomic' | 'rewrite' | 'onReply' | 'staleMs'
+  >
 >;
 
 /** Sets every field explicitly, which keeps the checkers' hot paths monomorphic. */
@@ -100,7 +103,18 @@ const operation = (
     onReply = null,
     staleMs = 0,
   } = checks;
-  return { name, command, write, lines, expiryEvents, lists, checkAtomic, rewrite, onReply, staleMs };
+  return {
+    name,
+    command,
+    write,
+    lines,
+    expiryEvents,
+    lists,
+    checkAtomic,
+    rewrite,
+    onReply,
+    staleMs,
+  };
 };
 
 export const read = (name: string, command: Command, checks: OperationChecks): Operation =>
