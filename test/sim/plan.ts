@@ -166,7 +166,7 @@ function transactionPlan(seed: number, rng: Rng): Plan {
     thinkMs: 60,
     idle: null,
     faultPhase: { from: 400, to: 2_000 },
-    minActivity: { operations: isTiny ? 50 : 80, faults: 8, kinds: 3 },
+    minActivity: { operations: isTiny ? 60 : 90, faults: 11, kinds: 3 },
     spreadLeaders: seed % 4 < 2,
     pageBytes: randomPageBytes(rng),
     limits: isTiny ? tinyLimits(rng, [[300], [1_500], [1_500, 3_000], [300, 1_500, 5_000]]) : [],

@@ -4,7 +4,7 @@
  */
 
 import { ALL_FAULTS, COMMIT_FAULTS } from './faults/nemesis.js';
-import { STEP_EFFECTS, STEP_NAMES } from './faults/steps.js';
+import { RECOVERY_STEPS, STEP_EFFECTS, STEP_NAMES } from './faults/steps.js';
 import { TRIGGERS } from './faults/trigger-watcher.js';
 import { CHUNK_EVENTS, CHUNK_PHASES } from './invariants/long-commands.js';
 
@@ -150,9 +150,8 @@ const TRANSACTION_OPERATIONS = [
 export const TRANSACTION_COVERAGE: readonly string[] = [
   ...COMMIT_FAULTS.map(({ kind }) => `fault: ${kind}`),
   ...INVARIANTS.filter((name) => name !== 'expiry').map((name) => `checked: ${name}`),
-  // Only recovery inquires, which is rare.
-  'at inquire: node failure',
-  ...STEP_NAMES.filter((step) => step !== 'inquire').flatMap((step) =>
+  ...RECOVERY_STEPS.map((step) => `at ${step}`),
+  ...STEP_NAMES.filter((step) => !RECOVERY_STEPS.includes(step)).flatMap((step) =>
     STEP_EFFECTS.map((what) => `at ${step}: ${what}`),
   ),
   ...TRANSACTION_OPERATIONS.map((name) => `operation: ${name}`),

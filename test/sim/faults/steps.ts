@@ -25,7 +25,9 @@ const HIT_RATES: Record<StepName, number> = {
   inquire: 500,
   forget: 80,
 };
-export const STEP_NAMES = Object.keys(HIT_RATES);
+export const STEP_NAMES = Object.keys(HIT_RATES) as StepName[];
+/** These follow only a failure. */
+export const RECOVERY_STEPS: readonly StepName[] = ['inquire', 'drop'];
 
 /** Takes over a step. May return a function that heals what it did. */
 type Strike = (step: Step, cluster: Cluster, rng: Rng, context: FaultContext) => Heal | null;
@@ -132,44 +134,57 @@ const cancel: Strike = (_step, { nodes, coverage }) => {
   return null;
 };
 
-function atStep(what: string, weight: number, strikes: readonly Strike[]): Fault {
-  return {
-    kind: `${what} at a commit step`,
-    weight,
-    focus: 'transactions',
-    durationMs: [800, 5_000],
-    inject(cluster, rng, context) {
-      const { steps, coverage, timeline } = cluster;
-      let heal: Heal | null = null;
-      const armed: Interceptor = (step) => {
-        if (!rng.permille(HIT_RATES[step.name])) return false;
-        steps.active.delete(armed);
-        coverage.hit(`at ${step.name}: ${what}`);
-        timeline.log(`${what} at ${step.name}, node ${step.node.id}, group ${step.replica.group}`);
-        heal = rng.pick(strikes)(step, cluster, rng, context);
-        return true;
-      };
-      steps.active.add(armed);
-      return () => {
-        steps.active.delete(armed);
-        heal?.();
-      };
-    },
+const EFFECTS: readonly (readonly [what: string, weight: number, ...strikes: Strike[]])[] = [
+  ['node failure', 6, failNode],
+  ['failover', 3, during(transferLeader)],
+  ['lost message', 3, loseResponse, refuse],
+  ['late message', 3, straggle],
+  ['resharding', 4, during(reshard)],
+  ['backup', 2, during(backUp)],
+  ['cancellation', 2, during(cancel)],
+];
+
+export const STEP_EFFECTS = EFFECTS.map(([what]) => what);
+
+/** Waits for one of the steps, and has one of the effects on it. */
+const injectAt =
+  (names: readonly StepName[], effects: typeof EFFECTS): Fault['inject'] =>
+  (cluster, rng, context) => {
+    const { steps, coverage, timeline } = cluster;
+    let heal: Heal | null = null;
+    const armed: Interceptor = (step) => {
+      if (!names.includes(step.name) || !rng.permille(HIT_RATES[step.name])) return false;
+      steps.active.delete(armed);
+      const [what, , ...strikes] = rng.pick(effects);
+      coverage.hit(`at ${step.name}: ${what}`);
+      coverage.hit(`at ${step.name}`);
+      timeline.log(`${what} at ${step.name}, node ${step.node.id}, group ${step.replica.group}`);
+      heal = rng.pick(strikes)(step, cluster, rng, context);
+      return true;
+    };
+    steps.active.add(armed);
+    return () => {
+      steps.active.delete(armed);
+      heal?.();
+    };
   };
-}
 
-const EFFECTS: Record<string, readonly [weight: number, ...strikes: Strike[]]> = {
-  'node failure': [6, failNode],
-  failover: [3, during(transferLeader)],
-  'lost message': [3, loseResponse, refuse],
-  'late message': [3, straggle],
-  resharding: [4, during(reshard)],
-  backup: [2, during(backUp)],
-  cancellation: [2, during(cancel)],
-};
-
-export const STEP_EFFECTS = Object.keys(EFFECTS);
-
-export const STEP_FAULTS: readonly Fault[] = Object.entries(EFFECTS).map(
-  ([what, [weight, ...strikes]]) => atStep(what, weight, strikes),
-);
+export const STEP_FAULTS: readonly Fault[] = [
+  ...EFFECTS.map(
+    (effect): Fault => ({
+      kind: `${effect[0]} at a commit step`,
+      weight: effect[1],
+      focus: 'transactions',
+      durationMs: [800, 5_000],
+      inject: injectAt(STEP_NAMES, [effect]),
+    }),
+  ),
+  {
+    kind: 'fault at a recovery step',
+    weight: 3,
+    focus: 'transactions',
+    // It waits for another fault's lease to end.
+    durationMs: [8_000, 16_000],
+    inject: injectAt(RECOVERY_STEPS, EFFECTS),
+  },
+];
