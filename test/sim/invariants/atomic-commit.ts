@@ -54,6 +54,9 @@ export class AtomicCommit implements Invariant {
       if (isPrepared(attempt)) this.commits++;
       if (isPrepared(attempt) && this.#withChunks.has(id)) this.longCommits++;
       this.#check(attempt, false);
+    } else if (change.kind === 'intent' && change.intent.state === 'committed') {
+      // A long command leaves its markers when it applies its first chunk.
+      this.#check(this.#attempts.get(change.intent.id) as Attempt, true);
     } else if (change.kind === 'commit' || change.kind === 'abort') {
       const attempt = this.#attempts.get(change.id);
       if (!attempt || change.buckets.filter((bucket) => attempt.open.delete(bucket)).length === 0)
