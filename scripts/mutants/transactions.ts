@@ -1,4 +1,4 @@
-import type { Mutant, TestDetector } from './mutant.js';
+import type { Mutant, SimulatorDetector, TestDetector } from './mutant.js';
 
 const scenario = (test: string): TestDetector => ({
   file: 'test/sim/scenarios/transactions.test.ts',
@@ -8,6 +8,8 @@ const shardTest = (test: string): TestDetector => ({
   file: 'test/kv/evaluation/participant.test.ts',
   test,
 });
+
+const SEEDS: SimulatorDetector = { seeds: 200, focus: 'transactions' };
 
 const COORDINATOR = 'src/cluster/coordinator/coordinator.ts';
 const PARTICIPANT = 'src/kv/evaluation/participant.ts';
@@ -46,7 +48,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
           "sent.push(handled(this.#sendGroup({ ...operation, items: group }, options))); return settleAll(operation.kind === 'prepare' ? sent.slice(0, -1) : sent);",
       },
     ],
-    caughtBy: [scenario('does not reply before the last intent')],
+    caughtBy: [scenario('does not reply before the last intent'), SEEDS],
   },
   {
     name: 'transactions: a lock is kept across a term',
@@ -58,7 +60,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
           'proposed: ((applied as any).kept ??= LockTable.copyOf([applied], this.#state.descriptor.range)),',
       },
     ],
-    caughtBy: [scenario('does not keep a lock across a term')],
+    caughtBy: [scenario('does not keep a lock across a term'), SEEDS],
   },
   {
     name: 'transactions: a prepare accepts a grant that was issued again',
@@ -86,6 +88,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     caughtBy: [
       shardTest('refuses a prepare once recovery'),
       scenario('refuses a prepare that arrives after recovery'),
+      SEEDS,
     ],
   },
   {
@@ -97,7 +100,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
         replace: 'await succeeds(sent);',
       },
     ],
-    caughtBy: [scenario('keeps its markers until every participant')],
+    caughtBy: [scenario('keeps its markers until every participant'), SEEDS],
   },
   {
     name: 'transactions: a new request ID is used after a lost response',

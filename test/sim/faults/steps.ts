@@ -58,8 +58,8 @@ const loseResponse: Strike = (step, _cluster, rng) => {
 };
 
 /**
- * The sender gives up on the step, because its repetitions are refused. The step arrives nevertheless,
- * right after the attempt's next one, such as recovery's inquiry.
+ * The sender's request times out, so that it gives up, or fails, so that it is repeated. The step
+ * arrives nevertheless, right after the attempt's next one, such as recovery's inquiry.
  */
 const straggle: Strike = (step, { steps }, rng) => {
   const { pending, write } = step;
@@ -68,15 +68,13 @@ const straggle: Strike = (step, { steps }, rng) => {
   };
   const overtake: Interceptor = (next) => {
     if (next.id !== step.id || next.replica !== step.replica) return false;
-    if (next.name === step.name) next.pending.done({ kind: 'refused', code: 'OVERLOADED' });
-    else {
-      next.write(next.pending);
-      deliver();
-    }
+    next.write(next.pending);
+    deliver();
     return true;
   };
   steps.active.add(overtake);
-  later(step, 1, () => pending.done({ kind: 'outcome-unknown' }));
+  const kind = rng.pick(['late', 'late', 'outcome-unknown'] as const);
+  later(step, 1, () => pending.done({ kind }));
   later(step, rng.below(MAX_HOLD_MS), deliver);
   return () => steps.active.delete(overtake);
 };
