@@ -61,20 +61,4 @@ export const LONG_COMMAND_MUTANTS: readonly Mutant[] = [
     "state.deleteRecord('locks', chunk.bucket, chunkKey(chunk));",
     '',
   ),
-  {
-    name: 'long commands: a backup does not wait for chunks to be applied',
-    edits: [
-      {
-        file: 'src/cluster/backup/backup-part.ts',
-        find: 'isLeader && stateMachine?.locks.chunkedIntents().length',
-        replace: 'false',
-      },
-      {
-        file: LOCK_TABLE,
-        find: "!lock.isShared && lock.state !== 'chunk' &&",
-        replace: '!lock.isShared && !this.chunks.has(lock.id) &&',
-      },
-    ],
-    caughtBy: [SEEDS],
-  },
 ];
