@@ -14,7 +14,7 @@ const NO_PAUSE = {
 const NO_CONFIRMATION = { file: PART, find: 'current.revision !== revision', replace: 'false' };
 const NO_DRAINING = [
   { file: PART, find: '!pause.isDrained()', replace: 'false' },
-  { file: PART, find: 'locks.hasExclusiveLock', replace: 'false' },
+  { file: PART, find: 'locks.hasImminentWrites', replace: 'false' },
 ];
 
 /** Violations of the protocol in docs/internals/backup.md. */
