@@ -133,6 +133,41 @@ export interface ClusterStatus {
   readonly shards: readonly ShardStatus[];
 }
 
+/** A command, script or MULTI block that runs in a worker thread, or waits for one. */
+export interface LongCommandStatus {
+  /** The node's ID and a counter, such as `2-17`. Unique until that node restarts. */
+  readonly id: string;
+  /** The node that received the command and runs it. */
+  readonly node: number;
+  /** In lowercase. `exec` for a transaction. */
+  readonly name: string;
+  /** The first declared key, if any, truncated to 256 bytes. */
+  readonly key?: string;
+  /** Replaces `key` if that is not valid UTF-8. */
+  readonly keyBase64?: string;
+  readonly user: string;
+  /** The SHA-1 digest of its first script, or null if it has none. */
+  readonly script: string | null;
+  /** A `queued` command holds no locks, and a `committing` one cannot be canceled. */
+  readonly phase: 'queued' | 'running' | 'staging' | 'committing';
+  /** Includes the time in the queue. */
+  readonly ageMs: number;
+  readonly lockedKeys: number;
+  /** The chunks of writes that have been logged, and how many of those have been applied. */
+  readonly stagedChunks: number;
+  readonly appliedChunks: number;
+}
+
+/** The long commands of a cluster. */
+export interface LongCommandList {
+  /** Oldest first. */
+  readonly commands: readonly LongCommandStatus[];
+  /** Number of queued commands that are left out, because a node lists at most 256. */
+  readonly omitted: number;
+  /** IDs of the nodes that did not respond, whose commands are missing. */
+  readonly unreachable: readonly number[];
+}
+
 /**
  * The client's routing table, pushed by the server whenever it changes. Bucket ranges are inclusive
  * (a bucket is 64 hash slots), and `leader` is a node ID.

@@ -25,7 +25,8 @@ export type LongCommandOptions = Pick<
 >;
 
 /** `queued` holds no locks. From `committing` on, the command cannot be stopped. */
-export type Phase = 'queued' | 'running' | 'staging' | 'committing';
+export const PHASES = ['queued', 'running', 'staging', 'committing'] as const;
+export type Phase = (typeof PHASES)[number];
 
 /** How a long command ended. `failed` means an unavailable shard or no free worker. */
 export type Ending = 'completed' | 'canceled' | 'limit' | 'failed';
@@ -80,7 +81,7 @@ export class LongCommand {
     this.id = id;
     this.name = commandsOf(request).next().value?.name ?? '';
     if (request.kind === 'batch') this.name = 'exec';
-    this.key = namedKeys(request).next().value?.key ?? null;
+    this.key = firstKey(request);
     this.user = user;
     this.script = firstScript(request);
     this.requestBytes = request.bytes;
@@ -105,6 +106,12 @@ export class LongCommand {
     this.onStop?.();
     return true;
   }
+}
+
+/** Skips idempotency keys and watched keys, which say little about the work. */
+function firstKey(request: Request): Uint8Array | null {
+  for (const command of commandsOf(request)) for (const { key } of namedKeys(command)) return key;
+  return null;
 }
 
 /** The script cache has replaced the first use of each digest by its source. */
