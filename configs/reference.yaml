@@ -256,6 +256,22 @@ maxWaitingRequests: 65536
 # a duration from 10ms to 3600000ms · --request-timeout-ms · RKV_REQUEST_TIMEOUT_MS
 requestTimeoutMs: 5000ms
 
+# How long a Lua script may run. A script that exceeds it writes nothing.
+# a duration from 100ms to 300000ms · --script-timeout-ms · RKV_SCRIPT_TIMEOUT_MS
+scriptTimeoutMs: 30000ms
+
+# How long a command other than a script may run, and how long any may wait for a worker thread.
+# a duration from 100ms to 3600000ms · --long-command-timeout-ms · RKV_LONG_COMMAND_TIMEOUT_MS
+longCommandTimeoutMs: 120000ms
+
+# Memory that one long command may use, including its reply. Not part of --memory.
+# a size from 32 MiB to 16 GiB · --long-command-memory-bytes · RKV_LONG_COMMAND_MEMORY_BYTES
+longCommandMemoryBytes: 1 GiB
+
+# Maximum worker threads for long commands. One user may occupy all but one, and one script half of them.
+# an integer from 2 to 64 · --long-command-workers · RKV_LONG_COMMAND_WORKERS
+longCommandWorkers: 4
+
 # Time allowed for a client to finish sending an HTTP or gRPC request.
 # a duration from 100ms to 3600000ms · --receive-timeout-ms · RKV_RECEIVE_TIMEOUT_MS
 receiveTimeoutMs: 30000ms

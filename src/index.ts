@@ -73,6 +73,8 @@ export type {
   Addresses,
   ClusterStatus,
   HotKey,
+  LongCommandList,
+  LongCommandStatus,
   MemberStatus,
   NodeStatus,
   ShardStateName,

@@ -9,7 +9,7 @@ import {
 import type { BalanceAction, BalanceStatus } from '../common/balance.js';
 import { RkvError } from '../common/errors.js';
 import { type JobRequest, type JobStatus, parseStartJobRequest } from '../common/jobs.js';
-import type { ClusterStatus } from '../common/status.js';
+import type { ClusterStatus, LongCommandList, LongCommandStatus } from '../common/status.js';
 import { ADMIN_METHODS, ERROR_TRAILER, type UnaryMethod } from '../rpc/codec/client/admin.js';
 import { decodeError } from '../rpc/codec/client/error.js';
 import { type BackupClient, createBackupClient } from './backup.js';
@@ -180,6 +180,23 @@ export class AdminClient {
   /** Lists active and recently finished jobs. */
   async jobs(options: AdminOptions = {}): Promise<readonly JobStatus[]> {
     return this.#query(ADMIN_METHODS.listJobs, {}, options);
+  }
+
+  /** Lists the long commands of all nodes. A user without the admin right sees only its own. */
+  async longCommands(options: AdminOptions = {}): Promise<LongCommandList> {
+    const timeoutMs = this.#resolveTimeout(options);
+    return this.#query(ADMIN_METHODS.listLongCommands, { timeoutMs }, options);
+  }
+
+  /**
+   * Stops a long command, which then writes nothing, and returns its last status.
+   *
+   * @throws {RkvError} `NOT_FOUND` if it has ended, `CONFLICT` if it is already committing, or
+   *   `NOT_READY` if its node is unreachable.
+   */
+  async cancelLongCommand(id: string, options: AdminOptions = {}): Promise<LongCommandStatus> {
+    const timeoutMs = this.#resolveTimeout(options);
+    return this.#mutate(ADMIN_METHODS.cancelLongCommand, { id, timeoutMs }, options);
   }
 
   /** Previews, runs, pauses or resumes the balancer. */

@@ -61,7 +61,7 @@ export const ERRORS = {
   ),
   WRONG_TYPE: spec('refused', false, 1, 'the key holds a value of a different type'),
   TOO_LARGE: spec('refused', false, 2, 'the value would exceed the size limit'),
-  NOT_FOUND: spec('refused', false, 1, 'no such key, shard, node or job'),
+  NOT_FOUND: spec('refused', false, 1, 'no such key, shard, node, job or long command'),
   CONDITION_FALSE: spec('refused', false, 1, 'the condition was not met'),
   UNREACHABLE: spec('refused', true, 3, 'no endpoint could be reached'),
   TLS_FAILED: spec('refused', false, 4, 'a certificate was rejected, or only one side uses TLS'),

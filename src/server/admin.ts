@@ -2,6 +2,7 @@
 import type { BackupService } from '../cluster/backup/backup-service.js';
 import type { RestoreService } from '../cluster/backup/restore-service.js';
 import type { JobService } from '../cluster/jobs/job-service.js';
+import type { LongCommandService } from '../cluster/long/long-command-service.js';
 import type { BalanceAction, BalanceStatus } from '../common/balance.js';
 import type { ClusterStatus, ShardStatus, Topology } from '../common/status.js';
 import { SCAN_ALL } from '../kv/access/access.js';
@@ -19,6 +20,7 @@ export interface Admin {
   /** A linearizable write and read through every shard, in the reserved database. */
   probe(timeoutMs: number): Promise<{ readonly shards: readonly number[] }>;
   readonly jobs: JobsAdmin;
+  readonly longCommands: Pick<LongCommandService, keyof LongCommandService>;
   readonly backup: Pick<BackupService, 'open' | 'read' | 'release'>;
   readonly restore: Pick<RestoreService, 'start' | 'load' | 'finish' | 'abort'>;
   balance(verb: BalanceAction, timeoutMs: number): Promise<BalanceStatus>;
@@ -39,3 +41,7 @@ export const visibleStatus = (caller: Caller, status: ClusterStatus): ClusterSta
   caller.check([SCAN_ALL]) === null
     ? status
     : { ...status, shards: status.shards.map(withoutHotKeys) };
+
+/** The user whose long commands the caller may see and kill. Null for an admin, who may see all. */
+export const commandOwner = (caller: Caller): string | null =>
+  caller.check([{ kind: 'admin', action: 'long commands' }]) === null ? null : caller.user;

@@ -188,18 +188,6 @@ export const scriptingCommands = (findSpec: FindSpec): readonly CommandSpec[] =>
   },
   {
     ...SCRIPTING,
-    name: 'script|kill',
-    arity: 2,
-    flags: ['noscript', 'allow_busy'],
-    complexity: 'O(1)',
-    summary: 'Stops a long-running script.',
-    differs: 'Always replies NOTBUSY, because scripts are stopped automatically.',
-    handler() {
-      throw new CommandError('NOTBUSY No scripts in execution right now.', 'NOT_ALLOWED');
-    },
-  },
-  {
-    ...SCRIPTING,
     name: 'script|debug',
     arity: 3,
     flags: ['noscript'],

@@ -70,7 +70,7 @@ const NOT_ALLOWED = scriptError('ERR This Redis command is not allowed from scri
 const READ_ONLY = scriptError('ERR Write commands are not allowed from read-only scripts.');
 const ABANDONED = scriptError('ERR the attempt was abandoned');
 const SERVER_COMMANDS =
-  /^(info|config|client|cluster|multi|exec|discard|watch|unwatch|auth|hello|[ps]?subscribe)$/;
+  /^(info|config|client|cluster|script|multi|exec|discard|watch|unwatch|auth|hello|[ps]?subscribe)$/;
 
 /** How long an abandoned script may take to unwind before its interpreter is discarded. */
 const UNWIND_STEPS = 20_000;

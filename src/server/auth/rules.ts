@@ -37,6 +37,7 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'Probe',
     'WatchJob',
     'ListJobs',
+    'ListLongCommands',
   ]),
   ...rules('admin', '/rkv.v1.Admin/', [
     'TransferLeader',
@@ -48,6 +49,7 @@ export const GRPC_RULES: ReadonlyMap<string, Rule> = new Map([
     'DrainNode',
     'StartJob',
     'CancelJob',
+    'CancelLongCommand',
     'Balance',
     'UndrainNode',
     'RemoveNode',
@@ -81,6 +83,7 @@ export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
     'nodes',
     'jobs',
     'jobs/:id',
+    'commands',
     'metrics',
   ]),
   ...rules('user', 'POST /v1/', [
@@ -98,7 +101,7 @@ export const HTTP_RULES: ReadonlyMap<string, Rule> = new Map([
     '/:id/move',
     '/:id/transfer',
   ]),
-  ...rules('admin', 'POST /v1/', ['nodes/:id/drain', 'jobs/:id/cancel']),
+  ...rules('admin', 'POST /v1/', ['nodes/:id/drain', 'jobs/:id/cancel', 'commands/:id/cancel']),
   ...rules('admin', 'DELETE /v1/', ['nodes/:id', 'nodes/:id/drain']),
 ]);
 

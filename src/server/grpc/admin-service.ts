@@ -14,7 +14,7 @@ import { MAX_KEY_BYTES, MAX_USER_DATABASE } from '../../common/limits.js';
 import type { ClusterStatus, Topology } from '../../common/status.js';
 import { ADMIN_METHODS, adminMethod } from '../../rpc/codec/client/admin.js';
 import type { rkv } from '../../rpc/codec/generated/client.js';
-import { type Admin, type JobsAdmin, visibleStatus } from '../admin.js';
+import { type Admin, commandOwner, type JobsAdmin, visibleStatus } from '../admin.js';
 import type { Caller } from '../auth/caller.js';
 import { type UserService, withoutSecrets } from '../auth/user-service.js';
 import type { MethodRegistry, Timeout } from './methods.js';
@@ -62,6 +62,12 @@ export function addAdminMethods(methods: MethodRegistry, admin: Admin, users: Us
       `the database must be at most 255 and the key at most ${MAX_KEY_BYTES} bytes`,
     );
   });
+  methods.unary(ADMIN_METHODS.listLongCommands, ({ timeoutMs }, timeout, caller) =>
+    admin.longCommands.list(commandOwner(caller), timeout(timeoutMs)),
+  );
+  methods.unary(ADMIN_METHODS.cancelLongCommand, ({ id, timeoutMs }, timeout) =>
+    admin.longCommands.cancel(id, timeout(timeoutMs)),
+  );
   addJobMethods(methods, admin.jobs);
   addBackupMethods(methods, admin, users);
   addUserMethods(methods, users);

@@ -4,7 +4,7 @@ import { type Static, type TSchema, Type } from '@sinclair/typebox';
 import type { FastifyReply } from 'fastify';
 import { RkvError } from '../../common/errors.js';
 import { type JobRequest, parseStartJobRequest, splitRequest } from '../../common/jobs.js';
-import { visibleStatus } from '../admin.js';
+import { commandOwner, visibleStatus } from '../admin.js';
 import {
   type App,
   MAX_TIMEOUT_MS,
@@ -71,6 +71,17 @@ const Job = Type.Object({
   error: nullable(Type.String()),
 });
 const JobResponse = Type.Object({ job: Job });
+const LongCommand = Type.Object({
+  ...fields(Type.String(), 'id', 'name', 'user', 'phase'),
+  ...fields(Type.Optional(Type.String()), 'key', 'keyBase64'),
+  ...fields(Type.Integer(), 'node', 'ageMs', 'lockedKeys', 'stagedChunks', 'appliedChunks'),
+  script: nullable(Type.String()),
+});
+const LongCommandList = Type.Object({
+  commands: Type.Array(LongCommand),
+  omitted: Type.Integer({ description: 'Number of queued commands that are left out.' }),
+  unreachable: Type.Array(Type.Integer(), { description: 'Nodes whose commands are missing.' }),
+});
 
 /** The schema shared by all routes that start a job. */
 const STARTS_JOB = {
@@ -289,6 +300,29 @@ export function addAdminRoutes(app: App, { admin, limits }: HttpServerOptions): 
     schema: { ...operation('cancelJob', 'Cancel a job', JobResponse), params: IdParams },
     handler: async ({ params, query }) => ({
       job: await admin.jobs.cancel(params.id, timeout(query)),
+    }),
+  });
+
+  app.route({
+    method: 'GET',
+    url: '/v1/commands',
+    schema: operation('listLongCommands', 'List the long commands of all nodes', LongCommandList),
+    async handler({ caller, query }) {
+      await app.scheduler.nextSlice();
+      return admin.longCommands.list(commandOwner(caller), timeout(query));
+    },
+  });
+
+  const Canceled = Type.Object({ command: LongCommand });
+  app.route({
+    method: 'POST',
+    url: '/v1/commands/:id/cancel',
+    schema: {
+      ...operation('cancelLongCommand', 'Cancel a long command', Canceled),
+      params: Type.Object({ id: Type.String({ description: 'ID of the command, such as 2-17.' }) }),
+    },
+    handler: async ({ params, query }) => ({
+      command: await admin.longCommands.cancel(params.id, timeout(query)),
     }),
   });
 }

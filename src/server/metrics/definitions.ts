@@ -1,6 +1,7 @@
 /** Every exported metric and how to read it. docs/reference/metrics.md is generated from this. */
 
 import type { ClusterContext } from '../../cluster/context.js';
+import { type LongCommands, PHASES } from '../../cluster/long/long-commands.js';
 import { ERRORS } from '../../common/errors.js';
 import { META_GROUP, type NodeId, nodeId } from '../../common/ids.js';
 import { API_NAMES, type LatencyHistogram, type NodeMetrics } from '../../common/metrics.js';
@@ -15,6 +16,7 @@ import type { CertificateStore } from '../tls/certificate-store.js';
 export interface MetricSources extends ClusterContext {
   readonly memoryPlan: MemoryPlan;
   readonly metrics: NodeMetrics;
+  readonly longCommands: LongCommands;
   readonly wal: Log;
   readonly storeStats: () => StoreStats;
   /** Free disk bytes above the reserve, or null for the memory engine. */
@@ -251,6 +253,35 @@ export const METRICS: readonly MetricDefinition[] = [
     'rkv_shard_quarantined',
     '1 if the replica is corrupt and waiting to be rebuilt.',
     perReplica((replica) => Number(replica.quarantined && !replica.awaitingInitialSnapshot)),
+  ),
+
+  gauge(
+    'rkv_long_commands',
+    'Long commands of this node by phase: queued, running, staging or committing.',
+    {
+      labels: ['phase'],
+      collect({ longCommands }) {
+        const active = [...longCommands.active.values()];
+        return PHASES.map((phase) => [active.filter((it) => it.phase === phase).length, phase]);
+      },
+    },
+  ),
+  gauge(
+    'rkv_long_command_oldest_seconds',
+    'Age of the oldest long command of this node, including its time in the queue, or 0.',
+    perNode(({ longCommands, clock }) => {
+      const [oldest] = longCommands.active.values();
+      return oldest === undefined ? 0 : seconds(clock.monotonic() - oldest.startedAt);
+    }),
+  ),
+  counter(
+    'rkv_long_commands_ended_total',
+    'Long commands by outcome: completed, canceled, limit (time or memory) or failed (no free worker, or an unavailable shard).',
+    {
+      labels: ['outcome'],
+      collect: ({ longCommands }) =>
+        Object.entries(longCommands.ended).map(([outcome, count]) => [count, outcome]),
+    },
   ),
 
   gauge(

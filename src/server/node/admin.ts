@@ -36,7 +36,7 @@ export function createAdmin(
   cluster: ClusterContext,
   router: Router,
   balancer: Balancer,
-  { backup, restore }: Pick<Admin, 'backup' | 'restore'>,
+  services: Pick<Admin, 'backup' | 'restore' | 'longCommands'>,
 ): Admin {
   const watchers = new Set<(topology: Topology) => void>();
   let version = 0;
@@ -73,8 +73,7 @@ export function createAdmin(
       }),
     options: () => cluster.options,
     jobs: new JobService(cluster),
-    backup,
-    restore,
+    ...services,
     balance: (verb, timeoutMs) => balancer.handleRequest(verb, timeoutMs),
     async undrainNode(node, timeoutMs) {
       const reply = await cluster.metaClient.propose({ op: 'undrain-node', node }, timeoutMs);

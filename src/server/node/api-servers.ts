@@ -1,6 +1,7 @@
 /** Configures and starts the node's gRPC, RESP and HTTP servers. */
 
 import type { ClusterContext } from '../../cluster/context.js';
+import type { LongCommands } from '../../cluster/long/long-commands.js';
 import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import type { Routing } from '../../cluster/router/types.js';
 import { isLoopback, splitAddress } from '../../common/address.js';
@@ -28,6 +29,7 @@ interface Services
   readonly watches: WatchApi;
   readonly readiness: Readiness;
   readonly keyspaceEvents: KeyspaceEventSetting;
+  readonly longCommands: LongCommands;
   readonly routing: Routing;
   readonly local: LocalState;
   readonly link: PeerLink;
@@ -88,6 +90,7 @@ export async function startApiServers(
       ...cluster,
       memoryPlan: environment.planMemory(options),
       metrics,
+      longCommands: services.longCommands,
       wal: local.storage.log,
       storeStats: () => local.storage.state.stats(),
       availableBytes,
@@ -170,6 +173,7 @@ function createNodeView(
     },
     hasVoter: (bucket) => routing.route(bucket)?.nodes.includes(node) ?? false,
     status: (timeoutMs) => admin.status(timeoutMs),
+    killScripts: (owner, timeoutMs) => admin.longCommands.killScripts(owner, timeoutMs),
     localStats: () => ({
       shards: [...raftStore.replicas.values()]
         .filter((replica) => replica.group !== META_GROUP && replica.stateMachine !== null)

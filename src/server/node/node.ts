@@ -7,6 +7,7 @@ import { RestoreService } from '../../cluster/backup/restore-service.js';
 import { Balancer } from '../../cluster/balancer/balancer.js';
 import { BlockingService } from '../../cluster/blocking/blocking-service.js';
 import type { ClusterContext } from '../../cluster/context.js';
+import { LongCommandService } from '../../cluster/long/long-command-service.js';
 import { LongCommands } from '../../cluster/long/long-commands.js';
 import { formerReplicasByGroup } from '../../cluster/membership/identity-file.js';
 import { bootstrapClusterId } from '../../cluster/membership/initial-groups.js';
@@ -257,7 +258,11 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
   });
   closers.push(() => backup.close());
   const restore = new RestoreService({ ...cluster, router, operations });
-  const admin = createAdmin(cluster, router, balancer, { backup, restore });
+  const admin = createAdmin(cluster, router, balancer, {
+    backup,
+    restore,
+    longCommands: new LongCommandService(cluster, messenger, longCommands),
+  });
   const readiness = new Readiness(cluster, auth, admin, bootstrapPlans !== null);
   const watches = new WatchApi(watch, clock);
   const servers = await startApiServers(context, cluster, {
@@ -266,6 +271,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     blocking,
     pubsub,
     keyspaceEvents,
+    longCommands,
     watches,
     auth,
     admin,

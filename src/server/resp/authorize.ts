@@ -61,6 +61,7 @@ const LOCAL_ACCESSES: ReadonlyMap<string, Accesses> = new Map(
     'pubsub|shardnumsub': each('subscribe'),
     'pubsub|channels': listChannels,
     'pubsub|shardchannels': listChannels,
+    'script|kill': (): Access[] => [{ kind: 'script' }],
   }),
 );
 

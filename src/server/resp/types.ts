@@ -1,6 +1,7 @@
 /** Options, limits and dependencies of the RESP server. */
 
 import type { BlockingService } from '../../cluster/blocking/blocking-service.js';
+import type { LongCommandService } from '../../cluster/long/long-command-service.js';
 import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { Router } from '../../cluster/router/types.js';
@@ -77,6 +78,7 @@ export interface RespNodeView {
   /** Whether this node hosts a voter of the bucket's shard. */
   hasVoter(bucket: number): boolean;
   status(timeoutMs: number): Promise<ClusterStatus>;
+  readonly killScripts: LongCommandService['killScripts'];
   localStats(): LocalStats;
   /** The time that the cluster agrees on, or else the local wall clock, in Unix milliseconds. */
   now(): number;

@@ -24,6 +24,7 @@ import type {
 import { KvService } from '../../../src/server/kv-service.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';
 import { WatchApi } from '../../../src/server/watch-api.js';
+import { fakeLongCommands } from '../../cluster/long/fake-long-commands.js';
 import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { memoryAccessControl } from '../../server/auth/support.js';
 import { FakeJobs } from './fake-jobs.js';
@@ -113,6 +114,7 @@ export interface FakeNode {
   readonly server: GrpcServer;
   readonly store: FakeStore;
   readonly jobs: FakeJobs;
+  readonly longCommands: ReturnType<typeof fakeLongCommands>;
   /** Requests that reached the router. */
   readonly requests: Routed[];
   /** Overrides request handling. Null restores the default. */
@@ -163,6 +165,7 @@ export async function startFakeNode(
     },
   };
   const jobs = new FakeJobs();
+  const longCommands = fakeLongCommands();
   const admin: Admin = {
     async status() {
       if (status === null) throw new RkvError('NOT_READY', 'no status yet');
@@ -184,6 +187,7 @@ export async function startFakeNode(
     },
     options: () => ({ engine: 'level', sync: true, replicas: 3 }),
     jobs,
+    longCommands: longCommands.service,
     balance: async (verb) => ({
       paused: verb === 'pause',
       steps: [],
@@ -220,6 +224,7 @@ export async function startFakeNode(
     server,
     store,
     jobs,
+    longCommands,
     requests,
     setHandler(next) {
       handler = next;

@@ -32,7 +32,6 @@ const COMMANDS = [
     'SCRIPT EXISTS x',
     'SCRIPT FLUSH x',
     'SCRIPT FLUSH async',
-    'SCRIPT KILL',
     'SCRIPT DEBUG no',
   ].map((line) => line.split(' ')),
 ];

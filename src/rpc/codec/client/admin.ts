@@ -8,7 +8,7 @@ import type {
 } from '../../../common/backup.js';
 import type { BalanceStatus } from '../../../common/balance.js';
 import type { JobStatus, StartJobRequest } from '../../../common/jobs.js';
-import type { ClusterStatus } from '../../../common/status.js';
+import type { ClusterStatus, LongCommandList, LongCommandStatus } from '../../../common/status.js';
 import type { User, UserChange, UserRecord } from '../../../common/users.js';
 import { METHODS } from '../generated/admin-schema.js';
 import { rkv } from '../generated/client.js';
@@ -80,6 +80,8 @@ export const ADMIN_METHODS = {
   cancelJob: adminMethod<Timed<'job'>, JobStatus>('CancelJob'),
   watchJob: adminMethod<Timed<'job'>, JobStatus>('WatchJob'),
   listJobs: adminMethod<object, readonly JobStatus[]>('ListJobs'),
+  listLongCommands: adminMethod<Timed, LongCommandList>('ListLongCommands'),
+  cancelLongCommand: adminMethod<Timed & { id: string }, LongCommandStatus>('CancelLongCommand'),
   openBackup: adminMethod<object, OpenedBackup>('OpenBackup'),
   readBackup: adminMethod<ReadBackupRequest, { chunk: Uint8Array }>('ReadBackup'),
   releaseBackup: adminMethod<{ id: string }>('ReleaseBackup'),

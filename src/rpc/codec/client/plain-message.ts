@@ -15,6 +15,7 @@ const NULLABLE: Readonly<Record<string, readonly string[]>> = {
   CreateJob: ['nodes'],
   Job: ['etaMs', 'maxBytesPerSecond', 'error'],
   LocalReadReply: ['value'],
+  LongCommand: ['script'],
   MemberStatus: ['digest'],
   NodeStatus: ['version', 'pid', 'uptimeMs'],
   ShardStatus: ['leader'],

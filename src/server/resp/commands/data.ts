@@ -1,6 +1,7 @@
 /** Exposes the command table over RESP. */
 import { COMMAND_TABLE } from '../../../kv/commands/table.js';
 import type { ContainerSpec, RespSpec } from '../registry.js';
+import { SCRIPT_KILL } from './scripting.js';
 import type { DataSpec } from './spec.js';
 import { withHelp } from './spec-builders.js';
 
@@ -27,7 +28,7 @@ function containerSpec(name: string, { group, since, acl }: DataSpec): Container
     since,
     complexity: 'Depends on the subcommand',
     summary: `A container for the ${name.toUpperCase()} subcommands.`,
-    subcommands: dataSubcommands(name),
+    subcommands: [...dataSubcommands(name), ...(name === 'script' ? [SCRIPT_KILL] : [])],
   };
   return withHelp(container, since, [...helpAcl, '@slow']);
 }

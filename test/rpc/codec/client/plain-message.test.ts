@@ -127,6 +127,21 @@ const manifest = {
   users: [record],
 };
 
+const longCommand = {
+  id: '2-17',
+  node: 2,
+  name: 'eval',
+  key: 'k',
+  keyBase64: '/w==',
+  user: 'app',
+  script: 'f'.repeat(40),
+  phase: 'staging',
+  ageMs: 1,
+  lockedKeys: 2,
+  stagedChunks: 4,
+  appliedChunks: 3,
+} as const;
+
 const SAMPLES: {
   [Name in keyof Methods]: [Complete<Value<Name, 'request'>>, Complete<Value<Name, 'response'>>];
 } = {
@@ -138,6 +153,8 @@ const SAMPLES: {
   cancelJob: [{ job: 1, ...timed }, job],
   watchJob: [{ job: 1, ...timed }, job],
   listJobs: [{}, [job]],
+  listLongCommands: [timed, { commands: [longCommand], omitted: 1, unreachable: [3] }],
+  cancelLongCommand: [{ id: '2-17', ...timed }, longCommand],
   openBackup: [{}, { manifest, nodes: [1], pausedMs: 2 }],
   readBackup: [{ id: 'b', node: 1, index: 2 }, { chunk: bytes }],
   releaseBackup: [{ id: 'b' }, {}],

@@ -1,0 +1,38 @@
+import { oneLine } from '../../src/cli/bytes.js';
+import { ClientCommand } from '../../src/cli/client-command.js';
+import { formatDuration } from '../../src/cli/status-view.js';
+import type { Cell } from '../../src/cli/table.js';
+import type { LongCommandStatus } from '../../src/common/status.js';
+
+const COLUMNS = 'ID NODE COMMAND KEY USER SCRIPT PHASE AGE LOCKS STAGED APPLIED'.split(' ');
+
+const row = ({ key, keyBase64, ...command }: LongCommandStatus): Cell[] => [
+  command.id,
+  command.node,
+  command.name,
+  key === undefined ? keyBase64 && `base64 ${keyBase64}` : oneLine(key),
+  command.user,
+  command.script?.slice(0, 8),
+  command.phase,
+  formatDuration(command.ageMs),
+  command.lockedKeys,
+  command.stagedChunks,
+  command.appliedChunks,
+];
+
+export default class CommandList extends ClientCommand<typeof CommandList> {
+  static override summary = 'List the long commands and scripts of all nodes, oldest first';
+  static override description =
+    'LOCKS counts locked keys. STAGED and APPLIED count the chunks in which the writes are ' +
+    'committed. A user without the admin right sees only its own commands.';
+  static override examples = ['<%= config.bin %> command list'];
+
+  async run(): Promise<void> {
+    const list = await this.withClient((client) => client.admin.longCommands());
+    const table = await this.table();
+    await this.print(list, { table: () => table(COLUMNS, list.commands.map(row)) });
+    if (list.omitted > 0) this.note(`queued commands that are not listed: ${list.omitted}`);
+    for (const node of list.unreachable)
+      this.note(`node ${node} did not respond, so its commands are not listed`);
+  }
+}
