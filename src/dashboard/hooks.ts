@@ -1,7 +1,7 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import type { JobStatus } from '../common/jobs.js';
 import type { NodeRequestTotals } from '../common/metrics.js';
-import type { ClusterStatus } from '../common/status.js';
+import type { ClusterStatus, LongCommandList } from '../common/status.js';
 import { type ApiError, request } from './api.js';
 import { type Traffic, trafficBetween } from './traffic.js';
 
@@ -90,6 +90,9 @@ export const useCluster = () => usePolling(loadCluster, POLL_MS);
 
 export const useJobs = () =>
   usePolling(async () => (await request<{ jobs: JobStatus[] }>('jobs')).jobs, POLL_MS);
+
+export const useLongCommands = () =>
+  usePolling(() => request<LongCommandList>('commands'), POLL_MS);
 
 /** Returns the segments of a location such as `#/shards/4`. */
 export function useRoute(): string[] {

@@ -5,6 +5,7 @@ import { Icon } from './components/icon.js';
 import { Badge, EmptyState, Loading } from './components/ui.js';
 import { type Cluster, useCluster, useRoute, useShortcuts } from './hooks.js';
 import { currentLogin, switchLogin } from './login.js';
+import { CommandsPage } from './pages/commands.js';
 import { JobsPage } from './pages/jobs.js';
 import { KeysPage } from './pages/keys.js';
 import { LoginPage } from './pages/login.js';
@@ -16,6 +17,7 @@ const PAGES = [
   { id: 'shards', title: 'Shards', Content: ShardsPage },
   { id: 'keys', title: 'Keys', Content: KeysPage },
   { id: 'jobs', title: 'Jobs', Content: JobsPage },
+  { id: 'commands', title: 'Commands', Content: CommandsPage },
 ] as const;
 
 const SHORTCUTS = {

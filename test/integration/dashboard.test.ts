@@ -207,6 +207,17 @@ describe.skipIf(!canRun('chromium', ['--version']))('dashboard', () => {
     await page.getByRole('row', { name: /split done/i }).waitFor();
   });
 
+  it('lists a runaway script and stops it', async () => {
+    await page.keyboard.press('5');
+    await page.getByText('No long commands').waitFor();
+    const reply = redis.eval('while true do end', 1, 'runaway').catch(String);
+    await page.getByRole('row', { name: /EVAL .* runaway default running/i }).waitFor();
+    await button('Stop').click();
+    await confirm('Stop command');
+    expect(await reply).toContain('canceled by an operator');
+    await page.getByText('No long commands').waitFor();
+  });
+
   it('shows a killed node as down', async () => {
     await page.keyboard.press('1');
     await sandbox.rkv(['cluster', 'kill', '3', '--name', cluster.name]);

@@ -5,6 +5,7 @@ const PATHS = {
   shards: 'M3 5h18v14H3zM9 5v14M15 5v14',
   keys: 'M3 16a4.5 4.5 0 1 0 9 0 4.5 4.5 0 1 0-9 0M11 13l9-9M17 7l3 3',
   jobs: `${CIRCLE}M12 7v5l3 2`,
+  commands: 'm5 7 5 5-5 5M13 17h6',
   metrics: 'M3 13h4l3-8 4 14 3-6h4',
   code: 'm8 7-5 5 5 5M16 7l5 5-5 5',
   theme: `${CIRCLE}M12 3v18M12 9l5-4M12 14l8-6M12 19l9-7`,

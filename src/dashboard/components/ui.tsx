@@ -43,10 +43,10 @@ const TONES = Object.entries({
   good: ['ok', 'up', 'serving', 'done'],
   warn: ['degraded', 'draining', 'frozen', 'disk-full'],
   bad: ['unavailable', 'disconnected', 'down', 'no-leader', 'failed'],
-  busy: ['joining', 'splitting', 'merging', 'moving', 'running'],
+  busy: ['joining', 'splitting', 'merging', 'moving', 'running', 'staging', 'committing'],
 });
 
-/** Shows the state of the cluster, a node, a shard or a job. */
+/** Shows the state of the cluster, a node, a shard, a job or a command. */
 export function Badge({ state }: { state: string }) {
   const [tone = ''] = TONES.find(([, states]) => states.includes(state)) ?? [];
   return (
