@@ -274,6 +274,11 @@ export const METRICS: readonly MetricDefinition[] = [
       return oldest === undefined ? 0 : seconds(clock.monotonic() - oldest.startedAt);
     }),
   ),
+  gauge(
+    'rkv_long_command_workers',
+    'Worker threads for long commands, including idle ones.',
+    perNode(({ longCommands }) => longCommands.workerCount),
+  ),
   counter(
     'rkv_long_commands_ended_total',
     'Long commands by outcome: completed, canceled, limit (time or memory) or failed (no free worker, or an unavailable shard).',

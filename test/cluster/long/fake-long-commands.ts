@@ -1,6 +1,7 @@
 /** The real queues and services of several nodes, with commands that do no work. */
 import { LongCommandService } from '../../../src/cluster/long/long-command-service.js';
 import { type LongCommandOptions, LongCommands } from '../../../src/cluster/long/long-commands.js';
+import type { CommandWorker } from '../../../src/cluster/long/protocol.js';
 import { Messenger } from '../../../src/cluster/peers/messenger.js';
 import { nodeId } from '../../../src/common/ids.js';
 import { defaultOptions } from '../../../src/config/options.js';
@@ -21,6 +22,17 @@ export function fakeLongCommands(options: Partial<LongCommandOptions> = {}) {
   /** Nodes that send no heartbeats, and nodes that do but drop calls. */
   const down = new Set<number>();
   const silent = new Set<number>();
+  const workers: { isUsable: boolean; terminate(): void }[] = [];
+  const startWorker = () => {
+    const worker = {
+      isUsable: true,
+      terminate() {
+        worker.isUsable = false;
+      },
+    };
+    workers.push(worker);
+    return worker as CommandWorker;
+  };
   const ids = [1, 2, 3];
   const messengers = ids.map(
     (id): Messenger =>
@@ -33,7 +45,7 @@ export function fakeLongCommands(options: Partial<LongCommandOptions> = {}) {
       }),
   );
   const nodes = messengers.map((messenger) => {
-    const queue = new LongCommands(clock, defaultOptions(options));
+    const queue = new LongCommands(clock, defaultOptions(options), startWorker);
     const cluster = {
       node: messenger.node,
       clock,
@@ -46,6 +58,8 @@ export function fakeLongCommands(options: Partial<LongCommandOptions> = {}) {
     clock,
     down,
     silent,
+    /** Every worker that has been started. */
+    workers,
     queue: nodes[0]!.queue,
     /** Node 1's view of the cluster. */
     service: nodes[0]!.service,

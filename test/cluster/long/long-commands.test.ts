@@ -55,6 +55,40 @@ describe('admission', () => {
   });
 });
 
+describe('workers', () => {
+  it('are reused unless they have failed, and end when idle', async () => {
+    const { start, clock, queue, workers } = fakeLongCommands();
+    const runOne = async () => {
+      const command = start(COPY);
+      await settle();
+      command.finish();
+      await command.result;
+    };
+    expect(queue.workerCount).toBe(0);
+    await runOne();
+    await runOne();
+    expect(workers).toHaveLength(1);
+    workers[0]!.isUsable = false;
+    await runOne();
+    expect(workers).toMatchObject([{ isUsable: false }, { isUsable: true }]);
+    expect(queue.workerCount).toBe(1);
+    clock.advance(60_000);
+    expect(workers[1]!.isUsable).toBe(false);
+    expect(queue.workerCount).toBe(0);
+  });
+
+  it('end when the node closes, which rejects current and later commands', async () => {
+    const { start, queue, workers } = fakeLongCommands({ longCommandWorkers: 2 });
+    const commands = [start(COPY), start(COPY)];
+    await settle();
+    queue.close();
+    commands.push(start(COPY));
+    expect(await Promise.all(commands.map(({ result }) => result))).toEqual(['ran', null, null]);
+    for (const { stoppedBy } of commands) expect(stoppedBy?.code).toBe('NOT_READY');
+    expect(workers).toMatchObject([{ isUsable: false }]);
+  });
+});
+
 describe('the queue', () => {
   it.each([
     ['commands', 1024, COPY],
@@ -88,6 +122,7 @@ describe('the queue', () => {
     running.finish();
     await running.result;
     expect(queue.ended).toMatchObject({ completed: 1, canceled: 1 });
+    queue.close();
     expect(clock.pendingTimers).toBe(0);
   });
 });
