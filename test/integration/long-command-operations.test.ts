@@ -112,6 +112,20 @@ it('kills running and queued scripts through another node', async () => {
   await expect(ann.script('KILL')).rejects.toThrow('NOTBUSY');
 });
 
+it("cancels a script that waits for another's lock, and leaves the other running", async () => {
+  const holder = runAway(2, 'ann', 'contended');
+  await waitForCommands(1, 1);
+  const waiter = redis(3, 'bob')
+    .eval(`for i = 1, 5e7 do end ${RUNAWAY}`, 1, 'contended')
+    .catch(String);
+  const { id } = (await waitForCommands(2, 1))[1]!;
+  expect((await http(1, 'admin', `/v1/commands/${id}/cancel`, 'POST')).status).toBe(200);
+  expect(await waiter).toContain('canceled by an operator');
+  expect((await list()).commands).toMatchObject([{ user: 'ann', phase: 'running' }]);
+  expect(await redis(1, 'admin').script('KILL')).toBe('OK');
+  expect(await holder).toContain('SCRIPT KILL');
+});
+
 it('reports a node that is down', async () => {
   await cluster.rkv('cluster', 'kill', '3');
   expect((await list()).unreachable).toEqual([3]);
