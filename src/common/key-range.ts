@@ -1,5 +1,7 @@
 /** Ranges of keys in byte order. */
 
+import { type ByteKey, fromByteKey, toByteKey } from './bytes.js';
+
 /** The names with `from <= name < to`, as Latin-1 strings. */
 export interface NameRange {
   readonly from: string;
@@ -23,6 +25,12 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   const end = Buffer.from(prefix.subarray(0, length));
   end[length - 1] = (end[length - 1] as number) + 1;
   return end;
+}
+
+/** The names that start with `prefix`. */
+export function prefixRange(prefix: ByteKey): NameRange {
+  const end = prefixEnd(fromByteKey(prefix));
+  return { from: prefix, to: end && toByteKey(end) };
 }
 
 /** Intersects a prefix with `from <= key < to`. An empty `to` is unbounded, and is returned as null. */

@@ -4,18 +4,20 @@
  * splits and merges.
  */
 
+import { LRUCache } from 'lru-cache';
 import { must } from '../common/assert.js';
-import { asBuffer, EMPTY_BYTES } from '../common/bytes.js';
+import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../common/bytes.js';
 import type { MonoMs } from '../common/ids.js';
 import { maxKey, prefixEnd } from '../common/key-range.js';
 import type { Prng } from '../common/prng.js';
+import type { WalkReply } from '../common/reply.js';
 import type { Command } from '../common/request.js';
 import { type BucketRange, contains } from '../common/shard/descriptor.js';
-import { BUCKETS, keySlot } from '../common/shard/slot.js';
+import { BUCKETS, keyBucket, keySlot } from '../common/shard/slot.js';
 import type { ScanPage, ShardState } from '../storage/store/types.js';
 import { parseWalk, type RandomKeyReply, type WalkOptions } from './commands/keyspace.js';
 import { hasExpired, type ScanLimits } from './scan.js';
-import { encodePosition, keyHash, type ScanPosition } from './scan-cursor.js';
+import { complementHash, encodePosition, keyHash, type ScanPosition } from './scan-cursor.js';
 import type { ReadResult, ReadTime } from './state-machine-types.js';
 
 /** Page size when searching for a key hash or skipping keys. */
@@ -74,10 +76,10 @@ const resumeKey = (page: ScanPage): Uint8Array =>
   must(page.items[page.items.length - 1], 'last key of a truncated page').key;
 
 /**
- * Returns the position after the key with this hash, or the bucket's start if it was deleted. Keys
+ * Returns the position that a cursor's hash names, or the bucket's start if its key was deleted. Keys
  * outside the prefix are ignored, or a forged cursor would reveal whether an unreadable key exists.
  */
-async function seekPastHash(
+async function seekToHash(
   state: ShardState,
   request: BucketScan,
   time: ReadTime,
@@ -86,10 +88,13 @@ async function seekPastHash(
   let cursor = request.position;
   while (owns(state, bucket) && state.keyCount(bucket, request.database) > 0) {
     const page = await readPage(state, request, cursor, SEARCH_PAGE, time.deadline, request.prefix);
-    const found = page.items.find(({ key }) => keyHash(key) === request.hash);
-    if (found !== undefined) return { bucket, after: found.key };
+    for (const { key } of page.items) {
+      const hash = keyHash(key);
+      if (hash === complementHash(request.hash)) return cursor;
+      cursor = { bucket, after: key };
+      if (hash === request.hash) return cursor;
+    }
     if (page.done) break;
-    cursor = { bucket, after: resumeKey(page) };
   }
   return request.position;
 }
@@ -103,7 +108,7 @@ export async function scanBuckets(
   const { hash, position, count, type, prefix, slot } = request;
   if (!owns(state, position.bucket)) return MOVED;
   let cursor: ScanPosition =
-    hash !== 0 && position.after === null ? await seekPastHash(state, request, time) : position;
+    hash !== 0 && position.after === null ? await seekToHash(state, request, time) : position;
   const items: Uint8Array[] = [];
   let remaining = count;
   while (remaining > 0 && cursor.bucket < BUCKETS) {
@@ -134,6 +139,37 @@ export async function scanBuckets(
   }
   const next = cursor.bucket < BUCKETS ? encodePosition(cursor) : null;
   return { kind: 'reply', reply: [next, items] };
+}
+
+/**
+ * Serves the walks of transactions. A script that reads one page returns a cursor at the last key that
+ * it has fetched. Remembering the key before that one spares the next call the search by hash.
+ */
+export class TransactionWalks {
+  /** By `cursorId`. */
+  readonly #resumeAfter = new LRUCache<string, Uint8Array>({
+    max: 64,
+    maxSize: 256 * 1024,
+    sizeCalculation: (key, id) => key.length + id.length,
+  });
+
+  /** Like `scanBuckets`. */
+  async read(state: ShardState, request: BucketScan, time: ReadTime): Promise<ReadResult> {
+    // With the prefix in the ID, a forged cursor reveals nothing about keys outside it.
+    const cursorId = (bucket: number, hash: number): string =>
+      `${request.database}:${bucket}:${hash}:${toByteKey(request.prefix)}`;
+    const { bucket } = request.position;
+    const after = request.position.after ?? this.#resumeAfter.get(cursorId(bucket, request.hash));
+    const position = { bucket, after: after ?? null };
+    const result = await scanBuckets(state, { ...request, position }, time);
+    if (result.kind !== 'reply') return result;
+    const [previous, last] = (result.reply as WalkReply)[1].slice(-2);
+    if (previous !== undefined && last !== undefined && keyBucket(previous) === keyBucket(last)) {
+      const id = cursorId(keyBucket(last), complementHash(keyHash(last)));
+      this.#resumeAfter.set(id, copyBytes(previous));
+    }
+    return result;
+  }
 }
 
 interface RandomKeyRequest {

@@ -9,11 +9,11 @@
  */
 import type { ErrorCode } from '../common/errors.js';
 import type { EpochMs, Revision } from '../common/ids.js';
-import type { Result, ScanReply } from '../common/reply.js';
+import type { Result, ScanReply, WalkReply } from '../common/reply.js';
 import type { RequestId } from '../common/request.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { PageVersion } from '../storage/tree/page.js';
-import type { ScanOptions } from './commands/keyspace.js';
+import type { ScanOptions, WalkOptions } from './commands/keyspace.js';
 import type { Chunk, IntentReply, IntentWrite, KeyId, KeyIdRange } from './locks/intent.js';
 import type { Request } from './request.js';
 import type { Absence, SourceKey } from './txn/source.js';
@@ -105,8 +105,18 @@ export type Operation =
       readonly kind: 'scan-keys';
       readonly database: number;
       readonly options: ScanOptions;
+      readonly includesExpired?: boolean;
       readonly buckets: BucketRange;
     }
+  /** The same for RKV.WALK. `buckets` is the bucket at which it starts. */
+  | {
+      readonly kind: 'walk-keys';
+      readonly database: number;
+      readonly options: WalkOptions;
+      readonly buckets: BucketRange;
+    }
+  /** The same for DBSIZE. */
+  | { readonly kind: 'count-keys'; readonly database: number; readonly buckets: BucketRange }
   /** Logs chunks of a long command, and renews its grant. */
   | {
       readonly kind: 'stage';
@@ -181,6 +191,8 @@ export interface OperationResults {
   /** Null if a key is locked. */
   'read-keys': { readonly logTime: EpochMs; readonly results: readonly ReadItemResult[] } | null;
   'scan-keys': ScanReply;
+  'walk-keys': WalkReply;
+  'count-keys': number;
   /** Null if the grant has been lost. */
   stage: { readonly logTime: EpochMs } | null;
   /** After any outcome but `prepared`, the grant is revoked. */
@@ -210,6 +222,8 @@ const IS_WRITE = {
   lock: true,
   'read-keys': false,
   'scan-keys': false,
+  'walk-keys': false,
+  'count-keys': false,
   stage: true,
   prepare: true,
   resolve: true,

@@ -5,10 +5,10 @@
 
 import { RkvError } from '../common/errors.js';
 import { createPrng } from '../common/prng.js';
-import { replyError, type ScanReply } from '../common/reply.js';
+import { replyError, type ScanReply, type WalkReply } from '../common/reply.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
-import { parseBucketScan, randomKey, scanBuckets } from './bucket-scan.js';
+import { parseBucketScan, randomKey, scanBuckets, TransactionWalks } from './bucket-scan.js';
 import { parseScan } from './commands/keyspace.js';
 import { RemoteReads } from './evaluation/remote-reads.js';
 import { type Interruption, requestSeed, ShardSource } from './evaluation/shard-source.js';
@@ -28,7 +28,17 @@ import { RESTORING } from './txn/errors.js';
 import type { WatchHistory } from './watch/history.js';
 import { readHistory, readInitialState, readsInitialState } from './watch/read.js';
 
-type RangeRead = CommandRequest | OperationOf<'scan-keys' | 'watch-read'>;
+type RangeRead =
+  | CommandRequest
+  | OperationOf<'scan-keys' | 'walk-keys' | 'count-keys' | 'watch-read'>;
+
+const isRangeRead = (work: ShardWork): work is RangeRead =>
+  work.kind === 'command'
+    ? work.spec.plan !== undefined
+    : work.kind === 'scan-keys' ||
+      work.kind === 'walk-keys' ||
+      work.kind === 'count-keys' ||
+      work.kind === 'watch-read';
 
 /** A transaction scans under its own locks, and events are recorded only once they are resolved. */
 const waitsForLocks = (read: RangeRead): boolean =>
@@ -40,6 +50,7 @@ export class Reader {
   readonly #watches: () => WatchHistory;
   readonly #limits: ScanLimits;
   readonly #unpinKeys: () => void;
+  #walks: TransactionWalks | undefined;
   #requestCount = 0;
 
   constructor(
@@ -58,9 +69,7 @@ export class Reader {
 
   read(work: ShardWork, time: ReadTime): ReadResult | Promise<ReadResult> {
     const seed = requestSeed(time.now, this.#requestCount++);
-    const isKeyspaceWide = work.kind === 'command' && work.spec.plan !== undefined;
-    if (isKeyspaceWide || work.kind === 'scan-keys' || work.kind === 'watch-read')
-      return this.#readRange(work, time, seed);
+    if (isRangeRead(work)) return this.#readRange(work, time, seed);
     const source = new ShardSource(this.#state, null, work, seed);
     const result = this.#attempt(source, time);
     return result.kind === 'loading' ? this.#retry(source, time, result) : result;
@@ -124,9 +133,21 @@ export class Reader {
     if (read.kind === 'command') return this.#readKeyspace(read, buckets, time, seed);
     if (read.kind === 'scan-keys') {
       const range = toScanRange(read.database, read.options, buckets, this.#limits, time.deadline);
-      return scan(state, range, time).then((result) =>
+      return scan(state, range, time, read.includesExpired).then((result) =>
         result.kind === 'reply' ? completed(read, result.reply as ScanReply) : result,
       );
+    }
+    if (read.kind === 'count-keys')
+      return completed(read, state.counts(read.database, buckets).keys);
+    if (read.kind === 'walk-keys') {
+      const limits = this.#limits;
+      const count = Math.min(read.options.count, limits.maxKeys);
+      this.#walks ??= new TransactionWalks();
+      return this.#walks
+        .read(state, { ...read.options, count, database: read.database, limits }, time)
+        .then((result) =>
+          result.kind === 'reply' ? completed(read, result.reply as WalkReply) : result,
+        );
     }
     const { query } = read;
     if (!readsInitialState(query))

@@ -180,9 +180,14 @@ export function groupRequest(members: readonly GroupMember[]): GroupRequest {
   };
 }
 
-/** Scripts, blocking commands and messages have effects that a stored reply cannot stand for. */
-const isReplayable = ({ handler, flags }: CommandSpec): boolean =>
-  handler !== undefined && !flags.some((flag) => ['noscript', 'blocking', 'pubsub'].includes(flag));
+/**
+ * Scripts, blocking commands and messages have effects that a stored reply cannot stand for. A command
+ * with a plan would run key by key.
+ */
+const isReplayable = ({ handler, plan, flags }: CommandSpec): boolean =>
+  handler !== undefined &&
+  plan === undefined &&
+  !flags.some((flag) => ['noscript', 'blocking', 'pubsub'].includes(flag));
 
 /** RKV.ONCE wraps a command that it cannot. The attempt may still belong in the audit log. */
 export class NotReplayableError extends RkvError {

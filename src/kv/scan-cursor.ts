@@ -5,6 +5,9 @@
  * Some clients parse cursors as doubles, so a cursor has 53 bits: the bucket and a 45-bit hash of
  * the key. A node that has the key cached resumes after it. Otherwise the shard searches for the
  * hash, and restarts the bucket if the key was deleted. Keys may repeat, but none is missed.
+ *
+ * A script often deletes the keys of its page, so a transaction's cursor names the first key that it
+ * has not returned instead, by the complement of its hash. Either kind of cursor works everywhere.
  */
 import { asBuffer } from '../common/bytes.js';
 
@@ -58,6 +61,13 @@ export function keyHash(key: Uint8Array): number {
 /** Cursor 0 starts a scan, and in a reply marks its end. */
 export const encodeCursor = ({ bucket, after }: ScanPosition): number =>
   bucket * HASHES + (after === null ? 0 : keyHash(after));
+
+/** Turns the hash of a cursor that resumes after a key into that of one that resumes at it, and back. */
+export const complementHash = (hash: number): number => HASHES - hash;
+
+/** Returns a cursor that resumes at `key`. */
+export const encodeCursorAt = (bucket: number, key: Uint8Array): number =>
+  bucket * HASHES + complementHash(keyHash(key));
 
 /** Returns null if the cursor is out of range. Hash 0 is the start of the bucket. */
 export function decodeCursor(cursor: number): { bucket: number; hash: number } | null {

@@ -60,19 +60,20 @@ export function nextCursor(page: ScanPage): Uint8Array | null {
 export const hasExpired = (state: ShardState, { expiresAt }: KeyMeta): boolean =>
   expiresAt !== null && expiresAt <= state.descriptor.clusterTime;
 
-/** Reads a page, omitting keys that have expired in log time. See `StateMachine.read`. */
+/** Reads a page. By default, omits keys that have expired in log time. See `StateMachine.read`. */
 export async function scan(
   state: ShardState,
   range: ScanRange | null,
   time: ReadTime,
+  includesExpired = false,
 ): Promise<ReadResult> {
   if (range === null) return { kind: 'reply', reply: [null, []] };
   const page = await state.scan(range);
   const items: ShardScanItem[] = [];
   for (const { key, meta, value } of page.items) {
-    if (hasExpired(state, meta)) continue;
+    if (!includesExpired && hasExpired(state, meta)) continue;
     const { expiresAt, revision, type } = meta;
-    if (!time.logTimeSynced && expiresAt !== null && expiresAt <= time.now)
+    if (!includesExpired && !time.logTimeSynced && expiresAt !== null && expiresAt <= time.now)
       return { kind: 'needs-time' };
     const found = type === STRING && !range.keysOnly ? value : EMPTY_BYTES;
     const wallExpiry =

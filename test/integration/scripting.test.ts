@@ -46,13 +46,32 @@ it('finds a script on every shard after one EVAL, in pipelines and in MULTI', as
 it('deletes by pattern across shards', async () => {
   const keys = Array.from({ length: 500 }, (_, i) => `cache:${i}`);
   await first.mset([...keys, 'cached'].flatMap((key) => [key, 'v']));
-  const count = "return #redis.call('scan', 0, 'match', ARGV[1])[2]";
+  const count = "return #redis.call('scan', 0, 'match', ARGV[1], 'count', 1000)[2]";
   expect(await second.call('EVAL_RO', count, 0, 'cache:*')).toBe(500);
   const remove = `local keys = redis.call('keys', ARGV[1])
     for _, key in ipairs(keys) do redis.call('del', key) end
     return {#keys, #redis.call('keys', ARGV[1])}`;
   expect(await second.eval(remove, 0, 'cache:*')).toEqual([500, 0]);
   expect(await first.keys('cache*')).toEqual(['cached']);
+});
+
+it('scans a page per script call, with cursors that work on any node and outside scripts', async () => {
+  const keys = Array.from({ length: 600 }, (_, i) => `page:{${i % 5}}${i}`);
+  await first.mset(keys.flatMap((key) => [key, 'v']));
+  const page = "return redis.call('scan', ARGV[1], 'match', 'page:*', 'count', 25)";
+  const steps = [
+    (cursor: string) => first.eval(page, 0, cursor),
+    (cursor: string) => second.call('EVAL_RO', page, 0, cursor),
+    (cursor: string) => first.scan(cursor, 'MATCH', 'page:*', 'COUNT', 25),
+  ];
+  const found: string[] = [];
+  for (let i = 0, cursor = '0'; i === 0 || cursor !== '0'; i++) {
+    const [next, names] = (await steps[i % steps.length]!(cursor)) as [string, string[]];
+    expect(names.length).toBeLessThanOrEqual(25);
+    found.push(...names);
+    cursor = next;
+  }
+  expect(found.sort()).toEqual(keys.sort());
 });
 
 it('lists keys atomically with the writes that depend on them', async () => {

@@ -4,14 +4,17 @@
  */
 
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { fromByteKey } from '../../src/common/bytes.js';
+import type { WalkReply } from '../../src/common/reply.js';
 import { keyBucket, keySlot } from '../../src/common/shard/slot.js';
+import { parseWalk } from '../../src/kv/commands/keyspace.js';
 import { toRequest } from '../../src/kv/request.js';
 import {
   decodeCursor,
   decodePosition,
   encodeCursor,
+  encodeCursorAt,
   encodePosition,
   keyHash,
 } from '../../src/kv/scan-cursor.js';
@@ -116,6 +119,26 @@ describe('a bucket scan', () => {
     const ofSlot = (await page(machine, position(bucket), 'SLOT', slot)) as Page;
     expect(ofSlot).toEqual({ items: expect.any(Array), next: null });
     expect(texts(ofSlot.items)).toEqual(['a', '{a}x', '{a}y']);
+  });
+
+  it("resumes at the key that a transaction's cursor names, without a search if it is cached", async () => {
+    const driver = await Driver.open();
+    await driver.write('mset', ...[1, 2, 3, 4, 5].flatMap((i) => [`{a}${i}`, i]));
+    const bucket = keyBucket(bytes('a'));
+    const hashAt = (key: string) => decodeCursor(encodeCursorAt(bucket, bytes(key)))!.hash;
+    const scan = vi.spyOn(driver.state, 'scan');
+    const walk = async (hash: number) => {
+      scan.mockClear();
+      const options = { ...parseWalk([position(bucket)]), hash, count: 2 };
+      const buckets = { first: bucket, last: bucket };
+      const read = await driver.readRaw({ kind: 'walk-keys', database: 0, options, buckets });
+      const [, keys] = (read as { result: WalkReply }).result;
+      return { keys: texts(keys), scans: scan.mock.calls.length };
+    };
+    expect(await walk(hashAt('{a}2'))).toEqual({ keys: ['{a}2', '{a}3'], scans: 2 });
+    expect(await walk(hashAt('{a}3'))).toEqual({ keys: ['{a}3', '{a}4'], scans: 1 });
+    const outside = await page(driver.machine, position(bucket), 'HASH', hashAt('{a}5'));
+    expect(texts((outside as Page).items)).toEqual(['{a}5']);
   });
 
   it('requests a time entry if a key expired ahead of log time', async () => {

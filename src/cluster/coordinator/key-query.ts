@@ -2,12 +2,15 @@
 
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { MonoMs } from '../../common/ids.js';
-import type { ScanReply } from '../../common/reply.js';
+import type { ScanReply, WalkReply } from '../../common/reply.js';
 import { BUCKETS } from '../../common/shard/slot.js';
-import { mergePages, type ScanOptions } from '../../kv/commands/keyspace.js';
+import { mergePages, type ScanOptions, type WalkOptions } from '../../kv/commands/keyspace.js';
 import { type KeyIdRange, toKeyId } from '../../kv/locks/intent.js';
-import type { KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
+import { decodePosition, type ScanPosition } from '../../kv/scan-cursor.js';
+import type { KeyQuery, KeyQueryResult, KeyWalk } from '../../kv/txn/source.js';
 import type { OperationClient } from '../router/operation-client.js';
+
+const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 
 /** Equal for queries that have the same result. */
 export const queryId = (query: KeyQuery): string => JSON.stringify(query);
@@ -30,7 +33,45 @@ export interface QueryOptions {
 /** @throws {RkvError} If a shard is unavailable. */
 export async function runQuery(
   operations: OperationClient,
-  { database, from, to }: KeyQuery,
+  query: KeyQuery,
+  options: QueryOptions,
+): Promise<KeyQueryResult> {
+  if (query.walk !== undefined) return walkKeys(operations, query, query.walk, options);
+  if (!query.isCount) return listKeys(operations, query, options);
+  const operation = { kind: 'count-keys', database: query.database, buckets: ALL_BUCKETS } as const;
+  const counts = await operations.broadcast(operation, options.deadline());
+  return { keys: [], count: counts.reduce((sum, count) => sum + count, 0) };
+}
+
+/** Visits one shard at a time. */
+async function walkKeys(
+  operations: OperationClient,
+  { database, from }: KeyQuery,
+  walk: KeyWalk,
+  { deadline, onPage }: QueryOptions,
+): Promise<KeyQueryResult> {
+  const after = walk.after === null ? null : fromByteKey(walk.after);
+  const prefix = fromByteKey(from);
+  const keys: ByteKey[] = [];
+  let position: ScanPosition | null = { bucket: walk.bucket, after };
+  for (let { hash } = walk; position !== null && keys.length < walk.limit; hash = 0) {
+    const count = walk.limit - keys.length;
+    const options: WalkOptions = { position, hash, count, prefix, type: null, slot: null };
+    const buckets = { first: position.bucket, last: position.bucket };
+    const operation = { kind: 'walk-keys', database, options, buckets } as const;
+    const [next, names] = (await operations.broadcast(operation, deadline()))[0] as WalkReply;
+    const page = names.map((name) => toByteKey(name));
+    onPage(page);
+    keys.push(...page);
+    position = next && decodePosition(next);
+  }
+  return { keys, hasMore: position !== null };
+}
+
+/** Merges the pages of all shards. */
+async function listKeys(
+  operations: OperationClient,
+  { database, from, to, includesExpired = false }: KeyQuery,
   { deadline, onPage }: QueryOptions,
 ): Promise<KeyQueryResult> {
   const options: ScanOptions = {
@@ -42,8 +83,13 @@ export async function runQuery(
     prefix: EMPTY_BYTES,
     cursor: null,
   };
-  const buckets = { first: 0, last: BUCKETS - 1 };
-  const scan = { kind: 'scan-keys', database, options, buckets } as const;
+  const scan = {
+    kind: 'scan-keys',
+    database,
+    options,
+    includesExpired,
+    buckets: ALL_BUCKETS,
+  } as const;
   const keys: ByteKey[] = [];
   for (;;) {
     const pages = await operations.broadcast(scan, deadline());

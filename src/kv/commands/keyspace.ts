@@ -1,10 +1,18 @@
 /**
- * Keyspace-wide commands: their arguments, and how the shards' replies are merged. They work on
- * buckets instead of keys, so the reader and the evaluator execute them without a `Txn`.
+ * Keyspace-wide commands. On its own, such a command follows a plan: the shards run it without a `Txn`,
+ * and their replies are merged. In MULTI or a script, its handler runs instead and locks a key range.
  */
-import { EMPTY_BYTES, toByteKey } from '../../common/bytes.js';
-import { keyRange } from '../../common/key-range.js';
-import { MAX_KEY_BYTES, MAX_REPLY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
+import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { formatInteger } from '../../common/decimal.js';
+import { literalPrefix } from '../../common/glob.js';
+import { keyRange, prefixRange } from '../../common/key-range.js';
+import {
+  MAX_KEY_BYTES,
+  MAX_REPLY_BYTES,
+  MAX_USER_DATABASE,
+  MAX_VALUE_BYTES,
+} from '../../common/limits.js';
+import { NameSet } from '../../common/map-key.js';
 import {
   errorReply,
   ITEM_OVERHEAD_BYTES,
@@ -13,12 +21,13 @@ import {
   replyBytes,
   type ShardScanItem,
 } from '../../common/reply.js';
-import { prefixSlot, slotToBucket } from '../../common/shard/slot.js';
-import { SCAN_ALL, scanPrefix } from '../access/access.js';
-import { decodePosition, type ScanPosition } from '../scan-cursor.js';
+import { BUCKETS, prefixSlot, slotToBucket } from '../../common/shard/slot.js';
+import { type Access, SCAN_ALL, scanPrefix } from '../access/access.js';
+import { decodePosition, encodeCursor, type ScanPosition } from '../scan-cursor.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
-import { TYPE_NAMES } from '../txn/txn.js';
+import { type Txn, TYPE_NAMES } from '../txn/txn.js';
 import { arg, integerArg, optionToken } from './args.js';
+import { filterByGlob, parseCursor, parseScanOptions } from './scan-options.js';
 import type { Args, CommandSpec, KeyspacePlan } from './spec.js';
 
 function integerAtLeast(args: Args, index: number, min: number): number {
@@ -173,8 +182,73 @@ function pickRandomKey(replies: readonly Reply[]): Reply {
   return null;
 }
 
+/** A glob's budget is meant for a page of this many names. */
+const KEYS_PER_MATCH = 1000;
+
+function matchKeys(txn: Txn, keys: readonly ByteKey[], pattern: Uint8Array | null): Uint8Array[] {
+  const found: Uint8Array[] = [];
+  for (let i = 0; i < keys.length; i += KEYS_PER_MATCH) {
+    const page = keys.slice(i, i + KEYS_PER_MATCH);
+    for (const key of pattern === null ? page : filterByGlob(txn, page, pattern, (name) => name))
+      found.push(fromByteKey(key));
+  }
+  return found;
+}
+
+function patternPrefix(txn: Txn, pattern: Uint8Array | null): ByteKey {
+  txn.charge(pattern?.length ?? 0);
+  return toByteKey(literalPrefix(pattern ?? EMPTY_BYTES));
+}
+
+function listKeys(txn: Txn, args: Args): Reply {
+  const pattern = arg(args, 0);
+  return matchKeys(txn, txn.scanKeys(prefixRange(patternPrefix(txn, pattern))), pattern);
+}
+
+function scanKeys(txn: Txn, args: Args): Reply {
+  const from = parseCursor(arg(args, 0));
+  const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
+  const { cursor, keys } = txn.walkKeys(patternPrefix(txn, pattern), from, count);
+  const code = type && TYPE_NAMES.indexOf(optionToken(type).toLowerCase());
+  const matching = matchKeys(txn, keys, pattern);
+  return [
+    formatInteger(cursor),
+    code === null ? matching : matching.filter((key) => txn.key(key).type === code),
+  ];
+}
+
+function scanAccesses(args: Args): readonly Access[] {
+  try {
+    const { pattern } = parseScanOptions(args.slice(1), 'TYPE');
+    return [scanPrefix(literalPrefix(pattern ?? EMPTY_BYTES))];
+  } catch (error) {
+    if (error instanceof CommandError) return [SCAN_ALL];
+    throw error;
+  }
+}
+
+const RANDOM_CANDIDATES = 256;
+
+/** Picks among the keys that follow the start of a random bucket, wrapping around at the end. */
+function randomKey(txn: Txn): Reply {
+  const cursor = encodeCursor({ bucket: txn.random.below(BUCKETS), after: null });
+  const { keys } = txn.walkKeys('', cursor, RANDOM_CANDIDATES);
+  const wrapped =
+    keys.length < RANDOM_CANDIDATES ? txn.walkKeys('', 0, RANDOM_CANDIDATES).keys : [];
+  const candidates = [...new NameSet([...keys, ...wrapped])];
+  if (candidates.length === 0) return null;
+  return fromByteKey(candidates[txn.random.below(candidates.length)] as ByteKey);
+}
+
 /** ASYNC and SYNC behave the same: keys disappear at once and are reclaimed in the background. */
-const flushCommand = (name: string, summary: string): CommandSpec => ({
+function checkFlushMode(args: Args): void {
+  const mode = args.length === 0 ? 'SYNC' : optionToken(args[0]);
+  if (args.length > 1 || (mode !== 'SYNC' && mode !== 'ASYNC')) throw SYNTAX_ERROR;
+}
+
+const USER_DATABASES = Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) => database);
+
+const flushCommand = (name: 'flushdb' | 'flushall', summary: string): CommandSpec => ({
   name,
   arity: -1,
   flags: ['write'],
@@ -183,12 +257,20 @@ const flushCommand = (name: string, summary: string): CommandSpec => ({
   since: '1.0.0',
   complexity: 'O(N) with N cached keys; disk space is reclaimed in the background',
   summary,
-  differs: 'Atomic per shard, not across shards.',
+  differs:
+    'Atomic per shard, not across shards. In MULTI or a script it is atomic, and deletes key by key.',
   accesses: () => [{ kind: 'admin', action: name }, { kind: 'write-all' }],
   plan(args) {
-    const mode = args.length === 0 ? 'SYNC' : optionToken(args[0]);
-    if (args.length > 1 || (mode !== 'SYNC' && mode !== 'ASYNC')) throw SYNTAX_ERROR;
+    checkFlushMode(args);
     return { kind: 'all-shards', isScan: false, merge: () => OK };
+  },
+  handler(txn, args) {
+    checkFlushMode(args);
+    // Expired keys are deleted too, since DBSIZE counts them.
+    for (const database of name === 'flushall' ? USER_DATABASES : [txn.database])
+      for (const key of txn.scanKeys(prefixRange(''), database, true))
+        txn.key(fromByteKey(key), database).delete();
+    return OK;
   },
 });
 
@@ -210,7 +292,9 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1)',
     summary: 'Counts the keys of a database.',
-    differs: 'Shards are counted independently, not at a single point in time.',
+    differs:
+      'Outside MULTI and scripts, shards are counted independently, not at a single point in time.',
+    handler: (txn) => txn.countKeys(),
     accesses: () => [SCAN_ALL],
     plan: () => ({
       kind: 'all-shards',
@@ -226,9 +310,39 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N keys of a bucket, at most 4096',
     summary: 'Returns a key at random.',
     differs:
-      'Picks among the first 4096 keys of a bucket, so it is biased above about a million keys.',
+      'Picks among the first 4096 keys of a bucket, so it is biased above about a million keys. ' +
+      'In MULTI or a script, it picks among 256 consecutive keys, and is biased above about 65,000.',
+    handler: randomKey,
     accesses: () => [SCAN_ALL],
     plan: () => ({ kind: 'all-shards', isScan: true, merge: pickRandomKey }),
+  },
+  {
+    ...SLOW_READ,
+    name: 'scan',
+    arity: -2,
+    group: 'generic',
+    since: '2.8.0',
+    complexity: 'O(1) for each call',
+    summary: 'Iterates over the keys of a database.',
+    differs:
+      'Cursors stay valid across nodes, splits and leader changes, in any call order. A page ' +
+      'examines 128 keys by default, and outside MULTI and scripts at most 1000.',
+    accesses: scanAccesses,
+    handler: scanKeys,
+  },
+  {
+    ...SLOW_READ,
+    name: 'keys',
+    arity: 2,
+    acl: [...SLOW_READ.acl, '@dangerous'],
+    group: 'generic',
+    complexity: 'O(N) with N keys',
+    summary: 'Lists the keys that match a pattern.',
+    differs:
+      'Outside MULTI and scripts, not a point-in-time snapshot. The reply is limited by ' +
+      '--long-command-memory-bytes.',
+    accesses: (args) => [scanPrefix(literalPrefix(arg(args, 0)))],
+    handler: listKeys,
   },
   {
     ...SLOW_READ,

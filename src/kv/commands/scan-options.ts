@@ -20,7 +20,7 @@ const MAX_PAGE_MEMBERS = 10_000;
 const MAX_PAGE_BYTES = 1024 * 1024;
 /** A glob gives up after about this much work. */
 const MAX_MATCH_STEPS = 2 * 1024 * 1024;
-export const COMPILE_STEPS_PER_BYTE = 16;
+const COMPILE_STEPS_PER_BYTE = 16;
 const INVALID_CURSOR = new CommandError('ERR invalid cursor');
 
 export interface ScanOptions {

@@ -96,8 +96,7 @@ function evalCommand(name: string, summary: string, findSpec: FindSpec) {
     complexity: 'Depends on the script',
     summary,
     usage: `${takesSha ? 'sha1' : 'script'} numkeys [key ...] [arg ...]`,
-    differs:
-      'A script that exceeds its time or memory limit fails and writes nothing. KEYS and SCAN are the only keyspace-wide commands that it can call.',
+    differs: 'A script that exceeds its time or memory limit fails and writes nothing.',
     handler(txn: Txn, args: Args): Reply {
       const user = scriptUser(txn);
       const keysEnd = 2 + keyCountArg(args);

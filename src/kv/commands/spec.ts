@@ -123,9 +123,9 @@ export type KeyspacePlan =
 
 /** A data command. The `write` flag sends it through the log; `denyoom` rejects it on a full disk. */
 export interface CommandSpec extends BaseSpec {
-  /** Absent for RKV.EXEC, RKV.ONCE and keyspace-wide commands, none of which a handler can call. */
+  /** Absent for RKV.EXEC, RKV.ONCE, RKV.SCAN and RKV.WALK, which a transaction cannot call. */
   readonly handler?: Handler;
-  /** Set instead of `handler`. Validates the arguments, throwing `CommandError`. */
+  /** Replaces `handler` outside transactions. Validates the arguments, throwing `CommandError`. */
   readonly plan?: (args: Args) => KeyspacePlan;
   /** May access keys that its arguments do not name, so a pipeline runs nothing alongside it. */
   readonly hasUndeclaredKeys?: true;

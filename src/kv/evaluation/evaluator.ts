@@ -384,6 +384,8 @@ export class Evaluator {
         return this.#registerWatch(operation, source.now);
       case 'read-keys':
       case 'scan-keys':
+      case 'walk-keys':
+      case 'count-keys':
       case 'watch-read':
         return refused('NOT_ALLOWED');
       default:

@@ -1,66 +1,19 @@
 /** The state of one running script, and the commands that it calls. */
 
-import { EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
-import { literalPrefix, newStepBudget } from '../../common/glob.js';
-import { prefixEnd } from '../../common/key-range.js';
+import { newStepBudget } from '../../common/glob.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import type { Prng } from '../../common/prng.js';
 import { errorReply, OK, type Reply } from '../../common/reply.js';
-import { type Access, scanPrefix } from '../access/access.js';
+import type { Access } from '../access/access.js';
 import { commandAccesses } from '../access/command-accesses.js';
 import type { Permissions } from '../access/permissions.js';
 import { arg, optionToken } from '../commands/args.js';
-import {
-  COMPILE_STEPS_PER_BYTE,
-  filterByGlob,
-  parseCursor,
-  parseScanOptions,
-} from '../commands/scan-options.js';
 import { type Args, type CommandSpec, fitsArity, isWrite } from '../commands/spec.js';
-import { CommandError, NOT_AN_INTEGER } from '../txn/errors.js';
-import { type Txn, TYPE_NAMES } from '../txn/txn.js';
+import { NOT_AN_INTEGER } from '../txn/errors.js';
+import type { Txn } from '../txn/txn.js';
 import { defaultJsonSettings } from './libraries/cjson.js';
 import { type Protocol, scriptError } from './replies.js';
-
-export interface KeyListing {
-  readonly access: Access;
-  /** @throws {CommandError} If the pattern is too expensive. */
-  run(database: number): Reply;
-}
-
-/**
- * KEYS and SCAN for scripts. Outside a script these read the shards page by page. Here they must be
- * atomic, so they lock the range of keys that begin with the pattern's literal prefix.
- *
- * @returns Null if the number of arguments is wrong.
- * @throws {CommandError} If an option is invalid.
- */
-function parseKeyListing(txn: Txn, name: 'keys' | 'scan', args: Args): KeyListing | null {
-  if (args.length === 0 || (name === 'keys' && args.length > 1)) return null;
-  if (name === 'scan') parseCursor(arg(args, 0));
-  const { pattern, type } =
-    name === 'keys'
-      ? { pattern: arg(args, 0), type: null }
-      : parseScanOptions(args.slice(1), 'TYPE');
-  txn.charge((pattern?.length ?? 0) * COMPILE_STEPS_PER_BYTE);
-  const prefix = literalPrefix(pattern ?? EMPTY_BYTES);
-  const end = prefixEnd(prefix);
-  return {
-    access: scanPrefix(prefix),
-    run(database) {
-      const all = txn.scanKeys({ from: toByteKey(prefix), to: end && toByteKey(end) }, database);
-      const matching = pattern === null ? all : filterByGlob(txn, all, pattern, (key) => key);
-      let keys = matching.map(fromByteKey);
-      if (type !== null) {
-        const code = TYPE_NAMES.indexOf(optionToken(type).toLowerCase());
-        keys = keys.filter((key) => txn.key(key, database).type === code);
-      }
-      // One page is correct for any cursor, since SCAN may repeat keys and COUNT is only a hint.
-      return name === 'keys' ? keys : [formatInteger(0), keys];
-    },
-  };
-}
 
 export type FindSpec = (name: string) => CommandSpec | undefined;
 
@@ -76,7 +29,6 @@ const SERVER_COMMANDS =
 const UNWIND_STEPS = 20_000;
 
 const lowercase = (name: Uint8Array | undefined): string => optionToken(name).toLowerCase();
-const isKeyListing = (name: string) => name === 'keys' || name === 'scan';
 const noPermission = (denied: string): Reply =>
   errorReply('NOT_ALLOWED', `NOPERM the script's user has no permission to ${denied}`);
 
@@ -133,7 +85,6 @@ export class Invocation {
     if (this.#permissions === null) return true;
     const spec = this.#resolve(tokens);
     const name = lowercase(tokens[0]);
-    if (isKeyListing(name)) return this.#mayListKeys(name, tokens.slice(1));
     if (spec === undefined) return !SERVER_COMMANDS.test(name);
     const args = tokens.slice(spec.name.includes('|') ? 2 : 1);
     return fitsArity(spec, args) && this.#findDenied(() => commandAccesses(spec, args)) === null;
@@ -154,29 +105,6 @@ export class Invocation {
       if (denied !== null) return noPermission(denied);
       return this.#txn.call({ name: spec.name, database: this.#database, args });
     } catch (thrown) {
-      this.abandonedBy = thrown;
-      return ABANDONED;
-    }
-  }
-
-  #mayListKeys(name: 'keys' | 'scan', args: Args): boolean {
-    try {
-      const listing = parseKeyListing(this.#txn, name, args);
-      return listing !== null && this.#findDenied(() => [listing.access]) === null;
-    } catch (thrown) {
-      if (thrown instanceof CommandError) return false;
-      throw thrown;
-    }
-  }
-
-  #listKeys(name: 'keys' | 'scan', args: Args): Reply {
-    try {
-      const listing = parseKeyListing(this.#txn, name, args);
-      if (listing === null) return WRONG_ARITY;
-      const denied = this.#findDenied(() => [listing.access]);
-      return denied === null ? listing.run(this.#database) : noPermission(denied);
-    } catch (thrown) {
-      if (thrown instanceof CommandError) return thrown.reply;
       this.abandonedBy = thrown;
       return ABANDONED;
     }
@@ -206,9 +134,6 @@ export class Invocation {
         return args.length === 1 ? arg(args, 0) : WRONG_ARITY;
       case 'select':
         return args.length === 1 ? this.#select(parseInteger(arg(args, 0))) : WRONG_ARITY;
-      case 'keys':
-      case 'scan':
-        return this.#listKeys(name, args);
       case 'time': {
         const ms = this.#txn.now + this.#txn.wallOffsetMs;
         return args.length > 0

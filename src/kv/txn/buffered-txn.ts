@@ -3,7 +3,7 @@
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import type { NameRange } from '../../common/key-range.js';
-import { mapKey, NameSet } from '../../common/map-key.js';
+import { mapKey } from '../../common/map-key.js';
 import { createPrng, type Prng } from '../../common/prng.js';
 import {
   type ChannelMessage,
@@ -22,9 +22,10 @@ import type { BatchMember, BatchRequest, GroupMember } from '../request.js';
 import { type Budget, FAILURE_STEPS, KEY_STEPS, nameSteps, SHORT_BUDGET } from './budget.js';
 import { BufferedKey, type KeyOwner } from './buffered-key.js';
 import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from './errors.js';
+import { KeyListing } from './key-listing.js';
 import { Notifier } from './notifier.js';
 import type { Mutation, TxnSource } from './source.js';
-import type { Key, ScriptIdentity, Txn } from './txn.js';
+import type { Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
 
@@ -54,6 +55,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   /** Most commands open one key, and need no map. */
   #firstKey: BufferedKey | null = null;
   #otherKeys: Map<string, BufferedKey> | null = null;
+  #listing: KeyListing | null = null;
 
   /** @param seed - Must be the same for every attempt, so that a rerun reads what was loaded. */
   constructor(source: TxnSource, seed: number, budget = SHORT_BUDGET) {
@@ -149,6 +151,7 @@ export class BufferedTxn implements Txn, KeyOwner {
     const first = this.#firstKey;
     if (first === null) {
       this.#firstKey = new BufferedKey(this, { bucket: keyBucket(name), database, key });
+      this.#listing?.onOpened(this.#firstKey);
       return this.#firstKey;
     }
     if (first.ref.key === key && first.ref.database === database) return first;
@@ -158,6 +161,7 @@ export class BufferedTxn implements Txn, KeyOwner {
     if (opened === undefined) {
       opened = new BufferedKey(this, { bucket: keyBucket(name), database, key });
       this.#otherKeys.set(id, opened);
+      this.#listing?.onOpened(opened);
     }
     return opened;
   }
@@ -169,18 +173,28 @@ export class BufferedTxn implements Txn, KeyOwner {
     this.undoLog?.push(() => this.#messages?.pop());
   }
 
-  scanKeys({ from, to }: NameRange, database = this.database): readonly ByteKey[] {
-    if (to !== null && from >= to) return [];
-    const stored = this.source.scanKeys({ database, from, to }).keys;
-    const opened = [this.#firstKey ?? [], ...(this.#otherKeys?.values() ?? [])].flat();
-    this.charge(KEY_STEPS * (1 + stored.length + opened.length));
-    const keys = new NameSet(stored);
-    for (const { ref, exists } of opened) {
-      if (ref.database !== database || ref.key < from || (to !== null && ref.key >= to)) continue;
-      if (exists) keys.add(ref.key);
-      else keys.delete(ref.key);
-    }
-    return [...keys].sort();
+  scanKeys(
+    { from, to }: NameRange,
+    database = this.database,
+    includesExpired = false,
+  ): readonly ByteKey[] {
+    return this.#keyListing().scan({ database, from, to, includesExpired });
+  }
+
+  walkKeys(prefix: ByteKey, cursor: number, count: number): KeyPage {
+    return this.#keyListing().walk(this.database, prefix, cursor, count);
+  }
+
+  countKeys(): number {
+    return this.#keyListing().count(this.database);
+  }
+
+  #keyListing(): KeyListing {
+    this.#listing ??= new KeyListing(
+      this,
+      this.#firstKey === null ? [] : [this.#firstKey, ...(this.#otherKeys?.values() ?? [])],
+    );
+    return this.#listing;
   }
 
   isExpired(expiresAt: EpochMs | null): boolean {

@@ -1,7 +1,7 @@
 /** Runs a request, or the members of a group one after another, against a `TxnSource`. */
 
 import type { EpochMs, Revision } from '../../common/ids.js';
-import { NameMap, NameSet } from '../../common/map-key.js';
+import { NameMap } from '../../common/map-key.js';
 import { errorReply, type Reply, type Result, replyBytes, toRecorded } from '../../common/reply.js';
 import type { KeyRef, TreeRef, TreeStats } from '../../storage/store/types.js';
 import type { Page, PageRef } from '../../storage/tree/page.js';
@@ -199,15 +199,10 @@ class GroupOverlay implements TxnSource {
     return this.#written(ref) === undefined ? this.#source.absence(ref) : UNKNOWN_ABSENCE;
   }
 
+  /** The source's answer would lack the earlier members' writes, so the member leaves the group. */
   scanKeys(query: KeyQuery): KeyQueryResult {
-    const keys = new NameSet(this.#source.scanKeys(query).keys);
-    const { database, from, to } = query;
-    for (const { kind, ref } of this.writes.flat()) {
-      if (ref.database !== database || ref.key < from || (to !== null && ref.key >= to)) continue;
-      if (kind === 'delete') keys.delete(ref.key);
-      else keys.add(ref.key);
-    }
-    return { keys: [...keys].sort() };
+    if (this.writes.length > 0) throw OVER_BUDGET;
+    return this.#source.scanKeys(query);
   }
 
   #written(ref: KeyRef): WrittenKey | null | undefined {

@@ -62,11 +62,30 @@ export interface TxnSource extends TreeSource {
 /** Asks for the live keys of a non-empty range. Queries and results must suit `writeValue`. */
 export interface KeyQuery extends NameRange {
   readonly database: number;
+  /** Also asks for expired keys that are still stored. Not for a walk. */
+  readonly includesExpired?: boolean;
+  /** Asks only for the number of stored keys. The range must be the whole database. */
+  readonly isCount?: boolean;
+  /** Asks for some of the keys, in bucket order. The range must be that of the prefix `from`. */
+  readonly walk?: KeyWalk;
+}
+
+/** Starts after a key of the bucket, or else where a cursor's hash points. See `scan-cursor.ts`. */
+export interface KeyWalk {
+  readonly bucket: number;
+  readonly after: ByteKey | null;
+  readonly hash: number;
+  /** The number of keys wanted. */
+  readonly limit: number;
 }
 
 export interface KeyQueryResult {
-  /** In ascending order. */
+  /** In ascending order; for a walk, within each bucket. */
   readonly keys: readonly ByteKey[];
+  /** The answer to `isCount`. */
+  readonly count?: number;
+  /** Whether a walk stopped at its limit before the end of the keyspace. */
+  readonly hasMore?: boolean;
 }
 
 /** The net change to one key. The shard that owns the key gives a new tree its ID. */

@@ -45,6 +45,12 @@ export interface ScriptIdentity {
   readonly permissions: Uint8Array | null;
 }
 
+export interface KeyPage {
+  /** 0 at the end of the walk. */
+  readonly cursor: number;
+  readonly keys: readonly ByteKey[];
+}
+
 /** An atomic, isolated view of the keyspace that includes its own writes. */
 export interface Txn {
   /** The database of the running command. */
@@ -64,8 +70,21 @@ export interface Txn {
   /**
    * Lists the keys of a range in ascending order. The range is locked in every shard, so no other
    * transaction can write to it until this one ends.
+   *
+   * @param includesExpired - Also lists expired keys that are still stored, unless they are open.
    */
-  scanKeys(range: NameRange, database?: number): readonly ByteKey[];
+  scanKeys(range: NameRange, database?: number, includesExpired?: boolean): readonly ByteKey[];
+
+  /**
+   * Returns the next `count` keys with a prefix, in bucket order, and locks them like `scanKeys`. Costs
+   * O(count), amortized over a walk.
+   *
+   * @param cursor - 0 to start, or a cursor of SCAN, which may come from another request.
+   */
+  walkKeys(prefix: ByteKey, cursor: number, count: number): KeyPage;
+
+  /** Counts and locks the database's keys. Expired ones count until they are opened or removed. */
+  countKeys(): number;
 
   /**
    * Whether a stored expiry time has passed. Use this instead of comparing with `now`: a read may

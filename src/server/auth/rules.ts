@@ -113,7 +113,7 @@ export const ADMIN_COMMANDS: ReadonlySet<string> = new Set([
   FETCH_SCRIPTS,
 ]);
 
-/** The admin commands that a request would run. Scripts cannot call any. */
+/** The admin commands that a request would run. Those that its scripts call are not known here. */
 export function adminCommandsIn(request: Request): ReadonlySet<string> {
   const names = new Set<string>();
   for (const { name } of commandsOf(request)) if (ADMIN_COMMANDS.has(name)) names.add(name);

@@ -134,6 +134,7 @@ function respLimits(options: Options): Partial<RespLimits> {
     inputBytes: options.redisInputBytes,
     bufferBytes: options.redisBufferBytes,
     outputBytes: options.redisOutputBytes,
+    keysReplyBytes: options.longCommandMemoryBytes,
     timeoutMs: options.requestTimeoutMs,
     staleReadMs: options.redisStaleReadMs,
   };

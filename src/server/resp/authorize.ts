@@ -1,14 +1,10 @@
 /** Maps Redis commands and connection state to the accesses that a caller must be allowed. */
 
-import { EMPTY_BYTES } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
-import { literalPrefix } from '../../common/glob.js';
 import { bulk } from '../../common/reply.js';
-import { type Access, SCAN_ALL, scanPrefix } from '../../kv/access/access.js';
-import { parseScanOptions } from '../../kv/commands/scan-options.js';
+import { type Access, SCAN_ALL } from '../../kv/access/access.js';
 import type { Args } from '../../kv/commands/spec.js';
 import type { NotReplayableError, Request } from '../../kv/request.js';
-import { CommandError } from '../../kv/txn/errors.js';
 import type { Caller } from '../auth/caller.js';
 import { ADMIN_COMMANDS } from '../auth/rules.js';
 import type { Client } from './client.js';
@@ -34,24 +30,11 @@ const each =
   (names) =>
     names.map((name) => ({ kind, name }));
 const listChannels: Accesses = ([name = bulk('*')]) => [{ kind: 'subscribe-pattern', name }];
-const matchKeys: Accesses = ([pattern = EMPTY_BYTES]) => [scanPrefix(literalPrefix(pattern))];
 const allKeys: Accesses = () => [SCAN_ALL];
-
-const scanKeys: Accesses = (args) => {
-  try {
-    return matchKeys([parseScanOptions(args.slice(1), 'TYPE').pattern ?? EMPTY_BYTES]);
-  } catch (error) {
-    if (error instanceof CommandError) return [SCAN_ALL];
-    throw error;
-  }
-};
 
 const LOCAL_ACCESSES: ReadonlyMap<string, Accesses> = new Map(
   Object.entries({
     watch: each('read'),
-    scan: scanKeys,
-    keys: matchKeys,
-    dbsize: allKeys,
     'cluster|countkeysinslot': allKeys,
     'cluster|getkeysinslot': allKeys,
     subscribe: each('subscribe'),
@@ -68,6 +51,7 @@ const LOCAL_ACCESSES: ReadonlyMap<string, Accesses> = new Map(
 /** A local command needs the admin right unless this file says otherwise. */
 export function needsAdmin({ spec, fullName }: RegisteredCommand): boolean {
   if (spec.kind === 'data') return ADMIN_COMMANDS.has(fullName);
+  if (spec.kind === 'local' && spec.dataSpec !== undefined) return false;
   const isListed = FOR_ANY_USER.has(fullName) || LOCAL_ACCESSES.has(fullName);
   return !isListed && spec.name !== 'help' && !spec.flags.includes('no_auth');
 }
@@ -88,7 +72,9 @@ export function authorize(
   if (!caller.isAuthenticated) return caller.check([]);
   if (request !== null) return request instanceof RkvError ? request : caller.checkRequest(request);
   if (needsAdmin(entry)) return caller.check([{ kind: 'admin', action: fullName }]);
-  return caller.check(LOCAL_ACCESSES.get(fullName)?.(args) ?? []);
+  const accesses =
+    (spec.kind === 'local' && spec.dataSpec?.accesses) || LOCAL_ACCESSES.get(fullName);
+  return caller.check(accesses?.(args) ?? []);
 }
 
 /** Logs a command's use of the admin right, if any. */

@@ -193,7 +193,8 @@ export class Pipeline {
     const { transaction } = client;
     const { database } = transaction ?? client;
     let request: Request | RkvError | null = null;
-    if (spec.kind === 'data') request = prepared ?? parseRequest({ name, database, args });
+    const isData = spec.kind === 'data' || (isQueued && spec.kind === 'local' && spec.dataSpec);
+    if (isData) request = prepared ?? parseRequest({ name, database, args });
     else if (name === 'exec') request = takeSimpleTransaction(client);
     if (!this.#admit(entry, args, request, silent)) return;
     if (this.#context.monitors.size > 0) feedMonitors(this.#context, client, entry, parsed);

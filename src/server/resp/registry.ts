@@ -12,7 +12,12 @@ import type { Clock } from '../../common/clock.js';
 import type { RateLimitedLog } from '../../common/logging/rate-limited-log.js';
 import type { Command } from '../../common/request.js';
 import type { Semaphore } from '../../common/semaphore.js';
-import { type Args, type BaseSpec, fixedKeyIndexes } from '../../kv/commands/spec.js';
+import {
+  type Args,
+  type BaseSpec,
+  type CommandSpec,
+  fixedKeyIndexes,
+} from '../../kv/commands/spec.js';
 import type { Request } from '../../kv/request.js';
 import type { AccessControl } from '../auth/access-control.js';
 import type { ClientPool } from '../client-pool.js';
@@ -216,6 +221,8 @@ export interface LocalSpec extends BaseSpec {
   readonly alwaysFails?: true;
   /** Reads many shards, so it is not allowed inside MULTI. */
   readonly isKeyspaceWide?: true;
+  /** The data command of the same name. It determines the permissions, and runs instead inside MULTI. */
+  readonly dataSpec?: CommandSpec;
 }
 
 export interface ContainerSpec extends BaseSpec {

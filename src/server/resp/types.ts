@@ -37,6 +37,8 @@ export interface RespLimits extends RequestLimits {
   readonly anonymousBufferBytes: number;
   /** A connection at `inputBytes` is closed if the client reads nothing for this long. */
   readonly stallTimeoutMs: number;
+  /** Largest reply of KEYS. */
+  readonly keysReplyBytes: number;
   /** Timeout of each routed request. */
   readonly timeoutMs: number;
   /** Maximum staleness of reads after READONLY. */
@@ -61,6 +63,7 @@ export const DEFAULT_RESP_LIMITS: RespLimits = {
   bufferBytes: 1024 * MIB,
   anonymousBufferBytes: 64 * MIB,
   stallTimeoutMs: 10_000,
+  keysReplyBytes: 1024 * MIB,
   timeoutMs: 5000,
   staleReadMs: 1000,
 };

@@ -15,7 +15,7 @@ it('runs each command in its database and continues after an error', () => {
     new MemoryKeyspace(),
     incr,
     command('incrby', 'n', 'x'),
-    command('flushdb'),
+    command('rkv.scan', '', ''),
     { ...incr, database: 1 },
     incr,
     command('get', 'n'),

@@ -1,19 +1,23 @@
 /** Runs commands through the real transaction code against plain in-memory data. */
 
 import { assert, must } from '../../../src/common/assert.js';
+import { fromByteKey } from '../../../src/common/bytes.js';
 import type { EpochMs, Revision } from '../../../src/common/ids.js';
 import { isArrayReply, type Reply, type Result } from '../../../src/common/reply.js';
 import type { Command } from '../../../src/common/request.js';
+import { keyBucket } from '../../../src/common/shard/slot.js';
 import { fitsArity } from '../../../src/kv/commands/spec.js';
 import { findSpec } from '../../../src/kv/commands/table.js';
 import type { TreeWrite } from '../../../src/kv/entry/types.js';
 import { namedKeys, type Request, toRequest } from '../../../src/kv/request.js';
+import { complementHash, keyHash } from '../../../src/kv/scan-cursor.js';
 import { leafBytesFor, toTreeResult } from '../../../src/kv/tree-write.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
 import type {
   Absence,
   KeyQuery,
   KeyQueryResult,
+  KeyWalk,
   Mutation,
   SourceKey,
   TxnSource,
@@ -59,6 +63,26 @@ function isCallable({ name, args }: Command): boolean {
 
 const keyId = ({ database, key }: KeyRef): string => `${database}:${key}`;
 
+const NEVER = Infinity as EpochMs;
+
+/** @param sorted - The keys of the query's range. */
+function walkKeys(
+  sorted: readonly string[],
+  { bucket, after, hash, limit }: KeyWalk,
+): KeyQueryResult {
+  const rest = sorted
+    .map((key) => ({ key, bucket: keyBucket(fromByteKey(key)) }))
+    .filter(
+      (each) =>
+        each.bucket > bucket || (each.bucket === bucket && (after === null || each.key > after)),
+    )
+    .sort((a, b) => a.bucket - b.bucket)
+    .map(({ key }) => key);
+  const indexOf = (wanted: number) => rest.findIndex((key) => keyHash(fromByteKey(key)) === wanted);
+  const start = hash === 0 ? 0 : Math.max(indexOf(complementHash(hash)), indexOf(hash) + 1);
+  return { keys: rest.slice(start, start + limit), hasMore: start + limit < rest.length };
+}
+
 export class MemoryKeyspace implements TxnSource {
   now = 1_800_000_000_000 as EpochMs;
   wallOffsetMs = 0;
@@ -73,6 +97,8 @@ export class MemoryKeyspace implements TxnSource {
   steps = 0;
   /** The writes of the last command. */
   mutations: readonly Mutation[] = [];
+  /** The queries for keys that the last command made. */
+  queries: KeyQuery[] = [];
   readonly #keys = new Map<string, MemoryKey>();
   readonly #deletionRevisions = new Map<string, number>();
   /** By tree ID and page ID. */
@@ -101,6 +127,7 @@ export class MemoryKeyspace implements TxnSource {
         messages: results.flatMap(({ messages }) => messages ?? []),
       };
     }
+    this.queries = [];
     this.pagesRead = 0;
     this.pagesWritten = 0;
     const txn = new BufferedTxn(this, this.#seed++);
@@ -163,16 +190,19 @@ export class MemoryKeyspace implements TxnSource {
     return page;
   }
 
-  scanKeys({ database, from, to }: KeyQuery): KeyQueryResult {
+  scanKeys(query: KeyQuery): KeyQueryResult {
+    const { database, from, to, includesExpired, isCount, walk } = query;
+    this.queries.push(query);
     const prefix = `${database}:`;
-    const keys = [...this.#keys]
-      .filter(
-        ([id]) => id.startsWith(prefix) && id >= prefix + from && (to === null || id < prefix + to),
-      )
-      .filter(([, { expiresAt }]) => expiresAt === null || !this.isExpired(expiresAt))
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([id]) => id.slice(prefix.length));
-    return { keys };
+    const stored = [...this.#keys].filter(
+      ([id]) => id.startsWith(prefix) && id >= prefix + from && (to === null || id < prefix + to),
+    );
+    if (isCount) return { keys: [], count: stored.length };
+    const keys = stored
+      .filter(([, { expiresAt }]) => includesExpired || !this.isExpired(expiresAt ?? NEVER))
+      .map(([id]) => id.slice(prefix.length))
+      .sort();
+    return walk === undefined ? { keys } : walkKeys(keys, walk);
   }
 
   /** Repeats a tree's edits, as a follower does. */

@@ -1,6 +1,7 @@
 /**
- * SCAN, KEYS and DBSIZE, which show a cluster client only this node's share of the keys. Scans proceed
- * in bucket order, so each page involves one shard. The cursor format is in `kv/scan-cursor.ts`.
+ * SCAN, KEYS and DBSIZE outside MULTI. They take no locks, and show a cluster client only this node's
+ * share of the keys. Scans proceed in bucket order, so each page involves one shard. The cursor format
+ * is in `kv/scan-cursor.ts`.
  */
 
 import { LRUCache } from 'lru-cache';
@@ -8,7 +9,6 @@ import { must } from '../../../common/assert.js';
 import { asBuffer, copyBytes, EMPTY_BYTES, toByteKey } from '../../../common/bytes.js';
 import { formatInteger } from '../../../common/decimal.js';
 import { glob, literalPrefix } from '../../../common/glob.js';
-import { MAX_REPLY_BYTES } from '../../../common/limits.js';
 import { unwrapReply, type WalkReply } from '../../../common/reply.js';
 import type { Command } from '../../../common/request.js';
 import { type BucketRange, contains } from '../../../common/shard/descriptor.js';
@@ -25,7 +25,7 @@ import {
   type ScanPosition,
 } from '../../../kv/scan-cursor.js';
 import { ReplyWriter } from '../codec/reply-writer.js';
-import type { LocalCall, RespSpec } from '../registry.js';
+import type { LocalCall, LocalSpec } from '../registry.js';
 import { ALL_BUCKETS, visibleBuckets } from '../topology.js';
 
 /**
@@ -61,16 +61,9 @@ const HASH = Buffer.from('HASH');
 
 const PAGE_SIZE = 1000;
 const EMPTY_PAGE: KeyPage = { keys: [], next: null };
-const TOO_MANY_KEYS = 'ERR over 16 MiB of keys match: use SCAN';
 
-const LOCAL = {
-  kind: 'local',
-  group: 'generic',
-  since: '1.0.0',
-  isBarrier: true,
-  isKeyspaceWide: true,
-} as const;
-const READ_ACL = ['@keyspace', '@read', '@slow'];
+const tooManyKeys = (limitBytes: number): string =>
+  `ERR the matching keys exceed the limit of ${limitBytes} bytes (--long-command-memory-bytes); use SCAN`;
 
 interface KeyPage {
   readonly keys: readonly Uint8Array[];
@@ -208,6 +201,7 @@ async function keys(call: LocalCall): Promise<void> {
   const { args, client, context, out } = call;
   // Encode keys as they arrive, so that memory use stays close to the reply size.
   const found = new ReplyWriter(out.protocol);
+  const { keysReplyBytes } = context.limits;
   let count = 0;
   const scanCall = { ...call, buckets: visibleBuckets(context.node, client) };
   const filter = { type: null, prefix: literalPrefix(args[0] as Uint8Array) };
@@ -217,7 +211,7 @@ async function keys(call: LocalCall): Promise<void> {
     const matched = await filterKeys(call, page.keys, glob(args[0] as Uint8Array));
     count += matched.length;
     for (const key of matched) found.bulk(copyBytes(key));
-    if (found.pendingBytes > MAX_REPLY_BYTES) return out.error(TOO_MANY_KEYS);
+    if (found.pendingBytes > keysReplyBytes) return out.error(tooManyKeys(keysReplyBytes));
     from = page.next;
   }
   out.array(count);
@@ -233,31 +227,13 @@ async function dbsize({ client, context, out, route }: LocalCall): Promise<void>
   out.integer(results.reduce((sum: number, result) => sum + Number(unwrapReply(result)), 0));
 }
 
-export const KEYSPACE_SPECS: readonly RespSpec[] = [
-  {
-    ...LOCAL,
-    name: 'scan',
-    arity: -2,
-    flags: ['readonly'],
-    acl: READ_ACL,
-    since: '2.8.0',
-    complexity: 'O(1) for each call',
-    summary: 'Iterates over the keys of a database.',
-    differs:
-      'Cursors stay valid across nodes, splits and leader changes, in any call order. A page ' +
-      'examines 128 keys by default and at most 1000.',
-    handle: scan,
-  },
-  {
-    ...LOCAL,
-    name: 'keys',
-    arity: 2,
-    flags: ['readonly'],
-    acl: ['@keyspace', '@read', '@slow', '@dangerous'],
-    complexity: 'O(N) with N keys',
-    summary: 'Lists the keys that match a pattern.',
-    differs: 'Not a point-in-time snapshot. Replies over 16 MiB are rejected; use SCAN.',
-    handle: keys,
-  },
-  { ...LOCAL, ...must(findSpec('dbsize'), 'DBSIZE spec'), handle: dbsize },
+function localSpec(name: string, handle: LocalSpec['handle']): LocalSpec {
+  const dataSpec = must(findSpec(name), 'a data command');
+  return { ...dataSpec, kind: 'local', isBarrier: true, dataSpec, handle };
+}
+
+export const KEYSPACE_SPECS: readonly LocalSpec[] = [
+  localSpec('scan', scan),
+  localSpec('keys', keys),
+  localSpec('dbsize', dbsize),
 ];

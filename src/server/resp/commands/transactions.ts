@@ -226,9 +226,7 @@ export const TRANSACTION_SPECS: readonly LocalSpec[] = [
     since: '1.2.0',
     complexity: 'Depends on the commands in the transaction',
     summary: 'Runs all queued commands atomically, unless a watched key has changed.',
-    differs:
-      'Keyspace-wide commands such as KEYS, DBSIZE and FLUSHALL cannot be queued. The commands ' +
-      'share one execution budget.',
+    differs: 'CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT cannot be queued.',
     isBarrier: true,
     handle: exec,
   },

@@ -43,10 +43,14 @@ async function open(keys: readonly string[], nodeId = 1) {
   return connectTo(routerOver(driver), nodeId);
 }
 
-async function connectTo(router: Router, nodeId = 1, shards = SHARDS) {
+async function connectTo(router: Router, nodeId = 1, shards = SHARDS, limits = {}) {
   const options = serverOptions(router, nodeId);
   const node = { ...options.node, shards: () => shards };
-  const server = await startRespServer({ ...options, node });
+  const server = await startRespServer({
+    ...options,
+    node,
+    limits: { ...options.limits, ...limits },
+  });
   const connect = async (address: string | null): Promise<RespClient> => {
     const client = await RespClient.connect(address as string);
     cleanups.push(() => client.close());
@@ -207,9 +211,11 @@ describe('a forged cursor', () => {
 });
 
 describe('KEYS', () => {
-  it('rejects an oversized reply and suggests SCAN', async () => {
-    const { plain } = await connectTo(ENDLESS);
-    expect(await plain.call('KEYS', '*')).toMatch(/^-ERR .*SCAN$/);
+  it('rejects an oversized reply, and names the limit and its option', async () => {
+    const { plain } = await connectTo(ENDLESS, 1, SHARDS, { keysReplyBytes: 20_000_000 });
+    expect(await plain.call('KEYS', '*')).toMatch(
+      /^-ERR .* 20000000 bytes .--long-command-memory-bytes/,
+    );
   });
 });
 

@@ -153,7 +153,7 @@ describe('in a transaction', () => {
     expect(await client.call('GET', 'a')).toBe('of 0');
   });
 
-  it.each([[['KEYS', '*']], [['SCAN', '0']], [['CLUSTER', 'COUNTKEYSINSLOT', '1']]])(
+  it.each([[['RKV.SCAN', '', '']], [['CLUSTER', 'COUNTKEYSINSLOT', '1']]])(
     '%j is rejected because it would not be isolated',
     async (tokens) => {
       const { client } = await open();
@@ -161,6 +161,24 @@ describe('in a transaction', () => {
       expect(replies).toEqual(['+OK', expect.stringMatching(/^-ERR .*every shard/), ABORTED]);
     },
   );
+
+  it('runs keyspace-wide commands in the transaction, on the database selected in it', async () => {
+    const { client } = await open();
+    await client.call('SET', 'other', 'v');
+    const replies = await client.pipeline([
+      ['MULTI'],
+      ['SELECT', '1'],
+      ['SET', 'a', 'v'],
+      ['DBSIZE'],
+      ['KEYS', '*'],
+      ['SCAN', '0'],
+      ['RANDOMKEY'],
+      ['FLUSHDB'],
+      ['DBSIZE'],
+      ['EXEC'],
+    ]);
+    expect(replies.at(-1)).toEqual(['+OK', '+OK', 1, ['a'], ['0', ['a']], 'a', '+OK', 0]);
+  });
 
   it('HELLO replies in the protocol that it selects', async () => {
     const { client } = await open();

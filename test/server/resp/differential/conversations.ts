@@ -37,6 +37,18 @@ export const CONVERSATIONS: Readonly<Record<string, string>> = {
   'invalid pops': `
     A: blmpop x 0 k LEFT; blmpop 0 2 k LEFT; blmpop x 1 k UP; bzmpop 0 1 k MIN COUNT 0
     A: blmove k out UP LEFT x; blpop k; client unblock x; client unblock 1 NOW`,
+  'keyspace-wide commands in MULTI and scripts': `
+    A: multi; dbsize; keys *; scan 0; randomkey; flushdb; exec
+    A: mset a 1 b 2 c 3; sadd s 1; select 1; set a 1; select 0
+    B: multi; del a; set d 4; set e 5; dbsize; keys [ad]; scan 0 match d*; scan 0 type set count 99; exec
+    B: multi; scan x; scan 0 count 0; scan 0 type none; scan 0 match; flushdb now; flushall a b; exec
+    B: multi; keys; dbsize 1; randomkey 1; scan; exec
+    A: watch b
+    C: multi; set f 6; flushdb async; dbsize; get b; set g 7; randomkey; keys *; select 1; dbsize; exec
+    A: multi; dbsize; exec
+    A: eval_ro return{redis.call('dbsize'),redis.call('randomkey'),redis.pcall('flushdb')} 0
+    A: eval return{redis.call('flushall'),redis.call('dbsize'),redis.call('randomkey')} 0
+    C: dbsize`,
   'key priority': `
     A: rpush b 1; rpush c 2; blpop a c b 0; blpop a c b 0
     A: blpop a b c 0 ...
