@@ -2,6 +2,7 @@
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.js';
+import { MAX_KEYS } from '../../src/cluster/coordinator/read-phase.js';
 import { kill, type LocalCluster, useSandbox, waitFor } from './support.js';
 import { connectToCluster, spreadLeaders } from './writers.js';
 
@@ -72,6 +73,28 @@ it('scans a page per script call, with cursors that work on any node and outside
     cursor = next;
   }
   expect(found.sort()).toEqual(keys.sort());
+});
+
+it.each([
+  [
+    'a loop of SCAN and DEL',
+    `local cursor = '0'
+    repeat
+      local page = redis.call('scan', cursor, 'count', 10)
+      if #page[2] > 0 then redis.call('del', unpack(page[2])) end
+      cursor = page[1]
+    until cursor == '0'`,
+  ],
+  ['FLUSHDB', "redis.call('flushdb')"],
+])('empties a database of more keys than a short command can open with %s', async (_, script) => {
+  const size = MAX_KEYS + 1000;
+  const redis = connectRedis(0);
+  await redis.select(1);
+  await redis.mset(Array.from({ length: size }, (_, i) => [`k${i}`, 'v']).flat());
+  const replies = await redis.multi().dbsize().eval(script, 0).set('kept', 'v').keys('*').exec();
+  expect(replies).toEqual([size, null, 'OK', ['kept']].map((reply) => [null, reply]));
+  expect(await redis.del('kept')).toBe(1);
+  expect(await redis.dbsize()).toBe(0);
 });
 
 it('lists keys atomically with the writes that depend on them', async () => {

@@ -29,7 +29,7 @@ const IN_TRANSACTIONS = [
   without(BITS, 'bitcount', 'bitpos'),
   without(
     KEYS_FAMILY,
-    ...['keys', 'dbsize', 'randomkey', 'scan', 'flushdb', 'flushall', 'dump', 'restore'],
+    ...['keys', 'dbsize', 'randomkey', 'scan', 'dump', 'restore'],
     ...['object|encoding', 'object|idletime', 'object|refcount', 'object|freq'],
     ...['object|help', 'memory|usage'],
     // These depend on timing, and replies inside EXEC are compared exactly.
