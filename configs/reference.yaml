@@ -304,6 +304,10 @@ adminPasswordFile: null
 # true or false · --reset-admin-password · RKV_RESET_ADMIN_PASSWORD
 resetAdminPassword: false
 
+# Maximum size of a Redis command or MULTI block. It may have one argument per 64 bytes of this.
+# a size from 16 MiB to 1000 MiB · --redis-request-bytes · RKV_REDIS_REQUEST_BYTES
+redisRequestBytes: 256 MiB
+
 # Pause reading from a Redis connection that has this many pending commands.
 # an integer from 1 to 1000000 · --redis-pipeline-requests · RKV_REDIS_PIPELINE_REQUESTS
 redisPipelineRequests: 4096
@@ -320,7 +324,7 @@ redisUnsentBytes: 8 MiB
 # a size from 1 MiB to 1 GiB · --redis-input-bytes · RKV_REDIS_INPUT_BYTES
 redisInputBytes: 64 MiB
 
-# Close a Redis connection whose output buffer exceeds this size.
+# Close a Redis connection whose output buffer exceeds this size. A single reply may be larger while the client keeps reading.
 # a size from 1 MiB to 16 GiB · --redis-output-bytes · RKV_REDIS_OUTPUT_BYTES
 redisOutputBytes: 256 MiB
 

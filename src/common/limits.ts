@@ -16,6 +16,8 @@ export const MAX_FIELD_EXPIRY_MS = 2 ** 46 - 1;
 export const MAX_FORWARDED_REPLY_BYTES = 20 * 1024 * 1024;
 /** Largest reply to a collection read, a transaction or a multi-shard scan page. */
 export const MAX_REPLY_BYTES = 16 * 1024 * 1024 - 64 * 1024;
+/** Largest reply of the gRPC and HTTP APIs. */
+export const MAX_API_REPLY_BYTES = 32 * 1024 * 1024;
 export const MAX_REPLY_ELEMENTS = 250_000;
 /** Comparisons plus operations in one conditional transaction. */
 export const MAX_TXN_ITEMS = 10_000;

@@ -161,3 +161,20 @@ export function replyBytes(
   if (reply.kind === 'error') return reply.code.length + reply.text.length;
   return 'items' in reply ? replyBytes(reply.items, itemBytes, depth) : 0;
 }
+
+/**
+ * Like `replyBytes`, but returns as soon as the size exceeds `maxBytes`. It therefore visits at most
+ * `maxBytes / itemBytes` items, however large the reply is.
+ */
+export function replyBytesUpTo(reply: Reply, maxBytes: number, itemBytes: number): number {
+  if (typeof reply === 'string' || reply instanceof Uint8Array) return reply.length;
+  if (typeof reply !== 'object' || reply === null) return 0;
+  if (!isArrayReply(reply)) {
+    if (reply.kind === 'error') return reply.text.length;
+    return 'items' in reply ? replyBytesUpTo(reply.items, maxBytes, itemBytes) : 0;
+  }
+  let bytes = reply.length * itemBytes;
+  for (let i = 0; i < reply.length && bytes <= maxBytes; i++)
+    bytes += replyBytesUpTo(reply[i] as Reply, maxBytes - bytes, itemBytes);
+  return bytes;
+}

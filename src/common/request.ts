@@ -21,7 +21,7 @@ export interface Command {
 export const ARGUMENT_OVERHEAD_BYTES = 8;
 
 /** The size that counts against `MAX_REQUEST_BYTES`. */
-export function requestBytes({ args }: Command): number {
+export function requestBytes({ args }: Pick<Command, 'args'>): number {
   let bytes = args.length * ARGUMENT_OVERHEAD_BYTES;
   for (const arg of args) bytes += arg.length;
   return bytes;

@@ -101,7 +101,7 @@ function specOf({ name, args }: Command): CommandSpec {
  *
  * @throws {RkvError} If the name or the number of arguments is invalid.
  */
-export function commandRequest(command: Command): CommandRequest {
+export function commandRequest(command: Command, bytes = requestBytes(command)): CommandRequest {
   const spec = specOf(command);
   const { database, args } = command;
   const hasSingleKey = spec.keys?.last === 1 && spec.movableKeys === undefined;
@@ -118,7 +118,7 @@ export function commandRequest(command: Command): CommandRequest {
     isWrite: isWrite(spec),
     // Readiness probes are exempt, so that a cluster can start on a full disk and have keys deleted.
     growsData: database !== PROBE_DATABASE && spec.flags.includes('denyoom'),
-    bytes: requestBytes(command),
+    bytes,
     argumentCount: args.length,
     primaryBucket: firstKey === undefined ? 0 : keyBucket(firstKey),
   };

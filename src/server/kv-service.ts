@@ -3,16 +3,16 @@
  * commands and replies, so both APIs share validation, limits and errors.
  */
 
-import { executeAsync, type Router } from '../cluster/router/types.js';
+import type { RoutedResponse, Router } from '../cluster/router/types.js';
 import { toByteKey } from '../common/bytes.js';
-import type { Clock } from '../common/clock.js';
+import type { Clock, Timer } from '../common/clock.js';
 import { encodeConditionalTxn, type TxnResult } from '../common/conditional-txn.js';
 import { formatInteger } from '../common/decimal.js';
 import { formatDouble } from '../common/double.js';
 import { RkvError } from '../common/errors.js';
 import type { MonoMs } from '../common/ids.js';
 import type { KeyedValue, StoredValue } from '../common/kv-json.js';
-import { MAX_USER_DATABASE } from '../common/limits.js';
+import { MAX_API_REPLY_BYTES, MAX_USER_DATABASE } from '../common/limits.js';
 import {
   type AggregateReply,
   bulk,
@@ -25,12 +25,13 @@ import {
 } from '../common/reply.js';
 import {
   type Command,
+  checkRequestSize,
   LINEARIZABLE,
   type ReadMode,
   withIdempotencyKey,
 } from '../common/request.js';
 import type { Caller } from './auth/caller.js';
-import { parseRequest } from './validator.js';
+import { checkReplySize, parseRequest } from './validator.js';
 
 /** Maximum keys in one batch or scan page. */
 export const MAX_BATCH_KEYS = 10_000;
@@ -40,6 +41,8 @@ export interface CallContext {
   readonly caller: Caller;
   readonly database: number;
   readonly timeoutMs: number;
+  /** Whether the timeout also ends the wait for a long command. Default: false. */
+  readonly isTimeoutStrict?: boolean;
   /** Ignored by writes. Default: linearizable. */
   readonly read?: ReadMode;
   /** Makes a repeated write or transaction return its first result. */
@@ -302,13 +305,31 @@ export class KvService {
       withIdempotencyKey(buildCommand(database, name, args), idempotencyKey),
     );
     if (work instanceof RkvError) throw work;
-    const denial = caller.checkRequest(work);
+    const denial = checkRequestSize(work.bytes) ?? caller.checkRequest(work);
     if (denial !== null) throw denial;
     const deadline = (this.#clock.monotonic() + timeoutMs) as MonoMs;
-    const routed = caller.scope({ work, requestId: null, read, deadline });
-    return unwrapReply(await executeAsync(this.#router, routed));
+    const response = await new Promise<RoutedResponse>((resolve) => {
+      let timer: Timer | undefined;
+      const onLong = (): void => {
+        if (context.isTimeoutStrict !== true) return;
+        const remainingMs = Math.max(0, deadline - this.#clock.monotonic());
+        timer ??= this.#clock.after(remainingMs, () => resolve(stillRunning(work.isWrite)));
+      };
+      const routed = caller.scope({ work, requestId: null, read, deadline, onLong });
+      this.#router.execute(routed, (result) => {
+        timer?.cancel();
+        resolve(result);
+      });
+    });
+    const reply = unwrapReply<Shape>(response);
+    const tooLarge = checkReplySize(reply, MAX_API_REPLY_BYTES, work.isWrite);
+    if (tooLarge !== null) throw tooLarge;
+    return reply;
   }
 }
+
+const stillRunning = (isWrite: boolean): RkvError =>
+  new RkvError(isWrite ? 'OUTCOME_UNKNOWN' : 'TIMEOUT', 'the long command is still running');
 
 /** Pages an ordered collection. The cursor is the index of the page's first element. */
 function indexPage(cursor: string, length: number) {

@@ -1,6 +1,6 @@
 /**
- * Parses commands for every API, and validates their size limits and database. The layers below assume
- * that requests have passed this check. Handlers parse everything else.
+ * Parses commands for every API, and validates their keys, values and database. The layers below assume
+ * that requests have passed this check. Each API limits their total size. Handlers parse everything else.
  */
 
 import { toByteKey } from '../common/bytes.js';
@@ -11,12 +11,13 @@ import {
   MAX_USER_DATABASE,
   MAX_VALUE_BYTES,
 } from '../common/limits.js';
+import { type Reply, replyBytesUpTo } from '../common/reply.js';
 import {
+  ARGUMENT_OVERHEAD_BYTES,
   type Command,
   checkIdempotencyKey,
   checkLength,
-  checkRequestSize,
-  requestBytes,
+  ONCE,
 } from '../common/request.js';
 import { forEachInSteps, runToEnd, type Steps } from '../common/steps.js';
 import { EXEC } from '../kv/commands/transaction.js';
@@ -24,6 +25,7 @@ import {
   type BatchMember,
   type BatchRequest,
   type CommandRequest,
+  commandRequest,
   type Request,
   toRequest,
   toRequestInSteps,
@@ -72,23 +74,35 @@ export function parseRequest(command: Command): Request | RkvError {
   if (command.name === EXEC) return runToEnd(parseInSteps(command));
   try {
     const member = toRequest(command) as BatchMember;
-    return checkRequestSize(member.bytes) ?? checkMember(member) ?? member;
+    return checkMember(member) ?? member;
   } catch (thrown) {
     return toRejection(thrown);
   }
 }
 
+function* parseCommandInSteps(command: Command): Steps<Request | RkvError> {
+  let bytes = 0;
+  let longest = 0;
+  yield* forEachInSteps(command.args, ({ length }) => {
+    bytes += ARGUMENT_OVERHEAD_BYTES + length;
+    if (length > longest) longest = length;
+  });
+  const request = commandRequest(command, bytes);
+  return longest <= MAX_KEY_BYTES ? request : (checkArgumentSizes(request) ?? request);
+}
+
 function* parseInSteps(command: Command): Steps<Request | RkvError> {
-  if (command.name !== EXEC) return parseRequest(command);
-  let error = checkDatabase(command.database) ?? checkRequestSize(requestBytes(command));
+  let error = checkDatabase(command.database);
   if (error !== null) return error;
   try {
-    const batch = (yield* toRequestInSteps(command)) as BatchRequest;
-    error = checkWatched(batch);
-    yield* forEachInSteps(batch.members, (member) => {
+    if (command.name !== EXEC && command.name !== ONCE) return yield* parseCommandInSteps(command);
+    const request = yield* toRequestInSteps(command);
+    if (request.kind !== 'batch') return checkMember(request) ?? request;
+    error = checkWatched(request);
+    yield* forEachInSteps(request.members, (member) => {
       error ??= checkMember(member);
     });
-    return error ?? batch;
+    return error ?? request;
   } catch (thrown) {
     return toRejection(thrown);
   }
@@ -103,4 +117,17 @@ export function* prepareInSteps(caller: Caller, command: Command): Steps<Request
   yield;
   if (!(request instanceof RkvError)) yield* caller.checkRequestInSteps(request);
   return request;
+}
+
+/** Bounds the time that gRPC and HTTP take to encode a reply of small items. */
+const REPLY_ITEM_BYTES = 48;
+
+/** Returns an error if a reply is too large for gRPC and HTTP, which send it as one message. */
+export function checkReplySize(reply: Reply, maxBytes: number, isWrite: boolean): RkvError | null {
+  if (replyBytesUpTo(reply, maxBytes, REPLY_ITEM_BYTES) <= maxBytes) return null;
+  const message = `the reply exceeds this API's limit of ${maxBytes} bytes, counting ${REPLY_ITEM_BYTES} extra per element`;
+  // Any other kind of error would say that nothing was written.
+  return isWrite
+    ? new RkvError('OUTCOME_UNKNOWN', `the request has run, but ${message}`)
+    : new RkvError('LIMIT', `${message}; read it in parts, or use the Redis protocol`);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RkvError } from '../../src/common/errors.js';
-import { MAX_KEY_BYTES, MAX_REQUEST_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../src/common/limits.js';
 import { ARGUMENT_OVERHEAD_BYTES, type Command, requestBytes } from '../../src/common/request.js';
 import { encodeExec } from '../../src/kv/commands/transaction.js';
 import { parseRequest } from '../../src/server/validator.js';
@@ -37,13 +37,11 @@ describe('command validator', () => {
     expect(codeFor(command('set', 'k', Buffer.alloc(MAX_VALUE_BYTES + 1)))).toBe('LIMIT');
   });
 
-  it('limits the total request size, including empty arguments', () => {
-    const full: Command = { ...command('mget'), args: [] };
-    const many = MAX_REQUEST_BYTES / ARGUMENT_OVERHEAD_BYTES;
-    const empty = Buffer.alloc(0);
-    expect(codeFor({ ...full, args: new Array(many).fill(empty) })).toBeNull();
-    expect(codeFor({ ...full, args: new Array(many + 1).fill(empty) })).toBe('LIMIT');
-    expect(requestBytes(command('set', 'k', 'vv'))).toBe(3 + 2 * ARGUMENT_OVERHEAD_BYTES);
+  it('leaves the limit on the total size to each API', () => {
+    const value = Buffer.alloc(MAX_VALUE_BYTES);
+    const request = command('rpush', 'k', value, value, value);
+    expect(requestBytes(request)).toBe(1 + 3 * MAX_VALUE_BYTES + 4 * ARGUMENT_OVERHEAD_BYTES);
+    expect(codeFor(request)).toBeNull();
   });
 
   it('rejects reserved databases', () => {

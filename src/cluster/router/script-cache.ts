@@ -90,13 +90,14 @@ export class ScriptCache implements Router {
       });
       const rewritten =
         work.kind === 'group' ? groupRequest(work.members.map(rewrite)) : rewrite(work);
-      if (rewritten.bytes + (permissions?.length ?? 0) > MAX_REQUEST_BYTES) {
-        done(
-          new RkvError('LIMIT', `the request and its scripts exceed ${MAX_REQUEST_BYTES} bytes`),
-        );
+      // The permissions are forwarded with the request.
+      const bytes = rewritten.bytes + (permissions?.length ?? 0);
+      if (work.kind === 'group' && bytes > MAX_REQUEST_BYTES) {
+        // The members are then sent singly, which is cheaper than running them as a long command.
+        done(new RkvError('LIMIT', `the group and its scripts exceed ${MAX_REQUEST_BYTES} bytes`));
         return;
       }
-      this.#router.execute({ ...routed, work: rewritten }, (response) =>
+      this.#router.execute({ ...routed, work: { ...rewritten, bytes } }, (response) =>
         done(response instanceof RkvError ? response : this.#onReply(scripts, work, response)),
       );
     });

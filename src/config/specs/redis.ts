@@ -6,6 +6,14 @@ const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
 
 export const REDIS_OPTIONS = {
+  redisRequestBytes: {
+    type: 'int',
+    unit: 'bytes',
+    min: 16 * MIB,
+    max: 1000 * MIB,
+    default: 256 * MIB,
+    help: 'Maximum size of a Redis command or MULTI block. It may have one argument per 64 bytes of this.',
+  },
   redisPipelineRequests: {
     type: 'int',
     unit: 'count',
@@ -44,7 +52,7 @@ export const REDIS_OPTIONS = {
     min: MIB,
     max: 16 * GIB,
     default: 256 * MIB,
-    help: 'Close a Redis connection whose output buffer exceeds this size.',
+    help: 'Close a Redis connection whose output buffer exceeds this size. A single reply may be larger while the client keeps reading.',
   },
   redisBufferBytes: {
     type: 'int',

@@ -11,7 +11,7 @@
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { isErrorReply } from '../../common/reply.js';
-import { type RequestId, requestBytes } from '../../common/request.js';
+import { checkRequestSize, type RequestId, requestBytes } from '../../common/request.js';
 import type { Topology } from '../../common/status.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import { normalizeCommand } from '../../kv/commands/table.js';
@@ -19,6 +19,7 @@ import type { Request } from '../../kv/request.js';
 import { scopeSession } from '../../kv/sessions/owner.js';
 import { ClientFrameReader, type WireRequest } from '../../rpc/codec/client/request.js';
 import {
+  encodeLongRequest,
   encodeResponses,
   encodeTopologyFrame,
   type ReplyOrError,
@@ -27,7 +28,7 @@ import {
 } from '../../rpc/codec/client/response.js';
 import { WireError } from '../../rpc/codec/wire.js';
 import type { Caller } from '../auth/caller.js';
-import { parseRequest, prepareInSteps } from '../validator.js';
+import { checkReplySize, parseRequest, prepareInSteps } from '../validator.js';
 import type { Connection } from './connections.js';
 import { tooManyUnsentReplies } from './status.js';
 import { type GrpcServerLimits, type GrpcServerOptions, LARGE_MESSAGE_BYTES } from './types.js';
@@ -194,7 +195,7 @@ export class SessionStream {
   }
 
   #onRequest(frame: Frame, session: string, request: WireRequest): void {
-    const { id } = request;
+    const { id, read } = request;
     const command = normalizeCommand(request.command);
     const arrivedAt = this.#arrivedAt;
     const bytes = requestBytes(command);
@@ -208,12 +209,15 @@ export class SessionStream {
     const requestId = request.sequence === 0 ? null : toRequestId(session, request);
     const deadline = (arrivedAt + timeoutMs) as MonoMs;
     let isWrite = false;
+    const onLong = (): void => {
+      if (!this.#closed) this.#write(encodeLongRequest(id));
+    };
     const done = (result: ReplyOrError): void => {
       this.#inFlight--;
       this.#inFlightBytes -= bytes;
       this.#observeLatency(arrivedAt);
       this.#client.memory.charge(-heapBytes);
-      this.#onResult(id, isWrite, result);
+      this.#onResult(request, isWrite, result);
       release(frame);
       this.#maybeResume();
     };
@@ -226,10 +230,12 @@ export class SessionStream {
         isWrite = work.isWrite;
         const denial = this.#authorize(work);
         if (denial !== null) done(denial);
-        else router.execute(caller.scope({ work, requestId, read: request.read, deadline }), done);
+        else router.execute(caller.scope({ work, requestId, read, deadline, onLong }), done);
       }
     };
-    if (command.args.length <= ITEMS_PER_STEP) start(parseRequest(command));
+    const tooLarge = checkRequestSize(bytes);
+    if (tooLarge !== null) start(tooLarge);
+    else if (command.args.length <= ITEMS_PER_STEP) start(parseRequest(command));
     else {
       void scheduler
         .runSteps(prepareInSteps(caller, command))
@@ -244,7 +250,7 @@ export class SessionStream {
     metrics.followingRequests++;
   }
 
-  #onResult(id: number, isWrite: boolean, result: ReplyOrError): void {
+  #onResult({ id, sequence }: WireRequest, isWrite: boolean, result: ReplyOrError): void {
     if (this.#closed) return;
     // The client's estimate of cluster time is off. A topology frame carries the current time.
     if (result instanceof RkvError && result.code === 'EXPIRED') {
@@ -254,17 +260,17 @@ export class SessionStream {
       this.#reply(id, result);
       return;
     }
+    // The reply of a deduplicated write has fit in a log entry.
+    const tooLarge =
+      isWrite && sequence !== 0 ? null : checkReplySize(result, this.#limits.replyBytes, isWrite);
+    if (tooLarge !== null) {
+      this.#reply(id, tooLarge);
+      return;
+    }
     const size = sizeOfResult(result);
-    const isTooLarge = size > this.#limits.replyBytes;
-    if (isWrite) {
-      // The write was applied, so never report it as an error. The evaluator bounds its reply.
-      this.#push({ id, result, size });
-    } else if (isTooLarge) {
-      this.#reply(
-        id,
-        new RkvError('LIMIT', `the reply is too large (${size} bytes); request fewer keys`),
-      );
-    } else if (
+    // A write was applied, so a lack of memory must not turn it into an error.
+    if (isWrite) this.#push({ id, result, size });
+    else if (
       this.#unsentBytes > this.#limits.unsentBytes ||
       (size > LARGE_MESSAGE_BYTES && this.#client.memory.isShortOfMemory)
     ) {

@@ -2,6 +2,7 @@
 
 import type { Router } from '../../cluster/router/types.js';
 import type { Clock } from '../../common/clock.js';
+import { MAX_API_REPLY_BYTES } from '../../common/limits.js';
 import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiDeps } from '../api.js';
 
@@ -44,7 +45,7 @@ export const LARGE_MESSAGE_BYTES = 64 * 1024;
 
 export const DEFAULT_GRPC_LIMITS: GrpcServerLimits = {
   messageBytes: 17 * MIB,
-  replyBytes: 32 * MIB,
+  replyBytes: MAX_API_REPLY_BYTES,
   bufferBytes: 512 * MIB,
   anonymousBytes: 64 * MIB,
   anonymousConnections: 1024,

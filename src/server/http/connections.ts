@@ -47,6 +47,11 @@ type ConnectionOptions = Pick<
   'limits' | 'scheduler' | 'clock' | 'logger' | 'auth'
 >;
 
+/** Replaces Node's handling of an idle socket, because a long command causes no traffic. */
+function closeUnlessRunning(this: ServerResponse): void {
+  if (this.headersSent || !this.req.complete) this.socket?.destroy();
+}
+
 export class Connections {
   readonly #options: ConnectionOptions;
   readonly #log: RateLimitedLog;
@@ -137,6 +142,7 @@ export class Connections {
     if (connection === undefined) return;
     connection.latestRequest = request;
     connection.openRequests++;
+    response.on('timeout', closeUnlessRunning);
     const overhead = REQUEST_BYTES + request.rawHeaders.length * HEADER_FIELD_BYTES;
     const bytes = connection.nextHeaderBytes + overhead;
     connection.headerBytes += overhead;

@@ -111,6 +111,7 @@ export function addKvRoutes(app: App, { kv, limits }: HttpServerOptions): void {
     caller,
     database: query.database ?? 0,
     timeoutMs: requestTimeout(query, limits),
+    isTimeoutStrict: Boolean(parseDuration('timeout', query.timeout)),
     read: toReadMode(
       query.read ?? 'linearizable',
       parseDuration('maxStaleness', query.maxStaleness),

@@ -14,7 +14,12 @@ import type { Admin } from '../admin.js';
 import type { GrpcServerLimits } from '../grpc/types.js';
 import type { HttpLimits, HttpServer, HttpServerOptions } from '../http/types.js';
 import { KvService } from '../kv-service.js';
-import type { RespLimits, RespNodeView, RespServerOptions } from '../resp/types.js';
+import {
+  type RespLimits,
+  type RespNodeView,
+  type RespServerOptions,
+  requestSizeLimits,
+} from '../resp/types.js';
 import type { WatchApi } from '../watch-api.js';
 import type { NodeContext } from './context.js';
 import type { LocalState } from './local-state.js';
@@ -128,6 +133,7 @@ const DATABASES = Array.from({ length: MAX_USER_DATABASE + 1 }, (_, database) =>
 function respLimits(options: Options): Partial<RespLimits> {
   return {
     connections: options.maxConnections,
+    ...requestSizeLimits(options.redisRequestBytes),
     inFlight: options.redisPipelineRequests,
     inFlightBytes: options.redisPipelineBytes,
     unsentBytes: options.redisUnsentBytes,

@@ -33,6 +33,8 @@ export interface ClientControl extends PushTarget {
   /** Bytes received but not yet parsed. */
   readonly unreadBytes: number;
   readonly unsentBytes: number;
+  /** Call before writing a reply that may by itself exceed the limit on unsent bytes. */
+  exemptFromOutputLimit(bytes: number): void;
   sendMonitorLine(line: string): void;
 }
 

@@ -13,6 +13,7 @@ import type { Caller } from '../auth/caller.js';
 import { ClientSlot } from '../client-pool.js';
 import { mayKeepListening } from './authorize.js';
 import { Client, type ClientControl, type Mode } from './client.js';
+import type { Command } from './codec/command.js';
 import { type Protocol, ReplyWriter } from './codec/reply-writer.js';
 import { RequestParser } from './codec/request-parser.js';
 import { WORK_PER_TURN } from './input-quota.js';
@@ -37,10 +38,14 @@ const COMMAND_OVERHEAD_BYTES = 512;
 /** Memory is reported in multiples of this, so that most requests change nothing. */
 const CHARGE_UNIT_BYTES = 4096;
 
+const unpackedBytes = ({ bytes, argc }: Command): number =>
+  bytes.length + argc * ARGUMENT_OVERHEAD_BYTES;
+
 const LOGIN_TIMEOUT_MS = 10_000;
 /** The request limits are those of Redis. The output limit prevents CVE-2025-21605. */
 const LIMITS_BEFORE_LOGIN = {
   maxArguments: 10,
+  sizeOption: undefined,
   maxBulkBytes: 16 * 1024,
   maxInlineBytes: 16 * 1024,
   inputBytes: MAX_UNREAD_BYTES,
@@ -63,6 +68,8 @@ export class Connection implements ClientControl {
   /** Flushed output that the socket has not been given yet. */
   #output: Buffer[] = [];
   #outputBytes = 0;
+  /** The unsent part of large replies. It does not count toward the output limits. */
+  #exemptBytes = 0;
   #isWritingInSteps = false;
   #awaitsTurn = false;
   #arrivedAt = 0;
@@ -70,8 +77,8 @@ export class Connection implements ClientControl {
   #pumping = false;
   #flushScheduled = false;
   #paused = false;
-  /** Neither side is reading: the input buffer is full and replies are unsent. */
-  #mayDeadlock = false;
+  /** The client must read its replies, because the input buffer or the output limit is exceeded. */
+  #mustRead = false;
   /** No more commands are accepted; the connection closes after the pending replies. */
   #draining = false;
   /** The client has finished sending, but still receives its replies. */
@@ -147,11 +154,15 @@ export class Connection implements ClientControl {
     this.endWhenSent();
   }
 
+  exemptFromOutputLimit(bytes: number): void {
+    this.#exemptBytes += bytes;
+  }
+
   sendMonitorLine(line: string): void {
     this.#out.simple(line);
     // Monitors share one output limit, since all of them receive every line and may be slow.
     const share = this.#context.limits.outputBytes / this.#context.monitors.size;
-    if (this.unsentBytes > share) this.#closeSlowClient();
+    this.#enforceOutputLimit(share);
     this.#scheduleFlush();
   }
 
@@ -160,7 +171,7 @@ export class Connection implements ClientControl {
     this.#out.push(items.length);
     for (const item of items) this.#out.bulk(item);
     const { outputBytes, subscriberOutputBytes } = this.#context.limits;
-    if (this.unsentBytes > Math.min(outputBytes, subscriberOutputBytes)) this.#closeSlowClient();
+    this.#enforceOutputLimit(Math.min(outputBytes, subscriberOutputBytes));
     this.#scheduleFlush();
   }
 
@@ -187,6 +198,10 @@ export class Connection implements ClientControl {
 
   onTimeout(): void {
     if (this.#socket.writableLength === 0) return;
+    if (this.unsentBytes > this.#limits.outputBytes) {
+      this.#closeSlowClient();
+      return;
+    }
     const { address } = this.client;
     this.#context.clientLog.warn(
       address,
@@ -236,7 +251,7 @@ export class Connection implements ClientControl {
     const parser = this.#parser;
     const bytes =
       Math.max(parser.unreadBytes, parser.allocatedBytes) +
-      (this.#largeRequest === null ? 0 : parser.command.bytes.length + parser.allocatedBytes) +
+      (this.#largeRequest?.isStarted === false ? unpackedBytes(parser.command) : 0) +
       inFlightBytes +
       inFlight * COMMAND_OVERHEAD_BYTES +
       (inFlightArguments + (transaction?.argumentCount ?? 0)) * ARGUMENT_OVERHEAD_BYTES +
@@ -248,7 +263,7 @@ export class Connection implements ClientControl {
   }
 
   #onProgress(): void {
-    if (this.unsentBytes > this.#context.limits.outputBytes) this.#closeSlowClient();
+    this.#enforceOutputLimit(this.#context.limits.outputBytes);
     this.#scheduleFlush();
     if (!this.#pumping) this.#pump();
   }
@@ -337,7 +352,7 @@ export class Connection implements ClientControl {
   }
 
   #applyBackPressure(hasBacklog: boolean): void {
-    const { inputBytes, stallTimeoutMs } = this.#limits;
+    const { inputBytes, outputBytes, stallTimeoutMs } = this.#limits;
     // A paused socket would not report the disconnect of a blocked client.
     const isWaiting = this.client.waiter !== null;
     if (isWaiting && this.unreadBytes >= inputBytes) this.#pipeline.stopBlocking();
@@ -345,11 +360,11 @@ export class Connection implements ClientControl {
     const blocked =
       hasBacklog &&
       this.unreadBytes >= (waitsForClient || isWaiting ? inputBytes : MAX_UNREAD_BYTES);
-    const mayDeadlock = blocked && waitsForClient;
-    if (mayDeadlock !== this.#mayDeadlock) {
-      this.#mayDeadlock = mayDeadlock;
+    const mustRead = waitsForClient && (blocked || this.unsentBytes > outputBytes);
+    if (mustRead !== this.#mustRead) {
+      this.#mustRead = mustRead;
       // Unlike a plain timer, the socket's timeout sees partial writes, so it spares slow readers.
-      this.#socket.setTimeout(mayDeadlock ? stallTimeoutMs : 0);
+      this.#socket.setTimeout(mustRead ? stallTimeoutMs : 0);
     }
     if (blocked !== this.#paused) {
       this.#paused = blocked;
@@ -410,6 +425,8 @@ export class Connection implements ClientControl {
         this.#output.unshift(last.subarray(-excess));
       }
       this.#outputBytes -= bytes - excess;
+      this.#exemptBytes = Math.max(0, this.#exemptBytes - (bytes - excess));
+      this.client.lastActiveAt = this.#context.clock.monotonic();
       this.#write(chunks, () => {
         this.#writeStep();
         this.#scheduleFlush();
@@ -428,6 +445,12 @@ export class Connection implements ClientControl {
       socket.uncork();
     }
     if (this.#flushedBytes === 0) this.#out.rewind();
+  }
+
+  #enforceOutputLimit(limitBytes: number): void {
+    // A reply may have been suppressed, or written without steps.
+    this.#exemptBytes = Math.min(this.#exemptBytes, this.unsentBytes);
+    if (this.unsentBytes - this.#exemptBytes > limitBytes) this.#closeSlowClient();
   }
 
   #closeSlowClient(): void {

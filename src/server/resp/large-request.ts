@@ -46,6 +46,11 @@ export class LargeRequest {
     this.#deps = deps;
   }
 
+  /** Whether the pipeline has taken the request. */
+  get isStarted(): boolean {
+    return this.#phase === 'started';
+  }
+
   /** Call whenever the pipeline makes progress. Returns true once the request has completed. */
   advance(): boolean {
     const { context, pipeline } = this.#deps;

@@ -43,12 +43,13 @@ export function feedMonitors(
   if (spec.flags.includes('skip_monitor') || spec.flags.includes('admin')) return;
   const seconds = (clock.wall() / 1000).toFixed(6);
   const names = parsed.args(0, entry.nameTokens);
-  const tokens = [...names, ...redactSecrets(entry, parsed.args(entry.nameTokens))];
+  const args = redactSecrets(entry, parsed.args(entry.nameTokens));
   let line = `${seconds} [${client.database} ${client.address}]`;
   let next = 0;
-  while (next < tokens.length && line.length < MAX_LINE_CHARACTERS) {
-    line += ` ${formatArgument(tokens[next++] as Uint8Array)}`;
+  for (const name of names) line += ` ${formatArgument(name)}`;
+  while (next < args.length && line.length < MAX_LINE_CHARACTERS) {
+    line += ` ${formatArgument(args[next++] as Uint8Array)}`;
   }
-  if (next < tokens.length) line += ` ... (${tokens.length - next} more arguments)`;
+  if (next < args.length) line += ` ... (${args.length - next} more arguments)`;
   for (const monitor of monitors) monitor.control.sendMonitorLine(line);
 }

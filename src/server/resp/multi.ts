@@ -1,7 +1,7 @@
 /** Validates and queues commands inside MULTI. EXEC is in `commands/transactions.ts`. */
 
 import { RkvError } from '../../common/errors.js';
-import { MAX_REQUEST_BYTES } from '../../common/limits.js';
+import { requestBytes } from '../../common/request.js';
 import { ITEMS_PER_STEP } from '../../common/steps.js';
 import type { Args } from '../../kv/commands/spec.js';
 import {
@@ -14,6 +14,7 @@ import {
 } from '../../kv/request.js';
 import { wrongArityText } from '../../kv/txn/errors.js';
 import type { Client, MultiBlock, QueuedCommand } from './client.js';
+import { sizeLimitText } from './codec/request-parser.js';
 import { checkCrossDatabase, parseDatabase } from './database.js';
 import { errorText } from './errors.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
@@ -58,16 +59,15 @@ export function enqueue(
     transaction.aborted = true;
     return errorMessage;
   }
-  transaction.bytes += QUEUED_OVERHEAD_BYTES;
-  for (const arg of args) transaction.bytes += arg.length + 8;
-  if (transaction.bytes > MAX_REQUEST_BYTES) {
+  const { limits } = context;
+  const bytes = transaction.bytes + QUEUED_OVERHEAD_BYTES + requestBytes({ args });
+  const argumentCount = transaction.argumentCount + entry.nameTokens + args.length;
+  if (bytes > limits.maxRequestBytes || argumentCount > limits.maxArguments) {
     transaction.aborted = true;
-    return (
-      `ERR the transaction exceeds ${MAX_REQUEST_BYTES} bytes; split it into smaller ` +
-      'transactions'
-    );
+    return `ERR the transaction is too large${sizeLimitText(limits)}`;
   }
-  transaction.argumentCount += entry.nameTokens + args.length;
+  transaction.bytes = bytes;
+  transaction.argumentCount = argumentCount;
   if (request === null) {
     if (entry.fullName === 'select') {
       const chosen = parseDatabase(args[0] as Uint8Array, client.mode);

@@ -16,6 +16,7 @@ import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { errorReply, isArrayReply, type Reply } from '../../common/reply.js';
 import { LINEARIZABLE, type ReadMode } from '../../common/request.js';
+import type { Steps } from '../../common/steps.js';
 import { planWait, type WaitPlan } from '../../kv/commands/blocking.js';
 import type { Args } from '../../kv/commands/spec.js';
 import {
@@ -38,7 +39,15 @@ import { enqueue, flagTransactionError, takeSimpleTransaction } from './multi.js
 import { PendingCommand } from './pending-command.js';
 import type { LocalSpec, Ordering, RegisteredCommand, RespContext } from './registry.js';
 import { resolveCommand, restrictToSubscriberMode } from './resolve.js';
-import { reportHandlerError, resultBytes, writeExecResult, writeResult } from './results.js';
+import {
+  isLargeResult,
+  reportHandlerError,
+  resultBytes,
+  writeExecResult,
+  writeExecResultInSteps,
+  writeResult,
+  writeResultInSteps,
+} from './results.js';
 
 /** Immediate replies (errors, QUEUED) are cheap, so they are timed in groups. */
 const REPLIES_PER_CLOCK_CHECK = 64;
@@ -94,6 +103,8 @@ export class Pipeline {
   /** Shared by all running commands. */
   #ordering: Ordering = 'sequential';
   #hasFailed = false;
+  /** The first command's large reply is being encoded. No request is sent until its size is known. */
+  #isEncoding = false;
   /** Commands whose replies have not been written. */
   inFlight = 0;
   inFlightBytes = 0;
@@ -359,6 +370,7 @@ export class Pipeline {
   }
 
   #maySend(lane: Lane): boolean {
+    if (this.#isEncoding) return false;
     const room = this.#context.limits.unsentBytes - this.#listener.unsentBytes();
     // Buffered replies cannot be sent until the first command completes, so they must not delay it.
     return lane.head === this.#head ? room + this.bufferedBytes > 0 : room > 0 && !lane.isThrottled;
@@ -408,6 +420,7 @@ export class Pipeline {
   #shouldDrop(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): boolean {
     if (lane.head === this.#head || lane.bucket === null) return false;
     if (group.some(({ request }) => request?.isWrite)) return false;
+    if (isLargeResult(response)) return true;
     const bytes = this.#listener.unsentBytes() + resultBytes(response);
     return bytes > this.#context.limits.outputBytes / 2;
   }
@@ -574,7 +587,8 @@ export class Pipeline {
       this.#barrier = null;
       this.#barrierRunning = false;
     }
-    this.#context.scheduler.startTiming(this.#context.slowlog.onCompleted(this.#client, pending));
+    this.#client.lastActiveAt = this.#context.slowlog.onCompleted(this.#client, pending);
+    this.#context.scheduler.startTiming(this.#client.lastActiveAt);
     if (pending === this.#head) this.#drain();
     else this.bufferedBytes += pending.resultBytes;
   }
@@ -584,22 +598,52 @@ export class Pipeline {
     this.#listener.onProgress();
   }
 
-  /** Writes replies in order, up to the first unfinished command. */
+  /** Writes replies in order, up to the first unfinished command or large reply. */
   #drain(): void {
     const first = this.#head;
     let head = first;
     while (head?.completed) {
+      // The first result was never buffered: it is written as soon as it arrives.
+      if (head !== first) this.bufferedBytes -= head.resultBytes;
+      if (head.result !== undefined && !head.silent && isLargeResult(head.result)) {
+        void this.#writeLargeReply(head, head.result);
+        return;
+      }
       this.inFlight--;
       this.inFlightBytes -= head.size;
       this.inFlightArguments -= head.argumentCount;
-      // The first result was never buffered: it is written as soon as it arrives.
-      if (head !== first) this.bufferedBytes -= head.resultBytes;
       const { next } = head;
       this.#write(head);
       this.#head = next;
       head = next;
     }
     if (head === null) this.#tail = null;
+  }
+
+  /** Uses a separate writer, because messages may be pushed to the client in the meantime. */
+  async #writeLargeReply(pending: PendingCommand, reply: Reply): Promise<void> {
+    const context = this.#context;
+    const { entry, queued } = pending;
+    const out = new ReplyWriter(this.#out.protocol);
+    const steps: Steps =
+      queued !== null && isArrayReply(reply)
+        ? writeExecResultInSteps(context, queued, reply, out)
+        : writeResultInSteps(context, entry, reply, out);
+    this.#isEncoding = true;
+    pending.result = undefined;
+    try {
+      while (await context.scheduler.runTimed(() => !this.#closed && !steps.next().done));
+    } catch (thrown) {
+      reportHandlerError(context, entry, thrown);
+      this.#client.control.destroy();
+      return;
+    }
+    if (this.#closed) return;
+    this.#isEncoding = false;
+    this.#client.control.exemptFromOutputLimit(out.pendingBytes);
+    this.#out.append(out);
+    this.#drain();
+    this.#onProgress();
   }
 
   #write(pending: PendingCommand): void {

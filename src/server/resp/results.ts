@@ -10,22 +10,63 @@ import {
   OK,
   type Reply,
   replyBytes,
+  replyBytesUpTo,
   toPairs,
 } from '../../common/reply.js';
+import { forEachInSteps, type Steps } from '../../common/steps.js';
 import { CommandError } from '../../kv/txn/errors.js';
 import type { QueuedCommand } from './client.js';
 import type { ReplyOut } from './commands/spec.js';
 import { errorText } from './errors.js';
 import type { RegisteredCommand, RespContext } from './registry.js';
 
-function writeAggregate({ kind, items }: AggregateReply, out: ReplyOut): void {
-  if (kind === (out.protocol === 3 ? 'pairs' : 'nested-map')) {
-    writeReply(toPairs(items), out);
-    return;
-  }
-  if (kind === 'set') out.set(items.length);
+/** Encoding an item takes about as long as copying this many bytes. */
+const ITEM_COST_BYTES = 512;
+/** A reply that costs more is encoded in steps. This is 32,768 items, or a few milliseconds. */
+const LARGE_REPLY_COST = 16 * 1024 * 1024;
+const STEP_COST = 1024 * 1024;
+
+/** Whether a result must be written with `writeResultInSteps`. Cheap, however large it is. */
+export const isLargeResult = (result: RoutedResponse): result is NonNullable<Reply> =>
+  !(result instanceof RkvError) &&
+  replyBytesUpTo(result, LARGE_REPLY_COST, ITEM_COST_BYTES) > LARGE_REPLY_COST;
+
+/** Returns whether every two items must be wrapped in an array. */
+function writeHeader({ kind, items }: AggregateReply, out: ReplyOut): boolean {
+  const isPaired = kind === (out.protocol === 3 ? 'pairs' : 'nested-map');
+  if (isPaired) out.array(items.length / 2);
+  else if (kind === 'set') out.set(items.length);
   else out.map(items.length / 2);
+  return isPaired;
+}
+
+function writeAggregate(reply: AggregateReply, out: ReplyOut): void {
+  const items = writeHeader(reply, out) ? toPairs(reply.items) : reply.items;
   for (const item of items) writeReply(item, out);
+}
+
+function* writeReplyInSteps(reply: Reply, out: ReplyOut): Steps {
+  let items: readonly Reply[];
+  let isPaired = false;
+  if (isArrayReply(reply)) {
+    items = reply;
+    out.array(items.length);
+  } else if (typeof reply === 'object' && reply !== null && 'items' in reply) {
+    items = reply.items;
+    isPaired = writeHeader(reply, out);
+  } else return writeReply(reply, out);
+  let spent = 0;
+  for (let i = 0; i < items.length; i++) {
+    const item = items[i] as Reply;
+    if (isPaired && i % 2 === 0) out.array(2);
+    const cost = replyBytesUpTo(item, STEP_COST, ITEM_COST_BYTES);
+    if (cost > STEP_COST) yield* writeReplyInSteps(item, out);
+    else writeReply(item, out);
+    spent += ITEM_COST_BYTES + cost;
+    if (spent < STEP_COST) continue;
+    spent = 0;
+    yield;
+  }
 }
 
 /** Encodes a reply in the connection's protocol version. */
@@ -59,9 +100,27 @@ export function writeResult(
     context.stats.onError(text, result.code);
     out?.error(text);
   } else if (out !== null) {
-    if (entry.fullName === 'get' || entry.fullName === 'mget') context.stats.onLookup(result);
+    if (isLookup(entry)) context.stats.onLookup(result);
     writeReply(result, out);
   }
+}
+
+const isLookup = ({ fullName }: RegisteredCommand): boolean =>
+  fullName === 'get' || fullName === 'mget';
+
+/** Like `writeResult`, for a reply of any size. */
+export function* writeResultInSteps(
+  context: RespContext,
+  entry: RegisteredCommand,
+  reply: Reply,
+  out: ReplyOut,
+): Steps {
+  if (isErrorReply(reply)) return writeResult(context, entry, reply, out);
+  if (isLookup(entry)) {
+    const values = isArrayReply(reply) ? reply : [reply];
+    yield* forEachInSteps(values, (value) => context.stats.onLookup(value));
+  }
+  yield* writeReplyInSteps(reply, out);
 }
 
 /** Like `writeResult`, for the replies of a transaction that has only data commands. */
@@ -79,9 +138,27 @@ export function writeExecResult(
   }
 }
 
-/** Approximate memory held by a result until it is sent. */
-export const resultBytes = (result: RoutedResponse): number =>
-  result instanceof RkvError ? 64 : ITEM_OVERHEAD_BYTES + replyBytes(result);
+/** Like `writeExecResult`, for replies of any size. */
+export function* writeExecResultInSteps(
+  context: RespContext,
+  queued: readonly QueuedCommand[],
+  replies: readonly Reply[],
+  out: ReplyOut,
+): Steps {
+  out.array(replies.length);
+  for (const [i, { fullName }] of queued.entries()) {
+    const entry = context.registry.getRunnable(fullName);
+    entry.stats.calls++;
+    yield* writeResultInSteps(context, entry, replies[i] as Reply, out);
+    yield;
+  }
+}
+
+/** Approximate memory held by a result. The size of a large one is unknown until it is encoded. */
+export function resultBytes(result: RoutedResponse): number {
+  if (result instanceof RkvError) return 64;
+  return isLargeResult(result) ? STEP_COST : ITEM_OVERHEAD_BYTES + replyBytes(result);
+}
 
 /**
  * Counts an exception from a handler, logs it if it indicates a bug, and returns the RESP error.

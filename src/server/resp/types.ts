@@ -25,7 +25,7 @@ export interface RespLimits extends RequestLimits {
   readonly inFlightBytes: number;
   /** Unsent reply bytes at which a connection's commands stop running. */
   readonly unsentBytes: number;
-  /** Unsent reply bytes at which a connection is closed. */
+  /** Unsent reply bytes at which a connection is closed. Large replies count only if it stalls. */
   readonly outputBytes: number;
   /** Unsent bytes at which a pub/sub subscriber is disconnected, if below `outputBytes`. */
   readonly subscriberOutputBytes: number;
@@ -39,7 +39,7 @@ export interface RespLimits extends RequestLimits {
   readonly stallTimeoutMs: number;
   /** Largest reply of KEYS. */
   readonly keysReplyBytes: number;
-  /** Timeout of each routed request. */
+  /** Timeout of each routed request, unless it becomes a long command. */
   readonly timeoutMs: number;
   /** Maximum staleness of reads after READONLY. */
   readonly staleReadMs: number;
@@ -48,11 +48,20 @@ export interface RespLimits extends RequestLimits {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
+/** An unpacked argument takes far more memory than its bytes on the wire. */
+const BYTES_PER_ARGUMENT = 64;
+
+/** The limits that follow from the `redisRequestBytes` option. */
+export const requestSizeLimits = (bytes: number) => ({
+  maxRequestBytes: bytes,
+  maxArguments: Math.floor(bytes / BYTES_PER_ARGUMENT),
+  sizeOption: 'redis-request-bytes',
+});
+
 export const DEFAULT_RESP_LIMITS: RespLimits = {
   maxInlineBytes: 64 * KIB,
-  maxArguments: 1024 * 1024,
   maxBulkBytes: 64 * MIB,
-  maxRequestBytes: 128 * MIB,
+  ...requestSizeLimits(256 * MIB),
   connections: 10_000,
   inFlight: 4096,
   inFlightBytes: 32 * MIB,

@@ -31,7 +31,7 @@ const command = fc
     }),
     fc.record({ name: fc.constant('dbsize'), database, args: fc.constant([]), buckets }),
   )
-  .map(commandRequest);
+  .map((command) => commandRequest(command));
 const member = fc.oneof(
   command,
   fc.tuple(bytes, command).map((args) => onceRequest(...args)),

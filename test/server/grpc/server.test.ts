@@ -184,12 +184,17 @@ describe('GrpcServer', () => {
 
   it('accepts a request at the size limit', async () => {
     const node = await fakeNode();
+    node.setHandler((_one, reply) => reply('OK'));
     const half = Buffer.alloc(MAX_REQUEST_BYTES / 2 - 33, 'v');
     const args = [Buffer.from('a'), half, Buffer.from('b'), half];
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [request(1, 'mset', args)]));
     await until(() => raw.replies.size === 1);
     expect(raw.replies.get(1)).toBe('OK');
+    const empty = Array(8).fill(Buffer.alloc(0));
+    raw.call.write(encodeClientFrame('', [request(2, 'mset', [...args, ...empty])]));
+    await until(() => raw.replies.size === 2);
+    expect(raw.replies.get(2)).toMatchObject({ code: 'LIMIT' });
   });
 
   it('closes only the offending connection on non-HTTP/2 input', async () => {
@@ -305,15 +310,23 @@ describe('GrpcServer', () => {
     expect((raw.replies.get(1) as RkvError).code).toBe('LIMIT');
   });
 
-  it('never replaces the reply to a write with a size error', async () => {
+  it('never reports a write with a large reply as refused', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
     node.setHandler((_one, reply) => reply(Buffer.alloc(2000)));
     const raw = open(node);
+    const write = request(1, 'incrby', [Buffer.from('k'), Buffer.from('1')]);
     raw.call.write(
-      encodeClientFrame('', [request(1, 'incrby', [Buffer.from('k'), Buffer.from('1')])]),
+      encodeClientFrame('s'.repeat(16), [
+        { ...write, sequence: 1 },
+        { ...write, id: 2 },
+      ]),
     );
-    await until(() => raw.replies.size === 1);
+    await until(() => raw.replies.size === 2);
     expect(raw.replies.get(1)).toEqual(Buffer.alloc(2000));
+    expect(raw.replies.get(2)).toMatchObject({
+      kind: 'unknown',
+      message: expect.stringMatching(/has run.*1000 bytes/),
+    });
   });
 
   it('limits the number of streams', async () => {

@@ -141,10 +141,17 @@ describe('RespServer', () => {
   });
 
   it('accepts a data command with 200,000 arguments', async () => {
-    const { client } = await open();
+    const { fake, client } = await open('manual');
     const keys = Array.from({ length: 200_000 }, (_, i) => `k${i}`);
-    await client.call('MSET', 'k0', 'v', 'k199999', 'v');
-    expect(await client.callWithArgs(['DEL', ...keys])).toBe(2);
+    const deleted = client.callWithArgs(['DEL', ...keys]);
+    await until(() => fake.router.held.length === 1);
+    const [held] = fake.router.held;
+    expect(held?.args.join(' ') === keys.join(' ')).toBe(true);
+    held?.respond(2);
+    expect(await deleted).toBe(2);
+    expect(await client.callWithArgs(['DEL', ...keys, 'k'.repeat(40_000)])).toMatch(
+      /^-ERR key has/,
+    );
     expect(await client.callWithArgs(['NOSUCH', ...keys])).toMatch(
       /^-ERR unknown command 'NOSUCH'/,
     );

@@ -30,6 +30,7 @@ export interface WireResponse {
 const RESPONSE = bytesField(1);
 const TOPOLOGY = bytesField(2);
 const NOW = varintField(3);
+const LONG_REQUEST = varintField(4);
 
 const ID = varintField(1);
 const REPLY = bytesField(2);
@@ -56,6 +57,9 @@ export function encodeResponses(responses: readonly WireResponse[]): Buffer {
   }
   return writer.finish();
 }
+
+export const encodeLongRequest = (id: number): Buffer =>
+  finish(rkv.v1.ServerFrame.encode({ longRequest: id }));
 
 /** Pass 0 for `nowMs` if the cluster time is not known yet. */
 export function encodeTopologyFrame(topology: Topology, nowMs: number): Buffer {
@@ -84,6 +88,8 @@ export interface ServerFrameHandler {
   onTopology(topology: Topology): void;
   /** Receives the cluster time, in Unix milliseconds. */
   onClusterTime(nowMs: number): void;
+  /** Receives the ID of a request that has become a long command. */
+  onLongRequest?(id: number): void;
 }
 
 function readResponse(reader: ProtoReader, handler: ServerFrameHandler): void {
@@ -115,6 +121,9 @@ export function readServerFrame(bytes: Uint8Array, handler: ServerFrameHandler):
     } else if (tag === TOPOLOGY) {
       handler.onTopology(decodeTopology(reader.bytes()));
     } else if (tag === NOW) handler.onClusterTime(reader.varint());
-    else reader.skip(tag);
+    else if (tag === LONG_REQUEST) {
+      const id = reader.varint();
+      handler.onLongRequest?.(id);
+    } else reader.skip(tag);
   }
 }

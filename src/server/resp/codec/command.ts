@@ -12,6 +12,8 @@ const NO_BYTES = Buffer.alloc(0);
 /** A larger offset array is released between commands. */
 const MAX_RETAINED_ARGUMENTS = 1024;
 const INITIAL_ARGUMENTS = 8;
+/** Far more than a socket read, so a larger buffer holds a single request. */
+const MAX_CLONED_BYTES = 8 * 1024 * 1024;
 
 export class Command {
   /**
@@ -87,8 +89,8 @@ export class Command {
 
   /** Like `args`, for arguments that outlive the request and so must not pin a socket buffer. */
   retainedArgs(from: number): Buffer[] {
-    // Only large requests are unpacked, and they take up most of their buffer.
-    return (this.#unpacked === null ? this.clone() : this).args(from);
+    const hasOwnBuffer = this.#unpacked !== null || this.bytes.length > MAX_CLONED_BYTES;
+    return (hasOwnBuffer ? this : this.clone()).args(from);
   }
 
   /** A copy that outlives the parser's next call and pins nothing but its own bytes. */

@@ -256,6 +256,15 @@ export class ReplyWriter {
     out.offset += bytes.length;
   }
 
+  /** Moves the output of another writer, which must not be used again, to this one. */
+  append(other: ReplyWriter): void {
+    const isSmall = other.pendingBytes < REFERENCE_BYTES;
+    for (const chunk of other.take()) {
+      if (isSmall) this.raw(chunk);
+      else this.#out.reference(chunk);
+    }
+  }
+
   /** Type byte, decimal digits, CR LF. */
   #number(type: number, value: number): void {
     const out = this.#out;

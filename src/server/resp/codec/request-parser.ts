@@ -21,6 +21,7 @@ import { CR, DOLLAR, LF, MINUS, STAR, ZERO } from './ascii.js';
 import { Command } from './command.js';
 import { splitInline } from './inline.js';
 
+const MAX_REDIS_ARGUMENTS = 2 ** 31 - 1;
 const INCOMPLETE = -1;
 const INVALID = -2;
 /** 2^63 plus a margin for floating-point rounding. */
@@ -70,13 +71,15 @@ class LengthParser {
   }
 }
 
+const NO_BYTES = Buffer.alloc(0);
+/** Copying more than this at once would stall the event loop. */
+const MAX_COPY_BYTES = 16 * 1024 * 1024;
+
 /**
  * Reassembles a request that spans several chunks. Grows with the bytes received, never with a
- * declared length: capacity is at most twice, and total copying at most three times, the bytes
+ * declared length: memory is at most twice, and total copying at most three times, the bytes
  * received.
  */
-const NO_BYTES = Buffer.alloc(0);
-
 class RequestBuffer {
   #bytes: Buffer = NO_BYTES;
   #length = 0;
@@ -86,9 +89,9 @@ class RequestBuffer {
     return this.#length;
   }
 
-  /** Bytes allocated. */
+  /** Bytes allocated. Pages that have never been written take no memory. */
   get capacity(): number {
-    return this.#bytes.length;
+    return Math.min(this.#bytes.length, Math.max(this.#length, MAX_COPY_BYTES));
   }
 
   /** Total bytes copied. Tests use it to verify linear time. */
@@ -98,12 +101,13 @@ class RequestBuffer {
 
   /**
    * Appends chunk[from, to). `missing` is the number of bytes left in the request, or -1 if
-   * unknown; it avoids over-allocating.
+   * unknown; it avoids over-allocating. A large request grows to `maxBytes` at once.
    */
-  append(chunk: Uint8Array, from: number, to: number, missing: number): void {
+  append(chunk: Uint8Array, from: number, to: number, missing: number, maxBytes = 0): void {
     const length = this.#length + to - from;
     if (length > this.#bytes.length) {
-      const spareBytes = missing < 0 ? length : Math.min(missing, length);
+      const growth = 2 * length > MAX_COPY_BYTES ? Math.max(maxBytes - length, 0) : length;
+      const spareBytes = missing < 0 ? growth : Math.min(missing, growth);
       const larger = Buffer.allocUnsafe(length + spareBytes);
       larger.set(this.#bytes.subarray(0, this.#length), 0);
       this.#copied += this.#length;
@@ -133,7 +137,15 @@ export interface RequestLimits {
   readonly maxBulkBytes: number;
   /** One request with all its framing; Redis's client-query-buffer-limit. Below 1 GiB. */
   readonly maxRequestBytes: number;
+  /** The option that sets `maxArguments` and `maxRequestBytes`, for errors. */
+  readonly sizeOption?: string | undefined;
 }
+
+/** Describes the limits on a request's size, to follow an error message. */
+export const sizeLimitText = (limits: RequestLimits): string =>
+  limits.sizeOption === undefined
+    ? ''
+    : `; the limit is ${limits.maxRequestBytes} bytes and ${limits.maxArguments} arguments (--${limits.sizeOption})`;
 
 export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
   maxInlineBytes: 64 * 1024,
@@ -256,7 +268,14 @@ export class RequestParser {
       const isSizeKnown =
         this.#remainingArgs === 1 && (this.#phase === BODY || this.#phase === BODY_END);
       const missing = this.#phase === BODY ? this.#missing + 2 : this.#missing;
-      this.#partial.append(this.#chunk, from, this.#chunk.length, isSizeKnown ? missing : -1);
+      const maxBytes = this.limits.maxRequestBytes + SHORT_LENGTH_LINE;
+      this.#partial.append(
+        this.#chunk,
+        from,
+        this.#chunk.length,
+        isSizeKnown ? missing : -1,
+        maxBytes,
+      );
       this.#bias = this.#partial.length;
     }
     this.#offset = 0;
@@ -302,7 +321,9 @@ export class RequestParser {
     const errorMessage = 'Protocol error: invalid multibulk length';
     if (!this.#readNumber(errorMessage)) return false;
     const count = this.#lengthParser.value;
-    if (count > this.limits.maxArguments) return this.#fail(errorMessage);
+    if (count > MAX_REDIS_ARGUMENTS) return this.#fail(errorMessage);
+    if (count > this.limits.maxArguments)
+      return this.#fail(errorMessage + sizeLimitText(this.limits));
     if (count <= 0) {
       this.#resetRequest();
       return false;
@@ -363,7 +384,7 @@ export class RequestParser {
     if (length < 0 || length > this.limits.maxBulkBytes) return this.#fail(errorMessage);
     this.#argumentStart = this.#offset + this.#bias;
     if (this.#argumentStart + length + 2 > this.limits.maxRequestBytes) {
-      return this.#fail('Protocol error: too big request');
+      return this.#fail(`Protocol error: too big request${sizeLimitText(this.limits)}`);
     }
     this.#missing = length;
     this.#phase = BODY;

@@ -215,7 +215,8 @@ async function keys(call: LocalCall): Promise<void> {
     from = page.next;
   }
   out.array(count);
-  for (const chunk of found.take()) out.raw(chunk);
+  client.control.exemptFromOutputLimit(found.pendingBytes);
+  out.append(found);
 }
 
 async function dbsize({ client, context, out, route }: LocalCall): Promise<void> {

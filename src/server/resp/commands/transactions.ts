@@ -9,7 +9,6 @@ import { RkvError } from '../../../common/errors.js';
 import { MAX_REPLY_BYTES, MAX_REQUEST_BYTES } from '../../../common/limits.js';
 import { NameMap } from '../../../common/map-key.js';
 import { isArrayReply, isErrorReply, type Reply, unwrapReply } from '../../../common/reply.js';
-import { checkRequestSize } from '../../../common/request.js';
 import {
   forEachInSteps,
   ITEMS_PER_STEP,
@@ -26,7 +25,7 @@ import { ReplyWriter } from '../codec/reply-writer.js';
 import { errorText } from '../errors.js';
 import { isCommand } from '../multi.js';
 import type { LocalCall, LocalSpec, RegisteredCommand } from '../registry.js';
-import { reportHandlerError, writeResult } from '../results.js';
+import { isLargeResult, reportHandlerError, writeResult, writeResultInSteps } from '../results.js';
 
 const LOCAL = { kind: 'local', group: 'transactions' } as const;
 const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const;
@@ -106,11 +105,16 @@ async function exec(call: LocalCall): Promise<void> {
     out.error(ABORTED);
     return;
   }
-  const commands = transaction.queued.map((item) => item.command).filter(isCommand);
+  const { queued } = transaction;
+  const commands: BatchMember[] = [];
+  const collect = forEachInSteps(queued, ({ command }) => {
+    if (isCommand(command)) commands.push(command);
+  });
+  await runSliced(call.context.scheduler, queued.length, collect);
   const replies = await executeAtomically(call, commands, [...(watched?.values() ?? [])]);
   if (typeof replies === 'string') out.error(replies);
   else if (replies === null) out.nullArray();
-  else await writeExecReply(call, transaction.queued, replies);
+  else await writeExecReply(call, queued, replies);
 }
 
 /** Returns the replies in order, null if a watched key changed, or an error text. */
@@ -121,7 +125,7 @@ async function executeAtomically(
 ): Promise<readonly Reply[] | string | null> {
   if (commands.length === 0 && watched.length === 0) return [];
   const batch = batchRequest(commands, { watched });
-  const rejection = checkRequestSize(batch.bytes) ?? checkWatched(batch);
+  const rejection = checkWatched(batch);
   if (rejection !== null) return `EXECABORT ${errorText(rejection)}`;
   if (batch.argumentCount > ITEMS_PER_STEP)
     await context.scheduler.runSteps(client.caller.checkRequestInSteps(batch));
@@ -145,7 +149,7 @@ async function writeExecReply(
   replies: readonly Reply[],
 ): Promise<void> {
   const { context, client } = call;
-  const { clock, limits } = context;
+  const { clock, scheduler } = context;
   const out = new ReplyWriter(client.protocol);
   out.array(queued.length);
   const slice = new TimeSlice(clock, SLICE_MS.requests);
@@ -153,12 +157,8 @@ async function writeExecReply(
   let localReplyBytes = 0;
   for (const item of queued) {
     const entry = context.registry.getRunnable(item.fullName);
-    if (client.control.unsentBytes + out.pendingBytes > limits.outputBytes) {
-      client.control.destroy();
-      return;
-    }
     if (slice.isSpent) {
-      await context.scheduler.nextSlice();
+      await scheduler.nextSlice();
       if (context.clients.get(client.id) === undefined) return;
       slice.restart();
     }
@@ -174,10 +174,13 @@ async function writeExecReply(
       context.stats.onError(item.command);
       out.error(item.command);
     } else {
-      writeResult(context, entry, replies[next++] as Reply, out);
+      const reply = replies[next++] as Reply;
+      if (!isLargeResult(reply)) writeResult(context, entry, reply, out);
+      else await scheduler.runSteps(writeResultInSteps(context, entry, reply, out));
     }
   }
-  for (const chunk of out.take()) call.out.raw(chunk);
+  client.control.exemptFromOutputLimit(out.pendingBytes);
+  call.out.append(out);
 }
 
 /** Runs a queued local command and returns the size of its reply in bytes. */

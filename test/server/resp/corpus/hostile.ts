@@ -59,7 +59,6 @@ const COUNTS: readonly HostileCase[] = [
   rejected('a count of minus alone', '*-\r\n', COUNT),
   rejected('a count of minus zero', '*-0\r\n', COUNT),
   rejected('a count with a fraction', '*1.5\r\n', COUNT),
-  rejected('a count above the limit', '*1048577\r\n', COUNT, 'limit'),
   rejected('a count above 31 bits', '*2147483648\r\n', COUNT),
   rejected('a count above 64 bits', '*18446744073709551617\r\n', COUNT),
   rejected('a count below 64 bits', '*-18446744073709551617\r\n', COUNT),
