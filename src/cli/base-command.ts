@@ -38,6 +38,8 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected flags!: ParsedFlags<T>;
   protected args!: ParsedArgs<T>;
 
+  #metadata: Interfaces.ParserOutput['metadata'] | undefined;
+
   override async init(): Promise<void> {
     await super.init();
     const ctor = this.ctor as unknown as T;
@@ -45,7 +47,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
       ...ctor.baseFlags,
       ...ctor.flags,
     });
-    const { args, flags } = await this.parse(
+    const { args, flags, metadata } = await this.parse(
       {
         flags: ctor.flags,
         baseFlags: ctor.baseFlags,
@@ -59,6 +61,12 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
       ...Object.fromEntries(falseFlags.map((name) => [name, false])),
     } as ParsedFlags<T>;
     this.args = args as ParsedArgs<T>;
+    this.#metadata = metadata;
+  }
+
+  /** Whether the user has left the flag at its default. */
+  protected isDefault(flag: string): boolean {
+    return this.#metadata?.flags[flag]?.setFromDefault === true;
   }
 
   protected get format(): OutputFormat | undefined {

@@ -49,6 +49,9 @@ export const idArg = Args.custom<number, { readonly min?: number }>({
   },
 });
 
+/** The same as the client's. */
+const DEFAULT_TIMEOUT_MS = 5000;
+
 export const clusterFlags = {
   endpoints: Flags.string({
     description:
@@ -62,7 +65,7 @@ export const clusterFlags = {
   }),
   timeout: durationFlag({
     description: 'Request timeout',
-    default: 5000,
+    default: DEFAULT_TIMEOUT_MS,
     defaultHelp: async () => '5s',
     helpGroup: 'CLUSTER',
   }),
@@ -96,12 +99,14 @@ export abstract class ClientCommand<T extends typeof Command> extends BaseComman
       this.endpoints(),
     ]);
     const local = await localSecurity(endpoints, this.flags as EndpointFlags);
+    // Only a client without a timeout of its own waits for long commands.
+    const hasTimeout = !this.isDefault('timeout') || this.timeoutMs !== DEFAULT_TIMEOUT_MS;
     const client = await connect({
       endpoints,
       ...local,
       tls: await tlsFromFlags(this.flags as TlsFlags, local.tls),
       ...(await credentialsFromFlags(this.flags as LoginFlags)),
-      timeoutMs: this.timeoutMs,
+      ...(hasTimeout && { timeoutMs: this.timeoutMs }),
       ...this.connectOptions(),
     }).catch((thrown) => this.#rethrowConnectError(thrown));
     try {

@@ -218,6 +218,7 @@ export class Connection implements ServerFrameHandler {
         pending.ackWatermark = ackWatermark;
       }
       pending.sent = true;
+      pending.isLong = false;
       pending.attempts++;
       this.#inFlight.set(pending.id, pending);
     }
@@ -246,6 +247,11 @@ export class Connection implements ServerFrameHandler {
     this.#inFlight.delete(id);
     pending.sent = false;
     this.#owner.onResponse(pending, response);
+  }
+
+  onLongRequest(id: number): void {
+    const pending = this.#inFlight.get(id);
+    if (pending !== undefined) pending.isLong = true;
   }
 
   onTopology(topology: Topology): void {

@@ -65,6 +65,7 @@ export class Dispatcher implements ConnectionOwner {
   readonly #clientSession = new ClientSession();
   readonly #pool: ConnectionPool;
   readonly #timeoutMs: number;
+  readonly #hasOwnTimeout: boolean;
   readonly #read: ReadMode;
   readonly #maxPending: number;
   readonly #maxPendingBytes: number;
@@ -84,6 +85,7 @@ export class Dispatcher implements ConnectionOwner {
   constructor(options: ConnectOptions) {
     this.clock = options.clock ?? systemClock;
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
+    this.#hasOwnTimeout = options.timeoutMs !== undefined;
     this.#read = normalizeReadMode(options.read ?? LINEARIZABLE);
     this.#maxPending = options.maxPending ?? DEFAULT_MAX_PENDING;
     this.#maxPendingBytes = options.maxPendingBytes ?? DEFAULT_MAX_PENDING_BYTES;
@@ -193,6 +195,7 @@ export class Dispatcher implements ConnectionOwner {
       bytes: REQUEST_OVERHEAD_BYTES + requestBytes(command),
       sequence: KNOWN_READS.has(command.name) ? 0 : this.#clientSession.nextSequence(),
       deadline: this.clock.monotonic() + timeoutMs,
+      hasOwnTimeout: this.#hasOwnTimeout || options.timeoutMs !== undefined,
       done,
     });
     this.#active.add(pending);
@@ -260,7 +263,8 @@ export class Dispatcher implements ConnectionOwner {
     if (isRetryable(pending, response)) {
       pending.lastRejection = response;
       // The node sent the correct cluster time before this response, so retry immediately.
-      if (response.code === 'EXPIRED' && pending.attempts === 1) this.#route(pending);
+      if (response.code === 'EXPIRED' && pending.attempts === 1 && !pending.isLong)
+        this.#route(pending);
       else this.#retryLater(pending);
     } else this.#complete(pending, pending.finalError(response));
   }
@@ -309,6 +313,7 @@ export class Dispatcher implements ConnectionOwner {
   }
 
   #expire(pending: PendingRequest): void {
+    if (pending.ignoresDeadline) return;
     this.#complete(pending, pending.finalError(this.#timeoutError(pending)));
   }
 
@@ -387,7 +392,7 @@ export class Dispatcher implements ConnectionOwner {
     if (this.#unrouted.length > 0) this.#continueDialing();
     for (const pending of sent) {
       pending.onAttemptLost();
-      if (pending.attempts <= 2) this.#route(pending);
+      if (pending.attempts <= 2 && !pending.isLong) this.#route(pending);
       else this.#retryLater(pending);
     }
     for (const pending of unsent) this.#route(pending);

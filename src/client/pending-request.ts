@@ -18,6 +18,8 @@ export class PendingRequest implements WireRequest {
   readonly sequence: number;
   /** Monotonic milliseconds. */
   readonly deadline: number;
+  /** Whether the caller has set the timeout. The default one does not apply to a long command. */
+  readonly hasOwnTimeout: boolean;
   readonly done: (response: ReplyOrError) => void;
 
   id = 0;
@@ -30,6 +32,8 @@ export class PendingRequest implements WireRequest {
   connection: { readonly address: string; forget(request: PendingRequest): void } | null = null;
   /** True while an attempt is in flight. */
   sent = false;
+  /** Whether the latest attempt became a long command. */
+  isLong = false;
   completed = false;
   attempts = 0;
   /** True once an attempt ended without a definite result. */
@@ -45,6 +49,7 @@ export class PendingRequest implements WireRequest {
     bytes: number;
     sequence: number;
     deadline: number;
+    hasOwnTimeout: boolean;
     done: (response: ReplyOrError) => void;
   }) {
     this.command = fields.command;
@@ -53,11 +58,17 @@ export class PendingRequest implements WireRequest {
     this.bytes = fields.bytes;
     this.sequence = fields.sequence;
     this.deadline = fields.deadline;
+    this.hasOwnTimeout = fields.hasOwnTimeout;
     this.done = fields.done;
   }
 
   get isWrite(): boolean {
     return this.sequence !== 0;
+  }
+
+  /** The node limits a long command, and the connection's keepalive detects a dead node. */
+  get ignoresDeadline(): boolean {
+    return this.sent && this.isLong && !this.hasOwnTimeout;
   }
 
   /** Records that the connection broke or that the node reported an unknown outcome. */

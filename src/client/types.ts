@@ -46,7 +46,10 @@ export interface ConnectOptions {
   readonly user?: string | undefined;
   /** Sent when connecting, so use TLS on an untrusted network. */
   readonly password?: string | undefined;
-  /** Connect timeout and default call timeout in milliseconds, 1 to 600,000. Default: 5,000. */
+  /**
+   * Connect timeout and default call timeout in milliseconds, 1 to 600,000. Default: 5,000, except
+   * that a call waits for as long as the node runs it as a long command.
+   */
   readonly timeoutMs?: number;
   /**
    * Keeps trying to connect for `timeoutMs` while the endpoints do not resolve or refuse

@@ -1,5 +1,6 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import Exec from '../../commands/exec.js';
+import * as connectModule from '../../src/client/connect.js';
 import { type FakeNode, startFakeNode } from '../client/support/fake-node.js';
 import { runCommand } from './support/run.js';
 
@@ -14,6 +15,14 @@ beforeAll(async () => {
 afterAll(() => node.close());
 
 const exec = (line: string) => runCommand(Exec, ['--endpoints', node.address, ...line.split(' ')]);
+
+it('waits for a long command unless --timeout is given', async () => {
+  const connect = vi.spyOn(connectModule, 'connect');
+  onTestFinished(() => connect.mockRestore());
+  await exec('HLEN user');
+  await exec('HLEN user --timeout 5s');
+  expect(connect.mock.calls.map(([options]) => options.timeoutMs)).toEqual([undefined, 5000]);
+});
 
 it.each([
   ['ZADD new -inf a -1e3 b -.5 c', '3\n', 0],

@@ -1,6 +1,8 @@
-/** Deadlines after an event-loop stall, when Node runs timers before reading sockets. */
+/** Deadlines of long commands, and after a stall, when Node runs timers before reading sockets. */
 import { expect, it } from 'vitest';
 import { connect } from '../../src/client/connect.js';
+import type { RoutedResponse } from '../../src/cluster/router/types.js';
+import { RkvError } from '../../src/common/errors.js';
 import { manualClock } from '../support/manual-clock.js';
 import {
   cleanUpAfterEach,
@@ -52,4 +54,50 @@ it('does not send a request after its deadline', async () => {
   expect(await write).toBe('refused');
   await client.get('k');
   expect(node.requests.length).toBe(1);
+});
+
+/** Starts a write that the node reports as long, and lets the default timeout pass. */
+async function startLongCommand(options: { timeoutMs?: number } = {}) {
+  const node = await fakeNode();
+  const clock = { ...manualClock(), defer: (run: () => void) => void setImmediate(run) };
+  const client = await connect({ endpoints: [node.address], clock });
+  cleanups.push(() => client.close());
+  const held: ((response: RoutedResponse) => void)[] = [];
+  node.setHandler((request, respond) => {
+    if (!request.work.isWrite) return respond(null);
+    request.onLong?.();
+    held.push(respond);
+  });
+  const rename = { name: 'rename', database: 0, args: [Buffer.from('a'), Buffer.from('b')] };
+  const outcome = client.execute(rename, options).catch((error) => error.code);
+  await until(() => held.length === 1);
+  // Its reply arrives after the notice.
+  await client.get('k');
+  clock.advance(4 * TIMEOUT_MS);
+  await loopIterations(3);
+  return { node, outcome, respond: held[0]! };
+}
+
+it('waits for a long command without retrying it', async () => {
+  const { node, outcome, respond } = await startLongCommand();
+  respond('OK');
+  expect(await outcome).toBe('OK');
+  expect(node.requests.filter(({ work }) => work.isWrite)).toHaveLength(1);
+});
+
+it('applies an explicit timeout to a long command', async () => {
+  const { outcome } = await startLongCommand({ timeoutMs: TIMEOUT_MS });
+  expect(await outcome).toBe('OUTCOME_UNKNOWN');
+});
+
+it('does not retry a long command that fails after the default timeout', async () => {
+  const { outcome, respond } = await startLongCommand();
+  respond(new RkvError('OVERLOADED', 'no worker'));
+  expect(await outcome).toBe('OVERLOADED');
+});
+
+it('gives up on a long command when its node goes away', async () => {
+  const { node, outcome } = await startLongCommand();
+  await node.server.close(0);
+  expect(await outcome).toBe('OUTCOME_UNKNOWN');
 });
