@@ -60,7 +60,7 @@ export type Answer = {
 
 /** Runs the jobs of one command at a time. The simulator has a deterministic implementation. */
 export interface CommandWorker {
-  /** False once it has been terminated, or has crashed. */
+  /** Whether it can take another command. False once it has ended, or if it holds much memory. */
   readonly isUsable: boolean;
   /**
    * @param serve - Never rejects.

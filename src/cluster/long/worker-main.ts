@@ -46,7 +46,8 @@ let collectAbove = 0;
 function exceedsMemory(limit: number): boolean {
   if (usedBytes() <= Math.max(limit, collectAbove)) return false;
   setFlagsFromString('--expose-gc');
-  runInNewContext('gc')();
+  // Buffers are freed in the background, until the next collection waits for that.
+  runInNewContext('gc(); gc()');
   const used = usedBytes();
   collectAbove = Math.min(used, limit) * HEAP_GROWTH;
   return used > limit;
@@ -63,5 +64,5 @@ const runner = new JobRunner({ callNow, exceedsMemory });
 for (;;) {
   const calls = runner.run(receive<Job>());
   for (let next = calls.next(); !next.done; ) next = calls.next(callNow(next.value));
-  port.postMessage(null);
+  port.postMessage(usedBytes());
 }

@@ -16,7 +16,11 @@ const MIB = 1024 * 1024;
 const YOUNG_GENERATION_MIB = 48;
 
 export class WorkerThread implements CommandWorker {
-  isUsable = true;
+  #isAlive = true;
+  /** At the end of the last job. */
+  #usedBytes = 0;
+  /** What a command leaves behind must not count against the next one's limit. */
+  readonly #maxIdleBytes: number;
   readonly #worker: Worker;
   /** Counts the messages to the worker, which sleeps on it. */
   readonly #signal = new Int32Array(new SharedArrayBuffer(4));
@@ -27,6 +31,7 @@ export class WorkerThread implements CommandWorker {
   } | null = null;
 
   constructor(memoryBytes: number) {
+    this.#maxIdleBytes = memoryBytes / 4;
     // This module is bundled, so its own location says nothing about the worker's.
     const root = dirname(createRequire(import.meta.url).resolve('rkv/package.json'));
     this.#worker = new Worker(join(root, 'dist/src/cluster/long/worker-main.js'), {
@@ -38,9 +43,11 @@ export class WorkerThread implements CommandWorker {
         maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB,
       },
     });
-    this.#worker.on('message', (bytes: Uint8Array | null) => {
-      if (bytes === null) this.#job?.resolve(true);
-      else void this.#job?.serve(decodeMessage(bytes)).then((answer) => this.#send(answer));
+    this.#worker.on('message', (message: Uint8Array | number) => {
+      if (typeof message === 'number') {
+        this.#usedBytes = message;
+        this.#job?.resolve(true);
+      } else void this.#job?.serve(decodeMessage(message)).then((answer) => this.#send(answer));
     });
     this.#worker.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ERR_WORKER_OUT_OF_MEMORY') this.#job?.reject(error);
@@ -50,10 +57,14 @@ export class WorkerThread implements CommandWorker {
     this.#worker.unref();
   }
 
+  get isUsable(): boolean {
+    return this.#isAlive && this.#usedBytes <= this.#maxIdleBytes;
+  }
+
   run(job: Job, serve: (call: Call) => Promise<Answer>): Promise<boolean> {
     return new Promise<boolean>((resolve, reject) => {
       this.#job = { serve, resolve, reject };
-      if (this.isUsable) this.#send(job);
+      if (this.#isAlive) this.#send(job);
       else resolve(false);
     }).finally(() => {
       this.#job = null;
@@ -61,7 +72,7 @@ export class WorkerThread implements CommandWorker {
   }
 
   terminate(): void {
-    this.isUsable = false;
+    this.#isAlive = false;
     this.#job?.resolve(false);
     void this.#worker.terminate();
   }
