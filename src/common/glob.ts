@@ -23,6 +23,8 @@ const [ASTERISK, QUESTION_MARK, OPEN_BRACKET, BACKSLASH] = Buffer.from('*?[\\');
 
 export interface StepBudget {
   remaining: number;
+  /** Returns more steps, or throws. Without it, running out is an error. */
+  readonly refill?: () => number;
 }
 
 /** Parses the character class whose `[` is at `offset`. */
@@ -81,18 +83,20 @@ function compile(pattern: string): readonly Element[] {
   return elements;
 }
 
+function throwTooSlow(): never {
+  throw new RkvError(
+    'LIMIT',
+    'the pattern takes too long to match; use fewer characters after each *',
+  );
+}
+
 function matches(elements: readonly Element[], text: string, steps: StepBudget): boolean {
   let p = 0;
   let t = 0;
   let star = -1;
   let starText = 0;
   while (t < text.length) {
-    if (steps.remaining-- <= 0) {
-      throw new RkvError(
-        'LIMIT',
-        'the pattern takes too long to match; use fewer characters after each *',
-      );
-    }
+    if (steps.remaining-- <= 0) steps.remaining = (steps.refill ?? throwTooSlow)();
     const element = elements[p];
     if (element === STAR) {
       star = p++;
@@ -128,12 +132,15 @@ function throwPatternTooLong(): boolean {
  * Compiles a pattern for matching one page of latin1 names. The matcher throws `LIMIT` when its
  * step budget runs out.
  */
-export function glob(pattern: Uint8Array, ignoreCase = false): (text: string) => boolean {
+export function glob(
+  pattern: Uint8Array,
+  ignoreCase = false,
+  steps = newStepBudget(),
+): (text: string) => boolean {
   if (pattern.length > MAX_PATTERN_BYTES) return throwPatternTooLong;
   const latin1 = toByteKey(pattern);
   const elements = compile(ignoreCase ? latin1.toLowerCase() : latin1);
   if (elements.length > MAX_ELEMENTS) return () => false;
-  const steps = { remaining: MAX_STEPS };
   return (text) => matches(elements, ignoreCase ? text.toLowerCase() : text, steps);
 }
 

@@ -4,10 +4,8 @@
  */
 export const MAX_KEY_BYTES = 32 * 1024;
 export const MAX_VALUE_BYTES = 8 * 1024 * 1024;
-/** Longest string that APPEND and SETRANGE can build. Redis's default `proto-max-bulk-len`. */
+/** Longest string that a command such as APPEND or SETRANGE can build. Redis's default `proto-max-bulk-len`. */
 export const MAX_PATCHED_STRING_BYTES = 512 * 1024 * 1024;
-/** Largest DUMP payload of a string: the value plus type, length, version and checksum. */
-export const MAX_DUMP_BYTES = MAX_VALUE_BYTES + 16;
 /** Maximum length of a collection element's name, such as a hash field. */
 export const MAX_ELEMENT_BYTES = MAX_KEY_BYTES;
 /** Latest expiry of a hash field, in Unix milliseconds. This is Redis's limit, in the year 4199. */

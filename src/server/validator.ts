@@ -5,12 +5,7 @@
 
 import { toByteKey } from '../common/bytes.js';
 import { RkvError } from '../common/errors.js';
-import {
-  MAX_DUMP_BYTES,
-  MAX_KEY_BYTES,
-  MAX_USER_DATABASE,
-  MAX_VALUE_BYTES,
-} from '../common/limits.js';
+import { MAX_KEY_BYTES, MAX_USER_DATABASE, MAX_VALUE_BYTES } from '../common/limits.js';
 import { type Reply, replyBytesUpTo } from '../common/reply.js';
 import {
   ARGUMENT_OVERHEAD_BYTES,
@@ -47,7 +42,8 @@ function checkArgumentSizes({ name, args, keyIndexes }: CommandRequest): RkvErro
   const longestKey = keyIndexes.reduce((max, i) => Math.max(max, args[i]?.length ?? 0), 0);
   return (
     checkLength('key', longestKey, MAX_KEY_BYTES) ??
-    checkLength('value', longest, name === 'restore' ? MAX_DUMP_BYTES : MAX_VALUE_BYTES)
+    // A payload holds a whole collection, so only the size of the request limits it.
+    (name === 'restore' ? null : checkLength('value', longest, MAX_VALUE_BYTES))
   );
 }
 

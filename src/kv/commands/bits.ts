@@ -17,6 +17,8 @@ const SCANNED_BYTES_PER_STEP = 4;
 const COMBINED_BYTES_PER_STEP = 2;
 /** BITOP combines its operands in windows of this size, and skips those that are all zero. */
 const WINDOW_BYTES = 16 * 1024;
+/** With many operands, windows are smaller, to keep this much in memory. */
+const MAX_OPERAND_BYTES = 16 * 1024 * 1024;
 const POPCOUNT = Uint8Array.from(
   { length: 256 },
   (_, byte) => byte.toString(2).replaceAll('0', '').length,
@@ -176,8 +178,9 @@ function combineWindows(
 ): Patch[] {
   const keepsZeros = operation(sources.map(() => new Int32Array(1)))[0] === 0;
   const windows: Patch[] = [];
-  for (let offset = 0; offset < length; offset += WINDOW_BYTES) {
-    const end = Math.min(offset + WINDOW_BYTES, length);
+  const windowBytes = Math.min(WINDOW_BYTES, Math.ceil(MAX_OPERAND_BYTES / sources.length));
+  for (let offset = 0; offset < length; offset += windowBytes) {
+    const end = Math.min(offset + windowBytes, length);
     const segments = sources.map((source) => [...source.segments(offset, end)]);
     if (keepsZeros && segments.every((stored) => stored.length === 0)) continue;
     txn.charge(((end - offset) * sources.length) / COMBINED_BYTES_PER_STEP);
@@ -282,8 +285,6 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the sources',
     summary: 'Combines strings bitwise and stores the result.',
-    differs:
-      'The sources are limited to about 6 GiB, of which 20 MiB may be nonzero, and the result to 16 MiB of nonzero data.',
     handler(txn, args) {
       const operation = parseOperation(args);
       const sources = args.slice(2).map((name) => openString(txn, name));

@@ -15,6 +15,7 @@ import { MAX_TXN_ITEMS } from '../../common/limits.js';
 import { isErrorReply, type Reply } from '../../common/reply.js';
 import type { Access } from '../access/access.js';
 import { BYTES_PER_STEP } from '../txn/budget.js';
+import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
 import { STRING, type Txn } from '../txn/txn.js';
 import { arg, int64Arg, optionToken } from './args.js';
@@ -183,7 +184,7 @@ const txnCommand = (name: string, isReadOnly: boolean, summary: string): Command
   handler(txn, args): ConditionalTxnReply {
     const { compare, success, failure } = parseProgram(args, isReadOnly);
     const succeeded = compare.every((holds) => holds(txn));
-    return [Number(succeeded), (succeeded ? success : failure).map((run) => run(txn))];
+    return [Number(succeeded), mapToReplies(txn, succeeded ? success : failure, (run) => run(txn))];
   },
 });
 

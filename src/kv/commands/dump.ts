@@ -4,9 +4,8 @@
  */
 import { asBuffer } from '../../common/bytes.js';
 import { crc64 } from '../../common/checksum.js';
-import { MAX_DUMP_BYTES } from '../../common/limits.js';
 import { OK } from '../../common/reply.js';
-import { BAD_FORMAT, CommandError, REPLY_TOO_LARGE, SYNTAX_ERROR } from '../txn/errors.js';
+import { BAD_FORMAT, CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Key, Txn } from '../txn/txn.js';
 import { VALUE_TYPES, valueType } from '../types/registry.js';
 import { RdbReader } from '../values/rdb-strings.js';
@@ -24,7 +23,7 @@ const VALKEY_VERSION = 80;
 const CHECKSUM_BYTES = 8;
 const FOOTER_BYTES = 2 + CHECKSUM_BYTES;
 const CHECKSUMMED_BYTES_PER_STEP = 2;
-const CHUNK_STEPS = 50;
+const ENCODED_ELEMENT_STEPS = 100;
 
 const BAD_PAYLOAD = new CommandError(
   'ERR DUMP payload version or checksum are wrong',
@@ -32,11 +31,11 @@ const BAD_PAYLOAD = new CommandError(
 );
 
 function serialize(txn: Txn, key: Key): Buffer {
+  txn.charge(key.elementCount * ENCODED_ELEMENT_STEPS);
   const { chunks, rdbVersion = WRITTEN_VERSION } = valueType(key.type).dump(txn, key);
   const length = chunks.reduce((sum, chunk) => sum + chunk.length, FOOTER_BYTES);
-  // RESTORE would not accept a larger argument.
-  if (length > MAX_DUMP_BYTES) throw REPLY_TOO_LARGE;
-  txn.charge(length / CHECKSUMMED_BYTES_PER_STEP + chunks.length * CHUNK_STEPS);
+  txn.checkSize(length);
+  txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const payload = Buffer.concat(chunks, length);
   payload.writeUInt16LE(rdbVersion, length - FOOTER_BYTES);
   payload.writeBigUInt64LE(crc64(payload.subarray(0, -CHECKSUM_BYTES)), length - CHECKSUM_BYTES);
@@ -51,9 +50,12 @@ function deserialize(txn: Txn, key: Key, payload: Buffer): void {
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const checksum = payload.readBigUInt64LE(length - CHECKSUM_BYTES);
   if (crc64(payload.subarray(0, -CHECKSUM_BYTES)) !== checksum) throw BAD_PAYLOAD;
-  const reader = new RdbReader(payload.subarray(0, -FOOTER_BYTES), (bytes) =>
-    txn.charge(bytes / 2),
-  );
+  let decompressedBytes = 0;
+  const reader = new RdbReader(payload.subarray(0, -FOOTER_BYTES), (bytes) => {
+    decompressedBytes += bytes;
+    txn.checkSize(decompressedBytes);
+    txn.charge(bytes / 2);
+  });
   const rdbType = reader.take(1)?.[0] ?? -1;
   const type = VALUE_TYPES.find(({ rdbTypes }) => rdbTypes.includes(rdbType));
   if (type === undefined) throw BAD_FORMAT;
@@ -89,7 +91,7 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the value',
     summary: 'Serializes a value for RESTORE in rkv or Redis.',
-    differs: 'The payload is not compressed, and is limited to 8 MiB.',
+    differs: 'The payload is not compressed.',
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
       return key.exists ? serialize(txn, key) : null;
@@ -105,7 +107,7 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N bytes in the value',
     summary: 'Creates a key from a DUMP payload of rkv or Redis.',
     differs:
-      'Accepts up to 8 MiB. Collections must come from Redis 7.0 or later, or from Valkey without field expiry. IDLETIME and FREQ are ignored.',
+      'The payload must fit in a request of 16 MiB. Collections must come from Redis 7.0 or later, or from Valkey without field expiry. IDLETIME and FREQ are ignored.',
     handler(txn, args) {
       const options = parseRestoreOptions(args);
       const key = txn.key(arg(args, 0));

@@ -1,6 +1,7 @@
 /** Hash commands. Field expiry is in `hash-expiry.ts`. */
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { mapReply, OK, pairsReply } from '../../common/reply.js';
+import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, wrongArity } from '../txn/errors.js';
 import { HASH, type Txn } from '../txn/txn.js';
 import {
@@ -11,6 +12,7 @@ import {
   toNamedField,
 } from '../types/hash.js';
 import { randomMembers } from '../types/sample.js';
+import type { DumpedField } from '../values/dump-hash.js';
 import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
 import { arg, int64Arg, randomCountArgs } from './args.js';
 import { addFloats, addIntegers, longDouble } from './arithmetic.js';
@@ -27,7 +29,6 @@ import {
 } from './spec.js';
 
 const FIELD_NOT_A_FLOAT = new CommandError('ERR hash value is not a float', 'NOT_FLOAT');
-const REPLY_LIMIT = 'Replies are limited to 16 MiB; use HSCAN for larger hashes.';
 
 /** Opens the hash that the first argument names. */
 export const openHash = (txn: Txn, args: Args): Hash => new Hash(txn, txn.key(arg(args, 0)));
@@ -40,9 +41,10 @@ const fieldPair = ({ name, value }: NamedField): Uint8Array[] => [name, value];
 function setFields(txn: Txn, args: Args, name: string): number {
   if (args.length % 2 === 0) throw wrongArity(name);
   const hash = openHash(txn, args);
-  let added = 0;
+  const fields: DumpedField[] = [];
   for (let i = 1; i < args.length; i += 2)
-    if (hash.set(arg(args, i), arg(args, i + 1), null)) added++;
+    fields.push({ field: arg(args, i), value: arg(args, i + 1), expiresAt: null });
+  const added = hash.setAll(fields);
   hash.key.notify('hset');
   return added;
 }
@@ -50,7 +52,7 @@ function setFields(txn: Txn, args: Args, name: string): number {
 /** Returns the value of each deleted field, or null if it was missing or had expired. */
 export function deleteFields(hash: Hash, fields: Args): (Uint8Array | null)[] {
   const { length } = hash;
-  const values = fields.map((field) => hash.delete(field)?.value ?? null);
+  const values = hash.deleteAll(fields).map((field) => field?.value ?? null);
   if (hash.length < length)
     hash.key.notify(values.some((value) => value !== null) ? 'hdel' : 'hexpired');
   return values;
@@ -113,7 +115,7 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     summary: 'Returns the values of several fields.',
     handler(txn, args) {
       const hash = openHash(txn, args);
-      return args.slice(1).map((field) => hash.get(field)?.value ?? null);
+      return mapToReplies(txn, args.slice(1), (field) => hash.get(field)?.value ?? null);
     },
   },
   {
@@ -124,7 +126,6 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all fields and values.',
-    differs: REPLY_LIMIT,
     handler: (txn, args) => mapReply(openHash(txn, args).liveFields().flatMap(fieldPair)),
   },
   {
@@ -135,7 +136,6 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all fields.',
-    differs: REPLY_LIMIT,
     handler: (txn, args) => openHash(txn, args).liveFields().map(fieldName),
   },
   {
@@ -146,7 +146,6 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(N) with N fields in the hash',
     summary: 'Returns all values.',
-    differs: REPLY_LIMIT,
     handler: (txn, args) => openHash(txn, args).liveFields().map(fieldValue),
   },
   {
@@ -260,7 +259,6 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     since: '6.2.0',
     complexity: 'O(log N) per field',
     summary: 'Returns random fields.',
-    differs: 'Limited to about 100,000 fields.',
     handler(txn, args) {
       const options = args.length === 1 ? null : randomCountArgs(args, 'WITHVALUES');
       const { key, length } = openHash(txn, args);

@@ -18,8 +18,6 @@ import {
 const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
 const SUBCOMMAND_KEY = { ...READ_METADATA, first: 2, last: 2 };
 const SAME_KEY = new CommandError('ERR source and destination objects are the same');
-const RENAME_DIFFERS =
-  'Unless both keys have the same hash tag, a collection is copied and must fit in one write batch.';
 
 function databaseArg(args: Args, index: number): number {
   const database = Number(boundedArg(args, index, -(2n ** 31n), 2n ** 31n - 1n));
@@ -118,7 +116,6 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1) within a hash tag, otherwise O(N) with N elements',
     summary: 'Renames a key, replacing the destination.',
-    differs: RENAME_DIFFERS,
     handler(txn, args) {
       rename(txn, args, true);
       return OK;
@@ -132,7 +129,6 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
     since: '1.0.0',
     complexity: 'O(1) within a hash tag, otherwise O(N) with N elements',
     summary: 'Renames a key if the destination does not exist.',
-    differs: RENAME_DIFFERS,
     handler: (txn, args) => Number(rename(txn, args, false)),
   },
   {
@@ -143,7 +139,6 @@ export const KEY_COMMANDS: readonly CommandSpec[] = [
     since: '6.2.0',
     complexity: 'O(N) with N bytes in the value',
     summary: 'Copies the value and expiry of a key.',
-    differs: 'The value must fit in one write batch.',
     handler(txn, args) {
       let { database } = txn;
       let replace = false;

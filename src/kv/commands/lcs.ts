@@ -4,7 +4,7 @@
  */
 import { bulk, mapReply } from '../../common/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
-import { type Key, STRING } from '../txn/txn.js';
+import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { arg, integerArg, optionToken } from './args.js';
 import { type Args, type CommandSpec, flagsAndAcl, READ } from './spec.js';
 
@@ -16,10 +16,13 @@ interface Match {
 }
 
 /** Returns the matches from last to first. */
-function findMatches(a: Uint8Array, b: Uint8Array): Match[] {
+function findMatches(txn: Txn, a: Uint8Array, b: Uint8Array): Match[] {
   const width = b.length + 1;
-  // The execution budget keeps the shorter string, and so every length, below 2^16.
-  const table = new Uint16Array((a.length + 1) * width);
+  const cellCount = (a.length + 1) * width;
+  const Table = Math.min(a.length, b.length) < 2 ** 16 ? Uint16Array : Uint32Array;
+  txn.checkSize(cellCount * Table.BYTES_PER_ELEMENT);
+  txn.charge(cellCount);
+  const table = new Table(cellCount);
   const lengthAt = (i: number, j: number): number => table[i * width + j] as number;
   for (let i = 1; i <= a.length; i++) {
     for (let j = 1; j <= b.length; j++) {
@@ -69,13 +72,11 @@ export const LCS_COMMAND: CommandSpec = {
   since: '7.0.0',
   complexity: 'O(N*M) with N and M bytes in the values',
   summary: 'Finds the longest common subsequence of two strings.',
-  differs: 'The product of the lengths is limited to 25 million.',
   handler(txn, args) {
     const a = readOperand(txn.key(arg(args, 0)));
     const b = readOperand(txn.key(arg(args, 1)));
     const { flags, minLength } = parseOptions(args);
-    txn.charge((a.length + 1) * (b.length + 1));
-    const matches = findMatches(a, b);
+    const matches = findMatches(txn, a, b);
     const common = Buffer.concat(
       matches.map(({ startA, length }) => a.subarray(startA, startA + length)).reverse(),
     );

@@ -1,5 +1,6 @@
 /** String commands that expose revisions. The TypeScript, gRPC and HTTP APIs are built on them. */
 import type { ItemReply, WriteReply } from '../../common/reply.js';
+import { mapToReplies } from '../txn/bulk.js';
 import { SYNTAX_ERROR } from '../txn/errors.js';
 import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { arg, optionToken } from './args.js';
@@ -45,7 +46,7 @@ export const RKV_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N keys',
     summary: 'Like RKV.GET for several keys. Keys of other types count as missing.',
     handler: (txn, args) =>
-      args.map((name) => {
+      mapToReplies(txn, args, (name) => {
         const key = txn.key(name);
         return key.type === STRING ? itemReply(txn, key) : null;
       }),

@@ -6,7 +6,7 @@ import { glob } from '../../common/glob.js';
 import type { Reply } from '../../common/reply.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import { type Element, HASH, type Txn } from '../txn/txn.js';
-import { decodeMember, decodePosition, MEMBERS_TO, positionName } from '../types/element-names.js';
+import { decodePosition, MEMBERS_TO, memberText, positionName } from '../types/element-names.js';
 import { arg, integerArg, optionToken } from './args.js';
 import type { Args } from './spec.js';
 
@@ -18,8 +18,8 @@ const DEFAULT_COUNT = 128;
 const MAX_SMALL_MEMBERS = 512;
 const MAX_PAGE_MEMBERS = 10_000;
 const MAX_PAGE_BYTES = 1024 * 1024;
-/** A glob gives up after about this much work. */
-const MAX_MATCH_STEPS = 2 * 1024 * 1024;
+/** Matching is charged in advance, this many steps at a time. */
+const MATCH_STEPS = 256;
 const COMPILE_STEPS_PER_BYTE = 16;
 const INVALID_CURSOR = new CommandError('ERR invalid cursor');
 
@@ -56,19 +56,21 @@ export function parseCursor(bytes: Uint8Array): number {
   return Number(BigInt.asUintN(64, cursor));
 }
 
-/** @throws {CommandError} If the pattern is too long, or too slow to match. */
+/** @throws {CommandError} If the pattern is too long. */
 export function filterByGlob<T>(
   txn: Txn,
   items: readonly T[],
   pattern: Uint8Array,
   nameOf: (item: T) => ByteKey,
 ): T[] {
-  const names = items.map(nameOf);
-  const stepsPerByte = names.reduce((sum, name) => sum + name.length, COMPILE_STEPS_PER_BYTE);
-  txn.charge(Math.min(pattern.length * stepsPerByte, MAX_MATCH_STEPS));
+  txn.charge(pattern.length * COMPILE_STEPS_PER_BYTE);
+  const refill = (): number => {
+    txn.charge(MATCH_STEPS);
+    return MATCH_STEPS;
+  };
   try {
-    const matches = glob(pattern);
-    return items.filter((_, i) => matches(names[i] as ByteKey));
+    const matches = glob(pattern, false, { remaining: 0, refill });
+    return items.filter((item) => matches(nameOf(item)));
   } catch (error) {
     throw error instanceof RkvError ? new CommandError(`ERR ${error.message}`, error.code) : error;
   }
@@ -106,7 +108,7 @@ export function scanMembers(
     pageBytes += element.name.length + element.value.length;
     lastPosition = position;
   }
-  const memberOf = ({ name }: Element): ByteKey => toByteKey(decodeMember(name));
+  const memberOf = ({ name }: Element): ByteKey => memberText(name);
   const matching =
     options.pattern === null ? page : filterByGlob(txn, page, options.pattern, memberOf);
   return [formatInteger(cursor), toItems(matching, options)];

@@ -13,6 +13,7 @@ import {
   memberRecords,
   removeFromSet,
   type SetOperation,
+  toRecord,
   union,
 } from '../types/set.js';
 import {
@@ -52,12 +53,11 @@ function openSet(txn: Txn, args: Args, index = 0): Key {
 
 const openSets = (txn: Txn, names: Args): Key[] => names.map((_, i) => openSet(txn, names, i));
 
-/** Applies `change` to each member and counts those that it changed. */
 const changeMembers =
   (change: typeof addToSet, event: KeyspaceEvent): Handler =>
   (txn, args) => {
     const key = openSet(txn, args);
-    const count = args.slice(1).filter((member) => change(key, memberName(member))).length;
+    const count = change(key, args.slice(1).map(toRecord));
     if (count > 0) key.notify(event);
     return count;
   };
@@ -71,12 +71,12 @@ function smove(txn: Txn, args: Args): Reply {
   const source = openSet(txn, args);
   if (!source.exists) return 0;
   const destination = openSet(txn, args, 1);
-  const name = memberName(arg(args, 2));
-  if (source.element(name) === null) return 0;
+  const record = toRecord(arg(args, 2));
+  if (source.element(record.name) === null) return 0;
   if (source !== destination) {
-    removeFromSet(source, name);
+    removeFromSet(source, [record]);
     source.notify('srem');
-    if (addToSet(destination, name)) destination.notify('sadd');
+    if (addToSet(destination, [record]) > 0) destination.notify('sadd');
   }
   return 1;
 }
@@ -87,7 +87,7 @@ function spop(txn: Txn, args: Args): Reply {
   const key = openSet(txn, args);
   const records = randomMembers(txn, key, key.elementCount, count);
   if (records.length === key.elementCount) key.delete();
-  else for (const { name } of records) key.deleteElement(name);
+  else key.deleteElements(records);
   if (records.length > 0) key.notify('spop');
   const members = records.map(({ name }) => decodeMember(name));
   return args.length === 1 ? (members[0] ?? null) : setReply(members);
@@ -103,18 +103,20 @@ function srandmember(txn: Txn, args: Args): Reply {
   return args.length === 1 ? (members[0] ?? null) : members;
 }
 
+const intersect: SetOperation = (keys) => intersection(keys);
+
 const combine =
   (operation: SetOperation): Handler =>
   (txn, args) =>
-    setReply(decodeMembers(operation(openSets(txn, args))));
+    setReply(decodeMembers(operation(openSets(txn, args), txn)));
 
 const combineAndStore =
   (operation: SetOperation, event: KeyspaceEvent): Handler =>
   (txn, args) => {
-    const records = operation(openSets(txn, args.slice(1)));
+    const records = operation(openSets(txn, args.slice(1)), txn);
     const destination = txn.key(arg(args, 0));
     destination.delete();
-    for (const { name } of records) addToSet(destination, name);
+    addToSet(destination, records);
     notifyStored(destination, event);
     return records.length;
   };
@@ -261,7 +263,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N*K) with K sets, the smallest of size N',
     summary: 'Returns the members that are in all of the sets.',
     usage: 'key [key ...]',
-    handler: combine(intersection),
+    handler: combine(intersect),
   },
   {
     name: 'sdiff',
@@ -294,7 +296,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N*K) with K sets, the smallest of size N',
     summary: 'Stores the result of SINTER.',
     usage: 'destination key [key ...]',
-    handler: combineAndStore(intersection, 'sinterstore'),
+    handler: combineAndStore(intersect, 'sinterstore'),
   },
   {
     name: 'sdiffstore',

@@ -2,6 +2,7 @@
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import { type Access, scanPrefix } from '../access/access.js';
 import { BYTES_PER_STEP, ELEMENT_SCAN_STEPS, sortSteps } from '../txn/budget.js';
+import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import { HASH, type Key, SET, STRING, type Txn, ZSET } from '../txn/txn.js';
 import { List } from '../types/list.js';
@@ -102,8 +103,11 @@ function sortElements(txn: Txn, key: Key, options: SortOptions): Uint8Array[] {
   const elements = readElements(key);
   txn.charge(sortSteps(elements.length));
   const comparisons = Math.log2(elements.length + 1);
+  let weightBytes = 0;
   const items = elements.map((element) => {
     const weight = by === null ? element : lookUp(txn, by, element);
+    weightBytes += weight?.length ?? 0;
+    txn.checkSize(weightBytes);
     txn.charge((comparisons * (weight?.length ?? 0)) / BYTES_PER_STEP);
     // With ALPHA, a missing weight sorts before an empty one.
     return alpha
@@ -132,7 +136,9 @@ const sort =
     const values =
       gets.length === 0
         ? elements
-        : elements.flatMap((element) => gets.map((pattern) => lookUp(txn, pattern, element)));
+        : mapToReplies(txn, elements, (element) =>
+            mapToReplies(txn, gets, (pattern) => lookUp(txn, pattern, element)),
+          ).flat();
     if (storeIndex === null) return values;
     const destination = txn.key(arg(args, storeIndex));
     destination.delete();

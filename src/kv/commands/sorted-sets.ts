@@ -1,9 +1,9 @@
 /** Sorted-set commands. Arguments and keys are checked in Redis's order, so that errors match. */
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { formatDouble } from '../../common/double.js';
-import { NameMap } from '../../common/map-key.js';
 import { bulk, doubleReply, NULL_ARRAY, pairsReply, type Reply } from '../../common/reply.js';
 import { sortSteps } from '../txn/budget.js';
+import { inNameOrder } from '../txn/bulk.js';
 import { CommandError, NOT_A_FLOAT, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
 import type { KeyspaceEvent } from '../txn/events.js';
 import { type Element, type Key, SET, type Txn, ZSET } from '../txn/txn.js';
@@ -15,8 +15,10 @@ import {
   type IndexRange,
   indexName,
   type ScoredMember,
+  type ScoredName,
   SortedSet,
   scorePosition,
+  toScoredName,
   WHOLE_INDEX,
 } from '../types/sorted-set.js';
 import { parseDouble, parseLenientDouble } from '../values/strtod.js';
@@ -79,9 +81,10 @@ function doubleArg(args: Args, index: number, error = NOT_A_FLOAT): number {
 
 /** Members of a plain set, whose records are empty, count as having score 1. */
 const recordScore = (value: Uint8Array): number => (value.length === 0 ? 1 : decodeScore(value));
-const decodeRecord = ({ name, value }: Element): ScoredMember => ({
+const scoreRecord = ({ name, value }: Element): ScoredName => ({ name, score: recordScore(value) });
+const toScoredMember = ({ name, score }: ScoredName): ScoredMember => ({
   member: decodeMember(name),
-  score: recordScore(value),
+  score,
 });
 
 const scoreReply = (score: number | null): Reply => (score === null ? null : doubleReply(score));
@@ -129,7 +132,7 @@ const add =
     let count = 0;
     let hasChanged = false;
     let score: number | null = null;
-    set.putAll(entries, (old, given) => {
+    set.putAll(txn, entries, (old, given) => {
       score = nextScore(old, given, options);
       if (score !== null && score !== old) {
         hasChanged = true;
@@ -143,7 +146,7 @@ const add =
 
 function zrem(txn: Txn, args: Args): Reply {
   const set = openSortedSet(txn, args);
-  const count = args.slice(1).filter((member) => set.remove(member)).length;
+  const count = set.removeAll(txn, args.slice(1));
   if (count > 0) set.key.notify('zrem');
   return count;
 }
@@ -171,7 +174,7 @@ const rank =
 function zrandmember(txn: Txn, args: Args): Reply {
   const count = args.length === 1 ? 1 : randomCountArgs(args, 'WITHSCORES').count;
   const { key, size } = openSortedSet(txn, args);
-  const entries = randomMembers(txn, key, size, count).map(decodeRecord);
+  const entries = randomMembers(txn, key, size, count).map(scoreRecord).map(toScoredMember);
   return args.length === 1
     ? (entries[0]?.member ?? null)
     : entriesReply(entries, args.length === 3);
@@ -300,7 +303,7 @@ const zrange =
     return entriesReply(readRange(txn, args, options), options.withScores === true);
   };
 
-function storeEntries(key: Key, entries: readonly ScoredMember[], event: KeyspaceEvent): number {
+function storeEntries(key: Key, entries: readonly ScoredName[], event: KeyspaceEvent): number {
   const size = SortedSet.store(key, entries);
   notifyStored(key, event);
   return size;
@@ -309,7 +312,7 @@ function storeEntries(key: Key, entries: readonly ScoredMember[], event: Keyspac
 function zrangestore(txn: Txn, args: Args): Reply {
   const query = args.slice(1);
   const entries = readRange(txn, query, rangeOptions(query, { withScores: false }));
-  return storeEntries(txn.key(arg(args, 0)), entries, 'zrangestore');
+  return storeEntries(txn.key(arg(args, 0)), entries.map(toScoredName), 'zrangestore');
 }
 
 const countRange =
@@ -399,27 +402,31 @@ const weightedSources = ({ keys, weights }: Combination): { key: Key; weight: nu
     .map((key, i) => ({ key, weight: weights[i] ?? 1 }))
     .sort((a, b) => memberCount(a.key) - memberCount(b.key));
 
-function scoredUnion(combination: Combination): ScoredMember[] {
+function scoredUnion(combination: Combination, txn: Txn): ScoredName[] {
   const aggregate = AGGREGATES[combination.aggregate];
-  const totals = new NameMap<number>();
-  for (const { key, weight } of weightedSources(combination)) {
-    for (const { name, value } of memberRecords(key)) {
-      const score = zeroIfNaN(weight * recordScore(value));
-      const total = totals.get(name);
-      totals.set(name, total === undefined ? score : aggregate(total, score));
-    }
+  const all = weightedSources(combination).flatMap(({ key, weight }) =>
+    memberRecords(key).map(({ name, value }) => ({
+      name,
+      score: zeroIfNaN(weight * recordScore(value)),
+    })),
+  );
+  const totals: typeof all = [];
+  for (const entry of inNameOrder(txn, all, combination.keys.length)) {
+    const total = totals.at(-1);
+    if (total?.name === entry.name) total.score = aggregate(total.score, entry.score);
+    else totals.push(entry);
   }
-  return Array.from(totals, ([name, score]) => ({ member: decodeMember(name), score }));
+  return totals;
 }
 
-function scoredIntersection(combination: Combination): ScoredMember[] {
+function scoredIntersection(combination: Combination): ScoredName[] {
   const sources = weightedSources(combination);
   return intersection(combination.keys).map(({ name }) => {
     const [first = 0, ...others] = sources.map(
       ({ key, weight }) => weight * recordScore(key.element(name) as Uint8Array),
     );
     return {
-      member: decodeMember(name),
+      name,
       score: others.reduce(AGGREGATES[combination.aggregate], zeroIfNaN(first)),
     };
   });
@@ -428,7 +435,7 @@ function scoredIntersection(combination: Combination): ScoredMember[] {
 const OPERATIONS = {
   zunion: { options: ['WEIGHTS', 'AGGREGATE'], evaluate: scoredUnion },
   zinter: { options: ['WEIGHTS', 'AGGREGATE'], evaluate: scoredIntersection },
-  zdiff: { options: [], evaluate: ({ keys }: Combination) => difference(keys).map(decodeRecord) },
+  zdiff: { options: [], evaluate: ({ keys }: Combination) => difference(keys).map(scoreRecord) },
 };
 
 const combine =
@@ -436,7 +443,7 @@ const combine =
   (txn, args) => {
     const { options, evaluate } = OPERATIONS[name];
     const combination = combinationArgs(txn, args, name, [...options, 'WITHSCORES']);
-    const entries = evaluate(combination);
+    const entries = evaluate(combination, txn).map(toScoredMember);
     txn.charge(sortSteps(entries.length));
     entries.sort((a, b) => a.score - b.score || Buffer.compare(a.member, b.member));
     return entriesReply(entries, combination.withScores);
@@ -446,7 +453,7 @@ const combineAndStore =
   (name: keyof typeof OPERATIONS): Handler =>
   (txn, args) => {
     const { options, evaluate } = OPERATIONS[name];
-    const entries = evaluate(combinationArgs(txn, args.slice(1), `${name}store`, options));
+    const entries = evaluate(combinationArgs(txn, args.slice(1), `${name}store`, options), txn);
     return storeEntries(txn.key(arg(args, 0)), entries, `${name}store`);
   };
 
@@ -459,8 +466,6 @@ function destinationAndSources(args: Args): number[] | null {
   const sources = countedKeys(args, 1);
   return sources && [0, ...sources];
 }
-
-const LIMITED_REMOVAL = 'Fails if it would both remove and keep more than about 35,000 members.';
 
 export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
   {
@@ -717,7 +722,6 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(M log N) with M members removed or kept, whichever is fewer',
     summary: 'Removes the members between two scores.',
     usage: 'key min max',
-    differs: LIMITED_REMOVAL,
     handler: removeRange('BYSCORE'),
   },
   {
@@ -729,7 +733,6 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(M log N) with M members removed or kept, whichever is fewer',
     summary: 'Removes the members between two names.',
     usage: 'key min max',
-    differs: LIMITED_REMOVAL,
     handler: removeRange('BYLEX'),
   },
   {
@@ -741,7 +744,6 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(M log N) with M members removed or kept, whichever is fewer',
     summary: 'Removes the members between two ranks.',
     usage: 'key start stop',
-    differs: LIMITED_REMOVAL,
     handler: zremrangebyrank,
   },
   {
@@ -791,7 +793,7 @@ export const SORTED_SET_COMMANDS: readonly CommandSpec[] = [
     keys: DESTINATION_AND_SOURCES,
     movableKeys: destinationAndSources,
     since: '2.0.0',
-    complexity: 'O(N) with N members in total',
+    complexity: 'O(N log N) with N members in total',
     summary: 'Stores the result of ZUNION.',
     usage: 'destination numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX]',
     handler: combineAndStore('zunion'),

@@ -2,6 +2,7 @@
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { bulk, NULL_ARRAY, OK, type Reply } from '../../common/reply.js';
+import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { Stream } from '../types/stream.js';
@@ -43,7 +44,6 @@ const DEFAULT_CLAIM_COUNT = 100;
 const MAX_CLAIM_COUNT = 2n ** 59n - 1n;
 /** XAUTOCLAIM examines this many pending entries for each one requested. */
 const CLAIM_SCAN_FACTOR = 10;
-const PENDING_LIMIT = 'Fails with more than about 40,000 pending entries; acknowledge them first.';
 
 const textArg = (args: Args, index: number): ByteKey => toByteKey(arg(args, index));
 
@@ -284,7 +284,7 @@ function xclaim(txn: Txn, args: Args): Reply {
   parseClaimOptions(txn, args.slice(4 + ids.length), claim);
   if (claim.lastId > group.lastDeliveredId) group.lastDeliveredId = claim.lastId;
   openConsumer(txn, group, claim.consumer).seenAt = txn.now;
-  const replies = ids.map((id) => claimEntry(txn, group, id, claim));
+  const replies = mapToReplies(txn, ids, (id) => claimEntry(txn, group, id, claim));
   group.save();
   return replies.filter((reply) => reply !== null);
 }
@@ -390,7 +390,6 @@ export const STREAM_GROUP_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N pending entries of the consumer',
     summary: 'Deletes a consumer and its pending entries.',
     usage: 'key group consumer',
-    differs: PENDING_LIMIT,
     handler: deleteConsumer,
   },
   {

@@ -11,7 +11,6 @@ import { subcommandGroup, subcommandKey, subcommandSyntaxError } from './stream-
 import { entryReply, openStream, SLOW_STREAM_READ } from './streams.js';
 
 const DEFAULT_FULL_COUNT = 10;
-/** Low enough that the size limit of a reply applies first. */
 const ITEM_STEPS = 24;
 
 type Properties = Record<string, Reply>;

@@ -6,6 +6,7 @@
 import { type ByteKey, toByteKey } from '../../common/bytes.js';
 import { NULL_ARRAY, type Reply } from '../../common/reply.js';
 import type { Command } from '../../common/request.js';
+import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { Stream } from '../types/stream.js';
@@ -130,7 +131,7 @@ const streamsReply = (items: readonly Reply[]): Reply =>
 
 function xread(txn: Txn, args: Args): Reply {
   const { keys, ids, count } = parseStreamRead('xread', args);
-  const items = keys.flatMap((key, i) => {
+  const items = mapToReplies(txn, keys, (key, i): Reply[] => {
     const stream = Stream.open(txn, txn.key(key));
     const token = optionToken(ids[i]);
     if (token === '$') return [];
@@ -142,7 +143,7 @@ function xread(txn: Txn, args: Args): Reply {
     const entries = stream?.entries(start, MAX_ID, count) ?? [];
     return entries.length === 0 ? [] : [key, entries.map(entryReply)];
   });
-  return streamsReply(items);
+  return streamsReply(items.flat());
 }
 
 function deliverNew(
@@ -207,7 +208,7 @@ function xreadgroup(txn: Txn, args: Args): Reply {
   const read = parseStreamRead('xreadgroup', args);
   const groupName = read.group;
   if (groupName === null) throw new CommandError('ERR Missing GROUP option for XREADGROUP');
-  const items = read.keys.flatMap((key, i) => {
+  const items = mapToReplies(txn, read.keys, (key, i): Reply[] => {
     const stream = Stream.open(txn, txn.key(key));
     const group = stream && ConsumerGroup.open(stream, groupName);
     if (group === null)
@@ -218,7 +219,7 @@ function xreadgroup(txn: Txn, args: Args): Reply {
     const entries = readGroup(txn, group, read, arg(read.ids, i));
     return entries === null ? [] : [key, entries];
   });
-  return streamsReply(items);
+  return streamsReply(items.flat());
 }
 
 const MOVABLE_KEYS = { first: 0, last: 0, step: 0, flags: ['RO', 'ACCESS'] } as const;

@@ -3,6 +3,7 @@ import { EMPTY_BYTES } from '../../common/bytes.js';
 import { formatInteger, INT64_MIN, parseInteger } from '../../common/decimal.js';
 import { MAX_PATCHED_STRING_BYTES } from '../../common/limits.js';
 import { bulk, OK } from '../../common/reply.js';
+import { mapToReplies } from '../txn/bulk.js';
 import { CommandError, NOT_AN_INTEGER, VALUE_TOO_LARGE, wrongArity } from '../txn/errors.js';
 import { type Key, STRING, type Txn } from '../txn/txn.js';
 import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
@@ -216,7 +217,7 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N keys',
     summary: 'Returns the values of several keys.',
     handler: (txn, args) =>
-      args.map((name) => {
+      mapToReplies(txn, args, (name) => {
         const key = txn.key(name);
         return key.type === STRING ? key.value() : null;
       }),

@@ -13,7 +13,7 @@ import { bulk, type Reply, replyBytes } from '../../common/reply.js';
 import { type Command, IDEMPOTENCY_WINDOW_MS, ONCE, requestBytes } from '../../common/request.js';
 import { ITEMS_PER_STEP, type Steps } from '../../common/steps.js';
 import { decodeReply, encodeReply } from '../entry/reply.js';
-import { CommandError, REPLY_TOO_LARGE, SYNTAX_ERROR } from '../txn/errors.js';
+import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import { arg, integerArg } from './args.js';
 import type { Args, CommandSpec } from './spec.js';
@@ -86,6 +86,11 @@ const KEY_REUSED = new CommandError(
   'CONFLICT',
 );
 
+const REPLY_NOT_STORABLE = new CommandError(
+  `ERR the reply to a request with an idempotency key is limited to ${MAX_VALUE_BYTES} bytes; nothing was written`,
+  'REPLY_TOO_LARGE',
+);
+
 const fingerprintOf = ({ name, database, args }: Command): Buffer =>
   createHash('sha256')
     .update(encodeReply([name, database, args]))
@@ -109,7 +114,7 @@ export function runOnce(txn: Txn, idempotencyKey: Uint8Array, command: Command):
   }
   // Errors are recorded too: a delayed duplicate must not succeed after the caller saw a failure.
   const reply = txn.call(command);
-  if (replyBytes(reply) > MAX_VALUE_BYTES) throw REPLY_TOO_LARGE;
+  if (fingerprint.length + replyBytes(reply) > MAX_VALUE_BYTES) throw REPLY_NOT_STORABLE;
   const expiresAt = (txn.now + IDEMPOTENCY_WINDOW_MS) as EpochMs;
   record.setString(Buffer.concat([fingerprint, encodeReply(reply)]), expiresAt);
   return reply;

@@ -47,7 +47,7 @@ export class Interpreter {
   invocation: Invocation | null = null;
   /** False if an exception has unwound the interpreter in the middle of an operation. */
   isIntact = true;
-  readonly #instance = new LuaInstance((steps) => this.invocation?.charge(steps));
+  readonly #instance = new LuaInstance(() => this.invocation);
   readonly #lua: LuaStack;
   readonly #pushFunction: (run: HostFunction) => void;
   /** Keyed by source, which is cheaper to look up than to digest. */
@@ -83,6 +83,13 @@ export class Interpreter {
     return this.#instance.heap.length + this.#compiled.calculatedSize;
   }
 
+  /** Charges all further work and memory to an invocation. */
+  begin(invocation: Invocation): void {
+    this.invocation = invocation;
+    this.#instance.idleBytes = this.#instance.heap.length;
+    this.#instance.hostBytes = 0;
+  }
+
   /** @throws {CommandError} `BAD_SCRIPT` if the script is invalid. */
   compile(body: Uint8Array): CompiledScript {
     const lua = this.#lua;
@@ -112,7 +119,9 @@ export class Interpreter {
     this.#setGlobalArray('KEYS', keys);
     this.#setGlobalArray('ARGV', args);
     lua.getItem(REGISTRY, reference);
-    const reply = lua.protectedCall(1, ERROR_HANDLER)
+    const hasSucceeded = lua.protectedCall(1, ERROR_HANDLER);
+    this.#instance.hostBytes = 0;
+    const reply = hasSucceeded
       ? readReply(lua, RESULT, must(this.invocation, 'running script').protocol)
       : this.#readError(sha);
     lua.top = ERROR_HANDLER;
@@ -176,7 +185,7 @@ export function withInterpreter<T>(
   const pooled = pool.get(owner);
   const interpreter = pooled ?? new Interpreter();
   const pooledBytes = pooled?.memoryBytes;
-  interpreter.invocation = invocation;
+  interpreter.begin(invocation);
   try {
     const result = use(interpreter);
     if (invocation.abandonedBy !== null) throw invocation.abandonedBy;

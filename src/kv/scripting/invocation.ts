@@ -72,6 +72,10 @@ export class Invocation {
     if (this.#unwindSteps > UNWIND_STEPS) throw this.abandonedBy;
   }
 
+  checkSize(bytes: number): void {
+    this.#txn.checkSize(bytes);
+  }
+
   /** @param tokens - The command name, followed by its arguments. */
   isKnownCommand(tokens: Args): boolean {
     return (

@@ -113,7 +113,7 @@ function readTable(lua: LuaStack, table: number, read: (index: number) => Reply)
 
 /** Converts the value at a positive stack index. Runs no metamethods and raises no Lua errors. */
 export function readReply(lua: LuaStack, index: number, protocol: Protocol, depth = 1): Reply {
-  lua.charge(ITEM_STEPS);
+  lua.chargeValue(ITEM_STEPS);
   switch (lua.type(index)) {
     case 'string':
       return lua.bytes(index);

@@ -22,8 +22,9 @@ const FIRST_UPVALUE = -10_003;
 const HOST_CALL_STEPS = 40;
 const STRING_STEPS = 16;
 const PAIR_STEPS = 4;
-/** Also limits the bytes that one script can make the host allocate. */
 const READ_BYTES_PER_STEP = 4;
+/** The host's memory for a converted value, apart from the bytes of a string. */
+const HOST_VALUE_BYTES = 64;
 
 /** Takes its arguments from the stack, pushes its results and returns their number. */
 export type HostFunction = (lua: LuaStack) => number;
@@ -109,6 +110,23 @@ export class LuaStack {
     return bytes;
   }
 
+  /**
+   * Gives access to a string without copying it, for as long as it stays on the stack. Call the result
+   * for each access: growing the heap invalidates a view.
+   */
+  view(index: number): () => Buffer {
+    const pointer = this.#api.luaL_checklstring(this.#state, index, 0);
+    const length = this.length(index);
+    this.#instance.chargeRegion(pointer, length, Infinity);
+    return () => this.#instance.heap.subarray(pointer, pointer + length);
+  }
+
+  /** Accounts for converting one value of a table into a host value. */
+  chargeValue(steps: number): void {
+    this.charge(steps);
+    this.#instance.allocateOnHost(HOST_VALUE_BYTES);
+  }
+
   /** Returns 1, so that a host function can end with `return lua.push(result)`. */
   push(value: Scalar): 1 {
     if (value === null) this.#api.lua_pushnil(this.#state);
@@ -162,6 +180,7 @@ export class LuaStack {
     const functions: HostFunction[] = [];
     const dispatch = this.#instance.addFunction((state) => {
       this.charge(HOST_CALL_STEPS);
+      this.#instance.hostBytes = 0;
       const lua = state === this.#state ? this : new LuaStack(this.#instance, state);
       const run = functions[lua.number(FIRST_UPVALUE)];
       verify(run !== undefined);
@@ -284,6 +303,7 @@ export class LuaStack {
     const length = this.length(index);
     this.charge(STRING_STEPS);
     this.#instance.chargeRegion(pointer, length, READ_BYTES_PER_STEP);
+    this.#instance.allocateOnHost(length);
     return length;
   }
 }

@@ -70,12 +70,13 @@ interface EmscriptenApi {
   setThrew(threw: number, value: number): void;
 }
 
-const MAX_MEMORY_MIB = 128;
+/** The maximum that the module declares. */
+const MAX_MEMORY_MIB = 2048;
 const MIB = 1024 * 1024;
 const PAGE_BYTES = 64 * 1024;
 const GROWTH_BYTES = 2 * MIB;
 const OUT_OF_MEMORY = new TxnAbortedError(
-  `ERR the script exceeded its memory limit of ${MAX_MEMORY_MIB} MiB; nothing was written`,
+  `ERR the script exceeded the Lua interpreter's memory limit of ${MAX_MEMORY_MIB} MiB; nothing was written`,
   'TOO_LARGE',
 );
 
@@ -138,6 +139,12 @@ function compileModules(): NonNullable<typeof modules> {
   return modules;
 }
 
+/** The execution budget of the running script. See `Txn`. */
+export interface Meter {
+  charge(steps: number): void;
+  checkSize(bytes: number): void;
+}
+
 /**
  * A JavaScript exception passes through Lua's protected calls, so a script cannot catch it. It leaves
  * the instance in an undefined state.
@@ -148,10 +155,17 @@ export class LuaInstance {
   readonly charge: (steps: number) => void;
   /** Replaced when the memory grows, which any allocating call can cause. */
   heap: Buffer;
+  /** The size of the heap when the running script started. Only growth beyond it is the script's. */
+  idleBytes = 0;
+  /** What the running host function, or the conversion of the reply, has allocated outside the heap. */
+  hostBytes = 0;
+  readonly #meter: () => Meter | null;
   readonly #scratch: number;
 
-  constructor(charge: (steps: number) => void) {
-    this.charge = charge;
+  /** @param meter - Returns null while no script is running. */
+  constructor(meter: () => Meter | null) {
+    this.#meter = meter;
+    this.charge = (steps) => meter()?.charge(steps);
     const { lua } = compileModules();
     const denied = WebAssembly.Module.imports(lua).map(({ name }) => [
       name,
@@ -184,6 +198,12 @@ export class LuaInstance {
     this.charge(length / bytesPerStep);
   }
 
+  /** Call before building a host value. A small table can refer to the same value any number of times. */
+  allocateOnHost(bytes: number): void {
+    this.hostBytes += bytes;
+    this.#meter()?.checkSize(this.hostBytes);
+  }
+
   /** Copies bytes or latin1 text into the heap. Call `release` before the next copy. */
   copyIn(data: Uint8Array | string): number {
     const pointer = data.length <= PAGE_BYTES ? this.#scratch : this.api.malloc(data.length);
@@ -212,6 +232,7 @@ export class LuaInstance {
       },
       emscripten_resize_heap: (requestedBytes) => {
         const bytes = Math.ceil((requestedBytes >>> 0) / GROWTH_BYTES) * GROWTH_BYTES;
+        this.#meter()?.checkSize(bytes - this.idleBytes);
         if (bytes > MAX_MEMORY_MIB * MIB) throw OUT_OF_MEMORY;
         verify(bytes > this.heap.length);
         this.api.memory.grow((bytes - this.heap.length) / PAGE_BYTES);

@@ -39,6 +39,8 @@ export const SHORT_BUDGET = shortBudget();
 
 /** Bytes that can be copied and checksummed in one step. */
 export const BYTES_PER_STEP = 16;
+/** Parsing one argument of a command. */
+export const ARGUMENT_STEPS = 20;
 export const KEY_STEPS = 100;
 export const ELEMENT_LOOKUP_STEPS = 60;
 export const ELEMENT_SCAN_STEPS = 40;

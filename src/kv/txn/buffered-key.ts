@@ -2,7 +2,12 @@
 import { assert, must } from '../../common/assert.js';
 import { applyPatches, type ByteKey, EMPTY_BYTES, type Patch } from '../../common/bytes.js';
 import type { EpochMs, Revision } from '../../common/ids.js';
-import { MAX_ELEMENT_BYTES, MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
+import {
+  MAX_ELEMENT_BYTES,
+  MAX_KEY_BYTES,
+  MAX_PATCHED_STRING_BYTES,
+  MAX_VALUE_BYTES,
+} from '../../common/limits.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import { CELL_OVERHEAD_BYTES } from '../../storage/tree/cells.js';
 import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
@@ -18,19 +23,21 @@ import {
   PAGE_STEPS,
   WRITE_STEPS,
 } from './budget.js';
+import { inNameOrder } from './bulk.js';
 import { CommandError, VALUE_TOO_LARGE, WRONG_TYPE } from './errors.js';
 import type { KeyspaceEvent } from './events.js';
 import type { Notifier } from './notifier.js';
 import type { Mutation, SourceKey, TxnSource } from './source.js';
 import { type Element, type ElementRange, type Key, NONE, STRING } from './txn.js';
+import type { UndoLog } from './undo-log.js';
 
 /** The part of a transaction that its keys use. */
 export interface KeyOwner {
   readonly source: TxnSource;
   /** Null while keyspace notifications are off. */
   readonly notifier: Notifier | null;
-  /** Actions that roll back the running nested command. Null outside of one. */
-  readonly undoLog: (() => void)[] | null;
+  /** Null outside of a nested command. */
+  readonly undoLog: UndoLog | null;
   charge(steps: number): void;
   checkSize(bytes: number): void;
   /** Accounts for a change in the size of the buffered values. */
@@ -49,6 +56,8 @@ const NO_PATCHES: readonly Patch[] = [];
 const MAX_VISITED_CELLS = 2048;
 /** Larger values are out of line, so searching a leaf does not pass over them. */
 const MAX_CELL_BYTES = 2048;
+/** The memory of a buffered edit, apart from its name and value. */
+const EDIT_BYTES = 128;
 
 const KEY_TOO_LARGE = new CommandError(
   `ERR key exceeds the limit of ${MAX_KEY_BYTES} bytes`,
@@ -73,6 +82,8 @@ interface KeyState {
   base: KeyRef | null;
   /** Any further edits of the tree belong to a command that failed. */
   editCount: number;
+  /** The memory of those edits. */
+  editBytes: number;
   nextElementExpiry: EpochMs | null;
   /** Set for a chunked string. */
   stringLength: number | null;
@@ -86,6 +97,7 @@ const newState = (type: number, value: Uint8Array | null, expiresAt: EpochMs | n
   tree: null,
   base: null,
   editCount: 0,
+  editBytes: 0,
   nextElementExpiry: null,
   stringLength: null,
 });
@@ -106,8 +118,12 @@ function storedState(ref: KeyRef, { type, expiresAt, tree }: SourceKey): KeyStat
 const isStorableTime = (time: number | null): boolean =>
   time === null || (Number.isSafeInteger(time) && time >= 0);
 
-const elementSteps = ({ name, value }: Element): number =>
-  (name.length + value.length) / BYTES_PER_STEP;
+const elementBytes = ({ name, value }: Element): number => name.length + value.length;
+const elementSteps = (element: Element): number => elementBytes(element) / BYTES_PER_STEP;
+
+function checkName(name: ByteKey): void {
+  if (name.length > MAX_ELEMENT_BYTES + ELEMENT_FRAMING_BYTES) throw NAME_TOO_LARGE;
+}
 
 const editSteps = ({ deleteCount, element }: TreeEdit): number =>
   EDIT_STEPS + Math.min(deleteCount, MAX_VISITED_CELLS) + (element ? 2 * elementSteps(element) : 0);
@@ -224,8 +240,10 @@ export class BufferedKey implements Key {
   }
 
   setString(value: Uint8Array, expiresAt: EpochMs | null): void {
-    if (value.length > MAX_VALUE_BYTES) throw VALUE_TOO_LARGE;
-    this.#replace(this.#isPast(expiresAt) ? MISSING : newState(STRING, value, expiresAt));
+    if (value.length > MAX_PATCHED_STRING_BYTES) throw VALUE_TOO_LARGE;
+    if (this.#isPast(expiresAt)) this.#replace(MISSING);
+    else if (value.length > MAX_VALUE_BYTES) this.#replaceWithChunks(value, expiresAt);
+    else this.#replace(newState(STRING, value, expiresAt));
   }
 
   patchString(offset: number, bytes: Uint8Array): void {
@@ -239,11 +257,7 @@ export class BufferedKey implements Key {
         this.#state.patches = [...patches, patch];
       return;
     }
-    if (stringLength === null) {
-      const old = this.#load();
-      this.#replaceWithTree(STRING, EMPTY_BYTES, expiresAt);
-      this.#writeChunks({ offset: 0, bytes: old });
-    }
+    if (stringLength === null) this.#replaceWithChunks(this.#load(), expiresAt);
     this.#updateTree().stringLength = length;
     this.#writeChunks(patch);
   }
@@ -275,8 +289,9 @@ export class BufferedKey implements Key {
     this.#txn.checkSize(from.elementBytes);
     this.#replaceWithTree(type, value, expiresAt);
     Object.assign(this.#state, { nextElementExpiry, stringLength });
-    for (const element of from.select(0, from.elementCount))
-      this.#edit({ index: this.elementCount, deleteCount: 0, element });
+    let index = 0;
+    for (const element of from.slice(0, from.elementCount))
+      this.#edit({ index: index++, deleteCount: 0, element });
   }
 
   moveFrom(source: Key): void {
@@ -325,6 +340,20 @@ export class BufferedKey implements Key {
     }
   }
 
+  slice(start: number, end: number, reverse = false): Element[] {
+    const count = Math.max(Math.min(end, this.elementCount) - start, 0);
+    this.#txn.charge(ELEMENT_LOOKUP_STEPS + count * ELEMENT_SCAN_STEPS);
+    const elements: Element[] = [];
+    let bytes = 0;
+    for (const element of this.#tree()?.select(start, end, reverse) ?? []) {
+      this.#txn.charge(elementSteps(element));
+      bytes += elementBytes(element);
+      this.#txn.checkSize(bytes);
+      elements.push(element);
+    }
+    return elements;
+  }
+
   range({ from, to, reverse = false, limit = Infinity }: ElementRange): Iterable<Element> {
     const start = this.rank(from);
     const end = to === null ? this.elementCount : this.rank(to);
@@ -343,7 +372,7 @@ export class BufferedKey implements Key {
   }
 
   putElement(name: ByteKey, value: Uint8Array): Uint8Array | null {
-    if (name.length > MAX_ELEMENT_BYTES + ELEMENT_FRAMING_BYTES) throw NAME_TOO_LARGE;
+    checkName(name);
     const old = this.element(name);
     this.#editByName(name, old !== null, value);
     return old;
@@ -353,6 +382,41 @@ export class BufferedKey implements Key {
     const old = this.element(name);
     if (old !== null) this.#editByName(name, true, null);
     return old;
+  }
+
+  addElements(elements: readonly Element[]): number {
+    const tree = must(this.#tree(), 'the tree of the key');
+    const oldCount = tree.count;
+    /** The last name of the tree, once it is known. Any higher one is appended without a search. */
+    let lastName: ByteKey | null = null;
+    for (const element of inNameOrder(this.#txn, elements)) {
+      const { name } = element;
+      checkName(name);
+      const isLast = lastName !== null && name > lastName;
+      if (!isLast && this.element(name) !== null) continue;
+      const index: number = isLast ? tree.count : tree.rank(name);
+      if (index === tree.count) lastName = name;
+      this.#edit({ index, deleteCount: 0, element });
+    }
+    return tree.count - oldCount;
+  }
+
+  deleteElements(elements: readonly Pick<Element, 'name'>[]): number {
+    const tree = this.#tree();
+    if (tree === null) return 0;
+    const oldCount = tree.count;
+    // A run of adjacent elements takes one edit.
+    let [start, end] = [0, 0];
+    for (const { name } of inNameOrder(this.#txn, elements)) {
+      if (this.element(name) === null) continue;
+      if (tree.rank(name) > end) {
+        this.deleteRange(start, end);
+        start = tree.rank(name);
+      }
+      end = tree.rank(name) + 1;
+    }
+    this.deleteRange(start, end);
+    return oldCount - tree.count;
   }
 
   deleteRange(start: number, end: number): void {
@@ -425,10 +489,8 @@ export class BufferedKey implements Key {
   #tree(): Tree | null {
     if (this.#state.base !== null) this.#load();
     const { tree, editCount } = this.#state;
-    if (tree !== null && tree.edits.length > editCount) {
-      tree.rollBack(editCount);
-      for (const edit of tree.edits) this.#txn.charge(editSteps(edit));
-    }
+    if (tree !== null && tree.edits.length > editCount)
+      for (const repeated of tree.rollBack(editCount)) this.#txn.charge(editSteps(repeated));
     return tree;
   }
 
@@ -451,11 +513,14 @@ export class BufferedKey implements Key {
     const tree = state.tree as Tree;
     tree.edit(edit);
     state.editCount++;
+    state.editBytes += EDIT_BYTES + (edit.element ? elementBytes(edit.element) : 0);
+    this.#retain(state);
     this.#txn.charge(tree.takeOversizeBytes() / BYTES_PER_STEP);
   }
 
   #updateTree(): KeyState {
-    assert(this.#tree() !== null, 'the key must have a tree');
+    const tree = must(this.#tree(), 'the tree of the key');
+    if (this.#txn.undoLog?.has(this) === false) tree.checkpoint();
     this.#markDirty();
     return this.#state;
   }
@@ -466,12 +531,16 @@ export class BufferedKey implements Key {
     this.#replace(state);
   }
 
+  #replaceWithChunks(value: Uint8Array, expiresAt: EpochMs | null): void {
+    this.#replaceWithTree(STRING, EMPTY_BYTES, expiresAt);
+    this.#state.stringLength = value.length;
+    this.#writeChunks({ offset: 0, bytes: value });
+  }
+
   #replace(state: KeyState): void {
     if (this.ref.key.length > MAX_KEY_BYTES) throw KEY_TOO_LARGE;
-    const bytes = state.value?.length ?? 0;
-    this.#txn.charge(WRITE_STEPS + bytes / BYTES_PER_STEP);
-    this.#txn.retain(bytes - this.#retainedBytes);
-    this.#retainedBytes = bytes;
+    this.#txn.charge(WRITE_STEPS + (state.value?.length ?? 0) / BYTES_PER_STEP);
+    this.#retain(state);
     // Only the write that removes the stored key reports its expiry, so that happens once.
     if (this.#hasExpired && !this.#isDirty) this.notify('expired');
     this.#markDirty();
@@ -479,15 +548,22 @@ export class BufferedKey implements Key {
     this.#expiredRevision = undefined;
   }
 
+  #retain({ value, editBytes }: KeyState): void {
+    const bytes = (value?.length ?? 0) + editBytes;
+    this.#txn.retain(bytes - this.#retainedBytes);
+    this.#retainedBytes = bytes;
+  }
+
   #markDirty(): void {
     const { undoLog } = this.#txn;
-    if (undoLog !== null) {
+    if (undoLog?.has(this) === false) {
       const state = { ...this.#state };
       const wasDirty = this.#isDirty;
       undoLog.push(() => {
         this.#state = state;
         this.#isDirty = wasDirty;
-      });
+        this.#retain(state);
+      }, this);
     }
     this.#isDirty = true;
   }

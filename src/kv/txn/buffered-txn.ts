@@ -19,15 +19,26 @@ import { type Args, type CommandSpec, fitsArity, keyIndexes } from '../commands/
 import { findSpec } from '../commands/table.js';
 import { runOnce } from '../commands/transaction.js';
 import type { BatchMember, BatchRequest, GroupMember } from '../request.js';
-import { type Budget, FAILURE_STEPS, KEY_STEPS, nameSteps, SHORT_BUDGET } from './budget.js';
+import {
+  ARGUMENT_STEPS,
+  type Budget,
+  FAILURE_STEPS,
+  KEY_STEPS,
+  nameSteps,
+  SHORT_BUDGET,
+} from './budget.js';
 import { BufferedKey, type KeyOwner } from './buffered-key.js';
+import { mapToReplies } from './bulk.js';
 import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from './errors.js';
 import { KeyListing } from './key-listing.js';
 import { Notifier } from './notifier.js';
 import type { Mutation, TxnSource } from './source.js';
 import type { Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
+import { UndoLog } from './undo-log.js';
 
 const NO_MUTATIONS: readonly Mutation[] = [];
+/** The memory of an open key, apart from its name and value. */
+const OPEN_KEY_BYTES = 256;
 
 /** Excludes introspection, internal reads, and scripts, whose nested commands report their own. */
 const reportsMisses = ({ name, group, flags }: CommandSpec): boolean =>
@@ -41,7 +52,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   readonly notifier: Notifier | null;
   database = 0;
   scriptIdentity: ScriptIdentity | undefined;
-  undoLog: (() => void)[] | null = null;
+  undoLog: UndoLog | null = null;
   /** Execution budget used so far. */
   steps = 0;
   /** The writes of a successful `run`. */
@@ -106,7 +117,9 @@ export class BufferedTxn implements Txn, KeyOwner {
     for (const { key, database, revision } of watched) {
       if (this.key(key, database).hasChangedSince(revision)) return NULL_ARRAY;
     }
-    return members.map((member) => this.#withSavepoint(() => this.#runMember(member)));
+    return mapToReplies(this, members, (member) =>
+      this.#withSavepoint(() => this.#runMember(member)),
+    );
   }
 
   #runMember(request: BatchMember): Reply {
@@ -129,15 +142,16 @@ export class BufferedTxn implements Txn, KeyOwner {
   /** If `run` throws a `CommandError`, rolls back its writes and returns the error. */
   #withSavepoint(run: () => Reply): Reply {
     const { database, undoLog: outerLog } = this;
-    const undoLog = outerLog ?? [];
-    const savepoint = undoLog.length;
+    const undoLog = new UndoLog();
     this.undoLog = undoLog;
     try {
-      return run();
+      const reply = run();
+      if (outerLog !== null) undoLog.mergeInto(outerLog);
+      return reply;
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
       this.charge(FAILURE_STEPS);
-      for (const undo of undoLog.splice(savepoint).reverse()) undo();
+      undoLog.rollBack();
       return error.reply;
     } finally {
       this.database = database;
@@ -159,6 +173,7 @@ export class BufferedTxn implements Txn, KeyOwner {
     const id = mapKey(String.fromCharCode(database) + key);
     let opened = this.#otherKeys.get(id);
     if (opened === undefined) {
+      this.retain(OPEN_KEY_BYTES + name.length);
       opened = new BufferedKey(this, { bucket: keyBucket(name), database, key });
       this.#otherKeys.set(id, opened);
       this.#listing?.onOpened(opened);
@@ -219,6 +234,7 @@ export class BufferedTxn implements Txn, KeyOwner {
     if (spec.handler === undefined)
       throw new CommandError(`ERR '${name}' is not allowed in a transaction`, 'NOT_ALLOWED');
     this.database = database;
+    this.charge(args.length * ARGUMENT_STEPS);
     const reply = spec.handler(this, args);
     if (this.notifier?.isEnabled('keymiss') && reportsMisses(spec)) this.#notifyMisses(spec, args);
     return reply;

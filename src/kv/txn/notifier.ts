@@ -9,6 +9,7 @@ import { bulk } from '../../common/reply.js';
 import type { KeyRef } from '../../storage/store/types.js';
 import { EVENT_FLAGS, type KeyspaceEvent } from './events.js';
 import type { Txn } from './txn.js';
+import type { UndoLog } from './undo-log.js';
 
 const KEYSPACE_CHANNEL = eventFlag('K');
 const KEYEVENT_CHANNEL = eventFlag('E');
@@ -24,7 +25,7 @@ interface ChangedKey {
 }
 
 interface Publisher extends Pick<Txn, 'publish'> {
-  readonly undoLog: (() => void)[] | null;
+  readonly undoLog: UndoLog | null;
 }
 
 export class Notifier {

@@ -167,7 +167,7 @@ export interface Key {
   /** Iterates over the parts of a substring that may be nonzero, in order. */
   segments(start: number, end: number): Iterable<Patch>;
 
-  /** Replaces a value of any type. Throws `VALUE_TOO_LARGE`. */
+  /** Replaces a value of any type. A very long string is stored in chunks. Throws `VALUE_TOO_LARGE`. */
   setString(value: Uint8Array, expiresAt: EpochMs | null): void;
   /**
    * Overwrites part of a string, creating it and padding it with zeros as needed. Keeps the expiry.
@@ -202,10 +202,20 @@ export interface Key {
   putElement(name: ByteKey, value: Uint8Array): Uint8Array | null;
   /** Returns the previous value, or null if there was nothing to delete. */
   deleteElement(name: ByteKey): Uint8Array | null;
+  /**
+   * Inserts those elements that an existing collection lacks, given in any order.
+   *
+   * @returns How many were inserted. Of several with the same name, only the first is.
+   */
+  addElements(elements: readonly Element[]): number;
+  /** Deletes elements by name, given in any order. Returns how many existed. */
+  deleteElements(elements: readonly Pick<Element, 'name'>[]): number;
   /** Counts the elements whose names are below `name`. */
   rank(name: ByteKey): number;
   /** Iterates lazily over the ranks `start <= rank < end`. Empty if the key does not exist. */
   select(start: number, end: number, reverse?: boolean): Iterable<Element>;
+  /** Like `select`, but reads the whole range. A range that exceeds the budget ends the run at once. */
+  slice(start: number, end: number, reverse?: boolean): Element[];
   /** Like `select`, for a range of names. */
   range(range: ElementRange): Iterable<Element>;
   /** Deletes the elements with `start <= rank < end`, in O(log n) however many they are. */

@@ -33,7 +33,9 @@ export function memberName(member: Uint8Array): ByteKey {
   return positionName((mix32(hash) >>> 8) * 256 ** SUFFIX_BYTES + suffix) + toByteKey(member);
 }
 
-export const decodeMember = (name: ByteKey): Buffer => fromByteKey(name.slice(1 + POSITION_BYTES));
+export const memberText = (name: ByteKey): ByteKey => name.slice(1 + POSITION_BYTES);
+
+export const decodeMember = (name: ByteKey): Buffer => fromByteKey(memberText(name));
 
 export const decodePosition = (name: ByteKey): number => decodeUint(name, 1, POSITION_BYTES);
 

@@ -13,9 +13,10 @@ import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { MAX_ELEMENT_BYTES, MAX_VALUE_BYTES } from '../../common/limits.js';
 import { mapKey } from '../../common/map-key.js';
 import { toClusterTime, toUnixTime } from '../commands/expiry.js';
+import { inNameOrder } from '../txn/bulk.js';
 import { BAD_FORMAT, CommandError, VALUE_TOO_LARGE } from '../txn/errors.js';
 import { type Element, HASH, type Key, type Txn } from '../txn/txn.js';
-import { decodeHash, encodeHash, HASH_RDB_TYPES } from '../values/dump-hash.js';
+import { type DumpedField, decodeHash, encodeHash, HASH_RDB_TYPES } from '../values/dump-hash.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
@@ -24,7 +25,7 @@ import {
   expiryIndexTime,
   memberName,
 } from './element-names.js';
-import { readListpack } from './rdb-items.js';
+import { RESTORED_ITEM_STEPS, readListpack } from './rdb-items.js';
 import type { ValueType } from './value-type.js';
 
 /** Redis's default `hash-max-listpack-entries`. Only this many fields are kept in insertion order. */
@@ -132,6 +133,21 @@ export class Hash {
     return live === null;
   }
 
+  /** Like `set` for each field in turn. Returns how many were added. */
+  setAll(fields: readonly DumpedField[]): number {
+    let added = 0;
+    let next = 0;
+    const set = ({ field, value, expiresAt }: DumpedField): void => {
+      if (this.set(field, value, expiresAt)) added++;
+    };
+    // Only a small hash remembers the order of its fields.
+    while (next < fields.length && (fields.length === 1 || this.length < MAX_LISTPACK_FIELDS))
+      set(fields[next++] as DumpedField);
+    const rest = fields.slice(next).map((item) => ({ name: memberName(item.field), item }));
+    for (const { item } of inNameOrder(this.#txn, rest)) set(item);
+    return added;
+  }
+
   /** Returns the deleted field, or null if it was missing or expired. */
   delete(field: Uint8Array): Field | null {
     const record = this.key.deleteElement(memberName(field));
@@ -142,11 +158,20 @@ export class Hash {
     return this.#ifLive(old);
   }
 
+  /** Like `delete` for each field in turn. */
+  deleteAll(fields: readonly Uint8Array[]): (Field | null)[] {
+    const deleted = new Array<Field | null>(fields.length);
+    const named = fields.map((field, index) => ({ name: memberName(field), field, index }));
+    for (const { field, index } of inNameOrder(this.#txn, named))
+      deleted[index] = this.delete(field);
+    return deleted;
+  }
+
   /** Returns all fields, including expired ones. */
   fields(): NamedField[] {
     const { length } = this;
     this.#txn.charge(length * DECODE_STEPS);
-    return inInsertionOrder([...this.key.select(0, length)].map(toNamedField));
+    return inInsertionOrder(this.key.slice(0, length).map(toNamedField));
   }
 
   liveFields(): NamedField[] {
@@ -203,14 +228,16 @@ export const HASH_TYPE: ValueType = {
   restore(txn, key, rdbType, reader) {
     const hash = new Hash(txn, key);
     const seen = new Set<string>();
-    const fields = decodeHash(rdbType, reader, () => readListpack(txn, reader));
-    for (const { field, value, expiresAt } of fields) {
+    const decoded = decodeHash(rdbType, reader, () => readListpack(txn, reader));
+    const fields = Array.from(decoded, ({ field, value, expiresAt }) => {
+      txn.charge(RESTORED_ITEM_STEPS);
       const name = mapKey(toByteKey(field));
       if (seen.has(name)) throw BAD_FORMAT;
       seen.add(name);
-      hash.set(field, value, expiresAt === null ? null : toClusterTime(txn, expiresAt));
-    }
-    if (seen.size === 0) throw BAD_FORMAT;
+      return { field, value, expiresAt: expiresAt === null ? null : toClusterTime(txn, expiresAt) };
+    });
+    if (fields.length === 0) throw BAD_FORMAT;
+    hash.setAll(fields);
   },
 
   mapElementTimes({ name, value }, convert) {
@@ -231,7 +258,7 @@ export const HASH_TYPE: ValueType = {
 
   expireElements(txn, key, limit) {
     const hash = new Hash(txn, key);
-    const earliest = [...key.select(hash.length, hash.length + limit + 1)];
+    const earliest = key.slice(hash.length, hash.length + limit + 1);
     for (const [i, { name }] of earliest.entries()) {
       const expiresAt = expiryIndexTime(name);
       if (i === limit || !txn.isExpired(expiresAt)) {

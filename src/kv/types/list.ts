@@ -35,7 +35,7 @@ export class List {
 
   /** Returns the elements with `start <= index < end`. */
   slice(start: number, end: number): Uint8Array[] {
-    return Array.from(this.key.select(start, end), ({ value }) => value);
+    return this.key.slice(start, end).map(({ value }) => value);
   }
 
   /** Returns the indexes of up to `maxMatches` equal elements within `maxScanned` of one end. */

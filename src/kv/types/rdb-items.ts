@@ -6,6 +6,8 @@ import type { RdbReader } from '../values/rdb-strings.js';
 
 /** Two bytes of a listpack can hold an item, which becomes a buffer. */
 const LISTPACK_STEPS_PER_BYTE = 8;
+/** Decoding and naming one member. */
+export const RESTORED_ITEM_STEPS = 100;
 
 /** Unwraps the result of a decoder that returns null for malformed input. */
 export function wellFormed<T>(decoded: T | null): T {

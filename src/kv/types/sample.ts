@@ -1,13 +1,13 @@
 /** Random sampling of a collection's members. */
-import { MAX_REPLY_BYTES, MAX_REPLY_ELEMENTS } from '../../common/limits.js';
 import { BYTES_PER_STEP } from '../txn/budget.js';
-import { REPLY_TOO_LARGE } from '../txn/errors.js';
 import type { Element, Key, Txn } from '../txn/txn.js';
 
 /** Includes decoding the member for the reply. */
 const SAMPLE_STEPS = 120;
+/** The memory of a sampled member, apart from its bytes. */
+const SAMPLE_BYTES = 128;
 /** To draw more than this share of the members, reading all of them is cheaper. */
-const READ_ALL_SHARE = 1 / 4;
+const READ_ALL_SHARE = 1 / 16;
 
 type Filter = (element: Element) => boolean;
 
@@ -19,7 +19,7 @@ function drawDistinct(
   size: number,
   isLive?: Filter,
 ): Element[] {
-  const all = size > READ_ALL_SHARE * memberCount ? [...key.select(0, memberCount)] : null;
+  const all = size > READ_ALL_SHARE * memberCount ? key.slice(0, memberCount) : null;
   /** The ranks that the shuffle has moved, by their current index. */
   const moved = new Map<number, number>();
   const drawn: Element[] = [];
@@ -41,7 +41,6 @@ function drawDistinct(
  * Samples uniformly among the elements named by `memberName`, in O(count × log n).
  *
  * @param count - As in SRANDMEMBER, a negative count allows repeats.
- * @throws {CommandError} `REPLY_TOO_LARGE`.
  */
 export function randomMembers(
   txn: Txn,
@@ -52,7 +51,7 @@ export function randomMembers(
 ): Element[] {
   if (memberCount === 0 || count === 0) return [];
   const size = count < 0 ? -count : Math.min(count, memberCount);
-  if (size > MAX_REPLY_ELEMENTS) throw REPLY_TOO_LARGE;
+  txn.checkSize(size * SAMPLE_BYTES);
   txn.charge(size * SAMPLE_STEPS);
   const wanted = Math.min(size, memberCount);
   const distinct = drawDistinct(txn, key, memberCount, wanted, isLive);
@@ -66,7 +65,7 @@ export function randomMembers(
     return distinct[index < used ? index : used++] as Element;
   });
   const nameBytes = sample.reduce((sum, { name }) => sum + name.length, 0);
-  if (nameBytes > MAX_REPLY_BYTES) throw REPLY_TOO_LARGE;
+  txn.checkSize(nameBytes);
   txn.charge(nameBytes / BYTES_PER_STEP);
   return sample;
 }

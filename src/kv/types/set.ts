@@ -2,14 +2,15 @@
  * Sets. Each member is a record with an empty value, named by `memberName`. Sorted sets have the
  * same member elements, so they share union, intersection and difference.
  */
-import { type ByteKey, EMPTY_BYTES } from '../../common/bytes.js';
+import { EMPTY_BYTES } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
 import { mapKey } from '../../common/map-key.js';
+import { inNameOrder } from '../txn/bulk.js';
 import { BAD_FORMAT } from '../txn/errors.js';
 import { type Element, type Key, SET, type Txn } from '../txn/txn.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { decodeMember, memberName } from './element-names.js';
-import { readListpack, readSequence, wellFormed } from './rdb-items.js';
+import { RESTORED_ITEM_STEPS, readListpack, readSequence, wellFormed } from './rdb-items.js';
 import type { ValueType } from './value-type.js';
 
 // Redis's default thresholds for its compact encodings.
@@ -17,19 +18,23 @@ const MAX_INTSET_MEMBERS = 512;
 const MAX_LISTPACK_MEMBERS = 128;
 const MAX_LISTPACK_MEMBER_BYTES = 64;
 
-/** Adds a record to a set, creating the key if needed. Returns true if the member is new. */
-export function addToSet(key: Key, name: ByteKey): boolean {
+export const toRecord = (member: Uint8Array): Element => ({
+  name: memberName(member),
+  value: EMPTY_BYTES,
+});
+
+/** Adds records to a set, creating the key if needed. Returns how many are new. */
+export function addToSet(key: Key, records: readonly Element[]): number {
+  if (records.length === 0) return 0;
   if (!key.exists) key.createCollection(SET);
-  else if (key.element(name) !== null) return false;
-  key.putElement(name, EMPTY_BYTES);
-  return true;
+  return key.addElements(records);
 }
 
-/** Returns true if the record existed. Deletes the key with its last member. */
-export function removeFromSet(key: Key, name: ByteKey): boolean {
-  if (key.deleteElement(name) === null) return false;
-  if (key.elementCount === 0) key.delete();
-  return true;
+/** Returns how many of the records existed. Deletes the key with its last member. */
+export function removeFromSet(key: Key, records: readonly Element[]): number {
+  const count = key.deleteElements(records);
+  if (count > 0 && key.elementCount === 0) key.delete();
+  return count;
 }
 
 /** The number of members of a set or sorted set. */
@@ -37,7 +42,7 @@ export const memberCount = (key: Key): number =>
   key.type === SET ? key.elementCount : key.elementCount / 2;
 
 /** Reads all member elements of a set or sorted set. */
-export const memberRecords = (key: Key): Element[] => [...key.select(0, memberCount(key))];
+export const memberRecords = (key: Key): Element[] => key.slice(0, memberCount(key));
 
 /** Whether Redis would store this set or sorted set as a listpack. */
 export const fitsListpack = (key: Key): boolean =>
@@ -98,21 +103,20 @@ export const SET_TYPE: ValueType = {
     };
   },
   restore(txn, key, rdbType, reader) {
-    for (const member of readMembers(txn, rdbType, reader)) {
-      if (!addToSet(key, memberName(member))) throw BAD_FORMAT;
-    }
-    if (!key.exists) throw BAD_FORMAT;
+    const records = Array.from(readMembers(txn, rdbType, reader), (member) => {
+      txn.charge(RESTORED_ITEM_STEPS);
+      return toRecord(member);
+    });
+    if (addToSet(key, records) < records.length || !key.exists) throw BAD_FORMAT;
   },
 };
 
-/** Takes at least one key and returns one record per resulting member. */
-export type SetOperation = (keys: readonly Key[]) => Element[];
+/** Takes at least one key and returns one record per resulting member, in name order. */
+export type SetOperation = (keys: readonly Key[], txn: Txn) => Element[];
 
-export function union(keys: readonly Key[]): Element[] {
-  const records = new Map<ByteKey, Element>();
-  for (const key of keys)
-    for (const record of memberRecords(key)) records.set(mapKey(record.name), record);
-  return [...records.values()];
+export function union(keys: readonly Key[], txn: Txn): Element[] {
+  const all = inNameOrder(txn, [...new Set(keys)].flatMap(memberRecords), keys.length);
+  return all.filter(({ name }, i) => i === 0 || name !== (all[i - 1] as Element).name);
 }
 
 /** Scans only the smallest set, and stops after `limit` members. */

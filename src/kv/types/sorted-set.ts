@@ -4,12 +4,13 @@
  * so a member's rank is that of its index element, minus the number of members.
  */
 import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
+import { inNameOrder } from '../txn/bulk.js';
 import { BAD_FORMAT } from '../txn/errors.js';
 import { type Element, type Key, type Txn, ZSET } from '../txn/txn.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { parseDouble } from '../values/strtod.js';
-import { memberName } from './element-names.js';
-import { readListpack, readSequence, wellFormed } from './rdb-items.js';
+import { memberName, memberText } from './element-names.js';
+import { RESTORED_ITEM_STEPS, readListpack, readSequence, wellFormed } from './rdb-items.js';
 import { fitsListpack, memberCount } from './set.js';
 import type { ValueType } from './value-type.js';
 
@@ -17,6 +18,17 @@ export interface ScoredMember {
   readonly member: Uint8Array;
   readonly score: number;
 }
+
+/** Like `ScoredMember`, with the name of the member's element. */
+export interface ScoredName {
+  readonly name: ByteKey;
+  readonly score: number;
+}
+
+export const toScoredName = ({ member, score }: ScoredMember): ScoredName => ({
+  name: memberName(member),
+  score,
+});
 
 /** The index elements with `from <= name < to`. */
 export interface IndexRange {
@@ -60,6 +72,17 @@ export function scorePosition(score: number, side: 'before' | 'after'): ByteKey 
 export const indexName = ({ member, score }: ScoredMember): ByteKey =>
   scorePosition(score, 'before') + toByteKey(member);
 
+/** Stores -0 as 0. */
+const memberRecord = ({ name, score }: ScoredName): Element => ({
+  name,
+  value: encodeScore(score === 0 ? 0 : score),
+});
+
+const indexRecord = ({ name, score }: ScoredName): Element => ({
+  name: scorePosition(score, 'before') + memberText(name),
+  value: EMPTY_BYTES,
+});
+
 function decodeIndexRecord({ name }: Element): ScoredMember {
   for (let i = 0; i < SCORE_BYTES; i++) scratch[i] = name.charCodeAt(1 + i);
   flipScratch(name.charCodeAt(1) < SIGN_BIT);
@@ -76,12 +99,18 @@ export class SortedSet {
     this.key = key;
   }
 
-  /** Replaces a value of any type, and its expiry. Deletes the key if there are no entries. */
-  static store(key: Key, entries: readonly ScoredMember[]): number {
+  /**
+   * Replaces a value of any type, and its expiry. Deletes the key if there are no entries.
+   *
+   * @returns The number of distinct members. The set is valid only if all of them are.
+   */
+  static store(key: Key, entries: readonly ScoredName[]): number {
     key.delete();
-    const set = new SortedSet(key);
-    set.putAll(entries);
-    return set.size;
+    if (entries.length === 0) return 0;
+    key.createCollection(ZSET);
+    const size = key.addElements(entries.map(memberRecord));
+    key.addElements(entries.map(indexRecord));
+    return size;
   }
 
   get size(): number {
@@ -94,43 +123,48 @@ export class SortedSet {
   }
 
   /**
-   * Adds members or changes their scores, in order. Stores -0 as 0.
+   * Adds members or changes their scores, in order.
    *
    * @param choose - Given a member's current score and that of its entry, returns the score to store,
    *   which must not be NaN, or null to leave the member alone.
    */
   putAll(
-    entries: Iterable<ScoredMember>,
-    choose: (old: number | null, given: number) => number | null = (_, given) => given,
+    txn: Txn,
+    entries: readonly ScoredMember[],
+    choose: (old: number | null, given: number) => number | null,
   ): void {
     const { key } = this;
-    const changes: (ScoredMember & { readonly old: number | null })[] = [];
-    for (const { member, score: given } of entries) {
-      const name = memberName(member);
+    const removed: Element[] = [];
+    const added: ScoredName[] = [];
+    for (const { name, score: given } of inNameOrder(txn, entries.map(toScoredName))) {
       const stored = key.element(name);
       const old = stored && decodeScore(stored);
       const score = choose(old, given);
       if (score === null || score === old) continue;
       if (!key.exists) key.createCollection(ZSET);
-      key.putElement(name, encodeScore(score === 0 ? 0 : score));
-      changes.push({ member, score, old });
+      const entry = { name, score };
+      key.putElement(name, memberRecord(entry).value);
+      if (added.at(-1)?.name === name) added.pop();
+      else if (old !== null) removed.push(indexRecord({ name, score: old }));
+      added.push(entry);
     }
+    if (added.length === 0) return;
     // Alternating between the members and the index would descend the tree for every edit.
-    for (const change of changes) {
-      const { member, old } = change;
-      if (old !== null) key.deleteElement(indexName({ member, score: old }));
-      key.putElement(indexName(change), EMPTY_BYTES);
-    }
+    key.deleteElements(removed);
+    key.addElements(added.map(indexRecord));
   }
 
-  /** Returns true if the member existed. Deletes the key with its last member. */
-  remove(member: Uint8Array): boolean {
+  /** Returns how many of the members existed. Deletes the key with its last member. */
+  removeAll(txn: Txn, members: readonly Uint8Array[]): number {
     const { key } = this;
-    const old = key.deleteElement(memberName(member));
-    if (old === null) return false;
-    key.deleteElement(indexName({ member, score: decodeScore(old) }));
-    if (key.elementCount === 0) key.delete();
-    return true;
+    const names = members.map((member) => ({ name: memberName(member) }));
+    const removed: Element[] = [];
+    for (const { name } of inNameOrder(txn, names)) {
+      const old = key.deleteElement(name);
+      if (old !== null) removed.push(indexRecord({ name, score: decodeScore(old) }));
+    }
+    if (key.deleteElements(removed) > 0 && key.elementCount === 0) key.delete();
+    return removed.length;
   }
 
   /** Counts the members below an index position. */
@@ -156,9 +190,9 @@ export class SortedSet {
   slice(start: number, end: number, reverse = false): ScoredMember[] {
     const { size, key } = this;
     const records = reverse
-      ? key.select(Math.max(2 * size - end, size), 2 * size - start, true)
-      : key.select(size + start, size + end);
-    return Array.from(records, decodeIndexRecord);
+      ? key.slice(Math.max(2 * size - end, size), 2 * size - start, true)
+      : key.slice(size + start, size + end);
+    return records.map(decodeIndexRecord);
   }
 
   /** Removes the entries with `start <= rank < end <= size`. */
@@ -168,11 +202,11 @@ export class SortedSet {
       // Rewriting the smaller part leaves the rest to background garbage collection.
       const { expiresAt } = key;
       const kept = [...this.slice(0, start), ...this.slice(end, size)];
-      if (SortedSet.store(key, kept) > 0) key.setExpiry(expiresAt);
+      if (SortedSet.store(key, kept.map(toScoredName)) > 0) key.setExpiry(expiresAt);
     } else if (start < end) {
       const removed = this.slice(start, end);
       key.deleteRange(size + start, size + end);
-      for (const { member } of removed) key.deleteElement(memberName(member));
+      key.deleteElements(removed.map(toScoredName));
       if (key.elementCount === 0) key.delete();
     }
   }
@@ -209,10 +243,11 @@ export const SORTED_SET_TYPE: ValueType = {
     return { chunks: [Buffer.of(RDB_ZSET_2), encodeLength(set.size), ...entries] };
   },
   restore(txn, key, rdbType, reader) {
-    new SortedSet(key).putAll(readEntries(txn, rdbType, reader), (old, score) => {
-      if (Number.isNaN(score) || old !== null) throw BAD_FORMAT;
-      return score;
+    const entries = Array.from(readEntries(txn, rdbType, reader), (entry) => {
+      txn.charge(RESTORED_ITEM_STEPS);
+      if (Number.isNaN(entry.score)) throw BAD_FORMAT;
+      return toScoredName(entry);
     });
-    if (!key.exists) throw BAD_FORMAT;
+    if (SortedSet.store(key, entries) < entries.length || !key.exists) throw BAD_FORMAT;
   },
 };

@@ -125,6 +125,11 @@ export class ConsumerGroup {
   readonly #consumerPrefix: ByteKey;
   readonly #pendingPrefix: ByteKey;
   readonly #openConsumers = new NameMap<Consumer>();
+  /**
+   * Whether each changed element of the index by consumer is to exist. `save` writes them together,
+   * since alternating with the pending entries would descend the tree for every edit.
+   */
+  readonly #indexChanges = new NameMap<boolean>();
 
   private constructor(stream: Stream, name: ByteKey, value: Uint8Array) {
     this.stream = stream;
@@ -181,6 +186,14 @@ export class ConsumerGroup {
 
   /** Writes the records that have changed. */
   save(): void {
+    const added: Element[] = [];
+    const removed: Element[] = [];
+    for (const [name, exists] of this.#indexChanges) {
+      (exists ? added : removed).push({ name, value: EMPTY_BYTES });
+      this.#indexChanges.delete(name);
+    }
+    this.#key.deleteElements(removed);
+    this.#key.addElements(added);
     const bytes = writeId(Buffer.allocUnsafe(GROUP_BYTES), this.lastDeliveredId);
     bytes.writeBigInt64BE(BigInt.asIntN(64, this.entriesRead ?? -1n), 16);
     bytes.writeDoubleBE(this.pendingCount, 24);
@@ -240,7 +253,7 @@ export class ConsumerGroup {
     return value && decodePending(id, value);
   }
 
-  /** Iterates in ID order. The stream must not be modified until the iteration ends. */
+  /** Iterates in ID order; for one consumer, as of the last `save`. The stream must not be modified until the iteration ends. */
   *pendingEntries(query: PendingQuery): Generator<PendingEntry, void> {
     const { start = 0n, end = MAX_ID, limit = Infinity, reverse = false, consumer } = query;
     const isWholeGroup = consumer === undefined;
@@ -264,7 +277,7 @@ export class ConsumerGroup {
     const previous = old && decodePending(id, old);
     if (previous?.consumer === consumer) return;
     if (previous !== null) this.#unassign(previous);
-    this.#key.putElement(nameWithId(this.#indexPrefix(consumer), id), EMPTY_BYTES);
+    this.#indexChanges.set(nameWithId(this.#indexPrefix(consumer), id), true);
     must(this.consumer(consumer), 'consumer').pendingCount++;
     this.pendingCount++;
   }
@@ -277,7 +290,7 @@ export class ConsumerGroup {
   }
 
   #unassign({ id, consumer }: PendingEntry): void {
-    this.#key.deleteElement(nameWithId(this.#indexPrefix(consumer), id));
+    this.#indexChanges.set(nameWithId(this.#indexPrefix(consumer), id), false);
     must(this.consumer(consumer), 'consumer').pendingCount--;
     this.pendingCount--;
   }

@@ -8,8 +8,9 @@ import { parseInteger } from '../../common/decimal.js';
 import { mapKey } from '../../common/map-key.js';
 import { BAD_FORMAT } from '../txn/errors.js';
 import { STREAM, type Txn } from '../txn/txn.js';
-import { decodeListpack, encodeListpack } from '../values/listpack.js';
+import { encodeListpack } from '../values/listpack.js';
 import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
+import { readListpack } from './rdb-items.js';
 import { NODE_ENTRIES, Stream, type StreamEntry } from './stream.js';
 import { ConsumerGroup, mapGroupTimes } from './stream-group.js';
 import {
@@ -34,7 +35,6 @@ const RDB_VERSION = 11;
 const DELETED_FLAG = 1;
 const SAME_FIELDS_FLAG = 2;
 const LISTPACK_ITEM_STEPS = 60;
-const DECODED_ITEM_STEPS = 16;
 /** Parsing a node or a deleted entry, neither of which is charged as a write. */
 const RECORD_STEPS = 200;
 
@@ -125,10 +125,8 @@ function restoreNode(txn: Txn, stream: Stream, reader: RdbReader): void {
   const nodeKey = valid(reader.string());
   if (nodeKey.length !== ID_BYTES) throw BAD_FORMAT;
   const masterId = readId(nodeKey);
-  const listpack = valid(reader.string());
-  const items = decodeListpack(listpack) ?? [];
-  // A malformed listpack may have had an item in every other byte.
-  txn.charge(RECORD_STEPS + (items.length || listpack.length / 2) * DECODED_ITEM_STEPS);
+  txn.charge(RECORD_STEPS);
+  const items = readListpack(txn, reader);
   let position = 0;
   const next = (): Buffer => valid(items[position++]);
   const integer = (): bigint => valid(parseInteger(next()));

@@ -106,8 +106,13 @@ export class Stream {
 
   /** Returns the entries from `start` to `end` inclusive. */
   entries(start = 0n, end = MAX_ID, limit = Infinity, reverse = false): StreamEntry[] {
-    const elements = [...this.key.range({ ...idRange(ENTRY_PREFIX, start, end, limit), reverse })];
-    return elements.map(({ name, value }) => this.#decode(idInName(name), value));
+    const elements = this.key.range({ ...idRange(ENTRY_PREFIX, start, end, limit), reverse });
+    let bytes = 0;
+    return Array.from(elements, ({ name, value }) => {
+      bytes += value.length;
+      this.txn.checkSize(bytes);
+      return this.#decode(idInName(name), value);
+    });
   }
 
   lastEntry(): StreamEntry | null {

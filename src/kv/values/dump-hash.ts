@@ -59,7 +59,7 @@ function validExpiry(timeMs: number): EpochMs {
 }
 
 /**
- * Decodes fields lazily, so that the caller's execution budget bounds the work.
+ * Decodes fields lazily, so that the caller can charge for each.
  *
  * @throws {CommandError} `BAD_FORMAT` if the object is malformed.
  */

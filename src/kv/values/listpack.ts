@@ -7,8 +7,6 @@ const HEADER_BYTES = 6;
 const END = 0xff;
 /** Header value used when the element count is too large or unknown. */
 const UNKNOWN_COUNT = 0xffff;
-/** Bounds the decoding time. Redis's listpacks are far smaller. */
-const MAX_ELEMENTS = 256 * 1024;
 
 const STRING_32 = 0xf0;
 const INT_16 = 0xf1;
@@ -76,7 +74,7 @@ export function decodeListpack(pack: Buffer): Buffer[] | null {
   let offset = HEADER_BYTES;
   while (offset < pack.length - 1) {
     const element = elementAt(pack, offset);
-    if (element === null || elements.length === MAX_ELEMENTS) return null;
+    if (element === null) return null;
     offset += element.bytes;
     for (const byte of encodeBacklen(element.bytes)) if (pack[offset++] !== byte) return null;
     elements.push(element.value);

@@ -1,10 +1,8 @@
 /**
  * RDB length and string encodings. The encoder never compresses. The decoder treats its input as
- * untrusted: it checks lengths before allocating and limits the total decompressed size per
- * payload.
+ * untrusted: it checks lengths before allocating.
  */
 import { formatInteger, parseInteger } from '../../common/decimal.js';
-import { MAX_VALUE_BYTES } from '../../common/limits.js';
 
 // Length prefixes. If the top two bits are `ENCODED`, the other six select a string encoding.
 const LENGTH_6_BIT = 0;
@@ -18,10 +16,13 @@ const INT32 = 2;
 const COMPRESSED = 3;
 
 const MAX_INTEGER_TEXT = 11;
+/** Three bytes of LZF can copy 264. */
+const MAX_LZF_RATIO = 88;
+const SHORT_LENGTHS = Array.from({ length: 64 }, (_, length) => Buffer.of(length));
 
 export function encodeLength(value: number | bigint): Buffer {
   const length = Number(value);
-  if (length < 64) return Buffer.of(length);
+  if (length < 64) return SHORT_LENGTHS[length] as Buffer;
   if (length < 16_384) return Buffer.of(0x40 | (length >> 8), length & 0xff);
   if (length < 2 ** 32) {
     const bytes = Buffer.alloc(5);
@@ -40,7 +41,7 @@ function encodeInteger(value: Uint8Array): Buffer | null {
   const number = value.length > MAX_INTEGER_TEXT ? null : parseInteger(value);
   if (number === null || number !== BigInt.asIntN(32, number)) return null;
   const small = Number(number);
-  const bytes = Buffer.alloc(5);
+  const bytes = Buffer.allocUnsafe(5);
   bytes.writeInt32LE(small, 1);
   const size = small >= -128 && small <= 127 ? 1 : small >= -32_768 && small <= 32_767 ? 2 : 4;
   bytes[0] = (ENCODED << 6) | (size === 1 ? INT8 : size === 2 ? INT16 : INT32);
@@ -57,9 +58,8 @@ export class RdbReader {
   readonly #bytes: Buffer;
   readonly #onDecompress: ((bytes: number) => void) | undefined;
   #offset = 0;
-  #decompressedBytes = 0;
 
-  /** @param onDecompress - Called with the output size before each decompression. */
+  /** @param onDecompress - Called with the output size before each decompression. May throw. */
   constructor(bytes: Buffer, onDecompress?: (bytes: number) => void) {
     this.#onDecompress = onDecompress;
     this.#bytes = bytes;
@@ -135,9 +135,7 @@ export class RdbReader {
     const compressedLength = this.number();
     const length = this.number();
     const input = compressedLength === null ? null : this.take(compressedLength);
-    if (input === null || length === null) return null;
-    this.#decompressedBytes += length;
-    if (this.#decompressedBytes > MAX_VALUE_BYTES) return null;
+    if (input === null || length === null || length > MAX_LZF_RATIO * input.length) return null;
     this.#onDecompress?.(length);
     return decompress(input, length);
   }

@@ -96,6 +96,18 @@ interface OpenLeaf {
   hintOffset: number;
 }
 
+/** The state of a tree after some of its edits. */
+interface Checkpoint {
+  readonly editCount: number;
+  readonly unlinkedCount: number;
+  readonly root: TreePage;
+  readonly nextPageId: number;
+  readonly totals: Summary;
+  readonly leaf: OpenLeaf | null;
+  /** The entries of `#written` that have changed since. Undefined if there was none. */
+  readonly overwritten: Map<number, Page | null | undefined>;
+}
+
 const takesName = ({ lowerBound, upperBound }: OpenLeaf, name: ByteKey): boolean =>
   lowerBound <= name && (upperBound === null || name < upperBound);
 
@@ -158,6 +170,7 @@ export class Tree {
   #leaf: OpenLeaf | null = null;
   /** Most writes look their element up first. */
   #lastPosition: Position | null = null;
+  #checkpoint: Checkpoint | null = null;
 
   constructor(root: TreeRoot, readPage: PageReader) {
     this.#base = root;
@@ -254,18 +267,47 @@ export class Tree {
     return bytes;
   }
 
-  /** Undoes all but the first `editCount` edits, by starting over and repeating those. */
-  rollBack(editCount: number): void {
-    const kept = this.edits.splice(0).slice(0, editCount);
-    this.#leaf = null;
-    this.#root = this.#base.page;
-    this.#nextPageId = this.#base.nextPageId;
-    this.#count = this.#base.count;
-    this.#bytes = this.#base.bytes;
-    this.#written.clear();
-    this.#unlinked.length = 0;
+  /** Lets `rollBack` return to the current state without repeating edits, until the next call. */
+  checkpoint(): void {
+    if (this.edits.length === 0) return;
+    this.#checkpoint = {
+      editCount: this.edits.length,
+      unlinkedCount: this.#unlinked.length,
+      root: this.#root,
+      nextPageId: this.#nextPageId,
+      totals: { count: this.#count, bytes: this.#bytes, checksum: this.#checksum },
+      leaf: this.#leaf && { ...this.#leaf },
+      overwritten: new Map(),
+    };
+  }
+
+  /**
+   * Undoes all but the first `editCount` edits, by returning to the checkpoint or to the start.
+   *
+   * @returns The edits that had to be repeated from there.
+   */
+  rollBack(editCount: number): readonly TreeEdit[] {
+    if (editCount < (this.#checkpoint?.editCount ?? 0)) this.#checkpoint = null;
+    const checkpoint = this.#checkpoint;
+    const start = checkpoint?.editCount ?? 0;
+    const repeated = this.edits.splice(start).slice(0, editCount - start);
+    if (checkpoint === null) this.#written.clear();
+    for (const [id, page] of checkpoint?.overwritten ?? []) {
+      if (page === undefined) this.#written.delete(id);
+      else this.#written.set(id, page);
+    }
+    checkpoint?.overwritten.clear();
+    const { count, bytes } = checkpoint?.totals ?? this.#base;
+    this.#count = count;
+    this.#bytes = bytes;
+    this.#checksum = checkpoint?.totals.checksum ?? 0;
+    this.#leaf = checkpoint?.leaf ? { ...checkpoint.leaf } : null;
+    this.#root = checkpoint?.root ?? this.#base.page;
+    this.#nextPageId = (checkpoint ?? this.#base).nextPageId;
+    this.#unlinked.length = checkpoint?.unlinkedCount ?? 0;
     this.#lastPosition = null;
-    for (const edit of kept) this.edit(edit);
+    for (const edit of repeated) this.edit(edit);
+    return repeated;
   }
 
   /** Returns the result of the edits. The tree must not be edited afterwards. */
@@ -416,7 +458,7 @@ export class Tree {
     if (!this.#isOutOfLine(value))
       return inlineCell(name, value.length === 0 ? '' : toByteKey(value));
     const id = this.#nextPageId++;
-    this.#written.set(id, { kind: 'value', version: 0, value });
+    this.#write(id, { kind: 'value', version: 0, value });
     return outOfLineCell(name, value, id);
   }
 
@@ -523,7 +565,7 @@ export class Tree {
       return [];
     }
     if (isOverfull(page, this.#limits)) return this.#store(page, lowerBound, id, splitPoint);
-    this.#written.set(id, page);
+    this.#write(id, page);
     return [
       {
         id,
@@ -547,7 +589,7 @@ export class Tree {
       const [left, separator, right] = splitPage(page, splitPoint);
       return [...this.#store(left, lowerBound, id), ...this.#store(right, separator)];
     }
-    this.#written.set(id, page);
+    this.#write(id, page);
     const { count, bytes, checksum } = summarize(page);
     return [{ id, version: this.#version, count, bytes, checksum, lowerBound }];
   }
@@ -598,8 +640,14 @@ export class Tree {
   }
 
   #free(id: number): void {
-    if (id < this.#base.nextPageId) this.#written.set(id, null);
-    else this.#written.delete(id);
+    this.#write(id, null);
+    if (id >= this.#base.nextPageId) this.#written.delete(id);
+  }
+
+  #write(id: number, page: Page | null): void {
+    const overwritten = this.#checkpoint?.overwritten;
+    if (overwritten?.has(id) === false) overwritten.set(id, this.#written.get(id));
+    this.#written.set(id, page);
   }
 
   #addToTotals(count: number, bytes: number, checksum: number): void {

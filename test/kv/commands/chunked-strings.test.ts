@@ -3,9 +3,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_PATCHED_STRING_BYTES } from '../../../src/common/limits.js';
+import { OVER_BUDGET } from '../../../src/kv/txn/budget.js';
 import { CHUNK_BYTES } from '../../../src/storage/tree/chunks.js';
 import { Driver } from '../driver.js';
-import { MemoryKeyspace, type Token } from '../support/memory-keyspace.js';
+import { longBudget, MemoryKeyspace, type Token } from '../support/memory-keyspace.js';
 
 const LAST_BIT = 2 ** 32 - 1;
 
@@ -187,16 +188,18 @@ describe('the largest bitmap', () => {
     ['incrbyfloat k 1', 'ERR value is not a valid float'],
     ['pfadd k x', 'WRONGTYPE Key is not a valid HyperLogLog'],
     ['lpush k x', 'WRONGTYPE Operation against a key'],
-    ['get k', 'ERR the reply would exceed the size limit'],
-    ['getdel k', 'ERR the reply would exceed the size limit'],
-    ['dump k', 'ERR the reply would exceed the size limit'],
-    ['bitop NOT k k', 'ERR the command reads or writes too much data'],
-    [`bitop OR k${' k'.repeat(20)}`, 'ERR the command reads or writes too much data'],
   ])('rejects %s and changes nothing', (line, error) => {
     const keyspace = sparse();
     expect(keyspace.run(...(line.split(' ') as [string]))).toContain(`-${error}`);
     expect(keyspace.mutations).toEqual([]);
   });
+
+  it.each(['get k', 'getdel k', 'dump k', 'bitop NOT k k', `bitop OR k${' k'.repeat(20)}`])(
+    'needs a long command for %s',
+    (line) => {
+      expect(() => sparse().run(...(line.split(' ') as [string]))).toThrow(OVER_BUDGET);
+    },
+  );
 
   it.each([
     ['rename k {k}same-bucket', '{k}same-bucket', 100],
@@ -206,6 +209,7 @@ describe('the largest bitmap', () => {
     ['persist k', 'k', -1],
   ])('keeps its bits and length after %s', (line, key, ttl) => {
     const keyspace = sparse();
+    keyspace.budget = longBudget();
     keyspace.run('setbit', 'k', LAST_BIT, 0);
     keyspace.run('expire', 'k', 100);
     keyspace.run(...(line.split(' ') as [string]));
@@ -223,6 +227,23 @@ describe('the largest bitmap', () => {
       125_001, 1, -1,
     ]);
   });
+});
+
+it.each([
+  `mget${' k'.repeat(5)}`,
+  `rkv.mget${' k'.repeat(5)}`,
+  `rkv.txn${' GET k'.repeat(5)}`,
+  `rkv.exec 0${' 0 get 1 k'.repeat(5)}`,
+  `sort list BY nosort${' GET *'.repeat(5)}`,
+])('is not assembled again once %s has reached the memory limit', (line) => {
+  const keyspace = new MemoryKeyspace();
+  keyspace.run('setrange', 'k', 1_000_000, 'end');
+  keyspace.run('rpush', 'list', 'k');
+  keyspace.run('get', 'k');
+  const { steps } = keyspace;
+  keyspace.budget = longBudget({ bytes: 1_500_000 });
+  expect(keyspace.run(...(line.split(' ') as [string]))).toBe('-ERR memory limit');
+  expect(keyspace.steps).toBeLessThan(3 * steps);
 });
 
 it('has the same dump as a plain string', () => {

@@ -9,9 +9,16 @@ import { createPrng } from '../../../src/common/prng.js';
 import { fitsArity, isWrite } from '../../../src/kv/commands/spec.js';
 import { findSpec } from '../../../src/kv/commands/table.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
+import { OVER_BUDGET } from '../../../src/kv/txn/budget.js';
 import { randomSequence } from '../../server/resp/differential/sequences.js';
 import { Driver, show } from '../driver.js';
-import { command, commandKeys, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
+import {
+  command,
+  commandKeys,
+  longBudget,
+  MemoryKeyspace,
+  plain,
+} from '../support/memory-keyspace.js';
 
 const SIZE = 2_000;
 const MEMBERS = Array.from({ length: SIZE }, (_, i) => `m${i}`);
@@ -152,15 +159,26 @@ describe('a large collection', () => {
     expect(keyspace.run('exists', 'set')).toBe(0);
   });
 
+  it.each(['srandmember set -9000000000', 'zrandmember zset -9000000000'])(
+    'reaches the memory limit before it allocates for %s',
+    (line) => {
+      const keyspace = largeCollections(line);
+      expect(() => keyspace.execute(parse(line))).toThrow(OVER_BUDGET);
+      keyspace.budget = longBudget();
+      expect(plain(keyspace.execute(parse(line)))).toBe('-ERR memory limit');
+    },
+  );
+
   it.each([
-    'srandmember set -9000000000',
-    'zrandmember zset -9000000000',
-    `sort list ALPHA${' GET #'.repeat(500)} STORE small`,
-    `sunionstore small${' set'.repeat(500)}`,
-  ])('rejects excessive work and changes nothing (%#)', (line) => {
+    [`sort list ALPHA${' GET #'.repeat(10)} STORE small`, 20_000],
+    [`zunionstore small 40${' zset'.repeat(40)}`, 2000],
+    ['srandmember set -260000', 260_000],
+  ])('leaves the event loop for much work, and completes it (%#)', (line, size) => {
     const keyspace = largeCollections(line);
-    expect(show(keyspace.execute(parse(line)))).toMatch(/TOO_LARGE$/);
-    expect(keyspace.mutations).toEqual([]);
+    expect(() => keyspace.execute(parse(line))).toThrow(OVER_BUDGET);
+    keyspace.budget = longBudget();
+    const reply = keyspace.execute(parse(line));
+    expect(Array.isArray(reply) ? reply.length : reply).toBe(size);
   });
 });
 
@@ -230,7 +248,8 @@ it('gives the same replies from the store, across restarts, as from memory', asy
     const spec = findSpec(request.name)!;
     if (!fitsArity(spec, request.args) || /rand|spop/.test(spec.name)) continue;
     const reply = await (isWrite(spec) ? driver.send(request) : driver.read(spec.name, ...args));
-    expect(reply, `${name} ${args.join(' ')}`).toBe(show(keyspace.execute(request)));
+    if (reply === 'over-budget') expect(() => keyspace.execute(request)).toThrow(OVER_BUDGET);
+    else expect(reply, `${name} ${args.join(' ')}`).toBe(show(keyspace.execute(request)));
     if (prng.below(40) === 0) driver = await driver.restart();
   }
   expect(await driver.scrub()).toBeNull();

@@ -8,7 +8,7 @@ import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import { isErrorReply } from '../../../src/common/reply.js';
 import { type DumpedField, encodeHash } from '../../../src/kv/values/dump-hash.js';
 import { bytes, Driver } from '../driver.js';
-import { command, MemoryKeyspace } from '../support/memory-keyspace.js';
+import { command, longBudget, MemoryKeyspace } from '../support/memory-keyspace.js';
 
 describe('value commands', () => {
   it('dump, restore', async () => {
@@ -66,19 +66,21 @@ describe('value commands', () => {
     expect([keys, driver.state.counts()]).toEqual([3, { keys: 0, bytes: 0 }]);
   });
 
-  it('dump, restore of a hash that is too large for one entry', async () => {
+  it.each([
+    ['hset', 'k', 'a', Buffer.alloc(MAX_VALUE_BYTES, 1), 'b', Buffer.alloc(1000, 2)],
+    ['setrange', 'k', MAX_VALUE_BYTES, 'end'],
+  ])('dump, restore of more than the largest value, after %s', (name, ...args) => {
+    const keyspace = new MemoryKeyspace();
+    keyspace.budget = longBudget();
+    keyspace.run(name, ...args);
+    const payload = keyspace.execute(command('dump', 'k')) as Buffer;
+    expect(payload.length).toBeGreaterThan(MAX_VALUE_BYTES);
+    expect(keyspace.run('restore', 'new', 0, payload)).toBe('OK');
+    expect(payload.equals(keyspace.execute(command('dump', 'new')) as Buffer)).toBe(true);
+  });
+
+  it('restore of a hash with a field that is too long', async () => {
     const driver = await Driver.open();
-    const half = 'x'.repeat(MAX_VALUE_BYTES / 2 - 1000);
-    await driver.write('hset', 'h', 'a', half, 'b', half);
-    expect((await driver.read('dump', 'h')).length).toBeGreaterThan(2 * half.length);
-    await driver.write('hset', 'h', 'c', 'x'.repeat(3000));
-    expect(await driver.read('dump', 'h')).toBe('REPLY_TOO_LARGE');
-    const many = Array.from({ length: 250_000 }, (_, i) => ({
-      field: bytes(i),
-      value: bytes(''),
-      expiresAt: null,
-    }));
-    expect(await driver.write('restore', 'new', 0, dumpHash(many))).toBe('TOO_LARGE');
     const long = [{ field: Buffer.alloc(32 * 1024 + 1), value: bytes(''), expiresAt: null }];
     expect(await driver.write('restore', 'new', 0, dumpHash(long))).toBe('LIMIT');
     expect(await driver.read('exists', 'new')).toBe('0');
@@ -221,7 +223,9 @@ describe('dumps', () => {
       Buffer.of(4, 0x80, 0, 0, many.length >> 8, many.length & 255),
       ...many,
     ]);
-    expect(restoreValue(withFooter(body))).toMatch(/^(BAD_FORMAT|TOO_LARGE)$/);
+    const keyspace = new MemoryKeyspace();
+    keyspace.budget = longBudget({ bytes: 2 ** 20 });
+    expect(keyspace.run('restore', 'k', 0, withFooter(body))).toBe('-ERR memory limit');
   });
 
   it('decode Redis 7 listpacks with integers, strings and expiries', () => {

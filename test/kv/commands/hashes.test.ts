@@ -3,8 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import type { EpochMs } from '../../../src/common/ids.js';
 import { HASH_COMMANDS } from '../../../src/kv/commands/hashes.js';
+import { OVER_BUDGET } from '../../../src/kv/txn/budget.js';
 import { Driver } from '../driver.js';
-import { command, MemoryKeyspace } from '../support/memory-keyspace.js';
+import { command, longBudget, MemoryKeyspace } from '../support/memory-keyspace.js';
 
 describe('hash fields', () => {
   it('can be set, counted, read and deleted; deleting the last one removes the key', async () => {
@@ -127,7 +128,7 @@ describe('multi-field reads', () => {
       new Set(keyspace.run('hrandfield', 'h', count) as string[]).size;
     expect([distinct(150), distinct(999), distinct(-5000)]).toEqual([150, 200, 200]);
     expect(distinct(-150)).toBeLessThan(130);
-    expect(keyspace.run('hrandfield', 'h', -1e9)).toMatch(/size limit/);
+    expect(() => keyspace.run('hrandfield', 'h', -1e9)).toThrow(OVER_BUDGET);
   });
 });
 
@@ -189,29 +190,19 @@ describe('a whole hash', () => {
     expect(await driver.read('hlen', 'third')).toBe('1');
   });
 
-  it('is left unchanged if it is too large to copy', async () => {
-    const driver = await Driver.open();
-    for (const field of 'abc') await driver.write('hset', 'h', field, Buffer.alloc(6_000_000));
-    expect(await driver.write('rename', 'h', 'other')).toBe('TOO_LARGE');
-    expect(await driver.write('copy', 'h', 'other')).toBe('TOO_LARGE');
-    expect(await driver.read('hlen', 'h')).toBe('3');
-    expect(await driver.read('exists', 'other')).toBe('0');
-    expect(await driver.write('rename', 'h', '{h}')).toBe('OK');
-  });
-
-  it('keeps fields whose values do not fit in the reply', async () => {
-    const driver = await Driver.open();
-    const big = Buffer.alloc(6_000_000);
-    for (const field of 'abc') await driver.write('hset', 'h', field, big);
-    expect(await driver.write('hgetdel', 'h', 'FIELDS', 3, 'a', 'b', 'c')).toBe('REPLY_TOO_LARGE');
-    expect(await driver.write('hgetex', 'h', 'PXAT', 1, 'FIELDS', 3, 'a', 'b', 'c')).toBe(
-      'REPLY_TOO_LARGE',
-    );
-    expect(await driver.read('hlen', 'h')).toBe('3');
-    expect(
-      (await driver.write('hgetdel', 'h', 'FIELDS', 4, 'a', 'a', 'a', 'b')).length,
-    ).toBeGreaterThan(12e6);
-    expect(await driver.read('hlen', 'h')).toBe('1');
+  it.each([
+    ['rename h other', 'other', 3],
+    ['copy h other', 'other', 3],
+    ['hgetdel h FIELDS 3 a b c', 'h', 0],
+    ['hgetex h PXAT 1 FIELDS 3 a b c', 'h', 0],
+  ])('needs a long command for %s of more than a log entry holds', (line, key, length) => {
+    const keyspace = new MemoryKeyspace();
+    const run = () => keyspace.execute(command(...(line.split(' ') as [string])));
+    for (const field of 'abc') keyspace.run('hset', 'h', field, Buffer.alloc(6_000_000));
+    expect(run).toThrow(OVER_BUDGET);
+    keyspace.budget = longBudget();
+    run();
+    expect(keyspace.run('hlen', key)).toBe(length);
   });
 
   it('has an empty value in a scan', async () => {

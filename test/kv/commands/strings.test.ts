@@ -2,7 +2,9 @@
 
 import { describe, expect, it } from 'vitest';
 import { MAX_PATCHED_STRING_BYTES } from '../../../src/common/limits.js';
+import { OVER_BUDGET } from '../../../src/kv/txn/budget.js';
 import { Driver } from '../driver.js';
+import { longBudget, MemoryKeyspace } from '../support/memory-keyspace.js';
 
 describe('string commands', () => {
   it('set compares and keeps the expiry', async () => {
@@ -144,7 +146,14 @@ describe('string commands', () => {
     expect(await driver.read('lcs', '{k}a', '{k}none')).toBe('');
     expect(await driver.read('lcs', '{k}none', '{k}none', 'LEN')).toBe('0');
     expect(await driver.read('lcs', '{k}none', '{k}none', 'IDX')).toBe('[matches, [], len, 0]');
-    await driver.write('set', '{k}long', new Uint8Array(6000));
-    expect(await driver.read('lcs', '{k}long', '{k}long')).toBe('TOO_LARGE');
+  });
+
+  it('lcs is limited only by the budget', () => {
+    const keyspace = new MemoryKeyspace();
+    keyspace.run('mset', 'a', 'ab'.repeat(1000), 'b', 'b'.repeat(2000), 'huge', Buffer.alloc(1e5));
+    expect(() => keyspace.run('lcs', 'a', 'b', 'LEN')).toThrow(OVER_BUDGET);
+    keyspace.budget = longBudget();
+    expect(keyspace.run('lcs', 'a', 'b', 'LEN')).toBe(1000);
+    expect(keyspace.run('lcs', 'huge', 'huge')).toBe('-ERR memory limit');
   });
 });

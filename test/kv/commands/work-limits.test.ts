@@ -5,11 +5,12 @@ import { crc64 } from '../../../src/common/checksum.js';
 import { bulk } from '../../../src/common/reply.js';
 import { planWait } from '../../../src/kv/commands/blocking.js';
 import { toRequest } from '../../../src/kv/request.js';
+import { OVER_BUDGET } from '../../../src/kv/txn/budget.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
 import { CommandError } from '../../../src/kv/txn/errors.js';
 import { encodeListpack } from '../../../src/kv/values/listpack.js';
 import { encodeLength, encodeString } from '../../../src/kv/values/rdb-strings.js';
-import { command, MemoryKeyspace, type Token } from '../support/memory-keyspace.js';
+import { command, longBudget, MemoryKeyspace, type Token } from '../support/memory-keyspace.js';
 
 const LONG = 'x'.repeat(16_000);
 const repeat = <T>(count: number, ...items: T[]): T[] => new Array(count).fill(items).flat();
@@ -96,4 +97,20 @@ it('shares the group name among the keys of a blocking read', () => {
   const read = command('xreadgroup', 'GROUP', 'g', 'c', 'BLOCK', 0, 'STREAMS', 'a', 'b', '>', '>');
   const [first, second] = planWait(read)!.conditions;
   expect(first![3]).toBe(second![3]);
+});
+
+it('matches a slow pattern within the budget of a long command', () => {
+  const slow = new MemoryKeyspace();
+  const [member, pattern] = [`${'a'.repeat(5000)}b`, `*${'a'.repeat(2500)}b`];
+  slow.run('sadd', 's', member);
+  expect(() => slow.run('sscan', 's', 0, 'MATCH', pattern)).toThrow(OVER_BUDGET);
+  slow.budget = longBudget();
+  expect(slow.run('sscan', 's', 0, 'MATCH', pattern)).toEqual(['0', [member]]);
+});
+
+it('deletes adjacent members with one edit, in whatever order they are given', () => {
+  const members = Array.from({ length: 90 }, (_, i) => `member${10 + ((37 * i) % 90)}`);
+  keyspace.run('sadd', 'adjacent', 'kept', ...members);
+  expect(keyspace.run('srem', 'adjacent', ...members, ...members, 'missing')).toBe(90);
+  expect(keyspace.mutations).toMatchObject([{ edits: [{ deleteCount: 90 }] }]);
 });

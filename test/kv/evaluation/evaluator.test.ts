@@ -141,10 +141,10 @@ describe('a pop', () => {
     expect(await (await driver.restart()).send(command('lpop', 'q'), requestId)).toBe('null');
   });
 
-  it('keeps a large reply for retries, and is rejected if the reply cannot be kept', async () => {
+  it('keeps a large reply for retries, and is a long command if the reply exceeds an entry', async () => {
     const driver = await Driver.open();
     for (const fill of 'abcde') await driver.write('rpush', 'q', Buffer.alloc(6_000_000, fill));
-    expect(await driver.write('lpop', 'q', 3)).toBe('REPLY_TOO_LARGE');
+    expect(await driver.write('lpop', 'q', 3)).toBe('over-budget');
     const requestId = driver.nextRequestId();
     const reply = await driver.send(command('lpop', 'q', 2), requestId);
     expect(reply.length).toBeGreaterThan(12_000_000);
@@ -239,17 +239,17 @@ it.each([
   ['batch', () => exec(...times(3, (i) => command('copy', 'large', i)))],
   ['memory', () => exec(...times(9, (i) => command('copy', 'large', i)))],
   ['CPU', () => ({ ...command('rpush'), args: times(300_000, () => bytes('k')) })],
-])('rejects the whole request beyond the %s limit', async (_, build) => {
+])('leaves a request beyond the %s limit to a long command', async (_, build) => {
   const driver = await Driver.open();
   await driver.write('set', 'large', Buffer.alloc(MAX_VALUE_BYTES));
-  expect(await driver.send(build())).toBe('TOO_LARGE');
+  expect(await driver.send(build())).toBe('over-budget');
   expect(driver.state.descriptor.revision).toBe(1);
 });
 
 it('trims a long list with a small entry, and without reading it', async () => {
   let driver = await Driver.open({ node: { pageBytes: DEFAULT_PAGE_BYTES } });
-  for (let batch = 0; batch < 4; batch++)
-    await driver.write('rpush', 'l', ...times(32_000, (i) => i));
+  for (let batch = 0; batch < 16; batch++)
+    await driver.write('rpush', 'l', ...times(8000, (i) => i));
   driver = await driver.restart();
   const readPage = vi.spyOn(driver.state, 'readPage');
   const { reply, payload, commit } = await driver.propose(command('ltrim', 'l', 1000, 63_000));
@@ -258,7 +258,7 @@ it('trims a long list with a small entry, and without reading it', async () => {
   expect(encodeEntry(payload).length).toBeLessThan(100);
   await commit();
   expect(await driver.read('llen', 'l')).toBe('62001');
-  expect(await driver.read('lindex', 'l', -1)).toBe('31000');
+  expect(await driver.read('lindex', 'l', -1)).toBe('7000');
 });
 
 it('does not repeat a long key for each element, also after a rename', async () => {

@@ -8,7 +8,7 @@ import { toRequest } from '../../../src/kv/request.js';
 import { Invocation } from '../../../src/kv/scripting/invocation.js';
 import { LuaInstance } from '../../../src/kv/scripting/wasm.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
-import { command, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
+import { command, longBudget, MemoryKeyspace, plain } from '../support/memory-keyspace.js';
 
 const READER: Grants = { ...ALL_GRANTS, rights: ['read'] };
 const CORRUPT = /^-ERR the script was aborted \(.*memory is corrupt\); nothing was written/;
@@ -108,6 +108,7 @@ it('discards an interpreter in which a value has an unknown type', () => {
 
 it('bounds the memory of idle interpreters, and replaces evicted ones', () => {
   const grow = "local s = 'x' for i = 1, 23 do s = s .. s end return 1";
+  keyspace.budget = longBudget();
   run('first', 'return 1');
   const first = instance;
   run('first', 'return 1');

@@ -3,8 +3,15 @@ import { encodeExec } from '../../../src/kv/commands/transaction.js';
 import { toRequest } from '../../../src/kv/request.js';
 import { withInterpreter } from '../../../src/kv/scripting/interpreter.js';
 import { Invocation } from '../../../src/kv/scripting/invocation.js';
+import { OVER_BUDGET, SHORT_BUDGET, SHORT_STEPS } from '../../../src/kv/txn/budget.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
-import { command, MemoryKeyspace, plain, type Token } from '../support/memory-keyspace.js';
+import {
+  command,
+  longBudget,
+  MemoryKeyspace,
+  plain,
+  type Token,
+} from '../support/memory-keyspace.js';
 
 let keyspace: MemoryKeyspace;
 const run = (script: string, ...args: Token[]): unknown => keyspace.run('eval', script, 0, ...args);
@@ -110,6 +117,10 @@ describe('values', () => {
 });
 
 describe('limits', () => {
+  beforeEach(() => {
+    keyspace.budget = longBudget({ steps: 2 * SHORT_STEPS });
+  });
+
   it.each([
     'while true do end',
     'while true do pcall(function() while true do end end) end',
@@ -129,7 +140,7 @@ describe('limits', () => {
     'local t = {1.5} for i = 2, 9 do t[i] = t end cmsgpack.pack(t)',
     'local t = {} t[1] = t t[2] = t return t',
     "local p = ('[a]'):rep(4e4) while true do redis.acl_check_cmd('keys', p) end",
-  ])('stops %s', (script) => expectAbort(script, /^-ERR the script exceeded its time limit/));
+  ])('stops %s', (script) => expectAbort(script, /^-ERR time limit/));
 
   it.each([
     ['line breaks in errors', "local s = ('\\n'):rep(2^15) for i = 1, 100 do t[i] = {err = s} end"],
@@ -141,9 +152,41 @@ describe('limits', () => {
     expectAbort(`local t = {} ${fill} return t`, /time limit/);
   });
 
-  it('stops a script that allocates too much, even inside pcall', () => {
-    expectAbort("pcall(function() local s = 'x' while true do s = s .. s end end)", /memory limit/);
+  it.each([
+    "pcall(function() local s = 'x' while true do s = s .. s end end)",
+    "local t = {('x'):rep(1e5)} for i = 1, 40 do t = {t, t} end return t",
+    'local t = {1} for i = 1, 40 do t = {t, t} end pcall(cjson.encode, t)',
+    "local t = {('x'):rep(1e5)} for i = 2, 9 do t[i] = t end pcall(cmsgpack.pack, t)",
+    "local s = ('x'):rep(1e5) while true do redis.pcall('hset', 'h', 'f', s) end",
+    "for i = 1, 1e9 do redis.pcall('exists', i) end",
+  ])('limits the memory of %s', (script) => {
+    keyspace.budget = longBudget({ bytes: 4 * 2 ** 20 });
+    expectAbort(script, /^-ERR memory limit/);
   });
+
+  it('leaves the event loop for more memory', () => {
+    const script = "local s = 'x' for i = 1, 26 do s = s .. s end return #s";
+    keyspace.budget = { ...SHORT_BUDGET, steps: Infinity };
+    expect(() => run(script)).toThrow(OVER_BUDGET);
+    keyspace.budget = longBudget();
+    expect(run(script)).toBe(2 ** 26);
+  });
+
+  it('does not count the values that a script has overwritten', () => {
+    keyspace.budget = longBudget({ bytes: 4 * 2 ** 20 });
+    const script = `local s = ('x'):rep(1e5)
+      for i = 1, 100 do redis.call('del', 'h') redis.call('hset', 'h', 'f', s) redis.call('set', 'k', s) end
+      return 1`;
+    expect(run(script)).toBe(1);
+  });
+
+  it.each(["_, at = struct.unpack('b', s, at)", 'at = cmsgpack.unpack_one(s, at)'])(
+    'does not copy the whole string for %s',
+    (step) => {
+      const script = `local s, at, _ = ARGV[1], 1 for i = 1, 1000 do ${step} end return at`;
+      expect(run(script, '\x01'.repeat(1e6))).toBe(1001);
+    },
+  );
 
   it('replaces an interpreter whose native stack overflowed', () => {
     const before = currentInterpreter();

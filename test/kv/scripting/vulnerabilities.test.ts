@@ -6,7 +6,7 @@
  * (a full sync while a script yields to the event loop).
  */
 import { beforeEach, expect, it } from 'vitest';
-import { MemoryKeyspace, type Token } from '../support/memory-keyspace.js';
+import { longBudget, MemoryKeyspace, type Token } from '../support/memory-keyspace.js';
 
 let keyspace: MemoryKeyspace;
 const run = (script: string, ...args: Token[]): unknown => keyspace.run('eval', script, 0, ...args);
@@ -14,6 +14,7 @@ const names = (count: number): string => Array.from({ length: count }, (_, i) =>
 
 beforeEach(() => {
   keyspace = new MemoryKeyspace();
+  keyspace.budget = longBudget({ bytes: 2 ** 26 });
 });
 
 it.each([

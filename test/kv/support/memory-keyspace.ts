@@ -12,7 +12,9 @@ import type { TreeWrite } from '../../../src/kv/entry/types.js';
 import { namedKeys, type Request, toRequest } from '../../../src/kv/request.js';
 import { complementHash, keyHash } from '../../../src/kv/scan-cursor.js';
 import { leafBytesFor, toTreeResult } from '../../../src/kv/tree-write.js';
+import { type Budget, SHORT_BUDGET } from '../../../src/kv/txn/budget.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
+import { TxnAbortedError } from '../../../src/kv/txn/errors.js';
 import type {
   Absence,
   KeyQuery,
@@ -29,6 +31,18 @@ import type { Page, PageVersion } from '../../../src/storage/tree/page.js';
 
 /** So small that a collection of a few dozen elements has several levels. */
 export const TINY_PAGE_BYTES = 64;
+
+/** Like the budget of a long command, with steps in place of time. */
+export const longBudget = ({ steps = 2 ** 30, bytes = 2 ** 30 } = {}): Budget => ({
+  steps,
+  bytes,
+  extend() {
+    throw new TxnAbortedError('ERR time limit', 'LIMIT');
+  },
+  onTooManyBytes() {
+    throw new TxnAbortedError('ERR memory limit', 'TOO_LARGE');
+  },
+});
 
 export type Token = string | number | bigint | Uint8Array;
 
@@ -87,6 +101,7 @@ export class MemoryKeyspace implements TxnSource {
   now = 1_800_000_000_000 as EpochMs;
   wallOffsetMs = 0;
   keyspaceEvents = 0;
+  budget = SHORT_BUDGET;
   revision = 1 as Revision;
   readonly pageBytes: number;
   /** Number of pages that the last command read. */
@@ -130,7 +145,7 @@ export class MemoryKeyspace implements TxnSource {
     this.queries = [];
     this.pagesRead = 0;
     this.pagesWritten = 0;
-    const txn = new BufferedTxn(this, this.#seed++);
+    const txn = new BufferedTxn(this, this.#seed++, this.budget);
     // `call` reports a bad name or arity as a reply, as it does to a script.
     const result =
       'kind' in request

@@ -3,7 +3,13 @@
 import { expect, it } from 'vitest';
 import { MAX_ELEMENT_BYTES } from '../../../src/common/limits.js';
 import { encodeExec } from '../../../src/kv/commands/transaction.js';
-import { command, MemoryKeyspace, plain, type Token } from '../support/memory-keyspace.js';
+import {
+  command,
+  longBudget,
+  MemoryKeyspace,
+  plain,
+  type Token,
+} from '../support/memory-keyspace.js';
 
 type Line = [string, ...Token[]];
 
@@ -72,4 +78,19 @@ it('gets back the edited trees that a failed command had replaced', () => {
   expect(plain(replies)).toEqual(['0', 20_002, expect.stringContaining('exceeds'), 20_003]);
   expect(keyspace.run('lrange', 'list', 0, -1)).toEqual(numbers(0).slice(1).map(String));
   expect(keyspace.run('getrange', 'chunked', 19_999, -1)).toBe('\0abc');
+});
+
+it('does not repeat the earlier edits of a script for each failed command', () => {
+  const script = `for i = 1, ARGV[1] do
+      redis.call('hset', 'h', i, i)
+      redis.pcall('hset', 'h', 'undone', 1, ARGV[2], 1)
+    end
+    return redis.call('hlen', 'h')`;
+  const [few, many] = [100, 400].map((count) => {
+    const keyspace = new MemoryKeyspace();
+    keyspace.budget = longBudget();
+    expect(keyspace.run('eval', script, 0, count, TOO_LONG)).toBe(count);
+    return keyspace.steps;
+  });
+  expect(many).toBeLessThan(4.2 * few!);
 });

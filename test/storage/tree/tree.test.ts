@@ -50,7 +50,11 @@ class Model {
     if (action === 'cut') this.#cut(tree);
     else if (action === 'undo') {
       const [entries, editCount] = [this.entries.slice(), tree.edits.length];
-      for (const undone of ['insert', 'cut', 'replace'] as const) this.run(tree, undone, size);
+      for (const undone of ['insert', 'cut', 'replace'] as const) {
+        // The latest checkpoint may be before, at or after the target.
+        if (tree.edits.length % 4 === 0) tree.checkpoint();
+        this.run(tree, undone, size);
+      }
       tree.rollBack(editCount);
       this.entries = entries;
     } else for (let i = 0; i < size; i++) this.#editOne(tree, action);

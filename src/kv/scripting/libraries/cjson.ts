@@ -55,7 +55,7 @@ class Encoder {
 
   encode(index: number, depth: number): string {
     const lua = this.#lua;
-    lua.charge(VALUE_STEPS);
+    lua.chargeValue(VALUE_STEPS);
     const type = lua.type(index);
     if (type === 'string') return quote(lua, lua.text(index));
     if (type === 'number') return this.#number(lua.number(index));

@@ -67,7 +67,7 @@ function packTable(lua: LuaStack, table: number, depth: number): string {
 }
 
 function pack(lua: LuaStack, index: number, depth: number): string {
-  lua.charge(VALUE_STEPS);
+  lua.chargeValue(VALUE_STEPS);
   const type = lua.type(index);
   if (type === 'number') return packNumber(lua.number(index));
   if (type === 'boolean') return byte(lua.boolean(index) ? TAG.true : TAG.false);
@@ -84,9 +84,9 @@ function pack(lua: LuaStack, index: number, depth: number): string {
 class Unpacker {
   offset: number;
   readonly #lua: LuaStack;
-  readonly #data: string;
+  readonly #data: () => Buffer;
 
-  constructor(lua: LuaStack, data: string, offset: number) {
+  constructor(lua: LuaStack, data: () => Buffer, offset: number) {
     this.#lua = lua;
     this.#data = data;
     this.offset = offset;
@@ -132,27 +132,28 @@ class Unpacker {
 
   #take(length: number): string {
     this.offset += length;
-    if (this.offset > this.#data.length) this.#lua.fail('Missing bytes in input.');
-    return this.#data.slice(this.offset - length, this.offset);
+    const data = this.#data();
+    if (this.offset > data.length) this.#lua.fail('Missing bytes in input.');
+    return data.toString('latin1', this.offset - length, this.offset);
   }
 }
 
 /** With a limit or an offset, the first result is the next offset, or -1 at the end. */
 function unpack(lua: LuaStack, limit: number, offset: number): number {
-  const data = lua.text(1);
+  const data = lua.view(1);
+  const { length } = data();
   if (limit < 0 || offset < 0)
     lua.fail(`Invalid request to unpack with offset of ${offset} and limit of ${limit}.`);
-  if (offset > data.length)
-    lua.fail(`Start offset ${offset} greater than input length ${data.length}.`);
+  if (offset > length) lua.fail(`Start offset ${offset} greater than input length ${length}.`);
   const unpacksAll = limit === 0 && offset === 0;
   const unpacker = new Unpacker(lua, data, offset);
   lua.top = 1;
-  while (unpacker.offset < data.length && (unpacksAll || lua.top <= limit)) {
+  while (unpacker.offset < length && (unpacksAll || lua.top <= limit)) {
     lua.reserve();
     unpacker.pushValue(0);
   }
   if (unpacksAll) return lua.top - 1;
-  lua.push(unpacker.offset === data.length ? -1 : unpacker.offset);
+  lua.push(unpacker.offset === length ? -1 : unpacker.offset);
   lua.replace(1);
   return lua.top;
 }

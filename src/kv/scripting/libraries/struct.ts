@@ -1,4 +1,5 @@
 /** The `struct` library (R. Ierusalimschy), with the type sizes of a 64-bit little-endian machine. */
+import { BYTES_PER_STEP } from '../../txn/budget.js';
 import type { Library, LuaStack } from '../stack.js';
 import { decodeNumber, encodeNumber, type NumberFormat, VALUE_STEPS } from './binary.js';
 
@@ -80,12 +81,13 @@ function packField(lua: LuaStack, field: Field, index: number): string {
 }
 
 /** Pushes the field's value, if it has one, and returns its size. */
-function unpackField(lua: LuaStack, field: Field, data: string): number {
+function unpackField(lua: LuaStack, field: Field, data: Buffer): number {
   let { size } = field;
   if (field.code === 's') {
-    size = data.indexOf('\0');
+    size = data.indexOf(0);
+    lua.charge((size < 0 ? data.length : size) / BYTES_PER_STEP);
     if (size < 0) lua.fail('unfinished string in data');
-    lua.push(data.slice(0, size));
+    lua.push(data.toString('latin1', 0, size));
     return size + 1;
   }
   if (field.code === 'c' && size === 0) {
@@ -94,7 +96,7 @@ function unpackField(lua: LuaStack, field: Field, data: string): number {
     lua.pop();
   }
   if (size < 0 || size > data.length) lua.failArgument(2, 'data string too short');
-  const text = data.slice(0, size);
+  const text = data.toString('latin1', 0, size);
   if (field.code === 'c') lua.push(text);
   else if (field.code !== 'x')
     lua.push(decodeNumber(text, numberFormat(field), field.littleEndian));
@@ -112,14 +114,14 @@ export const STRUCT: Library = {
     return lua.push(packed);
   },
   unpack(lua) {
-    const data = lua.text(2);
+    const data = lua.view(2);
     let offset = lua.integer(3, 1) - 1;
     if (offset < 0) lua.failArgument(3, 'offset must be 1 or greater');
     lua.top = 2;
     for (const field of parseFormat(lua)) {
       lua.reserve();
       offset += padding(offset, field);
-      offset += unpackField(lua, field, data.slice(offset));
+      offset += unpackField(lua, field, data().subarray(offset));
     }
     lua.push(offset + 1);
     return lua.top - 2;
