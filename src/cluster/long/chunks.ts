@@ -9,8 +9,8 @@ import { MAX_VALUE_BYTES } from '../../common/limits.js';
 import { NameMap, NameSet } from '../../common/map-key.js';
 import { encodeWrites, FULL_CHUNK_WEIGHT, type KeyId, toKeyId } from '../../kv/locks/intent.js';
 import type { Mutation } from '../../kv/txn/source.js';
-import type { Page } from '../../storage/tree/page.js';
-import { Tree, type TreeEdit } from '../../storage/tree/tree.js';
+import { type Page, summarize } from '../../storage/tree/page.js';
+import { appendEdit, insertedBytes, Tree, type TreeEdit } from '../../storage/tree/tree.js';
 import type { NewChunk } from './protocol.js';
 
 type TreeMutation = Extract<Mutation, { kind: 'tree' }>;
@@ -95,7 +95,7 @@ export function* toChunks(
   for (const [bucket, ids] of byBucket.entries()) {
     const builder = new ChunkBuilder(bucket, revision, chunkEdits);
     for (const id of ids ?? []) {
-      if (done.has(id)) continue;
+      if (done.size > 0 && done.has(id)) continue;
       const related = renameChain(id, byKey, heirs);
       if (related.length === 1) yield* addKey(builder, id, byKey.get(id));
       else {
@@ -158,10 +158,9 @@ function* addKey(builder: ChunkBuilder, id: KeyId, mutation?: Mutation): Generat
       remaining = { ...mutation, base: mutation.ref };
       edits = [];
     }
-    const { index, element } = edit;
-    const bytes = element === null ? 0 : element.name.length + element.value.length;
-    const isNeighbor = Math.abs(index - lastIndex) <= MAX_NEIGHBOR_DISTANCE;
-    builder.cost += (isNeighbor ? 1 : SCATTERED_EDIT_COST) + bytes / BYTES_PER_COST;
+    const { index, cells } = edit;
+    const isNeighbor = cells === undefined && Math.abs(index - lastIndex) <= MAX_NEIGHBOR_DISTANCE;
+    builder.cost += (isNeighbor ? 1 : SCATTERED_EDIT_COST) + insertedBytes(edit) / BYTES_PER_COST;
     lastIndex = index;
     edits.push(edit);
   }
@@ -177,14 +176,17 @@ const partial = (mutation: TreeMutation, edits: readonly TreeEdit[]): TreeMutati
   nextElementExpiry: null,
 });
 
-/** A new tree is rebuilt by appending, which is cheaper for the replicas and fills its pages. */
+/** A new tree is rebuilt leaf by leaf, which is much cheaper for the replicas than repeating its edits. */
 function* shortestEdits({ base, edits, change }: TreeMutation): Generator<TreeEdit> {
   if (base !== null || change === undefined) {
     yield* edits;
     return;
   }
   const tree = new Tree(change.root, ({ id }) => must<Page>(change.pages.get(id), 'a new page'));
-  let index = 0;
-  for (const element of tree.select(0, tree.count))
-    yield { index: index++, deleteCount: 0, element };
+  let count = 0;
+  for (const item of tree.contents()) {
+    yield appendEdit(item, count);
+    count +=
+      typeof item === 'string' ? summarize({ kind: 'leaf', version: 0, cells: item }).count : 1;
+  }
 }

@@ -12,7 +12,7 @@ import type { KeyRef } from '../../storage/store/types.js';
 import { CELL_OVERHEAD_BYTES } from '../../storage/tree/cells.js';
 import { clipSegment, joinSegments, patchChunks, readSegments } from '../../storage/tree/chunks.js';
 import { type Page, pageMemory } from '../../storage/tree/page.js';
-import type { Tree, TreeEdit } from '../../storage/tree/tree.js';
+import { appendEdit, insertedBytes, type Tree, type TreeEdit } from '../../storage/tree/tree.js';
 import { leafBytesFor, newTree, openTree } from '../tree-write.js';
 import {
   BYTES_PER_STEP,
@@ -56,6 +56,8 @@ const NO_PATCHES: readonly Patch[] = [];
 const MAX_VISITED_CELLS = 2048;
 /** Larger values are out of line, so searching a leaf does not pass over them. */
 const MAX_CELL_BYTES = 2048;
+/** Adding a leaf to a tree, apart from its bytes. */
+const LEAF_COPY_STEPS = 2000;
 /** The memory of a buffered edit, apart from its name and value. */
 const EDIT_BYTES = 128;
 
@@ -125,8 +127,11 @@ function checkName(name: ByteKey): void {
   if (name.length > MAX_ELEMENT_BYTES + ELEMENT_FRAMING_BYTES) throw NAME_TOO_LARGE;
 }
 
-const editSteps = ({ deleteCount, element }: TreeEdit): number =>
-  EDIT_STEPS + Math.min(deleteCount, MAX_VISITED_CELLS) + (element ? 2 * elementSteps(element) : 0);
+const editSteps = ({ deleteCount, element, cells }: TreeEdit): number =>
+  EDIT_STEPS +
+  Math.min(deleteCount, MAX_VISITED_CELLS) +
+  (element ? 2 * elementSteps(element) : 0) +
+  (cells ? LEAF_COPY_STEPS + 2 * cells.length : 0);
 
 export class BufferedKey implements Key {
   readonly ref: KeyRef;
@@ -289,9 +294,8 @@ export class BufferedKey implements Key {
     this.#txn.checkSize(from.elementBytes);
     this.#replaceWithTree(type, value, expiresAt);
     Object.assign(this.#state, { nextElementExpiry, stringLength });
-    let index = 0;
-    for (const element of from.slice(0, from.elementCount))
-      this.#edit({ index: index++, deleteCount: 0, element });
+    for (const item of (from.#tree() as Tree).contents())
+      this.#edit(appendEdit(item, this.elementCount));
   }
 
   moveFrom(source: Key): void {
@@ -513,7 +517,7 @@ export class BufferedKey implements Key {
     const tree = state.tree as Tree;
     tree.edit(edit);
     state.editCount++;
-    state.editBytes += EDIT_BYTES + (edit.element ? elementBytes(edit.element) : 0);
+    state.editBytes += EDIT_BYTES + insertedBytes(edit);
     this.#retain(state);
     this.#txn.charge(tree.takeOversizeBytes() / BYTES_PER_STEP);
   }

@@ -173,8 +173,11 @@ const PAGE_MEMORY_BYTES = 200;
 export const pageMemory = (page: Page): number =>
   PAGE_MEMORY_BYTES + (page.kind === 'value' ? page.value : page.cells).length;
 
-/** Where to split a page: in half, or next to a new first or last element of the tree. */
-export type SplitPoint = 'middle' | 'first' | 'last';
+/**
+ * Where to split a page: in half, next to a new first or last element of the tree, or at the offset
+ * in the last leaf from which cells were appended.
+ */
+export type SplitPoint = 'middle' | 'first' | 'last' | number;
 
 /** Splits a page that has at least two cells. `separator` bounds the right half. */
 export function splitPage(
@@ -182,7 +185,9 @@ export function splitPage(
   point: SplitPoint,
 ): [left: TreePage, separator: ByteKey, right: TreePage] {
   const { cells } = page;
-  const target = { first: 0, middle: cells.length / 2, last: cells.length }[point];
+  const offsets = { first: 0, middle: cells.length / 2, last: cells.length };
+  const target =
+    typeof point === 'string' ? offsets[point] : page.kind === 'leaf' ? point : offsets.last;
   const cell = new CellCursor(cells);
   let previous: ByteKey;
   cell.next();

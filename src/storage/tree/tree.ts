@@ -28,6 +28,7 @@ import {
   joinPages,
   type Page,
   type PageRef,
+  references,
   type SplitPoint,
   type Summary,
   splitPage,
@@ -43,7 +44,19 @@ export interface TreeEdit {
   readonly index: number;
   readonly deleteCount: number;
   readonly element: Element | null;
+  /** Instead of an element: cells from `Tree.contents`, to append at the end. */
+  readonly cells?: string;
 }
+
+/** The edit that appends an item of `Tree.contents` to a tree of `count` elements. */
+export const appendEdit = (item: string | Element, count: number): TreeEdit =>
+  typeof item === 'string'
+    ? { index: 0, deleteCount: 0, element: null, cells: item }
+    : { index: count, deleteCount: 0, element: item };
+
+/** The size of what an edit inserts. */
+export const insertedBytes = ({ element, cells }: TreeEdit): number =>
+  element === null ? (cells?.length ?? 0) : element.name.length + element.value.length;
 
 /** What a write has done to a tree. */
 export interface TreeChange {
@@ -219,6 +232,18 @@ export class Tree {
     }
   }
 
+  /**
+   * Iterates over the whole tree, for copying it. Yields the cells of each leaf at once, but the
+   * elements of one that refers to out-of-line values.
+   */
+  *contents(): Generator<string | Element, void> {
+    for (const { cell } of this.#leaves(0, this.#count, false)) {
+      const { cells } = cell;
+      if (references({ kind: 'leaf', version: 0, cells }).length === 0) yield cells;
+      else while (cell.next()) yield { name: cell.name, value: this.#value(cell) };
+    }
+  }
+
   /** Returns the ascending positions in `start <= index < end` that have this value. */
   indexesOf(value: Uint8Array, start: number, end: number): number[] {
     const isOutOfLine = this.#isOutOfLine(value);
@@ -247,14 +272,15 @@ export class Tree {
    * of the first, since another name could lie beyond the separators of its leaf.
    */
   edit(edit: TreeEdit): void {
-    const { index, deleteCount, element } = edit;
-    if (deleteCount === 0 && element === null) return;
+    const { index, deleteCount, element, cells = '' } = edit;
+    if (deleteCount === 0 && element === null && cells === '') return;
     assert(index >= 0 && index + deleteCount <= this.#count, 'an edit must lie within the tree');
     this.edits.push(edit);
     this.#lastPosition = null;
     const replaced = element === null ? 0 : Math.min(deleteCount, 1);
     if (deleteCount > replaced) this.#deleteRange(index + replaced, deleteCount - replaced);
     if (element !== null) this.#editLeaf(index, replaced, element);
+    if (cells !== '') this.#append(cells);
   }
 
   /**
@@ -450,7 +476,7 @@ export class Tree {
     }
   }
 
-  #isOutOfLine(value: Uint8Array): boolean {
+  #isOutOfLine(value: { readonly length: number }): boolean {
     return 2 * value.length > this.#rootLimits.leaf;
   }
 
@@ -490,6 +516,25 @@ export class Tree {
     const limit = (leaf.path.length === 0 ? this.#rootLimits : this.#limits).leaf;
     if (cells.length > limit || (hasShrunk && cells.length <= MIN_FILL * limit))
       this.#closeLeaf(hasShrunk, splitPoint);
+  }
+
+  #append(cells: string): void {
+    const cell = new CellCursor(cells);
+    let maxValueBytes = 0;
+    while (cell.next()) maxValueBytes = Math.max(maxValueBytes, cell.valueBytes);
+    if (this.#isOutOfLine({ length: maxValueBytes })) {
+      // The cells come from a tree with larger pages.
+      for (cell.end = 0; cell.next(); )
+        this.#editLeaf(this.#count, 0, { name: cell.name, value: this.#value(cell) });
+      return;
+    }
+    const leaf = this.#seek(this.#count, cellAt(cells, 0).name);
+    const { count, bytes, checksum } = summarize({ kind: 'leaf', version: 0, cells });
+    const offset = leaf.cells.length;
+    this.#addToTotals(count, bytes, checksum);
+    leaf.cells += cells;
+    leaf.isChanged = true;
+    this.#closeLeaf(false, offset);
   }
 
   #deleteRange(index: number, count: number): void {

@@ -10,7 +10,7 @@ import {
   encodePage,
   encodeTreeValue,
 } from '../../../src/storage/tree/page.js';
-import type { Tree } from '../../../src/storage/tree/tree.js';
+import { appendEdit, type Tree } from '../../../src/storage/tree/tree.js';
 import { StoredTree } from './harness.js';
 
 type Entry = readonly [name: string, value: string];
@@ -262,6 +262,47 @@ it('does not read an out-of-line value to rank, replace or remove it', () => {
   expect(stored.countReads((tree) => tree.set('a', VALUE))).toBe(0);
   expect(stored.countReads((tree) => tree.set('a', null))).toBe(0);
   expect(stored.countReads((tree) => tree.indexesOf(Buffer.alloc(large.length, 2), 0, 1))).toBe(0);
+});
+
+it('copies a tree leaf by leaf, also to another page size and in several writes', () => {
+  const pageSizes = fc.constantFrom(32, 64, 256, 1024);
+  const valueSizes = fc.array(fc.oneof(fc.nat(20), fc.nat(3000)), { maxLength: 150, size: 'max' });
+  const property = fc.property(
+    pageSizes,
+    pageSizes,
+    valueSizes,
+    fc.boolean(),
+    (from, to, sizes, isList) => {
+      const [source, copy] = [new StoredTree(from), new StoredTree(to)];
+      source.write((tree) => {
+        for (const [index, size] of sizes.entries()) {
+          const element = { name: isList ? '' : padded(index), value: Buffer.alloc(size, index) };
+          tree.edit({ index, deleteCount: 0, element });
+        }
+      });
+      const items = [...source.open().contents()];
+      for (const part of [items.slice(0, 5), items.slice(5)])
+        copy.write((tree) => {
+          for (const item of part) tree.edit(appendEdit(item, tree.count));
+        });
+      const [original, copied] = [source.open(), copy.open()];
+      expect(toEntries(copied.select(0, copied.count))).toEqual(
+        toEntries(original.select(0, sizes.length)),
+      );
+      for (const [index, size] of sizes.entries())
+        expect(copied.indexesOf(Buffer.alloc(size, index), index, index + 1)).toEqual([index]);
+    },
+  );
+  fc.assert(property, { numRuns: 40 });
+});
+
+it('keeps the leaves of a copy full', () => {
+  const copy = new StoredTree(256);
+  copy.write((tree) => {
+    for (const item of filled(256, 2000).open().contents()) tree.edit(appendEdit(item, tree.count));
+    expect(tree.edits.length).toBeLessThan(200);
+  });
+  expect(meanFill(copy)).toBeGreaterThan(0.9);
 });
 
 it('rejects an edit outside the tree, and ignores an empty one', () => {
