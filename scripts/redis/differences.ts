@@ -61,11 +61,6 @@ export const DIFFERENCES: readonly Difference[] = [
     description: 'Up to 512 fields keep insertion order, even with values over 64 bytes.',
   },
   {
-    commands: ['lcs'],
-    description: 'Long strings fail with a "too much data" error.',
-    covers: ({ ours }) => ours.includes('too much data'),
-  },
-  {
     commands: ['hello'],
     description: 'The version and connection ID differ.',
     covers: ({ ours, theirs }) => withoutIdentity(ours) === withoutIdentity(theirs),

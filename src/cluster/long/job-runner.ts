@@ -1,22 +1,22 @@
 /** A worker's side of an attempt: locks the known keys, runs the handler and hands over its output. */
+import { must } from '../../common/assert.js';
 import { ByteReader, ByteWriter } from '../../common/byte-codec.js';
 import { toRkvError } from '../../common/errors.js';
-import { NameMap } from '../../common/map-key.js';
 import { replyBytes, toRecorded } from '../../common/reply.js';
 import { runToEnd } from '../../common/steps.js';
 import { writeReply } from '../../kv/entry/reply.js';
 import { FULL_CHUNK_WEIGHT, toKeyId } from '../../kv/locks/intent.js';
-import { type GroupMember, namedKeys, toKeyRef } from '../../kv/request.js';
+import { declaredKeys, type GroupMember } from '../../kv/request.js';
 import { type Execution, execute, failedExecution } from '../../kv/txn/execute.js';
 import { readWork } from '../peers/forward-codec.js';
 import { toChunks } from './chunks.js';
 import type { Answer, Call, Job, NewChunk } from './protocol.js';
-import { type Host, type KeyBuckets, WorkerSource } from './worker-source.js';
+import { type BucketKey, type Host, WorkerSource } from './worker-source.js';
 
 export class JobRunner {
   readonly #host: Host;
   /** The last request, with the keys that it has declared or opened. */
-  #last: { readonly request: GroupMember; readonly keys: KeyBuckets } | null = null;
+  #last: { readonly request: GroupMember; readonly keys: Iterable<BucketKey> } | null = null;
 
   constructor(host: Host) {
     this.#host = host;
@@ -25,9 +25,10 @@ export class JobRunner {
   /** Yields the calls that are made outside of the handler. Send it their answers. */
   *run(job: Job): Generator<Call, void, Answer> {
     if (job.request !== null) this.#last = parse(job.request);
-    const { request, keys } = this.#last as { request: GroupMember; keys: KeyBuckets };
-    const source = new WorkerSource(job, this.#host, keys);
-    if (!(yield* source.start())) return;
+    const { request, keys } = must(this.#last, 'the request to repeat');
+    const source = new WorkerSource(job, this.#host);
+    this.#last = { request, keys: source.footprint };
+    if (!(yield* source.start(keys))) return;
     let execution: Execution;
     do {
       if (!(yield* source.beginRun())) return;
@@ -62,10 +63,6 @@ export class JobRunner {
 
 function parse(encoded: Uint8Array) {
   const request = runToEnd(readWork(new ByteReader(encoded))) as GroupMember;
-  const keys: KeyBuckets = new NameMap();
-  for (const named of namedKeys(request)) {
-    const ref = toKeyRef(named);
-    keys.set(toKeyId(ref), ref.bucket);
-  }
+  const keys = declaredKeys(request).map((ref) => ({ id: toKeyId(ref), bucket: ref.bucket }));
   return { request, keys };
 }

@@ -44,7 +44,7 @@ export interface Host {
   exceedsMemory(limitBytes: number): boolean;
 }
 
-export type KeyBuckets = NameMap<number>;
+export type BucketKey = Pick<LockedKey, 'id' | 'bucket'>;
 
 interface LockedKey {
   readonly id: KeyId;
@@ -95,8 +95,6 @@ export class WorkerSource implements TxnSource, Budget {
   readonly bytes: number;
   readonly #job: Job;
   readonly #host: Host;
-  /** Outlives the attempt, so that the next one can lock all these keys in order. */
-  readonly #footprint: KeyBuckets;
   readonly #keys = new NameMap<LockedKey>();
   readonly #ordered: LockedKey[] = [];
   /** By bucket and tree ID. */
@@ -124,14 +122,13 @@ export class WorkerSource implements TxnSource, Budget {
   /** The revision that it has seen. */
   #usedRevision: Revision | null = null;
 
-  constructor(job: Job, host: Host, footprint: KeyBuckets) {
+  constructor(job: Job, host: Host) {
     this.wallOffsetMs = job.wallOffsetMs;
     this.keyspaceEvents = job.keyspaceEvents;
     this.pageBytes = job.pageBytes;
     this.bytes = job.memoryBytes;
     this.#job = job;
     this.#host = host;
-    this.#footprint = footprint;
     const maxSize = Math.max(Math.floor(job.memoryBytes / 4), 2 * MAX_BATCH_BYTES);
     this.#pages = new LRUCache({ maxSize, sizeCalculation: pageMemory });
   }
@@ -147,9 +144,15 @@ export class WorkerSource implements TxnSource, Budget {
     return isComplete && (this.#usedRevision ?? this.#revision) === this.#revision;
   }
 
-  /** Locks the footprint. Returns false if the job has ended. */
-  *start(): Generator<Call, boolean, Answer> {
-    yield* this.#lockAll(Array.from(this.#footprint, ([id, bucket]) => this.#addKey(id, bucket)));
+  /** Every key that the attempt has asked for. The next one can lock them in order. */
+  get footprint(): readonly BucketKey[] {
+    return this.#ordered;
+  }
+
+  /** Locks the keys that are known in advance. Returns false if the job has ended. */
+  *start(keys: Iterable<BucketKey>): Generator<Call, boolean, Answer> {
+    for (const { id, bucket } of keys) if (!this.#keys.has(id)) this.#addKey(id, bucket);
+    yield* this.#lockAll(this.#ordered);
     if (!this.#hasEnded) yield* this.#call({ kind: 'start' });
     return !this.#hasEnded;
   }
@@ -170,7 +173,7 @@ export class WorkerSource implements TxnSource, Budget {
   }
 
   /** The keys that the last run has read or written. */
-  openedKeys(): readonly Pick<LockedKey, 'id' | 'bucket'>[] {
+  openedKeys(): readonly BucketKey[] {
     return this.#ordered.filter(({ run }) => run === this.#run);
   }
 
@@ -289,7 +292,6 @@ export class WorkerSource implements TxnSource, Budget {
   }
 
   #lockCall(keys: readonly LockedKey[]): Call {
-    for (const { id, bucket } of keys) this.#footprint.set(id, bucket);
     return { kind: 'lock', items: keys.map((key) => toItem(key, INLINE_VALUE_BYTES)) };
   }
 

@@ -22,24 +22,28 @@ const isObject = (value: unknown): value is Record<string, unknown> =>
   value !== null &&
   !(value instanceof Uint8Array || isResult(value as RecordedResult));
 
-/** @param shapes - Numbers the lists of field names written so far. */
-export function writeValue(
-  out: ByteWriter,
-  value: unknown,
-  shapes = new Map<string, number>(),
-): void {
+function hasShape(names: readonly string[], shape: readonly string[]): boolean {
+  if (names.length !== shape.length) return false;
+  for (let i = 0; i < names.length; i++) if (names[i] !== shape[i]) return false;
+  return true;
+}
+
+/** @param shapes - The lists of field names written so far. A message has only a few. */
+export function writeValue(out: ByteWriter, value: unknown, shapes: string[][] = []): void {
   if (Array.isArray(value)) {
     out.byte(LIST);
     out.varint(value.length);
     for (const item of value) writeValue(out, item, shapes);
   } else if (isObject(value)) {
-    const names = Object.keys(value).filter((name) => value[name] !== undefined);
-    const shape = names.join();
+    const names: string[] = [];
+    for (const name in value) if (value[name] !== undefined) names.push(name);
+    let index = 0;
+    while (index < shapes.length && !hasShape(names, shapes[index] as string[])) index++;
     out.byte(OBJECT);
-    out.varint(shapes.get(shape) ?? shapes.size);
-    if (!shapes.has(shape)) {
-      shapes.set(shape, shapes.size);
-      out.text(shape);
+    out.varint(index);
+    if (index === shapes.length) {
+      shapes.push(names);
+      out.text(names.join());
     }
     for (const name of names) writeValue(out, value[name], shapes);
   } else if (typeof value === 'number' && (!Number.isSafeInteger(value) || Object.is(value, -0))) {
