@@ -18,10 +18,7 @@ function requireSpec({ name }: Command): CommandSpec {
   const typed = name.toLowerCase();
   const names = COMMAND_TABLE.map((known) => known.name.replace('|', ' '));
   const nearest = names.find((known) => known.startsWith(`${typed} `)) ?? nearestName(typed, names);
-  const hint =
-    typed === 'scan' || typed === 'keys'
-      ? 'rkv scan'
-      : (nearest?.toUpperCase() ?? 'redis-cli for connection and server commands');
+  const hint = nearest?.toUpperCase() ?? 'redis-cli for connection and server commands';
   throw new RkvError('UNKNOWN_COMMAND', `unknown data command '${name}'`, { hint });
 }
 

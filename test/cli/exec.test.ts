@@ -52,7 +52,6 @@ it.each([
   ['GET', /wrong number of arguments/, 2],
   ['SET k v BOGUS', /syntax error/, 2],
   ['HGETAL user', /try: HGETALL/, 2],
-  ['KEYS *', /try: rkv scan/, 2],
   ['DEL ', /the key is empty/, 2],
 ])('rejects %s', async (line, message, code) => {
   expect(await exec(line)).toMatchObject({

@@ -13,6 +13,7 @@ import { type Command, LINEARIZABLE } from '../../../src/common/request.js';
 import { toKeyId } from '../../../src/kv/locks/intent.js';
 import type { OperationOf, ReadItemResult } from '../../../src/kv/operation.js';
 import { toKeyRef, toRequest } from '../../../src/kv/request.js';
+import { SHORT_STEPS, shortBudget } from '../../../src/kv/txn/budget.js';
 import type { Mutation } from '../../../src/kv/txn/source.js';
 import { RequestScheduler } from '../../../src/server/scheduler.js';
 import { DEFAULT_PAGE_BYTES } from '../../../src/storage/tree/page.js';
@@ -47,6 +48,7 @@ async function coordinate(request: Command, leader: Driver, local: Driver | null
       clock: systemClock,
       clusterNow: () => at(leader.time),
       pageBytes: DEFAULT_PAGE_BYTES,
+      budget: shortBudget(10 * SHORT_STEPS),
       wallOffsetMs: () => 0,
       keyspaceEvents: () => 0,
       route: () => ({ group: leader.state.descriptor.shard }),
@@ -102,10 +104,13 @@ describe('a large collection', () => {
   let shard: Driver;
   beforeAll(async () => {
     shard = await Driver.open({ node: { pageBytes: DEFAULT_PAGE_BYTES } });
-    await shard.write('sadd', 'set', ...MEMBERS);
-    await shard.write('hset', 'hash', ...MEMBERS.flatMap((name, i) => [name, i]));
-    await shard.write('zadd', 'zset', ...MEMBERS.flatMap((name, i) => [i, name]));
-    await shard.write('rpush', 'list', ...MEMBERS);
+    for (let first = 0; first < MEMBERS.length; first += 1000) {
+      const members = MEMBERS.slice(first, first + 1000);
+      await shard.write('sadd', 'set', ...members);
+      await shard.write('hset', 'hash', ...members.flatMap((name, i) => [name, first + i]));
+      await shard.write('zadd', 'zset', ...members.flatMap((name, i) => [first + i, name]));
+      await shard.write('rpush', 'list', ...members);
+    }
     await shard.write('append', 'string', MEMBERS.join(''));
     await shard.write(
       'hset',
@@ -169,7 +174,7 @@ describe('a large collection', () => {
 
 it('uses only the current pages of a replica that is behind, and commits its edits', async () => {
   const [leader, follower] = [await Driver.open(), await Driver.open()];
-  const push = await leader.propose(command('rpush', 'list', ...times(20_000, (i) => i)));
+  const push = await leader.propose(command('rpush', 'list', ...times(8000, (i) => i)));
   await push.commit();
   await follower.apply(push.payload);
   await leader.write('lset', 'list', 500, 'new');

@@ -17,7 +17,13 @@ import {
 } from '../../../src/kv/scripting/script-store.js';
 import { MAX_SCRIPT_BYTES, sha1Hex } from '../../../src/kv/scripting/source.js';
 import { BufferedTxn } from '../../../src/kv/txn/buffered-txn.js';
-import { command, MemoryKeyspace, plain, type Token } from '../../kv/support/memory-keyspace.js';
+import {
+  command,
+  longBudget,
+  MemoryKeyspace,
+  plain,
+  type Token,
+} from '../../kv/support/memory-keyspace.js';
 
 const SCRIPT = 'return 7';
 const SHA = sha1Hex(bulk(SCRIPT));
@@ -29,6 +35,7 @@ let isStoreDown: boolean;
 
 beforeEach(() => {
   keyspace = new MemoryKeyspace();
+  keyspace.budget = longBudget();
   routed = [];
   isStoreDown = false;
 });
@@ -166,7 +173,7 @@ it("keeps a user's cached scripts when others fill the node, and bounds the tota
 });
 
 it('limits the number of stored scripts per user', () => {
-  const txn = new BufferedTxn(keyspace, 0);
+  const txn = new BufferedTxn(keyspace, 0, keyspace.budget);
   vi.spyOn(txn, 'charge').mockReturnValue();
   const store = new ScriptStore(txn);
   const sha = (n: number): string => String(n).padStart(40, '0');
@@ -176,7 +183,7 @@ it('limits the number of stored scripts per user', () => {
 });
 
 it('tells a restore the owner of each stored script', () => {
-  const txn = new BufferedTxn(keyspace, 0);
+  const txn = new BufferedTxn(keyspace, 0, keyspace.budget);
   for (const owner of ['', 'app']) new ScriptStore(txn).add(owner, SHA, bulk(SCRIPT));
   const elements = txn.key(bulk('{06S}scripts'), PROBE_DATABASE).range({ from: '', to: null });
   expect(storedScripts([...elements])).toEqual(

@@ -4,7 +4,7 @@ import { toByteKey } from '../../../src/common/bytes.js';
 import { formatDouble } from '../../../src/common/double.js';
 import { isArrayReply, type Reply } from '../../../src/common/reply.js';
 import { findSpec } from '../../../src/kv/commands/table.js';
-import { command, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
+import { command, longBudget, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { RawClient, type Tokens } from '../../server/resp/differential/raw-client.js';
 import { RedisServer } from '../../server/resp/differential/server.js';
 
@@ -33,6 +33,7 @@ export function useReference(): {
   let keyspace: MemoryKeyspace;
   const reset = async (): Promise<void> => {
     keyspace = new MemoryKeyspace();
+    keyspace.budget = longBudget();
     await client.call(['FLUSHALL']);
   };
   beforeAll(async () => {

@@ -56,11 +56,12 @@ it('commits a prefix if it grows too large, and repeats that reply for a retry',
   ]);
 });
 
-it('fails only the member that exceeds its budget', async () => {
+it('ends before a member that exceeds its budget', async () => {
   const driver = await Driver.open();
   const runaway = command('eval', 'redis.call("incr", "n") while true do end', 0);
   const reply = await driver.send(group(command('incr', 'n'), runaway));
-  expect(reply).toMatch(/^\[\[1, -ERR the script exceeded/);
+  expect(reply).toBe('[[1], []]');
+  expect(await driver.send(group(runaway, command('incr', 'n')))).toBe('over-budget');
   expect(await driver.read('get', 'n')).toBe('1');
 });
 

@@ -74,7 +74,8 @@ it('skips a bounded number of unrelated events in one read', async () => {
   await register(driver, 'ann', '\0pbusy', '\0pquiet');
   const start = endOfRevision(driver.state.descriptor.revision);
   const pairs = Array.from({ length: MAX_VISITED_EVENTS + 1 }, (_, i) => [`busy{a}${i}`, 'v']);
-  await driver.write('mset', ...pairs.flat());
+  for (let i = 0; i < pairs.length; i += 2000)
+    await driver.write('mset', ...pairs.slice(i, i + 2000).flat());
   await driver.write('set', 'quiet', 'v');
   const first = read(driver, '\0pquiet', start)!;
   expect(first).toMatchObject({ events: [], hasMore: true });

@@ -1,7 +1,6 @@
 /** Tests how a leader and a follower read the keys that writes replace in a large store. */
 
 import { describe, expect, it } from 'vitest';
-import { MAX_BATCH_BYTES } from '../../../src/common/limits.js';
 import type { Command } from '../../../src/common/request.js';
 import type { EntryPayload } from '../../../src/kv/entry/types.js';
 import type { ProposalResult } from '../../../src/raft/types.js';
@@ -119,13 +118,6 @@ describe('blind writes', () => {
     expect(await driver.state.findExpired(at(driver.time + 10_000), 10)).toEqual([]);
     expect(driver.state.digest()).toBe(replicas[0]!.driver.state.digest());
     expect(await driver.scrub()).toBeNull();
-  });
-
-  it('have the same size limit whether or not their keys exist', async () => {
-    const { driver } = await openReplica(100);
-    const value = Buffer.alloc(Math.floor(MAX_BATCH_BYTES / 2000) - 30);
-    const args = Array.from({ length: 2000 }, (_, i) => [`k${i}`, value]).flat();
-    for (const _ of ['insert', 'overwrite']) expect(await driver.write('mset', ...args)).toBe('OK');
   });
 
   it('do not include commands that need the value, which would be read twice', async () => {

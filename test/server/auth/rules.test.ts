@@ -26,11 +26,12 @@ it('refuses to add an HTTP route that has no rule', () => {
   expect(() => app.get('/v1/new', () => '')).toThrow('GET /v1/new');
 });
 
-it('audits every data command that needs the admin right, and keeps it out of scripts', () => {
+it('audits every data command that needs the admin right, and lets scripts call only the flushes', () => {
   const args = new Array(8).fill(Buffer.from('1'));
   const specs = COMMAND_TABLE.filter((spec) =>
     [...commandAccesses(spec, args)].some(({ kind }) => kind === 'admin'),
   );
   expect(new Set(specs.map(({ name }) => name))).toEqual(ADMIN_COMMANDS);
-  expect(specs.filter(({ handler, flags }) => handler && !flags.includes('noscript'))).toEqual([]);
+  const scriptable = specs.filter(({ handler, flags }) => handler && !flags.includes('noscript'));
+  expect(scriptable.map(({ name }) => name)).toEqual(['flushdb', 'flushall']);
 });

@@ -39,6 +39,10 @@ const commandsOf = (group: string): string[] =>
 export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   ...testedIn('test/integration/handlers/streams.test.ts', commandsOf('stream')),
   ...testedIn('test/integration/handlers/scripting.test.ts', commandsOf('scripting')),
+  'script|kill': [
+    'test/integration/long-command-operations.test.ts',
+    'kills running and queued scripts',
+  ],
   ...testedIn('test/integration/scripting.test.ts', ['script|help', 'xgroup|help', 'xinfo|help']),
   ...testedIn(
     'test/server/resp/authorize.test.ts',

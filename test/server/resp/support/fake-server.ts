@@ -23,7 +23,7 @@ import type {
   RespShardInfo,
 } from '../../../../src/server/resp/types.js';
 import { RequestScheduler } from '../../../../src/server/scheduler.js';
-import { MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
+import { longBudget, MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
 import { memoryAccessControl } from '../../auth/support.js';
 
 const MAX_PREFIX_BYTES = 1024 * 1024;
@@ -45,7 +45,7 @@ export interface HeldRequest {
 export type CompletionOrder = 'manual' | ((waiting: number) => number);
 
 export class FakeRouter implements Router {
-  readonly keyspace = new MemoryKeyspace();
+  readonly keyspace = Object.assign(new MemoryKeyspace(), { budget: longBudget() });
   readonly held: HeldRequest[] = [];
   executed = 0;
   maxInFlight = 0;
