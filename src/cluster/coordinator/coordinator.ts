@@ -433,17 +433,19 @@ export class Coordinator {
       isExclusive: job.isWrite || txn.stagesLocks,
       horizonMs: this.#long.timeLimit(command)[0] + STAGING_MS,
       timeoutMs: this.#stepTimeoutMs(txn.seed),
+      checkHeap: (bytes) => this.#long.checkHeap(bytes),
     });
     let own: Result;
     try {
       command.onStop = () => worker.terminate();
-      if (!(await worker.run(job, attempt.serve))) command.stop(job.memoryLimit);
+      const hasCompleted = await worker.run(job, attempt.serve);
+      // A worker that was not stopped has run out of memory.
+      if (!hasCompleted && command.stoppedBy === null) command.stop(job.memoryLimit);
+      // The caller finds the reason in `stoppedBy`, and does not retry.
       if (command.stoppedBy !== null) throw CONFLICT;
       const decoding = attempt.output && attempt.decodeResult();
       own = (await decoding) ?? { reply: null };
       await attempt.settle();
-      const { reply } = own;
-      if (isErrorReply(reply) && reply.text === job.memoryLimit.text) command.stop(reply);
       if (hasClientId && job.isWrite && (attempt.output?.bytes ?? 0) > MAX_REPLY_BYTES)
         command.stop(REPLY_NOT_STORABLE);
       if (command.stoppedBy !== null) throw CONFLICT;

@@ -2,6 +2,7 @@
 
 import { type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../../common/bytes.js';
 import type { MonoMs } from '../../common/ids.js';
+import { prefixRange } from '../../common/key-range.js';
 import type { ScanReply, WalkReply } from '../../common/reply.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import { mergePages, type ScanOptions, type WalkOptions } from '../../kv/commands/keyspace.js';
@@ -15,11 +16,18 @@ const ALL_BUCKETS = { first: 0, last: BUCKETS - 1 };
 /** Equal for queries that have the same result. */
 export const queryId = (query: KeyQuery): string => JSON.stringify(query);
 
-/** The keys whose creation or deletion could change the result. */
-export const lockedRange = ({ database, from, to }: KeyQuery): KeyIdRange => [
-  toKeyId({ database, key: from }),
-  toKeyId(to === null ? { database: database + 1, key: '' } : { database, key: to }),
-];
+/** Every bucket stores the range, so longer bounds are widened. */
+const MAX_BOUND_BYTES = 128;
+
+/** Covers the keys whose creation or deletion could change the result. */
+export function lockedRange({ database, from, to }: KeyQuery): KeyIdRange {
+  const isLong = to !== null && to.length > MAX_BOUND_BYTES;
+  const end = isLong ? prefixRange(to.slice(0, MAX_BOUND_BYTES)).to : to;
+  return [
+    toKeyId({ database, key: from.slice(0, MAX_BOUND_BYTES) }),
+    toKeyId(end === null ? { database: database + 1, key: '' } : { database, key: end }),
+  ];
+}
 
 export const rangeId = ([from, to]: KeyIdRange): string => `${from}\u0100${to}`;
 

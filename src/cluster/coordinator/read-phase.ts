@@ -38,6 +38,8 @@ const MAX_FETCHED_BYTES = 32 * 1024 * 1024;
 const MAX_LOCKED_BYTES = MAX_REPLY_BYTES;
 export const MAX_KEYS = 16 * 1024;
 const MAX_SCANNED_KEYS = 4096;
+/** Each visits every shard. More could outlast the lease. */
+const MAX_QUERIES = 6;
 /** Reads that depend on each other need a run each. */
 const MAX_RUNS = 24;
 
@@ -143,6 +145,7 @@ export class ReadPhase {
   async acquire({ keys, queries }: Footprint): Promise<void> {
     const { work } = this.#options;
     if (this.source.keys.size + keys.size > MAX_KEYS) throw OVER_BUDGET;
+    if (this.source.scans.size + queries.size > MAX_QUERIES) throw OVER_BUDGET;
     const maxValueBytes = this.#hasRun || readsValues(work) ? INLINE_VALUE_BYTES : 0;
     const toItems = mapInSteps(keys, ([id, bucket]) => readItem(bucket, id, maxValueBytes));
     const listing = runSliced(this.#deps.scheduler, keys.size, toItems);

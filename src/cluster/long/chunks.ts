@@ -46,7 +46,7 @@ class ChunkBuilder {
 
   add(key: KeyId, mutation?: Mutation): void {
     this.#keys.push(key);
-    this.cost += LOCK_COST + key.length / BYTES_PER_COST;
+    this.cost += LOCK_COST + (2 * key.length) / BYTES_PER_COST;
     if (mutation === undefined) return;
     this.#mutations.push(mutation);
     const bytes = mutation.kind === 'string' ? mutation.value.length : 0;

@@ -9,7 +9,7 @@ import { ByteReader } from '../../common/byte-codec.js';
 import { sleep, type Timer } from '../../common/clock.js';
 import type { EpochMs, MonoMs, Revision } from '../../common/ids.js';
 import { NameSet } from '../../common/map-key.js';
-import type { ChannelMessage, Result } from '../../common/reply.js';
+import type { ChannelMessage, ErrorReply, Result } from '../../common/reply.js';
 import { BUCKETS } from '../../common/shard/slot.js';
 import { readReplyInSteps } from '../../kv/entry/reply.js';
 import { encodeWrites, type KeyIdRange } from '../../kv/locks/intent.js';
@@ -26,6 +26,10 @@ import type { Answer, Call, NewChunk } from './protocol.js';
 export const LONG_LEASE_MS = 4_000;
 const RENEWAL_MS = 500;
 const CLOCK_POLL_MS = 5;
+/** Every write checks each range, and the intent lists them. Further queries lock their whole database. */
+const MAX_RANGES = 32;
+/** The memory of a decoded item, apart from its bytes. */
+const ITEM_HEAP_BYTES = 112;
 const NO_WRITES = encodeWrites([]);
 
 export interface LongAttemptOptions {
@@ -37,6 +41,8 @@ export interface LongAttemptOptions {
   readonly horizonMs: number;
   /** For each request to a shard, including the wait for locks. */
   readonly timeoutMs: number;
+  /** See `LongCommands.checkHeap`. */
+  checkHeap(bytes: number): ErrorReply | null;
 }
 
 /** The earliest time at which the key or one of its elements may expire. */
@@ -152,7 +158,11 @@ export class LongAttempt {
         this.#now = Math.max(...this.#logTimes.values()) as EpochMs;
         await this.#awaitLogTime(this.#now);
         return undefined;
+      case 'stop':
+        command.stop(call.error);
+        throw CONFLICT;
       case 'result':
+        this.#checkHeap(call.itemCount * ITEM_HEAP_BYTES);
         this.output = call;
         if (command.phase === 'running') command.phase = 'staging';
         return undefined;
@@ -162,6 +172,14 @@ export class LongAttempt {
         this.#staging = this.#stage(call.chunks).catch(this.#onFailure);
         return undefined;
     }
+  }
+
+  /** Stops the command unless the main thread can hold this much more for it. */
+  #checkHeap(bytes: number): void {
+    const error = this.#options.checkHeap(bytes);
+    if (error === null) return;
+    this.#options.command.stop(error);
+    throw CONFLICT;
   }
 
   async #lockKeys(items: readonly ReadItem[]): Promise<ReadItemResult[]> {
@@ -193,7 +211,16 @@ export class LongAttempt {
     );
   }
 
-  /** Hides a key that readers may have seen expire before `logTime`, since the handler's time is earlier. */
+  /**
+   * Reconciles a key with the handler's time, which may be earlier than the key's lock.
+   *
+   * | The key expires | Outcome |
+   * |---|---|
+   * | By the handler's time | The handler sees it expired |
+   * | By `logTime`, so readers may have seen that | It is shown as expired |
+   * | By `horizon` | Its staged lock keeps readers from seeing that |
+   * | Later | The attempt must prepare before then |
+   */
   #applyExpiry(result: ReadItemResult, logTime: EpochMs, horizon: number): ReadItemResult {
     const { snapshot } = result;
     const now = this.#now ?? logTime;
@@ -223,7 +250,9 @@ export class LongAttempt {
   }
 
   async #query(query: KeyQuery): Promise<KeyQueryResult> {
-    const range = lockedRange(query);
+    const range = lockedRange(
+      this.#ranges.size < MAX_RANGES ? query : { ...query, from: '', to: null },
+    );
     if (!this.#ranges.has(rangeId(range))) {
       this.#ranges.add(rangeId(range));
       await this.#lock(
@@ -232,9 +261,12 @@ export class LongAttempt {
         true,
       );
     }
+    let heapBytes = 0;
     return runQuery(this.#deps.operations, query, {
       deadline: () => this.#deadline(),
-      onPage: () => {
+      onPage: (keys) => {
+        for (const key of keys) heapBytes += ITEM_HEAP_BYTES + key.length;
+        this.#checkHeap(heapBytes);
         if (this.#options.command.stoppedBy !== null) throw CONFLICT;
       },
     });

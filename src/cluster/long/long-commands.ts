@@ -4,6 +4,7 @@
  *
  * @see docs/internals/long-commands.md
  */
+import { getHeapStatistics } from 'node:v8';
 import type { Clock, Timer } from '../../common/clock.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
@@ -33,6 +34,7 @@ export type Ending = 'completed' | 'canceled' | 'limit' | 'failed';
 
 /** An idle worker ends after this long, which frees its memory. */
 const IDLE_MS = 10_000;
+const MIN_CHECKED_HEAP_BYTES = 4 * 1024 * 1024;
 const MAX_QUEUED_PER_USER = 1024;
 const MAX_QUEUED_BYTES_PER_USER = 256 * 1024 * 1024;
 
@@ -160,6 +162,18 @@ export class LongCommands {
       `the command exceeded its memory limit of ${mib} MiB`,
       'long-command-memory-bytes',
     );
+  }
+
+  /** Returns the error for a command that needs this much of the main thread's heap, if that is too much. */
+  checkHeap(bytes: number): ErrorReply | null {
+    const { longCommandMemoryBytes, longCommandWorkers } = this.options;
+    if (bytes > longCommandMemoryBytes) return this.memoryLimit;
+    if (bytes < MIN_CHECKED_HEAP_BYTES) return null;
+    // Running out of heap would end the process. The other workers may need as much at the same time.
+    const heap = getHeapStatistics();
+    const share = (heap.heap_size_limit - heap.used_heap_size) / longCommandWorkers;
+    const limit = `the reply needs more than the ${Math.floor(share / 1024 ** 2)} MiB of heap that Node.js has for it`;
+    return bytes > share ? limitError(limit, 'max-old-space-size') : null;
   }
 
   /** Stops the commands that are not committing, and all later ones. */

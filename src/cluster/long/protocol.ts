@@ -15,7 +15,7 @@ import type { KeyQuery, KeyQueryResult } from '../../kv/txn/source.js';
 export interface Job {
   /** See `encodeRequestInSteps`. Null repeats the last request, starting with the keys that it opened. */
   readonly request: Uint8Array | null;
-  /** If false, the keys need no chunks. */
+  /** Whether the attempt prepares, which even a read does if another try of its group may commit. */
   readonly isWrite: boolean;
   readonly seed: number;
   readonly wallOffsetMs: number;
@@ -43,8 +43,11 @@ export type Call =
       readonly encoded: Uint8Array;
       /** As measured by `replyBytes`. */
       readonly bytes: number;
+      readonly itemCount: number;
       readonly hasWrites: boolean;
     }
+  /** The command has exceeded a limit, and must end with this reply. */
+  | { readonly kind: 'stop'; readonly error: ErrorReply }
   | { readonly kind: 'stage'; readonly chunks: readonly NewChunk[] };
 
 /** Null ends the job. */

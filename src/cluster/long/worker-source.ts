@@ -69,7 +69,7 @@ interface OpenTree {
   readAheadBytes: number;
 }
 
-/** Unwinds a run that will be repeated. */
+/** Unwinds a run whose outcome does not count. */
 const STOPPED = new TxnAbortedError('ERR the run was stopped', 'INTERNAL');
 
 /** Bounds the main thread's work for one call. */
@@ -93,7 +93,6 @@ export class WorkerSource implements TxnSource, Budget {
   readonly pageBytes: number;
   readonly steps = STEPS_PER_CHECK;
   readonly bytes: number;
-  readonly #job: Job;
   readonly #host: Host;
   readonly #keys = new NameMap<LockedKey>();
   readonly #ordered: LockedKey[] = [];
@@ -109,6 +108,8 @@ export class WorkerSource implements TxnSource, Budget {
   #revision = 0 as Revision;
   #hasEnded = false;
   #isOutOfMemory = false;
+  /** Whether the last run was ended by the memory limit. */
+  hasHitMemoryLimit = false;
 
   // The state of the current run.
   #run = 0;
@@ -127,7 +128,6 @@ export class WorkerSource implements TxnSource, Budget {
     this.keyspaceEvents = job.keyspaceEvents;
     this.pageBytes = job.pageBytes;
     this.bytes = job.memoryBytes;
-    this.#job = job;
     this.#host = host;
     const maxSize = Math.max(Math.floor(job.memoryBytes / 4), 2 * MAX_BATCH_BYTES);
     this.#pages = new LRUCache({ maxSize, sizeCalculation: pageMemory });
@@ -162,8 +162,9 @@ export class WorkerSource implements TxnSource, Budget {
     if (this.#pending !== null) yield* this.#call(this.#pending);
     yield* this.#lockAll(this.#missed);
     this.#run++;
+    this.hasHitMemoryLimit = false;
     this.#usedSteps = 0;
-    // After a run that found many keys at once, the next one probably will too.
+    // After a run that found many keys at once, the next one probably will too, and does not block.
     if (this.#pending === null)
       this.#blockingKeys = this.#missed.length >= MAX_CALL_KEYS ? Infinity : 0;
     this.#missed = [];
@@ -188,8 +189,8 @@ export class WorkerSource implements TxnSource, Budget {
   }
 
   onTooManyBytes(): never {
-    const { text, code } = this.#job.memoryLimit;
-    throw new TxnAbortedError(text, code);
+    this.hasHitMemoryLimit = true;
+    throw STOPPED;
   }
 
   isExpired(expiresAt: EpochMs): boolean {

@@ -183,7 +183,7 @@ export function readIntent(reader: ByteReader): Intent {
 }
 
 /** Returns an upper bound on the encoded size. */
-export const chunkBytes = ({ id, keys, writes }: Chunk): number =>
+export const chunkBytes = ({ id, keys, writes }: Pick<Chunk, 'id' | 'keys' | 'writes'>): number =>
   keys.reduce((sum, key) => sum + LOCK_OVERHEAD_BYTES + key.length, 48 + id.length + writes.length);
 
 export function writeChunk(out: ByteWriter, chunk: Chunk): void {
