@@ -114,7 +114,7 @@ it('returns a string beyond 8 MiB whole, or fails clearly, in every API', async 
   expect(value.equals(Buffer.from(await (await get('kv/{s}long')).arrayBuffer()))).toBe(true);
   expect((await cluster.rkv('get', '{s}long', '-o', 'raw')).stdout === `${value}`).toBe(true);
 
-  await expect(redis.get('{s}huge')).rejects.toThrow('the reply would exceed the size limit');
+  expect((await redis.getBuffer('{s}huge'))?.length).toBe(100_000_001);
   await expect(client.get('{s}huge')).rejects.toMatchObject(tooLarge);
   expect(await (await get('kv/{s}huge')).text()).toContain(tooLarge.code);
   expect(await cluster.rkv('get', '{s}huge')).toMatchObject({ code: 2, stdout: '' });

@@ -2,6 +2,7 @@
 
 import { expect, it, vi } from 'vitest';
 import type { OpenedBackup } from '../../../src/common/backup.js';
+import type { StateMachine } from '../../../src/kv/state-machine-types.js';
 import { decodeChunk } from '../../../src/rpc/codec/backup-chunk.js';
 import type { Admin } from '../../../src/server/admin.js';
 import { requestMerge } from '../jobs.js';
@@ -232,4 +233,41 @@ it('gives up a restore if a client writes between the check and the start', asyn
   await expect(call(scenario, begin)).rejects.toThrow('a client has just written');
   expect(await scenario.awaitReply(write)).toBe('OK');
   expect(await scenario.execute(command('mget', ...KEYS))).toBe('mine,,,');
+});
+
+it('waits for a long command that is half applied, but not for one that is staging', async () => {
+  const options = {
+    shards: 1,
+    balanceMs: 0,
+    pageBytes: 32,
+    shortCommandSteps: 3000,
+    chunkEdits: 1,
+  };
+  const scenario = await Scenario.open({ options });
+  for (const { id } of scenario.cluster.nodes) scenario.slowDisk(id);
+  const items = Array.from({ length: 150 }, (_, i) => String(i).padEnd(200));
+  const push = scenario.send(command('rpush', 'list', ...items));
+  const someShard = (test: (machine: StateMachine) => boolean) => () =>
+    scenario.cluster.nodes
+      .flatMap(({ running }) => [...running!.raftStore!.replicas.values()])
+      .some(({ isLeader, stateMachine }) => isLeader && test(stateMachine!));
+  const countElements = async (backup: OpenedBackup): Promise<number> =>
+    (await readChunks(scenario, backup))
+      .flatMap((chunk) => decodeChunk(chunk).keys)
+      .reduce((sum, { key, elements }) => sum + (key === 'list' ? elements.length : 0), 0);
+
+  await scenario.until(
+    'a chunk is staged',
+    someShard(({ locks }) => locks.chunks.size > 0),
+  );
+  const before = await call(scenario, openBackup);
+  await scenario.until(
+    'a chunk is applied',
+    someShard(({ state }) => state.counts(0).keys > 0),
+  );
+  expect(push.reply).toBeUndefined();
+  const during = await call(scenario, openBackup);
+  for (const { disk } of scenario.cluster.nodes)
+    Object.assign(disk.faults, { minLatencyMs: 0, maxLatencyMs: 1 });
+  expect([await countElements(before), await countElements(during)]).toEqual([0, 150]);
 });

@@ -79,7 +79,9 @@ it('lets requests wait for its keys beyond their timeout', async () => {
   const scenario = await open(1);
   for (const { id } of scenario.cluster.nodes) scenario.slowDisk(id);
   const startedAt = scenario.cluster.timeline.now;
-  const long = scenario.send(command('rpush', '{a}list', ...numbers(300)));
+  const long = scenario.send(
+    command('rpush', '{a}list', ...numbers(300).map((i) => i.padEnd(200))),
+  );
   await scenario.until('a chunk is staged', () => hasChunks(scenario));
   const waiters = scenario.cluster.nodes.flatMap((node) =>
     [
@@ -130,4 +132,32 @@ it('returns the same large reply to a retry', async () => {
   }
   expect(replies).toEqual(Array(3).fill(numbers(100).map((i) => i.padEnd(1000))));
   expect(await scenario.execute(command('llen', 'list'))).toBe('100');
+});
+
+it('refuses a chain of renames that would not fit in a log entry, and keeps serving', async () => {
+  const scenario = await open(4096, { shortCommandSteps: 100_000 });
+  const prefix = "local p = '{a}' .. string.rep('x', 30000)";
+  await scenario.execute(script(`${prefix} for i = 1, 150 do redis.call('rpush', p .. i, i) end`));
+  const shift = `${prefix} for i = 150, 1, -1 do redis.call('rename', p .. i, p .. i + 1) end`;
+  await expect(scenario.execute(script(shift))).rejects.toThrow('limited to 12 MiB of names');
+  expect(await scenario.execute(script(`${prefix} return redis.call('lpop', p .. 1)`))).toBe('1');
+});
+
+it('counts the objects of a reply against the memory limit', async () => {
+  const scenario = await open(4096, { longCommandMemoryBytes: 32 * 1024 ** 2 });
+  await scenario.execute(command('sadd', 'set', 'a'));
+  await expect(scenario.execute(command('srandmember', 'set', '-400000'))).rejects.toThrow(
+    'memory limit of 32 MiB (--long-command-memory-bytes)',
+  );
+});
+
+it('lists the keys of many long prefixes', async () => {
+  const scenario = await open(4096, { shortCommandSteps: 2 ** 21 });
+  const list = script(`local p, found = string.rep('x', 200), 0
+    redis.call('set', p .. 7, 1)
+    for i = 1, 40 do found = found + #redis.call('keys', i .. '*') + #redis.call('keys', p .. i .. '*') end
+    return found`);
+  await scenario.execute(command('mset', '40', '1', `${'x'.repeat(200)}9`, '1'));
+  // `40` matches `4*` and `40*`.
+  expect(await scenario.execute(list)).toBe('4');
 });

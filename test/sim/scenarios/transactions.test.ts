@@ -514,3 +514,28 @@ it('gives the same replies across shards as in one keyspace', async () => {
   }
   await scenario.converge();
 });
+
+it('returns the unstored reply of a long command that recovery has committed', async () => {
+  const options = { shards: 1, balanceMs: 0, shortCommandSteps: 3000, requestTimeoutMs: 30_000 };
+  const scenario = await Scenario.open({ options });
+  const items = Array.from({ length: 200 }, (_, i) => String(i).padEnd(1000));
+  await scenario.execute(command('rpush', 'list', ...items));
+  await scenario.converge();
+  await scenario.until('the marker is forgotten', () => !hasIntents(scenario));
+  let isFirst = true;
+  const stops = scenario.cluster.nodes.map(({ id }) =>
+    intercept(scenario, id, 1, 'prepare', (pending, write) => {
+      const lose = () => pending.done({ kind: 'outcome-unknown' });
+      if (isFirst) write({ ...pending, done: lose });
+      else lose();
+      isFirst = false;
+    }),
+  );
+  const pop = scenario.send(command('lpop', 'list', '100'));
+  await scenario.until('it is prepared', () => hasIntents(scenario));
+  await scenario.until('recovery has finished it', () => !hasIntents(scenario));
+  for (const stop of stops) stop();
+  await scenario.awaitReply(pop);
+  expect(plain(unwrapReply(pop.reply!))).toEqual(items.slice(0, 100));
+  expect(await scenario.execute(command('llen', 'list'))).toBe('100');
+});
