@@ -34,4 +34,12 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     edits: [NO_CONFIRMATION],
     caughtBy: [scenario('does not capture a write without')],
   },
+  {
+    name: 'backup: it does not wait for the chunks of a long command',
+    edits: [
+      ...NO_DRAINING,
+      { file: PART, find: '?.locks.chunkedIntents().length', replace: ' === undefined' },
+    ],
+    caughtBy: [scenario('waits for a long command')],
+  },
 ];
