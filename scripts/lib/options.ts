@@ -24,7 +24,7 @@ export function parseOptions<const T extends NonNullable<ParseArgsConfig['option
 
 /** Parses the value of `--flag` as a whole number of at least `min`. */
 export function parseInteger(usage: string, flag: string, text: string, min = 0): number {
-  if (/^\d{1,9}$/.test(text) && Number(text) >= min) return Number(text);
+  if (/^\d{1,15}$/.test(text) && Number(text) >= min) return Number(text);
   const bound = min > 0 ? ` of at least ${min}` : '';
   return exitWithUsage(usage, `--${flag} must be a whole number${bound}, not '${text}'`);
 }
