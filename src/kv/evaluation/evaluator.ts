@@ -186,8 +186,9 @@ export class Evaluator {
       if (expiresAt <= now) locks?.revoke(id);
   }
 
+  /** Does not copy the applied table, which a new leader may not have brought up to date yet. */
   holdsGrant(id: string): boolean {
-    return this.#locks.grants.has(id);
+    return this.#lockTables?.proposed.grants.has(id) ?? false;
   }
 
   /** Returns a proposed page, but only to a transaction that has read its key from this evaluator. */

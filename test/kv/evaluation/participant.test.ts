@@ -2,8 +2,9 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import { revision } from '../../../src/common/ids.js';
+import { Evaluator } from '../../../src/kv/evaluation/evaluator.js';
 import type { Operation, PrepareItem } from '../../../src/kv/operation.js';
-import { bucketOf, bytes, command, Driver, lockOperation } from '../driver.js';
+import { at, bucketOf, bytes, command, Driver, lockOperation } from '../driver.js';
 
 /** The shard owns `b` and `c`, but not `a`. */
 const KEYS = ['b', 'c'];
@@ -205,3 +206,13 @@ it.each(['leader', 'follower'])(
     expect(await read()).toEqual(['new', 'new', 'new', 'new']);
   },
 );
+
+it('sees the intents that a new leader applies after recovery has asked it for a grant', async () => {
+  const next = new Evaluator(driver.machine, 'next');
+  expect(next.holdsGrant('txn')).toBe(false);
+  await driver.send(prepare(driver.lock('txn', KEYS)));
+  const time = { now: at(driver.time), wallOffsetMs: 0 };
+  expect(next.evaluate({ work: INQUIRE, requestId: null }, time)).toMatchObject({
+    outcome: { result: 'prepared' },
+  });
+});
