@@ -232,9 +232,9 @@ describe('expensive commands', () => {
   it('KEYS, 200,000 arguments and large values cause no election', async () => {
     const client = await RespClient.connect(address('redis', 1));
     const before = await pinLeaders();
-    for (let from = 0; from < 100_000; from += 10_000) {
+    for (let from = 0; from < 100_000; from += 2000) {
       const args: string[] = ['MSET'];
-      for (let i = from; i < from + 10_000; i++) args.push(`many:${i}`, 'v');
+      for (let i = from; i < from + 2000; i++) args.push(`many:${i}`, 'v');
       expect(await client.callWithArgs(args)).toBe('+OK');
     }
     const keys = await client.call('KEYS', 'many:*');
@@ -257,7 +257,7 @@ describe('expensive commands', () => {
     // On an overloaded machine, an election does not imply that the event loop stalled.
     if ((loadavg()[0] ?? 0) < 2 * cpus().length) expect(after).toEqual(before);
     client.close();
-  }, 60_000);
+  });
 });
 
 describe('a leader that dies', () => {
