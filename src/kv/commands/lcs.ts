@@ -15,14 +15,22 @@ interface Match {
   length: number;
 }
 
+/** As in Redis, whose table has four bytes per cell and must fit in 512 MiB. */
+const MAX_CELLS = 2 ** 27;
+const TABLE_TOO_LARGE = new CommandError(
+  'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len',
+  'TOO_LARGE',
+);
+
 /** Returns the matches from last to first. */
 function findMatches(txn: Txn, a: Uint8Array, b: Uint8Array): Match[] {
   const width = b.length + 1;
   const cellCount = (a.length + 1) * width;
-  const Table = Math.min(a.length, b.length) < 2 ** 16 ? Uint16Array : Uint32Array;
-  txn.checkSize(cellCount * Table.BYTES_PER_ELEMENT);
+  if (cellCount > MAX_CELLS) throw TABLE_TOO_LARGE;
+  // The limit keeps the shorter string, and so every length, below 2^16.
+  txn.checkSize(cellCount * Uint16Array.BYTES_PER_ELEMENT);
   txn.charge(cellCount);
-  const table = new Table(cellCount);
+  const table = new Uint16Array(cellCount);
   const lengthAt = (i: number, j: number): number => table[i * width + j] as number;
   for (let i = 1; i <= a.length; i++) {
     for (let j = 1; j <= b.length; j++) {

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { toByteKey } from '../../../src/common/bytes.js';
 import { formatEventFlags, parseEventFlags } from '../../../src/common/keyspace-events.js';
 import { createPrng } from '../../../src/common/prng.js';
-import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
+import { longBudget, MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
 import { messagesOf } from '../../kv/support/notifications.js';
 import { RawClient, type Tokens } from '../../server/resp/differential/raw-client.js';
 import { randomSequence } from '../../server/resp/differential/sequences.js';
@@ -65,6 +65,7 @@ describe.skipIf(!REDIS_SERVER)('keyspace events', () => {
     ]);
     await subscriber.ping();
     const keyspace = new MemoryKeyspace();
+    keyspace.budget = longBudget();
     keyspace.keyspaceEvents = parseEventFlags(flags)!;
     return commands
       .map((tokens, i) => ({

@@ -148,12 +148,12 @@ describe('string commands', () => {
     expect(await driver.read('lcs', '{k}none', '{k}none', 'IDX')).toBe('[matches, [], len, 0]');
   });
 
-  it('lcs is limited only by the budget', () => {
+  it('lcs is limited by the budget, and by the size of its table as in Redis', () => {
     const keyspace = new MemoryKeyspace();
     keyspace.run('mset', 'a', 'ab'.repeat(1000), 'b', 'b'.repeat(2000), 'huge', Buffer.alloc(1e5));
     expect(() => keyspace.run('lcs', 'a', 'b', 'LEN')).toThrow(OVER_BUDGET);
     keyspace.budget = longBudget();
     expect(keyspace.run('lcs', 'a', 'b', 'LEN')).toBe(1000);
-    expect(keyspace.run('lcs', 'huge', 'huge')).toBe('-ERR memory limit');
+    expect(keyspace.run('lcs', 'huge', 'huge')).toMatch(/^-ERR Insufficient memory/);
   });
 });

@@ -3,10 +3,10 @@ import { toByteKey } from '../../../../src/common/bytes.js';
 import type { EpochMs } from '../../../../src/common/ids.js';
 import { type Protocol, ReplyWriter } from '../../../../src/server/resp/codec/reply-writer.js';
 import { writeReply } from '../../../../src/server/resp/results.js';
-import { command, MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
+import { command, longBudget, MemoryKeyspace } from '../../../kv/support/memory-keyspace.js';
 
 export class RespDriver {
-  readonly #keyspace = new MemoryKeyspace();
+  readonly #keyspace = Object.assign(new MemoryKeyspace(), { budget: longBudget() });
   readonly exercised = new Set<string>();
 
   /** Sets the time for subsequent commands. */
