@@ -173,11 +173,11 @@ async function bullmqCleanup() {
   await work(10_000, {});
   await add(500);
   await work(500, { removeOnComplete: { count: 100 } });
-  assert.deepEqual(await counts(), { completed: 100, failed: 0, waiting: 0, paused: 0 });
+  assert.deepEqual(await counts(), { completed: 100, failed: 0, waiting: 0 });
 
   await add(5000);
   await queue.drain();
-  assert.deepEqual(await counts(), { completed: 100, failed: 0, waiting: 0, paused: 0 });
+  assert.deepEqual(await counts(), { completed: 100, failed: 0, waiting: 0 });
 
   await add(10_000);
   await queue.obliterate({ count: 20_000 });

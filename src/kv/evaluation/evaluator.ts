@@ -60,7 +60,13 @@ import {
 } from './participant.js';
 import { ProposedState } from './proposed-state.js';
 import { RestoreSteps } from './restore-steps.js';
-import { type AttemptTime, type Interruption, requestSeed, ShardSource } from './shard-source.js';
+import {
+  type AttemptTime,
+  type HandlerOutcome,
+  type Interruption,
+  requestSeed,
+  ShardSource,
+} from './shard-source.js';
 
 export interface WriteRequest {
   readonly work: ShardWork;
@@ -96,6 +102,8 @@ const PAUSED: Blocked = {
 };
 /** A reply up to this size is accepted even if its owner's share of the session table is full. */
 const SMALL_RECORD_BYTES = 1024;
+/** For how long a script that keeps exceeding its budget is taken to be long. */
+const LONG_SCRIPT_MS = 2000;
 /** Bounds the work of one `prefetch`. */
 const MAX_PREFETCH_ARGUMENTS = 4000;
 
@@ -138,6 +146,8 @@ export class Evaluator {
   /** The lock table after all proposed batches, and the applied table that it was copied from. */
   #lockTables: { readonly proposed: LockTable; readonly applied: LockTable } | null = null;
   #requestCount = 0;
+  /** The last script to exceed its budget, and whether it did so twice in a row. */
+  #longScript: { script: Uint8Array; until: number; isRepeated: boolean } | null = null;
   /** The source of the request that is waiting for a load. */
   #suspended: ShardSource | null = null;
 
@@ -305,7 +315,7 @@ export class Evaluator {
     if (recorded !== undefined) return withoutBatch(replied(fromRecorded(recorded)));
     const pending = requestId === null ? undefined : this.#locks.findRequest(requestId);
     if (pending !== undefined) return blockedOnKeys(pending, NOTHING);
-    const attempt = source.attempt(request);
+    const attempt = this.#attempt(source, request);
     if (attempt.kind === 'locked')
       return blockedOnKeys(attempt.locks[0], [attempt.ref, ...declaredKeys(request)]);
     if (attempt.kind !== 'ran') return attempt as Evaluation;
@@ -324,6 +334,21 @@ export class Evaluator {
       replies: requestId === null ? NOTHING : [{ requestId, bucket, result }],
     };
     return this.#acceptStep(source, groupEffects, replied(result));
+  }
+
+  /** Many calls of a runaway script would otherwise each use up a budget before they moved to a worker. */
+  #attempt(source: ShardSource, request: Request): HandlerOutcome {
+    const script = request.kind === 'command' && request.name === 'eval' ? request.args[0] : null;
+    if (!script) return source.attempt(request);
+    const last = this.#longScript;
+    const isSame =
+      last !== null && source.now < last.until && Buffer.compare(script, last.script) === 0;
+    if (isSame && last.isRepeated) return { kind: 'over-budget' };
+    const attempt = source.attempt(request);
+    if (attempt.kind === 'over-budget')
+      this.#longScript = { script, until: source.now + LONG_SCRIPT_MS, isRepeated: isSame };
+    else if (isSame) this.#longScript = null;
+    return attempt;
   }
 
   #sessionsFull(): Evaluated {

@@ -73,3 +73,19 @@ it('aborts a member that watches a key which an earlier member has created and d
   await driver.send(group(exec, command('set', 'k', 1), command('del', 'k'), exec));
   expect(await driver.read('get', 'n')).toBe('1');
 });
+
+it('does not try a script again for a while once it has exceeded its budget twice in a row', async () => {
+  const driver = await Driver.open();
+  const spin = (count: number) =>
+    driver.write('eval', 'for i = 1, ARGV[1] do end return 1', 0, count);
+  const outcomes = [
+    await spin(1e9),
+    await spin(1),
+    await spin(1e9),
+    await spin(1e9),
+    await spin(1),
+  ];
+  expect(outcomes.join()).toBe('over-budget,1,over-budget,over-budget,over-budget');
+  driver.time += 2000;
+  expect(await spin(1)).toBe('1');
+});
