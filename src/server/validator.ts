@@ -125,5 +125,5 @@ export function checkReplySize(reply: Reply, maxBytes: number, isWrite: boolean)
   // Any other kind of error would say that nothing was written.
   return isWrite
     ? new RkvError('OUTCOME_UNKNOWN', `the request has run, but ${message}`)
-    : new RkvError('LIMIT', `${message}; read it in parts, or use the Redis protocol`);
+    : new RkvError('REPLY_TOO_LARGE', `${message}; read it in parts, or use the Redis protocol`);
 }

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { formatDouble } from '../../src/common/double.js';
 import { createPrng } from '../../src/common/prng.js';
 import { isArrayReply, type Reply } from '../../src/common/reply.js';
-import { command, MemoryKeyspace } from '../kv/support/memory-keyspace.js';
+import { command, longBudget, MemoryKeyspace } from '../kv/support/memory-keyspace.js';
 import { mismatch } from '../server/resp/differential/compare.js';
 import {
   ORDERED_HASHES,
@@ -44,6 +44,7 @@ function encodeResp2(reply: Reply): string {
 
 function inMemory(pageBytes?: number): Server {
   const keyspace = new MemoryKeyspace(pageBytes);
+  keyspace.budget = longBudget();
   keyspace.advance(Date.now() - keyspace.now);
   return {
     pipeline: async (commands) =>

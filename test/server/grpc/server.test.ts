@@ -301,13 +301,13 @@ describe('GrpcServer', () => {
     for (const item of refused) expect((item as RkvError).code).toBe('OVERLOADED');
   });
 
-  it('turns an oversized read reply into a LIMIT error', async () => {
+  it('turns an oversized read reply into an error', async () => {
     const node = await fakeNode({ limits: { replyBytes: 1000 } });
     node.setHandler((_one, reply) => reply(Buffer.alloc(2000)));
     const raw = open(node);
     raw.call.write(encodeClientFrame('', [get(1)]));
     await until(() => raw.replies.size === 1);
-    expect((raw.replies.get(1) as RkvError).code).toBe('LIMIT');
+    expect((raw.replies.get(1) as RkvError).code).toBe('REPLY_TOO_LARGE');
   });
 
   it('never reports a write with a large reply as refused', async () => {
