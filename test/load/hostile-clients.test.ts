@@ -26,8 +26,8 @@ import {
 
 const SEED = Number(process.env.RKV_HOSTILE_SEED ?? 1);
 const RUNS = Number(process.env.RKV_HOSTILE_RUNS ?? 150);
-/** Allows for `redisBufferBytes` (1 GiB) and garbage. Several attacks offer a node over 3 GB. */
-const MAX_RESIDENT_MB = 2000;
+/** Allows for `redisBufferBytes` (1 GiB), worker threads and garbage. Several attacks offer a node over 3 GB. */
+const MAX_RESIDENT_MB = 2400;
 const CONCURRENT_ATTACKS = 10;
 
 const sandbox = useSandbox('all');
