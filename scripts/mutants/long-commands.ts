@@ -46,7 +46,7 @@ export const LONG_COMMAND_MUTANTS: readonly Mutant[] = [
   mutant(
     'renamed keys are in different chunks',
     CHUNKS,
-    'if (heirs.size === 0) return [id];',
+    'if (targets.size === 0) return [id];',
     'return [id];',
   ),
   mutant(

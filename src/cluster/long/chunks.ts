@@ -78,13 +78,13 @@ export function* toChunks(
   chunkEdits: number,
 ): Generator<NewChunk> {
   const byKey = new NameMap<Mutation>();
-  /** For each key that gives its collection to another, that other key. */
-  const heirs = new NameMap<KeyId>();
+  /** The destination of each renamed collection, by its source key. */
+  const targets = new NameMap<KeyId>();
   for (const mutation of mutations) {
     const id = toKeyId(mutation.ref);
     byKey.set(id, mutation);
     if (mutation.kind === 'tree' && mutation.base !== null && toKeyId(mutation.base) !== id)
-      heirs.set(toKeyId(mutation.base), id);
+      targets.set(toKeyId(mutation.base), id);
   }
   const byBucket: KeyId[][] = [];
   for (const { id, bucket } of keys) {
@@ -96,7 +96,7 @@ export function* toChunks(
     const builder = new ChunkBuilder(bucket, revision, chunkEdits);
     for (const id of ids ?? []) {
       if (done.size > 0 && done.has(id)) continue;
-      const related = renameChain(id, byKey, heirs);
+      const related = renameChain(id, byKey, targets);
       if (related.length === 1) yield* addKey(builder, id, byKey.get(id));
       else {
         for (const each of related) done.add(each);
@@ -112,13 +112,13 @@ export function* toChunks(
 }
 
 /** The keys that are linked to this one by renames, including itself. They form a path or a cycle. */
-function renameChain(id: KeyId, byKey: NameMap<Mutation>, heirs: NameMap<KeyId>): KeyId[] {
-  if (heirs.size === 0) return [id];
+function renameChain(id: KeyId, byKey: NameMap<Mutation>, targets: NameMap<KeyId>): KeyId[] {
+  if (targets.size === 0) return [id];
   const chain = new NameSet([id]);
   for (const key of chain) {
     const mutation = byKey.get(key);
     if (mutation?.kind === 'tree' && mutation.base !== null) chain.add(toKeyId(mutation.base));
-    chain.add(heirs.get(key) ?? key);
+    chain.add(targets.get(key) ?? key);
   }
   return [...chain];
 }
