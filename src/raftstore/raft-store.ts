@@ -129,8 +129,8 @@ export class RaftStore implements Omit<TransportHandler, 'onCall'> {
       const target = this.replicas.get(group);
       if (target !== undefined) this.mergeApplier.afterApply(target, merge);
     },
-    onWritesApplied: (batches) => {
-      for (const listener of this.#writeListeners) listener(batches);
+    onWritesApplied: (group, batches) => {
+      for (const listener of this.#writeListeners) listener(group, batches);
     },
     onMergeStep: (group) => {
       this.mergeApplier.onMergeStepApplied(group);

@@ -1,22 +1,22 @@
 /**
- * Tells a node which selectors have new events. It keeps one request open at each shard's leader,
- * however many watchers it has, and the leader responds as soon as it records an event.
- *
- * Notifications decide only when a watcher reads, so they cannot lose or repeat an event.
+ * Tells a node what has changed in each shard. It keeps one request open at each shard's leader,
+ * however many clients are interested, and the leader responds as soon as it records a change.
  */
 import type { Clock } from '../../common/clock.js';
 import type { GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import type { BucketRange } from '../../common/shard/descriptor.js';
-import type { SelectorId } from '../../kv/watch/selector.js';
+import type { StateMachine } from '../../kv/state-machine-types.js';
 import type { RaftStore } from '../../raftstore/raft-store.js';
 import type { Messenger, RemoteCall } from '../peers/messenger.js';
 import type { Routing } from '../router/types.js';
 
 /** A leader responds after this long without events. Below the messenger's timeout. */
 const MAX_WAIT_MS = 2000;
+/** A healthy leader never takes this long to respond. */
+export const MAX_SILENCE_MS = 2 * MAX_WAIT_MS;
 const RETRY_MS = 100;
-/** Limits the cost of a shard whose events are all for other nodes' watchers. */
-const UNRELATED_PAUSE_MS = 10;
+/** Limits the cost of a busy shard. */
+const PAUSE_MS = 10;
 
 /** The state of a shard up to which changes have been reported. */
 interface ShardVersion {
@@ -25,10 +25,19 @@ interface ShardVersion {
   readonly revision: number;
 }
 
-interface Changes extends ShardVersion {
-  readonly range: BucketRange;
-  /** Null if any selector may have changed. */
-  readonly selectors: readonly SelectorId[] | null;
+type Response<Changes> = ShardVersion & { readonly range: BucketRange } & Changes;
+
+/** One kind of changes: how a leader finds them, and what a node does with them. */
+interface ChangeKind<Changes> {
+  /** The name of the peer method. */
+  readonly method: string;
+  /** @param revision - Null if the requester is new, or the shard has split or merged since. */
+  since(stateMachine: StateMachine, revision: number | null): Changes;
+  isEmpty(changes: Changes): boolean;
+  /** The functions to call on the next change. */
+  listeners(stateMachine: StateMachine): Set<() => void>;
+  /** Returns whether to pause before the next request. */
+  onChanges(range: BucketRange, changes: Changes): boolean | Promise<boolean>;
 }
 
 interface Subscription {
@@ -44,22 +53,22 @@ export interface ChangeNotifierDeps {
   readonly messenger: Messenger;
   readonly raftStore: Pick<RaftStore, 'replicas'>;
   readonly routing: Pick<Routing, 'route' | 'firstBuckets' | 'leader' | 'onChange' | 'isIsolated'>;
-  /** Returns whether a watcher was woken. */
-  readonly onChanges: (range: BucketRange, selectors: readonly SelectorId[] | null) => boolean;
 }
 
-export class ChangeNotifier {
+export class ChangeNotifier<Changes> {
   readonly #deps: ChangeNotifierDeps;
+  readonly #kind: ChangeKind<Changes>;
   readonly #subscriptions = new Map<GroupId, Subscription>();
-  readonly #awaitChanges: RemoteCall<ShardVersion, Changes | null>;
+  readonly #awaitChanges: RemoteCall<ShardVersion, Response<Changes> | null>;
   /** Ends each request that is waiting at this node. */
   readonly #waiting = new Set<() => void>();
   #isActive = false;
   #isClosed = false;
 
-  constructor(deps: ChangeNotifierDeps) {
+  constructor(deps: ChangeNotifierDeps, kind: ChangeKind<Changes>) {
     this.#deps = deps;
-    this.#awaitChanges = deps.messenger.define('awaitChanges', (version: ShardVersion) =>
+    this.#kind = kind;
+    this.#awaitChanges = deps.messenger.define(kind.method, (version: ShardVersion) =>
       this.#serve(version),
     );
     deps.routing.onChange(() => this.#followRouting());
@@ -76,7 +85,7 @@ export class ChangeNotifier {
     const { routing, clock } = this.#deps;
     const route = routing.route(bucket);
     const subscription = route && this.#subscriptions.get(route.group);
-    return !subscription || clock.monotonic() - subscription.respondedAt > 2 * MAX_WAIT_MS;
+    return !subscription || clock.monotonic() - subscription.respondedAt > MAX_SILENCE_MS;
   }
 
   close(): void {
@@ -110,7 +119,7 @@ export class ChangeNotifier {
   }
 
   async #follow(group: GroupId, subscription: Subscription): Promise<void> {
-    const { clock, routing, onChanges } = this.#deps;
+    const { clock, routing } = this.#deps;
     const isCurrent = (): boolean => this.#subscriptions.get(group) === subscription;
     while (isCurrent()) {
       const changes = await this.#request(subscription);
@@ -120,19 +129,18 @@ export class ChangeNotifier {
           await this.#pause(subscription, RETRY_MS);
         continue;
       }
-      const { range, selectors, ...version } = changes;
-      subscription.version = version;
+      const { range, rangeEpoch, revision } = changes;
+      subscription.version = { group, rangeEpoch, revision };
       subscription.respondedAt = clock.monotonic();
-      if (!onChanges(range, selectors) && selectors?.length)
-        await this.#pause(subscription, UNRELATED_PAUSE_MS);
+      if (await this.#kind.onChanges(range, changes)) await this.#pause(subscription, PAUSE_MS);
     }
   }
 
-  async #request(subscription: Subscription): Promise<Changes | null> {
+  async #request(subscription: Subscription): Promise<Response<Changes> | null> {
     const leader = this.#deps.routing.leader(subscription.version.group);
     subscription.leader = leader;
     if (leader === null) return null;
-    const response = await new Promise<Changes | null | undefined>((resolve, reject) => {
+    const response = await new Promise<Response<Changes> | null | undefined>((resolve, reject) => {
       subscription.interrupt = () => resolve(undefined);
       this.#awaitChanges(leader, subscription.version).then(resolve, reject);
     });
@@ -149,11 +157,11 @@ export class ChangeNotifier {
     });
   }
 
-  async #serve(known: ShardVersion): Promise<Changes | null> {
+  async #serve(known: ShardVersion): Promise<Response<Changes> | null> {
     const changes = this.#changesSince(known);
-    const listeners = this.#deps.raftStore.replicas.get(known.group)?.stateMachine?.watches
-      .listeners;
-    if (listeners === undefined || changes?.selectors?.length !== 0) return changes;
+    const stateMachine = this.#deps.raftStore.replicas.get(known.group)?.stateMachine;
+    if (!stateMachine || changes === null || !this.#kind.isEmpty(changes)) return changes;
+    const listeners = this.#kind.listeners(stateMachine);
     await new Promise<void>((resolve) => {
       const finish = (): void => {
         timer.cancel();
@@ -169,7 +177,7 @@ export class ChangeNotifier {
   }
 
   /** Returns null unless this node leads the shard and has caught up with the requester. */
-  #changesSince(known: ShardVersion): Changes | null {
+  #changesSince(known: ShardVersion): Response<Changes> | null {
     const { raftStore, routing } = this.#deps;
     const { group } = known;
     const replica = raftStore.replicas.get(group);
@@ -177,10 +185,7 @@ export class ChangeNotifier {
     const { range, rangeEpoch, revision, mergeState } = replica.descriptor;
     if (this.#isClosed || routing.isIsolated() || mergeState.kind === 'frozen') return null;
     if (rangeEpoch < known.rangeEpoch || revision < known.revision) return null;
-    const selectors =
-      rangeEpoch === known.rangeEpoch
-        ? replica.stateMachine.watches.changedSince(known.revision)
-        : null;
-    return { group, rangeEpoch, revision, range, selectors };
+    const from = rangeEpoch === known.rangeEpoch ? known.revision : null;
+    return { group, rangeEpoch, revision, range, ...this.#kind.since(replica.stateMachine, from) };
   }
 }

@@ -33,7 +33,13 @@ const MAX_RENEWALS_PER_TICK = 1024;
 /** A registration outlasts several failed renewals. */
 const RENEWALS_PER_RETENTION = 4;
 
-export interface WatchServiceDeps extends Omit<ChangeNotifierDeps, 'onChanges'> {
+/** These decide only when a watcher reads, so they cannot lose or repeat an event. */
+interface ChangedSelectors {
+  /** Null if any selector may have changed. */
+  readonly selectors: readonly SelectorId[] | null;
+}
+
+export interface WatchServiceDeps extends ChangeNotifierDeps {
   readonly clusterId: string;
   readonly operations: OperationClient;
   readonly routing: Routing;
@@ -53,7 +59,7 @@ const shuttingDown = (): RkvError => new RkvError('NOT_READY', 'the node is shut
 export class WatchService implements WatchSource {
   readonly #deps: WatchServiceDeps;
   readonly #history: HistoryClient;
-  readonly #notifier: ChangeNotifier;
+  readonly #notifier: ChangeNotifier<ChangedSelectors>;
   readonly #renewalIntervalMs: number;
   /** In order of `renewAt`. */
   readonly #groups = new Map<SelectorId, WatcherGroup>();
@@ -68,9 +74,15 @@ export class WatchService implements WatchSource {
     this.#renewalIntervalMs = watchRetentionMs / RENEWALS_PER_RETENTION;
     const registrationTtlMs = watchRetentionMs + this.#renewalIntervalMs + TICK_MS;
     this.#history = new HistoryClient({ ...deps, requestTimeoutMs, registrationTtlMs });
-    this.#notifier = new ChangeNotifier({
-      ...deps,
-      onChanges: (range, selectors) => this.#notify(selectors, range),
+    this.#notifier = new ChangeNotifier<ChangedSelectors>(deps, {
+      method: 'awaitChanges',
+      since: ({ watches }, revision) => ({
+        selectors: revision === null ? null : watches.changedSince(revision),
+      }),
+      isEmpty: ({ selectors }) => selectors?.length === 0,
+      listeners: ({ watches }) => watches.listeners,
+      // Pauses if the events are all for other nodes' watchers.
+      onChanges: (range, { selectors }) => !this.#notify(selectors, range) && !!selectors?.length,
     });
   }
 

@@ -174,7 +174,7 @@ export class Applier {
       state.update(applyConfChange(this.#replica.raft, state.descriptor, payload, entry.index));
       observer.onConfigApplied(group, members);
     }
-    if (payload?.kind === 'writes') observer.onWritesApplied(payload.batches);
+    if (payload?.kind === 'writes') observer.onWritesApplied(group, payload.batches);
     if (payload?.kind === 'mergeStep') observer.onMergeStep(group);
     if (merge !== undefined) observer.onMerge(group, merge);
     if (split !== undefined) observer.onSplit(group, split);
