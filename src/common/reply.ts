@@ -50,11 +50,25 @@ export type ChannelMessage = readonly [
   payload: Uint8Array,
 ];
 
+/** The keys that a request with `reportsKeys` has used. It travels among the result's messages. */
+export type KeyReport = readonly [
+  kind: 'keys',
+  /** What the request's scripts have read. Null if there are too many keys. */
+  scriptReads: readonly Uint8Array[] | null,
+  /** Incomplete if there are too many keys. */
+  writes: readonly (readonly [key: Uint8Array, database: number])[],
+  /** The new revision of the written keys. */
+  revision: number,
+];
+
+export const isChannelMessage = (message: ChannelMessage | KeyReport): message is ChannelMessage =>
+  message[0] !== 'keys';
+
 /** What a request yields. The node that received it sends the messages, and only after the commit. */
 export interface Result {
   readonly reply: Reply;
   /** Published messages and keyspace events. Undefined if there are none. */
-  readonly messages?: readonly ChannelMessage[] | undefined;
+  readonly messages?: readonly (ChannelMessage | KeyReport)[] | undefined;
 }
 
 /** A result as it is kept for retries. Most have no messages, and the bare reply saves an object. */

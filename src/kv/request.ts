@@ -36,6 +36,8 @@ interface Summary {
   readonly primaryBucket: number;
   /** Set by the script cache, unless the request's scripts run as the unrestricted default user. */
   readonly scriptIdentity?: ScriptIdentity | undefined;
+  /** Set by the router, to have a `KeyReport` added to the result. */
+  readonly reportsKeys?: true;
 }
 
 /** One command of the command table. */

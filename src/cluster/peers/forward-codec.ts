@@ -89,7 +89,7 @@ export function* encodeRequestInSteps(request: GroupMember): Steps<Buffer> {
   else {
     writeWatched(out, request);
     yield* forEachInSteps(request.members, (member) => writeMember(out, member));
-    writeIdentity(out, request);
+    writeOptions(out, request);
   }
   return out.buffer.subarray(0, out.offset);
 }
@@ -123,11 +123,14 @@ function writeRequest(out: ByteWriter, request: GroupMember, scripts: Uint8Array
     writeMember(out, index < 0 ? request : { ...request, args: request.args.with(0, EMPTY_BYTES) });
     out.varint(index + 1);
   }
-  writeIdentity(out, request);
+  writeOptions(out, request);
 }
 
-function writeIdentity(out: ByteWriter, { scriptIdentity }: GroupMember): void {
-  out.flag(scriptIdentity !== undefined);
+const HAS_IDENTITY = 1;
+const REPORTS_KEYS = 2;
+
+function writeOptions(out: ByteWriter, { scriptIdentity, reportsKeys }: GroupMember): void {
+  out.byte((scriptIdentity ? HAS_IDENTITY : 0) | (reportsKeys ? REPORTS_KEYS : 0));
   if (scriptIdentity !== undefined) writeValue(out, scriptIdentity);
 }
 
@@ -140,7 +143,10 @@ function* readRequest(reader: ByteReader, tag: number, scripts: Uint8Array[]): S
     if (index < 0) scripts.push(source);
     else request = commandRequest({ ...request, args: request.args.with(0, source) });
   }
-  return reader.flag()
+  const options = reader.byte();
+  if (options > (HAS_IDENTITY | REPORTS_KEYS)) throw new MalformedRecord(`options ${options}`);
+  if (options & REPORTS_KEYS) request = { ...request, reportsKeys: true };
+  return options & HAS_IDENTITY
     ? { ...request, scriptIdentity: readValue(reader) as ScriptIdentity }
     : request;
 }

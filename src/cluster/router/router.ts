@@ -14,6 +14,7 @@ import { mapKey } from '../../common/map-key.js';
 import {
   type ChannelMessage,
   isArrayReply,
+  isChannelMessage,
   isErrorReply,
   type Reply,
   type Result,
@@ -31,7 +32,12 @@ import {
 } from '../../common/steps.js';
 import { isPublish, parseMessage } from '../../kv/commands/publish.js';
 import type { KeyspacePlan } from '../../kv/commands/spec.js';
-import { type CommandRequest, namedKeys, type Request } from '../../kv/request.js';
+import {
+  type CommandRequest,
+  type GroupMember,
+  namedKeys,
+  type Request,
+} from '../../kv/request.js';
 import type { Replied } from '../../kv/routing.js';
 import { CommandError } from '../../kv/txn/errors.js';
 import { splitResults } from '../../kv/txn/execute.js';
@@ -81,7 +87,8 @@ export class ShardRouter implements Router {
     this.resolver = resolver;
   }
 
-  execute(routed: Routed, done: Done): void {
+  execute(original: Routed, done: Done): void {
+    const routed = original.onKeyReport === undefined ? original : withKeyReports(original);
     const { work: request } = routed;
     const command = request.kind === 'command' ? request : null;
     if (command?.spec.group === 'pubsub') void this.#publishNow(command).then(done);
@@ -107,7 +114,7 @@ export class ShardRouter implements Router {
   #send(routed: Routed, bucket: number, otherBuckets: readonly number[], done: Done): void {
     new ShardRequest(this.#context, routed, bucket, otherBuckets, null, (response) => {
       if (response instanceof RkvError || response.kind !== 'handover')
-        this.#finish(routed.work, response as Replied | RkvError, done);
+        this.#finish(routed, response as Replied | RkvError, done);
       else this.#coordinate(routed, response, done);
     }).run();
   }
@@ -115,22 +122,30 @@ export class ShardRouter implements Router {
   #coordinate(routed: Routed, parent: Handover, done: Done): void {
     void this.#coordinator
       .execute(routed, parent)
-      .then((result) => this.#finish(routed.work, result, done));
+      .then((result) => this.#finish(routed, result, done));
   }
 
-  #finish(request: Request, result: Result | RkvError, done: Done): void {
+  #finish(routed: Routed, result: Result | RkvError, done: Done): void {
+    const { work: request } = routed;
     if (result instanceof RkvError) done(result);
     else if (request.kind === 'group' && isArrayReply(result.reply)) {
       const results = splitResults(result);
       if (result.messages === undefined) done(results.map(({ reply }) => reply));
       else {
         const replies = results.map(({ reply, messages = [] }, i) =>
-          this.#publishCommitted(request.members[i] as Request, reply, messages),
+          this.#publishCommitted(
+            request.members[i] as Request,
+            reply,
+            takeKeyReport(routed, messages, i),
+          ),
         );
         void Promise.all(replies).then(done);
       }
     } else if (result.messages === undefined) done(result.reply);
-    else void this.#publishCommitted(request, result.reply, result.messages).then(done);
+    else {
+      const messages = takeKeyReport(routed, result.messages, 0);
+      void this.#publishCommitted(request, result.reply, messages).then(done);
+    }
   }
 
   #executeKeyspaceWide(routed: Routed, command: CommandRequest, done: Done): void {
@@ -180,6 +195,30 @@ export class ShardRouter implements Router {
         : (reply[i] as Reply),
     );
   }
+}
+
+/** The keys of other requests are known from their arguments. */
+const withKeyReport = (request: GroupMember): GroupMember =>
+  request.kind !== 'command' || request.isWrite || request.spec.hasUndeclaredKeys
+    ? { ...request, reportsKeys: true }
+    : request;
+
+const withKeyReports = ({ work, ...routed }: Routed): Routed => ({
+  ...routed,
+  work:
+    work.kind === 'group'
+      ? { ...work, members: work.members.map(withKeyReport) }
+      : withKeyReport(work),
+});
+
+/** Passes on the key report, if any, and returns the messages to publish. */
+function takeKeyReport(
+  { onKeyReport }: Routed,
+  messages: NonNullable<Result['messages']>,
+  member: number,
+): ChannelMessage[] {
+  for (const message of messages) if (!isChannelMessage(message)) onKeyReport?.(message, member);
+  return messages.filter(isChannelMessage);
 }
 
 const isTooLargeToForward = ({ argumentCount, bytes }: Request): boolean =>

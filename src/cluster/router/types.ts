@@ -4,7 +4,7 @@ import type { Clock } from '../../common/clock.js';
 import type { RkvError } from '../../common/errors.js';
 import type { Epoch, EpochMs, GroupId, MonoMs, NodeId } from '../../common/ids.js';
 import type { CommitMetrics } from '../../common/metrics.js';
-import type { Reply } from '../../common/reply.js';
+import type { KeyReport, Reply } from '../../common/reply.js';
 import { type Command, LINEARIZABLE, type ReadMode, type RequestId } from '../../common/request.js';
 import type { ShardWork } from '../../kv/operation.js';
 import { commandRequest, type Request } from '../../kv/request.js';
@@ -28,6 +28,8 @@ export interface Routed<Work extends ShardWork = Request> {
   readonly scriptPermissions?: Uint8Array;
   /** Called when the request becomes a long command or waits for one, so that `deadline` no longer applies. May be called again. */
   readonly onLong?: (() => void) | undefined;
+  /** Called before the response, for a write or script that used keys. `member` is its index in a group. */
+  readonly onKeyReport?: (report: KeyReport, member: number) => void;
 }
 
 export type RoutedResponse = Reply | RkvError;

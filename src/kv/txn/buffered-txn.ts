@@ -31,6 +31,7 @@ import { BufferedKey, type KeyOwner } from './buffered-key.js';
 import { mapToReplies } from './bulk.js';
 import { CommandError, REPLY_TOO_LARGE, TxnAbortedError, wrongArity } from './errors.js';
 import { KeyListing } from './key-listing.js';
+import { KeyReporter } from './key-report.js';
 import { Notifier } from './notifier.js';
 import type { Mutation, TxnSource } from './source.js';
 import type { Key, KeyPage, ScriptIdentity, Txn } from './txn.js';
@@ -67,6 +68,7 @@ export class BufferedTxn implements Txn, KeyOwner {
   #firstKey: BufferedKey | null = null;
   #otherKeys: Map<string, BufferedKey> | null = null;
   #listing: KeyListing | null = null;
+  #reporter: KeyReporter | null = null;
 
   /** @param seed - Must be the same for every attempt, so that a rerun reads what was loaded. */
   constructor(source: TxnSource, seed: number, budget = SHORT_BUDGET) {
@@ -98,6 +100,7 @@ export class BufferedTxn implements Txn, KeyOwner {
    */
   run(request: GroupMember): Result {
     this.scriptIdentity = request.scriptIdentity;
+    if (request.reportsKeys) this.#reporter = new KeyReporter();
     try {
       const reply = request.kind === 'batch' ? this.#runBatch(request) : this.#runMember(request);
       const result = { reply, messages: this.#messages?.length ? this.#messages : undefined };
@@ -105,7 +108,8 @@ export class BufferedTxn implements Txn, KeyOwner {
       if (bytes === Infinity) throw REPLY_TOO_LARGE;
       this.checkSize(bytes);
       this.mutations = this.#collectMutations();
-      return result;
+      const report = this.#reporter?.finish(request.isWrite ? this.mutations : [], this.source);
+      return report ? { reply, messages: [...(result.messages ?? []), report] } : result;
     } catch (error) {
       if (error instanceof CommandError || error instanceof TxnAbortedError)
         return { reply: error.reply };
@@ -135,6 +139,8 @@ export class BufferedTxn implements Txn, KeyOwner {
       if (spec === undefined)
         throw new CommandError(`ERR unknown command '${name}'`, 'UNKNOWN_COMMAND');
       if (!fitsArity(spec, args)) throw wrongArity(name);
+      if (this.#reporter !== null && spec.flags.includes('readonly'))
+        for (const i of keyIndexes(spec, args)) this.#reporter.onRead(args[i] as Uint8Array);
       return this.#runHandler(spec, command);
     });
   }
