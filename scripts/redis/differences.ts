@@ -96,19 +96,9 @@ export const DIFFERENCES: readonly Difference[] = [
     rule: 'shape',
   },
   {
-    commands: ['client|list'],
-    description: 'An ID below 1 is an error.',
-    covers: ({ ours }) => ours === '-ERR Invalid client ID\r\n',
-  },
-  {
     commands: ['command', 'command|count', 'command|docs', 'command|list'],
     description: 'Describes the commands that rkv supports, without argument details or history.',
     covers: ({ ours, theirs }) => ours[0] === theirs[0],
-  },
-  {
-    commands: ['client|kill', 'client|unblock', 'client|pause'],
-    description: 'Some error messages differ after the error prefix.',
-    covers: ({ ours, theirs }) => isError(ours) && errorPrefix(ours) === errorPrefix(theirs),
   },
   {
     commands: ['config|get'],
@@ -310,8 +300,4 @@ function withoutNodes(reply: string) {
     .replace(/(127\.0\.0\.1)?\r\n:\d+\r\nid/g, '\r\nport id')
     .replace(/- 0 0 \d+/g, '- 0 0 epoch')
     .replace(/(_epoch|_messages_\w+):\d+/g, '$1');
-}
-
-function errorPrefix(reply: string) {
-  return reply.split(' ', 1)[0];
 }

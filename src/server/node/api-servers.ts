@@ -29,7 +29,10 @@ import { RELEASE } from './release.js';
 
 /** The services that the servers expose. */
 interface Services
-  extends Pick<RespServerOptions, 'router' | 'blocking' | 'pubsub' | 'auth' | 'scheduler'> {
+  extends Pick<
+    RespServerOptions,
+    'router' | 'blocking' | 'pubsub' | 'keyChanges' | 'auth' | 'scheduler'
+  > {
   readonly admin: Admin;
   readonly watches: WatchApi;
   readonly readiness: Readiness;
@@ -76,6 +79,7 @@ export async function startApiServers(
     router,
     blocking,
     pubsub,
+    keyChanges: services.keyChanges,
     node: createNodeView(cluster, services),
     metrics: metrics.api.resp,
     debugCommand: options.enableDebugCommand,

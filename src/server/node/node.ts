@@ -24,6 +24,7 @@ import { ShardRouter } from '../../cluster/router/router.js';
 import { createRouting } from '../../cluster/router/routing-table.js';
 import { ScriptCache } from '../../cluster/router/script-cache.js';
 import { GroupReporter, type NodeReport, Rates } from '../../cluster/status/reports.js';
+import { KeyChangeFeed } from '../../cluster/watch/key-change-feed.js';
 import { WatchService } from '../../cluster/watch/watch-service.js';
 import { sleep } from '../../common/clock.js';
 import { type GroupId, nodeId } from '../../common/ids.js';
@@ -221,7 +222,12 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     scheduler,
     requestTimeoutMs,
   });
-  raftStore.onWritesApplied((batches) => blocking.queues.onApplied(batches));
+  const keyChanges = new KeyChangeFeed({ clock, messenger, raftStore, routing });
+  closers.push(() => keyChanges.close());
+  raftStore.onWritesApplied((group, batches) => {
+    blocking.queues.onApplied(batches);
+    keyChanges.onApplied(group, batches);
+  });
   closers.push(() => blocking.close());
   environment.observer?.blocking?.(blocking);
   environment.observer?.longCommands?.(longCommands);
@@ -271,6 +277,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
     blocking,
     pubsub,
     keyspaceEvents,
+    keyChanges,
     longCommands,
     watches,
     auth,
@@ -310,7 +317,7 @@ async function startComponents(context: NodeContext): Promise<RunningNode> {
         await sleep(clock, LEADER_TRANSFER_POLL_MS);
       }
       // Client requests finish before the WAL and the store close.
-      const services = [watches, watch, ...servers, blocking, accessControl, backup];
+      const services = [watches, watch, ...servers, blocking, keyChanges, accessControl, backup];
       await Promise.all(services.map((service) => service.close()));
       raftStore.stop();
       await transport.close();

@@ -2,7 +2,7 @@
 
 import { RkvError } from '../../common/errors.js';
 import { bulk } from '../../common/reply.js';
-import { type Access, SCAN_ALL } from '../../kv/access/access.js';
+import { type Access, SCAN_ALL, scanPrefix } from '../../kv/access/access.js';
 import type { Args } from '../../kv/commands/spec.js';
 import type { NotReplayableError, Request } from '../../kv/request.js';
 import type { Caller } from '../auth/caller.js';
@@ -95,11 +95,12 @@ export function audit(
 }
 
 /** Whether the client may still receive what it has subscribed to or is monitoring. */
-export function mayKeepListening({ caller, isMonitor, subscriber }: Client): boolean {
+export function mayKeepListening({ caller, isMonitor, subscriber, tracker }: Client): boolean {
   const { channel = [], shard = [], pattern = [] } = subscriber?.names ?? {};
   const accesses = [
     ...each('subscribe')([...channel, ...shard].map(bulk)),
     ...each('subscribe-pattern')([...pattern].map(bulk)),
+    ...Array.from(tracker?.prefixes ?? [], (prefix) => scanPrefix(bulk(prefix))),
   ];
   if (isMonitor) accesses.push({ kind: 'admin', action: 'monitor' });
   return accesses.length === 0 || caller.check(accesses) === null;

@@ -12,6 +12,7 @@ import type { ClientSlot } from '../client-pool.js';
 import type { Protocol } from './codec/reply-writer.js';
 import { IDLE_TIMEOUT, type Settings } from './settings.js';
 import type { ClientSubscriber, PushTarget } from './subscriber.js';
+import type { Tracker } from './tracker.js';
 import type { RespLimits } from './types.js';
 
 export const MAX_CLIENTS_ERROR = 'ERR max number of clients reached';
@@ -65,6 +66,8 @@ export class Client {
   waiter: Waiter | null = null;
   /** Created by the first subscription. */
   subscriber: ClientSubscriber | null = null;
+  /** Set by CLIENT TRACKING ON. */
+  tracker: Tracker | null = null;
   noEvict = false;
   noTouch = false;
   isMonitor = false;
@@ -131,21 +134,31 @@ export interface Watched {
 
 /**
  * READONLY allows stale reads, except while keys are watched: EXEC validates the latest revisions,
- * so the reads it depends on must be linearizable too.
+ * so the reads it depends on must be linearizable too. So must those of a tracking client, since a
+ * stale read could return a value whose invalidation has already been sent.
  */
 export const selectReadMode = (
-  { readonlyReads, watched }: Client,
+  { readonlyReads, watched, tracker }: Client,
   { staleReadMs }: Pick<RespLimits, 'staleReadMs'>,
 ): ReadMode =>
-  readonlyReads && watched === null ? { kind: 'stale', maxStalenessMs: staleReadMs } : LINEARIZABLE;
+  readonlyReads && watched === null && tracker === null
+    ? { kind: 'stale', maxStalenessMs: staleReadMs }
+    : LINEARIZABLE;
+
+/** Each node has its own range of IDs, so that an ID sent to another node cannot name a stranger. */
+export const IDS_PER_NODE = 1e11;
 
 /** The clients of both listeners, indexed by ID. */
 export class Clients {
   readonly #byId = new Map<number, Client>();
-  #nextId = 1;
+  #nextId: number;
   /** Total connections accepted since startup. */
   accepted = 0;
   rejected = 0;
+
+  constructor(nodeId: number) {
+    this.#nextId = (nodeId - 1) * IDS_PER_NODE + 1;
+  }
 
   get size(): number {
     return this.#byId.size;

@@ -20,6 +20,7 @@ import { WORK_PER_TURN } from './input-quota.js';
 import { isLargeRequest, LargeRequest } from './large-request.js';
 import { Pipeline } from './pipeline.js';
 import type { RespContext } from './registry.js';
+import type { PushItem } from './subscriber.js';
 import type { RespLimits } from './types.js';
 
 /** While commands wait for the cluster, the socket is paused once this much input is buffered. */
@@ -166,10 +167,16 @@ export class Connection implements ClientControl {
     this.#scheduleFlush();
   }
 
-  sendPush(items: readonly Uint8Array[]): void {
+  sendPush(items: readonly PushItem[]): void {
     if (this.#closed || this.#draining) return;
     this.#out.push(items.length);
-    for (const item of items) this.#out.bulk(item);
+    for (const item of items) {
+      if (typeof item === 'number') this.#out.integer(item);
+      else if (Array.isArray(item)) {
+        this.#out.array(item.length);
+        for (const element of item) this.#out.bulk(element);
+      } else this.#out.bulk(item);
+    }
     const { outputBytes, subscriberOutputBytes } = this.#context.limits;
     this.#enforceOutputLimit(Math.min(outputBytes, subscriberOutputBytes));
     this.#scheduleFlush();

@@ -66,7 +66,7 @@ function clients({ context }: InfoRequest): Fields {
       Math.max(0, ...all.slice(0, 1000).map((client) => client.control.unsentBytes)),
     ],
     ['blocked_clients', all.filter(({ waiter }) => waiter?.isBlocked).length],
-    ['tracking_clients', 0],
+    ['tracking_clients', context.tracking.trackers.size],
     ['watching_clients', all.filter((client) => client.watched !== null).length],
   ];
 }
@@ -123,6 +123,9 @@ function stats({ context, localStats }: InfoRequest): Fields {
     ['evicted_keys', 0],
     ['keyspace_hits', counters.keyspaceHits],
     ['keyspace_misses', counters.keyspaceMisses],
+    ['tracking_total_keys', context.tracking.table.size],
+    ['tracking_total_items', context.tracking.table.items],
+    ['tracking_total_prefixes', context.tracking.byPrefix.size],
     ['total_error_replies', counters.errorReplies],
     ['unexpected_error_replies', counters.unexpectedErrorReplies],
     ['pubsub_channels', context.pubsub.subscriptions.byName('channel').size],

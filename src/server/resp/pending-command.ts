@@ -5,6 +5,7 @@ import type { Args } from '../../kv/commands/spec.js';
 import type { Request } from '../../kv/request.js';
 import type { QueuedCommand } from './client.js';
 import type { RegisteredCommand } from './registry.js';
+import type { TrackedCommand } from './tracker.js';
 
 const NO_ARGS: Args = [];
 
@@ -44,6 +45,8 @@ export class PendingCommand {
   runsAlone = false;
   /** The commands of an EXEC that has a `request`. */
   queued: readonly QueuedCommand[] | null = null;
+  /** Set for a request of a client that has CLIENT TRACKING on. */
+  tracked: TrackedCommand | null = null;
   completed = false;
   /** The result of a data command, once it has one. Null is a valid reply. */
   result: RoutedResponse | undefined = undefined;

@@ -11,7 +11,7 @@
  */
 
 import { Waiter } from '../../cluster/blocking/waiter.js';
-import type { RoutedResponse } from '../../cluster/router/types.js';
+import type { Routed, RoutedResponse } from '../../cluster/router/types.js';
 import { RkvError } from '../../common/errors.js';
 import type { MonoMs } from '../../common/ids.js';
 import { errorReply, isArrayReply, type Reply } from '../../common/reply.js';
@@ -67,6 +67,14 @@ const isFailure = (result: RoutedResponse): result is RkvError =>
 
 const mayHaveApplied = (result: RoutedResponse): boolean =>
   result instanceof RkvError && (result.kind === 'unknown' || result.kind === 'fatal');
+
+const withKeyReports = (routed: Routed, commands: readonly PendingCommand[]): Routed => ({
+  ...routed,
+  onKeyReport(report, member) {
+    const tracked = commands[member]?.tracked;
+    if (tracked) tracked.report = report;
+  },
+});
 
 /** Ends a wait by closing the connection. Never sent. */
 const ABANDONED = errorReply('INTERNAL', 'ERR the connection is closing');
@@ -188,6 +196,10 @@ export class Pipeline {
     }
     const resolved = resolveCommand(registry, parsed);
     const entry = client.isInSubscriberMode ? restrictToSubscriberMode(resolved) : resolved;
+    client.tracker?.onCommand(
+      typeof entry === 'string' ? '' : entry.fullName,
+      !!client.transaction,
+    );
     if (typeof entry === 'string') {
       if (looksLikeHttp(parsed)) {
         this.#context.clientLog.warn(client.address, { client: client.address }, HTTP_REFUSED);
@@ -332,6 +344,7 @@ export class Pipeline {
       return;
     }
     pending.request = request as Request;
+    this.#track(pending, pending.request);
     this.#append(pending);
     const ordering = orderingOf(this.#client.mode, entry, pending.request);
     if (this.#running === 0) this.#ordering = ordering;
@@ -351,6 +364,11 @@ export class Pipeline {
         : this.#laneOf(pending.request.primaryBucket);
     if (lane.head === null) this.#readyLanes.push(lane);
     lane.push(pending);
+  }
+
+  #track(pending: PendingCommand, request: Request): void {
+    const { tracker } = this.#client;
+    if (tracker !== null) pending.tracked = this.#context.tracking.begin(tracker, request);
   }
 
   #check({ args, entry }: PendingCommand, request: Request | RkvError): string | null {
@@ -389,7 +407,7 @@ export class Pipeline {
         ? (first.request as Request)
         : groupRequest(group.map(({ request }) => request as GroupMember));
     const read = selectReadMode(this.#client, this.#context.limits);
-    this.#route(work, read, (response) => this.#onResponse(lane, group, response));
+    this.#route(work, read, group, (response) => this.#onResponse(lane, group, response));
   }
 
   #onResponse(lane: Lane, group: readonly PendingCommand[], response: RoutedResponse): void {
@@ -428,19 +446,27 @@ export class Pipeline {
   /** Runs a command that is in no lane. */
   #execute(pending: PendingCommand): void {
     const read = selectReadMode(this.#client, this.#context.limits);
-    this.#route(pending.request as Request, read, (result) => this.#onResult(pending, result));
+    this.#route(pending.request as Request, read, [pending], (result) =>
+      this.#onResult(pending, result),
+    );
   }
 
   /** Routes a request of a local command. */
-  readonly #routeLocal = async (request: Request): Promise<RoutedResponse> => {
+  async #routeLocal(pending: PendingCommand, request: Request): Promise<RoutedResponse> {
+    if (request.kind === 'batch') this.#track(pending, request);
     const result = await new Promise<RoutedResponse>((done) =>
-      this.#route(request, LINEARIZABLE, done),
+      this.#route(request, LINEARIZABLE, [pending], done),
     );
     this.#checkForFailure(result);
     return result;
-  };
+  }
 
-  #route(work: Request, read: ReadMode, done: (result: RoutedResponse) => void): void {
+  #route(
+    work: Request,
+    read: ReadMode,
+    commands: readonly PendingCommand[],
+    done: (result: RoutedResponse) => void,
+  ): void {
     if (this.#hasFailed) {
       done(SKIPPED);
       return;
@@ -448,7 +474,8 @@ export class Pipeline {
     const { router, clock, limits } = this.#context;
     // The timeout starts now, so waiting for earlier commands does not count against it.
     const deadline = (clock.monotonic() + limits.timeoutMs) as MonoMs;
-    router.execute(this.#client.caller.scope({ work, requestId: null, read, deadline }), done);
+    const routed = this.#client.caller.scope({ work, requestId: null, read, deadline });
+    router.execute(this.#client.tracker === null ? routed : withKeyReports(routed, commands), done);
   }
 
   #checkForFailure(result: RoutedResponse): void {
@@ -510,8 +537,9 @@ export class Pipeline {
         client: this.#client,
         context: this.#context,
         out,
-        route: this.#routeLocal,
-        execute: (command) => this.#routeLocal(commandRequest(command)),
+        pushOut: pending.silent ? this.#out : null,
+        route: (request) => this.#routeLocal(pending, request),
+        execute: (command) => this.#routeLocal(pending, commandRequest(command)),
       });
     } catch (thrown) {
       out.error(reportHandlerError(this.#context, pending.entry, thrown));
@@ -614,6 +642,7 @@ export class Pipeline {
       this.inFlightArguments -= head.argumentCount;
       const { next } = head;
       this.#write(head);
+      if (head.tracked !== null) this.#context.tracking.onReplied(head.tracked);
       this.#head = next;
       head = next;
     }

@@ -30,6 +30,7 @@ import type { ClientPause } from './pause.js';
 import type { Settings } from './settings.js';
 import type { Slowlog } from './slowlog.js';
 import type { RespStats } from './stats.js';
+import type { Tracking } from './tracking.js';
 import type { RespLimits, RespLogger, RespNodeView } from './types.js';
 
 /**
@@ -170,6 +171,7 @@ export interface RespContext {
   readonly stats: RespStats;
   /** Clients in MONITOR mode. */
   readonly monitors: Set<Client>;
+  readonly tracking: Tracking;
   readonly settings: Settings;
   readonly slowlog: Slowlog;
   readonly pause: ClientPause;
@@ -201,6 +203,8 @@ export interface LocalCall {
   readonly context: RespContext;
   /** Receives the reply. Inside MULTI, this becomes one element of the EXEC reply. */
   readonly out: ReplyOut;
+  /** Set if `out` is discarded because of CLIENT REPLY, which does not suppress push messages. */
+  readonly pushOut: ReplyOut | null;
   /** Routes an authorized request with the server's timeout, unless the pipeline has failed. */
   route(request: Request): Promise<RoutedResponse>;
   /** Like `route`, for an internal command. */

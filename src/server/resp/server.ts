@@ -28,6 +28,7 @@ import { Settings } from './settings.js';
 import { Slowlog } from './slowlog.js';
 import { RespStats } from './stats.js';
 import { checkRedirect } from './topology.js';
+import { Tracking } from './tracking.js';
 import { DEFAULT_RESP_LIMITS, type RespServer, type RespServerOptions } from './types.js';
 
 const CLOSE_POLL_MS = 10;
@@ -117,6 +118,7 @@ export async function startRespServer(options: RespServerOptions): Promise<RespS
     for (const listener of listeners) {
       for (const connection of listener.connections) connection.destroy();
     }
+    context.tracking.stop();
     context.clientLog.flush();
   };
   const { listen, listenCluster, terminateTls } = options;
@@ -146,10 +148,11 @@ export function createContext(options: RespServerOptions): RespContext {
     if (waiting.push(flush) === 1) clock.defer(flushAll);
   };
   const limits = { ...DEFAULT_RESP_LIMITS, ...options.limits };
-  const clients = new Clients();
+  const clients = new Clients(node.nodeId);
   const monitors = new Set<Client>();
   const settings = new Settings(limits, node.keyspaceEvents);
   const pause = new ClientPause(clock);
+  const tracking = new Tracking({ ...options, clients, settings });
   return {
     router,
     blocking: options.blocking,
@@ -164,6 +167,7 @@ export function createContext(options: RespServerOptions): RespContext {
     clients,
     stats: new RespStats(clock.monotonic(), metrics),
     monitors,
+    tracking,
     settings,
     slowlog: new Slowlog(clock, settings, metrics),
     pause,
@@ -183,6 +187,7 @@ export function createContext(options: RespServerOptions): RespContext {
     onDisconnect(client) {
       clients.remove(client);
       monitors.delete(client);
+      tracking.disable(client);
       client.subscriber?.close();
       pause.removeClient(client);
     },

@@ -21,6 +21,7 @@ export const SLOWLOG_THRESHOLD = 'slowlog-log-slower-than';
 export const SLOWLOG_LENGTH = 'slowlog-max-len';
 export const LATENCY_THRESHOLD = 'latency-monitor-threshold';
 export const IDLE_TIMEOUT = 'timeout';
+export const TRACKING_MAX_KEYS = 'tracking-table-max-keys';
 
 const immutable = (value: string | number): Setting => ({ value: String(value) });
 
@@ -131,6 +132,7 @@ export class Settings {
       ['requirepass', constant('')],
       ['notify-keyspace-events', events(keyspaceEvents)],
       [IDLE_TIMEOUT, number(0, 0)],
+      [TRACKING_MAX_KEYS, number(1_000_000, 0)],
       ['tcp-keepalive', immutable(60)],
       [SLOWLOG_THRESHOLD, number(10_000, -1)],
       [SLOWLOG_LENGTH, number(128, 0)],

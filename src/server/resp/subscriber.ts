@@ -36,9 +36,12 @@ const USER_LIMIT = new CommandError(
 const subscriptionBytes = (kind: SubscriptionKind, name: ByteKey | Uint8Array): number =>
   SUBSCRIPTION_OVERHEAD_BYTES + name.length + (kind === 'pattern' ? compiledGlobBytes(name) : 0);
 
+/** A string, an integer, an array of strings or a null. */
+export type PushItem = Uint8Array | number | Uint8Array[] | null;
+
 export interface PushTarget {
   /** Sends an out-of-band message, or disconnects a client that is too far behind. */
-  sendPush(items: readonly Uint8Array[]): void;
+  sendPush(items: readonly PushItem[]): void;
   /** Closes the connection immediately. */
   destroy(): void;
 }

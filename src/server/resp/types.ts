@@ -5,6 +5,7 @@ import type { LongCommandService } from '../../cluster/long/long-command-service
 import type { KeyspaceEventSetting } from '../../cluster/pubsub/keyspace-events.js';
 import type { PubSub } from '../../cluster/pubsub/pubsub.js';
 import type { Router } from '../../cluster/router/types.js';
+import type { KeyChangeFeed } from '../../cluster/watch/key-change-feed.js';
 import type { Clock } from '../../common/clock.js';
 import type { TlsTerminator } from '../../common/listener.js';
 import type { ApiMetrics } from '../../common/metrics.js';
@@ -154,6 +155,7 @@ export interface RespServerOptions {
   readonly router: Router;
   readonly blocking: BlockingService;
   readonly pubsub: PubSub;
+  readonly keyChanges: Pick<KeyChangeFeed, 'follow' | 'unfollow'>;
   readonly auth: AccessControl;
   readonly scheduler: RequestScheduler;
   readonly clock: Clock;

@@ -48,6 +48,15 @@ afterEach(async () => {
   await node.auth.close();
 });
 
+it('broadcasts only the names of keys that a user may read', async () => {
+  expect(await run(app, 'CLIENT TRACKING ON BCAST')).toMatch(/^-NOPERM/);
+  const id = await run(admin, 'CLIENT ID');
+  expect(await run(app, `CLIENT TRACKING ON REDIRECT ${id}`)).toMatch(/does not exist/);
+  expect(await run(app, 'CLIENT TRACKING ON BCAST PREFIX shared:')).toBe('+OK');
+  await run(admin, 'ACL SETUSER app resetkeys ~app:*');
+  await app.whenClosed();
+});
+
 describe('before login', () => {
   it('rejects every command except AUTH, HELLO, QUIT and RESET', async () => {
     const client = await open();

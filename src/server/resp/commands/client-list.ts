@@ -4,7 +4,7 @@ import { toByteKey } from '../../../common/bytes.js';
 import { parseInteger } from '../../../common/decimal.js';
 import { MAX_REPLY_BYTES } from '../../../common/limits.js';
 import { optionToken } from '../../../kv/commands/args.js';
-import type { Client } from '../client.js';
+import { type Client, IDS_PER_NODE } from '../client.js';
 import type { LocalCall } from '../registry.js';
 import { SYNTAX_ERROR } from './parse.js';
 
@@ -42,13 +42,12 @@ export function list(call: LocalCall): void {
     }
     clients = clients.filter((client) => clientType(client) === type);
   } else if (token === 'ID' && args.length > 1) {
-    const ids = args.slice(1).map(parsePositiveInteger);
+    const ids = args.slice(1).map((id) => parseInteger(id));
     if (ids.includes(null)) {
       out.error('ERR Invalid client ID');
       return;
     }
-    const requested = new Set(ids);
-    clients = clients.filter((client) => requested.has(client.id));
+    clients = [...new Set(ids)].flatMap((id) => context.clients.get(Number(id)) ?? []);
   } else if (args.length > 0) {
     out.error(SYNTAX_ERROR);
     return;
@@ -71,8 +70,8 @@ function killFilters({
 }: LocalCall): { filters: readonly Filter[]; skipMe: boolean } | string {
   const filters = new Map<string, Filter>();
   let skipMe = true;
-  if (args.length % 2 !== 0) return SYNTAX_ERROR;
   for (let i = 0; i < args.length; i += 2) {
+    if (i + 1 === args.length) return SYNTAX_ERROR;
     const value = text(args[i + 1]);
     const token = optionToken(args[i]);
     switch (token) {
@@ -154,6 +153,9 @@ function clientFlags(client: Client): string {
   if (client.isSubscribed) flags += 'P';
   if (client.transaction !== null) flags += 'x';
   if (client.waiter?.isBlocked) flags += 'b';
+  if (client.tracker !== null) flags += 't';
+  if (client.tracker?.isRedirectBroken) flags += 'R';
+  if (client.tracker?.isBroadcast) flags += 'B';
   if (client.noEvict) flags += 'e';
   if (client.noTouch) flags += 'T';
   if (client.readonlyReads) flags += 'r';
@@ -168,7 +170,7 @@ function formatClientLine(client: Client, now: number): string {
     ['id', client.id],
     ['addr', client.address],
     ['laddr', client.localAddress],
-    ['fd', client.id],
+    ['fd', client.id % IDS_PER_NODE],
     ['name', client.name],
     ['age', seconds(client.connectedAt)],
     ['idle', seconds(client.lastActiveAt)],
@@ -192,7 +194,7 @@ function formatClientLine(client: Client, now: number): string {
     ['events', 'r'],
     ['cmd', client.lastCommand],
     ['user', client.caller.user],
-    ['redir', -1],
+    ['redir', client.tracker?.options.redirect ?? -1],
     ['resp', client.protocol],
     ['lib-name', client.libName],
     ['lib-ver', client.libVersion],

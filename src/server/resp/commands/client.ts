@@ -8,6 +8,7 @@ import type { CommandFlag } from '../../../kv/commands/spec.js';
 import type { Client } from '../client.js';
 import type { ContainerSpec, LocalCall, LocalSpec } from '../registry.js';
 import { formatClients, kill, list, text } from './client-list.js';
+import { caching, PREFIX_LIMIT, tracking, trackingInfo } from './client-tracking.js';
 import { CLIENT_NAMES, LABEL_LIMIT, validateLabel } from './connection.js';
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from './parse.js';
 import { localSpecBuilder, withHelp } from './spec-builders.js';
@@ -76,29 +77,13 @@ function onOff(set: (client: Client, on: boolean) => void) {
   };
 }
 
-function tracking({ args, out }: LocalCall): void {
-  const token = optionToken(args[0]);
-  if (token === 'OFF') out.ok();
-  else if (token === 'ON')
-    out.error('ERR client tracking is not supported; disable client-side caching');
-  else out.error(SYNTAX_ERROR);
-}
-
-function trackingInfo({ out }: LocalCall): void {
-  out.map(3);
-  out.text('flags');
-  out.set(1);
-  out.text('off');
-  out.text('redirect');
-  out.integer(-1);
-  out.text('prefixes');
-  out.array(0);
-}
+const wrongArguments = (subcommand: string): string =>
+  `ERR unknown subcommand or wrong number of arguments for '${subcommand}'. Try CLIENT HELP.`;
 
 async function unblock({ args, context, out }: LocalCall): Promise<void> {
   const id = parseInteger(args[0] as Uint8Array);
   const reason = optionToken(args[1]);
-  if (args.length > 2) out.error(SYNTAX_ERROR);
+  if (args.length > 2) out.error(wrongArguments('unblock'));
   else if (args.length === 2 && reason !== 'TIMEOUT' && reason !== 'ERROR') {
     out.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   } else if (id === null) out.error(NOT_AN_INTEGER);
@@ -113,9 +98,13 @@ async function unblock({ args, context, out }: LocalCall): Promise<void> {
 function pause({ args, context, out }: LocalCall): void {
   const ms = parseInteger(args[0] as Uint8Array);
   const mode = args.length === 1 ? 'ALL' : optionToken(args[1]);
-  if (ms === null) out.error('ERR timeout is not an integer or out of range');
+  if (args.length > 2) out.error(wrongArguments('pause'));
+  else if (mode !== 'ALL' && mode !== 'WRITE')
+    out.error('ERR CLIENT PAUSE mode must be WRITE or ALL');
+  else if (ms === null) out.error('ERR timeout is not an integer or out of range');
   else if (ms < 0n) out.error('ERR timeout is negative');
-  else if (args.length > 2 || (mode !== 'ALL' && mode !== 'WRITE')) out.error(SYNTAX_ERROR);
+  else if (ms + BigInt(Math.floor(context.node.now())) >= 2n ** 63n)
+    out.error('ERR timeout is out of range');
   else {
     context.pause.begin(Number(ms), mode === 'ALL');
     out.ok();
@@ -239,39 +228,35 @@ const CLIENT: ContainerSpec = {
     }),
     sub({
       name: 'tracking',
-      usage: 'OFF',
+      usage: '(ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]',
       arity: -3,
       since: '6.0.0',
-      summary: 'Disables client-side caching.',
-      differs: 'ON is not supported.',
+      summary: 'Turns invalidation messages for client-side caching on or off.',
+      differs: `Invalidations for other clients' writes can follow their replies, and a failover flushes the cache; see the Redis guide. A connection ${PREFIX_LIMIT}.`,
+      isBarrier: true,
       handle: tracking,
     }),
     sub({
       name: 'trackinginfo',
       arity: 2,
       since: '6.2.0',
-      summary: 'Reports that tracking is off.',
+      summary: 'Describes the tracking state of this connection.',
       handle: trackingInfo,
     }),
     sub({
       name: 'getredir',
       arity: 2,
       since: '6.0.0',
-      summary: 'Reports that tracking is off.',
-      handle: ({ out }) => out.integer(-1),
+      summary: 'Returns the ID of the connection that receives the invalidations.',
+      handle: ({ client, out }) => out.integer(client.tracker?.options.redirect ?? -1),
     }),
     sub({
       name: 'caching',
       usage: '(YES|NO)',
       arity: 3,
       since: '6.0.0',
-      summary: 'Always fails, because it requires tracking.',
-      alwaysFails: true,
-      handle: ({ out }) =>
-        out.error(
-          'ERR CLIENT CACHING can be called only when the client is in tracking mode with ' +
-            'OPTIN or OPTOUT mode enabled',
-        ),
+      summary: 'Decides whether the keys of the next command are tracked, in OPTIN or OPTOUT mode.',
+      handle: caching,
     }),
     sub({
       name: 'unblock',

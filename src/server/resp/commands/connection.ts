@@ -150,6 +150,7 @@ function select({ args, client, out }: LocalCall): void {
 
 function reset({ client, context, out }: LocalCall): void {
   context.monitors.delete(client);
+  context.tracking.disable(client);
   client.reset();
   client.control.setCaller(context.auth.anonymous());
   client.control.setProtocol(2);

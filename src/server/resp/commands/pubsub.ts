@@ -16,11 +16,12 @@ import { localSpecBuilder, withHelp } from './spec-builders.js';
 const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
 
 function confirm(
-  { client, out }: LocalCall,
+  { client, out: replyOut, pushOut }: LocalCall,
   kind: SubscriptionKind,
   action: string,
   name: ByteKey | null,
 ): void {
+  const out = pushOut ?? replyOut;
   out.push(3);
   out.text(PREFIXES[kind] + action);
   out.bulk(name === null ? null : bulk(name));

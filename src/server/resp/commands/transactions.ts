@@ -95,7 +95,7 @@ async function watch(call: LocalCall): Promise<void> {
 
 async function exec(call: LocalCall): Promise<void> {
   const { client, out } = call;
-  const { transaction, watched } = client;
+  const { transaction, watched, tracker } = client;
   if (transaction === null) {
     out.error('ERR EXEC without MULTI');
     return;
@@ -115,6 +115,11 @@ async function exec(call: LocalCall): Promise<void> {
   if (typeof replies === 'string') out.error(replies);
   else if (replies === null) out.nullArray();
   else await writeExecReply(call, queued, replies);
+  // Queued CLIENT commands have run after the reads. CACHING is spent, and TRACKING came too late.
+  if (client.tracker === null) return;
+  client.tracker.isCachingSet = false;
+  if (client.tracker !== tracker && commands.length > 0)
+    call.context.tracking.flush(client.tracker);
 }
 
 /** Returns the replies in order, null if a watched key changed, or an error text. */

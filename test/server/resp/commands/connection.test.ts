@@ -106,7 +106,7 @@ describe('the connection', () => {
       [['CLIENT', 'KILL', '1.1.1.1:1'], '-ERR No such client'],
       [['CLIENT', 'NO-EVICT', 'ON'], '+OK'],
       [['CLIENT', 'NO-TOUCH', 'maybe'], '-ERR syntax error'],
-      [['CLIENT', 'TRACKING', 'ON'], /^-ERR/],
+      [['CLIENT', 'TRACKING', 'ON'], '+OK'],
       [['CLIENT', 'UNBLOCK', '99'], 0],
       [['NOSUCH', 'a', 'b'], "-ERR unknown command 'NOSUCH', with args beginning with: 'a' 'b' "],
       [['GET'], "-ERR wrong number of arguments for 'get' command"],

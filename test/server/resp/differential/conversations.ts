@@ -37,6 +37,11 @@ export const CONVERSATIONS: Readonly<Record<string, string>> = {
   'invalid pops': `
     A: blmpop x 0 k LEFT; blmpop 0 2 k LEFT; blmpop x 1 k UP; bzmpop 0 1 k MIN COUNT 0
     A: blmove k out UP LEFT x; blpop k; client unblock x; client unblock 1 NOW`,
+  'invalid CLIENT commands': `
+    A: client pause 0 all x; client unblock 1 error x; client kill type foo id; client list id 0 -1`,
+  'push messages while replies are off': `
+    A: client reply skip; subscribe a b; client reply skip; psubscribe p*; client reply skip; unsubscribe
+    B: client reply off; get k; multi; get k; psubscribe s; punsubscribe s; exec; sunsubscribe; subscribe; client reply on`,
   'keyspace-wide commands in MULTI and scripts': `
     A: multi; dbsize; keys *; scan 0; randomkey; flushdb; exec
     A: mset a 1 b 2 c 3; sadd s 1; select 1; set a 1; select 0

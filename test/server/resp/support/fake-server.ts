@@ -186,6 +186,7 @@ export const serverOptions = (router: Router, nodeId = 1): RespServerOptions => 
   listenCluster: '127.0.0.1:0',
   router,
   ...isolatedServices(router),
+  keyChanges: { follow: async () => undefined, unfollow: () => undefined },
   scheduler: new RequestScheduler(systemClock),
   clock: systemClock,
   logger: quiet,

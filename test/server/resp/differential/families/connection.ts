@@ -86,17 +86,23 @@ export const CONNECTION: Family = {
   'client|getname': none,
   'client|setname': tail(printable),
   'client|no-evict': onOff,
-  'client|tracking': tail(token('OFF', 'FOO')),
+  // Valid forms of ON send messages at any time. See integration/redis-tracking.test.ts.
+  'client|tracking': fc.oneof(
+    tail(token('OFF', 'FOO'), many(token('BCAST', 'NOLOOP', 'PREFIX', 'REDIRECT', 'FOO'), 0, 2)),
+    tail(token('ON', 'OFF'), token('REDIRECT'), fc.constantFrom('0', '-1', '99999999', 'x')),
+    tail(token('ON'), token('OPTIN'), token('OPTOUT', 'BCAST')),
+    tail(token('ON'), token('PREFIX'), bytes),
+  ),
   'client|trackinginfo': none,
   'client|getredir': none,
   'client|caching': tail(token('YES', 'NO')),
   'client|unblock': fc.oneof(
     tail(fc.constantFrom('99999999', 'x', '-1')),
-    tail(fc.constantFrom('99999999', '-1'), token('TIMEOUT', 'ERROR', 'FOO')),
+    tail(fc.constantFrom('99999999', '-1', 'x'), token('TIMEOUT', 'ERROR', 'FOO')),
   ),
   'client|pause': fc.oneof(
-    tail(fc.constantFrom('0', '-1', 'x')),
-    tail(fc.constant('0'), token('WRITE', 'ALL', 'FOO')),
+    tail(fc.constantFrom('0', '-1', 'x', '9223372036854775807')),
+    tail(fc.constantFrom('0', 'x'), token('WRITE', 'ALL', 'FOO')),
   ),
   'client|unpause': none,
   'client|reply': tail(token('ON', 'FOO')),
