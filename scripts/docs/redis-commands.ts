@@ -15,6 +15,7 @@ const GROUP_TITLES: Record<Exclude<CommandGroup, 'rkv'>, string> = {
   list: 'Lists',
   set: 'Sets',
   'sorted-set': 'Sorted sets',
+  geo: 'Geo',
   stream: 'Streams',
   scripting: 'Scripting',
   transactions: 'Transactions',

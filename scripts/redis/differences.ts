@@ -36,6 +36,10 @@ export const DIFFERENCES: readonly Difference[] = [
     covers: ({ ours, theirs }) => isError(ours) && /^(:(0|-1)\r\n|-WRONGTYPE)/.test(theirs),
   },
   {
+    commands: ['georadius', 'georadiusbymember', 'geosearchstore'],
+    description: 'A STOREDIST score can differ in its last digit, as it does between C libraries.',
+  },
+  {
     commands: ['lset'],
     description: 'An index beyond 32 bits is out of range; Redis 7.2 can wrap it around.',
   },

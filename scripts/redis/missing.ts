@@ -4,13 +4,6 @@
  */
 export const MISSING: readonly { commands: readonly string[]; reason: string }[] = [
   {
-    commands: [
-      ...['geoadd', 'geodist', 'geohash', 'geopos', 'georadius', 'georadius_ro'],
-      ...['georadiusbymember', 'georadiusbymember_ro', 'geosearch', 'geosearchstore'],
-    ],
-    reason: 'Geospatial indexes are not implemented.',
-  },
-  {
     commands: ['fcall', 'fcall_ro', 'function'],
     reason: 'Function libraries are not implemented. Use SCRIPT LOAD, which is durable in rkv.',
   },

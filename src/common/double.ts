@@ -10,8 +10,13 @@ const TRAILING_ZEROS = 7;
 const SMALLEST_SCALE = -7;
 const SMALLEST_POINT = 4;
 
-/** `nan`, `inf`, `-inf`, `-0`, `3`, `0.1`, `1e+25`. */
-export function formatDouble(value: number): string {
+/**
+ * `nan`, `inf`, `-inf`, `-0`, `3`, `0.1`, `1e+25`.
+ *
+ * @param isFixed - Writes up to 17 decimal places instead, as Redis does for coordinates.
+ */
+export function formatDouble(value: number, isFixed = false): string {
+  if (isFixed) return value.toFixed(17).replace(/\.?0+$/, '');
   if (Number.isNaN(value)) return 'nan';
   if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
   if (value === 0) return Object.is(value, -0) ? '-0' : '0';

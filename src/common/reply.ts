@@ -21,7 +21,8 @@ export type Reply =
 export type TaggedReply =
   | ErrorReply
   | AggregateReply
-  | { readonly kind: 'double'; readonly value: number }
+  /** `isFixed` selects the notation of `formatDouble`. */
+  | { readonly kind: 'double'; readonly value: number; readonly isFixed?: true }
   /** RESP2 distinguishes a null array from a null bulk string. */
   | { readonly kind: 'null-array' };
 
@@ -107,6 +108,11 @@ export const NULL_ARRAY: Reply = { kind: 'null-array' };
 /** A bulk string from latin1 text. */
 export const bulk = (text: string): Buffer => Buffer.from(text, 'latin1');
 export const doubleReply = (value: number): Reply => ({ kind: 'double', value });
+export const fixedDoubleReply = (value: number): Reply => ({
+  kind: 'double',
+  value,
+  isFixed: true,
+});
 export const setReply = (items: readonly Reply[]): Reply => ({ kind: 'set', items });
 export const mapReply = (items: readonly Reply[]): Reply => ({ kind: 'map', items });
 export const pairsReply = (items: readonly Reply[]): Reply => ({ kind: 'pairs', items });

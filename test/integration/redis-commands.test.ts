@@ -38,7 +38,7 @@ function encodeResp2(reply: Reply): string {
   if (reply.kind === 'error') return `-${reply.text}\r\n`;
   if (reply.kind === 'null-array') return '*-1\r\n';
   return encodeResp2(
-    reply.kind === 'double' ? Buffer.from(formatDouble(reply.value)) : reply.items,
+    reply.kind === 'double' ? Buffer.from(formatDouble(reply.value, reply.isFixed)) : reply.items,
   );
 }
 
@@ -119,6 +119,61 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'data commands' : SKIP_REASONS.ser
       expect(await compare(inMemory(), [...boundarySequences(template)])).toEqual([]);
     },
   );
+
+  it('match in geo searches of every size, all over the globe', async () => {
+    const prng = createPrng(SEED);
+    const between = (low: number, high: number) =>
+      low + ((high - low) * prng.below(2 ** 30)) / 2 ** 30;
+    const pick = <T>(...choices: T[]): T => choices[prng.below(choices.length)]!;
+    const sequences = Array.from({ length: 150 }, (): Tokens[] => {
+      const center = [pick(between(-180, 180), 180, -180, 0), pick(between(-85, 85), 85, -70, 0)];
+      const degrees = 10 ** between(-3, 2.6);
+      const point = (): string[] =>
+        [180, 85.05112878].map((max, axis) => {
+          const coordinate = center[axis]! + between(-degrees, degrees);
+          return `${Math.abs(coordinate) > max ? between(-max, max) : coordinate}`;
+        });
+      const length = () => `${degrees * between(0, 200)}`;
+      const area = () => [
+        ...pick(
+          ['FROMMEMBER', 'm1'],
+          ['FROMLONLAT', ...point()],
+          ['FROMLONLAT', '180', '85.05112878'],
+        ),
+        ...pick(['BYRADIUS', length()], ['BYBOX', length(), length()]),
+        pick('km', 'km', 'mi', 'ft'),
+        ...pick([], [], ['DESC'], ['COUNT', '3'], ['COUNT', '9', 'DESC'], ['COUNT', '5', 'ANY']),
+      ];
+      const details = ['WITHCOORD', 'WITHHASH', 'WITHDIST'];
+      return [
+        ['del', 'g'],
+        ['geoadd', 'g', ...items(60, (i) => [...point(), `m${i}`])],
+        ['geohash', 'g', ...items(60, (i) => `m${i}`)],
+        ...Array.from({ length: 10 }, () => ['geosearch', 'g', ...area(), ...details]),
+      ];
+    });
+    expect(await compare(inMemory(), sequences)).toEqual([]);
+  });
+
+  it('store the distances of a geo search, up to the rounding of sines', async () => {
+    const commands = [
+      ['geoadd', 'g', ...items(200, (i) => [`${i / 7}`, `${(i * 37) % 83}`, `m${i}`])],
+      ['georadius', 'g', '5', '40', '3000', 'km', 'STORE', 'unused', 'STOREDIST', 'a'],
+      ['geosearchstore', 'b', 'g', 'FROMMEMBER', 'm9', 'BYBOX', '4000', '900', 'mi', 'STOREDIST'],
+      ['zunion', '3', 'a', 'b', 'unused', 'WITHSCORES'],
+    ];
+    const [ours, theirs] = await Promise.all(
+      [inMemory(), redis[2]].map(async (side) =>
+        parseTree((await side.pipeline(commands))[3]!).items.map(
+          ({ text }) => Number(text) || text,
+        ),
+      ),
+    );
+    expect(theirs!.length).toBeGreaterThan(200);
+    expect(ours).toEqual(
+      theirs!.map((item) => (typeof item === 'number' ? expect.closeTo(item, 10) : item)),
+    );
+  });
 
   const items = (count: number, item: (i: number) => string | string[]): string[] =>
     Array.from({ length: count }, (_, i) => item(i)).flat();

@@ -79,6 +79,22 @@ it('stores, renames and trims large sorted sets', async () => {
   expect(await redis.zmscore('scores', 'm1000', 'm31000')).toEqual([null, '31000']);
 });
 
+it('searches and stores a large geo index', async () => {
+  const redis = connect(await start(), 1);
+  await load(redis, ['geoadd', 'places'], 100_000, (i) => [
+    (i % 400) / 100,
+    Math.floor(i / 400) / 100,
+    i,
+  ]);
+  const everywhere = ['FROMMEMBER', 0, 'BYRADIUS', 1000, 'km'];
+  expect(await redis.geosearch('places', ...everywhere, 'COUNT', 1, 'DESC', 'WITHCOORD')).toEqual([
+    ['99999', (await redis.geopos('places', 99_999))[0]],
+  ]);
+  expect(await redis.georadius('places', 0, 0, 1000, 'km', 'WITHDIST')).toHaveLength(100_000);
+  expect(await redis.geosearchstore('near', 'places', ...everywhere, 'STOREDIST')).toBe(100_000);
+  expect(await redis.zrange('near', '-1', '-1')).toEqual(['99999']);
+});
+
 it('copies 400,000 elements atomically while other keys stay writable', async () => {
   const cluster = await start();
   const [redis, other] = [connect(cluster), connect(cluster, 2)];

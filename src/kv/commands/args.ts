@@ -1,6 +1,7 @@
 /** Parses command arguments, throwing Redis's errors. */
 import { INT64_MAX, parseInteger, parseSafeInteger } from '../../common/decimal.js';
-import { CommandError, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
+import { CommandError, NOT_A_FLOAT, NOT_AN_INTEGER, SYNTAX_ERROR } from '../txn/errors.js';
+import { parseDouble } from '../values/strtod.js';
 import { type Args, type KeyPositions, ONE_KEY, OVERWRITE, READ } from './spec.js';
 
 const MAX_OPTION_BYTES = 32;
@@ -33,6 +34,13 @@ export function int64Arg(args: Args, index: number, error = NOT_AN_INTEGER): big
 export function integerArg(args: Args, index: number, error = NOT_AN_INTEGER): number {
   const value = Number(int64Arg(args, index, error));
   return Math.max(Math.min(value, Number.MAX_SAFE_INTEGER), Number.MIN_SAFE_INTEGER);
+}
+
+/** Parses a double, which may be infinite but not NaN. */
+export function doubleArg(args: Args, index: number, error = NOT_A_FLOAT): number {
+  const value = parseDouble(arg(args, index));
+  if (value === null) throw error;
+  return value;
 }
 
 /** Parses a signed 64-bit integer within inclusive bounds. */

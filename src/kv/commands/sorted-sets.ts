@@ -4,7 +4,7 @@ import { formatDouble } from '../../common/double.js';
 import { bulk, doubleReply, NULL_ARRAY, pairsReply, type Reply } from '../../common/reply.js';
 import { sortSteps } from '../txn/budget.js';
 import { inNameOrder } from '../txn/bulk.js';
-import { CommandError, NOT_A_FLOAT, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
+import { CommandError, SYNTAX_ERROR, wrongArity } from '../txn/errors.js';
 import type { KeyspaceEvent } from '../txn/events.js';
 import { type Element, type Key, SET, type Txn, ZSET } from '../txn/txn.js';
 import { decodeMember } from '../types/element-names.js';
@@ -21,7 +21,7 @@ import {
   toScoredName,
   WHOLE_INDEX,
 } from '../types/sorted-set.js';
-import { parseDouble, parseLenientDouble } from '../values/strtod.js';
+import { parseLenientDouble } from '../values/strtod.js';
 import {
   arg,
   atLeastArg,
@@ -29,6 +29,7 @@ import {
   clampIndexes,
   countedKeys,
   DESTINATION_AND_SOURCES,
+  doubleArg,
   integerArg,
   multiPopArgs,
   NEGATIVE_COUNT,
@@ -71,13 +72,8 @@ const SCORES_BY_LEX = new CommandError(
   'ERR syntax error, WITHSCORES not supported in combination with BYLEX',
 );
 
-const openSortedSet = (txn: Txn, args: Args): SortedSet => new SortedSet(txn.key(arg(args, 0)));
-
-function doubleArg(args: Args, index: number, error = NOT_A_FLOAT): number {
-  const value = parseDouble(arg(args, index));
-  if (value === null) throw error;
-  return value;
-}
+export const openSortedSet = (txn: Txn, args: Args): SortedSet =>
+  new SortedSet(txn.key(arg(args, 0)));
 
 /** Members of a plain set, whose records are empty, count as having score 1. */
 const recordScore = (value: Uint8Array): number => (value.length === 0 ? 1 : decodeScore(value));
@@ -124,24 +120,33 @@ function nextScore(old: number | null, given: number, options: ReadonlySet<strin
   return (options.has('GT') && score <= old) || (options.has('LT') && score >= old) ? null : score;
 }
 
+/** Runs ZADD with the given uppercase options, and returns its reply. */
+export function addEntries(
+  txn: Txn,
+  set: SortedSet,
+  entries: readonly ScoredMember[],
+  options: ReadonlySet<string>,
+): Reply {
+  let count = 0;
+  let hasChanged = false;
+  let score: number | null = null;
+  set.putAll(txn, entries, (old, given) => {
+    score = nextScore(old, given, options);
+    if (score !== null && score !== old) {
+      hasChanged = true;
+      if (old === null || options.has('CH')) count++;
+    }
+    return score;
+  });
+  if (hasChanged) set.key.notify(options.has('INCR') ? 'zincr' : 'zadd');
+  return options.has('INCR') ? scoreReply(score) : count;
+}
+
 const add =
   (...implied: string[]): Handler =>
   (txn, args) => {
     const { options, entries } = addArgs(args, implied);
-    const set = openSortedSet(txn, args);
-    let count = 0;
-    let hasChanged = false;
-    let score: number | null = null;
-    set.putAll(txn, entries, (old, given) => {
-      score = nextScore(old, given, options);
-      if (score !== null && score !== old) {
-        hasChanged = true;
-        if (old === null || options.has('CH')) count++;
-      }
-      return score;
-    });
-    if (hasChanged) set.key.notify(options.has('INCR') ? 'zincr' : 'zadd');
-    return options.has('INCR') ? scoreReply(score) : count;
+    return addEntries(txn, openSortedSet(txn, args), entries, options);
   };
 
 function zrem(txn: Txn, args: Args): Reply {
@@ -303,7 +308,12 @@ const zrange =
     return entriesReply(readRange(txn, args, options), options.withScores === true);
   };
 
-function storeEntries(key: Key, entries: readonly ScoredName[], event: KeyspaceEvent): number {
+/** Replaces a key with a sorted set, or deletes it if there are no entries. Returns their number. */
+export function storeEntries(
+  key: Key,
+  entries: readonly ScoredName[],
+  event: KeyspaceEvent,
+): number {
   const size = SortedSet.store(key, entries);
   notifyStored(key, event);
   return size;

@@ -41,6 +41,7 @@ export type CommandGroup =
   | 'cluster'
   | 'connection'
   | 'generic'
+  | 'geo'
   | 'hash'
   | 'hyperloglog'
   | 'list'

@@ -9,6 +9,7 @@ import { BLOCKING_COMMANDS } from './blocking.js';
 import { CONDITIONAL_TXN_COMMANDS } from './conditional-txn.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRY_COMMANDS } from './expiry.js';
+import { GEO_COMMANDS } from './geo.js';
 import { HASH_EXPIRY_COMMANDS } from './hash-expiry.js';
 import { HASH_COMMANDS } from './hashes.js';
 import { HYPERLOGLOG_COMMANDS } from './hyperloglog.js';
@@ -42,6 +43,7 @@ export const COMMAND_TABLE: readonly CommandSpec[] = [
   ...LIST_COMMANDS,
   ...SET_COMMANDS,
   ...SORTED_SET_COMMANDS,
+  ...GEO_COMMANDS,
   ...SORT_COMMANDS,
   ...KEY_COMMANDS,
   ...BLOCKING_COMMANDS,

@@ -9,6 +9,7 @@ import {
   type ChannelMessage,
   doubleReply,
   errorReply,
+  fixedDoubleReply,
   isArrayReply,
   isResult,
   MAX_REPLY_DEPTH,
@@ -45,6 +46,7 @@ const TAG = {
   map: 14,
   pairs: 15,
   'nested-map': 16,
+  fixedDouble: 17,
   result: 20,
 } as const;
 
@@ -84,7 +86,7 @@ function writeItems(out: ByteWriter, items: readonly Reply[]): void {
 }
 
 function writeTagged(out: ByteWriter, reply: TaggedReply): void {
-  out.byte(TAG[reply.kind]);
+  out.byte(reply.kind === 'double' && reply.isFixed ? TAG.fixedDouble : TAG[reply.kind]);
   switch (reply.kind) {
     case 'error':
       out.text(reply.code);
@@ -150,6 +152,8 @@ export function readReply(reader: ByteReader, depth = 0, tag = reader.byte()): R
     }
     case TAG.double:
       return doubleReply(reader.double());
+    case TAG.fixedDouble:
+      return fixedDoubleReply(reader.double());
     case TAG['null-array']:
       return NULL_ARRAY;
     case TAG.set:

@@ -64,7 +64,7 @@ export function pushReply(lua: LuaStack, reply: Reply, protocol: Protocol): void
   else if (reply.kind === 'error') lua.pushRecord('err', reply.text);
   else if (reply.kind === 'null-array') pushReply(lua, null, protocol);
   else if (reply.kind !== 'double') pushAggregate(lua, reply, protocol);
-  else if (protocol === 2) lua.push(formatDouble(reply.value));
+  else if (protocol === 2) lua.push(formatDouble(reply.value, reply.isFixed));
   else lua.pushRecord('double', reply.value);
 }
 

@@ -186,6 +186,11 @@ export class SortedSet {
     return this.slice(start + offset, Math.min(end, start + offset + count), reverse);
   }
 
+  /** Iterates lazily over the entries of a range. */
+  *iterate(range: IndexRange): Generator<ScoredMember, void> {
+    for (const record of this.key.range(range)) yield decodeIndexRecord(record);
+  }
+
   /** Reads the entries with `start <= rank < end`. If `reverse`, ranks count from the highest. */
   slice(start: number, end: number, reverse = false): ScoredMember[] {
     const { size, key } = this;

@@ -80,7 +80,7 @@ export function writeReply(reply: Reply, out: ReplyOut): void {
     out.array(reply.length);
     for (const item of reply) writeReply(item, out);
   } else if (reply.kind === 'error') out.error(reply.text);
-  else if (reply.kind === 'double') out.double(reply.value);
+  else if (reply.kind === 'double') out.double(reply.value, reply.isFixed);
   else if (reply.kind === 'null-array') out.nullArray();
   else writeAggregate(reply, out);
 }

@@ -27,6 +27,8 @@ const EVERY_EVENT = parse(`
   zadd z 0 a 0 b 0 c 0 d 0 e 0 f; zremrangebylex z - [a; zincrby z 1 b; zremrangebyscore z 1 1
   zunionstore y 1 z; zinterstore y 1 z; zdiffstore y 1 z; zrangestore y z 0 1
   zremrangebyrank z 0 0; zrem z d; bzpopmin z 1; zpopmax z
+  geoadd g 1 1 a; geoadd g 1 1 a; georadius g 1 1 9 m storedist y; georadiusbymember g a 9 m store y
+  geosearchstore y g frommember a bybox 1 1 m; georadius g 2 2 9 m store y; georadius no 2 2 9 m store g
   xgroup create x g 0 mkstream; xadd x 1 f v; xadd x maxlen 1 2 f v; xadd x maxlen 9 3 f v
   xgroup createconsumer x g a; xreadgroup group g a streams x >; xreadgroup group g b streams x >
   xclaim x g c 0 2; xautoclaim x g d 0 0; xack x g 2; xgroup delconsumer x g d; xgroup delconsumer x g d

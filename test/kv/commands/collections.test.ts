@@ -85,6 +85,7 @@ describe('a large collection', () => {
     ['zrevrank zset m3', 1996],
     ['zcount zset 2 (1995', 1993],
     ['zremrangebyscore zset 2 inf', SIZE - 2],
+    ['geosearch zset FROMMEMBER m1000 BYRADIUS 0.01 m', ['m1000']],
     ['xtrim stream MAXLEN 1000', 1000],
     ['xtrim stream MINID 1001', 1000],
     ['xadd stream MAXLEN 10 3000 f v', '3000-0'],

@@ -222,9 +222,9 @@ export class ReplyWriter {
     this.#number(this.protocol === 3 ? GREATER : STAR, length);
   }
 
-  double(value: number): void {
-    if (this.protocol === 3) this.#line(COMMA, formatDouble(value));
-    else this.text(formatDouble(value));
+  double(value: number, isFixed = false): void {
+    if (this.protocol === 3) this.#line(COMMA, formatDouble(value, isFixed));
+    else this.text(formatDouble(value, isFixed));
   }
 
   boolean(value: boolean): void {

@@ -28,6 +28,8 @@ export const FIXTURES: readonly string[][] = lines(`
   zadd {t}zset1 -inf d -1.5 c 0 1 1 a 1 b inf 2
   zadd {t}zset2 2 1 3 2 0.5 10
   zadd {t}zset3 1 a 0 2 ${repeated(100, (i) => `${(i % 20) / 4 - 2} ${filler(i)}`)}
+  geoadd {t}geo1 13.361389 38.115556 a 15.087269 37.502669 b 12.758489 38.788135 c 17.24151 38.788135 1
+  geoadd {t}geo2 14 38 2 ${repeated(30, (i) => `${13 + ((i * 37) % 101) / 29} ${37 + i / 17} ${filler(i)}`)}
   zadd {t}lex 5 a 5 ab 5 b 5 c 5 \xff
 `).map(words);
 
@@ -46,6 +48,9 @@ export const NUMBERS: Readonly<Record<string, readonly string[]>> = {
   float: words('1 0 2 -1 0.5 -2.25 0.1 1e20 inf -inf'),
   min: words('-inf (-inf 0 (0 1 (1 -1.5 inf'),
   max: words('+inf (inf 0 1 (1 2 (3 -inf'),
+  longitude: words('15 13.5 14.01 16 180 -180 181'),
+  latitude: words('37 38.1 37.9 38.7 85.05112878 -86'),
+  length: words('200 0 50 100 400 90000 -1'),
   ttl: words('1000000 0 -1'),
   time: words('9000000000000 8000000000000 1 -1'),
   // With these counts, a random sample is empty or complete.
@@ -61,6 +66,8 @@ export const PLACEHOLDERS: Readonly<Record<string, readonly string[]>> = {
   list: words('{t}list1 {t}list2 {t}list3'),
   set: words('{t}set1 {t}set2 {t}set3'),
   zset: words('{t}zset1 {t}zset2 {t}zset3'),
+  geo: words('{t}geo1 {t}geo2'),
+  unit: words('km km KM m Mi ft yd'),
   item: ['a', 'b', 'c', '1', '2', '10', '', 'e\0', '\xff', LONG_VALUE],
   lex: ['-', '+', '[a', '(a', '[b', '(b', '(\xff', '[', '(', 'a', '-a', ''],
   pattern: words('{t}string* {t}hash*->a {t}hash*-> # nosort'),
@@ -128,6 +135,16 @@ export const TEMPLATES: readonly string[] = lines(`
   zdiff <two> <zset>|<set> <set>|<zset> [WITHSCORES]
   zdiffstore <zset> <two> <zset> <set>|<zset>
   zintercard <two> <zset> <zset>|<set> [LIMIT <int>]
+
+  geoadd <geo> [NX|XX] [CH|XX] <longitude> <latitude> <item> [<longitude> <latitude> <item>]
+  geodist <geo> <item> <item> [<unit>]
+  geohash|geopos <geo> [<item>] [<item>]
+  georadius|georadius_ro <geo> <longitude> <latitude> <length> <unit> [WITHDIST] [WITHHASH] [WITHCOORD] [ASC|DESC]
+  georadius|georadius_ro <geo> <longitude> <latitude> <length> <unit> [COUNT <int> ANY] [STORE <geo>] [DESC|WITHDIST|ANY]
+  georadiusbymember|georadiusbymember_ro <geo> <item> <length> <unit> [WITHDIST] [ASC|DESC] [STORE <geo>]
+  geosearch <geo> FROMLONLAT <longitude> <latitude> BYBOX <length> <length> <unit> [WITHCOORD] [COUNT <int> ANY] [ASC|DESC]
+  geosearch <geo> [FROMMEMBER <item>] [BYRADIUS <length> <unit>] [FROMLONLAT 15 37] [BYBOX 1 1 m] WITHDIST [STOREDIST|ASC]
+  geosearchstore <geo> <geo> FROMMEMBER <item> BYRADIUS <length> <unit> [COUNT <int> ANY] [DESC|WITHHASH]
 
   sort|sort_ro <list>|<set>|<zset> [ALPHA] [DESC|ASC] [LIMIT <int> <end>] [GET <pattern>]
   sort <list>|<set>|<zset> [BY <pattern>] [DESC] [LIMIT <int> <end>] [GET <pattern> GET #] STORE <list>
