@@ -124,7 +124,7 @@ function runOperations(key: Key, operations: readonly Operation[]): Reply {
     const reply = runOperation(after, operation);
     if (!after.equals(before) || (isUpdate(operation.name) && lastByte >= key.size)) {
       key.patchString(firstByte, after);
-      hasChanged = true;
+      hasChanged ||= reply !== null;
     }
     return reply;
   });

@@ -19,6 +19,7 @@ const parse = (text: string): Tokens[] =>
 const EVERY_EVENT = parse(`
   set a 1 ex 100; set a 2 keepttl; set a 3 nx; incr a; incrbyfloat a 1; append a 1; setrange a 0 2
   persist a; getex a ex 100; getex a persist; setbit a 40 1; bitfield a set u8 0 7; bitop not b a
+  bitfield a overflow fail set u8 800 -1
   rename a b; copy b a; copy b a replace; move a 1; expire b 0; mset a 1 b 2; getdel a; unlink a b
   pfadd p a; pfadd p a; pfmerge q p; hset h a 1; hincrby h a 1; hincrbyfloat h a 1; hdel h a
   rpush l 1 2 3 4 5; linsert l before 1 0; lset l 0 9; lrem l 0 9; sort l store m; ltrim l 0 1
