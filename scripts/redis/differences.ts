@@ -44,7 +44,7 @@ export const DIFFERENCES: readonly Difference[] = [
     description: 'An index beyond 32 bits is out of range; Redis 7.2 can wrap it around.',
   },
   {
-    commands: ['smembers', 'sunion', 'sinter', 'sdiff', 'sscan', 'zscan'],
+    commands: ['smembers', 'sunion', 'sinter', 'sdiff', 'sscan'],
     description: 'Member order is unspecified and differs from that of small collections in Redis.',
   },
   {

@@ -120,6 +120,26 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'data commands' : SKIP_REASONS.ser
     },
   );
 
+  it.each([
+    ['any scores', 40, (i: number) => (i * 7) % 11],
+    ['scores in the order of the members', 1000, (i: number) => Math.floor(i / 3)],
+  ])('match in lexicographic ranges over %s', async (_title, size, score) => {
+    const prng = createPrng(SEED);
+    const bound = () => `${'[('[prng.below(2)]}${1000 + prng.below(size)}`;
+    const sequences = Array.from({ length: 40 }, (): Tokens[] => [
+      ['del', 'z'],
+      ['zadd', 'z', ...items(size, (i) => [`${score(i)}`, `${1000 + i}`])],
+      ...['zrangebylex', 'zrevrangebylex'].flatMap((name) => [
+        [name, 'z', bound(), bound()],
+        [name, 'z', bound(), bound(), 'LIMIT', `${prng.below(4)}`, '3'],
+      ]),
+      ['zlexcount', 'z', bound(), '+'],
+      ['zremrangebylex', 'z', bound(), bound()],
+      ['zrange', 'z', '0', '-1'],
+    ]);
+    expect(await compare(inMemory(), sequences)).toEqual([]);
+  });
+
   it('match in geo searches of every size, all over the globe', async () => {
     const prng = createPrng(SEED);
     const between = (low: number, high: number) =>

@@ -9,17 +9,24 @@ import type { KeyspaceEvent } from '../txn/events.js';
 import { type Element, type Key, SET, type Txn, ZSET } from '../txn/txn.js';
 import { decodeMember } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
-import { difference, intersection, memberCount, memberRecords } from '../types/set.js';
 import {
+  difference,
+  intersection,
+  MAX_LISTPACK_MEMBERS,
+  memberCount,
+  memberRecords,
+} from '../types/set.js';
+import {
+  AFTER_ALL_MEMBERS,
   decodeScore,
-  type IndexRange,
   indexName,
+  type Ranks,
   type ScoredMember,
   type ScoredName,
   SortedSet,
   scorePosition,
+  type Traversal,
   toScoredName,
-  WHOLE_INDEX,
 } from '../types/sorted-set.js';
 import { parseLenientDouble } from '../values/strtod.js';
 import {
@@ -185,13 +192,15 @@ function zrandmember(txn: Txn, args: Args): Reply {
     : entriesReply(entries, args.length === 3);
 }
 
+const byScoreAndMember = (a: ScoredMember, b: ScoredMember): number =>
+  a.score - b.score || Buffer.compare(a.member, b.member);
+
 const zscan: Handler = (txn, args) =>
-  scanMembers(txn, args, ZSET, (elements) =>
-    elements.flatMap(({ name, value }) => [
-      decodeMember(name),
-      bulk(formatDouble(decodeScore(value))),
-    ]),
-  );
+  scanMembers(txn, args, ZSET, (elements) => {
+    const entries = elements.map(scoreRecord).map(toScoredMember);
+    if (entries.length <= MAX_LISTPACK_MEMBERS) entries.sort(byScoreAndMember);
+    return entries.flatMap(({ member, score }) => [member, bulk(formatDouble(score))]);
+  });
 
 function popEntries(set: SortedSet, end: 'MIN' | 'MAX', count: number): ScoredMember[] {
   const { size } = set;
@@ -233,33 +242,34 @@ function scoreBound(bound: Uint8Array, isMax: boolean): ByteKey {
   return scorePosition(parsed.value, isExclusive === isMax ? 'before' : 'after');
 }
 
-/** Returns a function from the position of the members' common score to that of the bound. */
-function lexBound(bound: Uint8Array, isMax: boolean): (prefix: ByteKey) => ByteKey {
+/** Returns an inclusive minimum or an exclusive maximum. */
+function lexBound(bound: Uint8Array, isMax: boolean): ByteKey {
   const text = toByteKey(bound);
-  if (text === '-') return () => WHOLE_INDEX.from;
-  if (text === '+') return () => WHOLE_INDEX.to;
+  if (text === '-') return '';
+  if (text === '+') return AFTER_ALL_MEMBERS;
   const isExclusive = bound[0] === EXCLUSIVE_MARK;
   if (!isExclusive && !text.startsWith('[')) throw BAD_LEX_RANGE;
-  return (prefix) => prefix + text.slice(1) + (isExclusive === isMax ? '' : '\0');
+  return text.slice(1) + (isExclusive === isMax ? '' : '\0');
 }
 
 /** Parses `key min max`, or `key max min` if reversed, and opens the key. */
-function openRange(txn: Txn, args: Args, by: BoundKind, reverse = false): [SortedSet, IndexRange] {
-  const [min, max] = [arg(args, reverse ? 2 : 1), arg(args, reverse ? 1 : 2)];
-  if (by === 'BYSCORE') {
-    const range = { from: scoreBound(min, false), to: scoreBound(max, true) };
-    return [openSortedSet(txn, args), range];
-  }
-  const [from, to] = [lexBound(min, false), lexBound(max, true)];
+function openRange(
+  txn: Txn,
+  args: Args,
+  by: BoundKind,
+  traversal: Traversal = { reverse: false, offset: 0, count: Infinity },
+): [SortedSet, ...Ranks] {
+  const parse = by === 'BYSCORE' ? scoreBound : lexBound;
+  const from = parse(arg(args, traversal.reverse ? 2 : 1), false);
+  const to = parse(arg(args, traversal.reverse ? 1 : 2), true);
   const set = openSortedSet(txn, args);
-  // Redis defines lexicographic ranges only for sets whose scores are all equal.
-  const [lowest] = set.slice(0, 1);
-  const prefix = scorePosition(lowest?.score ?? 0, 'before');
-  return [set, { from: from(prefix), to: to(prefix) }];
+  const ranks =
+    by === 'BYSCORE' ? set.ranks({ from, to }, traversal) : set.lexRanks(from, to, traversal);
+  return [set, ...ranks];
 }
 
 /** Parses `key start stop` and opens the key. */
-function openSlice(txn: Txn, args: Args): [set: SortedSet, start: number, end: number] {
+function openSlice(txn: Txn, args: Args): [SortedSet, ...Ranks] {
   const [first, last] = [integerArg(args, 1), integerArg(args, 2)];
   const set = openSortedSet(txn, args);
   return [set, ...clampIndexes(first, last, set.size)];
@@ -290,15 +300,17 @@ function rangeOptions(args: Args, fixed: RangeOptions): RangeOptions {
 }
 
 function readRange(txn: Txn, args: Args, options: RangeOptions): ScoredMember[] {
-  const { by = 'BYRANK', reverse, withScores, offset = 0, count = -1 } = options;
+  const { by = 'BYRANK', reverse = false, withScores, offset = 0, count = -1 } = options;
   if (by === 'BYRANK') {
     if (count !== -1) throw LIMIT_BY_RANK;
     const [set, start, end] = openSlice(txn, args);
     return set.slice(start, end, reverse);
   }
   if (by === 'BYLEX' && withScores) throw SCORES_BY_LEX;
-  const [set, range] = openRange(txn, args, by, reverse);
-  return offset < 0 ? [] : set.range(range, reverse, offset, count < 0 ? Infinity : count);
+  const limit =
+    offset < 0 ? { offset: 0, count: 0 } : { offset, count: count < 0 ? Infinity : count };
+  const [set, start, end] = openRange(txn, args, by, { reverse, ...limit });
+  return set.slice(start, end, reverse);
 }
 
 const zrange =
@@ -328,16 +340,14 @@ function zrangestore(txn: Txn, args: Args): Reply {
 const countRange =
   (by: BoundKind): Handler =>
   (txn, args) => {
-    const [set, range] = openRange(txn, args, by);
-    const [start, end] = set.ranks(range);
+    const [, start, end] = openRange(txn, args, by);
     return end - start;
   };
 
 const removeRange =
   (by: BoundKind): Handler =>
   (txn, args) => {
-    const [set, range] = openRange(txn, args, by);
-    const [start, end] = set.ranks(range);
+    const [set, start, end] = openRange(txn, args, by);
     set.removeSlice(start, end);
     if (end > start) set.key.notify(by === 'BYSCORE' ? 'zremrangebyscore' : 'zremrangebylex');
     return end - start;
@@ -455,7 +465,7 @@ const combine =
     const combination = combinationArgs(txn, args, name, [...options, 'WITHSCORES']);
     const entries = evaluate(combination, txn).map(toScoredMember);
     txn.charge(sortSteps(entries.length));
-    entries.sort((a, b) => a.score - b.score || Buffer.compare(a.member, b.member));
+    entries.sort(byScoreAndMember);
     return entriesReply(entries, combination.withScores);
   };
 

@@ -15,7 +15,7 @@ import type { ValueType } from './value-type.js';
 
 // Redis's default thresholds for its compact encodings.
 const MAX_INTSET_MEMBERS = 512;
-const MAX_LISTPACK_MEMBERS = 128;
+export const MAX_LISTPACK_MEMBERS = 128;
 const MAX_LISTPACK_MEMBER_BYTES = 64;
 
 export const toRecord = (member: Uint8Array): Element => ({

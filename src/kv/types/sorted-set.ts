@@ -11,7 +11,7 @@ import { encodeLength, encodeString, type RdbReader } from '../values/rdb-string
 import { parseDouble } from '../values/strtod.js';
 import { memberName, memberText } from './element-names.js';
 import { RESTORED_ITEM_STEPS, readListpack, readSequence, wellFormed } from './rdb-items.js';
-import { fitsListpack, memberCount } from './set.js';
+import { fitsListpack, MAX_LISTPACK_MEMBERS, memberCount } from './set.js';
 import type { ValueType } from './value-type.js';
 
 export interface ScoredMember {
@@ -36,7 +36,19 @@ export interface IndexRange {
   readonly to: ByteKey;
 }
 
-export const WHOLE_INDEX: IndexRange = { from: '\x01', to: '\x02' };
+/** How to traverse a range: in which direction, and how many entries to skip and to take. */
+export interface Traversal {
+  readonly reverse: boolean;
+  readonly offset: number;
+  readonly count: number;
+}
+
+/** `start <= rank < end`. In a reverse traversal, ranks count from the highest. */
+export type Ranks = [start: number, end: number];
+
+const INDEX_PREFIX = '\x01';
+/** As the bound of a lexicographic range, sorts after every member. */
+export const AFTER_ALL_MEMBERS = '\u0100';
 
 const SCORE_BYTES = 8;
 const SIGN_BIT = 0x80;
@@ -66,7 +78,7 @@ export function scorePosition(score: number, side: 'before' | 'after'): ByteKey 
   scratch.writeDoubleBE(score === 0 ? 0 : score);
   flipScratch(score < 0);
   if (side === 'after') scratch.writeBigUInt64BE(scratch.readBigUInt64BE() + 1n);
-  return WHOLE_INDEX.from + toByteKey(scratch);
+  return INDEX_PREFIX + toByteKey(scratch);
 }
 
 export const indexName = ({ member, score }: ScoredMember): ByteKey =>
@@ -172,18 +184,63 @@ export class SortedSet {
     return this.key.rank(position) - this.size;
   }
 
-  /** Returns the ranks `start <= rank < end` of the members in a range. */
-  ranks({ from, to }: IndexRange): [start: number, end: number] {
-    const start = this.rank(from);
-    return [start, Math.max(start, this.rank(to))];
+  /** Returns the ranks that a traversal of a range takes. */
+  ranks({ from, to }: IndexRange, { reverse, offset, count }: Traversal): Ranks {
+    const [low, high] = [this.rank(from), this.rank(to)];
+    const start = (reverse ? this.size - high : low) + offset;
+    return [start, start + Math.max(0, Math.min(high - low - offset, count))];
   }
 
-  /** Reads up to `count` entries of a range, after skipping `offset`. */
-  range(range: IndexRange, reverse = false, offset = 0, count = Infinity): ScoredMember[] {
+  /** Like `ranks`, for the members with `from <= member < to`. */
+  lexRanks(from: ByteKey, to: ByteKey, traversal: Traversal): Ranks {
+    const [[first], [last]] = [this.slice(0, 1), this.slice(0, 1, true)];
+    if (first === undefined || last === undefined || from >= to) return [0, 0];
+    if (toByteKey(last.member) < from || toByteKey(first.member) >= to) return [0, 0];
+    if (first.score !== last.score) return this.#walkLexRange(from, to, traversal);
+    const position = (bound: ByteKey): ByteKey =>
+      bound === AFTER_ALL_MEMBERS
+        ? scorePosition(first.score, 'after')
+        : scorePosition(first.score, 'before') + bound;
+    return this.ranks({ from: position(from), to: position(to) }, traversal);
+  }
+
+  /**
+   * With differing scores, the members need not be in order. Like Redis, this finds a member that
+   * has reached the near bound, and continues until one is past the far bound.
+   */
+  #walkLexRange(from: ByteKey, to: ByteKey, { reverse, offset, count }: Traversal): Ranks {
     const { size } = this;
-    const [low, high] = this.ranks(range);
-    const [start, end] = reverse ? [size - high, size - low] : [low, high];
-    return this.slice(start + offset, Math.min(end, start + offset + count), reverse);
+    const isBefore = (member: ByteKey): boolean => (reverse ? member >= to : member < from);
+    const isPast = (member: ByteKey): boolean => (reverse ? member < from : member >= to);
+    /** Counts the members in `start <= rank < end` up to the first that `stops`. */
+    const countUntil = (start: number, end: number, stops: typeof isPast): number => {
+      let passed = 0;
+      for (const { name } of this.key.select(...this.#indexRanks(start, end, reverse), reverse)) {
+        if (stops(name.slice(1 + SCORE_BYTES))) break;
+        passed++;
+      }
+      return passed;
+    };
+    const skipBefore = (start: number, end: number): number =>
+      countUntil(start, end, (member) => !isBefore(member));
+    // Redis searches a small set linearly, and a large one by bisection.
+    let [low, high] = [0, size];
+    while (high - low > MAX_LISTPACK_MEMBERS) {
+      const middle = Math.floor((low + high) / 2);
+      if (skipBefore(middle, middle + 1) === 1) low = middle + 1;
+      else high = middle;
+    }
+    const first = low + skipBefore(low, high);
+    if (countUntil(first, first + 1, isPast) === 0) return [0, 0];
+    const start = first + offset;
+    return [start, start + countUntil(start, start + count, isPast)];
+  }
+
+  /** Converts ranks of members to those of their index elements. */
+  #indexRanks(start: number, end: number, reverse: boolean): Ranks {
+    const { size } = this;
+    const [low, high] = [Math.min(start, size), Math.min(end, size)];
+    return reverse ? [2 * size - high, 2 * size - low] : [size + low, size + high];
   }
 
   /** Iterates lazily over the entries of a range. */
@@ -193,11 +250,7 @@ export class SortedSet {
 
   /** Reads the entries with `start <= rank < end`. If `reverse`, ranks count from the highest. */
   slice(start: number, end: number, reverse = false): ScoredMember[] {
-    const { size, key } = this;
-    const records = reverse
-      ? key.slice(Math.max(2 * size - end, size), 2 * size - start, true)
-      : key.slice(size + start, size + end);
-    return records.map(decodeIndexRecord);
+    return this.key.slice(...this.#indexRanks(start, end, reverse), reverse).map(decodeIndexRecord);
   }
 
   /** Removes the entries with `start <= rank < end <= size`. */

@@ -33,7 +33,7 @@ export const FIXTURES: readonly string[][] = lines(`
   zadd {t}lex 5 a 5 ab 5 b 5 c 5 \xff
 `).map(words);
 
-/** Keys that can stand in for any other. Lexicographic ranges need the equal scores of `lex`. */
+/** Keys that can stand in for any other. `lex` is left out, so that its scores stay equal. */
 export const INTERCHANGEABLE_KEYS = [...FIXTURES.slice(0, -1).map(([, key]) => key!), '{t}missing'];
 
 /** Ordinary values of the numeric placeholders. Boundary cases use the first as the default. */
@@ -121,14 +121,15 @@ export const TEMPLATES: readonly string[] = lines(`
   zrange|zrevrange <zset> <int> <end> [WITHSCORES]
   zrange|zrevrange <zset> <int> <end> [REV] [LIMIT <int> <end>]
   zrange <zset> <min> <max> BYSCORE [LIMIT <int> <end>] [WITHSCORES|REV]
-  zrange {t}lex <lex> <lex> BYLEX [REV|WITHSCORES] [LIMIT <int> <end>]
+  zrange {t}lex|<zset> <lex> <lex> BYLEX [REV|WITHSCORES] [LIMIT <int> <end>]
   zrangebyscore <zset> <min> <max> [WITHSCORES] [LIMIT <int> <end>]
   zrevrangebyscore <zset> <max> <min> [WITHSCORES] [LIMIT <int> <end>]
-  zrangebylex|zrevrangebylex {t}lex <lex> <lex> [LIMIT <int> <end>]
+  zrangebylex|zrevrangebylex {t}lex|<zset> <lex> <lex> [LIMIT <int> <end>]
   zrangestore <zset> <zset> <int> <end> [REV|WITHSCORES]
   zrangestore <zset> <zset> <min> <max> BYSCORE [LIMIT <int> <end>]
+  zrangestore <zset> <zset> <lex> <lex> BYLEX [REV] [LIMIT <int> <end>]
   zcount|zremrangebyscore <zset> <min> <max>
-  zlexcount|zremrangebylex {t}lex <lex> <lex>
+  zlexcount|zremrangebylex {t}lex|<zset> <lex> <lex>
   zremrangebyrank <zset> <int> <end>
   zunion|zinter <two> <zset> <zset>|<set> [WEIGHTS <float> <float>] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]
   zunionstore|zinterstore <zset> <two> <zset> <zset>|<set> [WEIGHTS <float> <float>] [AGGREGATE SUM|MIN|MAX]
