@@ -164,19 +164,11 @@ export const DIFFERENCES: readonly Difference[] = [
     covers: ({ ours, theirs }) => /^\$\d/.test(ours) && /^\$\d/.test(theirs),
   },
   {
-    commands: ['dbsize'],
-    description: 'Expired keys count until they are removed, including after EXPIRE with 0.',
-    covers: ({ ours, theirs }) => Number(ours.slice(1)) > Number(theirs.slice(1)),
-  },
-  {
     commands: ['scan'],
-    description: 'Cursor values differ and are below 2^53. Any page may be empty.',
-    covers: ({ ours, theirs }) => ours.startsWith('*2') && theirs.startsWith('*2'),
-  },
-  {
-    commands: ['scan'],
-    description: 'The cursor must be an unsigned integer and is validated before other arguments.',
-    covers: ({ ours }) => ours === '-ERR invalid cursor\r\n',
+    description: 'Cursor values differ and are below 2^53.',
+    covers: ({ tokens, ours, theirs }) =>
+      [ours, theirs].every((reply) => reply.startsWith('*2')) &&
+      (Number(tokens[1]) !== 0 || !theirs.startsWith('*2\r\n$1\r\n0\r\n')),
   },
   {
     commands: ['hscan', 'sscan', 'zscan'],

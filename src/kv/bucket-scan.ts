@@ -135,10 +135,10 @@ export async function scanBuckets(
       }
     }
     cursor = { bucket: bucket + 1, after: null };
-    if (slot !== null) return { kind: 'reply', reply: [null, items] };
+    if (slot !== null) return { kind: 'reply', reply: [null, items, count - remaining] };
   }
   const next = cursor.bucket < BUCKETS ? encodePosition(cursor) : null;
-  return { kind: 'reply', reply: [next, items] };
+  return { kind: 'reply', reply: [next, items, count - remaining] };
 }
 
 /**

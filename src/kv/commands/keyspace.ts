@@ -326,7 +326,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     summary: 'Iterates over the keys of a database.',
     differs:
       'Cursors stay valid across nodes, splits and leader changes, in any call order. A page ' +
-      'examines 128 keys by default, and outside MULTI and scripts at most 1000.',
+      'examines 128 keys by default.',
     accesses: scanAccesses,
     handler: scanKeys,
   },
@@ -364,7 +364,8 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     arity: -2,
     group: 'rkv',
     complexity: 'O(N) with N keys examined',
-    summary: 'Returns the next position and a page of keys in bucket order. SCAN is built on it.',
+    summary:
+      'Returns the next position, a page of keys in bucket order, and the number examined. SCAN is built on it.',
     usage: 'position [LIMIT count] [TYPE type] [PREFIX prefix] [SLOT slot] [HASH hash]',
     accesses: (args) => [scanPrefix(parseWalk(args).prefix)],
     plan: (args) => ({ kind: 'bucket', bucket: parseWalk(args).position.bucket }),

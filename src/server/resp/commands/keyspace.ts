@@ -1,7 +1,7 @@
 /**
  * SCAN, KEYS and DBSIZE outside MULTI. They take no locks, and show a cluster client only this node's
- * share of the keys. Scans proceed in bucket order, so each page involves one shard. The cursor format
- * is in `kv/scan-cursor.ts`.
+ * share of the keys. Scans proceed in bucket order, one shard at a time. The cursor format is in
+ * `kv/scan-cursor.ts`.
  */
 
 import { LRUCache } from 'lru-cache';
@@ -60,13 +60,13 @@ const PREFIX = Buffer.from('PREFIX');
 const HASH = Buffer.from('HASH');
 
 const PAGE_SIZE = 1000;
-const EMPTY_PAGE: KeyPage = { keys: [], next: null };
 
 const tooManyKeys = (limitBytes: number): string =>
   `ERR the matching keys exceed the limit of ${limitBytes} bytes (--long-command-memory-bytes); use SCAN`;
 
 interface KeyPage {
   readonly keys: readonly Uint8Array[];
+  readonly examined: number;
   /** Null at the end of the scan. */
   readonly next: ScanPosition | null;
 }
@@ -127,62 +127,79 @@ async function readPage(
   if (prefix.length > 0) args.push(PREFIX, prefix);
   if (from.hash !== 0) args.push(HASH, formatInteger(from.hash));
   const command: Command = { name: 'rkv.walk', database: client.database, args };
-  const [position, scanned] = unwrapReply<WalkReply>(await execute(command));
+  const [position, scanned, examined] = unwrapReply<WalkReply>(await execute(command));
   const next = position && decodePosition(position);
   // The shard may have gained buckets since the command started.
   const keys = scanned.filter((key) => isInBuckets(buckets, key));
-  return { keys, next: next && clampToBuckets(buckets, next) };
+  return { keys, examined, next: next && clampToBuckets(buckets, next) };
 }
 
-/** Matching a page can be slow, so it goes through the scheduler. */
-const filterKeys = (
-  { context }: LocalCall,
-  keys: readonly Uint8Array[],
-  matches: (name: string) => boolean,
-): Promise<readonly Uint8Array[]> =>
-  context.scheduler.runTimed(() => keys.filter((key) => matches(toByteKey(key))));
+/** Collects matching keys. They are encoded as they arrive, so that memory use stays close to the reply size. */
+class KeyCollector {
+  readonly #call: LocalCall;
+  readonly #pattern: Uint8Array | null;
+  readonly #encoded: ReplyWriter;
+  #count = 0;
+
+  constructor(call: LocalCall, pattern: Uint8Array | null) {
+    this.#call = call;
+    this.#pattern = pattern;
+    this.#encoded = new ReplyWriter(call.out.protocol);
+  }
+
+  get isFull(): boolean {
+    return this.#encoded.pendingBytes > this.#call.context.limits.keysReplyBytes;
+  }
+
+  async add(keys: readonly Uint8Array[]): Promise<void> {
+    const matches = this.#pattern && glob(this.#pattern);
+    // Matching a page can be slow, so it goes through the scheduler.
+    const found = matches
+      ? await this.#call.context.scheduler.runTimed(() =>
+          keys.filter((key) => matches(toByteKey(key))),
+        )
+      : keys;
+    this.#count += found.length;
+    for (const key of found) this.#encoded.bulk(copyBytes(key));
+  }
+
+  writeArray(): void {
+    const { client, out } = this.#call;
+    out.array(this.#count);
+    client.control.exemptFromOutputLimit(this.#encoded.pendingBytes);
+    out.append(this.#encoded);
+  }
+}
 
 async function scan(call: LocalCall): Promise<void> {
-  const { args, out } = call;
+  const { args, client, context, out } = call;
   const cursor = parseCursor(args[0] as Uint8Array);
   const { count, pattern, type } = parseScanOptions(args.slice(1), 'TYPE');
-  const prefix = literalPrefix(pattern ?? EMPTY_BYTES);
-  const { keys, next } = await readPageAtCursor(call, cursor, { count, type, prefix });
-  const found = pattern === null ? keys : await filterKeys(call, keys, glob(pattern));
-  out.array(2);
-  out.text(String(next === null ? 0 : cacheCursor(next)));
-  out.array(found.length);
-  for (const key of found) out.bulk(key);
-}
-
-async function readPageAtCursor(
-  call: LocalCall,
-  cursor: number,
-  options: KeyFilter & { readonly count: number },
-): Promise<KeyPage> {
+  const filter = { type, prefix: literalPrefix(pattern ?? EMPTY_BYTES) };
+  const found = new KeyCollector(call, pattern);
+  // A cursor that rkv cannot have issued ends the scan.
   const start = resolveCursor(call, cursor);
-  // Treat a cursor that rkv cannot have issued as the end of the scan.
-  if (start === null) return EMPTY_PAGE;
-  const cursorBucket = cursor === 0 ? undefined : start.position.bucket;
-  const scanCall = {
-    ...call,
-    buckets: visibleBuckets(call.context.node, call.client, cursorBucket),
-  };
-  const position = clampToBuckets(scanCall.buckets, start.position);
-  if (position === null) return EMPTY_PAGE;
-  const hash = position === start.position ? start.hash : 0;
-  const { keys, next } = await readPage(scanCall, { position, hash }, options.count, options);
-  let found: KeyPage = { keys, next };
+  const cursorBucket = cursor === 0 ? undefined : start?.position.bucket;
+  const scanCall = { ...call, buckets: visibleBuckets(context.node, client, cursorBucket) };
+  let position = start && clampToBuckets(scanCall.buckets, start.position);
+  let hash = position === start?.position ? start.hash : 0;
   // Two keys in a bucket can hash to the same cursor. Never end a page on the second one.
-  while (
-    found.next !== null &&
-    (hasCursorCollision(found.next) ||
-      (hash !== 0 && (await cursorWouldRewind(scanCall, found.next, options.prefix))))
-  ) {
-    const more = await readPage(scanCall, { position: found.next, hash: 0 }, 1, options);
-    found = { keys: [...found.keys, ...more.keys], next: more.next };
+  const checksRewind = hash !== 0;
+  const canEndAt = async (end: ScanPosition): Promise<boolean> =>
+    !hasCursorCollision(end) &&
+    !(checksRewind && (await cursorWouldRewind(scanCall, end, filter.prefix)));
+  let remaining = count;
+  while (position !== null && (remaining > 0 || !(await canEndAt(position)))) {
+    const limit = Math.max(1, Math.min(remaining, PAGE_SIZE));
+    const page: KeyPage = await readPage(scanCall, { position, hash }, limit, filter);
+    await found.add(page.keys);
+    remaining = found.isFull ? 0 : remaining - page.examined;
+    position = page.next;
+    hash = 0;
   }
-  return found;
+  out.array(2);
+  out.text(String(position === null ? 0 : cacheCursor(position)));
+  found.writeArray();
 }
 
 /** Whether a node without this cursor in its cache would resume at an earlier key. */
@@ -199,24 +216,17 @@ async function cursorWouldRewind(
 
 async function keys(call: LocalCall): Promise<void> {
   const { args, client, context, out } = call;
-  // Encode keys as they arrive, so that memory use stays close to the reply size.
-  const found = new ReplyWriter(out.protocol);
-  const { keysReplyBytes } = context.limits;
-  let count = 0;
+  const found = new KeyCollector(call, args[0] as Uint8Array);
   const scanCall = { ...call, buckets: visibleBuckets(context.node, client) };
   const filter = { type: null, prefix: literalPrefix(args[0] as Uint8Array) };
   let from = clampToBuckets(scanCall.buckets, { bucket: 0, after: null });
   while (from !== null) {
     const page: KeyPage = await readPage(scanCall, { position: from, hash: 0 }, PAGE_SIZE, filter);
-    const matched = await filterKeys(call, page.keys, glob(args[0] as Uint8Array));
-    count += matched.length;
-    for (const key of matched) found.bulk(copyBytes(key));
-    if (found.pendingBytes > keysReplyBytes) return out.error(tooManyKeys(keysReplyBytes));
+    await found.add(page.keys);
+    if (found.isFull) return out.error(tooManyKeys(context.limits.keysReplyBytes));
     from = page.next;
   }
-  out.array(count);
-  client.control.exemptFromOutputLimit(found.pendingBytes);
-  out.append(found);
+  found.writeArray();
 }
 
 async function dbsize({ client, context, out, route }: LocalCall): Promise<void> {

@@ -31,7 +31,7 @@ const ENDLESS: Router = {
   execute(_request, done) {
     const key = Buffer.alloc(32 * 1024, 'x');
     const next = encodePosition({ bucket: 7, after: key });
-    done([next, Array.from({ length: 32 }, () => key)]);
+    done([next, Array.from({ length: 32 }, () => key), 32]);
   },
 };
 
@@ -115,6 +115,25 @@ describe('SCAN', () => {
     const [cursor, first] = (await plain.call('SCAN', '0')) as [string, string[]];
     expect(first).toHaveLength(128);
     expect(await plain.call('SCAN', cursor)).toEqual(['0', expect.any(Array)]);
+  });
+
+  it('examines COUNT keys, however many reads that takes', async () => {
+    const keys = Array.from({ length: 2500 }, (_, i) => `k${i}`);
+    const { plain } = await open(keys);
+    const scan = async (...tokens: string[]) =>
+      (await plain.call('SCAN', ...tokens)) as [string, string[]];
+    const [cursor, first] = await scan('0', 'COUNT', '2200');
+    expect(first).toHaveLength(2200);
+    const [end, rest] = await scan(cursor, 'COUNT', '1000000');
+    expect([end, [...first, ...rest].sort()]).toEqual(['0', keys.sort()]);
+    expect(await scan('0', 'COUNT', '2200', 'TYPE', 'list')).toEqual([cursor, []]);
+    expect(await scan('0', 'COUNT', '3000', 'MATCH', '*2499')).toEqual(['0', ['k2499']]);
+  });
+
+  it('ends a page that reaches the size limit', async () => {
+    const { plain } = await connectTo(ENDLESS, 1, SHARDS, { keysReplyBytes: 1_500_000 });
+    const [cursor, keys] = (await plain.call('SCAN', '0', 'COUNT', '1000000')) as string[];
+    expect([cursor === '0', keys?.length]).toEqual([false, 64]);
   });
 
   it('tolerates cursors that it never issued', async () => {
