@@ -24,7 +24,7 @@ import type { ReadResult, ReadTime } from './state-machine-types.js';
 const SEARCH_PAGE = 1000;
 /** Small, because the first key is rarely expired. */
 const FIRST_PAGE = 4;
-/** RANDOMKEY picks among this many keys at the start of a bucket. */
+/** RANDOMKEY skips fewer keys than this. */
 const MAX_RANDOM_SKIP = 4096;
 
 const MOVED: ReadResult = { kind: 'moved' };
@@ -141,17 +141,21 @@ export async function scanBuckets(
   return { kind: 'reply', reply: [next, items, count - remaining] };
 }
 
+/** Remembers the keys at which recent reads of a shard can be continued. */
+export const newResumeCache = () =>
+  new LRUCache<string, Uint8Array>({
+    max: 256,
+    maxSize: 256 * 1024,
+    sizeCalculation: (key, id) => key.length + id.length,
+  });
+
 /**
  * Serves the walks of transactions. A script that reads one page returns a cursor at the last key that
  * it has fetched. Remembering the key before that one spares the next call the search by hash.
  */
 export class TransactionWalks {
   /** By `cursorId`. */
-  readonly #resumeAfter = new LRUCache<string, Uint8Array>({
-    max: 64,
-    maxSize: 256 * 1024,
-    sizeCalculation: (key, id) => key.length + id.length,
-  });
+  readonly #resumeAfter = newResumeCache();
 
   /** Like `scanBuckets`. */
   async read(state: ShardState, request: BucketScan, time: ReadTime): Promise<ReadResult> {
@@ -176,6 +180,8 @@ interface RandomKeyRequest {
   readonly database: number;
   readonly random: Prng;
   readonly buckets: BucketRange;
+  /** The last key picked from each large bucket, which this read updates. */
+  readonly lastPicks: ReturnType<typeof newResumeCache>;
   readonly limits: ScanLimits;
 }
 
@@ -198,11 +204,13 @@ function pick(
 
 /**
  * Replies with the buckets' key count and a random key (null if there is none). Chooses a bucket
- * weighted by key count, then one of its first keys, skipping expired ones.
+ * weighted by key count, then skips a random number of its keys, and any expired ones. Skipping takes
+ * linear time, so in a large bucket it is limited and starts at the last pick. Over many calls, that
+ * also reaches every key equally often.
  */
 export async function randomKey(
   state: ShardState,
-  { database, random, buckets, limits }: RandomKeyRequest,
+  { database, random, buckets, limits, lastPicks }: RandomKeyRequest,
   time: ReadTime,
 ): Promise<ReadResult> {
   const { keys } = state.counts(database, buckets);
@@ -213,7 +221,8 @@ export async function randomKey(
   if (keys === 0) return toResult(null);
   const { bucket, skip } = pick(state, database, buckets, random);
   const request = { database, limits };
-  let cursor: ScanPosition = { bucket, after: null };
+  const pickId = `${database}:${bucket}`;
+  let cursor: ScanPosition = { bucket, after: lastPicks.get(pickId) ?? null };
   let remaining = skip;
   while (remaining > 0) {
     const page = await readPage(
@@ -223,10 +232,13 @@ export async function randomKey(
       Math.min(remaining, SEARCH_PAGE),
       time.deadline,
     );
-    if (page.done) break;
+    if (page.done && cursor.after === null) break;
     remaining -= page.items.length;
-    cursor = { bucket, after: resumeKey(page) };
+    cursor = { bucket, after: page.done ? null : resumeKey(page) };
   }
+  if (cursor.after !== null && state.keyCount(bucket, database) > MAX_RANDOM_SKIP)
+    lastPicks.set(pickId, copyBytes(cursor.after));
+  else lastPicks.delete(pickId);
   const { first, last } = buckets;
   const count = last - first + 1;
   for (let i = 0; i <= count; i++) {

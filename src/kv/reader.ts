@@ -8,7 +8,13 @@ import { createPrng } from '../common/prng.js';
 import { replyError, type ScanReply, type WalkReply } from '../common/reply.js';
 import type { BucketRange } from '../common/shard/descriptor.js';
 import type { ShardState } from '../storage/store/types.js';
-import { parseBucketScan, randomKey, scanBuckets, TransactionWalks } from './bucket-scan.js';
+import {
+  newResumeCache,
+  parseBucketScan,
+  randomKey,
+  scanBuckets,
+  TransactionWalks,
+} from './bucket-scan.js';
 import { parseScan } from './commands/keyspace.js';
 import { RemoteReads } from './evaluation/remote-reads.js';
 import { type Interruption, requestSeed, ShardSource } from './evaluation/shard-source.js';
@@ -51,6 +57,7 @@ export class Reader {
   readonly #limits: ScanLimits;
   readonly #unpinKeys: () => void;
   #walks: TransactionWalks | undefined;
+  #lastPicks: ReturnType<typeof newResumeCache> | undefined;
   #requestCount = 0;
 
   constructor(
@@ -172,8 +179,11 @@ export class Reader {
     switch (name) {
       case 'dbsize':
         return { kind: 'reply', reply: state.counts(database, buckets).keys };
-      case 'randomkey':
-        return randomKey(state, { database, random: createPrng(seed), buckets, limits }, time);
+      case 'randomkey': {
+        this.#lastPicks ??= newResumeCache();
+        const request = { database, random: createPrng(seed), buckets, limits };
+        return randomKey(state, { ...request, lastPicks: this.#lastPicks }, time);
+      }
       case 'rkv.walk':
         return scanBuckets(state, parseBucketScan(command, limits), time);
       case 'rkv.scan':

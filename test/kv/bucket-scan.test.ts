@@ -247,6 +247,18 @@ describe('a bucket scan', () => {
 });
 
 describe('dbsize and randomkey', () => {
+  it('reach every part of a large bucket', async () => {
+    const driver = await Driver.open();
+    for (let part = 0; part < 6; part++) {
+      const pairs = Array.from({ length: 1024 }, (_, i) => [`{a}${part}:${i}`, '']);
+      await driver.write('mset', ...pairs.flat());
+    }
+    const parts = new Set<string | undefined>();
+    for (let i = 0; i < 200 && parts.size < 6; i++)
+      parts.add(/\{a\}(\d)/.exec(await driver.read('randomkey'))?.[1]);
+    expect([...parts].sort().join('')).toBe('012345');
+  });
+
   it('count and sample the existing keys', async () => {
     const driver = await Driver.open();
     expect(await driver.read('dbsize')).toBe('0');

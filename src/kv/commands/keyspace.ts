@@ -310,7 +310,7 @@ export const KEYSPACE_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N) with N keys of a bucket, at most 4096',
     summary: 'Returns a key at random.',
     differs:
-      'Picks among the first 4096 keys of a bucket, so it is biased above about a million keys. ' +
+      'Above about a million keys, or 4096 with one hash tag, successive picks are not independent. ' +
       'In MULTI or a script, it picks among 256 consecutive keys, and is biased above about 65,000.',
     handler: randomKey,
     accesses: () => [SCAN_ALL],
