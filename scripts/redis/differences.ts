@@ -31,11 +31,6 @@ const isError = (reply: string) => reply.startsWith('-');
 
 export const DIFFERENCES: readonly Difference[] = [
   {
-    commands: ['bitcount', 'bitpos'],
-    description: 'Invalid arguments are an error even if the key does not exist.',
-    covers: ({ ours, theirs }) => isError(ours) && /^(:(0|-1)\r\n|-WRONGTYPE)/.test(theirs),
-  },
-  {
     commands: ['georadius', 'georadiusbymember', 'geosearchstore'],
     description: 'A STOREDIST score can differ in its last digit, as it does between C libraries.',
   },
@@ -52,13 +47,6 @@ export const DIFFERENCES: readonly Difference[] = [
     description: 'HyperLogLog values do not cache their cardinality (bytes 8 to 15).',
     covers: ({ ours, theirs }) =>
       ours.includes('HYLL') && withoutCachedCardinality(ours) === withoutCachedCardinality(theirs),
-  },
-  {
-    commands: [
-      ...['hexpire', 'hpexpire', 'hexpireat', 'hpexpireat', 'httl', 'hpttl', 'hexpiretime'],
-      ...['hpexpiretime', 'hpersist', 'hgetdel', 'hgetex', 'hsetex'],
-    ],
-    description: 'Arguments are validated before the key type. Options must precede FIELDS.',
   },
   {
     commands: ['hgetall', 'hkeys', 'hvals', 'hscan'],
@@ -180,11 +168,6 @@ export const DIFFERENCES: readonly Difference[] = [
     commands: ['wait'],
     description: 'Counts the followers that have the write: 0 with a replication factor of 1.',
     covers: ({ ours, theirs }) => ours[0] === ':' && theirs === ':0\r\n',
-  },
-  {
-    commands: ['watch'],
-    description:
-      'A write that stores the existing value (such as SETBIT of the same bit) counts as a change.',
   },
   {
     commands: ['debug'],

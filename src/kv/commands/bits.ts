@@ -12,7 +12,6 @@ const BAD_OFFSET = new CommandError(
   'OUT_OF_RANGE',
 );
 const BAD_BIT = new CommandError('ERR bit is not an integer or out of range', 'OUT_OF_RANGE');
-const STRICT_ARGUMENTS = 'Invalid arguments are an error even if the key does not exist.';
 const SCANNED_BYTES_PER_STEP = 4;
 const COMBINED_BYTES_PER_STEP = 2;
 /** BITOP combines its operands in windows of this size, and skips those that are all zero. */
@@ -241,9 +240,9 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the value',
     summary: 'Counts the set bits in a string or a range of it.',
-    differs: STRICT_ARGUMENTS,
     handler(txn, args) {
       const key = openString(txn, arg(args, 0));
+      if (!key.exists) return 0;
       if (args.length === 2 || args.length > 4) throw SYNTAX_ERROR;
       const start = args.length > 1 ? int64Arg(args, 1) : 0n;
       const end = args.length > 1 ? int64Arg(args, 2) : -1n;
@@ -260,17 +259,16 @@ export const BIT_COMMANDS: readonly CommandSpec[] = [
     since: '2.8.7',
     complexity: 'O(N) with N bytes in the value',
     summary: 'Finds the first set or clear bit in a string or a range of it.',
-    differs: STRICT_ARGUMENTS,
     handler(txn, args) {
       const bit = integerArg(args, 1);
       if (bit !== 0 && bit !== 1) throw new CommandError('ERR The bit argument must be 1 or 0.');
       const key = openString(txn, arg(args, 0));
+      if (!key.exists) return bit === 1 ? -1 : 0;
       if (args.length > 5) throw SYNTAX_ERROR;
       const start = args.length > 2 ? integerArg(args, 2) : 0;
       const unitBits = parseUnitBits(args[4]);
       const hasEnd = args.length > 3;
       const end = hasEnd ? integerArg(args, 3) : -1;
-      if (!key.exists) return bit === 1 ? -1 : 0;
       const range = resolveRange(key, start, end, unitBits);
       if (range === null) return -1;
       // Without an explicit end, the string counts as padded with zeros.

@@ -1,10 +1,11 @@
 /** Hash field expiry (Redis 7.4), plus HGETEX, HSETEX and HGETDEL (Redis 8.0). */
+import { toByteKey } from '../../common/bytes.js';
 import type { EpochMs } from '../../common/ids.js';
 import { MAX_FIELD_EXPIRY_MS } from '../../common/limits.js';
-import { CommandError, SYNTAX_ERROR } from '../txn/errors.js';
+import { CommandError } from '../txn/errors.js';
 import type { Txn } from '../txn/txn.js';
 import type { Field, Hash } from '../types/hash.js';
-import { arg, int64Arg, integerArg, optionToken } from './args.js';
+import { arg, atLeastArg, int64Arg, optionToken } from './args.js';
 import {
   allowsExpiry,
   EXPIRY_CONDITIONS,
@@ -36,13 +37,10 @@ const INVALID_COUNT = new CommandError('ERR Number of fields must be a positive 
 /** HEXPIRE's reply for a time in the past. */
 const DELETED = 2;
 
-/** Parses `FIELDS numfields ...` at an index and returns the remaining arguments. */
-function parseFields(args: Args, index: number, argsPerField = 1): Args {
-  if (optionToken(args[index]) !== 'FIELDS' || index + 1 >= args.length) throw MISSING_FIELDS;
-  const count = integerArg(args, index + 1, INVALID_COUNT);
-  if (count < 1) throw INVALID_COUNT;
-  const fields = args.slice(index + 2);
-  if (fields.length === count * argsPerField) return fields;
+/** Parses `key FIELDS numfields field ...` and returns the fields. */
+function parseFields(args: Args): Args {
+  if (optionToken(args[1]) !== 'FIELDS') throw MISSING_FIELDS;
+  if (atLeastArg(args, 2, 1, INVALID_COUNT) === args.length - 3) return args.slice(3);
   throw new CommandError('ERR The `numfields` parameter must match the number of arguments');
 }
 
@@ -53,30 +51,71 @@ function fieldExpiry(txn: Txn, time: bigint, unit: TimeUnit, name: string): Epoc
   return expiresAt;
 }
 
-interface FieldOptions {
-  /** FNX, FXX or empty. */
-  readonly condition: string;
-  readonly expiry: EpochMs | null | 'keep';
-  readonly fields: Args;
+/** The options of a command, which may come before or after its fields. */
+interface Grammar {
+  /** The index of the first option. */
+  readonly start: number;
+  readonly argsPerField: number;
+  readonly conditions: readonly string[];
+  /** The alternative to EX, PX, EXAT and PXAT. Absent if those are not options. */
+  readonly timeless?: 'PERSIST' | 'KEEPTTL';
 }
 
-function parseOptions(txn: Txn, args: Args, name: 'hgetex' | 'hsetex'): FieldOptions {
-  const isSet = name === 'hsetex';
-  let condition = '';
-  let expiry: FieldOptions['expiry'] | undefined;
-  let i = 1;
-  for (; i < args.length; i++) {
+const HEXPIRE: Grammar = { start: 2, argsPerField: 1, conditions: EXPIRY_CONDITIONS };
+const HGETEX: Grammar = { start: 1, argsPerField: 1, conditions: [], timeless: 'PERSIST' };
+const HSETEX: Grammar = {
+  start: 1,
+  argsPerField: 2,
+  conditions: ['FNX', 'FXX'],
+  timeless: 'KEEPTTL',
+};
+
+interface FieldOptions {
+  condition?: string;
+  expiry?: EpochMs | null | 'keep';
+  fields: Args;
+}
+
+const invalid = (text: string): CommandError => new CommandError(`ERR ${text}`);
+const onlyOneOf = (choices: string) => invalid(`Only one of ${choices} arguments can be specified`);
+
+/** Parses the arguments after the FIELDS at `index`. */
+function countedFields(args: Args, index: number, grammar: Grammar): Args {
+  if (grammar === HEXPIRE && index + 2 >= args.length)
+    throw invalid('FIELDS requires at least numfields and one field argument');
+  const badCount = invalid(
+    grammar === HEXPIRE
+      ? 'Parameter `numFields` should be greater than 0'
+      : 'invalid number of fields',
+  );
+  const end = index + 2 + grammar.argsPerField * atLeastArg(args, index + 1, 1, badCount);
+  if (end > args.length) throw invalid('wrong number of arguments');
+  return args.slice(index + 2, end);
+}
+
+function parseOptions(txn: Txn, args: Args, name: string, grammar: Grammar): FieldOptions {
+  const { conditions, timeless } = grammar;
+  const options: FieldOptions = { fields: [] };
+  for (let i = grammar.start; i < args.length; i++) {
     const token = optionToken(args[i]);
-    if (token === 'FIELDS') break;
-    if (isSet && condition === '' && (token === 'FNX' || token === 'FXX')) condition = token;
-    else if (expiry !== undefined) throw SYNTAX_ERROR;
-    else if (isTimeUnit(token)) expiry = fieldExpiry(txn, int64Arg(args, ++i), token, name);
-    else if (isSet && token === 'KEEPTTL') expiry = 'keep';
-    else if (!isSet && token === 'PERSIST') expiry = null;
-    else throw SYNTAX_ERROR;
+    if (token === 'FIELDS') {
+      if (options.fields.length > 0) throw invalid('FIELDS keyword specified multiple times');
+      options.fields = countedFields(args, i, grammar);
+      i += 1 + options.fields.length;
+    } else if (conditions.includes(token)) {
+      if (grammar === HSETEX && options.condition) throw onlyOneOf('FXX or FNX');
+      if ((options.condition ?? token) !== token)
+        throw invalid('Multiple condition flags specified');
+      options.condition = token;
+    } else if (timeless !== undefined && (token === timeless || isTimeUnit(token))) {
+      if (options.expiry !== undefined) throw onlyOneOf(`EX, PX, EXAT, PXAT or ${timeless}`);
+      if (!isTimeUnit(token)) options.expiry = timeless === 'KEEPTTL' ? 'keep' : null;
+      else if (++i === args.length) throw invalid('missing expire time');
+      else options.expiry = fieldExpiry(txn, int64Arg(args, i), token, name);
+    } else throw invalid(`unknown argument: ${toByteKey(arg(args, i).subarray(0, 128))}`);
   }
-  if (expiry === undefined) expiry = isSet ? null : 'keep';
-  return { condition, expiry, fields: parseFields(args, i, isSet ? 2 : 1) };
+  if (options.fields.length === 0) throw invalid('missing FIELDS argument');
+  return options;
 }
 
 /** Returns one status per field: the result of `visit`, or `NOT_FOUND`. */
@@ -104,13 +143,11 @@ const expireCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   complexity: 'O(log N) per field',
   summary: `Sets each field's ${UNIT_DESCRIPTIONS[unit]}.`,
   handler(txn, args) {
-    const expiresAt = fieldExpiry(txn, int64Arg(args, 1), unit, name);
-    const condition = optionToken(args[2]);
-    const isConditional = EXPIRY_CONDITIONS.includes(condition);
-    const fields = parseFields(args, isConditional ? 3 : 2);
     const hash = openHash(txn, args);
+    const expiresAt = fieldExpiry(txn, int64Arg(args, 1), unit, name);
+    const { condition, fields } = parseOptions(txn, args, name, HEXPIRE);
     const statuses = mapFields(hash, fields, (field, fieldName) => {
-      if (isConditional && !allowsExpiry(condition, field.expiresAt, expiresAt)) return 0;
+      if (condition && !allowsExpiry(condition, field.expiresAt, expiresAt)) return 0;
       hash.set(fieldName, field.value, expiresAt);
       return txn.isExpired(expiresAt) ? DELETED : 1;
     });
@@ -128,7 +165,7 @@ const ttlCommand = (name: string, unit: TimeUnit): CommandSpec => ({
   complexity: 'O(log N) per field',
   summary: `Returns each field's ${UNIT_DESCRIPTIONS[unit]}.`,
   handler: (txn, args) =>
-    mapFields(openHash(txn, args), parseFields(args, 1), ({ expiresAt }) =>
+    mapFields(openHash(txn, args), parseFields(args), ({ expiresAt }) =>
       expiresAt === null ? NO_EXPIRY : Math.ceil(expiryInUnit(txn, expiresAt, unit)),
     ),
 });
@@ -152,7 +189,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     summary: 'Removes the expiry of fields.',
     handler(txn, args) {
       const hash = openHash(txn, args);
-      const statuses = mapFields(hash, parseFields(args, 1), ({ value, expiresAt }, name) => {
+      const statuses = mapFields(hash, parseFields(args), ({ value, expiresAt }, name) => {
         if (expiresAt === null) return NO_EXPIRY;
         hash.set(name, value, null);
         return 1;
@@ -171,7 +208,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     summary: 'Deletes fields and returns their values.',
     handler(txn, args) {
       const hash = openHash(txn, args);
-      return deleteFields(hash, parseFields(args, 1));
+      return deleteFields(hash, parseFields(args));
     },
   },
   {
@@ -183,8 +220,8 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(log N) per field',
     summary: 'Returns the values of fields and sets or removes their expiry.',
     handler(txn, args) {
-      const { expiry, fields } = parseOptions(txn, args, 'hgetex');
       const hash = openHash(txn, args);
+      const { expiry = 'keep', fields } = parseOptions(txn, args, 'hgetex', HGETEX);
       let hasChanged = false;
       const values = fields.map((name) => {
         const field = hash.get(name);
@@ -208,7 +245,7 @@ export const HASH_EXPIRY_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(log N) per field',
     summary: 'Sets fields and their expiry.',
     handler(txn, args) {
-      const { condition, expiry, fields } = parseOptions(txn, args, 'hsetex');
+      const { condition, expiry = null, fields } = parseOptions(txn, args, 'hsetex', HSETEX);
       const hash = openHash(txn, args);
       const names = fields.filter((_, i) => i % 2 === 0);
       if (condition === 'FNX' && names.some((name) => hash.get(name) !== null)) return 0;

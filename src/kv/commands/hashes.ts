@@ -169,7 +169,6 @@ export const HASH_COMMANDS: readonly CommandSpec[] = [
     since: '2.0.0',
     complexity: 'O(1)',
     summary: 'Returns the number of fields.',
-    differs: 'Expired fields count until the leader purges them.',
     handler: (txn, args) => openHash(txn, args).length,
   },
   {

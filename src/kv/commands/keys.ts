@@ -57,7 +57,7 @@ const deleteCommand = (name: string, speed: 'fast' | 'slow', since: string): Com
   },
 });
 
-const existsCommand = (name: string, since: string, differs: string): CommandSpec => ({
+const existsCommand = (name: string, since: string): CommandSpec => ({
   name,
   arity: -2,
   ...flagsAndAcl('generic', 'read', 'fast'),
@@ -65,7 +65,6 @@ const existsCommand = (name: string, since: string, differs: string): CommandSpe
   since,
   complexity: 'O(N) with N keys',
   summary: 'Counts how many of the given keys exist.',
-  differs,
   handler: (txn, args) => args.filter((keyName) => txn.key(keyName).exists).length,
 });
 
@@ -92,12 +91,8 @@ const objectCommand = (
 export const KEY_COMMANDS: readonly CommandSpec[] = [
   deleteCommand('del', 'slow', '1.0.0'),
   deleteCommand('unlink', 'fast', '4.0.0'),
-  existsCommand(
-    'exists',
-    '1.0.0',
-    'A hash whose fields have all expired exists until the leader purges them.',
-  ),
-  existsCommand('touch', '3.2.1', 'Access times are not tracked.'),
+  existsCommand('exists', '1.0.0'),
+  { ...existsCommand('touch', '3.2.1'), differs: 'Access times are not tracked.' },
   {
     name: 'type',
     arity: 2,

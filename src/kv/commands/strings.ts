@@ -347,19 +347,19 @@ export const STRING_COMMANDS: readonly CommandSpec[] = [
     since: '8.4.0',
     complexity: 'O(1)',
     summary: 'Deletes a key if its value or digest meets a condition.',
-    differs: 'An invalid condition is an error even if the key does not exist.',
     handler(txn, args) {
       const key = txn.key(arg(args, 0));
       if (args.length === 1) return Number(deleteAndNotify(key));
       if (args.length !== 3) throw wrongArity('delex');
-      const condition = optionToken(args[1]);
-      if (!COMPARISONS.includes(condition))
-        throw new CommandError('ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE');
-      if (key.exists && key.type !== STRING)
+      if (!key.exists) return 0;
+      if (key.type !== STRING)
         throw new CommandError(
           'ERR Key should be of string type if conditions are specified',
           'WRONG_TYPE',
         );
+      const condition = optionToken(args[1]);
+      if (!COMPARISONS.includes(condition))
+        throw new CommandError('ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE');
       return Number(meetsCondition(txn, key, condition, arg(args, 2)) && deleteAndNotify(key));
     },
   },

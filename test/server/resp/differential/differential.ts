@@ -26,7 +26,7 @@ const without = (family: Family, ...names: string[]): Family =>
 /** Commands that can be queued and whose replies must match exactly. */
 const IN_TRANSACTIONS = [
   without(STRINGS, 'getex', 'lcs'),
-  without(BITS, 'bitcount', 'bitpos'),
+  BITS,
   without(
     KEYS_FAMILY,
     ...['keys', 'dbsize', 'randomkey', 'scan', 'dump', 'restore'],
