@@ -39,10 +39,6 @@ export const DIFFERENCES: readonly Difference[] = [
     description: 'An index beyond 32 bits is out of range; Redis 7.2 can wrap it around.',
   },
   {
-    commands: ['smembers', 'sunion', 'sinter', 'sdiff', 'sscan'],
-    description: 'Member order is unspecified and differs from that of small collections in Redis.',
-  },
-  {
     commands: ['get', 'getdel', 'getex', 'getset', 'mget', 'dump', 'set'],
     description: 'HyperLogLog values do not cache their cardinality (bytes 8 to 15).',
     covers: ({ ours, theirs }) =>

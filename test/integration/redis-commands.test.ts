@@ -140,6 +140,32 @@ describe.skipIf(!REDIS_SERVER)(REDIS_SERVER ? 'data commands' : SKIP_REASONS.ser
     expect(await compare(inMemory(), sequences)).toEqual([]);
   });
 
+  it('list the members of small sets in the same order', async () => {
+    const prng = createPrng(SEED);
+    const member = () => (prng.below(4) === 0 ? `m${prng.below(9)}` : `${prng.below(20) - 5}`);
+    const commands = Array.from({ length: 400 }, (_, i): Tokens[] => {
+      const key = 'ab'[prng.below(2)]!;
+      return [
+        i % 20 === 0 ? ['del', 'a', 'b'] : [i % 3 ? 'sadd' : 'srem', key, ...items(3, member)],
+        ['smembers', key],
+        ['sscan', key, '0'],
+        ['sunion', 'a', 'b'],
+        ['sinter', 'a', 'b'],
+        ['sdiff', key, 'missing'],
+        ['sunionstore', 'c', 'b', 'a'],
+        ['sort', 'c', 'BY', 'nosort'],
+      ];
+    }).flat();
+    const [ours, theirs] = await Promise.all(
+      [inMemory(), redis[2]].map(async (side) =>
+        (await side.pipeline(commands)).map(
+          (reply, i) => `${commands[i]} ${JSON.stringify(reply)}`,
+        ),
+      ),
+    );
+    expect(ours).toEqual(theirs);
+  });
+
   it('match in geo searches of every size, all over the globe', async () => {
     const prng = createPrng(SEED);
     const between = (low: number, high: number) =>

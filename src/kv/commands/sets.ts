@@ -9,6 +9,7 @@ import {
   addToSet,
   decodeMembers,
   difference,
+  inSetOrder,
   intersection,
   memberRecords,
   removeFromSet,
@@ -116,7 +117,7 @@ const combineAndStore =
     const records = operation(openSets(txn, args.slice(1)), txn);
     const destination = txn.key(arg(args, 0));
     destination.delete();
-    addToSet(destination, records);
+    addToSet(destination, inSetOrder(records));
     notifyStored(destination, event);
     return records.length;
   };

@@ -21,6 +21,7 @@ import {
   decodeScore,
   indexName,
   type Ranks,
+  SCORE_BYTES,
   type ScoredMember,
   type ScoredName,
   SortedSet,
@@ -82,8 +83,9 @@ const SCORES_BY_LEX = new CommandError(
 export const openSortedSet = (txn: Txn, args: Args): SortedSet =>
   new SortedSet(txn.key(arg(args, 0)));
 
-/** Members of a plain set, whose records are empty, count as having score 1. */
-const recordScore = (value: Uint8Array): number => (value.length === 0 ? 1 : decodeScore(value));
+/** Members of a plain set, whose records are shorter, count as having score 1. */
+const recordScore = (value: Uint8Array): number =>
+  value.length < SCORE_BYTES ? 1 : decodeScore(value);
 const scoreRecord = ({ name, value }: Element): ScoredName => ({ name, score: recordScore(value) });
 const toScoredMember = ({ name, score }: ScoredName): ScoredMember => ({
   member: decodeMember(name),

@@ -30,6 +30,8 @@ import type { ValueType } from './value-type.js';
 
 /** Redis's default `hash-max-listpack-entries`. Only this many fields are kept in insertion order. */
 const MAX_LISTPACK_FIELDS = 512;
+/** Redis's default `hash-max-listpack-value`. */
+const MAX_LISTPACK_VALUE_BYTES = 64;
 /** Redis 7.4, which introduced field expiry. */
 const FIELD_EXPIRY_RDB_VERSION = 12;
 const DECODE_STEPS = 50;
@@ -212,7 +214,14 @@ export class Hash {
 export const HASH_TYPE: ValueType = {
   code: HASH,
   rdbTypes: HASH_RDB_TYPES,
-  encoding: (key) => (fieldCount(key) <= MAX_LISTPACK_FIELDS ? 'listpack' : 'hashtable'),
+  encoding(key) {
+    if (fieldCount(key) > MAX_LISTPACK_FIELDS) return 'hashtable';
+    for (const element of key.select(0, fieldCount(key))) {
+      const { name, value } = toNamedField(element);
+      if (Math.max(name.length, value.length) > MAX_LISTPACK_VALUE_BYTES) return 'hashtable';
+    }
+    return expiringCount(key) === 0 ? 'listpack' : 'listpackex';
+  },
 
   /** Includes expired fields, since an empty hash is not a valid object. RESTORE drops them. */
   dump(txn, key) {

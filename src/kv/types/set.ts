@@ -1,9 +1,14 @@
 /**
- * Sets. Each member is a record with an empty value, named by `memberName`. Sorted sets have the
- * same member elements, so they share union, intersection and difference.
+ * Sets. Each member is a record named by `memberName`. Sorted sets have the same member elements, so
+ * they share union, intersection and difference.
+ *
+ * In Redis, a small set is sorted while it has only integers, and from then on appends its members. The
+ * value of an appended member is therefore a sequence number, the last of which is also the header.
+ * Other values are empty.
  */
 import { EMPTY_BYTES } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { getUint56, putUint56, UINT56_BYTES } from '../../common/integers.js';
 import { mapKey } from '../../common/map-key.js';
 import { inNameOrder } from '../txn/bulk.js';
 import { BAD_FORMAT } from '../txn/errors.js';
@@ -23,11 +28,30 @@ export const toRecord = (member: Uint8Array): Element => ({
   value: EMPTY_BYTES,
 });
 
-/** Adds records to a set, creating the key if needed. Returns how many are new. */
+const decodeSequence = (value: Uint8Array): number =>
+  value.length === 0 ? 0 : getUint56(value, 0);
+
+/** Numbers records as if they were added, in order, to a small set with this header. */
+function withSequences(records: readonly Element[], header: Uint8Array = EMPTY_BYTES): Element[] {
+  let sequence = decodeSequence(header);
+  return records.map(({ name }) => {
+    if (sequence === 0 && isInteger(decodeMember(name))) return { name, value: EMPTY_BYTES };
+    const value = Buffer.allocUnsafe(UINT56_BYTES);
+    putUint56(value, 0, ++sequence);
+    return { name, value };
+  });
+}
+
+/** Adds records to a set in order, creating the key if needed. Returns how many are new. */
 export function addToSet(key: Key, records: readonly Element[]): number {
   if (records.length === 0) return 0;
   if (!key.exists) key.createCollection(SET);
-  return key.addElements(records);
+  if (key.elementCount >= MAX_LISTPACK_MEMBERS || records.length > MAX_LISTPACK_MEMBERS)
+    return key.addElements(records);
+  const numbered = withSequences(records, key.value());
+  const count = key.addElements(numbered);
+  if (count > 0) key.setHeader((numbered.at(-1) as Element).value);
+  return count;
 }
 
 /** Returns how many of the records existed. Deletes the key with its last member. */
@@ -49,15 +73,22 @@ export const fitsListpack = (key: Key): boolean =>
   memberCount(key) <= MAX_LISTPACK_MEMBERS &&
   memberRecords(key).every(({ name }) => decodeMember(name).length <= MAX_LISTPACK_MEMBER_BYTES);
 
-/** Decodes records. Small sets of integers are sorted, since applications rely on that in Redis. */
-export function decodeMembers(records: readonly Element[]): Buffer[] {
-  const members = records.map(({ name }) => decodeMember(name));
-  if (members.length > MAX_INTSET_MEMBERS || !members.every(isInteger)) return members;
-  return Array.from(
-    BigInt64Array.from(members, (member) => parseInteger(member) as bigint).sort(),
-    formatInteger,
-  );
+/** Sorts the records of a small set into the order that it has in Redis. */
+export function inSetOrder(records: readonly Element[]): readonly Element[] {
+  if (records.length > MAX_INTSET_MEMBERS) return records;
+  return records
+    .map((record) => {
+      const sequence = decodeSequence(record.value);
+      const integer = sequence === 0 ? parseInteger(decodeMember(record.name)) : null;
+      return { record, sequence, integer: integer ?? 0n };
+    })
+    .sort((a, b) => a.sequence - b.sequence || Number(a.integer - b.integer))
+    .map(({ record }) => record);
 }
+
+/** Returns the members of a set's records, in the order of `inSetOrder`. */
+export const decodeMembers = (records: readonly Element[]): Buffer[] =>
+  inSetOrder(records).map(({ name }) => decodeMember(name));
 
 const isInteger = (member: Uint8Array): boolean => parseInteger(member) !== null;
 
@@ -90,6 +121,7 @@ export const SET_TYPE: ValueType = {
   rdbTypes: [RDB_SET, RDB_INTSET, RDB_SET_LISTPACK],
   encoding(key) {
     if (
+      key.size === 0 &&
       key.elementCount <= MAX_INTSET_MEMBERS &&
       decodeMembers(memberRecords(key)).every(isInteger)
     )
@@ -111,11 +143,15 @@ export const SET_TYPE: ValueType = {
   },
 };
 
-/** Takes at least one key and returns one record per resulting member, in name order. */
+/** Takes at least one key and returns one record per resulting member. */
 export type SetOperation = (keys: readonly Key[], txn: Txn) => Element[];
 
 export function union(keys: readonly Key[], txn: Txn): Element[] {
-  const all = inNameOrder(txn, [...new Set(keys)].flatMap(memberRecords), keys.length);
+  const sets = [...new Set(keys)].map(memberRecords);
+  const isSmall = sets.reduce((sum, { length }) => sum + length, 0) <= MAX_INTSET_MEMBERS;
+  const all = isSmall
+    ? inNameOrder(txn, withSequences(sets.flatMap(inSetOrder)))
+    : inNameOrder(txn, sets.flat(), keys.length);
   return all.filter(({ name }, i) => i === 0 || name !== (all[i - 1] as Element).name);
 }
 

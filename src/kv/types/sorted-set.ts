@@ -50,7 +50,7 @@ const INDEX_PREFIX = '\x01';
 /** As the bound of a lexicographic range, sorts after every member. */
 export const AFTER_ALL_MEMBERS = '\u0100';
 
-const SCORE_BYTES = 8;
+export const SCORE_BYTES = 8;
 const SIGN_BIT = 0x80;
 /** Ranges up to this size are removed member by member, however few remain. */
 const SHORT_RANGE = 128;
