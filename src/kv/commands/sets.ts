@@ -7,6 +7,7 @@ import { decodeMember, memberName } from '../types/element-names.js';
 import { randomMembers } from '../types/sample.js';
 import {
   addToSet,
+  asNewSet,
   decodeMembers,
   difference,
   inSetOrder,
@@ -105,6 +106,7 @@ function srandmember(txn: Txn, args: Args): Reply {
 }
 
 const intersect: SetOperation = (keys) => intersection(keys);
+const subtract: SetOperation = (keys) => asNewSet(difference(keys));
 
 const combine =
   (operation: SetOperation): Handler =>
@@ -275,7 +277,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N log N) with N members in total, at most',
     summary: 'Returns the members that are only in the first set.',
     usage: 'key [key ...]',
-    handler: combine(difference),
+    handler: combine(subtract),
   },
   {
     name: 'sunionstore',
@@ -308,7 +310,7 @@ export const SET_COMMANDS: readonly CommandSpec[] = [
     complexity: 'O(N log N) with N members in total, at most',
     summary: 'Stores the result of SDIFF.',
     usage: 'destination key [key ...]',
-    handler: combineAndStore(difference, 'sdiffstore'),
+    handler: combineAndStore(subtract, 'sdiffstore'),
   },
   {
     name: 'sintercard',

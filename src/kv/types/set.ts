@@ -86,6 +86,10 @@ export function inSetOrder(records: readonly Element[]): readonly Element[] {
     .map(({ record }) => record);
 }
 
+/** Renumbers records as if they were copied to a new set, which sorts the leading integers. */
+export const asNewSet = (records: Element[]): Element[] =>
+  records.length > MAX_INTSET_MEMBERS ? records : withSequences(inSetOrder(records));
+
 /** Returns the members of a set's records, in the order of `inSetOrder`. */
 export const decodeMembers = (records: readonly Element[]): Buffer[] =>
   inSetOrder(records).map(({ name }) => decodeMember(name));
