@@ -32,9 +32,10 @@ for (let byte = 0; byte < 256; byte++) {
   LOW[byte] = low;
 }
 
-export function crc64(bytes: Uint8Array): bigint {
-  let high = 0;
-  let low = 0;
+/** Continues from `seed`. */
+export function crc64(bytes: Uint8Array, seed = 0n): bigint {
+  let high = Number(seed >> 32n) | 0;
+  let low = Number(seed & 0xffffffffn) | 0;
   for (let i = 0; i < bytes.length; i++) {
     const index = (low ^ (bytes[i] as number)) & 0xff;
     low = ((low >>> 8) | (high << 24)) ^ (LOW[index] as number);

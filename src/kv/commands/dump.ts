@@ -8,18 +8,15 @@ import { OK } from '../../common/reply.js';
 import { BAD_FORMAT, CommandError, SYNTAX_ERROR } from '../txn/errors.js';
 import type { Key, Txn } from '../txn/txn.js';
 import { VALUE_TYPES, valueType } from '../types/registry.js';
-import { RdbReader } from '../values/rdb-strings.js';
+import { decodeValue, encodeValue, RDB_VERSIONS, type RdbValue } from '../values/rdb-object.js';
+import { RdbReader, wellFormed } from '../values/rdb-strings.js';
 import { arg, integerArg, optionToken } from './args.js';
 import { resolveExpiry } from './expiry.js';
 import { notifyStored } from './notify.js';
 import { type Args, type CommandSpec, flagsAndAcl, OVERWRITE, READ } from './spec.js';
 
-/** Redis 7.0. */
-const WRITTEN_VERSION = 10;
 /** Redis 8.8. */
 const MAX_READ_VERSION = 14;
-/** Valkey 9 has its own version numbering, but shares the encodings of Redis 7.2. */
-const VALKEY_VERSION = 80;
 const CHECKSUM_BYTES = 8;
 const FOOTER_BYTES = 2 + CHECKSUM_BYTES;
 const CHECKSUMMED_BYTES_PER_STEP = 2;
@@ -32,12 +29,14 @@ const BAD_PAYLOAD = new CommandError(
 
 function serialize(txn: Txn, key: Key): Buffer {
   txn.charge(key.elementCount * ENCODED_ELEMENT_STEPS);
-  const { chunks, rdbVersion = WRITTEN_VERSION } = valueType(key.type).dump(txn, key);
+  const type = valueType(key.type);
+  const encoded = encodeValue({ type: type.name, items: type.dump(txn, key) } as RdbValue);
+  const chunks = [Buffer.of(encoded.rdbType), ...encoded.chunks];
   const length = chunks.reduce((sum, chunk) => sum + chunk.length, FOOTER_BYTES);
   txn.checkSize(length);
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const payload = Buffer.concat(chunks, length);
-  payload.writeUInt16LE(rdbVersion, length - FOOTER_BYTES);
+  payload.writeUInt16LE(encoded.version, length - FOOTER_BYTES);
   payload.writeBigUInt64LE(crc64(payload.subarray(0, -CHECKSUM_BYTES)), length - CHECKSUM_BYTES);
   return payload;
 }
@@ -46,21 +45,14 @@ function deserialize(txn: Txn, key: Key, payload: Buffer): void {
   const { length } = payload;
   if (length < FOOTER_BYTES) throw BAD_PAYLOAD;
   const version = payload.readUInt16LE(length - FOOTER_BYTES);
-  if (version > MAX_READ_VERSION && version !== VALKEY_VERSION) throw BAD_PAYLOAD;
+  if (version > MAX_READ_VERSION && version !== RDB_VERSIONS['valkey-9']) throw BAD_PAYLOAD;
   txn.charge(length / CHECKSUMMED_BYTES_PER_STEP);
   const checksum = payload.readBigUInt64LE(length - CHECKSUM_BYTES);
   if (crc64(payload.subarray(0, -CHECKSUM_BYTES)) !== checksum) throw BAD_PAYLOAD;
-  let decompressedBytes = 0;
-  const reader = new RdbReader(payload.subarray(0, -FOOTER_BYTES), (bytes) => {
-    decompressedBytes += bytes;
-    txn.checkSize(decompressedBytes);
-    txn.charge(bytes / 2);
-  });
-  const rdbType = reader.take(1)?.[0] ?? -1;
-  const type = VALUE_TYPES.find(({ rdbTypes }) => rdbTypes.includes(rdbType));
-  if (type === undefined) throw BAD_FORMAT;
+  const reader = new RdbReader(payload.subarray(0, -FOOTER_BYTES), txn);
+  const { type, items } = wellFormed(decodeValue(reader.byte(), version, reader));
   key.delete();
-  type.restore(txn, key, rdbType, reader);
+  wellFormed(VALUE_TYPES.find(({ name }) => name === type)).restore(txn, key, items);
   if (!reader.ended) throw BAD_FORMAT;
 }
 
@@ -105,9 +97,8 @@ export const DUMP_COMMANDS: readonly CommandSpec[] = [
     acl: ['@keyspace', '@write', '@slow', '@dangerous'],
     since: '2.6.0',
     complexity: 'O(N) with N bytes in the value',
-    summary: 'Creates a key from a DUMP payload of rkv or Redis.',
-    differs:
-      'The payload must fit in a request of 16 MiB. Collections must come from Redis 7.0 or later, or from Valkey without field expiry. IDLETIME and FREQ are ignored.',
+    summary: 'Creates a key from a DUMP payload of rkv, Redis 6.2 to 8.8, or Valkey.',
+    differs: 'IDLETIME and FREQ are ignored, since rkv does not evict keys.',
     handler(txn, args) {
       const options = parseRestoreOptions(args);
       const key = txn.key(arg(args, 0));

@@ -6,13 +6,13 @@ import { CommandError, wrongArity } from '../txn/errors.js';
 import { HASH, type Txn } from '../txn/txn.js';
 import {
   decodeField,
+  type FieldWrite,
   Hash,
   inInsertionOrder,
   type NamedField,
   toNamedField,
 } from '../types/hash.js';
 import { randomMembers } from '../types/sample.js';
-import type { DumpedField } from '../values/dump-hash.js';
 import { LONG_DOUBLE_ZERO } from '../values/long-double.js';
 import { arg, int64Arg, randomCountArgs } from './args.js';
 import { addFloats, addIntegers, longDouble } from './arithmetic.js';
@@ -41,7 +41,7 @@ const fieldPair = ({ name, value }: NamedField): Uint8Array[] => [name, value];
 function setFields(txn: Txn, args: Args, name: string): number {
   if (args.length % 2 === 0) throw wrongArity(name);
   const hash = openHash(txn, args);
-  const fields: DumpedField[] = [];
+  const fields: FieldWrite[] = [];
   for (let i = 1; i < args.length; i += 2)
     fields.push({ field: arg(args, i), value: arg(args, i + 1), expiresAt: null });
   const added = hash.setAll(fields);

@@ -16,7 +16,6 @@ import { toClusterTime, toUnixTime } from '../commands/expiry.js';
 import { inNameOrder } from '../txn/bulk.js';
 import { BAD_FORMAT, CommandError, VALUE_TOO_LARGE } from '../txn/errors.js';
 import { type Element, HASH, type Key, type Txn } from '../txn/txn.js';
-import { type DumpedField, decodeHash, encodeHash, HASH_RDB_TYPES } from '../values/dump-hash.js';
 import {
   decodeMember,
   EXPIRY_INDEX_FROM,
@@ -25,15 +24,12 @@ import {
   expiryIndexTime,
   memberName,
 } from './element-names.js';
-import { RESTORED_ITEM_STEPS, readListpack } from './rdb-items.js';
-import type { ValueType } from './value-type.js';
+import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
 /** Redis's default `hash-max-listpack-entries`. Only this many fields are kept in insertion order. */
 const MAX_LISTPACK_FIELDS = 512;
 /** Redis's default `hash-max-listpack-value`. */
 const MAX_LISTPACK_VALUE_BYTES = 64;
-/** Redis 7.4, which introduced field expiry. */
-const FIELD_EXPIRY_RDB_VERSION = 12;
 const DECODE_STEPS = 50;
 
 export interface Field {
@@ -59,6 +55,12 @@ export function decodeField(record: Uint8Array): Field {
   const expiresAt =
     tag % 2 === 0 ? null : (getUint56(record, reader.advance(UINT56_BYTES)) as EpochMs);
   return { value: record.subarray(reader.offset), expiresAt, sequence: Math.floor(tag / 2) };
+}
+
+export interface FieldWrite {
+  readonly field: Uint8Array;
+  readonly value: Uint8Array;
+  readonly expiresAt: EpochMs | null;
 }
 
 /** A field with its name. */
@@ -136,15 +138,15 @@ export class Hash {
   }
 
   /** Like `set` for each field in turn. Returns how many were added. */
-  setAll(fields: readonly DumpedField[]): number {
+  setAll(fields: readonly FieldWrite[]): number {
     let added = 0;
     let next = 0;
-    const set = ({ field, value, expiresAt }: DumpedField): void => {
+    const set = ({ field, value, expiresAt }: FieldWrite): void => {
       if (this.set(field, value, expiresAt)) added++;
     };
     // Only a small hash remembers the order of its fields.
     while (next < fields.length && (fields.length === 1 || this.length < MAX_LISTPACK_FIELDS))
-      set(fields[next++] as DumpedField);
+      set(fields[next++] as FieldWrite);
     const rest = fields.slice(next).map((item) => ({ name: memberName(item.field), item }));
     for (const { item } of inNameOrder(this.#txn, rest)) set(item);
     return added;
@@ -211,9 +213,9 @@ export class Hash {
   }
 }
 
-export const HASH_TYPE: ValueType = {
+export const HASH_TYPE: ValueType<'hash'> = {
   code: HASH,
-  rdbTypes: HASH_RDB_TYPES,
+  name: 'hash',
   encoding(key) {
     if (fieldCount(key) > MAX_LISTPACK_FIELDS) return 'hashtable';
     for (const element of key.select(0, fieldCount(key))) {
@@ -225,20 +227,17 @@ export const HASH_TYPE: ValueType = {
 
   /** Includes expired fields, since an empty hash is not a valid object. RESTORE drops them. */
   dump(txn, key) {
-    const fields = new Hash(txn, key).fields().map(({ name, value, expiresAt }) => ({
+    return new Hash(txn, key).fields().map(({ name, value, expiresAt }) => ({
       field: name,
       value,
       expiresAt: expiresAt === null ? null : toUnixTime(txn, expiresAt),
     }));
-    const chunks = encodeHash(fields);
-    return expiringCount(key) === 0 ? { chunks } : { chunks, rdbVersion: FIELD_EXPIRY_RDB_VERSION };
   },
 
-  restore(txn, key, rdbType, reader) {
+  restore(txn, key, items) {
     const hash = new Hash(txn, key);
     const seen = new Set<string>();
-    const decoded = decodeHash(rdbType, reader, () => readListpack(txn, reader));
-    const fields = Array.from(decoded, ({ field, value, expiresAt }) => {
+    const fields = Array.from(items, ({ field, value, expiresAt }) => {
       txn.charge(RESTORED_ITEM_STEPS);
       const name = mapKey(toByteKey(field));
       if (seen.has(name)) throw BAD_FORMAT;

@@ -1,8 +1,6 @@
 /** Lists. Elements have no names, and are addressed by their position in the tree. */
 import { BAD_FORMAT } from '../txn/errors.js';
-import { type Key, LIST, type Txn } from '../txn/txn.js';
-import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
-import { readListpack, readSequence, wellFormed } from './rdb-items.js';
+import { type Key, LIST } from '../txn/txn.js';
 import type { ValueType } from './value-type.js';
 
 export type ListEnd = 'LEFT' | 'RIGHT';
@@ -98,34 +96,17 @@ export class List {
   }
 }
 
-const RDB_LIST = 1;
-const RDB_QUICKLIST_2 = 18;
-const PLAIN_NODE = 1;
-const PACKED_NODE = 2;
 /** Redis's default `list-max-listpack-size`. */
 const MAX_LISTPACK_BYTES = 8192;
 
-function readNode(txn: Txn, rdbType: number, reader: RdbReader): Buffer[] | null {
-  const container = rdbType === RDB_LIST ? PLAIN_NODE : reader.number();
-  if (container === PLAIN_NODE) return [wellFormed(reader.string())];
-  return container === PACKED_NODE ? readListpack(txn, reader) : null;
-}
-
-export const LIST_TYPE: ValueType = {
+export const LIST_TYPE: ValueType<'list'> = {
   code: LIST,
-  rdbTypes: [RDB_LIST, RDB_QUICKLIST_2],
+  name: 'list',
   encoding: (key) => (key.elementBytes <= MAX_LISTPACK_BYTES ? 'listpack' : 'quicklist'),
-  dump(_txn, key) {
-    const values = new List(key).slice(0, key.elementCount);
-    return {
-      chunks: [Buffer.of(RDB_LIST), encodeLength(values.length), ...values.flatMap(encodeString)],
-    };
-  },
-  restore(txn, key, rdbType, reader) {
+  dump: (_txn, key) => new List(key).slice(0, key.elementCount),
+  restore(_txn, key, values) {
     const list = new List(key);
-    for (const node of readSequence(reader, () => readNode(txn, rdbType, reader))) {
-      for (const value of node) list.push('RIGHT', value);
-    }
+    for (const value of values) list.push('RIGHT', value);
     if (!key.exists) throw BAD_FORMAT;
   },
 };

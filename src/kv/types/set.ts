@@ -13,10 +13,8 @@ import { mapKey } from '../../common/map-key.js';
 import { inNameOrder } from '../txn/bulk.js';
 import { BAD_FORMAT } from '../txn/errors.js';
 import { type Element, type Key, SET, type Txn } from '../txn/txn.js';
-import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
 import { decodeMember, memberName } from './element-names.js';
-import { RESTORED_ITEM_STEPS, readListpack, readSequence, wellFormed } from './rdb-items.js';
-import type { ValueType } from './value-type.js';
+import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
 // Redis's default thresholds for its compact encodings.
 const MAX_INTSET_MEMBERS = 512;
@@ -96,33 +94,9 @@ export const decodeMembers = (records: readonly Element[]): Buffer[] =>
 
 const isInteger = (member: Uint8Array): boolean => parseInteger(member) !== null;
 
-const RDB_SET = 2;
-const RDB_INTSET = 11;
-const RDB_SET_LISTPACK = 20;
-const INTSET_HEADER_BYTES = 8;
-
-/** An intset is a width, a count and the integers, all little-endian. */
-function* decodeIntset(bytes: Buffer): Iterable<Buffer> {
-  if (bytes.length < INTSET_HEADER_BYTES) throw BAD_FORMAT;
-  const width = bytes.readUInt32LE(0);
-  const size = INTSET_HEADER_BYTES + width * bytes.readUInt32LE(4);
-  if (![2, 4, 8].includes(width) || size !== bytes.length) throw BAD_FORMAT;
-  for (let offset = INTSET_HEADER_BYTES; offset < size; offset += width)
-    yield formatInteger(
-      width === 8 ? bytes.readBigInt64LE(offset) : bytes.readIntLE(offset, width),
-    );
-}
-
-function readMembers(txn: Txn, rdbType: number, reader: RdbReader): Iterable<Buffer> {
-  if (rdbType === RDB_SET) return readSequence(reader, () => reader.string());
-  return rdbType === RDB_INTSET
-    ? decodeIntset(wellFormed(reader.string()))
-    : readListpack(txn, reader);
-}
-
-export const SET_TYPE: ValueType = {
+export const SET_TYPE: ValueType<'set'> = {
   code: SET,
-  rdbTypes: [RDB_SET, RDB_INTSET, RDB_SET_LISTPACK],
+  name: 'set',
   encoding(key) {
     if (
       key.size === 0 &&
@@ -132,14 +106,9 @@ export const SET_TYPE: ValueType = {
       return 'intset';
     return fitsListpack(key) ? 'listpack' : 'hashtable';
   },
-  dump(_txn, key) {
-    const members = decodeMembers(memberRecords(key));
-    return {
-      chunks: [Buffer.of(RDB_SET), encodeLength(members.length), ...members.flatMap(encodeString)],
-    };
-  },
-  restore(txn, key, rdbType, reader) {
-    const records = Array.from(readMembers(txn, rdbType, reader), (member) => {
+  dump: (_txn, key) => decodeMembers(memberRecords(key)),
+  restore(txn, key, members) {
+    const records = Array.from(members, (member) => {
       txn.charge(RESTORED_ITEM_STEPS);
       return toRecord(member);
     });

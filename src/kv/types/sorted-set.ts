@@ -7,12 +7,9 @@ import { asBuffer, type ByteKey, EMPTY_BYTES, fromByteKey, toByteKey } from '../
 import { inNameOrder } from '../txn/bulk.js';
 import { BAD_FORMAT } from '../txn/errors.js';
 import { type Element, type Key, type Txn, ZSET } from '../txn/txn.js';
-import { encodeLength, encodeString, type RdbReader } from '../values/rdb-strings.js';
-import { parseDouble } from '../values/strtod.js';
 import { memberName, memberText } from './element-names.js';
-import { RESTORED_ITEM_STEPS, readListpack, readSequence, wellFormed } from './rdb-items.js';
 import { fitsListpack, MAX_LISTPACK_MEMBERS, memberCount } from './set.js';
-import type { ValueType } from './value-type.js';
+import { RESTORED_ITEM_STEPS, type ValueType } from './value-type.js';
 
 export interface ScoredMember {
   readonly member: Uint8Array;
@@ -55,7 +52,6 @@ const SIGN_BIT = 0x80;
 /** Ranges up to this size are removed member by member, however few remain. */
 const SHORT_RANGE = 128;
 
-/** Little-endian, as in RDB. */
 function encodeScore(score: number): Buffer {
   const bytes = Buffer.allocUnsafe(SCORE_BYTES);
   bytes.writeDoubleLE(score);
@@ -270,40 +266,14 @@ export class SortedSet {
   }
 }
 
-const RDB_ZSET_2 = 5;
-const RDB_ZSET_LISTPACK = 17;
-
-function* readEntries(txn: Txn, rdbType: number, reader: RdbReader): Iterable<ScoredMember> {
-  if (rdbType === RDB_ZSET_2) {
-    yield* readSequence(reader, () => ({
-      member: wellFormed(reader.string()),
-      score: decodeScore(wellFormed(reader.take(SCORE_BYTES))),
-    }));
-    return;
-  }
-  const items = readListpack(txn, reader);
-  for (let i = 0; i < items.length; i += 2)
-    yield {
-      member: items[i] as Buffer,
-      score: wellFormed(parseDouble(items[i + 1] ?? EMPTY_BYTES)),
-    };
-}
-
-export const SORTED_SET_TYPE: ValueType = {
+export const SORTED_SET_TYPE: ValueType<'zset'> = {
   code: ZSET,
-  rdbTypes: [RDB_ZSET_2, RDB_ZSET_LISTPACK],
+  name: 'zset',
   encoding: (key) => (fitsListpack(key) ? 'listpack' : 'skiplist'),
-  dump(_txn, key) {
-    const set = new SortedSet(key);
-    const entries = set
-      .slice(0, set.size)
-      .flatMap(({ member, score }) => [...encodeString(member), encodeScore(score)]);
-    return { chunks: [Buffer.of(RDB_ZSET_2), encodeLength(set.size), ...entries] };
-  },
-  restore(txn, key, rdbType, reader) {
-    const entries = Array.from(readEntries(txn, rdbType, reader), (entry) => {
+  dump: (_txn, key) => new SortedSet(key).slice(0, memberCount(key)),
+  restore(txn, key, items) {
+    const entries = Array.from(items, (entry) => {
       txn.charge(RESTORED_ITEM_STEPS);
-      if (Number.isNaN(entry.score)) throw BAD_FORMAT;
       return toScoredName(entry);
     });
     if (SortedSet.store(key, entries) < entries.length || !key.exists) throw BAD_FORMAT;

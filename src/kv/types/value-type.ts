@@ -1,30 +1,25 @@
 /** The hooks through which generic commands handle each data type. */
 import type { EpochMs } from '../../common/ids.js';
 import type { Element, Key, Txn } from '../txn/txn.js';
-import type { RdbReader } from '../values/rdb-strings.js';
+import type { RdbItems } from '../values/rdb-object.js';
 
-export interface ValueType {
+/** Decoding and naming one member. */
+export const RESTORED_ITEM_STEPS = 100;
+
+export interface ValueType<Name extends keyof RdbItems = keyof RdbItems> {
   /** The type code in key metadata. */
   readonly code: number;
-  /** The RDB object types that `restore` accepts. */
-  readonly rdbTypes: readonly number[];
+  readonly name: Name;
   /** The name that OBJECT ENCODING reports. */
   encoding(key: Key): string;
-  /** Serializes an existing key as an RDB object, starting with its type byte. */
-  dump(
-    txn: Txn,
-    key: Key,
-  ): {
-    readonly chunks: readonly Uint8Array[];
-    /** Set if the object needs a newer RDB version than that of Redis 7.0. */
-    readonly rdbVersion?: number;
-  };
+  /** Lists the contents of an existing key. */
+  dump(txn: Txn, key: Key): readonly RdbItems[Name][];
   /**
-   * Reads an RDB object into a key that does not exist. The caller sets the key's expiry.
+   * Fills a key that does not exist. The caller sets the key's expiry.
    *
-   * @throws {CommandError} `BAD_FORMAT` if the object is malformed.
+   * @throws {CommandError} `BAD_FORMAT` for an empty collection or a duplicate member.
    */
-  restore(txn: Txn, key: Key, rdbType: number, reader: RdbReader): void;
+  restore(txn: Txn, key: Key, items: Iterable<RdbItems[Name]>): void;
   /**
    * Deletes up to `limit` expired elements, then updates the key's next element expiry or deletes
    * the key. The leader calls this once `key.nextElementExpiry` has passed.

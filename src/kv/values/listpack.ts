@@ -1,7 +1,10 @@
 /**
- * Listpacks, used for small collections and streams (listpack specification, S. Sanfilippo).
+ * Redis's compact encodings: listpacks (listpack specification, S. Sanfilippo), the ziplists that they
+ * replaced in Redis 7.0, and intsets. The decoders yield integers as decimal text, and throw `BAD_FORMAT`.
  */
 import { formatInteger } from '../../common/decimal.js';
+import { BAD_FORMAT } from '../txn/errors.js';
+import { RdbReader, wellFormed } from './rdb-strings.js';
 
 const HEADER_BYTES = 6;
 const END = 0xff;
@@ -14,44 +17,18 @@ const INT_64 = 0xf4;
 /** Widths of the encodings from `INT_16` to `INT_64`. */
 const INTEGER_BYTES = [2, 3, 4, 8];
 
-interface Element {
-  readonly value: Buffer;
-  /** Size of the encoding header and data. */
-  readonly bytes: number;
-}
+const ZIPLIST_LONG_PREVIOUS = 0xfe;
+/** Widths by encoding. The encodings between the last two hold the numbers 0 to 12. */
+const ZIPLIST_INTEGER_BYTES: Readonly<Record<number, number>> = {
+  192: 2,
+  208: 4,
+  224: 8,
+  240: 3,
+  254: 1,
+};
 
-function stringAt(pack: Buffer, offset: number, header: number, length: number): Element | null {
-  const end = offset + header + length;
-  return end > pack.length
-    ? null
-    : { value: pack.subarray(offset + header, end), bytes: header + length };
-}
-
-function integerAt(pack: Buffer, offset: number, size: number): Element | null {
-  if (offset + 1 + size > pack.length) return null;
-  const number = size === 8 ? pack.readBigInt64LE(offset + 1) : pack.readIntLE(offset + 1, size);
-  return { value: formatInteger(number), bytes: 1 + size };
-}
-
-/** Decodes the element at an in-bounds offset. Returns null if it is malformed. */
-function elementAt(pack: Buffer, offset: number): Element | null {
-  const first = pack[offset] as number;
-  const second = pack[offset + 1] ?? 0;
-  if (first < 0x80) return { value: formatInteger(first), bytes: 1 };
-  if (first < 0xc0) return stringAt(pack, offset, 1, first & 0x3f);
-  if (first < 0xe0) {
-    const number = ((first & 0x1f) << 8) | second;
-    return { value: formatInteger(number < 4096 ? number : number - 8192), bytes: 2 };
-  }
-  if (first < STRING_32) return stringAt(pack, offset, 2, ((first & 0x0f) << 8) | second);
-  if (first === STRING_32) {
-    return offset + 5 > pack.length
-      ? null
-      : stringAt(pack, offset, 5, pack.readUInt32LE(offset + 1));
-  }
-  if (first < INT_16 || first > INT_64) return null;
-  return integerAt(pack, offset, INTEGER_BYTES[first - INT_16] as number);
-}
+/** Two bytes can hold an element, which becomes a buffer. */
+const STEPS_PER_BYTE = 8;
 
 /** Encodes the length that trails each element to allow backward traversal. */
 function encodeBacklen(bytes: number): number[] {
@@ -65,24 +42,67 @@ function encodeBacklen(bytes: number): number[] {
   return groups;
 }
 
-/** Returns strings as views and integers as decimal text, or null if the listpack is malformed. */
-export function decodeListpack(pack: Buffer): Buffer[] | null {
-  if (pack.length < HEADER_BYTES + 1 || pack.readUInt32LE(0) !== pack.length) return null;
-  if (pack[pack.length - 1] !== END) return null;
-  const declaredCount = pack.readUInt16LE(4);
-  const elements: Buffer[] = [];
-  let offset = HEADER_BYTES;
-  while (offset < pack.length - 1) {
-    const element = elementAt(pack, offset);
-    if (element === null) return null;
-    offset += element.bytes;
-    for (const byte of encodeBacklen(element.bytes)) if (pack[offset++] !== byte) return null;
-    elements.push(element.value);
+function listpackValue(pack: RdbReader): Buffer {
+  const first = pack.byte();
+  if (first < 0x80) return formatInteger(first);
+  if (first < 0xc0) return pack.take(first & 0x3f);
+  if (first < 0xe0) {
+    const number = ((first & 0x1f) << 8) | pack.byte();
+    return formatInteger(number < 4096 ? number : number - 8192);
   }
-  const isValid =
-    offset === pack.length - 1 &&
-    (declaredCount === UNKNOWN_COUNT || declaredCount === elements.length);
-  return isValid ? elements : null;
+  if (first < STRING_32) return pack.take(((first & 0x0f) << 8) | pack.byte());
+  if (first === STRING_32) return pack.take(pack.take(4).readUInt32LE());
+  return pack.integerText(wellFormed(INTEGER_BYTES[first - INT_16]));
+}
+
+function listpackElement(pack: RdbReader): Buffer {
+  const start = pack.position;
+  const value = listpackValue(pack);
+  for (const byte of encodeBacklen(pack.position - start))
+    if (pack.byte() !== byte) throw BAD_FORMAT;
+  return value;
+}
+
+function ziplistElement(pack: RdbReader): Buffer {
+  // The length of the previous element is needed only for backward traversal.
+  if (pack.byte() === ZIPLIST_LONG_PREVIOUS) pack.take(4);
+  if (pack.peek() < 0xc0) return pack.take(pack.number());
+  const encoding = pack.byte();
+  if (encoding > 0xf0 && encoding < 0xfe) return formatInteger(encoding - 0xf1);
+  return pack.integerText(wellFormed(ZIPLIST_INTEGER_BYTES[encoding]));
+}
+
+function* readPack(
+  reader: RdbReader,
+  headerBytes: number,
+  readElement: (pack: RdbReader) => Buffer,
+): Generator<Buffer, undefined> {
+  const bytes = reader.string();
+  reader.txn?.charge(bytes.length * STEPS_PER_BYTE);
+  const pack = new RdbReader(bytes);
+  const header = pack.take(headerBytes);
+  if (header.readUInt32LE() !== bytes.length) throw BAD_FORMAT;
+  let count = 0;
+  for (; pack.peek() !== END; count++) yield readElement(pack);
+  pack.byte();
+  if (!pack.ended || ![count, UNKNOWN_COUNT].includes(header.readUInt16LE(headerBytes - 2)))
+    throw BAD_FORMAT;
+}
+
+export const readListpack = (reader: RdbReader): Generator<Buffer, undefined> =>
+  readPack(reader, HEADER_BYTES, listpackElement);
+
+/** The header also has the 4-byte offset of the last element. */
+export const readZiplist = (reader: RdbReader): Generator<Buffer, undefined> =>
+  readPack(reader, HEADER_BYTES + 4, ziplistElement);
+
+/** An intset is a width, a count and the integers, all little-endian. */
+export function* readIntset(reader: RdbReader): Iterable<Buffer> {
+  const set = new RdbReader(reader.string());
+  const width = set.take(4).readUInt32LE();
+  if (![2, 4, 8].includes(width)) throw BAD_FORMAT;
+  for (let left = set.take(4).readUInt32LE(); left > 0; left--) yield set.integerText(width);
+  if (!set.ended) throw BAD_FORMAT;
 }
 
 type Item = Uint8Array | number | bigint;

@@ -2,7 +2,10 @@
  * RDB length and string encodings. The encoder never compresses. The decoder treats its input as
  * untrusted: it checks lengths before allocating.
  */
+import { EMPTY_BYTES } from '../../common/bytes.js';
 import { formatInteger, parseInteger } from '../../common/decimal.js';
+import { BAD_FORMAT } from '../txn/errors.js';
+import type { Txn } from '../txn/txn.js';
 
 // Length prefixes. If the top two bits are `ENCODED`, the other six select a string encoding.
 const LENGTH_6_BIT = 0;
@@ -18,6 +21,12 @@ const COMPRESSED = 3;
 const MAX_INTEGER_TEXT = 11;
 /** Three bytes of LZF can copy 264. */
 const MAX_LZF_RATIO = 88;
+const MAX_LZF_RUN = 264;
+const MAX_LZF_DISTANCE = 8192;
+/** Redis's limit for a listpack. */
+const MAX_STRING_BYTES = 2 ** 30;
+const PIECE_BYTES = 1024 * 1024;
+const READ_AHEAD_BYTES = 64 * 1024;
 const SHORT_LENGTHS = Array.from({ length: 64 }, (_, length) => Buffer.of(length));
 
 export function encodeLength(value: number | bigint): Buffer {
@@ -54,118 +63,166 @@ export function encodeString(value: Uint8Array): readonly Uint8Array[] {
   return integer === null ? [encodeLength(value.length), value] : [integer];
 }
 
-export class RdbReader {
-  readonly #bytes: Buffer;
-  readonly #onDecompress: ((bytes: number) => void) | undefined;
-  #offset = 0;
+/** Encodes Unix milliseconds, or null as -1. */
+export function encodeTime(time: number | null): Buffer {
+  const bytes = Buffer.allocUnsafe(8);
+  bytes.writeBigInt64LE(BigInt(time ?? -1));
+  return bytes;
+}
 
-  /** @param onDecompress - Called with the output size before each decompression. May throw. */
-  constructor(bytes: Buffer, onDecompress?: (bytes: number) => void) {
-    this.#onDecompress = onDecompress;
-    this.#bytes = bytes;
+/** Unwraps the result of a decoder that returns nothing for malformed input. */
+export function wellFormed<T>(decoded: T | null | undefined): T {
+  if (decoded === null || decoded === undefined) throw BAD_FORMAT;
+  return decoded;
+}
+
+/** A `Buffer`, or a file that is read on demand. */
+export interface ByteSource {
+  readonly length: number;
+  subarray(start: number, end: number): Buffer;
+}
+
+/** Every method throws `BAD_FORMAT` if the input is malformed or ends too early. */
+export class RdbReader {
+  /** The transaction that pays for the decoding, if any. */
+  readonly txn: Pick<Txn, 'charge' | 'checkSize'> | undefined;
+  readonly #source: ByteSource;
+  /** The part of the source that is in memory, and where it starts. */
+  #window: Buffer = Buffer.alloc(0);
+  #windowStart = 0;
+  /** Relative to the window. */
+  #offset = 0;
+  #decompressedBytes = 0;
+
+  constructor(source: ByteSource, txn?: RdbReader['txn']) {
+    this.#source = source;
+    this.txn = txn;
+  }
+
+  get position(): number {
+    return this.#windowStart + this.#offset;
   }
 
   get ended(): boolean {
-    return this.#offset === this.#bytes.length;
+    return this.position === this.#source.length;
   }
 
-  /** Consumes `count` bytes. Returns null if fewer remain. */
-  take(count: number): Buffer | null {
-    if (count > this.#bytes.length - this.#offset) return null;
+  peek(): number {
+    this.#fill(1);
+    return this.#window[this.#offset] as number;
+  }
+
+  byte(): number {
+    this.#fill(1);
+    return this.#window[this.#offset++] as number;
+  }
+
+  /** Returns a view that stays valid. */
+  take(count: number): Buffer {
+    this.#fill(count);
     this.#offset += count;
-    return this.#bytes.subarray(this.#offset - count, this.#offset);
+    return this.#window.subarray(this.#offset - count, this.#offset);
   }
 
-  /** Reads a length-encoded number. Returns null if it is malformed or not a safe integer. */
-  number(): number | null {
-    const header = this.#length();
-    return header !== null && 'length' in header && Number.isSafeInteger(header.length)
-      ? header.length
-      : null;
+  /** Reads a length-encoded number, which must be a safe integer. */
+  number(): number {
+    const first = this.byte();
+    if (first >> 6 === LENGTH_6_BIT) return first;
+    if (first >> 6 === LENGTH_14_BIT) return ((first & 0x3f) << 8) | this.byte();
+    if (first === LENGTH_32_BIT) return this.take(4).readUInt32BE();
+    if (first !== LENGTH_64_BIT) throw BAD_FORMAT;
+    const number = Number(this.take(8).readBigUInt64BE());
+    if (!Number.isSafeInteger(number)) throw BAD_FORMAT;
+    return number;
   }
 
   /** Like `number`, but for the whole unsigned 64-bit range. */
-  uint64(): bigint | null {
-    if (this.#bytes[this.#offset] === LENGTH_64_BIT)
-      return this.take(9)?.readBigUInt64BE(1) ?? null;
-    const number = this.number();
-    return number === null ? null : BigInt(number);
+  uint64(): bigint {
+    return this.peek() === LENGTH_64_BIT ? this.take(9).readBigUInt64BE(1) : BigInt(this.number());
   }
 
-  /** Reads a string in any encoding. Returns null if it is malformed. */
-  string(): Buffer | null {
-    const header = this.#length();
-    if (header === null) return null;
-    if ('length' in header) return this.take(header.length);
-    switch (header.encoding) {
-      case INT8:
-        return this.#integer(1);
-      case INT16:
-        return this.#integer(2);
-      case INT32:
-        return this.#integer(4);
-      case COMPRESSED:
-        return this.#compressed();
-      default:
-        return null;
-    }
-  }
-
-  #length(): { readonly length: number } | { readonly encoding: number } | null {
-    const first = this.take(1)?.[0];
-    if (first === undefined) return null;
-    if (first >> 6 === LENGTH_6_BIT) return { length: first };
-    if (first >> 6 === ENCODED) return { encoding: first & 0x3f };
-    if (first >> 6 === LENGTH_14_BIT) {
-      const low = this.take(1)?.[0];
-      return low === undefined ? null : { length: ((first & 0x3f) << 8) | low };
-    }
-    const bytes =
-      first === LENGTH_32_BIT ? this.take(4) : first === LENGTH_64_BIT ? this.take(8) : null;
-    if (bytes === null) return null;
-    return { length: bytes.length === 4 ? bytes.readUInt32BE() : Number(bytes.readBigUInt64BE()) };
-  }
-
-  #integer(size: number): Buffer | null {
+  /** Reads a signed little-endian integer of `size` bytes, as decimal text. */
+  integerText(size: number): Buffer {
     const bytes = this.take(size);
-    return bytes === null ? null : formatInteger(bytes.readIntLE(0, size));
+    return formatInteger(size === 8 ? bytes.readBigInt64LE() : bytes.readIntLE(0, size));
   }
 
-  #compressed(): Buffer | null {
-    const compressedLength = this.number();
-    const length = this.number();
-    const input = compressedLength === null ? null : this.take(compressedLength);
-    if (input === null || length === null || length > MAX_LZF_RATIO * input.length) return null;
-    this.#onDecompress?.(length);
-    return decompress(input, length);
+  /** Reads Unix milliseconds, clamped to a safe integer. Returns null for a negative time. */
+  time(): number | null {
+    const time = Number(this.take(8).readBigInt64LE());
+    return time < 0 ? null : Math.min(time, Number.MAX_SAFE_INTEGER);
   }
-}
 
-/**
- * LZF decompression (Marc Lehmann), used for compressed strings in Redis dumps.
- *
- * Returns null unless the input decodes to exactly `length` bytes. The caller must bound `length`.
- */
-function decompress(input: Uint8Array, length: number): Buffer | null {
-  const out = Buffer.alloc(length);
-  let offset = 0;
-  let to = 0;
-  while (offset < input.length) {
-    const control = input[offset++] as number;
-    if (control < 32) {
-      const end = offset + control + 1;
-      if (end > input.length || to + control + 1 > length) return null;
-      out.set(input.subarray(offset, end), to);
-      to += control + 1;
-      offset = end;
-      continue;
+  /** Reads a string in any encoding. */
+  string(): Buffer {
+    if (this.peek() >> 6 !== ENCODED) return this.take(this.number());
+    const { length, pieces } = this.longString();
+    if (length > MAX_STRING_BYTES) throw BAD_FORMAT;
+    return Buffer.concat([...pieces]);
+  }
+
+  /** Starts to read a string in pieces of about 1 MiB, which the caller must consume. */
+  longString(): { readonly length: number; readonly pieces: Iterable<Buffer> } {
+    if (this.peek() >> 6 !== ENCODED) {
+      const length = this.number();
+      return { length, pieces: this.#pieces(length) };
     }
-    let run = control >> 5;
-    if (run === 7) run += input[offset++] ?? 0;
-    const from = to - ((control & 0x1f) << 8) - (input[offset++] ?? 0) - 1;
-    if (offset > input.length || from < 0 || to + run + 2 > length) return null;
-    for (let i = 0; i < run + 2; i++) out[to + i] = out[from + i] as number;
-    to += run + 2;
+    const encoding = this.byte() & 0x3f;
+    if (encoding <= INT32) {
+      const text = this.integerText(2 ** encoding);
+      return { length: text.length, pieces: [text] };
+    }
+    if (encoding !== COMPRESSED) throw BAD_FORMAT;
+    const inputBytes = this.number();
+    const length = this.number();
+    const end = this.position + inputBytes;
+    if (end > this.#source.length || length > MAX_LZF_RATIO * inputBytes) throw BAD_FORMAT;
+    this.#decompressedBytes += length;
+    this.txn?.checkSize(this.#decompressedBytes);
+    this.txn?.charge(length / 2);
+    return { length, pieces: this.#decompress(end, length) };
   }
-  return to === length ? out : null;
+
+  #fill(count: number): void {
+    if (this.#offset + count <= this.#window.length) return;
+    const { position } = this;
+    const available = Math.min(this.#source.length - position, MAX_STRING_BYTES);
+    if (count > available) throw BAD_FORMAT;
+    const size = Math.min(count + READ_AHEAD_BYTES, available);
+    this.#window = this.#source.subarray(position, position + size);
+    this.#windowStart = position;
+    this.#offset = 0;
+  }
+
+  *#pieces(length: number): Iterable<Buffer> {
+    for (let left = length; left > 0; left -= PIECE_BYTES)
+      yield this.take(Math.min(left, PIECE_BYTES));
+  }
+
+  /** LZF (Marc Lehmann). The input up to position `end` must decode to exactly `length` bytes. */
+  *#decompress(end: number, length: number): Iterable<Buffer> {
+    let history = EMPTY_BYTES;
+    for (let left = length; left > 0; ) {
+      const start = history.length;
+      const out = Buffer.allocUnsafe(start + Math.min(left, PIECE_BYTES + MAX_LZF_RUN));
+      out.set(history);
+      let to = start;
+      while (to < out.length && to < start + PIECE_BYTES) {
+        const control = this.byte();
+        if (control < 32) {
+          for (let i = 0; i <= control; i++) out[to++] = this.byte();
+          continue;
+        }
+        const run = 2 + (control >> 5) + (control >> 5 === 7 ? this.byte() : 0);
+        const from = to - ((control & 0x1f) << 8) - this.byte() - 1;
+        if (from < 0) throw BAD_FORMAT;
+        for (let i = 0; i < run; i++) out[to++] = out[from + i] as number;
+      }
+      if (to > out.length) throw BAD_FORMAT;
+      yield out.subarray(start, to);
+      left -= to - start;
+      history = out.subarray(Math.max(0, to - MAX_LZF_DISTANCE), to);
+    }
+    if (this.position !== end) throw BAD_FORMAT;
+  }
 }

@@ -6,7 +6,7 @@ import { crc64 } from '../../../src/common/checksum.js';
 import type { EpochMs } from '../../../src/common/ids.js';
 import { MAX_VALUE_BYTES } from '../../../src/common/limits.js';
 import { isErrorReply } from '../../../src/common/reply.js';
-import { type DumpedField, encodeHash } from '../../../src/kv/values/dump-hash.js';
+import { encodeValue, type RdbField } from '../../../src/kv/values/rdb-object.js';
 import { bytes, Driver } from '../driver.js';
 import { command, longBudget, MemoryKeyspace } from '../support/memory-keyspace.js';
 
@@ -95,8 +95,10 @@ function withFooter(body: Uint8Array, version = 10): Buffer {
   return Buffer.concat([summed, checksum]);
 }
 
-const dumpHash = (fields: readonly DumpedField[]): Buffer =>
-  withFooter(Buffer.concat(encodeHash(fields)), 12);
+function dumpHash(items: readonly RdbField[]): Buffer {
+  const { rdbType, chunks, version } = encodeValue({ type: 'hash', items });
+  return withFooter(Buffer.concat([Buffer.of(rdbType), ...chunks]), version);
+}
 
 function dumpString(value: Uint8Array): Buffer {
   const keyspace = new MemoryKeyspace();
@@ -130,7 +132,7 @@ const listpack = (...elements: readonly number[][]): Buffer => {
 };
 const lengthPrefixed = (pack: Buffer): Buffer => Buffer.concat([Buffer.of(pack.length), pack]);
 
-const anyField: fc.Arbitrary<DumpedField> = fc.record({
+const anyField: fc.Arbitrary<RdbField> = fc.record({
   field: fc.oneof(
     fc.uint8Array({ maxLength: 80 }),
     fc.integer().map((number) => bytes(number)),
@@ -140,7 +142,7 @@ const anyField: fc.Arbitrary<DumpedField> = fc.record({
     fc.integer().map((number) => bytes(number)),
   ),
   expiresAt: fc.option(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER })) as fc.Arbitrary<
-    DumpedField['expiresAt']
+    RdbField['expiresAt']
   >,
 });
 const anyHash = fc.uniqueArray(anyField, {
@@ -269,7 +271,7 @@ describe('dumps', () => {
 
 const text = (value: Uint8Array): string => Buffer.from(value).toString('latin1');
 
-function plain(fields: readonly DumpedField[]) {
+function plain(fields: readonly RdbField[]) {
   return fields.map(({ field, value, expiresAt }) => [text(field), text(value), expiresAt]).sort();
 }
 
