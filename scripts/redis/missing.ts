@@ -24,11 +24,7 @@ export const MISSING: readonly { commands: readonly string[]; reason: string }[]
     reason: "Specific to Redis's implementation.",
   },
   {
-    commands: ['bgrewriteaof', 'bgsave', 'save'],
-    reason: 'Every write is already on disk when it is acknowledged.',
-  },
-  {
-    commands: ['failover', 'psync', 'replconf', 'replicaof', 'slaveof', 'sync'],
+    commands: ['failover', 'replconf', 'replicaof', 'slaveof'],
     reason: 'Raft handles replication and failover.',
   },
   {

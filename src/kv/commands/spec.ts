@@ -21,6 +21,7 @@ export type CommandFlag =
   | 'fast'
   | 'no_auth'
   | 'no_multi'
+  | 'no_async_loading'
   | 'movablekeys'
   | 'allow_busy';
 

@@ -1,4 +1,4 @@
-/** TIME, LASTSAVE, ROLE, WAIT, WAITAOF and MONITOR. */
+/** TIME, LASTSAVE, ROLE, WAIT, WAITAOF, MONITOR, and the snapshot commands that rkv rejects. */
 import { parseInteger } from '../../../common/decimal.js';
 import type { LocalCall, RespSpec } from '../registry.js';
 import { NOT_AN_INTEGER } from './parse.js';
@@ -64,7 +64,38 @@ const WAIT_DIFFERS =
   'Returns immediately, since acknowledged writes are already durable on a quorum. Reports ' +
   'the number of followers guaranteed to have them.';
 
+/** An OK would let a backup job believe that it has a snapshot. */
+const snapshotCommand = (
+  name: string,
+  arity: number,
+  since: string,
+  ...flags: 'no_multi'[]
+): RespSpec => ({
+  kind: 'local',
+  name,
+  arity,
+  flags: ['admin', 'noscript', 'no_async_loading', ...flags],
+  group: 'server',
+  acl: ADMIN_ACL,
+  since,
+  complexity: 'O(1)',
+  summary: 'Not supported; use rkv backup.',
+  differs:
+    'Acknowledged writes are already on disk. Use `rkv backup` or `rkv export --format rdb`.',
+  alwaysFails: true,
+  handle: ({ out }) =>
+    out.error(
+      `ERR ${name.toUpperCase()} is not supported: acknowledged writes are already on disk and replicated; ` +
+        'use rkv backup create for a snapshot, or rkv export --format rdb for an RDB file',
+    ),
+});
+
 export const SERVER_SPECS: readonly RespSpec[] = [
+  snapshotCommand('save', 1, '1.0.0', 'no_multi'),
+  snapshotCommand('bgsave', -1, '1.0.0'),
+  snapshotCommand('bgrewriteaof', 1, '1.0.0'),
+  snapshotCommand('sync', 1, '1.0.0', 'no_multi'),
+  snapshotCommand('psync', -3, '2.8.0', 'no_multi'),
   {
     kind: 'local',
     name: 'time',
