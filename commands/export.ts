@@ -1,18 +1,21 @@
+import { dirname } from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import { ClientCommand } from '../src/cli/client-command.js';
 import { exitOnSignal } from '../src/cli/exit.js';
 import { writeStdout } from '../src/cli/output.js';
 import { count, transferTimeoutFlag, withTransferProgress } from '../src/cli/transfer.js';
 import { MAX_USER_DATABASE } from '../src/common/limits.js';
+import { RDB_VERSIONS } from '../src/kv/values/rdb-object.js';
 import type { ExportOptions } from '../src/tools/migrate/export.js';
 
 export default class Export extends ClientCommand<typeof Export> {
-  static override summary = 'Export keys as newline-delimited JSON';
+  static override summary = 'Export keys as newline-delimited JSON or as an RDB file';
   static override description =
     'Writes keys of all types with their expiry times, in no particular order. Unlike a backup, an ' +
     'export is not a snapshot. A file appears only when it is complete.';
   static override examples = [
     '<%= config.bin %> export data.ndjson',
+    '<%= config.bin %> export --format rdb dump.rdb',
     '<%= config.bin %> export --prefix user: | gzip > users.ndjson.gz',
   ];
   static override args = {
@@ -20,6 +23,14 @@ export default class Export extends ClientCommand<typeof Export> {
   };
   static override baseFlags = { ...ClientCommand.baseFlags, timeout: transferTimeoutFlag };
   static override flags = {
+    format: Flags.option({
+      description: 'File format. Default: rdb if the name ends in .rdb, otherwise ndjson.',
+      options: ['ndjson', 'rdb'] as const,
+    })(),
+    'rdb-target': Flags.option({
+      description: 'Server that will load the RDB file, or an older one. Default: redis-7.4.',
+      options: Object.keys(RDB_VERSIONS) as (keyof typeof RDB_VERSIONS)[],
+    })(),
     prefix: Flags.string({ description: 'Only keys that start with this prefix' }),
     database: Flags.integer({ description: 'Only this database', min: 0, max: MAX_USER_DATABASE }),
     force: Flags.boolean({ description: 'Replace the file if it exists' }),
@@ -27,11 +38,19 @@ export default class Export extends ClientCommand<typeof Export> {
 
   async run(): Promise<void> {
     const { file } = this.args;
-    const { prefix, database, force } = this.flags;
+    const { prefix, database, force, 'rdb-target': target } = this.flags;
+    const { format = file.endsWith('.rdb') ? 'rdb' : 'ndjson' } = this.flags;
     if (file === '') this.usageError('the file name is empty: is a variable unset?');
+    if (format !== 'rdb' && target !== undefined)
+      this.usageError('--rdb-target requires --format rdb');
+    if (format === 'rdb' && file === '-' && process.stdout.isTTY)
+      this.usageError('an RDB file is binary; pass a file name or redirect stdout');
+    const directory = file === '-' ? undefined : dirname(file);
+    const rdb =
+      format === 'rdb' ? { target: RDB_VERSIONS[target ?? 'redis-7.4'], directory } : undefined;
     const { exportKeys } = await import('../src/tools/migrate/export.js');
     const run = (write: ExportOptions['write'], report: ExportOptions['report']) =>
-      this.withClient((client) => exportKeys(client, { prefix, database, write, report }));
+      this.withClient((client) => exportKeys(client, { prefix, database, rdb, write, report }));
     if (file === '-') {
       // A progress line would garble records that go to the same terminal.
       if (process.stdout.isTTY) await run(writeStdout, () => undefined);
@@ -41,7 +60,9 @@ export default class Export extends ClientCommand<typeof Export> {
     const { createOutputFile } = await import('../src/tools/output-file.js');
     exitOnSignal('the export was interrupted');
     const { keys, bytes } = await createOutputFile(file, force, (output) =>
-      withTransferProgress('exporting', (report) => run((text) => output.appendFile(text), report)),
+      withTransferProgress('exporting', (report) =>
+        run((chunk) => output.appendFile(chunk), report),
+      ),
     );
     await this.print(
       { file, keys, bytes },

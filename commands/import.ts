@@ -11,19 +11,24 @@ import {
 import { RkvError } from '../src/common/errors.js';
 import { MAX_USER_DATABASE } from '../src/common/limits.js';
 import { readPem } from '../src/common/tls.js';
-import type { RecordInput } from '../src/tools/migrate/ndjson.js';
+import type { ReadOptions, SourceRecord } from '../src/tools/migrate/records.js';
+
+type Input = (options: ReadOptions) => AsyncIterable<SourceRecord>;
 
 export default class Import extends ClientCommand<typeof Import> {
-  static override summary = 'Import keys from Redis or from an export';
+  static override summary = 'Import keys from Redis, an RDB file or an export';
   static override description =
     'Copies keys of all types with their expiry times. Each key atomically replaces any key of the ' +
     'same name, so an interrupted import can be run again. A file is checked before anything is written.';
   static override examples = [
     '<%= config.bin %> import --from redis://localhost:6379',
+    '<%= config.bin %> import dump.rdb',
     '<%= config.bin %> import data.ndjson',
   ];
   static override args = {
-    file: Args.string({ description: 'Newline-delimited JSON to read, or - for stdin' }),
+    file: Args.string({
+      description: 'RDB file or newline-delimited JSON to read, or - for stdin',
+    }),
   };
   static override baseFlags = { ...ClientCommand.baseFlags, timeout: transferTimeoutFlag };
   static override flags = {
@@ -54,17 +59,25 @@ export default class Import extends ClientCommand<typeof Import> {
   #skipped = 0;
 
   async run(): Promise<void> {
+    exitOnSignal('the import was interrupted; run it again to complete it');
     const input = await this.#openInput();
     const { checkRecords, importRecords } = await import('../src/tools/migrate/import.js');
-    const { database } = this.flags;
-    exitOnSignal('the import was interrupted; run it again to complete it');
+    const { database, from } = this.flags;
+    const pass = (onUnsupported: ReadOptions['onUnsupported']) => ({
+      database,
+      hasTargetDatabase: database !== undefined,
+      onUnsupported,
+      onLibrary: () => onUnsupported(new RkvError('LIMIT', 'function libraries are not supported')),
+    });
     const { keys, bytes } = await this.withClient(async (client) => {
-      if (input.isRepeatable)
+      const checking = pass(this.#failUnlessSkipping);
+      if (from === undefined)
         await withTransferProgress('checking', (report) =>
-          checkRecords(input.read(), { report, onUnsupported: this.#failUnlessSkipping }),
+          checkRecords(input(checking), { ...checking, report }),
         );
+      const importing = pass(this.#skip);
       return withTransferProgress('importing', (report) =>
-        importRecords(client, input.read(), { database, report, onUnsupported: this.#skip }),
+        importRecords(client, input(importing), { ...importing, report }),
       );
     });
     const skipped = this.#skipped;
@@ -87,19 +100,18 @@ export default class Import extends ClientCommand<typeof Import> {
     );
   };
 
-  async #openInput(): Promise<RecordInput> {
+  async #openInput(): Promise<Input> {
     const { file } = this.args;
     const { from } = this.flags;
     if (from !== undefined && file === undefined) return this.#openRedis(from);
     if (from !== undefined || !file || file.includes('://'))
       this.usageError('pass either a file, - for stdin, or --from redis://host:port');
-    const { openInput } = await import('../src/tools/migrate/ndjson.js');
-    return openInput(file);
+    const { openInput } = await import('../src/tools/migrate/input.js');
+    return withTransferProgress('reading', (report) => openInput(file, report));
   }
 
-  async #openRedis(from: string): Promise<RecordInput> {
-    const { parseRedisUrl } = await import('../src/tools/migrate/redis-source.js');
-    const { readRedis } = await import('../src/tools/migrate/redis-source.js');
+  async #openRedis(from: string): Promise<Input> {
+    const { parseRedisUrl, readRedis } = await import('../src/tools/migrate/redis-source.js');
     const { 'from-cacert': caFile, database } = this.flags;
     const url = parseRedisUrl(from);
     if (caFile !== undefined && !url.usesTls)
@@ -113,10 +125,8 @@ export default class Import extends ClientCommand<typeof Import> {
       password: url.password || (await this.#sourcePassword()),
       ca: caFile && (await readPem(caFile, '--from-cacert')),
       timeoutMs: this.timeoutMs,
-      hasTargetDatabase: database !== undefined,
-      onUnsupported: this.#skip,
     };
-    return { isRepeatable: false, read: () => readRedis(options) };
+    return (readOptions) => readRedis({ ...options, ...readOptions });
   }
 
   async #sourcePassword(): Promise<string> {

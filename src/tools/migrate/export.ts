@@ -1,18 +1,20 @@
-/** Reads a cluster's keys as NDJSON. */
+/** Reads a cluster's keys into a file. */
 import type { Client } from '../../client/client.js';
 import type { ScanOptions } from '../../client/types.js';
 import { RkvError } from '../../common/errors.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
 import { type Call, type KeyInfo, readKeys } from './key-reader.js';
+import { writeNdjson } from './ndjson.js';
+import { type RdbOptions, writeRdb } from './rdb-file.js';
 import type { KeyRecord, Totals } from './records.js';
-
-const OUTPUT_CHUNK_LENGTH = 64 * 1024;
 
 export interface ExportOptions {
   /** Default: all databases. */
   readonly database?: number | undefined;
   readonly prefix?: string | undefined;
-  readonly write: (text: string) => Promise<void>;
+  /** Default: NDJSON. */
+  readonly rdb?: RdbOptions | undefined;
+  readonly write: (chunk: string | Uint8Array) => Promise<void>;
   readonly report: (totals: Totals) => void;
 }
 
@@ -46,7 +48,7 @@ async function* readDatabase(
 /** The result is not a snapshot: each key, and each part of a large one, is read separately. */
 export async function exportKeys(
   client: Client,
-  { database: selected, prefix = '', write, report }: ExportOptions,
+  { database: selected, prefix = '', rdb, write, report }: ExportOptions,
 ): Promise<Totals> {
   const databases = selected === undefined ? [...Array(MAX_USER_DATABASE + 1).keys()] : [selected];
   // A user who may read only a prefix is not allowed to count all keys.
@@ -56,21 +58,18 @@ export async function exportKeys(
       : [];
   const keyCount = sizes.reduce((sum: number, size) => sum + Number(size), 0);
   const totals: Totals = { keys: 0, bytes: 0 };
-  let text = '';
-  for (const [i, database] of databases.entries()) {
-    if (sizes[i] === 0) continue;
-    for await (const record of readDatabase(client, database, prefix)) {
-      const line = `${JSON.stringify(record)}\n`;
-      text += line;
-      totals.bytes += Buffer.byteLength(line);
-      if (!record.more) totals.keys++;
-      if (prefix === '') totals.fraction = totals.keys / keyCount;
-      report(totals);
-      if (text.length < OUTPUT_CHUNK_LENGTH) continue;
-      await write(text);
-      text = '';
+  async function* records(): AsyncGenerator<KeyRecord> {
+    for (const [i, database] of databases.entries()) {
+      if (sizes[i] === 0) continue;
+      for await (const record of readDatabase(client, database, prefix)) {
+        yield record;
+        if (!record.more) totals.keys++;
+        if (prefix === '') totals.fraction = totals.keys / keyCount;
+        report(totals);
+      }
     }
   }
-  await write(text);
+  for await (const chunk of rdb ? writeRdb(records(), totals, rdb) : writeNdjson(records(), totals))
+    await write(chunk);
   return totals;
 }

@@ -11,6 +11,7 @@ import {
   type Element,
   type HashField,
   type KeyRecord,
+  lazyChunks,
   payloadBytes,
   type StreamItem,
   toChunks,
@@ -43,7 +44,7 @@ export async function* readKeys(
   source: SourceDatabase,
   keys: readonly KeyInfo[],
 ): AsyncGenerator<KeyRecord> {
-  for (const chunk of toChunks(keys, ({ bytes }) => bytes)) {
+  for (const chunk of lazyChunks(keys, ({ bytes }) => bytes)) {
     // Most keys have one record, so fetching the first ones together hides nearly all round trips.
     const started = await Promise.all(
       chunk.map(async (info) => {
@@ -63,7 +64,7 @@ export async function* readKeys(
 const toProperties = (reply: unknown[]): Record<string, unknown> =>
   Object.fromEntries(Array.isArray(reply[0]) ? (reply as [Buffer, unknown][]) : toPairs(reply));
 
-function toScore(bytes: Buffer): number | 'inf' | '-inf' {
+function parseScore(bytes: Buffer): number | 'inf' | '-inf' {
   const text = bytes.toString();
   return text === 'inf' || text === '-inf' ? text : Number(text);
 }
@@ -139,7 +140,7 @@ class KeyReader {
         return this.#scan('ZSCAN', (items) =>
           toPairs(items).map(([member, score]) => ({
             member: toJsonBytes(member),
-            score: toScore(score),
+            score: parseScore(score),
           })),
         );
       default:
@@ -235,34 +236,36 @@ class KeyReader {
     try {
       // Read after the entries, so that the counters cover all of them.
       const info = toProperties(await call('XINFO', 'STREAM', key));
+      const entriesAdded = Number(info['entries-added'] ?? length);
       yield [
         {
           kind: 'counters',
           lastId: String(info['last-generated-id']),
-          entriesAdded: Number(info['entries-added'] ?? length),
+          entriesAdded,
           maxDeletedId: String(info['max-deleted-entry-id'] ?? '0-0'),
         },
       ];
       for (const group of await call<unknown[][]>('XINFO', 'GROUPS', key))
-        yield* this.#group(toProperties(group));
+        yield* this.#group(toProperties(group), entriesAdded);
     } catch (error) {
       // The stream may expire while it is being read.
       if ((await call<number>('EXISTS', key)) === 1) throw error;
     }
   }
 
-  async *#group(info: Record<string, unknown>): AsyncGenerator<StreamItem[]> {
+  async *#group(info: Record<string, unknown>, entriesAdded: number): AsyncGenerator<StreamItem[]> {
     const { call } = this.#source;
     const { key } = this.#info;
     const name = info.name as Buffer;
     const group = toJsonBytes(name);
-    const entriesRead = info['entries-read'] ?? null;
+    const entriesRead = Number(info['entries-read'] ?? Infinity);
     yield [
       {
         kind: 'group',
         group,
         lastDeliveredId: String(info['last-delivered-id']),
-        entriesRead: entriesRead === null ? null : Number(entriesRead),
+        // The group may have read entries that were added after the counters were read.
+        entriesRead: entriesRead > entriesAdded ? null : entriesRead,
       },
     ];
     const consumers = await call<unknown[][]>('XINFO', 'CONSUMERS', key, name);

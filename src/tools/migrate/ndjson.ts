@@ -1,20 +1,19 @@
-/** Opens an export, and parses and validates its lines. */
+/** Writes records as lines of JSON, and parses and validates such lines. */
 import { isUtf8 } from 'node:buffer';
-import { createReadStream } from 'node:fs';
-import { stat } from 'node:fs/promises';
 import { TypeCompiler } from '@sinclair/typebox/compiler';
 import { RkvError } from '../../common/errors.js';
-import { fileError } from '../output-file.js';
 import {
   describeKey,
   type KeyRecord,
   RECORD_SCHEMAS,
   type SourceRecord,
+  type Totals,
   withContext,
 } from './records.js';
 
 /** Fits the largest value even if JSON escapes every byte. */
 const MAX_LINE_BYTES = 64 * 1024 * 1024;
+const OUTPUT_CHUNK_LENGTH = 64 * 1024;
 const NEWLINE = 0x0a;
 
 const CHECKERS = new Map(
@@ -110,33 +109,19 @@ export async function* readNdjson(
   }
 }
 
-export interface RecordInput {
-  /** Whether `read` may be called twice. */
-  readonly isRepeatable: boolean;
-  read(): AsyncIterable<SourceRecord>;
-}
-
-/**
- * Opens the file that an import reads.
- *
- * `-` is stdin. Throws `USAGE` if the file cannot be read.
- */
-export async function openInput(path: string): Promise<RecordInput> {
-  if (path === '-') return { isRepeatable: false, read: () => readNdjson(process.stdin, 'stdin') };
-  const fail = (thrown: unknown): never => {
-    throw fileError('read', path, thrown);
-  };
-  const stats = await stat(path).catch(fail);
-  async function* chunks(): AsyncGenerator<Buffer> {
-    try {
-      yield* createReadStream(path);
-    } catch (error) {
-      fail(error);
-    }
+/** Yields several lines at a time, and adds their size to `totals`. */
+export async function* writeNdjson(
+  records: AsyncIterable<KeyRecord>,
+  totals: Totals,
+): AsyncGenerator<string> {
+  let text = '';
+  for await (const record of records) {
+    const line = `${JSON.stringify(record)}\n`;
+    text += line;
+    totals.bytes += Buffer.byteLength(line);
+    if (text.length < OUTPUT_CHUNK_LENGTH) continue;
+    yield text;
+    text = '';
   }
-  const isRepeatable = stats.isFile();
-  return {
-    isRepeatable,
-    read: () => readNdjson(chunks(), path, isRepeatable ? stats.size : undefined),
-  };
+  yield text;
 }

@@ -5,6 +5,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { type Static, type TProperties, Type } from '@sinclair/typebox';
+import { asBuffer } from '../../common/bytes.js';
 import { RkvError } from '../../common/errors.js';
 import { decodeBytesField } from '../../common/kv-json.js';
 import { MAX_USER_DATABASE } from '../../common/limits.js';
@@ -13,9 +14,11 @@ const strict = <Properties extends TProperties>(properties: Properties) =>
   Type.Object(properties, { additionalProperties: false });
 
 // A description replaces TypeBox's own wording in error messages.
-const JsonBytes = Type.Union([Type.String(), strict({ base64: Type.String() })], {
+const EncodedBytes = Type.Union([Type.String(), strict({ base64: Type.String() })], {
   description: 'a string or {"base64": "..."}',
 });
+/** Records from an RDB file never become JSON, so they keep their bytes. */
+const JsonBytes = Type.Unsafe<Static<typeof EncodedBytes> | Uint8Array>(EncodedBytes);
 const Time = Type.Union([Type.String(), Type.Null()], { description: 'an RFC 3339 time or null' });
 const Count = Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER });
 const StreamId = Type.String({ pattern: '^\\d{1,20}-\\d{1,20}$' });
@@ -116,6 +119,15 @@ export interface SourceRecord {
   readonly fraction?: number | undefined;
 }
 
+export interface ReadOptions {
+  /** Whether the keys go to another database, so that the source's number does not matter. */
+  readonly hasTargetDatabase: boolean;
+  /** Called for a key that rkv cannot store. The key is skipped unless this throws. */
+  readonly onUnsupported: (error: RkvError) => void;
+  /** Called with the code of each function library in an RDB file. */
+  readonly onLibrary: (code: Buffer) => void;
+}
+
 export interface Totals {
   keys: number;
   bytes: number;
@@ -129,7 +141,12 @@ export const toJsonBytes = (bytes: Buffer): JsonBytes =>
 export const fromJsonBytes = (json: JsonBytes): Buffer =>
   typeof json === 'string'
     ? decodeBytesField('value', json)
-    : decodeBytesField('value', undefined, json.base64);
+    : json instanceof Uint8Array
+      ? asBuffer(json)
+      : decodeBytesField('value', undefined, json.base64);
+
+export const toScore = (score: number): number | 'inf' | '-inf' =>
+  Number.isFinite(score) ? score : score > 0 ? 'inf' : '-inf';
 
 const RFC_3339 = /^(\d{4}|\+\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/;
 
@@ -168,21 +185,22 @@ export function payloadBytes(value: unknown): number {
 }
 
 /** Splits items into non-empty chunks. Only a chunk of one item can exceed `CHUNK_BYTES`. */
-export function toChunks<Item>(
-  items: readonly Item[],
+export function* lazyChunks<Item>(
+  items: Iterable<Item>,
   sizeOf: (item: Item) => number = payloadBytes,
-): Item[][] {
-  const chunks: Item[][] = [];
+): Generator<Item[]> {
+  const chunk: Item[] = [];
   let bytes = 0;
   for (const item of items) {
     const size = sizeOf(item);
-    const last = chunks.at(-1);
     bytes += size;
-    if (last !== undefined && last.length < CHUNK_ITEMS && bytes <= CHUNK_BYTES) last.push(item);
-    else {
-      chunks.push([item]);
+    if (chunk.length === CHUNK_ITEMS || (chunk.length > 0 && bytes > CHUNK_BYTES)) {
+      yield chunk.splice(0);
       bytes = size;
     }
+    chunk.push(item);
   }
-  return chunks;
+  if (chunk.length > 0) yield chunk;
 }
+
+export const toChunks = <Item>(items: readonly Item[]): Item[][] => [...lazyChunks(items)];

@@ -13,6 +13,7 @@ import {
   describeKey,
   type KeyRecord,
   RECORD_SCHEMAS,
+  type ReadOptions,
   type SourceRecord,
 } from './records.js';
 
@@ -136,12 +137,7 @@ class RedisConnection {
 /** Used if MEMORY USAGE is disabled, as in some hosted services. */
 const ASSUMED_COLLECTION_BYTES = CHUNK_BYTES / 32;
 
-export interface RedisSourceOptions extends RedisOptions {
-  /** Whether the keys go to another database, so that the source's number does not matter. */
-  readonly hasTargetDatabase: boolean;
-  /** Called for a key that rkv cannot store. The key is skipped unless this throws. */
-  readonly onUnsupported: (error: RkvError) => void;
-}
+type RedisSourceOptions = RedisOptions & ReadOptions;
 
 interface Database {
   readonly call: Call;

@@ -50,6 +50,7 @@ export const TESTED_ELSEWHERE: Readonly<Record<string, readonly [file: string, t
       .split(' ')
       .map((name) => `acl|${name}`),
   ),
+  ...testedIn('test/integration/rdb.test.ts', ['save', 'bgsave', 'bgrewriteaof', 'sync', 'psync']),
   'rkv.xlastid': ['test/kv/commands/streams.test.ts', 'resolves $'],
   'rkv.xsetpending': ['test/tools/migrate/import.test.ts', 'pending entry whose'],
   'rkv.ready': ['test/kv/commands/rkv.test.ts', 'rkv.ready'],

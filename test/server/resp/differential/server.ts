@@ -59,11 +59,14 @@ export class RedisServer {
   }
 
   /** Resolves once the server accepts connections. */
-  static async start(extraArgs: readonly string[] = []): Promise<RedisServer> {
+  static async start(
+    extraArgs: readonly string[] = [],
+    program = 'redis-server',
+  ): Promise<RedisServer> {
     const directory = await mkdtemp(join(tmpdir(), 'rkv-redis-'));
     const port = await freePort();
     const baseArgs = ['--port', `${port}`, '--bind', '127.0.0.1', '--dir', directory, '--save', ''];
-    const child = spawn('redis-server', [...baseArgs, ...extraArgs], { stdio: 'ignore' });
+    const child = spawn(program, [...baseArgs, ...extraArgs], { stdio: 'ignore' });
     const server = new RedisServer(port, child, directory);
     while (!(await isListening(port))) {
       if (child.exitCode !== null) throw new Error(`redis-server exited ${child.exitCode}`);

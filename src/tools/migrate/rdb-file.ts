@@ -1,0 +1,454 @@
+/**
+ * Converts between records and RDB files. A file has a header with its version, a sequence of keys and
+ * opcodes, and a CRC-64. The values are encoded as for DUMP and RESTORE.
+ */
+import { setImmediate } from 'node:timers/promises';
+import { fromByteKey, toByteKey } from '../../common/bytes.js';
+import { crc64 } from '../../common/checksum.js';
+import { RkvError } from '../../common/errors.js';
+import { bytesField, decodeBytesField, formatTimestamp } from '../../common/kv-json.js';
+import {
+  MAX_PATCHED_STRING_BYTES,
+  MAX_USER_DATABASE,
+  MAX_VALUE_BYTES,
+} from '../../common/limits.js';
+import { BAD_FORMAT, CommandError } from '../../kv/txn/errors.js';
+import { formatId, parseId } from '../../kv/types/stream-id.js';
+import {
+  decodeValue,
+  encodeValue,
+  isValkeyVersion,
+  RDB_VERSIONS,
+  type RdbItems,
+  type RdbValue,
+} from '../../kv/values/rdb-object.js';
+import type { RdbStreamItem } from '../../kv/values/rdb-stream.js';
+import {
+  type ByteSource,
+  encodeLength,
+  encodeString,
+  encodeTime,
+  RdbReader,
+} from '../../kv/values/rdb-strings.js';
+import {
+  CHUNK_BYTES,
+  describeKey,
+  type Element,
+  fromJsonBytes,
+  type KeyRecord,
+  lazyChunks,
+  parseTime,
+  type ReadOptions,
+  type SourceRecord,
+  type StreamItem,
+  type Totals,
+  toScore,
+} from './records.js';
+import { SeekableFile } from './seekable-file.js';
+
+const HEADER_BYTES = 9;
+const CHECKSUM_BYTES = 8;
+/** Redis 2.6. Earlier files may lack the checksum. */
+const MIN_VERSION = 6;
+/** `redis-cli --rdb -` leaves the replication protocol's end marker in its output. */
+const END_MARKER_BYTES = 40;
+
+/** Object types that rkv can only skip. */
+const MODULE = 7;
+const ARRAY = 28;
+
+/** Opcodes. In Valkey, the first one instead describes an unfinished slot migration. */
+const KEY_METADATA = 243;
+const SLOT_INFO = 244;
+const FUNCTION = 245;
+const MODULE_AUX = 247;
+const IDLE = 248;
+const FREQUENCY = 249;
+const AUX = 250;
+const RESIZE_DATABASE = 251;
+const EXPIRY_MS = 252;
+const EXPIRY_SECONDS = 253;
+const SELECT_DATABASE = 254;
+const END = 255;
+
+/** Returns null unless the file starts like an RDB file. */
+export function rdbVersion(file: ByteSource): number | null {
+  const match = /^(?:REDIS|VALKEY)(\d+)$/.exec(toByteKey(file.subarray(0, HEADER_BYTES)));
+  return match && Number(match[1]);
+}
+
+const damaged = (name: string, reason: string): RkvError =>
+  new RkvError('USAGE', `${name} is damaged or truncated: ${reason}`);
+
+/** The position after the end opcode, if the file is complete. */
+function checksumPosition(file: ByteSource): number {
+  const tail = file.subarray(Math.max(0, file.length - END_MARKER_BYTES), file.length);
+  const hasMarker = /^[\da-f]+$/.test(toByteKey(tail));
+  return file.length - CHECKSUM_BYTES - (hasMarker ? END_MARKER_BYTES : 0);
+}
+
+/** @throws {RkvError} `USAGE` unless the file has its end and the right checksum. */
+export async function verifyRdb(
+  file: SeekableFile,
+  name: string,
+  report: (totals: Totals) => void,
+): Promise<void> {
+  const end = checksumPosition(file);
+  const footer = file.subarray(end - 1, end + CHECKSUM_BYTES);
+  if (end <= HEADER_BYTES || footer[0] !== END) throw damaged(name, 'its end is missing');
+  const expected = footer.readBigUInt64LE(1);
+  // The server was configured with `rdbchecksum no`.
+  if (expected === 0n) return;
+  let checksum = 0n;
+  let bytes = 0;
+  for await (const block of file.blocks(end)) {
+    checksum = crc64(block, checksum);
+    bytes += block.length;
+    report({ keys: 0, bytes, fraction: bytes / end });
+  }
+  if (checksum !== expected) throw damaged(name, 'the checksum does not match');
+}
+
+/** A module's data is a sequence of tagged integers, floats and strings. */
+function skipModuleData(reader: RdbReader): void {
+  for (let tag = reader.number(); tag !== 0; tag = reader.number()) {
+    if (tag <= 2) reader.uint64();
+    else if (tag <= 4) reader.take(tag === 3 ? 4 : 8);
+    else if (tag === 5) skip(reader.longString().pieces);
+    else throw BAD_FORMAT;
+  }
+}
+
+function skip(items: Iterable<unknown>): void {
+  for (const _ of items);
+}
+
+/** Skips a module's value or an array of Redis 8.8. Returns the name of its type. */
+function skipValue(rdbType: number, reader: RdbReader): string {
+  if (rdbType === MODULE) {
+    // The ID has nine base64url characters, followed by a 10-bit version.
+    const id = Buffer.alloc(8);
+    id.writeBigUInt64BE(reader.uint64());
+    skipModuleData(reader);
+    return `module type ${id.toString('base64url').slice(0, 9)}`;
+  }
+  let left = reader.number();
+  const hasInsertIndex = reader.number() === 1;
+  if (hasInsertIndex) reader.uint64();
+  for (; left > 0; left--) {
+    reader.uint64();
+    const isNumber = [1, 2].includes(reader.number());
+    if (isNumber) reader.take(8);
+    else skip(reader.longString().pieces);
+  }
+  return 'type array';
+}
+
+/** Skips what follows an opcode that has no effect on the data. Returns false for any other byte. */
+function skipMetadata(opcode: number, version: number, reader: RdbReader): boolean {
+  if (opcode === FREQUENCY) reader.byte();
+  else if (opcode === IDLE) reader.uint64();
+  else if (opcode === AUX) skip([reader.string(), reader.string()]);
+  else if (opcode === RESIZE_DATABASE) skip([reader.number(), reader.number()]);
+  else if (opcode === SLOT_INFO) skip([reader.number(), reader.number(), reader.number()]);
+  else if (opcode === MODULE_AUX) skipValue(MODULE, reader);
+  else if (opcode === KEY_METADATA && !isValkeyVersion(version))
+    for (let left = reader.number(); left > 0; left--) {
+      reader.take(4);
+      skipModuleData(reader);
+    }
+  else return false;
+  return true;
+}
+
+const toCount = (count: bigint): number => Math.min(Number(count), Number.MAX_SAFE_INTEGER);
+const toIdText = (id: bigint): string => formatId(id).toString();
+
+function* toStreamItems(items: Iterable<RdbStreamItem>): Iterable<StreamItem> {
+  let group: Uint8Array = Buffer.alloc(0);
+  for (const item of items) {
+    const { kind } = item;
+    if (kind === 'entry') yield { kind, id: toIdText(item.id), fields: [...item.fields] };
+    else if (kind === 'counters')
+      yield {
+        kind,
+        lastId: toIdText(item.lastId),
+        entriesAdded: toCount(item.entriesAdded),
+        maxDeletedId: toIdText(item.maxDeletedId),
+      };
+    else if (kind === 'group') {
+      group = fromByteKey(item.name);
+      const entriesRead = typeof item.entriesRead === 'bigint' ? toCount(item.entriesRead) : null;
+      yield { kind, group, lastDeliveredId: toIdText(item.lastDeliveredId), entriesRead };
+    } else if (kind === 'consumer') yield { kind, group, consumer: fromByteKey(item.name) };
+    else
+      yield {
+        kind,
+        group,
+        consumer: fromByteKey(item.consumer),
+        id: toIdText(item.id),
+        deliveredAt: formatTimestamp(item.deliveredAt) as string,
+        deliveryCount: toCount(item.deliveryCount),
+      };
+  }
+}
+
+function* toElements({ type, items }: RdbValue): Iterable<Element> {
+  if (type === 'stream') yield* toStreamItems(items);
+  else if (type === 'zset')
+    for (const { member, score } of items) yield { member, score: toScore(score) };
+  else if (type === 'hash')
+    for (const item of items) yield { ...item, expiresAt: formatTimestamp(item.expiresAt) };
+  else yield* items;
+}
+
+/** Yields the value of each part. An empty collection has none, and Redis also ignores it. */
+function* toParts(value: RdbValue): Iterable<object> {
+  if (value.type !== 'string')
+    for (const elements of lazyChunks(toElements(value))) yield { value: elements };
+  else if ((value.length as number) <= MAX_VALUE_BYTES)
+    yield bytesField('value', Buffer.concat([...value.items]));
+  else for (const piece of value.items) yield bytesField('value', piece);
+}
+
+function* toRecords(header: object, value: RdbValue): Iterable<KeyRecord> {
+  let part = 0;
+  let previous: object | null = null;
+  for (const next of toParts(value)) {
+    if (previous) yield { ...header, ...previous, part: part++, more: true } as KeyRecord;
+    previous = next;
+  }
+  if (previous) yield { ...header, ...previous, part } as KeyRecord;
+}
+
+function* readKey(
+  reader: RdbReader,
+  {
+    rdbType,
+    version,
+    ...state
+  }: { rdbType: number; version: number; database: number; expiresAt: string | null },
+  { hasTargetDatabase, onUnsupported }: ReadOptions,
+): Iterable<KeyRecord> {
+  const header = { ...state, ...bytesField('key', reader.string()) };
+  const reject = (reason: string): void =>
+    onUnsupported(new RkvError('LIMIT', `${describeKey(header)}: ${reason}`));
+  if (rdbType === MODULE || (rdbType === ARRAY && !isValkeyVersion(version)))
+    return reject(`the ${skipValue(rdbType, reader)} is not supported`);
+  const value = decodeValue(rdbType, version, reader);
+  if (value === null)
+    throw new RkvError(
+      'USAGE',
+      `type or opcode ${rdbType} of RDB version ${version} is not supported`,
+    );
+  if (state.database > MAX_USER_DATABASE && !hasTargetDatabase)
+    reject(`rkv has only databases 0 to ${MAX_USER_DATABASE}`);
+  else if ((value.length ?? 0) > MAX_PATCHED_STRING_BYTES)
+    reject(`the value has ${value.length} bytes, the limit is ${MAX_PATCHED_STRING_BYTES}`);
+  else return yield* toRecords({ ...header, type: value.type }, value);
+  skip(value.items);
+}
+
+/**
+ * Reads the keys of a file that `verifyRdb` has accepted.
+ *
+ * @param name - Names the file in errors.
+ * @throws {RkvError} `USAGE` if the file is malformed, or has something that cannot even be skipped.
+ */
+export async function* readRdb(
+  file: ByteSource,
+  name: string,
+  options: ReadOptions,
+): AsyncGenerator<SourceRecord> {
+  const version = rdbVersion(file) ?? 0;
+  if (version < MIN_VERSION) throw new RkvError('USAGE', `RDB version ${version} is not supported`);
+  const reader = new RdbReader({
+    length: checksumPosition(file),
+    subarray: file.subarray.bind(file),
+  });
+  let database = 0;
+  let expiry: number | null = null;
+  let nextPause = 0;
+  try {
+    reader.take(HEADER_BYTES);
+    for (let opcode = reader.byte(); opcode !== END; opcode = reader.byte()) {
+      if (opcode === SELECT_DATABASE) database = reader.number();
+      else if (opcode === EXPIRY_MS) expiry = reader.time() ?? 0;
+      else if (opcode === EXPIRY_SECONDS) expiry = 1000 * reader.take(4).readUInt32LE();
+      else if (opcode === FUNCTION) options.onLibrary(reader.string());
+      else if (!skipMetadata(opcode, version, reader)) {
+        const state = { rdbType: opcode, version, database, expiresAt: formatTimestamp(expiry) };
+        expiry = null;
+        for (const record of readKey(reader, state, options)) {
+          yield { record, fraction: reader.position / file.length };
+          if (reader.position < nextPause) continue;
+          // Reading is synchronous, so signals and replies would otherwise wait.
+          await setImmediate();
+          nextPause = reader.position + CHUNK_BYTES / 16;
+        }
+      }
+    }
+    if (!reader.ended) throw BAD_FORMAT;
+  } catch (error) {
+    throw error === BAD_FORMAT ? damaged(name, `invalid data near byte ${reader.position}`) : error;
+  }
+}
+
+const toId = (text: string): bigint => parseId(Buffer.from(text));
+
+/** Records have no idle times of consumers, so a consumer counts as seen `now`. */
+function fromStreamItem(item: StreamItem, now: number): RdbStreamItem {
+  const { kind } = item;
+  switch (kind) {
+    case 'entry':
+      return { kind, id: toId(item.id), fields: item.fields.map(fromJsonBytes) };
+    case 'counters':
+      return {
+        kind,
+        lastId: toId(item.lastId),
+        entriesAdded: BigInt(item.entriesAdded),
+        maxDeletedId: toId(item.maxDeletedId),
+      };
+    case 'group':
+      return {
+        kind,
+        name: toByteKey(fromJsonBytes(item.group)),
+        lastDeliveredId: toId(item.lastDeliveredId),
+        entriesRead: item.entriesRead === null ? null : BigInt(item.entriesRead),
+      };
+    case 'consumer':
+      return { kind, name: toByteKey(fromJsonBytes(item.consumer)), seenAt: now, activeAt: null };
+    case 'pending':
+      return {
+        kind,
+        consumer: toByteKey(fromJsonBytes(item.consumer)),
+        id: toId(item.id),
+        deliveredAt: parseTime(item.deliveredAt),
+        deliveryCount: BigInt(item.deliveryCount),
+      };
+  }
+}
+
+function toItems(record: KeyRecord): RdbItems[keyof RdbItems][] {
+  switch (record.type) {
+    case 'string':
+      return [decodeBytesField('value', record.value, record.valueBase64)];
+    case 'list':
+    case 'set':
+      return record.value.map(fromJsonBytes);
+    case 'zset':
+      return record.value.map(({ member, score }) => ({
+        member: fromJsonBytes(member),
+        score: typeof score === 'number' ? score : score === 'inf' ? Infinity : -Infinity,
+      }));
+    case 'hash':
+      return record.value.map(({ field, value, expiresAt }) => ({
+        field: fromJsonBytes(field),
+        value: fromJsonBytes(value),
+        expiresAt: expiresAt ? parseTime(expiresAt) : null,
+      }));
+    case 'stream':
+      return record.value.map((item) => fromStreamItem(item, Date.now()));
+  }
+}
+
+/** @param earlierParts - The key's other records, as JSON in RDB strings. */
+function toValue(last: KeyRecord, earlierParts: SeekableFile | null): RdbValue {
+  const lastItems = toItems(last);
+  function* readAll(parts: SeekableFile) {
+    for (const reader = new RdbReader(parts); !reader.ended; )
+      yield* toItems(JSON.parse(reader.string().toString()));
+    yield* lastItems;
+  }
+  const items = earlierParts ? { [Symbol.iterator]: () => readAll(earlierParts) } : lastItems;
+  return { type: last.type, items } as RdbValue;
+}
+
+export interface RdbOptions {
+  /** The RDB version of the server that will load the file. */
+  readonly target: number;
+  /** Where to keep temporary files. Default: the system's. */
+  readonly directory?: string | undefined;
+}
+
+/** Writes the keys, and returns the lowest RDB version that can hold them. */
+async function writeKeys(
+  body: SeekableFile,
+  records: AsyncIterable<KeyRecord>,
+  totals: Totals,
+  { target, directory }: RdbOptions,
+): Promise<number> {
+  let version: number = RDB_VERSIONS['redis-6.2'];
+  let selected = -1;
+  // A value starts with its number of elements, which is known only after its last part.
+  let parts: SeekableFile | null = null;
+  let record: KeyRecord | undefined;
+  try {
+    for await (record of records) {
+      if (record.more) {
+        parts ??= SeekableFile.temporary(directory);
+        for (const chunk of encodeString(Buffer.from(JSON.stringify(record)))) parts.append(chunk);
+        totals.bytes = body.length + parts.length;
+        continue;
+      }
+      const { database = 0, expiresAt, key, keyBase64 } = record;
+      const encoded = encodeValue(toValue(record, parts), target);
+      const prefix = [
+        ...(database === selected ? [] : [Buffer.of(SELECT_DATABASE), encodeLength(database)]),
+        ...(expiresAt ? [Buffer.of(EXPIRY_MS), encodeTime(parseTime(expiresAt))] : []),
+        Buffer.of(encoded.rdbType),
+        ...encodeString(decodeBytesField('key', key, keyBase64)),
+      ];
+      for (const chunk of prefix) body.append(chunk);
+      for (const chunk of encoded.chunks) {
+        body.append(chunk);
+        if (body.length < totals.bytes + CHUNK_BYTES) continue;
+        totals.bytes = body.length;
+        await setImmediate();
+      }
+      totals.bytes = body.length;
+      selected = database;
+      version = Math.max(version, encoded.version);
+      parts?.close();
+      parts = null;
+    }
+    return version;
+  } catch (error) {
+    if (!(error instanceof CommandError) || record === undefined) throw error;
+    throw new RkvError('USAGE', `${describeKey(record)}: ${error.message}`);
+  } finally {
+    parts?.close();
+  }
+}
+
+/**
+ * Yields an RDB file of the lowest version that can hold the keys, so that as many servers as possible
+ * load it. The version is in the header, so the keys go to a temporary file first.
+ *
+ * @throws {RkvError} `USAGE` if the target cannot hold a key.
+ */
+export async function* writeRdb(
+  records: AsyncIterable<KeyRecord>,
+  totals: Totals,
+  options: RdbOptions,
+): AsyncGenerator<Buffer> {
+  const body = SeekableFile.temporary(options.directory);
+  try {
+    const version = await writeKeys(body, records, totals, options);
+    body.append(Buffer.of(END));
+    const magic = isValkeyVersion(version) ? 'VALKEY' : 'REDIS';
+    const header = Buffer.from(magic + `${version}`.padStart(HEADER_BYTES - magic.length, '0'));
+    let checksum = crc64(header);
+    yield header;
+    for await (const block of body.blocks()) {
+      checksum = crc64(block, checksum);
+      yield block;
+    }
+    const footer = Buffer.alloc(CHECKSUM_BYTES);
+    footer.writeBigUInt64LE(checksum);
+    yield footer;
+    totals.bytes = HEADER_BYTES + body.length + CHECKSUM_BYTES;
+  } finally {
+    body.close();
+  }
+}

@@ -1,0 +1,115 @@
+/** The fixtures were saved by the servers that they are named after, and hold every type. */
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { RkvError } from '../../../src/common/errors.js';
+import type { Command } from '../../../src/common/request.js';
+import { importRecords } from '../../../src/tools/migrate/import.js';
+import { readRdb, verifyRdb } from '../../../src/tools/migrate/rdb-file.js';
+import { SeekableFile } from '../../../src/tools/migrate/seekable-file.js';
+import { planWrite } from '../../../src/tools/migrate/write-plan.js';
+import { MemoryKeyspace } from '../../kv/support/memory-keyspace.js';
+
+const fixture = (name: string): Buffer =>
+  readFileSync(new URL(`fixtures/${name}.rdb`, import.meta.url));
+const ignore = (): void => undefined;
+const OPTIONS = { hasTargetDatabase: false, onUnsupported: ignore, onLibrary: ignore };
+
+async function load(bytes: Buffer) {
+  const keyspace = new MemoryKeyspace();
+  const skipped: string[] = [];
+  const onUnsupported = ({ message }: RkvError) => void skipped.push(message);
+  const execute = async (command: Command) => keyspace.execute(command);
+  const records = readRdb(bytes, 'file', { ...OPTIONS, onUnsupported });
+  const { keys } = await importRecords({ execute }, records, { onUnsupported, report: ignore });
+  return { keyspace, keys, skipped };
+}
+
+async function verify(bytes: Buffer): Promise<void> {
+  const file = SeekableFile.temporary();
+  file.append(bytes);
+  await verifyRdb(file, 'file', ignore).finally(() => file.close());
+}
+
+/** A file without a checksum. */
+const fileOf = (hex: string, header = 'REDIS0014'): Buffer =>
+  Buffer.concat([Buffer.from(header), Buffer.from(`${hex}ff`, 'hex'), Buffer.alloc(8)]);
+
+describe.each(['redis-6.2', 'redis-8.8', 'valkey-9'])('a file of %s', (name) => {
+  const bytes = fixture(name);
+
+  it('is imported', async () => {
+    const { keyspace, keys } = await load(bytes);
+    expect(keys).toBe(8);
+    expect(keyspace.run('get', 'string')).toBe('abc'.repeat(11));
+    expect(keyspace.run('pexpiretime', 'string')).toBe(4e12);
+    expect(keyspace.run('lrange', 'list', 0, -1)).toEqual(
+      ['a', 5, -100, 1e3, 1e5, 1e8, 1e10].map(String),
+    );
+    expect(keyspace.run('hpexpiretime', 'hash', 'FIELDS', 2, 'f', 'g')).toEqual([
+      name === 'redis-6.2' ? -1 : 4e12,
+      -1,
+    ]);
+  });
+
+  it('is rejected if it is truncated or a byte has changed', async () => {
+    await verify(bytes);
+    for (let at = 9; at < bytes.length; at += 23) {
+      await expect(verify(bytes.subarray(0, at))).rejects.toThrow('damaged or truncated');
+      const changed = Buffer.from(bytes);
+      changed[at]! ^= 1;
+      await expect(verify(changed)).rejects.toThrow('damaged or truncated');
+    }
+  });
+
+  it('is read or cleanly rejected with a hostile length at any position', async () => {
+    const lengths = [
+      '00',
+      '7fff',
+      '80ffffffff',
+      '81001fffffffffffff',
+      'c30380ffffffff',
+      'f0ffffff7f',
+    ];
+    let rejected = 0;
+    for (let at = 9; at < bytes.length - 9; at++) {
+      const changed = Buffer.from(bytes);
+      changed.write(lengths[at % lengths.length]!, at, 'hex');
+      try {
+        for await (const { record } of readRdb(changed, 'file', OPTIONS)) planWrite(record);
+      } catch (error) {
+        if (!(error instanceof RkvError)) throw error;
+        rejected++;
+      }
+    }
+    expect(rejected).toBeGreaterThan(bytes.length / 4);
+  });
+});
+
+it('skips modules and arrays, and leaves released entries claimable', async () => {
+  const { keyspace, skipped } = await load(fixture('redis-8.8'));
+  expect(skipped.sort()).toEqual([
+    'key "array" in database 3: the type array is not supported',
+    'key "vectors" in database 3: the module type vectorset is not supported',
+  ]);
+  expect(keyspace.run('xclaim', 'stream', 'g', 'd', 1e12, '1-1', 'JUSTID')).toEqual(['1-1']);
+});
+
+it('accepts the end marker that redis-cli leaves in a pipe', async () => {
+  const bytes = Buffer.concat([fixture('valkey-9'), Buffer.from('0f'.repeat(20))]);
+  await verify(bytes);
+  expect((await load(bytes)).keys).toBe(8);
+});
+
+it('skips metadata, empty collections and extra databases', async () => {
+  const moduleData = '020705016100';
+  const metadata = `f4010203f70a${moduleData}f30100000000${moduleData}f805f905`;
+  const { keyspace, skipped } = await load(fileOf(`${metadata}000161016202016300fe100001640165`));
+  expect(keyspace.keys()).toEqual(['a']);
+  expect(skipped).toEqual(['key "d" in database 16: rkv has only databases 0 to 15']);
+});
+
+it.each([
+  ['type or opcode 99 of RDB version 14 is not supported', fileOf('630161')],
+  ['type or opcode 243 of RDB version 80 is not supported', fileOf('f30161', 'VALKEY080')],
+  ['file is damaged or truncated: invalid data near byte 10', fileOf('ff00')],
+])('reports "%s"', (message, bytes) => expect(load(bytes)).rejects.toThrow(message));
